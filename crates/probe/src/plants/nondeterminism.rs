@@ -1,0 +1,21 @@
+//! Bugs that break no promise, and make two runs of one seed differ.
+
+use crate::plants::row::Plant;
+
+pub(super) const PLANTS: &[Plant] = &[
+    Plant {
+        name: "order_by_address",
+        source: "nondeterminism",
+        about: "a shard processes a Fetch response in the order of the partitions' addresses in memory",
+    },
+    Plant {
+        name: "default_hasher",
+        source: "nondeterminism",
+        about: "a shard processes a Fetch response in the order of a map with hashbrown's default hasher",
+    },
+    Plant {
+        name: "stray_entropy",
+        source: "nondeterminism",
+        about: "a shard processes a Fetch response from a partition on that the kernel's entropy chooses",
+    },
+];

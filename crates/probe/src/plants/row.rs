@@ -1,0 +1,12 @@
+//! The description of a planted bug.
+
+/// A historical bug that can be planted. `simctl list --plants` lists the names.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub struct Plant {
+    /// The switch, as typed after `--plant`.
+    pub name: &'static str,
+    /// The source of the bug: a KIP, a JIRA number or another project.
+    pub source: &'static str,
+    /// What goes wrong, in one sentence.
+    pub about: &'static str,
+}
