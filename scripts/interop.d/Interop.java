@@ -251,6 +251,7 @@ public class Interop {
         step("group", () -> group("classic"));
         step("group (KIP-848)", () -> group("consumer"));
         step("group offsets", Interop::groupOffsets);
+        step("transactions", Interop::transactions);
         if (nodes > 1) step("leader killed", Interop::leaderKilled);
         if (nodes > 1) step("coordinator killed", Interop::coordinatorKilled);
     }
@@ -320,6 +321,37 @@ public class Interop {
         check(left.get(first).offset() == 1 && left.size() == 5, left);
         admin.deleteConsumerGroups(List.of(group)).all().get(30, TimeUnit.SECONDS);
         check(offsets(group) == 0, "its offsets are still there");
+        return null;
+    }
+
+    static KafkaProducer<byte[], byte[]> write(KafkaProducer<byte[], byte[]> producer, String topic, String value) throws Exception {
+        producer.beginTransaction();
+        producer.send(new ProducerRecord<>(topic, value.getBytes())).get(60, TimeUnit.SECONDS);
+        return producer;
+    }
+
+    // A commit, an abort, a transaction whose producer is fenced, and a commit with an offset.
+    static Object transactions() throws Exception {
+        String topic = "java-transactions";
+        create(topic, 1, Map.of());
+        try (var old = producer("transactional.id", topic); var next = producer("transactional.id", topic); var reader = member(topic, "classic")) {
+            old.initTransactions();
+            write(old, topic, "first").commitTransaction();
+            write(old, topic, "aborted").abortTransaction();
+            write(old, topic, "fenced");
+            next.initTransactions();
+            try {
+                old.commitTransaction();
+                check(false, "a fenced producer committed");
+            } catch (org.apache.kafka.common.errors.ProducerFencedException fenced) {
+                // The new producer has aborted this transaction.
+            }
+            write(next, topic, "last").sendOffsetsToTransaction(Map.of(new TopicPartition(topic, 0), new OffsetAndMetadata(7)), reader.groupMetadata());
+            next.commitTransaction();
+        }
+        var back = consume(topic, 2, 1, "isolation.level", "read_committed").stream().map(it -> new String(it.value())).toList();
+        check(back.equals(List.of("first", "last")), back);
+        until(() -> offsets(topic) == 7, "the offset is not committed");
         return null;
     }
 

@@ -224,6 +224,36 @@ def group_offsets():
     assert committed(group, group, 6) == [0] * 6
 
 
+def transactions() -> None:
+    """A commit, an abort, a transaction whose producer is fenced, and a commit with an offset."""
+    topic = "confluent-transactions"
+    create(topic)
+    old, new = (Producer({**BASE, "transactional.id": topic, "log_level": 0}) for _ in range(2))
+
+    def write(producer: Producer, value: bytes) -> Producer:
+        producer.begin_transaction()
+        producer.produce(topic, value)
+        assert producer.flush(30) == 0
+        return producer
+
+    old.init_transactions(60)
+    write(old, b"first").commit_transaction(30)
+    write(old, b"aborted").abort_transaction(30)
+    write(old, b"fenced")
+    new.init_transactions(60)
+    try:
+        old.commit_transaction(30)
+        raise AssertionError("a fenced producer committed")
+    except KafkaException as error:
+        assert error.args[0].fatal(), error
+    reader = Consumer({**BASE, "group.id": topic})
+    write(new, b"last").send_offsets_to_transaction([TopicPartition(topic, 0, 7)], reader.consumer_group_metadata(), 30)
+    new.commit_transaction(30)
+    assert [message.value() for message in consume(topic, 2)] == [b"first", b"last"]
+    assert reader.committed([TopicPartition(topic, 0)], 30)[0].offset == 7
+    reader.close()
+
+
 def leader_killed():
     create("confluent-killed")
     until(lambda: admin.list_topics("confluent-killed", timeout=30).topics["confluent-killed"].partitions)

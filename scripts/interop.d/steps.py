@@ -125,6 +125,8 @@ def go(name, client):
     if client["KIP_848"]:
         step("group (KIP-848)", lambda: group(name, client, "consumer"))
     step("group offsets", client["group_offsets"])
+    if "transactions" in client:
+        step("transactions", client["transactions"])
     if int(REST) > 1:
         step("leader killed", client["leader_killed"])
         step("coordinator killed", lambda: coordinator_killed(name, client))

@@ -53,23 +53,6 @@ impl Release {
         self.broker_apis.iter().any(|api| api.key == ApiKey::EndTxn)
     }
 
-    /// The same release with transactions, which the current one serves to no client.
-    #[must_use]
-    pub fn with_transactions(mut self) -> Self {
-        let keys = [
-            ApiKey::AddPartitionsToTxn,
-            ApiKey::AddOffsetsToTxn,
-            ApiKey::EndTxn,
-            ApiKey::WriteTxnMarkers,
-            ApiKey::TxnOffsetCommit,
-            ApiKey::DescribeTransactions,
-            ApiKey::ListTransactions,
-        ];
-        self.broker_apis.extend(keys.map(ServedApi::stable));
-        self.broker_apis.sort_by_key(|api| api.key.code());
-        self
-    }
-
     /// The release of this source code.
     pub fn current() -> Self {
         let all = |keys: &[ApiKey]| keys.iter().map(|key| ServedApi::stable(*key)).collect();
@@ -96,6 +79,11 @@ impl Release {
                 ApiKey::DeleteRecords,
                 ApiKey::InitProducerId,
                 ApiKey::OffsetForLeaderEpoch,
+                ApiKey::AddPartitionsToTxn,
+                ApiKey::AddOffsetsToTxn,
+                ApiKey::EndTxn,
+                ApiKey::WriteTxnMarkers,
+                ApiKey::TxnOffsetCommit,
                 ApiKey::DescribeAcls,
                 ApiKey::CreateAcls,
                 ApiKey::DeleteAcls,
@@ -115,6 +103,8 @@ impl Release {
                 ApiKey::DescribeCluster,
                 ApiKey::DescribeProducers,
                 ApiKey::UnregisterBroker,
+                ApiKey::DescribeTransactions,
+                ApiKey::ListTransactions,
                 ApiKey::ConsumerGroupHeartbeat,
                 ApiKey::ConsumerGroupDescribe,
                 ApiKey::ListConfigResources,
@@ -198,8 +188,7 @@ mod tests {
             vec![DescribeClientQuotas, AlterClientQuotas, DescribeUserScramCredentials, AlterUserScramCredentials],
             vec![CreateDelegationToken, RenewDelegationToken, ExpireDelegationToken, DescribeDelegationToken],
             vec![AlterReplicaLogDirs, AssignReplicasToDirs],
-            vec![AddPartitionsToTxn, AddOffsetsToTxn, EndTxn, WriteTxnMarkers, TxnOffsetCommit],
-            vec![DescribeTransactions, ListTransactions, GetTelemetrySubscriptions, PushTelemetry],
+            vec![GetTelemetrySubscriptions, PushTelemetry],
         ]
         .concat();
         let is_of_groups = |key: ApiKey| key.name().contains("Share") || key.name().contains("Streams");

@@ -19,6 +19,7 @@ use crate::handlers::{self, HandlerContext};
 use crate::image::ImageCell;
 use crate::quorum;
 use crate::release::{Release, ServedApi};
+use crate::shard::OFFSETS_TOPIC;
 
 /// What both kinds of listeners use.
 #[derive(Clone, Debug)]
@@ -182,6 +183,13 @@ impl BrokerService {
         match context.api_key {
             ApiKey::AddPartitionsToTxn => decoded(context, frame, |request| partitions::add(broker, context, request)),
             ApiKey::AddOffsetsToTxn => {
+                // A producer whose consumer is in no group is the first to need this topic.
+                if broker.image.load().topic_named(OFFSETS_TOPIC).is_none() {
+                    self.link.create_topic_in_background(handlers::find_coordinator::internal_topic(
+                        &broker.config,
+                        OFFSETS_TOPIC,
+                    ));
+                }
                 decoded(context, frame, |request| partitions::add_offsets(broker, context, request))
             }
             ApiKey::EndTxn => decoded(context, frame, |request| producers::end(broker, context, request)),

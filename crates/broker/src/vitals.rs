@@ -18,7 +18,7 @@ use crate::shard::{ShardMessage, Shards};
 
 pub use coordinator::Census;
 
-pub use crate::shard::vitals::{CleanerVitals, PartitionVitals, ShardVitals, Traffic};
+pub use crate::shard::vitals::{CleanerVitals, PartitionVitals, ShardVitals, Traffic, TransactionPhase};
 
 /// The state of the cluster in the metadata, as this node knows it.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]

@@ -3,8 +3,8 @@
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};
 
-use protocol::messages::MetadataRequest;
 use protocol::messages::metadata_request::MetadataRequestTopic;
+use protocol::messages::{FindCoordinatorRequest, MetadataRequest};
 use protocol::{ErrorCode, LeaderEpoch, NodeId, Request, Str};
 use rand::RngExt;
 use rand_chacha::ChaCha8Rng;
@@ -12,7 +12,14 @@ use runtime::{Address, Env, lock};
 use transport::client::{Channel, RpcError};
 
 use crate::config::ClientConfig;
-use crate::metadata::Metadata;
+use crate::metadata::{Metadata, address};
+
+/// The key types of FindCoordinator.
+#[derive(Clone, Copy, Debug)]
+pub(crate) enum Coordinated {
+    Group = 0,
+    Transaction = 1,
+}
 
 /// Why no node gave an answer.
 #[derive(Clone, Debug, thiserror::Error)]
@@ -121,6 +128,20 @@ impl Cluster {
             }
         }
         Err(last)
+    }
+
+    /// A new connection to the coordinator of a group or of a transactional id.
+    pub(crate) async fn coordinator(&self, of: Coordinated, key: &str) -> Result<Channel, ClusterError> {
+        let request =
+            FindCoordinatorRequest { key_type: of as i8, coordinator_keys: vec![key.into()], ..Default::default() };
+        let response = self.ask_anybody(&request).await?;
+        let found = response.coordinators.first().ok_or(ClusterError::Code(ErrorCode::CoordinatorNotAvailable))?;
+        match ErrorCode::from_code(found.error_code) {
+            ErrorCode::None => {
+                Ok(Channel::new(self.env(), address(&found.host, found.port), self.config().channel_options()))
+            }
+            error => Err(ClusterError::Code(error)),
+        }
     }
 
     /// Fetches the metadata of the cluster and these topics, and shares them. Each node is asked at most once.

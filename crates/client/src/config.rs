@@ -2,8 +2,8 @@
 
 use std::time::Duration;
 
-use protocol::Str;
 use protocol::batch::Codec;
+use protocol::{ApiKey, Str};
 use runtime::Address;
 use transport::client::{ChannelOptions, ClientOptions};
 
@@ -162,6 +162,12 @@ pub struct ClientConfig {
     pub compression: Codec,
     /// Which partition records without a key go to.
     pub partitioner: Partitioner,
+    /// `transactional.id`, for a [`TransactionalProducer`](crate::TransactionalProducer).
+    pub transactional_id: Option<Str>,
+    /// `transaction.timeout.ms`.
+    pub transaction_timeout: Duration,
+    /// Whether each transaction gets an epoch if the cluster allows that: version 2 of the protocol (KIP-890).
+    pub epoch_per_transaction: bool,
 
     /// `fetch.min.bytes`.
     pub fetch_min_bytes: i32,
@@ -230,6 +236,9 @@ impl ClientConfig {
             delivery_timeout: millis(120_000),
             compression: Codec::None,
             partitioner: Partitioner::Sticky,
+            transactional_id: None,
+            transaction_timeout: millis(60_000),
+            epoch_per_transaction: true,
             fetch_min_bytes: 1,
             fetch_max_bytes: 52_428_800,
             max_partition_fetch_bytes: 1_048_576,
@@ -263,6 +272,7 @@ impl ClientConfig {
             default_api_timeout: millis(20_000),
             max_in_flight_requests_per_connection: 1,
             delivery_timeout: millis(20_000),
+            transaction_timeout: millis(4_000),
             fetch_max_wait: millis(100),
             session_timeout: millis(3_000),
             heartbeat_interval: millis(200),
@@ -317,6 +327,8 @@ impl ClientConfig {
                 let codec = Codec::from_name(value);
                 self.compression = codec.ok_or_else(|| wrong("none, gzip, snappy, lz4 or zstd"))?;
             }
+            "transactional.id" => self.transactional_id = Some(value.into()),
+            "transaction.timeout.ms" => self.transaction_timeout = time()?,
             "fetch.min.bytes" => self.fetch_min_bytes = narrow()?,
             "fetch.max.bytes" => self.fetch_max_bytes = narrow()?,
             "max.partition.fetch.bytes" => self.max_partition_fetch_bytes = narrow()?,
@@ -379,6 +391,17 @@ impl ClientConfig {
         let mut connection = ClientOptions::new(self.client_id.clone());
         connection.connect_timeout = self.connection_setup_timeout;
         connection.request_timeout = self.request_timeout;
+        if !self.epoch_per_transaction {
+            // The versions of these requests tell a broker which protocol of transactions the client speaks.
+            for (key, newest) in [
+                (ApiKey::Produce, 11),
+                (ApiKey::EndTxn, 4),
+                (ApiKey::TxnOffsetCommit, 4),
+                (ApiKey::AddPartitionsToTxn, 3),
+            ] {
+                connection.speaks.set(key.code(), (*key.versions().start(), newest));
+            }
+        }
         ChannelOptions {
             backoff: self.reconnect_backoff,
             backoff_max: self.reconnect_backoff_max,

@@ -5,9 +5,10 @@
 //! which takes all attempts into account. [`Consumer`] reads assigned partitions with one fetch in flight for each
 //! leader, and reports truncated logs and missing offsets as events. [`GroupConsumer`] reads what its group assigns to it,
 //! and commits how far it has read. [`Admin`] makes single requests and repeats them.
+//! [`TransactionalProducer`] writes records and the offsets of a group as a whole or not at all.
 //!
 //! A producer has one task, and the others have none; no record and no request of theirs has a task. This crate
-//! deliberately has no transactional producer and no fetch sessions, and a send to a full buffer fails at once instead of
+//! deliberately has no fetch sessions, and a send to a full buffer fails at once instead of
 //! blocking.
 
 #![warn(missing_docs)]
@@ -22,6 +23,7 @@ mod metadata;
 mod murmur2;
 mod producer;
 mod refresh;
+mod transaction;
 
 pub use admin::{Admin, AdminError, ClusterDescription, NewTopic, OffsetAnswer, OffsetSpec};
 pub use cluster::{Cluster, ClusterError};
@@ -29,7 +31,8 @@ pub use config::{
     Acks, Assignor, AutoOffsetReset, ClientConfig, ConfigError, GroupProtocol, IsolationLevel, Partitioner,
 };
 pub use consumer::{Consumer, ConsumerCounters, ConsumerEvent, Start};
-pub use group::{Commit, CommitOutcome, GroupConsumer, GroupEvent};
+pub use group::{Commit, CommitOutcome, GroupConsumer, GroupEvent, Membership};
 pub use metadata::{Metadata, PartitionMetadata, TopicMetadata};
 pub use murmur2::{murmur2, partition_of_key};
 pub use producer::{Delivered, Delivery, Outcome, Producer, ProducerCounters, ProducerRecord, SendError};
+pub use transaction::{TransactionError, TransactionalProducer};

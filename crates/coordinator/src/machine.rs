@@ -208,7 +208,12 @@ impl Coordinator {
             }
             Request::EndTransaction(end) => {
                 core.end_transaction(&end);
-                core.reply(token, Response::EndTransaction(ErrorCode::None));
+                let response = Response::EndTransaction(ErrorCode::None);
+                if probe::planted!(markers_ack_before_materialize) {
+                    core.reply_now(token, response);
+                } else {
+                    core.reply(token, response);
+                }
             }
             Request::FetchOffsets { group, require_stable } => {
                 let response = match self.consumer.check_fetch(core, &group, require_stable) {

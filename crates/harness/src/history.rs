@@ -5,10 +5,11 @@
 //! unique ([`Value`]), so a read value identifies its send. [`ReadBack`] is the final state: all partitions, read by
 //! a new consumer after everything has healed.
 
+use std::borrow::Cow;
 use std::collections::BTreeMap;
 
 pub use client::CommitOutcome;
-use protocol::{LeaderEpoch, NodeId, Offset, Timestamp, TopicPartition};
+use protocol::{ErrorCode, LeaderEpoch, NodeId, Offset, Str, Timestamp, TopicPartition};
 
 use crate::topics::{name_of, named};
 
@@ -172,6 +173,60 @@ pub struct Deletion {
     pub answered_ns: Option<u64>,
 }
 
+/// A transaction as its producer knows it.
+#[derive(Clone, PartialEq, Eq, Debug, Default)]
+pub struct Transaction {
+    /// Index into [`History::loads`].
+    pub load: u16,
+    /// The client of the load, from 0.
+    pub client: u16,
+    /// `transactional.id`.
+    pub id: Str,
+    /// The producer's id and epoch.
+    pub producer: (i64, i16),
+    /// Whether the producer speaks version 2 of the protocol (KIP-890).
+    pub has_own_epoch: bool,
+    /// Whether it has the epoch of the transaction before it, so that brokers cannot tell the requests of the two apart.
+    pub shares_epoch: bool,
+    /// Its records, by [`Send::id`].
+    pub sends: Vec<u64>,
+    /// The records that it copies, and whose offsets it commits.
+    pub inputs: Vec<Input>,
+    pub bookmark: Option<Bookmark>,
+    pub began_ns: u64,
+    /// When the producer asked to commit. Without that it must never become visible.
+    pub asked_ns: Option<u64>,
+    /// When the producer heard that it is committed.
+    pub committed_ns: Option<u64>,
+}
+
+/// A record that a transaction has read.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub struct Input {
+    /// Index into [`History::partitions`].
+    pub partition: u32,
+    pub offset: Offset,
+    pub value: Value,
+}
+
+/// The offset that a transaction has committed for a group that nothing else uses.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub struct Bookmark {
+    pub partition: TopicPartition,
+    pub written: Offset,
+    /// The offset of a plain commit that followed before the transaction ended.
+    pub overwritten: Option<Offset>,
+    /// What the group had after the transaction.
+    pub found: Option<Offset>,
+}
+
+/// A new producer got its id and epoch for a transactional id.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub struct Takeover {
+    pub producer: (i64, i16),
+    pub at_ns: u64,
+}
+
 #[derive(Clone, Default, Debug)]
 pub struct History {
     pub loads: Vec<LoadInfo>,
@@ -187,6 +242,12 @@ pub struct History {
     pub deletions: Vec<Deletion>,
     /// In order of time.
     pub groups: Vec<GroupStep>,
+    /// In the order in which they began.
+    pub transactions: Vec<Transaction>,
+    /// In order of time.
+    pub takeovers: Vec<Takeover>,
+    /// The loads that read with `isolation.level=read_committed`.
+    pub reading_committed: Vec<u16>,
     /// By load: whether it pauses in the end.
     pub paused: Vec<bool>,
     /// By partition: whether the name of its topic may belong to another topic since the beginning.
@@ -194,6 +255,34 @@ pub struct History {
 }
 
 impl History {
+    /// By [`Send::id`]: the index of the send's transaction.
+    pub fn transaction_of_sends(&self) -> Vec<Option<usize>> {
+        let mut of = vec![None; self.sends.len()];
+        for (index, transaction) in self.transactions.iter().enumerate() {
+            transaction.sends.iter().for_each(|id| of[*id as usize] = Some(index));
+        }
+        of
+    }
+
+    /// The history in which acknowledged records have the outcome of their transaction, for the figures of a report.
+    pub fn by_commits(&self) -> Cow<'_, Self> {
+        let mut history = Cow::Borrowed(self);
+        for transaction in &self.transactions {
+            for id in &transaction.sends {
+                let send = &mut history.to_mut().sends[*id as usize];
+                match (send.outcome, transaction.asked_ns, transaction.committed_ns) {
+                    (SendOutcome::Ok(_), _, Some(at_ns)) => send.done_ns = at_ns,
+                    (SendOutcome::Ok(_), Some(_), None) => send.outcome = SendOutcome::Unknown(-1),
+                    (SendOutcome::Ok(_), None, None) => {
+                        send.outcome = SendOutcome::Failed(ErrorCode::TransactionAbortable.code())
+                    }
+                    _ => {}
+                }
+            }
+        }
+        history
+    }
+
     /// Replaces the names of all partitions by those that clients use. Reports do not distinguish topics that had one
     /// name after each other.
     pub fn name(&mut self) {
@@ -279,4 +368,6 @@ impl PartitionRead {
 #[derive(Clone, Default, PartialEq, Eq, Debug)]
 pub struct ReadBack {
     pub partitions: BTreeMap<TopicPartition, PartitionRead>,
+    /// The partitions of topics with transactions, read before with `read_committed`. They end at the last stable offset.
+    pub committed: BTreeMap<TopicPartition, PartitionRead>,
 }

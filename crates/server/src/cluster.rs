@@ -112,7 +112,10 @@ fn plan(env: &Env, program: &Program, given: &Arguments, count: u16) -> Result<P
         if given.config.is_none() {
             option("set", format!("default.replication.factor={replicas}"));
             option("set", format!("offsets.topic.replication.factor={replicas}"));
-            option("set", format!("min.insync.replicas={}", if replicas > 1 { replicas - 1 } else { 1 }));
+            option("set", format!("transaction.state.log.replication.factor={replicas}"));
+            let in_sync = if replicas > 1 { replicas - 1 } else { 1 };
+            option("set", format!("min.insync.replicas={in_sync}"));
+            option("set", format!("transaction.state.log.min.isr={in_sync}"));
         }
         given.sets.iter().for_each(|set| option("set", set.clone()));
         option("set", format!("node.id={id}"));

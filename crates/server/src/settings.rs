@@ -302,7 +302,13 @@ impl Settling {
         // The node has a quorum of its own, so its controller listens next to the listener for clients.
         let node = values.entry("node.id".to_owned()).or_insert_with(|| "1".to_owned()).clone();
         // There are no other brokers for the three replicas that Kafka wants.
-        values.entry("offsets.topic.replication.factor".to_owned()).or_insert_with(|| "1".to_owned());
+        for name in [
+            "offsets.topic.replication.factor",
+            "transaction.state.log.replication.factor",
+            "transaction.state.log.min.isr",
+        ] {
+            values.entry(name.to_owned()).or_insert_with(|| "1".to_owned());
+        }
         let listeners = values.get_mut("listeners").expect("put in above");
         let own = format!("{controllers}://");
         let named = |listeners: &str| listeners.split(',').find_map(|it| Address::parse(it.trim().strip_prefix(&own)?));

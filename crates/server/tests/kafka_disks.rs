@@ -207,9 +207,14 @@ fn begins(name: &str, expected: &[(&str, i16)], keeps: &[u8]) {
 #[test]
 fn a_formatted_directory_begins_as_requested() {
     begins("scram-3.6", &[("metadata.version", 14)], b"ann");
-    let levels =
-        [("metadata.version", 29), ("eligible.leader.replicas.version", 1), ("group.version", 1), ("kraft.version", 1)];
-    begins("standalone-4.2", &levels, b"transaction.version");
+    let levels = [
+        ("metadata.version", 29),
+        ("eligible.leader.replicas.version", 1),
+        ("group.version", 1),
+        ("kraft.version", 1),
+        ("transaction.version", 2),
+    ];
+    begins("standalone-4.2", &levels, b"share.version");
 }
 
 #[test]

@@ -42,6 +42,8 @@ pub struct CleaningPlan {
     pub(crate) from: Offset,
     pub(crate) aborted: Vec<AbortedTransaction>,
     pub(crate) producers: Producers,
+    /// Whether all markers of transactions stay, because a replica may not have them yet.
+    pub keeps_markers: bool,
 }
 
 /// How a log is cleaned.
@@ -283,7 +285,8 @@ impl Cleaning {
             sources.iter().map(|source| source.sizes).take_while(|it| it.base < indexing.end()).collect();
         let limits = GroupLimits { log: config.segment_bytes, index: config.segment_index_bytes.into() };
         self.groups = groups(&sizes, limits).into();
-        let filter = Filter::new(indexing, aborted, producers.clone(), self.how.now, self.how.delete_retention_ms);
+        let filter = Filter::new(indexing, aborted, producers.clone(), self.how.now, self.how.delete_retention_ms)
+            .keeping_markers(self.plan.keeps_markers);
         self.stage = Some(Stage::Filtering(Box::new(filter)));
         (self.scan, self.reading) = (None, 0..0);
     }

@@ -547,6 +547,7 @@ func main() {
 	step("delete topic", deleteTopic)
 	step("group", group)
 	step("group offsets", groupOffsets)
+	step("transactions", transactions)
 	if nodes > 1 {
 		step("leader killed", leaderKilled)
 		step("coordinator killed", coordinatorKilled)

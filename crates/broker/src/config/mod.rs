@@ -109,6 +109,7 @@ impl Config {
         "auto.leader.rebalance.enable",
         "controlled.shutdown.enable",
         "replica.selector.class",
+        "transaction.partition.verification.enable",
         "compression.type",
         "log.cleanup.policy",
         "log.cleaner.enable",
@@ -169,6 +170,10 @@ impl Config {
         if numbers.shards == 0 {
             errors.push(invalid("wavetank.shards", "0", "at least one shard must own the partitions"));
         }
+        if numbers.transaction_version > 2 {
+            let level = numbers.transaction_version.to_string();
+            errors.push(invalid("wavetank.transaction.version", &level, "there are the levels 0, 1 and 2"));
+        }
         if numbers.elr_version > 1 {
             let (name, level) = ("wavetank.eligible.leader.replicas.version", numbers.elr_version.to_string());
             errors.push(invalid(name, &level, "there are the levels 0 and 1"));
@@ -183,8 +188,9 @@ impl Config {
         if version.is_some_and(|version| !version.has_elr()) && numbers.elr_version > 0 && given.contains_key(elr) {
             errors.push(invalid(elr, "1", "they need `wavetank.metadata.version` 23 (4.0-IV1)"));
         }
-        let is_plain =
-            |name: &&&str| name.starts_with("log.") || name.starts_with("group.") || **name == "compression.type";
+        let is_plain = |name: &&&str| {
+            ["log.", "group.", "transaction."].iter().any(|it| name.starts_with(it)) || **name == "compression.type"
+        };
         for name in Self::OTHER_NAMES.iter().filter(is_plain) {
             if let (Some(value), Some(config)) = (texts.get(name), broker_config(name))
                 && let Err(problem) = config.check(value)
@@ -251,7 +257,10 @@ impl Config {
     pub fn levels_of_new(&self) -> Vec<MetadataRecord> {
         let version = i16::try_from(self.numbers.metadata_version).ok().and_then(MetadataVersion::from_level);
         let version = version.expect("checked when it was read");
-        bootstrap::levels_of_new(version, i16::from(self.numbers.elr_version > 0))
+        let transactions = i16::try_from(self.numbers.transaction_version).expect("checked when it was read");
+        let mut levels = bootstrap::levels_of_new(version, i16::from(self.numbers.elr_version > 0));
+        levels.extend(bootstrap::transaction_level(version, transactions));
+        levels
     }
 
     /// The value of a property that is a fraction, or too large for a whole number.

@@ -202,6 +202,8 @@ numbers! {
     transaction_state_log_min_isr = "transaction.state.log.min.isr", 2;
     /// The size of a segment of `__transaction_state`.
     transaction_state_log_segment_bytes = "transaction.state.log.segment.bytes", 104_857_600;
+    /// How long a request waits at its coordinator while the transaction before it ends.
+    add_partitions_to_txn_retry_backoff_max_ms = "add.partitions.to.txn.retry.backoff.max.ms", 100;
 
     /// The largest size of a request.
     socket_request_max_bytes = "socket.request.max.bytes", 104_857_600;
@@ -228,6 +230,8 @@ numbers! {
     /// The level of `metadata.version` with which a new cluster begins (in Kafka: `kafka-storage format
     /// --release-version`): 7 is 3.3, 30 is 4.3. An existing cluster has its own level.
     metadata_version = "wavetank.metadata.version", 30;
+    /// The level of `transaction.version` with which a new cluster begins. An existing cluster has its own level.
+    transaction_version = "wavetank.transaction.version", 2;
 }
 
 /// Kafka has a lower limit for these sizes, so that clusters do not open too many files. A simulated log must begin a

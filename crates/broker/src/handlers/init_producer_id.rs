@@ -1,7 +1,7 @@
 //! InitProducerId without a transactional id: the response contains a new producer id, in epoch 0.
 //!
 //! An idempotent producer that names its present id and epoch gets a new id as well: it raises its epoch by itself
-//! (KIP-360). Transactional ids need a coordinator, which this version does not have.
+//! (KIP-360). A transactional id comes here only in a release without transactions.
 
 use protocol::messages::{InitProducerIdRequest, InitProducerIdResponse};
 use protocol::{ErrorCode, Str};

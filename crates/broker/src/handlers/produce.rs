@@ -20,9 +20,9 @@ use transport::server::{Answer, Reply, RequestContext, RequestFrame};
 use super::lookup::{Named, current_leader, find};
 use super::metadata::INTERNAL;
 use super::scatter::Questions;
+use super::transactions::question;
 use super::{HandlerContext, read};
 use crate::shard::requests::produce::{Produce, ProducePart, ProduceReply};
-use crate::shard::requests::verification::Transactional;
 use crate::shard::{ShardMessage, rules};
 
 pub fn call(broker: &HandlerContext, context: &RequestContext, frame: &RequestFrame) -> Answer {
@@ -82,8 +82,8 @@ impl Producing {
         let by_id = self.context.api_version >= 13;
         let mut indexes = BTreeMap::new();
         let mut transactional = false;
-        let transaction =
-            request.transactional_id.map(|id| Transactional { id, joins: self.context.api_version >= 12 });
+        let (has_id, joins) = (request.transactional_id.is_some(), self.context.api_version >= 12);
+        let transaction = request.transactional_id.and_then(|id| question(&self.broker, &image, id, joins));
         let mut batches = Vec::new();
         for topic in request.topic_data {
             for data in topic.partition_data {
@@ -115,7 +115,7 @@ impl Producing {
         }
         let now = self.broker.env.now().wall;
         for (index, batch) in batches.into_iter().enumerate() {
-            let checked = if transactional && !(self.broker.transactions && transaction.is_some()) {
+            let checked = if transactional && !(self.broker.transactions && has_id) {
                 // No producer can have added the partition to a transaction.
                 Err(Refused::At(ErrorCode::TransactionalIdAuthorizationFailed))
             } else {

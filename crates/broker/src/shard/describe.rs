@@ -41,6 +41,8 @@ impl Shard {
             gone: self.gone,
             ..ShardVitals::default()
         };
+        // Kafka allows five minutes beyond the longest time-out.
+        let late = self.ctx.now.wall.0 - self.ctx.config.numbers.transaction_max_timeout_ms - 300_000;
         for (id, slot) in &self.slots {
             let hosted = match slot {
                 Slot::Open(hosted, _) => hosted,
@@ -54,6 +56,10 @@ impl Shard {
                 vitals.coordinators += 1;
                 vitals.groups += &coordinator.machine.census();
             }
+            for phase in hosted.transactions.iter().flat_map(|coordinator| coordinator.machine.phases()) {
+                vitals.transactions[phase as usize] += 1;
+            }
+            let mut open = hosted.log.producers().iter().filter(|(_, producer)| !producer.transaction_start.is_none());
             let view = &hosted.view;
             let registered = self.image.as_ref().and_then(|image| image.partition(*id));
             vitals.partitions.push(PartitionVitals {
@@ -63,6 +69,8 @@ impl Shard {
                 log_start_offset: view.log_start_offset,
                 log_end_offset: view.log_end_offset,
                 high_watermark: view.high_watermark,
+                last_stable_offset: view.last_stable_offset,
+                has_late_transaction: open.any(|(_, producer)| producer.last_timestamp.0 < late),
                 isr: view.isr.len(),
                 replicas: registered.map_or(view.isr.len(), |partition| partition.replicas.len()),
                 min_isr: view.min_isr,

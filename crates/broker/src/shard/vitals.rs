@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use coordinator::Census;
+pub use coordinator::transactions::Phase as TransactionPhase;
 use protocol::{LeaderEpoch, Monotonic, Offset, TopicPartition};
 
 /// The traffic of a partition on this node since its log was opened.
@@ -58,6 +59,9 @@ pub struct PartitionVitals {
     pub log_start_offset: Offset,
     pub log_end_offset: Offset,
     pub high_watermark: Offset,
+    pub last_stable_offset: Offset,
+    /// Whether a transaction is open that its coordinator should have ended long ago.
+    pub has_late_transaction: bool,
     /// The number of replicas in sync.
     pub isr: usize,
     /// The number of replicas that are assigned.
@@ -86,4 +90,6 @@ pub struct ShardVitals {
     pub coordinators: usize,
     /// Their groups.
     pub groups: Census,
+    /// The transactional ids that are coordinated here, by the numbers of their states.
+    pub transactions: [usize; TransactionPhase::ALL.len()],
 }

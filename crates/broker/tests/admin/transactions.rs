@@ -8,20 +8,18 @@ use protocol::messages::fetch_response::PartitionData;
 use protocol::messages::offset_fetch_request::{OffsetFetchRequestGroup, OffsetFetchRequestTopics};
 use protocol::messages::produce_request::{PartitionProduceData, TopicProduceData};
 use protocol::messages::txn_offset_commit_request::{TxnOffsetCommitRequestPartition, TxnOffsetCommitRequestTopic};
+use protocol::messages::write_txn_markers_request::{WritableTxnMarker, WritableTxnMarkerTopic};
 use protocol::messages::{
     AddOffsetsToTxnRequest, AddPartitionsToTxnRequest, DescribeTransactionsRequest, EndTxnRequest, FetchRequest,
-    FindCoordinatorRequest, InitProducerIdRequest, OffsetFetchRequest, ProduceRequest, ProduceResponse,
-    TxnOffsetCommitRequest,
+    FindCoordinatorRequest, InitProducerIdRequest, ListTransactionsRequest, OffsetFetchRequest, ProduceRequest,
+    ProduceResponse, TxnOffsetCommitRequest, WriteTxnMarkersRequest,
 };
 use protocol::{Bytes, ErrorCode, Request, Timestamp, Uuid};
 use world::ProcessFault;
 
 use super::cluster::{Cluster, TOPIC, run_release};
 use super::groups::{GROUP, coordinator as group_coordinator};
-
-fn release() -> Release {
-    Release::current().with_transactions()
-}
+use super::versions::Asker;
 
 const ID: &str = "payments";
 
@@ -200,7 +198,7 @@ async fn state(cluster: &Cluster, at: i32) -> String {
 #[test]
 fn consumers_see_what_was_committed() {
     for epoch_each in [false, true] {
-        run_release(31, release(), |cluster| async move {
+        run_release(31, Release::current(), |cluster| async move {
             let topic_id = cluster.create(&[1, 2, 3]).await;
             let leader = cluster.leader().await.expect("a leader");
             let mut producer = Producer::new(&cluster, topic_id, 1, epoch_each).await;
@@ -225,7 +223,7 @@ fn consumers_see_what_was_committed() {
 
 #[test]
 fn data_outside_of_a_transaction_is_refused() {
-    run_release(35, release(), |cluster| async move {
+    run_release(35, Release::current(), |cluster| async move {
         let topic_id = cluster.create(&[1, 2, 3]).await;
         let leader = cluster.leader().await.expect("a leader");
         let mut producer = Producer::new(&cluster, topic_id, 1, false).await;
@@ -246,7 +244,7 @@ fn data_outside_of_a_transaction_is_refused() {
 
 #[test]
 fn a_new_producer_aborts_what_the_former_one_left() {
-    run_release(32, release(), |cluster| async move {
+    run_release(32, Release::current(), |cluster| async move {
         let topic_id = cluster.create(&[1, 2, 3]).await;
         let leader = cluster.leader().await.expect("a leader");
         let mut first = Producer::new(&cluster, topic_id, 1, false).await;
@@ -261,7 +259,7 @@ fn a_new_producer_aborts_what_the_former_one_left() {
 
 #[test]
 fn the_next_coordinator_ends_what_was_decided() {
-    run_release(33, release(), |cluster| async move {
+    run_release(33, Release::current(), |cluster| async move {
         let topic_id = cluster.create(&[1, 2, 3]).await;
         let mut producer = Producer::new(&cluster, topic_id, 1, false).await;
         let leader = cluster.leader().await.expect("a leader");
@@ -286,7 +284,7 @@ fn the_next_coordinator_ends_what_was_decided() {
 
 #[test]
 fn offsets_move_with_the_transaction() {
-    run_release(34, release(), |cluster| async move {
+    run_release(34, Release::current(), |cluster| async move {
         let topic_id = cluster.create(&[1, 2, 3]).await;
         let of_group = group_coordinator(&cluster, 1).await;
         let mut producer = Producer::new(&cluster, topic_id, 1, false).await;
@@ -328,4 +326,44 @@ fn offsets_move_with_the_transaction() {
             cluster.until(async || committed().await == Some((0, expected))).await;
         }
     });
+}
+
+/// Sends each request of transactions in every version.
+pub async fn ask(asker: &mut Asker<'_>) {
+    let all = &[1, 2, 3];
+    let add = |version| {
+        let topics = vec![AddPartitionsToTxnTopic { name: TOPIC.into(), partitions: vec![0, 7], ..Default::default() }];
+        if version < 4 {
+            return AddPartitionsToTxnRequest {
+                v3_and_below_transactional_id: ID.into(),
+                v3_and_below_topics: topics,
+                ..Default::default()
+            };
+        }
+        let transaction = AddPartitionsToTxnTransaction { transactional_id: ID.into(), topics, ..Default::default() };
+        AddPartitionsToTxnRequest { transactions: vec![transaction], ..Default::default() }
+    };
+    asker.each(all, add).await;
+    asker
+        .each(all, |_| AddOffsetsToTxnRequest {
+            transactional_id: ID.into(),
+            group_id: GROUP.into(),
+            ..Default::default()
+        })
+        .await;
+    asker.each(all, |_| EndTxnRequest { transactional_id: ID.into(), ..Default::default() }).await;
+    let topics = vec![TxnOffsetCommitRequestTopic {
+        name: TOPIC.into(),
+        partitions: vec![Default::default()],
+        ..Default::default()
+    }];
+    let commit =
+        TxnOffsetCommitRequest { transactional_id: ID.into(), group_id: GROUP.into(), topics, ..Default::default() };
+    asker.each(all, |_| commit.clone()).await;
+    let topics =
+        vec![WritableTxnMarkerTopic { name: TOPIC.into(), partition_indexes: vec![0, 7], ..Default::default() }];
+    let marker = WritableTxnMarker { producer_id: 99, topics, ..Default::default() };
+    asker.each(all, |_| WriteTxnMarkersRequest { markers: vec![marker.clone()], ..Default::default() }).await;
+    asker.each(all, |_| DescribeTransactionsRequest { transactional_ids: vec![ID.into()], ..Default::default() }).await;
+    asker.each(all, |_| ListTransactionsRequest::default()).await;
 }

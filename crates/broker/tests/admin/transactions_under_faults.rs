@@ -178,7 +178,7 @@ async fn read(cluster: &Cluster, expected: usize) -> BTreeSet<String> {
 #[test]
 fn transactions_are_whole_while_brokers_fail() {
     for (seed, epoch_each) in [(41, false), (42, true)] {
-        run_release(seed, Release::current().with_transactions(), |cluster| async move {
+        run_release(seed, Release::current(), |cluster| async move {
             let topic = CreatableTopic {
                 name: TOPIC.into(),
                 num_partitions: PARTITIONS,

@@ -36,7 +36,7 @@ use protocol::{ApiKey, Bytes, Request, Str, Timestamp, Uuid};
 use world::ProcessFault;
 
 use super::cluster::{Cluster, TOPIC, run};
-use super::groups;
+use super::{groups, transactions};
 
 /// Sends requests in every version, and records which ones it has sent.
 pub struct Asker<'a> {
@@ -88,6 +88,7 @@ fn every_api_is_answered_in_every_version() {
         }
         let mut asker = Asker { cluster: &cluster, asked: BTreeSet::new() };
         groups::ask(&mut asker, id).await;
+        transactions::ask(&mut asker).await;
         // Broker 3 is down and gets a replica, so that some replicas are offline and some are being added.
         cluster.world.apply(ProcessFault::Kill(cluster.hosts[2]));
         cluster.until(async || cluster.metadata(1).await.brokers.len() == 2).await;

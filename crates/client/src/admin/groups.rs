@@ -4,17 +4,17 @@ use std::collections::BTreeMap;
 
 use protocol::messages::consumer_group_describe_response::DescribedGroup as ConsumerGroup;
 use protocol::messages::describe_groups_response::DescribedGroup as ClassicGroup;
-use protocol::messages::offset_fetch_request::OffsetFetchRequestGroup;
+use protocol::messages::offset_commit_request::{OffsetCommitRequestPartition, OffsetCommitRequestTopic};
+use protocol::messages::offset_fetch_request::{OffsetFetchRequestGroup, OffsetFetchRequestTopics};
 use protocol::messages::{
-    ConsumerGroupDescribeRequest, DescribeGroupsRequest, FindCoordinatorRequest, OffsetFetchRequest,
+    ConsumerGroupDescribeRequest, DescribeGroupsRequest, OffsetCommitRequest, OffsetFetchRequest,
 };
-use protocol::{ErrorCode, LeaderEpoch, Offset, Request, Str, TopicPartition};
-use transport::client::Channel;
+use protocol::{ErrorCode, LeaderEpoch, Offset, Request, TopicPartition};
 
 use super::{Admin, AdminError, Attempts, refusal, worth_another};
-use crate::metadata::address;
+use crate::cluster::Coordinated;
 
-/// The last version of OffsetFetch in which topics have names.
+/// The last version of OffsetFetch and OffsetCommit in which topics have names.
 const NAMES_TOPICS: i16 = 9;
 
 impl Admin {
@@ -23,7 +23,40 @@ impl Admin {
         &self,
         group: &str,
     ) -> Result<BTreeMap<TopicPartition, (Offset, LeaderEpoch)>, AdminError> {
-        let asked = OffsetFetchRequestGroup { group_id: group.into(), topics: None, ..Default::default() };
+        self.stable_offsets(group, None).await
+    }
+
+    /// The committed offset of one partition, once no open transaction has one for it.
+    pub async fn group_offset(&self, group: &str, partition: &TopicPartition) -> Result<Option<Offset>, AdminError> {
+        let (name, partition_indexes) = (partition.topic.clone(), vec![partition.partition]);
+        let topic = OffsetFetchRequestTopics { name, partition_indexes, ..Default::default() };
+        let found = self.stable_offsets(group, Some(vec![topic])).await?;
+        Ok(found.get(partition).map(|(offset, _)| *offset).filter(|offset| !offset.is_none()))
+    }
+
+    /// Commits an offset for a group without members.
+    pub async fn set_group_offset(
+        &self,
+        group: &str,
+        partition: &TopicPartition,
+        offset: Offset,
+    ) -> Result<(), AdminError> {
+        let (partition_index, committed_offset) = (partition.partition, offset.0);
+        let partitions = vec![OffsetCommitRequestPartition { partition_index, committed_offset, ..Default::default() }];
+        let topics = vec![OffsetCommitRequestTopic { name: partition.topic.clone(), partitions, ..Default::default() }];
+        let request = OffsetCommitRequest { group_id: group.into(), topics, ..Default::default() };
+        let code = |response: &protocol::messages::OffsetCommitResponse| {
+            response.topics.iter().flat_map(|topic| &topic.partitions).next().map_or(-1, |it| it.error_code)
+        };
+        self.ask_coordinator(group, &request, NAMES_TOPICS, code).await.map(drop)
+    }
+
+    async fn stable_offsets(
+        &self,
+        group: &str,
+        topics: Option<Vec<OffsetFetchRequestTopics>>,
+    ) -> Result<BTreeMap<TopicPartition, (Offset, LeaderEpoch)>, AdminError> {
+        let asked = OffsetFetchRequestGroup { group_id: group.into(), topics, ..Default::default() };
         let request = OffsetFetchRequest { groups: vec![asked], require_stable: true, ..Default::default() };
         let response = self
             .ask_coordinator(group, &request, NAMES_TOPICS, |response| {
@@ -76,7 +109,8 @@ impl Admin {
         let mut attempts = Attempts::new(self);
         loop {
             let attempt = async {
-                let channel = self.coordinator(group).await?;
+                let channel =
+                    self.cluster.coordinator(Coordinated::Group, group).await.map_err(|error| error.to_string())?;
                 let connection = channel.connection().await.map_err(|error| error.to_string())?;
                 let version = connection.version(R::KEY).map_err(|error| error.to_string())?;
                 connection.send_version(request, version.min(newest)).await.map_err(|error| error.to_string())
@@ -90,20 +124,6 @@ impl Admin {
                 Err(why) => why,
             };
             attempts.again(why).await?;
-        }
-    }
-
-    /// A connection to the coordinator of a group. `Err` says why there is none now.
-    async fn coordinator(&self, group: &str) -> Result<Channel, String> {
-        let request = FindCoordinatorRequest { coordinator_keys: vec![Str::from(group)], ..Default::default() };
-        let response = self.cluster.ask_anybody(&request).await.map_err(|error| error.to_string())?;
-        let found = response.coordinators.first().ok_or("no coordinator is named")?;
-        match ErrorCode::from_code(found.error_code) {
-            ErrorCode::None => {
-                let (env, options) = (self.cluster.env(), self.cluster.config().channel_options());
-                Ok(Channel::new(env, address(&found.host, found.port), options))
-            }
-            error => Err(error.to_string()),
         }
     }
 }

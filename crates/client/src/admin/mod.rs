@@ -276,6 +276,7 @@ impl Admin {
             ..ListOffsetsPartition::default()
         };
         let request = |asked: &[(TopicPartition, OffsetSpec)]| ListOffsetsRequest {
+            isolation_level: self.cluster.config().isolation_level.code(),
             replica_id: NodeId::NONE.0,
             topics: by_topic(asked)
                 .map(|(name, asked)| ListOffsetsTopic {

@@ -45,10 +45,10 @@ impl Consumer {
         };
         let partition_max_bytes = config.max_partition_fetch_bytes;
         for partition in &partitions {
-            let Some(Position::At { offset, epoch }) = self.partitions.get(partition).map(|assigned| assigned.position)
-            else {
-                continue;
-            };
+            let Some(assigned) = self.partitions.get(partition) else { continue };
+            let Position::At { offset, epoch } = assigned.position else { continue };
+            // Only the leader can tell that the log diverges. A follower may just be behind.
+            let epoch = if assigned.follower.is_some() { LeaderEpoch::NONE } else { epoch };
             let leader_epoch =
                 metadata.leader(&partition.topic, partition.partition).map_or(LeaderEpoch::NONE, |(_, epoch)| epoch);
             let asked = FetchPartition {
@@ -117,6 +117,9 @@ impl Consumer {
         let Position::At { offset: from, epoch } = assigned.position else { return };
         let error = ErrorCode::from_code(answer.error_code);
         if !error.is_ok() {
+            if assigned.follower.is_some() {
+                return self.rest(&partition);
+            }
             let leader = NodeId(answer.current_leader.leader_id);
             let leader_epoch = LeaderEpoch(answer.current_leader.leader_epoch);
             let endpoint = endpoints.get(&leader).cloned();
@@ -126,6 +129,16 @@ impl Consumer {
             return self.refused(partition, error, from);
         }
         assigned.failures = 0;
+        if answer.preferred_read_replica >= 0 {
+            probe::sometimes!("consumer_sent_to_follower");
+            let (node, config) = (NodeId(answer.preferred_read_replica), self.cluster.config());
+            if self.cluster.metadata().brokers.contains_key(&node) {
+                assigned.follower = Some((node, self.cluster.env().mono() + config.metadata_max_age));
+            } else {
+                self.all_failed(&[partition]);
+            }
+            return;
+        }
         assigned.high_watermark = Offset(answer.high_watermark);
         let diverging = &answer.diverging_epoch;
         if diverging.end_offset >= 0 {

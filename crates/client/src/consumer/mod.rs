@@ -293,7 +293,7 @@ impl Consumer {
         let mut wake_at = Monotonic::NEVER;
         let mut fetches: BTreeMap<NodeId, Vec<TopicPartition>> = BTreeMap::new();
         let mut lists: BTreeMap<NodeId, Vec<TopicPartition>> = BTreeMap::new();
-        for (partition, assigned) in &self.partitions {
+        for (partition, assigned) in &mut self.partitions {
             if assigned.asked.is_some() || assigned.buffered > 0 || assigned.position == Position::Nowhere {
                 continue;
             }
@@ -305,11 +305,13 @@ impl Consumer {
                 self.refresh.wanted = true;
                 continue;
             };
-            if self.busy.contains(&leader) {
+            assigned.follower.take_if(|(node, until)| *until <= now || !metadata.brokers.contains_key(node));
+            let node = assigned.follower.map_or(leader, |(node, _)| node);
+            if self.busy.contains(&node) {
                 continue;
             }
             let kind = if matches!(assigned.position, Position::At { .. }) { &mut fetches } else { &mut lists };
-            kind.entry(leader).or_default().push(partition.clone());
+            kind.entry(node).or_default().push(partition.clone());
         }
         for (node, partitions) in lists {
             self.list(node, partitions, &metadata);
@@ -366,12 +368,13 @@ impl Consumer {
         asked.partitions
     }
 
-    /// Delays the next request for this partition.
+    /// Delays the next request for this partition, which goes to its leader.
     fn rest(&mut self, partition: &TopicPartition) {
         let (now, backoff) = (self.now(), self.cluster.config().backoff());
         self.counters.failures += 1;
         if let Some(assigned) = self.partitions.get_mut(partition) {
             assigned.failures += 1;
+            assigned.follower = None;
             assigned.not_before = now + backoff.after(assigned.failures, &mut self.random);
         }
     }

@@ -1,6 +1,6 @@
 //! The position of a consumer in a partition.
 
-use protocol::{LeaderEpoch, Monotonic, Offset};
+use protocol::{LeaderEpoch, Monotonic, NodeId, Offset};
 
 /// The timestamp that stands for the end of the log.
 pub(crate) const LATEST: i64 = -1;
@@ -40,6 +40,8 @@ pub(super) struct Assigned {
     pub(super) high_watermark: Offset,
     /// The request in flight that includes this partition.
     pub(super) asked: Option<u64>,
+    /// The follower to which the leader has sent this consumer (KIP-392), and until when that holds.
+    pub(super) follower: Option<(NodeId, Monotonic)>,
     /// Events that have not been taken.
     pub(super) buffered: usize,
     /// The number of consecutive failures.
@@ -59,6 +61,7 @@ impl Assigned {
             position,
             high_watermark: Offset::NONE,
             asked: None,
+            follower: None,
             buffered: 0,
             failures: 0,
             not_before: Monotonic::default(),

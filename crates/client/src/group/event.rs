@@ -1,6 +1,6 @@
 //! What a member of a group tells its user.
 
-use protocol::{ErrorCode, Monotonic, Offset, TopicPartition};
+use protocol::{ErrorCode, Monotonic, Offset, Str, TopicPartition};
 
 use crate::consumer::ConsumerEvent;
 
@@ -64,4 +64,24 @@ pub enum CommitOutcome {
     Refused(ErrorCode),
     /// The group may have these offsets, or get them later.
     Unknown,
+}
+
+/// The member in whose name a transaction commits offsets. The group refuses them if it has gone on without it (KIP-447).
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub struct Membership {
+    /// `group.id`.
+    pub group: Str,
+    /// The member's id.
+    pub member: Str,
+    /// `group.instance.id`.
+    pub instance: Option<Str>,
+    /// The generation of a classic group, or the member's epoch.
+    pub epoch: i32,
+}
+
+impl Membership {
+    /// For the offsets of a group without members.
+    pub fn none(group: impl Into<Str>) -> Self {
+        Self { group: group.into(), member: Str::EMPTY, instance: None, epoch: -1 }
+    }
 }

@@ -44,7 +44,7 @@ use crate::config::{Assignor, ClientConfig, GroupProtocol};
 use crate::consumer::{Consumer, ConsumerEvent};
 use crate::metadata::Metadata;
 use assignor::Subscriber;
-pub use event::{Commit, CommitOutcome, GroupEvent};
+pub use event::{Commit, CommitOutcome, GroupEvent, Membership};
 
 /// The answer to a request.
 type Answer<T> = Result<T, RpcError>;
@@ -258,6 +258,17 @@ impl GroupConsumer {
     /// is certainly in its group for `session.timeout.ms` from then on.
     pub fn heard(&self) -> Monotonic {
         self.heard
+    }
+
+    /// The membership for offsets in a transaction. `None` while the member joins, and while the user has not taken all
+    /// events, since one of them may take a partition away.
+    pub fn membership(&self) -> Option<Membership> {
+        (self.phase == Phase::Member && self.epoch != NONE && self.ready.is_empty()).then(|| Membership {
+            group: self.config().group_id.clone(),
+            member: self.id.clone(),
+            instance: self.config().group_instance_id.clone(),
+            epoch: self.epoch,
+        })
     }
 
     /// The connections and the metadata of this member.

@@ -10,6 +10,7 @@ use rand::RngExt;
 use rand_chacha::ChaCha8Rng;
 use runtime::lock;
 
+use super::numbers::Numbers;
 use super::outcome::{Completion, SendError};
 use super::partition::{PartitionQueue, PendingBatch};
 use super::record::ProducerRecord;
@@ -79,6 +80,10 @@ pub(super) struct Accumulator {
     /// Whether any handle is left.
     pub(super) open: bool,
     pub(super) counters: ProducerCounters,
+    /// The id and epoch of a transactional producer.
+    pub(super) transactional: Option<(i64, i16)>,
+    /// Why a record of that epoch has failed. Then no further record is sent.
+    pub(super) failure: Option<SendError>,
 }
 
 /// Calls `f` with the accumulator that callers and sender share.
@@ -100,7 +105,16 @@ impl Accumulator {
             woken: false,
             open: true,
             counters: ProducerCounters::default(),
+            transactional: None,
+            failure: None,
         }
+    }
+
+    /// Numbers all further batches from 0 in this epoch, as parts of transactions.
+    pub(super) fn begin_epoch(&mut self, producer: (i64, i16)) {
+        assert_eq!(self.pending, 0, "records of the last epoch have no outcome");
+        (self.transactional, self.failure) = (Some(producer), None);
+        self.partitions.iter_mut().for_each(|queue| queue.numbers = Numbers::in_epoch(producer));
     }
 
     /// Takes a record. Returns whether the sender must be woken.
@@ -158,10 +172,11 @@ impl Accumulator {
         }
         if queue.open.is_none() {
             self.active.insert(slot);
+            let builder = BatchBuilder::new(self.config.compression);
             queue.open = Some(PendingBatch {
                 number: self.next_number,
                 numbered: None,
-                builder: Some(BatchBuilder::new(self.config.compression)),
+                builder: Some(if self.transactional.is_some() { builder.transactional() } else { builder }),
                 built: None,
                 completions: Vec::new(),
                 since: now.mono,
@@ -192,7 +207,8 @@ impl Accumulator {
     fn slot(&mut self, topic: &str, partition: i32) -> usize {
         let queue = self.topics.get_mut(topic).expect("records are placed in known topics");
         *queue.slots.entry(partition).or_insert_with(|| {
-            self.partitions.push(PartitionQueue::new(topic, partition));
+            let numbers = self.transactional.map_or_else(Numbers::new, Numbers::in_epoch);
+            self.partitions.push(PartitionQueue { numbers, ..PartitionQueue::new(topic, partition) });
             self.partitions.len() - 1
         })
     }

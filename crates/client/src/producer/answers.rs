@@ -77,6 +77,9 @@ impl Sender {
         sent.batch.last_error = Some(SendError::Code(code));
         match code {
             ErrorCode::OutOfOrderSequenceNumber | ErrorCode::UnknownProducerId if sent.batch.numbered.is_some() => {
+                if sent.oldest && self.cluster.config().transactional_id.is_some() {
+                    return self.give_up(sent);
+                }
                 if sent.oldest {
                     with(&self.shared, |accumulator| accumulator.partitions[sent.slot].numbers.refuse());
                 }
@@ -170,6 +173,11 @@ impl Sender {
 
     fn tell(&mut self, to: Completion, mut delivered: Delivered) {
         with(&self.shared, |accumulator| {
+            if let Outcome::Failed { error } | Outcome::Unknown { error } = &delivered.outcome
+                && accumulator.transactional.is_some()
+            {
+                accumulator.failure.get_or_insert_with(|| error.clone());
+            }
             let counters = &mut accumulator.counters;
             match &delivered.outcome {
                 Outcome::Ok { .. } => counters.ok += 1,

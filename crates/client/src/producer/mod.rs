@@ -111,6 +111,16 @@ impl Producer {
         let _gone = receiver.await;
     }
 
+    /// Sends all further records in transactions of this id and epoch. Every record so far must have an outcome.
+    pub(crate) fn begin_epoch(&self, producer: (i64, i16)) {
+        with(&self.0.shared, |accumulator| accumulator.begin_epoch(producer));
+    }
+
+    /// Why a record of the present epoch has failed.
+    pub(crate) fn failure(&self) -> Option<SendError> {
+        with(&self.0.shared, |accumulator| accumulator.failure.clone())
+    }
+
     /// The number of records without an outcome.
     pub fn pending(&self) -> usize {
         with(&self.0.shared, |accumulator| accumulator.pending)

@@ -12,6 +12,8 @@
 //! be written later. So no further batch gets a number until all numbered ones have an outcome. Then a new epoch begins
 //! with number 0, and brokers refuse what is still on its way from the old one. Each partition has epochs of its own,
 //! because brokers keep the state of producers by partition.
+//!
+//! A transactional producer begins no epoch by itself: after a failure it sends nothing until it has aborted.
 
 use std::collections::VecDeque;
 
@@ -62,6 +64,11 @@ pub(super) struct Numbers {
 impl Numbers {
     pub(super) const fn new() -> Self {
         Self { next: None, window: VecDeque::new(), begun: false, course: Course::Straight }
+    }
+
+    /// The numbers in an epoch that the coordinator of transactions has given.
+    pub(super) fn in_epoch((id, epoch): (i64, i16)) -> Self {
+        Self { next: Some(Number { id, epoch, sequence: 0 }), ..Self::new() }
     }
 
     /// Whether the next batch may be sent, which has a number already or needs one.

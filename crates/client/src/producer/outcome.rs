@@ -158,6 +158,10 @@ pub(super) const fn proves_absence(code: ErrorCode, acks: Acks) -> bool {
         | E::OutOfOrderSequenceNumber
         | E::UnknownProducerId
         | E::InvalidProducerEpoch
+        | E::InvalidTxnState
+        | E::InvalidProducerIdMapping
+        | E::ConcurrentTransactions
+        | E::TransactionAbortable
         | E::PolicyViolation => true,
         _ => false,
     }

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};
+use std::time::Duration;
 
 use protocol::messages::produce_request::{PartitionProduceData, TopicProduceData};
 use protocol::messages::{ProduceRequest, ProduceResponse};
@@ -207,6 +208,10 @@ impl Sender {
                 let before = look.ended.len();
                 look.ended.extend(queue.expire(now, config.delivery_timeout));
                 look.ended.extend(queue.begin_anew());
+                // After a gap in a transaction, its other records are in vain.
+                if accumulator.transactional.is_some() && (accumulator.failure.is_some() || look.ended.len() > before) {
+                    look.ended.extend(queue.expire(Monotonic::NEVER, Duration::ZERO));
+                }
                 if look.ended.len() > before {
                     look.ended[before..].iter().for_each(|batch| accumulator.ended(batch));
                 }
@@ -230,7 +235,11 @@ impl Sender {
                 if busy >= config.max_in_flight_requests_per_connection || !queue.may_send(leader, rules) {
                     continue;
                 }
-                let id = if rules.idempotent { self.identity.other_than(queue.numbers.spent()) } else { None };
+                let id = match accumulator.transactional {
+                    Some((id, _)) => Some(id),
+                    None if rules.idempotent => self.identity.other_than(queue.numbers.spent()),
+                    None => None,
+                };
                 if rules.idempotent && id.is_none() {
                     continue;
                 }
@@ -267,6 +276,7 @@ impl Sender {
         let cluster = self.cluster.clone();
         let config = cluster.config();
         let mut request = ProduceRequest {
+            transactional_id: config.transactional_id.clone(),
             acks: config.acks.code(),
             timeout_ms: config.request_timeout.as_millis() as i32,
             ..ProduceRequest::default()

@@ -41,7 +41,9 @@ pub fn check_classic(core: &mut Core, group: &mut Group, request: &OffsetCommitR
 pub fn check_classic_in_transaction(group: &Group, request: &OffsetCommitRequest) -> Result<(), ErrorCode> {
     let (id, instance) = (&request.member_id, request.group_instance_id.as_ref());
     let generation = request.generation_id_or_member_epoch;
-    if generation < 0 && (group.phase == Phase::Empty || id.is_empty() && instance.is_none()) {
+    if generation < 0 && (group.phase == Phase::Empty || id.is_empty() && instance.is_none())
+        || probe::planted!(zombie_txn_offsets)
+    {
         return Ok(());
     }
     group.check_member(id, instance)?;

@@ -38,7 +38,7 @@ pub fn fetch(core: &Core, request: &OffsetFetchRequestGroup, require_stable: boo
 }
 
 fn one(core: &Core, key: &OffsetKey, topic_id: Uuid, require_stable: bool) -> OffsetFetchResponsePartitions {
-    if require_stable && core.state.is_undecided(key) {
+    if require_stable && core.state.is_undecided(key) && !probe::planted!(unstable_offsets_served) {
         probe::sometimes!("unstable_offset");
         return OffsetFetchResponsePartitions {
             error_code: ErrorCode::UnstableOffsetCommit.code(),

@@ -39,10 +39,18 @@ pub fn add(core: &mut Core, token: Token, request: &AddPartitionsToTxnTransactio
     core.reply(token, Response::Add(response));
 }
 
+/// The open transaction to which the request adds a partition. Its last record need not be committed: the leaders of several
+/// partitions ask at the same time, and each response waits for a record of its own.
+pub fn growing<'a>(core: &'a Core, request: &AddPartitionsToTxnTransaction) -> Option<&'a Transaction> {
+    let open = core.table.newest(&request.transactional_id).filter(|it| it.phase == Phase::Ongoing)?;
+    let grows = partitions(request).any(|partition| !open.partitions.contains(&partition));
+    (grows && check_producer(open, request).is_ok()).then_some(open)
+}
+
 fn join(core: &mut Core, request: &AddPartitionsToTxnTransaction, epoch_each: bool) -> Result<(), ErrorCode> {
     let transaction = match core.table.find(&request.transactional_id) {
         Found::Unknown => return Err(ErrorCode::InvalidProducerIdMapping),
-        Found::Changing => return Err(ErrorCode::ConcurrentTransactions),
+        Found::Changing => growing(core, request).ok_or(ErrorCode::ConcurrentTransactions)?,
         Found::Settled(transaction) => transaction,
     };
     check_producer(transaction, request)?;
@@ -53,6 +61,11 @@ fn join(core: &mut Core, request: &AddPartitionsToTxnTransaction, epoch_each: bo
     let mut next = transaction.clone();
     if !is_open {
         next.started = core.now.wall.0;
+    }
+    if probe::planted!(add_to_committed_state)
+        && let Some(committed) = core.table.committed(&request.transactional_id)
+    {
+        next.partitions.clone_from(&committed.partitions);
     }
     next.phase = Phase::Ongoing;
     next.previous_id = next.producer_id;

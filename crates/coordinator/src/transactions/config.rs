@@ -15,6 +15,9 @@ pub struct Config {
     pub expiration_check: Duration,
     /// `request.timeout.ms`: how long a response waits for its commit.
     pub append_timeout: Duration,
+    /// `add.partitions.to.txn.retry.backoff.max.ms`: how long a request waits while its transactional id changes. With 0, the
+    /// default here, it gets CONCURRENT_TRANSACTIONS at once.
+    pub hold: Duration,
     /// How long after a failure markers are sent again, and refused records appended again.
     pub retry_backoff: Duration,
     /// The largest batch that the log takes: `max.message.bytes` of the topic.
@@ -29,6 +32,7 @@ impl Default for Config {
             id_expiration: Duration::from_secs(7 * 86_400),
             expiration_check: Duration::from_secs(3600),
             append_timeout: Duration::from_secs(30),
+            hold: Duration::ZERO,
             retry_backoff: Duration::from_millis(100),
             batch_max: 1_048_588,
         }

@@ -4,6 +4,7 @@ use std::collections::VecDeque;
 use std::sync::Arc;
 
 use metadata::Image;
+use metadata::feature::TRANSACTION_VERSION;
 use protocol::{ErrorCode, Monotonic, Now, Offset, Str};
 
 use super::config::Config;
@@ -45,7 +46,7 @@ impl Core {
 
     /// The level of `transaction.version` of the cluster.
     pub fn level(&self) -> i16 {
-        self.image.features().get("transaction.version").copied().unwrap_or(0)
+        self.image.features().get(TRANSACTION_VERSION).copied().unwrap_or(0)
     }
 
     /// Changes a transactional id, or removes it, and adds the record to the operation.
@@ -66,7 +67,12 @@ impl Core {
     /// Sends a response when what the operation has written is committed. Without a record it is sent at once, because
     /// requests see committed states only.
     pub fn reply(&mut self, token: Token, response: Response) {
-        if self.journal.has_written() {
+        let is_early = match response {
+            Response::Add(_) => probe::planted!(txn_start_in_memory),
+            Response::End(_) => probe::planted!(end_answered_early),
+            _ => false,
+        };
+        if self.journal.has_written() && !is_early {
             self.journal.reply(token, response);
         } else {
             self.journal.reply_now(token, response);

@@ -3,14 +3,17 @@
 use std::sync::Arc;
 
 use metadata::Image;
-use protocol::{ErrorCode, LeaderEpoch, Monotonic, Now, Offset};
+use protocol::{ErrorCode, LeaderEpoch, Monotonic, Now, Offset, Str};
 
 use super::config::Config;
 use super::core::Core;
 use super::event::{Effects, Event, View};
+use super::held::Held;
 use super::load::{LoadError, load};
 use super::markers::Markers;
+use super::record::Phase;
 use super::request::{Request, Response};
+use super::table::Found;
 use super::{add, admin, end, init, upkeep};
 use crate::event::Token;
 
@@ -20,6 +23,8 @@ use crate::event::Token;
 pub struct Coordinator {
     core: Core,
     markers: Markers,
+    held: Held,
+    open: upkeep::Open,
     phase: Serving,
     /// When transactions are next checked for their time-out.
     timeouts_at: Monotonic,
@@ -42,6 +47,8 @@ impl Coordinator {
         Self {
             core: Core::new(config, image, now),
             markers: Markers::new(),
+            held: Held::default(),
+            open: upkeep::Open::default(),
             phase: Serving::Loading,
             timeouts_at: now.mono,
             expiry_at: now.mono,
@@ -53,7 +60,7 @@ impl Coordinator {
         self.core.now = now;
         let mut result = Ok(());
         match event {
-            Event::Request { token, request } => self.request(token, *request),
+            Event::Request { token, request } => self.request(token, *request, now.mono + self.core.config.hold),
             _ if self.phase == Serving::Ended => {}
             Event::Load { batches } => {
                 result = batches.iter().try_for_each(|batch| load(&mut self.core.table, batch));
@@ -72,6 +79,7 @@ impl Coordinator {
                 self.core.refuse_all(ErrorCode::NotCoordinator);
                 self.markers = Markers::new();
                 self.phase = Serving::Ended;
+                self.release_until(Monotonic::NEVER);
             }
             Event::ProducerId(id) => self.core.spare_id = Some(id),
             Event::MarkersAnswered { flight, response } => self.markers.answered(&mut self.core, flight, response),
@@ -103,8 +111,39 @@ impl Coordinator {
 
     fn committed(&mut self, high_watermark: Offset) {
         for id in self.core.committed(high_watermark) {
-            self.markers.committed(&mut self.core, id);
+            self.markers.committed(&mut self.core, id.clone());
+            self.release(id);
         }
+    }
+
+    /// Takes the requests that wait for an id again.
+    fn release(&mut self, id: Str) {
+        let Some((until, requests)) = self.held.take(id) else { return };
+        for (token, request) in requests {
+            self.request(token, request, until);
+        }
+    }
+
+    /// Answers the requests whose wait ends by then.
+    fn release_until(&mut self, time: Monotonic) {
+        while let Some((_, id)) = self.held.first().filter(|(until, _)| *until <= time) {
+            self.release(id.clone());
+        }
+    }
+
+    /// The id whose change a request has to wait for.
+    fn obstacle(&self, request: &Request) -> Option<Str> {
+        let id = match request {
+            Request::Init(request) => request.transactional_id.as_ref()?,
+            Request::Add { transaction, .. }
+                if !transaction.verify_only && add::growing(&self.core, transaction).is_none() =>
+            {
+                &transaction.transactional_id
+            }
+            Request::End { request, .. } => &request.transactional_id,
+            _ => return None,
+        };
+        matches!(self.core.table.find(id), Found::Changing).then(|| id.clone())
     }
 
     /// Why a request cannot be served, whatever is known of its transactional id.
@@ -126,9 +165,13 @@ impl Coordinator {
         }
     }
 
-    fn request(&mut self, token: Token, request: Request) {
+    /// Serves a request, which may wait until `until`.
+    fn request(&mut self, token: Token, request: Request, until: Monotonic) {
         match self.check(&request) {
-            Ok(()) => self.serve(token, request),
+            Ok(()) => match self.obstacle(&request).filter(|_| self.core.now.mono < until) {
+                Some(id) => self.held.keep(id, until, token, request),
+                None => self.serve(token, request),
+            },
             Err(error) => self.core.reply(token, request.refused(error)),
         }
         self.core.end_operation();
@@ -157,9 +200,10 @@ impl Coordinator {
             return;
         }
         let now = self.core.now.mono;
+        self.release_until(now);
         if self.timeouts_at <= now {
             self.timeouts_at = now + self.core.config.timeout_check;
-            upkeep::end_overdue(&mut self.core);
+            upkeep::end_overdue(&mut self.core, &mut self.open);
         }
         if self.expiry_at <= now {
             self.expiry_at = now + self.core.config.expiration_check;
@@ -176,7 +220,8 @@ impl Coordinator {
     /// When [`Event::Tick`] is due.
     pub fn deadline(&self) -> Option<Monotonic> {
         let upkeep = matches!(self.phase, Serving::In(_)).then(|| self.timeouts_at.min(self.expiry_at));
-        upkeep.into_iter().chain(self.core.deadline()).chain(self.markers.deadline()).min()
+        let held = self.held.first().map(|(until, _)| *until);
+        upkeep.into_iter().chain(held).chain(self.core.deadline()).chain(self.markers.deadline()).min()
     }
 
     pub fn view(&self) -> View {
@@ -193,6 +238,11 @@ impl Coordinator {
     /// The number of transactional ids, for metrics.
     pub fn ids(&self) -> usize {
         self.core.table.len()
+    }
+
+    /// The state of each transactional id, for metrics.
+    pub fn phases(&self) -> impl Iterator<Item = Phase> {
+        self.core.table.all_committed().map(|(_, transaction)| transaction.phase)
     }
 
     /// Checks all invariants, and panics if one does not hold.

@@ -70,7 +70,8 @@ impl Markers {
 
     /// A record about a transactional id was refused. If it said that the transaction is complete, it is written again.
     pub fn refused(&mut self, core: &Core, id: Str) {
-        if core.table.committed(&id).is_some_and(|it| it.phase.is_prepared()) {
+        let states = [core.table.committed(&id), core.table.newest(&id)];
+        if states.iter().all(|state| state.is_some_and(|it| it.phase.is_prepared())) {
             self.open.insert(id.clone(), BTreeSet::new());
             self.fail(core, id, BTreeSet::new());
         }
@@ -85,6 +86,10 @@ impl Markers {
             };
             let queue = match core.image.live_broker(registration.leader) {
                 Some(broker) => self.due.entry(broker.id).or_default(),
+                None if probe::planted!(leaderless_marker_dropped) => {
+                    self.done(&id, &partition);
+                    continue;
+                }
                 None => &mut self.without_leader,
             };
             queue.entry(id.clone()).or_default().insert(partition);
@@ -168,6 +173,9 @@ impl Markers {
             let mut failed = BTreeSet::new();
             for partition in partitions {
                 match results.get(&(producer, partition.clone())).copied().map(ErrorCode::from_code) {
+                    Some(ErrorCode::InvalidProducerEpoch) if probe::planted!(tv2_strict_marker_epoch) => {
+                        failed.insert(partition);
+                    }
                     // With INVALID_PRODUCER_EPOCH the partition has a later epoch of the producer: this transaction is not
                     // open there any more.
                     Some(
@@ -180,6 +188,7 @@ impl Markers {
                     Some(ErrorCode::TransactionCoordinatorFenced) => {
                         self.without_leader.entry(id.clone()).or_default().insert(partition);
                     }
+                    None if probe::planted!(unanswered_marker_done) => self.done(&id, &partition),
                     _ => drop(failed.insert(partition)),
                 }
             }

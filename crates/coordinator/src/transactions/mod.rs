@@ -10,13 +10,14 @@
 //!
 //! The record of a Prepare state decides. Markers leave only when it is committed, and again after each election, so every
 //! partition gets one in the end. A transactional id whose last record is not committed yet, or whose markers are under
-//! way, answers CONCURRENT_TRANSACTIONS, which clients retry. So no response shows what may still be lost.
+//! way, lets requests wait a little, and then answers CONCURRENT_TRANSACTIONS, which clients retry.
+//! So no response shows what may still be lost.
 //!
 //! Imports run downwards:
 //!
 //! 1. `machine`: passes events on
 //! 2. `init`, `add`, `end`, `admin`: the requests; `upkeep`: time-outs and expiry
-//! 3. `markers`: markers on their way to the leaders of partitions
+//! 3. `markers`: markers on their way to the leaders of partitions; `held`: requests that wait for them
 //! 4. `core`: what each of them reads and writes; `load`: the log after an election
 //! 5. `table`: the replicated state
 //! 6. `record`, `event`, `request`, `config`: the types
@@ -29,6 +30,7 @@ pub mod config;
 mod core;
 mod end;
 mod event;
+mod held;
 mod init;
 mod load;
 mod machine;

@@ -1,6 +1,9 @@
 //! What happens without a request: transactions that take too long are aborted, and unused ids are removed.
 
-use protocol::{ErrorCode, Str};
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use protocol::{ErrorCode, Monotonic, Str};
 
 use super::core::Core;
 use super::end::prepare;
@@ -8,11 +11,12 @@ use super::record::{NO_EPOCH, Phase, Transaction};
 
 /// Aborts an open transaction and gives its producer's id a higher epoch, so that the producer can write no more.
 pub fn fence(core: &mut Core, id: &str, before: Transaction) -> Result<(), ErrorCode> {
-    if core.level() >= 2 {
+    let bumps = !probe::planted!(fence_abort_no_bump);
+    if core.level() >= 2 && bumps {
         return prepare(core, id, before, Phase::PrepareAbort).map(|_| ());
     }
     let next = Transaction {
-        producer_epoch: before.producer_epoch.saturating_add(1),
+        producer_epoch: before.producer_epoch.saturating_add(bumps.into()),
         last_epoch: NO_EPOCH,
         previous_id: before.producer_id,
         phase: Phase::PrepareAbort,
@@ -24,13 +28,24 @@ pub fn fence(core: &mut Core, id: &str, before: Transaction) -> Result<(), Error
     Ok(())
 }
 
-/// Aborts the transactions that have been open for longer than their time-out.
-pub fn end_overdue(core: &mut Core) {
-    let now = core.now.wall.0;
-    let is_overdue =
-        |it: &Transaction| it.phase == Phase::Ongoing && it.started.saturating_add(it.timeout_ms.into()) < now;
-    let overdue = core.table.settled().filter(|(_, transaction)| is_overdue(transaction));
-    for (id, transaction) in overdue.map(|(id, it)| (id.clone(), it.clone())).collect::<Vec<_>>() {
+/// The transactions that were open at the last check: the epoch and start of each, and the first check that found it.
+pub type Open = BTreeMap<Str, ((i16, i64), Monotonic)>;
+
+/// Aborts the transactions that have been open for longer than their time-out, by the wall clock or by the monotonic one. So a
+/// transaction also ends if the clock that stamped its start was ahead.
+pub fn end_overdue(core: &mut Core, open: &mut Open) {
+    let (now, before, mut overdue) = (core.now, std::mem::take(open), Vec::new());
+    for (id, it) in core.table.settled().filter(|(_, it)| it.phase == Phase::Ongoing) {
+        let which = (it.producer_epoch, it.started);
+        let seen = before.get(id).filter(|(known, _)| *known == which).map_or(now.mono, |(_, seen)| *seen);
+        open.insert(id.clone(), (which, seen));
+        let timeout = Duration::from_millis(it.timeout_ms.unsigned_abs().into());
+        if it.started.saturating_add(it.timeout_ms.into()) < now.wall.0 || seen + timeout < now.mono {
+            overdue.push((id.clone(), it.clone()));
+        }
+    }
+    for (id, transaction) in overdue {
+        probe::sometimes!("transaction_timed_out");
         // Without a new id for its producer it is tried again at the next check.
         let _ = fence(core, &id, transaction);
         core.end_operation();

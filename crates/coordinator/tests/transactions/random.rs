@@ -148,7 +148,10 @@ impl World {
         let is_uncommitted =
             records(&self.host, self.host.high_watermark).get(id).map(Vec::len) != newest.get(id).map(Vec::len);
         let token = self.host.send(request);
-        if is_uncommitted {
+        // A further partition joins an open transaction at once, and its response waits for its own record.
+        let is_open = newest.get(id).and_then(|all| all.last()?.as_ref()).is_some_and(|it| it.phase == Phase::Ongoing);
+        let joins = kind == Kind::Add && is_open && (self.host.refuses || !self.host.replies.contains_key(&token));
+        if is_uncommitted && !joins {
             let (errors, _) = outcome(&self.host.replies[&token]);
             // A request that names no partition, or another producer, is refused anyway.
             let is_refused = match kind {

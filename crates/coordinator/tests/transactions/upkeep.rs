@@ -2,11 +2,11 @@
 
 use std::time::Duration;
 
-use coordinator::transactions::{Event, Request, Response};
+use coordinator::transactions::{Config, Event, Request, Response};
 use protocol::batch::{AnyBatch, BatchBuilder, Codec};
 use protocol::{Bytes, ErrorCode, Offset};
 
-use crate::host::{Host, NEW, end, init, outcome, transaction};
+use crate::host::{Host, NEW, end, image, init, outcome, transaction};
 
 #[test]
 fn a_transaction_that_takes_too_long_is_aborted() {
@@ -140,4 +140,40 @@ fn a_log_that_cannot_be_read_has_no_coordinator() {
         })
         .collect();
     assert_eq!(errors, [ErrorCode::CoordinatorLoadInProgress, ErrorCode::NotCoordinator].map(ErrorCode::code));
+}
+
+#[test]
+fn a_clock_that_was_set_back_does_not_keep_a_transaction_open() {
+    let mut host = Host::new(2);
+    let producer = host.init("t", NEW).expect("a new id");
+    host.add("t", producer, &[("a", 0)]).expect("an open transaction");
+    host.now.wall.0 -= 3_600_000;
+    host.pass(Duration::from_secs(59));
+    assert_eq!(host.state("t").0, "Ongoing");
+    host.pass(Duration::from_secs(22));
+    assert_eq!(host.state("t").0, "CompleteAbort");
+}
+
+#[test]
+fn the_next_transaction_waits_for_the_markers_of_the_last_one() {
+    const HOLD: Duration = Duration::from_millis(100);
+    let answer = |then: fn(&mut Host)| {
+        let mut host = Host::with(Config { hold: HOLD, ..Config::default() }, image(2, &[("a", 1)]));
+        let producer = host.init("t", NEW).expect("a new id");
+        host.add("t", producer, &[("a", 0)]).expect("an open transaction");
+        host.marks = false;
+        let next = host.end_with_epoch("t", producer, true).expect("a decision");
+        let token = host.send(Request::Add { transaction: transaction("t", next, &[("a", 0)]), epoch_each: true });
+        assert!(!host.replies.contains_key(&token));
+        then(&mut host);
+        host.run();
+        outcome(&host.answer(token)).0
+    };
+    let marked = |host: &mut Host| {
+        let sent = host.sent.remove(0);
+        host.answer_markers(&sent, |_, _| ErrorCode::None);
+    };
+    assert_eq!(answer(marked), [ErrorCode::None]);
+    assert_eq!(answer(|host| host.pass(HOLD)), [ErrorCode::ConcurrentTransactions]);
+    assert_eq!(answer(|host| host.tell(Event::Lost)), [ErrorCode::NotCoordinator]);
 }

@@ -26,11 +26,13 @@ mod setup;
 mod shadow;
 mod tally;
 mod timestamps;
+mod transactions;
 
 pub use crashes::Crashes;
 pub use judgement::{Checker, Judgement, Violation};
 pub use run_end::{CoreEnd, GroupAnswer, GroupEnd, HostDisk, Loss, RunEnd, Stuck, StuckClass};
 pub use setup::{Keep, NodeInfo, Retention, Setup, TopicInfo};
+pub(crate) use transactions::is_of_transactions;
 pub use world::Damage;
 
 #[cfg(test)]
@@ -83,6 +85,15 @@ pub const NAMES: &[(&str, &str)] = &[
     ("C-GRP-LOSS", "at-least-once"),
     ("C-GRP-LIVE", "rebalance-ends"),
     ("C-GRP-FOLD", "coordinator-state"),
+    ("C-TXN-ATOM", "txn-atomic"),
+    ("C-TXN-ISO", "read-committed"),
+    ("C-TXN-LSO", "lso-advances"),
+    ("C-TXN-FENCE", "producer-fenced"),
+    ("C-TXN-MARK", "markers"),
+    ("C-TXN-CYCLE", "no-cycle"),
+    ("C-TXN-V1", "version-1-hole"),
+    ("C-EOS", "exactly-once"),
+    ("C-CMP-TXN", "compaction-keeps-view"),
 ];
 
 /// Every checker, in the order of the report.
@@ -106,6 +117,7 @@ pub fn all(setup: &Setup) -> Vec<Box<dyn Checker>> {
     checkers.push(Box::<progress::Progress>::default());
     checkers.extend(quorum::checkers(setup));
     checkers.extend(groups::checkers(setup));
+    checkers.extend(transactions::checkers());
     checkers
 }
 

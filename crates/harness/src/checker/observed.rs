@@ -125,7 +125,9 @@ impl Checker for NoGapNoStepBack {
             if (low.0..=high.0 + 1).any(|offset| legally_lost(run, partition, Offset(offset), sent_ns)) {
                 continue;
             }
-            if keyed.may_skip(partition, before, read.offset, read.at_ns) {
+            // C-TXN-ISO judges the gaps between transactions.
+            let is_transacted = before < read.offset && run.setup.is_transacted(partition);
+            if is_transacted || keyed.may_skip(partition, before, read.offset, read.at_ns) {
                 continue;
             }
             tally.breach(|| {
@@ -138,7 +140,9 @@ impl Checker for NoGapNoStepBack {
                 violation
             });
         }
-        let whole = |partition: &&TopicPartition| run.setup.compacted(partition).is_none();
+        let whole = |partition: &&TopicPartition| {
+            run.setup.compacted(partition).is_none() && !run.setup.is_transacted(partition)
+        };
         for (partition, read) in run.read_back.partitions.iter().filter(|(partition, _)| whole(partition)) {
             for pair in read.records.windows(2) {
                 tally.judged += 1;

@@ -51,8 +51,9 @@ impl Topics {
         for topic in &mut run.setup.topics {
             topic.name = self.present_name(&topic.name).to_string();
         }
-        let read = std::mem::take(&mut run.read_back.partitions);
-        run.read_back.partitions = read.into_iter().map(|(partition, read)| (now(&partition), read)).collect();
+        for view in [&mut run.read_back.partitions, &mut run.read_back.committed] {
+            *view = std::mem::take(view).into_iter().map(|(partition, read)| (now(&partition), read)).collect();
+        }
         for stuck in &mut run.stuck {
             stuck.partition = stuck.partition.as_ref().map(now);
         }

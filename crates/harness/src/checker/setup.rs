@@ -6,6 +6,8 @@ use std::sync::Arc;
 
 use protocol::{NodeId, TopicPartition};
 
+use crate::topics::name_of;
+
 /// The fault budget of a scenario: what may legally be lost.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Default)]
 pub enum Keep {
@@ -63,6 +65,8 @@ pub struct Setup {
     pub kept: BTreeMap<String, Retention>,
     /// The compacted topics, with `delete.retention.ms`.
     pub compacted: BTreeMap<String, u64>,
+    /// The topics to which loads write in transactions.
+    pub transacted: Vec<String>,
     /// Whether faults set wall clocks wrong.
     pub clocks_lie: bool,
     /// Whether the cluster keeps eligible leader replicas (KIP-966).
@@ -83,6 +87,11 @@ pub struct Retention {
 }
 
 impl Setup {
+    /// Whether a partition may hold transactions. Their markers have offsets and timestamps, but no consumer returns them.
+    pub fn is_transacted(&self, partition: &TopicPartition) -> bool {
+        self.transacted.iter().any(|topic| topic == name_of(&partition.topic))
+    }
+
     pub fn voters(&self) -> usize {
         self.nodes.iter().filter(|node| node.controller).count()
     }

@@ -55,8 +55,10 @@ impl Checker for Timestamps {
                     });
                 }
             }
-            // A log may be compacted between the reading and the question.
-            let is_known = read.incomplete.is_none() && run.setup.compacted(partition).is_none();
+            // A log may be compacted between the reading and the question. A lookup may find a marker.
+            let is_known = read.incomplete.is_none()
+                && run.setup.compacted(partition).is_none()
+                && !run.setup.is_transacted(partition);
             for lookup in read.lookups.iter().filter(|lookup| is_known && !is_too_new(run, partition, lookup)) {
                 tally.judged += 1;
                 let right = answer(read, lookup.asked);

@@ -1,29 +1,29 @@
-//! Loads that use the client library: producers that send by a fixed schedule (open loop), consumers of assigned
-//! partitions, and the consumer that reads everything at the end.
+//! Loads that use the client library: producers that send by a fixed schedule (open loop), and consumers of assigned
+//! partitions.
 //!
 //! The load chooses the partition of a record, by its key or in turn. So every send has a partition even if it fails.
 
-use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use bytes::Bytes;
 use client::{
-    Acks, Admin, AutoOffsetReset, ClientConfig, Consumer, ConsumerEvent, NewTopic, OffsetSpec, Producer,
-    ProducerRecord, SendError, Start, partition_of_key,
+    Acks, Admin, AutoOffsetReset, ClientConfig, Consumer, ConsumerEvent, Delivered, IsolationLevel, NewTopic, Producer,
+    ProducerCounters, ProducerRecord, SendError, Start, partition_of_key,
 };
 use protocol::batch::{Record, RecordHeader};
-use protocol::{Monotonic, Offset, Str, Timestamp, TopicPartition};
+use protocol::{Str, Timestamp, TopicPartition};
 use rand::RngExt;
 use rand_chacha::ChaCha8Rng;
 use runtime::{Address, Env, lock};
 
-use crate::history::{Lookup, PartitionRead, ReadBack, Send, SendOutcome};
+use crate::history::{Send, SendOutcome};
 use crate::run::record::Recorder;
+use crate::run::rhythm::Rhythm;
 use crate::run::schedule::Schedule;
 use crate::run::timers::client_config;
 use crate::run::value;
-use crate::scenario::{Keys, Produce, Scenario, Topic};
+use crate::scenario::{Habits, Keys, Load, Scenario, Topic, Work};
 
 /// The configuration of a client.
 pub fn config(scenario: &Scenario, name: &str, bootstrap: Vec<Address>) -> ClientConfig {
@@ -32,119 +32,234 @@ pub fn config(scenario: &Scenario, name: &str, bootstrap: Vec<Address>) -> Clien
     config
 }
 
-/// One producing client.
-pub struct Producing {
-    /// The index of the load.
-    pub load: u16,
-    /// The number of the client.
-    pub client: u16,
-    pub produce: Produce,
-    /// The number of the topic's partitions.
-    pub partitions: u32,
-    /// Whether the topic's leaders set the timestamps.
-    pub times_of_appends: bool,
-    /// Whether the topic is compacted. Then every record has a key.
-    pub is_compacted: bool,
-    pub config: ClientConfig,
-    /// The random stream of the keys.
-    pub rng: ChaCha8Rng,
-}
-
-/// The producers of a run, which are asked for their counters at the end.
-pub type RunningProducers = Arc<Mutex<Vec<Producer>>>;
-
-impl Producing {
-    /// Sends by the schedule until the loads end. The recorder gets the outcomes.
-    pub async fn run(mut self, env: Env, recorder: Recorder, mut schedule: Schedule, producers: RunningProducers) {
-        let produce = &self.produce;
-        self.config.acks = match produce.acks {
+/// The configuration of a load's client.
+pub fn config_of(load: &Load, mut config: ClientConfig) -> ClientConfig {
+    if let Work::Produce(produce) = &load.work {
+        config.acks = match produce.acks {
             0 => Acks::None,
             1 => Acks::Leader,
             _ => Acks::All,
         };
-        self.config.linger = Duration::from_nanos(produce.linger);
-        self.config.batch_size = usize::try_from(produce.batch).unwrap_or(usize::MAX);
-        self.config.delivery_timeout = Duration::from_nanos(produce.timeout);
-        self.config.max_in_flight_requests_per_connection = usize::try_from(produce.in_flight).unwrap_or(1);
-        self.config.enable_idempotence = produce.idempotent;
-        let times_of_appends = self.times_of_appends;
-        let producer = Producer::with_sink(&env, self.config.clone(), {
-            let recorder = recorder.clone();
-            move |delivered| {
-                if let client::Outcome::Ok { log_append_time, .. } = delivered.outcome
-                    && times_of_appends
-                {
-                    recorder.appended_at(delivered.tag, log_append_time);
-                }
-                let outcome = match &delivered.outcome {
-                    client::Outcome::Ok { offset, topic_id, .. } => {
-                        recorder.taken_by(delivered.tag, *topic_id);
-                        SendOutcome::Ok(*offset)
-                    }
-                    client::Outcome::Failed { error } => SendOutcome::Failed(code(error)),
-                    client::Outcome::Unknown { error } => SendOutcome::Unknown(code(error)),
-                };
-                if let Some(first) = delivered.first_sent {
-                    let connection = delivered.connection.map(|(node, opened)| (node, opened.0));
-                    recorder.sent(delivered.tag, first.0, connection);
-                }
-                recorder.done(delivered.tag, delivered.done.0, outcome);
+        config.linger = Duration::from_nanos(produce.linger);
+        config.batch_size = usize::try_from(produce.batch).unwrap_or(usize::MAX);
+        config.delivery_timeout = Duration::from_nanos(produce.timeout);
+        config.max_in_flight_requests_per_connection = usize::try_from(produce.in_flight).unwrap_or(1);
+        config.enable_idempotence = produce.idempotent;
+    }
+    let habits = &load.habits;
+    config.compression = habits.compression;
+    config.client_rack = habits.rack.as_str().into();
+    config.max_partition_fetch_bytes = i32::try_from(habits.fetch).unwrap_or(i32::MAX);
+    config.epoch_per_transaction = habits.version >= 2;
+    config.enable_auto_commit = !habits.transacts();
+    if habits.reads_committed {
+        config.isolation_level = IsolationLevel::ReadCommitted;
+    }
+    if habits.fetch_wait > 0 {
+        config.fetch_max_wait = Duration::from_nanos(habits.fetch_wait).max(Duration::from_millis(1));
+        config.request_timeout = config.request_timeout.max(config.fetch_max_wait * 2);
+    }
+    if habits.transaction_timeout > 0 {
+        config.transaction_timeout = Duration::from_nanos(habits.transaction_timeout).max(Duration::from_millis(1));
+    }
+    config
+}
+
+/// Makes the records of one client, and notes them in the history.
+#[derive(Clone)]
+pub struct Records {
+    /// The index of the load in the history.
+    pub load: u16,
+    /// The number of the present producer in the history.
+    pub client: u16,
+    pub topic: Str,
+    pub habits: Habits,
+    /// The number of partitions that get records.
+    partitions: u32,
+    /// Whether the topic's leaders set the timestamps.
+    times_of_appends: bool,
+    keys: Keys,
+    tombstones: u32,
+    size: usize,
+    acks: i16,
+    /// The number of records so far.
+    count: u64,
+    /// The random stream of keys and timestamps.
+    rng: ChaCha8Rng,
+}
+
+impl Records {
+    /// The records that a client of `load` writes to `topic`, as the load `index` of the history.
+    pub fn new(index: u16, client: u16, load: &Load, topic: &Topic, rng: ChaCha8Rng) -> Self {
+        let (keys, tombstones, size, acks) = match &load.work {
+            Work::Produce(produce) => (produce.keys, produce.tombstones, produce.pace.record, produce.acks),
+            _ => (Keys::None, 0, SIZE_OF_COPIES, -1),
+        };
+        let used = u32::try_from(load.habits.partitions).ok().filter(|used| *used > 0);
+        Self {
+            load: index,
+            client,
+            topic: Str::from(topic.name.value.as_str()),
+            habits: load.habits.clone(),
+            partitions: topic.partitions.min(used.unwrap_or(u32::MAX)),
+            times_of_appends: topic.config.get("message.timestamp.type").is_some_and(|time| time == "LogAppendTime"),
+            keys: if keys == Keys::None && topic.is_compacted() { Keys::Uniform(KEYS_OF_COMPACTED) } else { keys },
+            tombstones: if topic.is_compacted() { tombstones } else { 0 },
+            size: usize::try_from(size).unwrap_or(value::SIZE_MIN),
+            acks,
+            count: 0,
+            rng,
+        }
+    }
+
+    /// Passes the outcomes of records to the recorder.
+    pub fn sink(&self, recorder: &Recorder) -> Box<dyn FnMut(Delivered) + std::marker::Send> {
+        let (recorder, times_of_appends) = (recorder.clone(), self.times_of_appends);
+        Box::new(move |delivered| {
+            if let client::Outcome::Ok { log_append_time, .. } = delivered.outcome
+                && times_of_appends
+            {
+                recorder.appended_at(delivered.tag, log_append_time);
             }
-        });
-        lock(&producers).push(producer.clone());
-        let topic = Str::from(produce.topic.value.as_str());
+            let outcome = match &delivered.outcome {
+                client::Outcome::Ok { offset, topic_id, .. } => {
+                    recorder.taken_by(delivered.tag, *topic_id);
+                    SendOutcome::Ok(*offset)
+                }
+                client::Outcome::Failed { error } => SendOutcome::Failed(code(error)),
+                client::Outcome::Unknown { error } => SendOutcome::Unknown(code(error)),
+            };
+            if let Some(first) = delivered.first_sent {
+                let connection = delivered.connection.map(|(node, opened)| (node, opened.0));
+                recorder.sent(delivered.tag, first.0, connection);
+            }
+            recorder.done(delivered.tag, delivered.done.0, outcome);
+        })
+    }
+
+    /// The next record, and the id of its send.
+    pub fn next(&mut self, env: &Env, recorder: &Recorder, intended_ns: u64) -> (ProducerRecord, u64) {
+        let key = match self.keys {
+            Keys::None => None,
+            Keys::Seq => Some(self.count * 1_000 + u64::from(self.client)),
+            Keys::Uniform(n) => Some(self.rng.random_range(0..n)),
+        };
         // Clients begin at different partitions, so that they do not use the same one at a time.
-        let mut turn = u32::from(self.client);
-        let mut keys = 0u64;
-        while let Some(intended) = schedule.due(&env, &recorder, self.load).await {
-            let key = match self.produce.keys {
-                Keys::None => self.is_compacted.then(|| self.rng.random_range(0..KEYS_OF_COMPACTED)),
-                Keys::Seq => Some(keys * 1_000 + u64::from(self.client)),
-                Keys::Uniform(n) => Some(self.rng.random_range(0..n)),
-            };
-            keys += 1;
-            let partition = match key {
-                Some(number) => partition_of_key(&self::key(number), self.partitions.cast_signed()),
-                None => (turn % self.partitions).cast_signed(),
-            };
-            turn = turn.wrapping_add(1);
-            let now = env.now();
-            let share = self.produce.tombstones;
-            let is_tombstone = share > 0 && self.is_compacted && self.rng.random_range(0..1_000_000) < share;
-            let size = usize::try_from(self.produce.pace.record).unwrap_or(value::SIZE_MIN);
-            let size = if is_tombstone { value::SIZE_MIN } else { size };
-            let id = recorder.intend(Send {
-                id: 0,
-                load: self.load,
-                client: self.client,
-                partition: TopicPartition::new(topic.clone(), partition),
-                key,
-                is_tombstone,
-                intended_ns: intended,
-                sent_ns: now.mono.0,
-                done_ns: u64::MAX,
-                acks: self.produce.acks,
-                connection: None,
-                size: u32::try_from(size).unwrap_or(u32::MAX),
-                timestamp: if times_of_appends { Timestamp::NONE } else { now.wall },
-                outcome: SendOutcome::Unresolved,
-            });
-            let mut record = ProducerRecord::new(topic.clone(), value::make(id, size)).to(partition);
-            record.timestamp = Some(now.wall);
-            if let Some(number) = key {
-                record = record.keyed(self::key(number));
+        let turn = u64::from(self.client) + self.count / self.habits.burst;
+        self.count += 1;
+        let partition = match key {
+            Some(number) => partition_of_key(&self::key(number), self.partitions.cast_signed()),
+            None => (turn % u64::from(self.partitions)) as i32,
+        };
+        let now = env.now();
+        let timestamp = match self.habits.time_spread / 1_000_000 {
+            0 => now.wall,
+            most => Timestamp(now.wall.0 + self.rng.random_range(0..=most).cast_signed()),
+        };
+        let is_tombstone = self.tombstones > 0 && self.rng.random_range(0..1_000_000) < self.tombstones;
+        let size = if is_tombstone { value::SIZE_MIN } else { self.size };
+        let id = recorder.intend(Send {
+            id: 0,
+            load: self.load,
+            client: self.client,
+            partition: TopicPartition::new(self.topic.clone(), partition),
+            key,
+            is_tombstone,
+            intended_ns,
+            sent_ns: now.mono.0,
+            done_ns: u64::MAX,
+            acks: self.acks,
+            connection: None,
+            size: u32::try_from(size).unwrap_or(u32::MAX),
+            timestamp: if self.times_of_appends { Timestamp::NONE } else { timestamp },
+            outcome: SendOutcome::Unresolved,
+        });
+        let mut record = ProducerRecord::new(self.topic.clone(), value::make(id, size)).to(partition);
+        record.timestamp = Some(timestamp);
+        if let Some(number) = key {
+            record = record.keyed(self::key(number));
+        }
+        if is_tombstone {
+            record.headers = vec![RecordHeader { key: Bytes::from_static(b"id"), value: record.value.take() }];
+        }
+        (record, id)
+    }
+}
+
+/// The producers of a run, which are asked for their counters at the end.
+#[derive(Clone, Default)]
+pub struct RunningProducers(Arc<Mutex<(Vec<Producer>, u64)>>);
+
+impl RunningProducers {
+    /// Keeps a producer, and returns its place.
+    fn add(&self, producer: &Producer) -> usize {
+        let running = &mut lock(&self.0).0;
+        running.push(producer.clone());
+        running.len() - 1
+    }
+
+    /// Counts the requests of a producer that has ended.
+    pub fn ended(&self, counters: ProducerCounters) {
+        lock(&self.0).1 += answered(counters);
+    }
+
+    /// Produce requests that were answered, without repeated ones.
+    pub fn requests(&self) -> u64 {
+        let (running, of_ended) = &*lock(&self.0);
+        of_ended + running.iter().map(|producer| answered(producer.counters())).sum::<u64>()
+    }
+}
+
+const fn answered(counters: ProducerCounters) -> u64 {
+    counters.requests.saturating_sub(counters.retries)
+}
+
+/// One producing client without transactions.
+pub struct Producing {
+    pub records: Records,
+    /// How many clients the load has.
+    pub clients: u16,
+    pub config: ClientConfig,
+}
+
+impl Producing {
+    /// Sends by the schedule until the loads end. The recorder gets the outcomes.
+    pub async fn run(self, env: Env, recorder: Recorder, mut schedule: Schedule, producers: RunningProducers) {
+        let Self { mut records, clients, config } = self;
+        let mut rhythm = Rhythm::new(&env, &records.habits);
+        let mut producer = Producer::with_sink(&env, config.clone(), records.sink(&recorder));
+        let place = producers.add(&producer);
+        while let Some(intended) = schedule.due(&env, &recorder, records.load).await {
+            for _ in 0..records.habits.burst {
+                let (record, id) = records.next(&env, &recorder, intended);
+                if let Err(error) = producer.submit(record, id) {
+                    recorder.done(id, env.mono().0, SendOutcome::Failed(code(&error)));
+                }
             }
-            if is_tombstone {
-                record.headers = vec![RecordHeader { key: Bytes::from_static(b"id"), value: record.value.take() }];
+            if rhythm.keep_silence(&env, || recorder.is_ended()).await {
+                schedule.restart(env.mono().0);
             }
-            if let Err(error) = producer.submit(record, id) {
-                recorder.done(id, now.mono.0, SendOutcome::Failed(code(&error)));
+            // The new producer is a new client in the history, since its records may overtake those of the old one.
+            if rhythm.is_replaced(&env)
+                && let Some(next) = records.client.checked_add(clients)
+            {
+                records.client = next;
+                producer = Producer::with_sink(&env, config.clone(), records.sink(&recorder));
+                let old = std::mem::replace(&mut lock(&producers.0).0[place], producer.clone());
+                let producers = producers.clone();
+                env.spawn_detached("closing a producer", async move {
+                    old.flush().await;
+                    producers.ended(old.counters());
+                });
             }
         }
         // Waits for the sends in flight. The process stays until the run ends it.
         producer.flush().await;
     }
 }
+
+/// The size of the records that a pipeline writes.
+const SIZE_OF_COPIES: u64 = 64;
 
 /// How many keys a load uses in a compacted topic if its scenario names none.
 const KEYS_OF_COMPACTED: u64 = 100;
@@ -179,6 +294,7 @@ pub struct Consuming {
     /// The client's partitions with their indexes in the history.
     pub partitions: Vec<(TopicPartition, u32)>,
     pub config: ClientConfig,
+    pub habits: Habits,
 }
 
 impl Consuming {
@@ -186,12 +302,22 @@ impl Consuming {
     /// counts as a new client in the history from then on. So what it reads again is no step back.
     pub async fn run(self, env: Env, recorder: Recorder) {
         let start = self.partitions.iter().map(|(partition, _)| (partition.clone(), Start::Earliest));
-        let mut consumer = Consumer::new(&env, self.config.clone(), start);
+        let mut consumer = Consumer::new(&env, self.config.clone(), start.clone());
+        let mut rhythm = Rhythm::new(&env, &self.habits);
+        let is_draining =
+            || self.partitions.first().is_none_or(|(partition, _)| recorder.is_draining(&partition.topic));
         let mut client = self.client;
         loop {
             if recorder.is_paused(self.load, self.client) {
                 env.sleep(Duration::from_millis(10)).await;
                 continue;
+            }
+            rhythm.keep_silence(&env, is_draining).await;
+            if rhythm.is_replaced(&env)
+                && !is_draining()
+                && let Some(next) = client.checked_add(self.clients)
+            {
+                (client, consumer) = (next, Consumer::new(&env, self.config.clone(), start.clone()));
             }
             match consumer.next().await {
                 ConsumerEvent::Records { partition, topic_id, records, .. } => {
@@ -245,152 +371,3 @@ pub async fn create_topics(scenario: &Scenario, env: &Env, bootstrap: Vec<Addres
 
 /// The most partitions that one request creates.
 const ASKED_AT_ONCE: i32 = 5_000;
-
-/// Up to this number partitions are asked for one by one, so that a partition without a leader affects no other.
-const ASKED_APART: usize = 64;
-
-/// The first offsets and the ends of partitions, with one request for each. Partitions without an answer are left
-/// out.
-async fn ends(
-    admin: &Admin,
-    partitions: &[TopicPartition],
-    deadline: Monotonic,
-) -> BTreeMap<TopicPartition, (Offset, Offset)> {
-    let ask = async |spec: OffsetSpec| {
-        let all: Vec<_> = partitions.iter().map(|partition| (partition.clone(), spec)).collect();
-        let answers = admin.cluster().env().timeout_at(deadline, admin.list_offsets(&all)).await;
-        answers.ok().and_then(Result::ok).unwrap_or_default()
-    };
-    let (starts, ends) = (ask(OffsetSpec::Earliest).await, ask(OffsetSpec::Latest).await);
-    let both = |(partition, start): (TopicPartition, client::OffsetAnswer)| {
-        let end = ends.get(&partition)?.offset;
-        Some((partition, (start.offset, end)))
-    };
-    starts.into_iter().filter_map(both).collect()
-}
-
-/// After this time without a record, the position of the consumer tells whether it has read everything.
-const QUIET: Duration = Duration::from_secs(1);
-
-/// Reads every partition from its start to its end with a new consumer, for at most `patience`.
-pub async fn read_back(
-    scenario: &Scenario,
-    env: &Env,
-    bootstrap: Vec<Address>,
-    recorder: &Recorder,
-    partitions: &[TopicPartition],
-    patience: Duration,
-) -> ReadBack {
-    let mut back = ReadBack::default();
-    let deadline = env.mono() + patience;
-    let admin = Admin::new(env, config(scenario, "read-back", bootstrap.clone()));
-    let mut known = BTreeMap::new();
-    if partitions.len() > ASKED_APART {
-        known = ends(&admin, partitions, deadline).await;
-    }
-    if known.is_empty() {
-        // The questions may take half of the time in all, so that a partition without a leader leaves time for the
-        // others. The other half is for reading.
-        let part = patience / (2 * u32::try_from(partitions.len()).unwrap_or(u32::MAX / 2)).max(1);
-        for partition in partitions {
-            known.extend(ends(&admin, std::slice::from_ref(partition), env.mono() + part).await);
-        }
-    }
-    for (partition, (start, end)) in known {
-        let incomplete = (start < end).then(|| "was not read".to_owned());
-        back.partitions.insert(partition, PartitionRead { incomplete, ..PartitionRead::new(start, end) });
-    }
-    let wanted: Vec<(TopicPartition, Start)> = back
-        .partitions
-        .iter()
-        .filter(|(_, read)| read.incomplete.is_some())
-        .map(|(partition, read)| (partition.clone(), Start::At(read.start)))
-        .collect();
-    let mut consumer = Consumer::new(env, config(scenario, "read-back", bootstrap), wanted);
-    // The last batches of a compacted log may have no records, and then the consumer reports nothing.
-    let has_gaps = scenario.topics.iter().any(Topic::is_compacted);
-    while back.partitions.values().any(|read| read.incomplete.is_some()) {
-        let until = if has_gaps { deadline.min(env.mono() + QUIET) } else { deadline };
-        let Ok(event) = env.timeout_at(until, consumer.next()).await else {
-            if until == deadline {
-                break;
-            }
-            for (partition, read) in &mut back.partitions {
-                if consumer.position(partition).is_some_and(|position| position >= read.end) {
-                    read.incomplete = None;
-                }
-            }
-            continue;
-        };
-        let Some(read) = back.partitions.get_mut(event.partition()) else { continue };
-        match event {
-            ConsumerEvent::Records { records, next, .. } => {
-                for record in records {
-                    let value = recorder.value_of(&written(&record));
-                    if record.offset < read.end {
-                        read.records.push((record.offset, value));
-                        read.times.push(record.timestamp);
-                    }
-                }
-                read.incomplete = (next < read.end).then(|| format!("reading stopped at offset {next}"));
-            }
-            ConsumerEvent::Positioned { .. } => {}
-            ConsumerEvent::Truncated { to, .. } => read.incomplete = Some(format!("was truncated to {to} while read")),
-            ConsumerEvent::OutOfRange { position, .. } => {
-                read.incomplete = Some(format!("offset {position} was out of range while read"));
-            }
-            ConsumerEvent::Corrupt { position, problem, .. } => {
-                read.incomplete = Some(format!("bytes at offset {position}: {problem}"));
-            }
-            ConsumerEvent::Failed { error, .. } => read.incomplete = Some(format!("reading failed: {error}")),
-        }
-    }
-    look_up(&admin, &mut back, deadline).await;
-    back
-}
-
-/// Asks the leaders for offsets by time: for the newest record, for times before and after all records, and for some
-/// in between.
-async fn look_up(admin: &Admin, back: &mut ReadBack, deadline: Monotonic) {
-    let asked: Vec<TopicPartition> = back
-        .partitions
-        .iter()
-        .filter(|(_, read)| read.incomplete.is_none() && !read.times.is_empty())
-        .map(|(partition, _)| partition.clone())
-        .take(ASKED_APART)
-        .collect();
-    for question in 0..6 {
-        let spec = |partition: &TopicPartition| {
-            let times = &back.partitions[partition].times;
-            let newest = times.iter().max().copied().unwrap_or(Timestamp::NONE);
-            let at = match question {
-                0 => return OffsetSpec::MaxTimestamp,
-                1 => Timestamp(0),
-                2 => Timestamp(newest.0 + 1),
-                3 => times[times.len() / 3],
-                4 => times[times.len() / 2],
-                _ => Timestamp(times[times.len() * 2 / 3].0 + 1),
-            };
-            OffsetSpec::Timestamp(at)
-        };
-        let questions: Vec<_> = asked.iter().map(|partition| (partition.clone(), spec(partition))).collect();
-        let answers = admin.cluster().env().timeout_at(deadline, admin.list_offsets(&questions)).await;
-        let Ok(Ok(answers)) = answers else { return };
-        for (partition, spec) in questions {
-            let (Some(answer), Some(read)) = (answers.get(&partition), back.partitions.get_mut(&partition)) else {
-                continue;
-            };
-            let asked = match spec {
-                OffsetSpec::Timestamp(at) => Some(at),
-                _ => None,
-            };
-            read.lookups.push(Lookup { asked, offset: answer.offset, timestamp: answer.timestamp });
-        }
-    }
-    // If old records were deleted meanwhile, the answers are about another log than the one that was read.
-    for (partition, (start, _)) in ends(admin, &asked, deadline).await {
-        if let Some(read) = back.partitions.get_mut(&partition).filter(|read| read.start != start) {
-            read.lookups.clear();
-        }
-    }
-}

@@ -1,16 +1,19 @@
 //! Loads whose clients are members of a consumer group.
+//!
+//! The members of a pipeline copy what they read in transactions, which commit the group's offsets, too (KIP-447).
 
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use client::{Assignor, ClientConfig, ConsumerEvent, GroupConsumer, GroupEvent, GroupProtocol};
+use client::{Assignor, ClientConfig, CommitOutcome, ConsumerEvent, GroupConsumer, GroupEvent, GroupProtocol};
 use protocol::{Monotonic, Offset, Str, TopicPartition};
 use runtime::Env;
 
-use crate::history::{GroupAct, GroupInfo, GroupStep};
+use crate::history::{GroupAct, GroupInfo, GroupStep, Input};
 use crate::run::load::written;
 use crate::run::record::Recorder;
 use crate::run::timers;
+use crate::run::transactor::Transactor;
 use crate::scenario::{Group, GroupAssignor, Scenario};
 
 /// How often a member looks whether its load pauses.
@@ -34,6 +37,8 @@ pub struct Member {
     /// The number in the history under which each partition is read. It changes whenever reading begins anew, so that
     /// what is read again after a rebalance is no step back.
     reads_as: BTreeMap<TopicPartition, u16>,
+    /// In a pipeline: the records that are not copied yet, each with the time at which it was read.
+    uncopied: Vec<(TopicPartition, Input, u64)>,
 }
 
 impl Member {
@@ -57,20 +62,45 @@ impl Member {
             auto_commit_interval: Duration::from_nanos(group.commit),
             ..config
         };
-        Self { load, client, topic, partitions, config, reads_as: BTreeMap::new() }
+        Self { load, client, topic, partitions, config, reads_as: BTreeMap::new(), uncopied: Vec::new() }
     }
 
     /// Reads until the process ends. While the load pauses or the client rests, it is not in the group.
-    pub async fn run(mut self, env: Env, recorder: Recorder) {
+    pub async fn run(mut self, env: Env, recorder: Recorder, mut pipeline: Option<Transactor>) {
         self.note(GroupAct::Started, 0, Monotonic::default(), env.mono(), &recorder);
         loop {
             while recorder.is_paused(self.load, self.client) {
+                if recorder.is_ended()
+                    && let Some(pipeline) = pipeline.take()
+                {
+                    pipeline.finish();
+                }
                 env.sleep(Duration::from_millis(10)).await;
+            }
+            // A new producer ends the transaction of the last one, for which the new member would have to wait.
+            if let Some(pipeline) = &mut pipeline {
+                pipeline.get_ready().await;
             }
             let mut member = GroupConsumer::new(&env, self.config.clone(), [self.topic.clone()]);
             let (mut leaves, mut noted) = (false, env.mono());
+            let mut copy_at = noted;
             loop {
-                if let Ok(event) = env.timeout(LOOK, member.next()).await
+                if let Some(pipeline) = pipeline.take_if(|_| recorder.is_ended()) {
+                    pipeline.finish();
+                }
+                let mut until = env.mono() + LOOK;
+                if let Some(pipeline) = pipeline.as_mut().filter(|_| !leaves && !self.uncopied.is_empty()) {
+                    if copy_at <= env.mono() {
+                        // Without an outcome only the group knows where to go on, and tells that to a new member.
+                        if self.copy(pipeline, &member, &env, &recorder).await == Some(CommitOutcome::Unknown) {
+                            leaves = true;
+                            member.leave();
+                        }
+                        copy_at = env.mono() + self.config.auto_commit_interval;
+                    }
+                    until = copy_at.min(env.mono() + LOOK);
+                }
+                if let Ok(event) = env.timeout_at(until, member.next()).await
                     && !self.take(event, member.heard(), env.mono(), &recorder)
                 {
                     break;
@@ -90,8 +120,41 @@ impl Member {
         }
     }
 
+    /// Copies what was read in one transaction, if the member is in its group. After an abort the records stay for the next one.
+    async fn copy(
+        &mut self,
+        pipeline: &mut Transactor,
+        member: &GroupConsumer,
+        env: &Env,
+        recorder: &Recorder,
+    ) -> Option<CommitOutcome> {
+        let membership = member.membership()?;
+        pipeline.get_ready().await;
+        let inputs: Vec<_> = self.uncopied.iter().map(|(_, input, at_ns)| (*input, *at_ns)).collect();
+        let mut ends = BTreeMap::new();
+        ends.extend(self.uncopied.iter().map(|(partition, input, _)| (partition.clone(), input.offset.plus(1))));
+        let (ends, sent_ns) = (Vec::from_iter(ends), env.mono().0);
+        let outcome = pipeline.copy(&inputs, &membership, &ends).await;
+        if !matches!(outcome, CommitOutcome::Refused(_)) {
+            self.uncopied.clear();
+        }
+        let offsets = ends.iter().map(|(partition, offset)| (self.partitions[partition], *offset));
+        let offsets = offsets.filter(|(index, _)| !recorder.is_gone(*index)).collect();
+        self.note(
+            GroupAct::Committed { offsets, sent_ns, outcome },
+            membership.epoch,
+            member.heard(),
+            env.mono(),
+            recorder,
+        );
+        Some(outcome)
+    }
+
     /// Writes an event into the history. Returns whether more can come.
     fn take(&mut self, event: GroupEvent, heard: Monotonic, now: Monotonic, recorder: &Recorder) -> bool {
+        if let GroupEvent::Revoked { partitions } | GroupEvent::Lost { partitions } = &event {
+            self.uncopied.retain(|(partition, ..)| !partitions.contains(partition));
+        }
         // Once a topic's name may belong to another topic, nothing is certain about its offsets.
         let index = |partition: &TopicPartition| {
             let index = self.partitions.get(partition).copied();
@@ -145,6 +208,14 @@ impl Member {
                 let index = recorder.index_of(*index, topic_id);
                 for record in records {
                     recorder.read(self.load, *client, index, record.offset, &written(&record), now.0);
+                    if !self.config.enable_auto_commit {
+                        let input = Input {
+                            partition: index,
+                            offset: record.offset,
+                            value: recorder.value_of(&written(&record)),
+                        };
+                        self.uncopied.push((partition.clone(), input, now.0));
+                    }
                 }
             }
             ConsumerEvent::OutOfRange { partition, .. } | ConsumerEvent::Truncated { partition, .. } => {

@@ -6,7 +6,9 @@ use std::sync::{Arc, Mutex};
 use protocol::{NodeId, Offset, Timestamp, TopicPartition, Uuid};
 use runtime::lock;
 
-use crate::history::{Deletion, GroupAct, GroupStep, History, Latest, LoadInfo, Read, Send, SendOutcome, Value};
+use crate::history::{
+    Deletion, GroupAct, GroupStep, History, Latest, LoadInfo, Read, Send, SendOutcome, Takeover, Transaction, Value,
+};
 use crate::run::timers::Written;
 use crate::run::value;
 use crate::topics::{Topics, name_of};
@@ -41,6 +43,10 @@ struct RecorderState {
     ended: bool,
     /// By load: the last number that a reader of a group got.
     readers: Vec<u16>,
+    /// The loads whose sends are in transactions. Readers lag behind these only after their commit.
+    in_transactions: Vec<u16>,
+    /// The transactional clients that have not finished: the indexes of the load and of the client.
+    transacting: BTreeSet<(u16, u16)>,
     /// The members of groups stop without a word.
     groups_ended: bool,
     /// By load and client: when the member was last certainly in its group.
@@ -50,6 +56,16 @@ struct RecorderState {
 }
 
 impl RecorderState {
+    /// Readers have a send's record to read, if it was acknowledged.
+    fn readable(&mut self, id: u64) {
+        let send = &self.history.sends[id as usize];
+        if let Outcome::Ok(offset) = send.outcome
+            && let Some(index) = self.history.partitions.iter().position(|known| *known == send.partition)
+        {
+            self.acked_end[index] = self.acked_end[index].max(offset.0 + 1);
+        }
+    }
+
     /// The partition of the topic with this id, given that of the first topic of its name. `None` if the id is that
     /// of the first topic. A new partition is added to the history.
     fn of_topic(&mut self, first: &TopicPartition, topic_id: Uuid) -> Option<TopicPartition> {
@@ -127,10 +143,8 @@ impl Recorder {
             assert_eq!(send.outcome, SendOutcome::Unresolved, "send {id} ended twice");
             (send.done_ns, send.outcome) = (at_ns, outcome);
             state.pending -= 1;
-            if let Outcome::Ok(offset) = outcome
-                && let Some(index) = state.history.partitions.iter().position(|known| *known == send.partition)
-            {
-                state.acked_end[index] = state.acked_end[index].max(offset.0 + 1);
+            if !state.in_transactions.contains(&send.load) {
+                state.readable(id);
             }
         });
     }
@@ -223,7 +237,76 @@ impl Recorder {
         })
     }
 
-    /// A number that no client of the load has had, for a reader that begins anew.
+    /// A load reads only what is committed.
+    pub fn reads_committed(&self, load: u16) {
+        self.with(|state| state.history.reading_committed.push(load));
+    }
+
+    /// The process of a transactional client starts, whose sends count for the load `writes_as`. What its last process has
+    /// sent will get no answer.
+    pub fn transactor_started(&self, load: u16, client: u16, writes_as: u16, at_ns: u64) {
+        self.with(|state| {
+            state.transacting.insert((load, client));
+            if !state.in_transactions.contains(&writes_as) {
+                state.in_transactions.push(writes_as);
+            }
+            let History { transactions, sends, .. } = &mut state.history;
+            let last = transactions.iter().rfind(|it| (it.load, it.client) == (load, client));
+            for id in last.iter().flat_map(|it| &it.sends) {
+                let send = &mut sends[*id as usize];
+                if send.outcome == SendOutcome::Unresolved {
+                    (send.done_ns, send.outcome) = (at_ns, SendOutcome::Unknown(-1));
+                    state.pending -= 1;
+                }
+            }
+        });
+    }
+
+    /// A transactional client has ended its last transaction.
+    pub fn transactor_finished(&self, load: u16, client: u16) {
+        self.with(|state| state.transacting.remove(&(load, client)));
+    }
+
+    /// Whether a transactional client has not finished.
+    pub fn is_transacting(&self) -> bool {
+        self.with(|state| !state.transacting.is_empty())
+    }
+
+    pub fn took_over(&self, takeover: Takeover) {
+        self.with(|state| state.history.takeovers.push(takeover));
+    }
+
+    /// Adds a transaction, and returns its index.
+    pub fn begin(&self, transaction: Transaction) -> usize {
+        self.with(|state| {
+            state.history.transactions.push(transaction);
+            state.history.transactions.len() - 1
+        })
+    }
+
+    /// Notes a step of a transaction.
+    pub fn amend(&self, transaction: usize, change: impl FnOnce(&mut Transaction)) {
+        self.with(|state| change(&mut state.history.transactions[transaction]));
+    }
+
+    /// The producer has heard that its transaction is committed.
+    pub fn committed(&self, transaction: usize, at_ns: u64) {
+        self.with(|state| {
+            let transaction = &mut state.history.transactions[transaction];
+            transaction.committed_ns = Some(at_ns);
+            transaction.sends.clone().into_iter().for_each(|id| state.readable(id));
+        });
+    }
+
+    /// Whether the loads have ended, or the first one that writes to this topic pauses.
+    pub fn is_draining(&self, topic: &str) -> bool {
+        self.with(|state| {
+            let writer = state.history.loads.iter().position(|load| load.produces && load.topic == topic);
+            state.ended || writer.is_some_and(|writer| state.paused[writer])
+        })
+    }
+
+    /// A number that no client of the load has had, for a client that begins anew.
     pub fn new_reader(&self, load: u16) -> u16 {
         self.with(|state| {
             let readers = &mut state.readers[usize::from(load)];

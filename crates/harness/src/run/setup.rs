@@ -39,6 +39,7 @@ pub fn setup(scenario: &Scenario) -> Setup {
         keep: scenario.expect.keep,
         kept: kept(scenario),
         compacted: compacted(scenario),
+        transacted: scenario.transacting().filter_map(|load| Some(load.written()?.value.clone())).collect(),
         clocks_lie,
         elr,
         rebalance_ns: timers::rebalance(scenario),
@@ -81,7 +82,7 @@ fn compacted(scenario: &Scenario) -> BTreeMap<String, u64> {
         let kept = least(&configs, "delete.retention.ms").unwrap_or(of_nodes);
         configs.iter().any(is_compacted).then(|| (topic.name.value.clone(), kept))
     });
-    own.chain([("__consumer_offsets".to_owned(), of_nodes)]).collect()
+    own.chain(["__consumer_offsets", "__transaction_state"].map(|name| (name.to_owned(), of_nodes))).collect()
 }
 
 /// The retention of topics that set their own.

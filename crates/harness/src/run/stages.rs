@@ -18,7 +18,7 @@ use crate::report::{Bound, CoreRow, Crash, OverloadRow, ReachRow, SkippedRow};
 use crate::run::brokers::{self, Brokers};
 use crate::run::budget::{self, Budget};
 use crate::run::cluster::{EchoServers, Program, READER, SimulatedCluster};
-use crate::run::load::{self, RunningProducers};
+use crate::run::load::RunningProducers;
 use crate::run::outcome::{Options, Recorded};
 use crate::run::overload::{self, LinkUse};
 use crate::run::record::Recorder;
@@ -27,7 +27,7 @@ use crate::run::resolve::Sides;
 use crate::run::timeline::Driver;
 use crate::run::timers::{self, SECOND};
 use crate::run::watch::Watch;
-use crate::run::{core, ending, groups, setup, start, stuck};
+use crate::run::{core, ending, groups, read_back, setup, start, stuck};
 use crate::scenario::Scenario;
 
 /// What the world's part of a run leaves behind.
@@ -228,7 +228,7 @@ impl<'a> Stage<'a> {
             let partitions: Vec<TopicPartition> = setup.partitions().collect();
             let patience = Duration::from_secs(60);
             let bootstrap = brokers::bootstrap(scenario);
-            read_back = load::read_back(scenario, &env, bootstrap, recorder, &partitions, patience).await;
+            read_back = read_back::read_back(scenario, &env, bootstrap, recorder, &partitions, patience).await;
         }
         // The disks are looked at right after this, before a coordinator notices that the members are gone.
         let (groups, groups_ended_ns) = groups::end(world, scenario, driver, recorder).await;
@@ -277,6 +277,7 @@ impl<'a> Stage<'a> {
         // Without groups their checks have nothing to judge. The report leaves them out unless the scenario names them.
         let asked = |slug: &str| self.scenario.expect.safety.iter().any(|wanted| wanted == slug);
         findings.retain(|it| !end.groups.is_empty() || !it.id.starts_with("C-GRP-") || asked(it.slug));
+        findings.retain(|it| !end.setup.transacted.is_empty() || !checker::is_of_transactions(it.id) || asked(it.slug));
         end.history.name();
         let reached = watch.goals.reached().map(|(reach, reached)| ReachRow {
             what: reach.text.value.clone(),
@@ -308,17 +309,10 @@ impl<'a> Stage<'a> {
             trace: watch.take_trace(),
             checkpoints: world.checkpoints().iter().map(|checkpoint| checkpoint.hash).collect(),
             recorded: world.recorded().iter().map(|event| Recorded::of(event, world)).collect(),
-            produce_requests: produce_requests(&self.producers),
+            produce_requests: self.producers.requests(),
             requests,
         }
     }
-}
-
-/// Produce requests that were answered, without repeated ones.
-fn produce_requests(producers: &RunningProducers) -> u64 {
-    let producers = lock(producers);
-    let counters = producers.iter().map(|producer| producer.counters());
-    counters.map(|counters| counters.requests.saturating_sub(counters.retries)).sum()
 }
 
 /// The fault budget of a run. It waits for changes that have begun: a fencing takes at most a broker's session, and a

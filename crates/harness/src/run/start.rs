@@ -13,9 +13,10 @@ use crate::hosts::original_of;
 use crate::run::cluster::{self, READER};
 use crate::run::record::Recorder;
 use crate::run::timers::SECOND;
+use crate::run::transactor::Transacting;
 use crate::run::watch::TraceOf;
 use crate::run::{brokers, echo, ends, load, member, schedule, setup, timeline, watch};
-use crate::scenario::{Scenario, Topic, Work, client_host};
+use crate::scenario::{Scenario, Work, client_host};
 
 /// The only "partition" of an echo load in the history.
 pub(super) fn echo_partition(load: &str) -> TopicPartition {
@@ -34,6 +35,10 @@ pub(super) fn load_infos(scenario: &Scenario) -> Vec<LoadInfo> {
     };
     // The sends of the core phase come after all loads. They are not measured.
     let core = scenario.core_first.then(|| info("core", "", false, 0));
+    let copies = scenario.loads.iter().filter_map(|load| {
+        let to = load.habits.copies_to.as_ref()?;
+        Some(LoadInfo { idempotent: true, ..info(&load.name.value, &to.value, true, 5) })
+    });
     scenario
         .loads
         .iter()
@@ -52,7 +57,17 @@ pub(super) fn load_infos(scenario: &Scenario) -> Vec<LoadInfo> {
             }
         })
         .chain(core)
+        .chain(copies)
         .collect()
+}
+
+/// The index in the history of what a load writes. A pipeline reads under its own index, and writes under one behind all
+/// others.
+fn writes_as(scenario: &Scenario, load: u16) -> u16 {
+    let (before, rest) = scenario.loads.split_at(load.into());
+    let pipelines = before.iter().filter(|load| load.habits.copies_to.is_some()).count();
+    let behind = scenario.loads.len() + usize::from(scenario.core_first) + pipelines;
+    if rest[0].habits.copies_to.is_some() { u16::try_from(behind).expect("fewer loads than that") } else { load }
 }
 
 /// Starts the loads that need no brokers.
@@ -167,35 +182,41 @@ pub(super) fn start_loads(
         let name = &load.name.value;
         let index = u16::try_from(index).expect("fewer loads than that");
         let clients = u16::try_from(load.clients).expect("at most 1,000");
+        if load.habits.reads_committed {
+            recorder.reads_committed(index);
+        }
         for client in 0..clients {
             let host = client_host(name, u32::from(client));
             let Some(env) = hosts.env(&host).cloned() else { continue };
-            let config = load::config(scenario, &host, brokers::bootstrap(scenario));
+            let config = load::config_of(load, load::config(scenario, &host, brokers::bootstrap(scenario)));
+            let rng = |what: &str| world.rng(&format!("load/{name}/{client}/{what}"));
+            let written = load.written().and_then(|topic| scenario.topic(&topic.value));
+            let records =
+                written.map(|topic| load::Records::new(writes_as(scenario, index), client, load, topic, rng("keys")));
+            let transacting = records.clone().filter(|_| load.habits.transacts()).map(|records| {
+                let (config, recorder, producers) = (config.clone(), recorder.clone(), producers.clone());
+                Transacting { load: index, client, records, config, recorder, producers }
+            });
             match &load.work {
                 Work::Produce(produce) => {
-                    let rng = |what: &str| world.rng(&format!("load/{name}/{client}/{what}"));
-                    let schedule = schedule::Schedule::new(
-                        origin,
-                        produce.pace.rate,
-                        load.clients,
-                        u32::from(client),
-                        produce.pace.arrivals,
-                        rng("arrivals"),
-                    );
-                    let topic = scenario.topic(&produce.topic.value);
-                    let time = topic.and_then(|topic| topic.config.get("message.timestamp.type"));
-                    let producing = load::Producing {
-                        load: index,
-                        client,
-                        produce: produce.clone(),
-                        partitions: topic.map_or(1, |topic| topic.partitions),
-                        is_compacted: topic.is_some_and(Topic::is_compacted),
-                        times_of_appends: time.is_some_and(|time| time == "LogAppendTime"),
-                        config,
-                        rng: rng("keys"),
+                    let (rate, arrivals) = ((produce.pace.rate / load.habits.burst).max(1), produce.pace.arrivals);
+                    let schedule = move |origin, rng| {
+                        schedule::Schedule::new(origin, rate, clients.into(), client.into(), arrivals, rng)
                     };
-                    let run = producing.run(env.clone(), recorder.clone(), schedule, Arc::clone(producers));
-                    env.spawn_detached("producing", run);
+                    if let Some(transacting) = transacting {
+                        let run = move |env: &Env| {
+                            let schedule = schedule(env.mono().0, env.rng("arrivals"));
+                            env.spawn_detached("producing in transactions", transacting.start(env).write(schedule));
+                        };
+                        hosts.run_client(&host, Box::new(run));
+                    } else if let Some(records) = records {
+                        let (producing, schedule) =
+                            (load::Producing { records, clients, config }, schedule(origin, rng("arrivals")));
+                        env.spawn_detached(
+                            "producing",
+                            producing.run(env.clone(), recorder.clone(), schedule, producers.clone()),
+                        );
+                    }
                 }
                 Work::Consume { topic, group: Some(group) } => {
                     let own =
@@ -204,7 +225,11 @@ pub(super) fn start_loads(
                     let member = member::Member::new(index, client, group, own, config);
                     let recorder = recorder.clone();
                     let run = move |env: &Env| {
-                        env.spawn_detached("consuming in a group", member.clone().run(env.clone(), recorder.clone()));
+                        let pipeline = transacting.as_ref().map(|transacting| transacting.start(env));
+                        env.spawn_detached(
+                            "consuming in a group",
+                            member.clone().run(env.clone(), recorder.clone(), pipeline),
+                        );
                     };
                     hosts.run_client(&host, Box::new(run));
                 }
@@ -216,7 +241,14 @@ pub(super) fn start_loads(
                         .filter(|(partition, _)| partition.partition % i32::from(clients) == i32::from(client))
                         .map(|(partition, index)| (partition.clone(), index))
                         .collect();
-                    let consuming = load::Consuming { load: index, client, clients, partitions: own, config };
+                    let consuming = load::Consuming {
+                        load: index,
+                        client,
+                        clients,
+                        partitions: own,
+                        config,
+                        habits: load.habits.clone(),
+                    };
                     env.spawn_detached("consuming", consuming.run(env.clone(), recorder.clone()));
                 }
                 Work::Echo { .. } => {}

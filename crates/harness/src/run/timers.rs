@@ -36,10 +36,13 @@ pub const FAST: &[(&str, i64)] = &[
     ("group.consumer.min.heartbeat.interval.ms", 330),
     ("group.consumer.assignment.interval.ms", 70),
     ("offsets.commit.timeout.ms", 400),
+    ("transaction.abort.timed.out.transaction.cleanup.interval.ms", 700),
 ];
 
 /// The number of partitions of `__consumer_offsets` unless the scenario sets it. Kafka has 50, and a coordinator for each.
 const OFFSETS_PARTITIONS: u32 = 3;
+/// The same for `__transaction_state`.
+const TRANSACTION_PARTITIONS: u32 = 2;
 /// Kafka's number of replicas of `__consumer_offsets`. A smaller cluster has fewer.
 const OFFSETS_REPLICAS: u32 = 3;
 
@@ -68,8 +71,21 @@ pub fn properties(scenario: &Scenario, host: &str) -> BTreeMap<String, String> {
     if scenario.cluster.timers == Timers::Fast {
         properties.extend(FAST.iter().map(|(name, ms)| ((*name).to_owned(), ms.to_string())));
     }
-    if scenario.groups().next().is_some() {
-        let replicas = scenario.cluster.brokers.min(OFFSETS_REPLICAS);
+    let replicas = scenario.cluster.brokers.min(OFFSETS_REPLICAS);
+    let transacts = scenario.transacting().next().is_some();
+    if transacts {
+        for (name, value) in
+            [("num.partitions", TRANSACTION_PARTITIONS), ("replication.factor", replicas), ("min.isr", replicas.min(2))]
+        {
+            properties.insert(format!("transaction.state.log.{name}"), value.to_string());
+        }
+    }
+    if scenario.loads.iter().any(|load| !load.habits.rack.is_empty()) {
+        let selector = "org.apache.kafka.common.replica.RackAwareReplicaSelector";
+        properties.insert("replica.selector.class".to_owned(), selector.to_owned());
+        properties.insert("broker.rack".to_owned(), host.to_owned());
+    }
+    if transacts || scenario.groups().next().is_some() {
         properties.insert("offsets.topic.num.partitions".to_owned(), OFFSETS_PARTITIONS.to_string());
         properties.insert("offsets.topic.replication.factor".to_owned(), replicas.to_string());
     }
@@ -108,6 +124,18 @@ pub fn group_bound(scenario: &Scenario) -> u64 {
 pub fn rebalance(scenario: &Scenario) -> u64 {
     let client = client_config(scenario.cluster.timers, "", Vec::new());
     nanos(client.max_poll_interval * 2 + client.session_timeout)
+}
+
+/// How long transactions may stay open after the cluster has recovered: a producer may be in a call that it repeats, and a new
+/// coordinator may count the time-out from its first check.
+pub fn transaction_bound(scenario: &Scenario) -> std::time::Duration {
+    let client = client_config(scenario.cluster.timers, "", Vec::new());
+    let timeout = scenario
+        .transacting()
+        .map(|load| load.habits.transaction_timeout)
+        .fold(nanos(client.transaction_timeout), u64::max);
+    let check = ms(scenario, "transaction.abort.timed.out.transaction.cleanup.interval.ms");
+    client.default_api_timeout + std::time::Duration::from_nanos(timeout.saturating_add(2 * check))
 }
 
 /// The time-outs of a client.

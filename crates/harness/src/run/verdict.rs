@@ -16,14 +16,9 @@ pub(super) fn judge(scenario: &Scenario, options: &Options, collected: Collected
         fault.end_ns = fault.end_ns.min(collected.end.healed_ns);
     }
     let gaps = gaps(&collected.end.history, end_ns);
-    let input = Input {
-        history: &collected.end.history,
-        gaps: &gaps,
-        windows: &windows,
-        faults: &faults,
-        gauges: &collected.gauges,
-        end_ns,
-    };
+    let history = collected.end.history.by_commits();
+    let input =
+        Input { history: &history, gaps: &gaps, windows: &windows, faults: &faults, gauges: &collected.gauges, end_ns };
     let mut measured = measure(&input);
     measured.groups = groups(&input, &collected.milestones);
     let allowed: Vec<String> = scenario.expect.allow.iter().map(|allow| allow.what.clone()).collect();
@@ -35,7 +30,7 @@ pub(super) fn judge(scenario: &Scenario, options: &Options, collected: Collected
     let safe = broken == 0 && collected.crashes.is_empty();
     let grounds = objective::ObjectiveInput {
         scenario,
-        history: &collected.end.history,
+        history: &history,
         gaps: &gaps,
         measured: &measured,
         windows: &windows,

@@ -11,6 +11,7 @@ mod config;
 mod diagnostic;
 mod document;
 mod fault;
+mod habits;
 pub(crate) mod hardware;
 mod lint;
 mod model;
@@ -30,6 +31,7 @@ pub use fault::{
     Slower, Target, TopicAction, TopicOrder, Trigger, TriggerEvent, is_here as fault_is_here, words as fault_words,
 };
 pub use model::chaos::{Chaos, ChaosWord};
+pub use model::habits::Habits;
 pub use model::swarm::SwarmLine;
 pub use model::{
     Allow, Arrivals, Cluster, DiskSpec, Expect, GROUP_PROTOCOLS, Group, GroupAssignor, Hardware, Keys, LinkSpec, Load,

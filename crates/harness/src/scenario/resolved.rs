@@ -3,6 +3,7 @@
 use std::fmt::Write;
 
 use crate::scenario::fault::{Action, At, FaultLine, Heal, Target, Trigger};
+use crate::scenario::habits;
 use crate::scenario::model::{Arrivals, DiskSpec, GROUP_PROTOCOLS, Keys, LinkSpec, Load, Pace, Phase, Scenario, Work};
 use crate::scenario::toml_text::{key, list, properties, quoted, table};
 use crate::scenario::units::{show_duration, show_rate, show_share, show_size};
@@ -137,7 +138,11 @@ fn write_load(out: &mut String, load: &Load) -> std::fmt::Result {
             writeln!(out, "in_flight = {}", produce.in_flight)?;
         }
         Work::Consume { topic, group } => {
-            writeln!(out, "consume = {}", quoted(&topic.value))?;
+            let topic = quoted(&topic.value);
+            match load.written() {
+                Some(to) => writeln!(out, "transact = {{ from = {topic}, to = {} }}", quoted(&to.value))?,
+                None => writeln!(out, "consume = {topic}")?,
+            }
             if let Some(group) = group {
                 let protocol = GROUP_PROTOCOLS.iter().find(|(_, known)| *known == group.protocol);
                 writeln!(out, "group = {}", quoted(&group.name))?;
@@ -153,6 +158,7 @@ fn write_load(out: &mut String, load: &Load) -> std::fmt::Result {
             writeln!(out, "timeout = \"{}\"", show_duration(*timeout))?;
         }
     }
+    out.push_str(&habits::lines(load));
     writeln!(out, "clients = {}", load.clients)
 }
 

@@ -43,7 +43,7 @@ impl Indexing {
         };
         match batch {
             AnyBatch::Now(batch) if batch.header.is_control() => drop(self.transactions.marker(batch)),
-            AnyBatch::Now(batch) if self.transactions.data(batch) => {}
+            AnyBatch::Now(batch) if self.transactions.data(batch) && !probe::planted!(aborted_keys_compact) => {}
             AnyBatch::Now(batch) => {
                 let base = batch.header.base_offset;
                 batch.plain()?.walk(|record| note(record.key, base.plus(record.offset_delta.into())))?;
@@ -125,6 +125,7 @@ pub struct Filter {
     now: Timestamp,
     /// The horizon of tombstones and markers that are clean for the first time.
     horizon: Timestamp,
+    keeps_markers: bool,
     /// The aborted transactions of the markers that stay, since the last call of [`Filter::take_aborted`].
     aborted: Vec<AbortedTransaction>,
     /// The places of the records that stay, in one batch.
@@ -149,10 +150,19 @@ impl Filter {
             producers,
             now,
             horizon: Timestamp(now.0.saturating_add(delete_retention_ms)),
+            keeps_markers: false,
             aborted: Vec::new(),
             places: Vec::new(),
             filtered: Filtered::default(),
         }
+    }
+
+    /// Whether markers stay beyond their horizon. A replica that has the data of a transaction and never gets its marker
+    /// would end it with the producer's next marker, or never.
+    #[must_use]
+    pub const fn keeping_markers(mut self, keeps: bool) -> Self {
+        self.keeps_markers = keeps;
+        self
     }
 
     /// Decides about the next batch. `is_last` is whether it is the last one of its segment.
@@ -203,6 +213,7 @@ impl Filter {
 
     fn marker(&mut self, batch: &Batch, is_last: bool) -> Result<Fate, BatchError> {
         match self.transactions.marker(batch) {
+            _ if probe::planted!(marker_by_key) => return Ok(self.empty(batch, is_last)),
             MarkerUse::Needed(aborted) => {
                 self.aborted.extend(aborted);
                 return Ok(Fate::Stays);
@@ -211,7 +222,7 @@ impl Filter {
             MarkerUse::Done => {}
         }
         match batch.header.delete_horizon() {
-            Some(horizon) if horizon <= self.now => Ok(self.empty(batch, is_last)),
+            Some(horizon) if horizon <= self.now && !self.keeps_markers => Ok(self.empty(batch, is_last)),
             Some(_) => Ok(Fate::Stays),
             None => {
                 let plain = batch.plain()?;

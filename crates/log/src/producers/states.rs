@@ -116,7 +116,8 @@ impl ProducerStates {
     /// begun meanwhile, the epochs tell the two apart; without `epoch_each` they cannot.
     pub fn check_marker(&self, id: i64, epoch: i16, coordinator_epoch: i32, epoch_each: bool) -> Result<(), ErrorCode> {
         let Some(known) = self.producers.get(&id) else { return Ok(()) };
-        let is_of_next = epoch_each && epoch == known.epoch && epoch != i16::MAX && !known.transaction_start.is_none();
+        let is_open = !known.transaction_start.is_none() || probe::planted!(tv2_strict_marker_epoch);
+        let is_of_next = epoch_each && epoch == known.epoch && epoch != i16::MAX && is_open;
         if epoch < known.epoch || is_of_next {
             return Err(ErrorCode::InvalidProducerEpoch);
         }
@@ -148,7 +149,12 @@ impl ProducerStates {
             producer: producer.id,
             first: was,
             last: span.last,
-            last_stable: self.open.first().copied().unwrap_or(span.end()),
+            last_stable: self
+                .open
+                .first()
+                .copied()
+                .filter(|_| !probe::planted!(aborted_list_ends_early))
+                .unwrap_or(span.end()),
         })
     }
 

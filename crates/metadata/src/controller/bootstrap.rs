@@ -6,7 +6,7 @@ use protocol::messages::feature_level_record::FeatureLevelRecord;
 use protocol::{Bytes, MetadataRecord as Record, Str};
 
 use crate::configs;
-use crate::feature::{ELR_VERSION, GROUP_VERSION, METADATA_VERSION};
+use crate::feature::{ELR_VERSION, GROUP_VERSION, METADATA_VERSION, TRANSACTION_VERSION};
 use crate::level::MetadataVersion;
 use crate::resource::ConfigResource;
 
@@ -35,6 +35,14 @@ pub fn levels_of_new(version: MetadataVersion, elr_version: i16) -> Vec<Record> 
         FeatureLevelRecord { name: Str::from_static(name), feature_level, ..Default::default() }.into()
     };
     levels.into_iter().filter(|(_, level)| *level > 0).map(record).collect()
+}
+
+/// The record with which a new cluster gets this level of `transaction.version`. As in Kafka, a cluster that begins below
+/// 4.0-IV2 has level 0.
+pub fn transaction_level(version: MetadataVersion, feature_level: i16) -> Option<Record> {
+    let record =
+        FeatureLevelRecord { name: Str::from_static(TRANSACTION_VERSION), feature_level, ..Default::default() };
+    (feature_level > 0 && version.level() >= 24).then(|| record.into())
 }
 
 /// The last level that `records` set for a feature.

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::fmt::{Display, Write as _};
 
 use broker::controller_link::BrokerState;
-use broker::vitals::{Census, PartitionVitals, Traffic, Vitals};
+use broker::vitals::{Census, PartitionVitals, Traffic, TransactionPhase, Vitals};
 use transport::server::{Counters, LATENCY_BUCKETS, latency_bound};
 
 /// All metrics of a node.
@@ -17,6 +17,7 @@ pub fn text(vitals: &Vitals) -> String {
     logs(&mut out, vitals);
     cleaner(&mut out, vitals);
     groups(&mut out, vitals);
+    transactions(&mut out, vitals);
     requests(&mut out, vitals);
     out.0
 }
@@ -142,6 +143,27 @@ fn groups(out: &mut Lines, vitals: &Vitals) {
     out.counter(&format!("{prefix}_offset_commit_count"), "Commits of partitions that were accepted", all.commits);
     let help = "Rebalances of classic groups that have ended in an assignment";
     out.counter(&format!("{prefix}_group_completed_rebalance_count"), help, all.rebalances);
+}
+
+fn transactions(out: &mut Lines, vitals: &Vitals) {
+    if vitals.state.is_none() {
+        return;
+    }
+    let name = "wavetank_transactional_ids";
+    out.head(name, "gauge", "Transactional ids that are coordinated here, by the state of their last transaction");
+    for phase in TransactionPhase::ALL {
+        let count: usize = vitals.shards.iter().map(|shard| shard.transactions[phase as usize]).sum();
+        out.labelled(name, &[("state", phase.name())], count);
+    }
+    let late = partitions(vitals).filter(|it| it.leads && it.has_late_transaction).count();
+    let name = "kafka_server_replicamanager_partitionswithlatetransactionscount";
+    out.gauge(name, "Partitions led here in which a transaction hangs", late);
+    let name = "kafka_cluster_partition_laststableoffsetlag";
+    out.head(name, "gauge", "Offsets below the high watermark that open transactions hold back");
+    for it in partitions(vitals) {
+        let labels = [("topic", &*it.name.topic), ("partition", &it.name.partition.to_string())];
+        out.labelled(name, &labels, it.high_watermark.0 - it.last_stable_offset.0);
+    }
 }
 
 fn partitions(vitals: &Vitals) -> impl Iterator<Item = &PartitionVitals> {

@@ -40,6 +40,7 @@ impl Log {
         let sources: Vec<_> = finished.iter().take_while(|it| it.end <= dirty.to).map(source).collect();
         let start = sources.first().map_or(dirty.to, |first| first.sizes.base);
         CleaningPlan {
+            keeps_markers: false,
             dir: Dir::clone(&self.dir),
             config: self.config.clone(),
             cuts: self.cuts.done,

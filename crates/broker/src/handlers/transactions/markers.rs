@@ -94,9 +94,10 @@ async fn answer_of_group(asked: Asked) -> Option<ErrorCode> {
 }
 
 fn response(producers: &[i64], targets: &[Target]) -> WriteTxnMarkersResponse {
+    let mut targets = targets.iter().peekable();
     let result = |(number, producer_id): (usize, &i64)| {
         let mut topics: Vec<WritableTxnMarkerTopicResult> = Vec::new();
-        for target in targets.iter().filter(|target| target.marker == number) {
+        while let Some(target) = targets.next_if(|target| target.marker == number) {
             let result = WritableTxnMarkerPartitionResult {
                 partition_index: target.partition,
                 error_code: target.error.unwrap_or(ErrorCode::RequestTimedOut).code(),

@@ -18,11 +18,13 @@ pub mod producers;
 use coordinator::partition_of;
 use coordinator::transactions::{Request, Response};
 use metadata::Image;
-use protocol::{ErrorCode, TopicIdPartition};
+use protocol::{ErrorCode, Str, TopicIdPartition};
 use tokio::sync::oneshot;
 
 use super::HandlerContext;
 use super::groups::Asked;
+use crate::config::values::BrokerValues;
+use crate::shard::requests::verification::Transactional;
 use crate::shard::{ShardMessage, TRANSACTIONS_TOPIC};
 
 /// The partition with the records of a transactional id; `None` before the topic exists.
@@ -30,6 +32,16 @@ pub fn partition(image: &Image, id: &str) -> Option<TopicIdPartition> {
     let topic = image.topic_named(TRANSACTIONS_TOPIC)?;
     let count = i32::try_from(topic.partitions.len()).unwrap_or(i32::MAX);
     Some(TopicIdPartition { topic_id: topic.id, partition: partition_of(id, count) })
+}
+
+/// What a partition asks the coordinator before it takes data of a transaction. `None` if it asks nothing.
+pub fn question(broker: &HandlerContext, image: &Image, id: Str, joins: bool) -> Option<Transactional> {
+    let verifies = || {
+        let value = BrokerValues::new(image, &broker.config).value("transaction.partition.verification.enable");
+        value.is_none_or(|value| !value.trim().eq_ignore_ascii_case("false"))
+            && !probe::planted!(late_produce_hangs_txn)
+    };
+    (joins || verifies()).then_some(Transactional { id, joins })
 }
 
 /// Passes a request to the coordinator of a transactional id.

@@ -11,9 +11,9 @@ use protocol::{ErrorCode, Str};
 use tokio::sync::oneshot;
 use transport::server::{Answer, Reply, RequestContext};
 
+use super::question;
 use crate::handlers::HandlerContext;
-use crate::handlers::groups::{Asked, commit, partition};
-use crate::shard::requests::verification::Transactional;
+use crate::handlers::groups::{Asked, ask_partition, commit, partition};
 use crate::shard::{OFFSETS_TOPIC, ShardMessage};
 
 /// From this version on, clients know COORDINATOR_LOAD_IN_PROGRESS.
@@ -26,7 +26,7 @@ const JOINS_FROM: i16 = 5;
 pub fn call(broker: &HandlerContext, context: &RequestContext, request: TxnOffsetCommitRequest) -> Answer {
     let image = broker.image.load();
     let (producer_id, producer_epoch) = (request.producer_id, request.producer_epoch);
-    let transaction = Transactional { id: request.transactional_id, joins: context.api_version >= JOINS_FROM };
+    let transaction = question(broker, &image, request.transactional_id, context.api_version >= JOINS_FROM);
     let mut request = OffsetCommitRequest {
         group_id: request.group_id,
         generation_id_or_member_epoch: request.generation_id,
@@ -45,9 +45,10 @@ pub fn call(broker: &HandlerContext, context: &RequestContext, request: TxnOffse
     }
     let group = request.group_id.clone();
     let request = Request::CommitInTransaction { producer_id, producer_epoch, request };
-    let asked = match partition(&image, &group) {
-        None => Asked::Now(Box::new(request.refused(ErrorCode::NotCoordinator))),
-        Some(partition) => {
+    let asked = match (partition(&image, &group), transaction) {
+        (None, _) => Asked::Now(Box::new(request.refused(ErrorCode::NotCoordinator))),
+        (Some(partition), None) => ask_partition(broker, partition, request),
+        (Some(partition), Some(transaction)) => {
             let (reply, response) = oneshot::channel();
             let shard = broker.shards.owner(OFFSETS_TOPIC, partition.partition);
             let (producer, request) = ((producer_id, producer_epoch), Box::new(request));

@@ -63,7 +63,7 @@ pub fn add(broker: &HandlerContext, context: &RequestContext, request: AddPartit
 pub fn add_offsets(broker: &HandlerContext, context: &RequestContext, request: AddOffsetsToTxnRequest) -> Answer {
     let image = broker.image.load();
     let Some(partition) = groups::partition(&image, &request.group_id) else {
-        // Whoever asks for the coordinator of the group creates the topic. The client repeats this request then.
+        // The topic is being created. The client repeats this request.
         let error_code = ErrorCode::CoordinatorNotAvailable.code();
         return context.answer(&AddOffsetsToTxnResponse { error_code, ..Default::default() });
     };

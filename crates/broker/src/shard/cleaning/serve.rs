@@ -60,11 +60,9 @@ impl Shard {
         let hosted = hosted(&mut self.slots, log).filter(|hosted| hosted.can_be_cleaned())?;
         let rules = rules::cleaning(&image, &self.ctx.config, &hosted.name.topic);
         let dirty = hosted.log.dirty(hosted.cleaning.cleaned, hosted.cleanable_end(), self.ctx.now.wall, &rules);
-        Some(CleaningJob {
-            plan: hosted.log.plan_cleaning(&dirty),
-            delete_retention_ms: rules.delete_retention_ms,
-            alive: hosted.cleaning.begin(),
-        })
+        let mut plan = hosted.log.plan_cleaning(&dirty);
+        plan.keeps_markers = image.partition(log.0).is_none_or(|it| it.isr.len() < it.replicas.len());
+        Some(CleaningJob { plan, delete_retention_ms: rules.delete_retention_ms, alive: hosted.cleaning.begin() })
     }
 
     fn end_cleaning(&mut self, log: LogId, end: CleaningEnd) {

@@ -69,8 +69,12 @@ impl Machine for Coordinator {
         }
     }
 
-    fn prepare(partition: &mut HostedPartition, _: &mut Context, request: &Request) -> Result<(), ErrorCode> {
+    fn prepare(partition: &mut HostedPartition, ctx: &mut Context, request: &Request) -> Result<(), ErrorCode> {
         if let Request::EndTransaction(end) = request {
+            // The log checks the marker, so it must have the offsets that were written before.
+            if partition.coordinator.as_ref().is_some_and(|hosted| !hosted.machine.is_flushed()) {
+                partition.tell_own::<Self>(ctx, GroupEvent::Flush);
+            }
             partition.check_marker(end)?;
             partition.refuse_ended(end);
         }

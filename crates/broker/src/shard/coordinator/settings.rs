@@ -25,6 +25,7 @@ pub fn transaction_settings(image: &Image, config: &Config) -> coordinator::tran
         timeout_check: Config::ms(numbers.transaction_abort_interval_ms),
         id_expiration: Config::ms(numbers.transactional_id_expiration_ms),
         expiration_check: Config::ms(numbers.transaction_expiry_interval_ms),
+        hold: Config::ms(numbers.add_partitions_to_txn_retry_backoff_max_ms),
         append_timeout: Config::ms(numbers.request_timeout_ms),
         batch_max: rules::max_batch(image, config, &Str::from_static(TRANSACTIONS_TOPIC)),
         ..coordinator::transactions::Config::default()

@@ -25,7 +25,8 @@ impl HostedPartition {
             return reply.post(ProduceReply::refused(mark.part, error, self.view.leader_epoch));
         }
         self.refuse_ended(&mark.end);
-        let (token, base, acks) = (ctx.token(), self.view.next_offset, -1);
+        let acks = if probe::planted!(marker_acks_one) { 1 } else { -1 };
+        let (token, base) = (ctx.token(), self.view.next_offset);
         let wait = ProduceWait {
             part: mark.part,
             acks,

@@ -13,6 +13,7 @@ use crate::shard::requests::produce::{ProducePart, ProduceReply};
 
 impl HostedPartition {
     pub fn produce(&mut self, ctx: &mut Context, acks: i16, part: ProducePart, reply: &Post<ProduceReply>) {
+        let leader_epoch = self.view.leader_epoch;
         let refuse = |error, log_start_offset| {
             reply.post(ProduceReply {
                 part: part.part,
@@ -20,7 +21,7 @@ impl HostedPartition {
                 base: Offset::NONE,
                 end: Offset::NONE,
                 log_start_offset,
-                leader_epoch: self.view.leader_epoch,
+                leader_epoch,
                 repeated: None,
             });
         };
@@ -44,11 +45,14 @@ impl HostedPartition {
         if self.log.available().is_err() {
             return refuse(ErrorCode::KafkaStorageError, Offset::NONE);
         }
-        if let Some(transaction) = part.transaction
-            && !self.is_verified(&batch.header)
-        {
-            let part = ProducePart { batch: Ok(batch), transaction: Some(transaction.clone()), ..part };
-            return self.verify(ctx, acks, part, transaction, reply);
+        if let Some(transaction) = part.transaction {
+            if !self.is_verified(&batch.header) {
+                let part = ProducePart { batch: Ok(batch), transaction: Some(transaction.clone()), ..part };
+                return self.verify(ctx, acks, part, transaction, reply);
+            }
+            if !self.may_begin(&batch.header, transaction.joins) {
+                return refuse(ErrorCode::OutOfOrderSequenceNumber, log_start);
+            }
         }
         let token = ctx.token();
         let records =
@@ -75,7 +79,6 @@ impl HostedPartition {
                 (base, base.plus(i64::from(records)), None)
             }
         };
-        let leader_epoch = self.view.leader_epoch;
         self.traffic.messages_in += u64::from(records);
         self.traffic.bytes_in += batch.bytes.len() as u64;
         let wait = ProduceWait { part: part.part, acks, base, end, leader_epoch, repeated, reply: reply.clone() };

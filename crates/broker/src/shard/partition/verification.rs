@@ -12,6 +12,7 @@ use protocol::batch::BatchHeader;
 use protocol::messages::AddPartitionsToTxnRequest;
 use protocol::messages::add_partitions_to_txn_request::{AddPartitionsToTxnTopic, AddPartitionsToTxnTransaction};
 use protocol::{ErrorCode, TopicPartition};
+use replication::Role;
 use runtime::Post;
 
 use super::state::HostedPartition;
@@ -20,7 +21,42 @@ use crate::shard::context::Context;
 use crate::shard::requests::produce::{ProducePart, ProduceReply};
 use crate::shard::requests::verification::{Transactional, Verified, Verify};
 
+/// The most producers in [`Verifications::first`](super::waiting::Verifications::first). The oldest ids are dropped first.
+const UNKNOWN_PRODUCERS_MAX: usize = 1_024;
+
 impl HostedPartition {
+    /// Whether the log has a later epoch of the producer. A former coordinator may not know of it.
+    fn is_fenced(&self, (id, epoch): (i64, i16)) -> bool {
+        self.log.producers().get(id).is_some_and(|known| known.epoch > epoch)
+    }
+
+    /// Whether a verified batch may be the first one of its producer in the log. The log checks those of known producers.
+    pub fn may_begin(&mut self, header: &BatchHeader, joins: bool) -> bool {
+        let id = header.producer_id;
+        let lowest = if joins { Some(0) } else { self.verifications.first.get(&id).map(|(_, sequence)| *sequence) };
+        let may = self.log.producers().get(id).is_some() || lowest.is_none_or(|lowest| header.base_sequence <= lowest);
+        if may {
+            self.verifications.first.remove(&id);
+        }
+        may
+    }
+
+    /// Notes the sequence number of a batch if the log does not know its producer.
+    fn note_first(&mut self, header: &BatchHeader) {
+        if self.log.producers().get(header.producer_id).is_some() {
+            return;
+        }
+        let first = &mut self.verifications.first;
+        if first.len() >= UNKNOWN_PRODUCERS_MAX {
+            first.pop_first();
+        }
+        let sent = (header.producer_epoch, header.base_sequence);
+        let known = first.entry(header.producer_id).or_insert(sent);
+        if sent.0 > known.0 || sent.0 == known.0 && sent.1 < known.1 {
+            *known = sent;
+        }
+    }
+
     /// Whether the log may take a batch of this transaction at once.
     pub fn is_verified(&self, header: &BatchHeader) -> bool {
         let (id, epoch) = (header.producer_id, header.producer_epoch);
@@ -40,6 +76,14 @@ impl HostedPartition {
     ) {
         let header = &part.batch.as_ref().expect("only good batches are verified").header;
         let (id, epoch) = (header.producer_id, header.producer_epoch);
+        if self.is_fenced((id, epoch)) {
+            return reply.post(ProduceReply::refused(
+                part.part,
+                ErrorCode::InvalidProducerEpoch,
+                self.view.leader_epoch,
+            ));
+        }
+        self.note_first(header);
         if let Some(waiting) = self.verifications.waiting.get_mut(&id) {
             if waiting.epoch == epoch {
                 return waiting.batches.push((acks, part, reply.clone()));
@@ -62,6 +106,9 @@ impl HostedPartition {
 
     /// Keeps a group's offsets until the coordinator of their transaction has answered.
     pub fn verify_commit(&mut self, ctx: &mut Context, transaction: Transactional, commit: UnverifiedCommit) {
+        if self.view.role != Role::Leader {
+            return drop(commit.reply.send(commit.request.refused(ErrorCode::NotCoordinator)));
+        }
         self.verifications.number += 1;
         let number = self.verifications.number;
         let (id, epoch) = commit.producer;
@@ -73,8 +120,14 @@ impl HostedPartition {
 
     /// The coordinator has answered.
     pub fn verified(&mut self, ctx: &mut Context, answer: &Verified) {
-        if let Some(UnverifiedCommit { request, reply, .. }) = self.verifications.commits.remove(&answer.number) {
+        if let Some(commit) = self.verifications.commits.remove(&answer.number) {
+            let UnverifiedCommit { producer, leader_epoch, request, reply } = commit;
             return match answer.error {
+                // Another leader may have had the marker meanwhile.
+                _ if leader_epoch != self.view.leader_epoch => {
+                    drop(reply.send(request.refused(ErrorCode::NotCoordinator)))
+                }
+                _ if self.is_fenced(producer) => drop(reply.send(request.refused(ErrorCode::InvalidProducerEpoch))),
                 ErrorCode::None => self.coordinate_request::<Coordinator>(ctx, request, reply),
                 // The client looks for the coordinator again, and repeats the request.
                 ErrorCode::NotEnoughReplicas => drop(reply.send(request.refused(ErrorCode::CoordinatorNotAvailable))),

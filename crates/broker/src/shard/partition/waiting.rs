@@ -100,6 +100,9 @@ pub struct Verifications {
     pub waiting: BTreeMap<i64, Verification>,
     /// Offsets of groups, by the numbers of the questions.
     pub commits: BTreeMap<u64, UnverifiedCommit>,
+    /// The epoch and the lowest sequence number that producers have sent of which the log knows nothing yet. A later
+    /// batch must not overtake one whose question has failed.
+    pub first: BTreeMap<i64, (i16, i32)>,
     /// The number of the last question.
     pub number: u64,
     /// The id and epoch of a producer whose batches are being appended after their wait.
@@ -110,6 +113,8 @@ pub struct Verifications {
 pub struct UnverifiedCommit {
     /// The producer's id and epoch.
     pub producer: (i64, i16),
+    /// The epoch in which it arrived.
+    pub leader_epoch: LeaderEpoch,
     pub request: Box<coordinator::Request>,
     pub reply: oneshot::Sender<coordinator::Response>,
 }

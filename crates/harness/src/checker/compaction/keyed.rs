@@ -6,7 +6,7 @@ use protocol::{Offset, TopicPartition};
 
 use crate::checker::run_end::RunEnd;
 use crate::checker::setup::Setup;
-use crate::history::{Send, SendOutcome};
+use crate::history::{Send, SendOutcome, Transaction};
 use crate::topics::{name_of, named};
 
 impl Setup {
@@ -21,25 +21,46 @@ pub struct Keyed<'a> {
     by_key: BTreeMap<(TopicPartition, u64), Vec<&'a Send>>,
     /// Records that were acknowledged with acks=all.
     acknowledged: BTreeMap<&'a TopicPartition, BTreeMap<Offset, &'a Send>>,
+    /// By send: the index of its transaction.
+    transactions: Vec<Option<usize>>,
 }
 
 impl<'a> Keyed<'a> {
     pub fn new(run: &'a RunEnd) -> Self {
-        let mut keyed = Self { run, by_key: BTreeMap::new(), acknowledged: BTreeMap::new() };
+        let mut keyed = Self {
+            run,
+            by_key: BTreeMap::new(),
+            acknowledged: BTreeMap::new(),
+            transactions: run.history.transaction_of_sends(),
+        };
         if run.setup.compacted.is_empty() {
             return keyed;
         }
         for send in run.history.sends.iter().filter(|send| run.setup.compacted(&send.partition).is_some()) {
+            // An aborted record replaces no other.
+            if keyed.transaction(send).is_some_and(|it| it.asked_ns.is_none() && !it.shares_epoch) {
+                continue;
+            }
             if let Some(key) = send.key {
                 keyed.by_key.entry((named(&send.partition), key)).or_default().push(send);
             }
             if let SendOutcome::Ok(offset) = send.outcome
                 && send.acks == -1
+                && !keyed.may_be_aborted(send)
             {
                 keyed.acknowledged.entry(&send.partition).or_default().insert(offset, send);
             }
         }
         keyed
+    }
+
+    fn transaction(&self, send: &Send) -> Option<&'a Transaction> {
+        self.run.history.transactions.get((*self.transactions.get(send.id as usize)?)?)
+    }
+
+    /// Whether the logs may count a record as aborted. The checks of transactions judge whether they are right.
+    fn may_be_aborted(&self, send: &Send) -> bool {
+        self.transaction(send).is_some_and(|it| it.committed_ns.is_none() || it.shares_epoch)
     }
 
     /// The last acknowledged record of each key.
@@ -56,6 +77,7 @@ impl<'a> Keyed<'a> {
     /// Whether compaction may have removed the record of `send` at this offset by a time.
     pub fn may_be_gone(&self, send: &Send, offset: Offset, by_ns: u64) -> bool {
         self.may_be_deleted(send, offset, by_ns)
+            || self.may_be_aborted(send) && self.run.setup.compacted(&send.partition).is_some()
             || self.of_key(send).any(|other| other.sent_ns < by_ns && self.may_follow(other, &send.partition, offset))
     }
 

@@ -17,15 +17,9 @@ use crate::checker::fields::Fields;
 /// The number of the send that wrote each record, by offset. `None` if a batch is compressed.
 pub fn sends(log: &ReplicaLog, files: &BTreeMap<String, Chunks>) -> Option<BTreeMap<Offset, u64>> {
     let mut sends = BTreeMap::new();
-    for (number, (base, first)) in log.segments.iter().enumerate() {
-        let last = log.segments.get(number + 1).map_or(log.batches.len(), |next| next.1);
-        let mut rest = files.get(&log.file_of(*base))?.clone();
-        for batch in &log.batches[*first..last] {
-            let bytes = rest.slice(0, batch.size).to_vec();
-            rest.advance(batch.size);
-            let found = of_batch(&bytes)?.into_iter();
-            sends.extend(found.map(|(delta, send)| (Offset(batch.base.0 + delta), send)));
-        }
+    for (batch, bytes) in log.contents(files) {
+        let found = of_batch(&bytes.to_vec())?.into_iter();
+        sends.extend(found.map(|(delta, send)| (Offset(batch.base.0 + delta), send)));
     }
     Some(sends)
 }

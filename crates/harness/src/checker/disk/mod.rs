@@ -178,7 +178,8 @@ impl RecoverySound {
                     .with("bytes", stray.clone())
             });
         }
-        if let Some(wrong) = &log.producers.wrong {
+        // The coordinator of groups numbers each batch from 0.
+        if let Some(wrong) = log.producers.wrong.as_ref().filter(|_| log.partition.topic != "__consumer_offsets") {
             self.tally.breach(|| {
                 Violation::new("a log holds a batch of a producer that does not follow the one before")
                     .with("log", format!("{} on {host}", log.partition))
@@ -288,7 +289,13 @@ impl Checker for RecoverySound {
             Observation::Appended { partition, last, producer: Some(producer), .. }
                 if self.setup.compacted(partition).is_some() =>
             {
-                self.known(event.node, partition).written.insert(producer.id, *last);
+                let written = &mut self.known(event.node, partition).written;
+                // After a marker, and for a coordinator's batches, there may be no sequence number to keep.
+                if producer.base_sequence < 0 {
+                    written.remove(&producer.id);
+                } else {
+                    written.insert(producer.id, *last);
+                }
             }
             Observation::LogFlushed { partition, end } => {
                 let durable = &mut self.known(event.node, partition).durable;

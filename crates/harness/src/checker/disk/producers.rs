@@ -56,7 +56,14 @@ impl Producers {
     /// Takes the next batch. An unknown producer may begin with any number.
     pub fn take(&mut self, batch: Numbered, base: Offset, last: Offset) {
         let Numbered { id, epoch, first } = batch;
-        if id < 0 || first < 0 {
+        if id < 0 {
+            return;
+        }
+        if first < 0 {
+            // A marker with a new epoch leaves no sequence number.
+            if self.last.get(&id).is_none_or(|known| known.epoch < epoch) {
+                self.last.insert(id, Last { epoch, sequence: -1, offset: Offset::NONE });
+            }
             return;
         }
         // The number after 2147483647 is 0.
@@ -64,7 +71,9 @@ impl Producers {
         let next = Last { epoch, sequence: after(first, last.0 - base.0), offset: last };
         let Some(before) = self.last.insert(id, next) else { return };
         let due = if epoch == before.epoch { after(before.sequence, 1) } else { 0 };
-        let follows = first == due || self.compacted && (epoch > before.epoch || is_ahead(due, first));
+        // A log that begins with a marker does not show the numbers before it.
+        let follows =
+            first == due || before.sequence < 0 || self.compacted && (epoch > before.epoch || is_ahead(due, first));
         if self.wrong.is_none() && (epoch < before.epoch || !follows) {
             self.wrong = Some(format!(
                 "at offset {base} number {first} in epoch {epoch} of producer {id}, after {} in epoch {}",
@@ -84,6 +93,7 @@ impl Producers {
         for (id, last) in &self.last {
             match known.iter().find(|known| known.id == *id) {
                 Some(known) if (known.epoch, known.last_sequence) == (last.epoch, last.sequence) => {}
+                Some(known) if last.sequence < 0 && known.epoch == last.epoch => {}
                 Some(known) if self.compacted && last.is_before(known.epoch, known.last_sequence) => {}
                 known => return Some(format!("producer {id}: {last:?} by its batches, {known:?} known")),
             }
@@ -114,7 +124,10 @@ impl Producers {
                 (long(0), Last { epoch: i16::from_be_bytes([entry[8], entry[9]]), sequence, offset: Offset(long(14)) })
             })
             .collect();
-        let is_newer = |entry: &Last, last: &Last| self.compacted && last.is_before(entry.epoch, entry.sequence);
+        let is_newer = |entry: &Last, last: &Last| {
+            self.compacted && last.is_before(entry.epoch, entry.sequence)
+                || last.sequence < 0 && entry.epoch == last.epoch
+        };
         let is_right = |entry: &Last, last: &Last| entry == last || is_newer(entry, last);
         let wrong = self.last.iter().find(|(id, last)| !entries.get(id).is_some_and(|entry| is_right(entry, last)));
         wrong.map(|(id, last)| format!("producer {id}: {last:?} by its batches, {:?} in the snapshot", entries.get(id)))

@@ -84,6 +84,22 @@ impl ReplicaLog {
         self.end
     }
 
+    /// Each batch with its bytes. `files` are those from which the log was read.
+    pub fn contents<'a>(
+        &'a self,
+        files: &'a BTreeMap<String, Chunks>,
+    ) -> impl Iterator<Item = (&'a DiskBatch, Chunks)> {
+        self.segments.iter().enumerate().flat_map(|(number, (base, first))| {
+            let last = self.segments.get(number + 1).map_or(self.batches.len(), |next| next.1);
+            let mut rest = files[&self.file_of(*base)].clone();
+            self.batches[*first..last].iter().map(move |batch| {
+                let bytes = rest.slice(0, batch.size);
+                rest.advance(batch.size);
+                (batch, bytes)
+            })
+        })
+    }
+
     /// The file with the batches of a segment.
     pub fn file_of(&self, base: Offset) -> String {
         let mark = if self.swapped.contains(&base) { ".swap" } else { "" };

@@ -10,7 +10,7 @@
 //! | `state` | what coordinators answer, compared with the bytes of `__consumer_offsets`: C-GRP-FOLD |
 
 mod commits;
-mod log;
+pub mod log;
 mod owners;
 mod reads;
 mod rebalance;

@@ -52,6 +52,7 @@ impl Checker for AtLeastOnce {
                 let info = history.loads[usize::from(load)].group.as_ref();
                 info.is_some_and(|info| info.name == group)
             };
+            let reads_committed = history.reading_committed.iter().any(|load| is_of_group(*load));
             let mut claimed = claimed(&steps);
             let mut read: BTreeMap<u32, Vec<Offset>> = BTreeMap::new();
             for it in history.reads.iter().filter(|it| is_of_group(it.load)) {
@@ -68,7 +69,12 @@ impl Checker for AtLeastOnce {
                 // The records of a deleted topic cannot be asked for. In a topic that was created again under its name,
                 // members go on at their old offsets, as Kafka's do, and pass over what is below them.
                 let is_judged = !history.gone[index as usize] && is_first_of_its_name(&partition.topic);
-                let Some(back) = run.read_back.partitions.get(partition).filter(|_| is_judged) else {
+                let view = if reads_committed && run.setup.is_transacted(partition) {
+                    &run.read_back.committed
+                } else {
+                    &run.read_back.partitions
+                };
+                let Some(back) = view.get(partition).filter(|_| is_judged) else {
                     continue;
                 };
                 let offsets = read.remove(&index).unwrap_or_default();

@@ -46,9 +46,40 @@ const TALKS: &[(u64, Pair, &[ApiKey])] = &[
     (1, Pair::Member, &[ApiKey::LeaveGroup]),
 ];
 
+/// Requests of transactions, and whether a broker sends them. Else their producer does.
+const OF_TRANSACTIONS: &[(ApiKey, bool)] = &[
+    (ApiKey::EndTxn, false),
+    (ApiKey::EndTxn, false),
+    (ApiKey::Produce, false),
+    (ApiKey::TxnOffsetCommit, false),
+    (ApiKey::InitProducerId, false),
+    (ApiKey::AddPartitionsToTxn, true),
+    (ApiKey::WriteTxnMarkers, true),
+    (ApiKey::WriteTxnMarkers, true),
+];
+
 impl Targets {
+    /// One time in three messages of transactions, if a load has any.
+    fn messages_of_transactions(&self, dice: &mut Dice) -> Option<MessageTerm> {
+        let (producer, mut brokers) = self.transactor(dice).filter(|_| dice.one_in(3))?;
+        let ((api, of_broker), answers) = (*dice.pick(OF_TRANSACTIONS), dice.one_in(3));
+        let asks = if of_broker { dice.pick(&brokers).clone() } else { producer };
+        brokers.retain(|broker| *broker != asks);
+        brokers.first()?;
+        let (from, to) = if answers { (brokers, vec![asks]) } else { (vec![asks], brokers) };
+        Some(MessageTerm {
+            controller: false,
+            apis: vec![api],
+            answers,
+            link: placeless(LinkTerm { from, to, one_way: true }),
+        })
+    }
+
     /// Requests or answers between two hosts that have something to decide. `None` if there are no such hosts.
     pub fn messages(&self, dice: &mut Dice) -> Option<MessageTerm> {
+        if let Some(messages) = self.messages_of_transactions(dice) {
+            return Some(messages);
+        }
         let weights: Vec<u64> = TALKS.iter().map(|(weight, ..)| *weight).collect();
         let (_, pair, apis) = TALKS[dice.weighted(&weights)?];
         let answers = dice.one_in(2);

@@ -4,7 +4,9 @@
 
 use crate::scenario::chaos::dice::Dice;
 use crate::scenario::model::swarm::{Choice, Drawn, Key, SwarmLine};
-use crate::scenario::model::{Arrivals, GROUP_PROTOCOLS, GroupAssignor, Load, Pace, Scenario, Timers, Work};
+use crate::scenario::model::{
+    Arrivals, GROUP_PROTOCOLS, GroupAssignor, IDEMPOTENT_IN_FLIGHT, Load, Pace, Scenario, Timers, Work,
+};
 
 impl SwarmLine {
     /// The value that this seed draws.
@@ -75,8 +77,18 @@ fn fit(scenario: &mut Scenario) {
             topic.config.insert("min.insync.replicas".to_owned(), replicas.to_string());
         }
     }
+    // A load without clients is left out.
+    for load in scenario.loads.extract_if(.., |load| load.clients == 0) {
+        for names in scenario.phases.iter_mut().flat_map(|phase| [&mut phase.pause, &mut phase.resume]) {
+            names.retain(|name| name.value != load.name.value);
+        }
+    }
     for load in &mut scenario.loads {
         match &mut load.work {
+            Work::Produce(produce) if load.habits.transacts() => {
+                (produce.acks, produce.idempotent) = (-1, true);
+                produce.in_flight = produce.in_flight.min(IDEMPOTENT_IN_FLIGHT);
+            }
             Work::Produce(produce) => produce.idempotent &= produce.may_be_idempotent(),
             Work::Consume { group: Some(group), .. } if !group.assignor.fits(group.protocol) => {
                 group.assignor = GroupAssignor::first(group.protocol);
@@ -120,6 +132,7 @@ pub fn put(scenario: &mut Scenario, line: &SwarmLine, drawn: &Drawn) -> Option<(
         Key::TopicProperty => {
             topic?.config.insert(last, property());
         }
+        Key::Habit(habit) => load.filter(|load| habit.obstacle(load).is_none())?.habits.set(habit, drawn)?,
         Key::Clients => load?.clients = small,
         Key::Rate => pace(load?)?.rate = number,
         Key::Record => pace(load?)?.record = number,

@@ -20,6 +20,8 @@ pub(super) struct Targets {
     groups: Vec<(String, Vec<String>)>,
     /// Each load of producers: the topic, and their hosts.
     producers: Vec<(String, Vec<String>)>,
+    /// The hosts of transactional producers.
+    transactors: Vec<String>,
     needs_cluster: bool,
     keep: Keep,
 }
@@ -42,6 +44,10 @@ impl Targets {
                 Work::Produce(produce) => Some(produce.topic.value.clone()),
                 _ => None,
             }),
+            transactors: hosts_by(scenario, |load| load.habits.transacts().then(String::new))
+                .into_iter()
+                .flat_map(|(_, hosts)| hosts)
+                .collect(),
             needs_cluster: scenario.needs_cluster(),
             keep: scenario.expect.keep,
         }
@@ -61,6 +67,13 @@ impl Targets {
     pub fn producer(&self, topic: &str, dice: &mut Dice) -> Option<String> {
         let (_, hosts) = self.producers.iter().find(|(of, _)| of == topic)?;
         Some(dice.pick(hosts).clone())
+    }
+
+    /// The host of a transactional producer, and all brokers, since any of them may coordinate it.
+    pub fn transactor(&self, dice: &mut Dice) -> Option<(NodeTerm, Vec<NodeTerm>)> {
+        let brokers = self.hosts[..self.brokers as usize].iter().cloned().map(NodeTerm::Host);
+        (!self.transactors.is_empty())
+            .then(|| (NodeTerm::Host(dice.pick(&self.transactors).clone()), brokers.collect()))
     }
 
     /// A partition, and whether it has followers.

@@ -13,7 +13,7 @@ mod topics;
 
 use crate::scenario::chaos::swarm::least;
 use crate::scenario::diagnostic::{Problems, Source, Spanned, Suggest, code};
-use crate::scenario::model::{Scenario, Work};
+use crate::scenario::model::{Load, Scenario, Work};
 use context::Lint;
 
 /// Reports everything that makes no sense for at least one seed.
@@ -123,7 +123,11 @@ impl Lint<'_> {
                         }
                     }
                 }
-                Work::Consume { topic, .. } => self.topic_of_load(topic),
+                Work::Consume { topic, .. } => {
+                    self.topic_of_load(topic);
+                    load.written().into_iter().for_each(|to| self.topic_of_load(to));
+                    self.rack_of_load(load);
+                }
                 Work::Echo { from, to, .. } => {
                     for host in [from, to] {
                         if !hosts.contains(&host.value) {
@@ -137,6 +141,20 @@ impl Lint<'_> {
                     .error(code::NOT_TOGETHER, load.name.span.clone(), "an echo load needs no cluster, this one does")
                     .label("put them into two scenarios");
             }
+        }
+    }
+
+    /// Reports a rack without a broker. A broker's rack is the name of its host unless `broker.rack` is set.
+    fn rack_of_load(&mut self, load: &Load) {
+        let (cluster, rack) = (&self.scenario.cluster, load.habits.rack.as_str());
+        let hosts = cluster.broker_hosts();
+        let set = |host: &String| {
+            cluster.host_config.get(host).into_iter().chain([&cluster.config]).find_map(|it| it.get("broker.rack"))
+        };
+        let racks: Vec<&str> = hosts.iter().map(|host| set(host).unwrap_or(host).as_str()).collect();
+        if !rack.is_empty() && !racks.contains(&rack) {
+            let title = format!("no broker is in the rack `{rack}`, so this load reads from leaders");
+            self.problems.warning(code::IN_VAIN, load.name.span.clone(), title).suggest(rack, "racks", racks);
         }
     }
 

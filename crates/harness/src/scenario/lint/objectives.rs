@@ -85,10 +85,7 @@ impl Lint<'_> {
     /// Reports consumers of topics without producers.
     pub(super) fn nothing_to_read(&mut self) {
         let written = |topic: &str| {
-            self.scenario.loads.iter().any(|load| match &load.work {
-                Work::Produce(produce) => produce.topic.value == topic,
-                _ => false,
-            })
+            self.scenario.loads.iter().any(|load| load.written().is_some_and(|written| written.value == topic))
         };
         let mut found = Vec::new();
         for load in &self.scenario.loads {

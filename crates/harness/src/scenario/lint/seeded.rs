@@ -3,6 +3,7 @@
 use crate::scenario::chaos::swarm::put;
 use crate::scenario::diagnostic::{Problems, Suggest, code};
 use crate::scenario::model::Scenario;
+use crate::scenario::model::swarm::Key;
 
 pub(super) fn check_chaos(scenario: &Scenario, problems: &mut Problems) {
     let Some(chaos) = &scenario.chaos else { return };
@@ -55,9 +56,15 @@ pub(super) fn check_swarm(scenario: &Scenario, problems: &mut Problems) {
                 .error(code::NO_SUCH_LOAD, line.span.clone(), format!("there is no load `{owner}` to draw for"))
                 .suggest(owner, "loads", loads);
         } else {
+            let load = scenario.loads.iter().find(|load| load.name.value == owner);
+            let why = match line.key {
+                Key::Habit(habit) => load.and_then(|load| habit.obstacle(load)).unwrap_or_default(),
+                _ if line.is_of_groups() => "its clients are in no group",
+                _ => "it does not produce",
+            };
             problems
                 .error(code::UNKNOWN_KEY, line.span.clone(), format!("the load `{owner}` has no `{key}` to draw"))
-                .label(if line.is_of_groups() { "its clients are in no group" } else { "it does not produce" });
+                .label(why);
         }
     }
 }

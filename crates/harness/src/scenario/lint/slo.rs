@@ -39,10 +39,12 @@ impl Lint<'_> {
         };
         let awake = |load: &&Load| phase.is_none_or(|phase| !self.rests(&load.name.value, phase));
         let produced = |topic: Option<&str>| {
-            self.scenario.loads.iter().filter(awake).any(|load| match &load.work {
-                Work::Produce(produce) => topic.is_none_or(|topic| produce.topic.value == topic),
-                _ => false,
-            })
+            self.scenario
+                .loads
+                .iter()
+                .filter(awake)
+                .filter_map(Load::written)
+                .any(|written| topic.is_none_or(|topic| written.value == topic))
         };
         let consumed = |topic: Option<&str>| {
             self.scenario.loads.iter().any(|load| match &load.work {

@@ -4,6 +4,7 @@
 //! to keep their place ([`Spanned`]).
 
 pub mod chaos;
+pub mod habits;
 pub mod swarm;
 
 use std::collections::BTreeMap;
@@ -16,6 +17,7 @@ use crate::scenario::fault::FaultLine;
 use crate::scenario::reach::ReachKind;
 use crate::scenario::slo::Slo;
 use chaos::Chaos;
+use habits::Habits;
 use swarm::SwarmLine;
 
 /// A valid scenario file.
@@ -179,9 +181,18 @@ pub struct Load {
     /// `clients`; default 1.
     pub clients: u32,
     pub work: Work,
+    pub habits: Habits,
 }
 
 impl Load {
+    /// The topic that it writes to.
+    pub const fn written(&self) -> Option<&Spanned<String>> {
+        match &self.work {
+            Work::Produce(produce) => Some(&produce.topic),
+            _ => self.habits.copies_to.as_ref(),
+        }
+    }
+
     /// The group of its clients.
     pub const fn group(&self) -> Option<&Group> {
         match &self.work {
@@ -404,14 +415,19 @@ impl Scenario {
         Some((u16::try_from(index).ok()?, client.parse::<u16>().ok()?.checked_sub(1)?))
     }
 
-    /// The hosts of clients that are members of groups.
+    /// The hosts of clients that a coordinator knows: members of groups, and transactional producers.
     pub fn member_hosts(&self) -> Vec<String> {
-        self.hosts_of(|load| load.group().is_some())
+        self.hosts_of(|load| load.group().is_some() || load.habits.transacts())
     }
 
     fn hosts_of(&self, wanted: impl Fn(&&Load) -> bool) -> Vec<String> {
         let loads = self.loads.iter().filter(wanted);
         loads.flat_map(|load| (0..load.clients).map(|client| client_host(&load.name.value, client))).collect()
+    }
+
+    /// The loads that write in transactions.
+    pub fn transacting(&self) -> impl Iterator<Item = &Load> {
+        self.loads.iter().filter(|load| load.habits.transacts())
     }
 
     /// The groups of all loads.

@@ -8,9 +8,10 @@
 use std::fmt;
 use std::ops::{Range, RangeInclusive};
 
+use crate::scenario::model::habits::Habit;
 use crate::scenario::property::PropertyOf;
 use crate::scenario::toml_text;
-use crate::scenario::units::{show_duration, show_rate, show_size};
+use crate::scenario::units::{show_duration, show_rate, show_share, show_size};
 
 /// One line of `[swarm]`.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -72,6 +73,7 @@ pub enum Key {
     Protocol,
     Assignor,
     Static,
+    Habit(Habit),
 }
 
 /// Every path that can be drawn; `*` stands for any name.
@@ -103,6 +105,23 @@ pub const PLACES: &[(&[&str], Key)] = &[
     (&["load", "*", "protocol"], Key::Protocol),
     (&["load", "*", "assignor"], Key::Assignor),
     (&["load", "*", "static"], Key::Static),
+    (&["load", "*", "partitions"], Key::Habit(Habit::Partitions)),
+    (&["load", "*", "burst"], Key::Habit(Habit::Burst)),
+    (&["load", "*", "compression"], Key::Habit(Habit::Compression)),
+    (&["load", "*", "time_spread"], Key::Habit(Habit::TimeSpread)),
+    (&["load", "*", "silence"], Key::Habit(Habit::Silence)),
+    (&["load", "*", "lifetime"], Key::Habit(Habit::Lifetime)),
+    (&["load", "*", "isolation"], Key::Habit(Habit::Isolation)),
+    (&["load", "*", "rack"], Key::Habit(Habit::Rack)),
+    (&["load", "*", "fetch"], Key::Habit(Habit::Fetch)),
+    (&["load", "*", "fetch_wait"], Key::Habit(Habit::FetchWait)),
+    (&["load", "*", "transaction"], Key::Habit(Habit::Transaction)),
+    (&["load", "*", "aborts"], Key::Habit(Habit::Aborts)),
+    (&["load", "*", "abandons"], Key::Habit(Habit::Abandons)),
+    (&["load", "*", "twins"], Key::Habit(Habit::Twins)),
+    (&["load", "*", "offsets"], Key::Habit(Habit::Offsets)),
+    (&["load", "*", "version"], Key::Habit(Habit::Version)),
+    (&["load", "*", "transaction_timeout"], Key::Habit(Habit::TransactionTimeout)),
 ];
 
 /// How the values of a key are written.
@@ -117,6 +136,10 @@ pub enum Kind {
     Size(RangeInclusive<u64>),
     /// One of these.
     Word(&'static [&'static str]),
+    /// Parts per million.
+    Share,
+    /// Any text.
+    Text,
     /// As the property requires.
     Property(PropertyOf),
 }
@@ -139,7 +162,7 @@ impl Key {
             | Self::Timeout
             | Self::Commit => Kind::Duration,
             Self::Partitions => Kind::Count(1..=10_000),
-            Self::Clients => Kind::Count(1..=1_000),
+            Self::Clients => Kind::Count(0..=1_000),
             Self::Rate => Kind::Rate,
             Self::Record => Kind::Size(16..=1 << 20),
             Self::Batch => Kind::Size(0..=1 << 30),
@@ -149,6 +172,18 @@ impl Key {
             Self::Protocol => Kind::Word(&["classic", "consumer"]),
             Self::Assignor => Kind::Word(&["range", "cooperative-sticky", "uniform"]),
             Self::InFlight => Kind::Count(1..=100),
+            Self::Habit(habit) => match habit {
+                Habit::Partitions | Habit::Burst | Habit::Transaction => Kind::Count(1..=10_000),
+                Habit::Version => Kind::Count(1..=2),
+                Habit::TimeSpread | Habit::FetchWait | Habit::Silence | Habit::Lifetime | Habit::TransactionTimeout => {
+                    Kind::Duration
+                }
+                Habit::Aborts | Habit::Abandons | Habit::Twins | Habit::Offsets => Kind::Share,
+                Habit::Fetch => Kind::Size(1..=1 << 30),
+                Habit::Compression => Kind::Word(&["none", "gzip", "snappy", "lz4", "zstd"]),
+                Habit::Isolation => Kind::Word(&["read_uncommitted", "read_committed"]),
+                Habit::Rack => Kind::Text,
+            },
         }
     }
 }
@@ -176,7 +211,8 @@ impl SwarmLine {
                 Kind::Rate => show_rate(*number),
                 Kind::Size(_) => show_size(*number),
                 Kind::Property(_) if self.is_size() => show_size(*number),
-                Kind::Count(_) | Kind::Word(_) | Kind::Property(_) => number.to_string(),
+                Kind::Share => show_share(u32::try_from(*number).unwrap_or(u32::MAX)),
+                Kind::Count(_) | Kind::Word(_) | Kind::Text | Kind::Property(_) => number.to_string(),
             },
         }
     }

@@ -4,20 +4,26 @@ use client::GroupProtocol;
 
 use crate::scenario::diagnostic::{Spanned, code};
 use crate::scenario::document::{Entry, Fields, TomlValue, duration, table};
+use crate::scenario::model::habits::{Habit, Habits};
+use crate::scenario::model::swarm::{Drawn, Key, Kind};
 use crate::scenario::model::{
     Arrivals, GROUP_PROTOCOLS, Group, GroupAssignor, IDEMPOTENT_IN_FLIGHT, Keys, Load, Pace, Produce, Work,
 };
 use crate::scenario::reader::context::Context;
+use crate::scenario::reader::swarm;
 use crate::scenario::term;
 use crate::scenario::units::{self, Refusal};
 
-const KINDS: [&str; 3] = ["produce", "consume", "echo"];
+const KINDS: [&str; 4] = ["produce", "consume", "transact", "echo"];
+
+/// The time between two transactions of a pipeline if nothing is said, as in Kafka Streams.
+const TRANSACTION_EVERY: u64 = 100_000_000;
 
 pub(super) fn load(entry: &Entry, cx: &mut Context<'_>) -> Option<Load> {
     let entries = table(&entry.node, &entry.key, cx.problems)?;
     let title = format!("[load.{}]", entry.key);
     let mut fields = Fields::new(title.clone(), entry.key_span.clone(), entries);
-    fields.later(&["transact", "admin", "isolation", "rack", "compressible"]);
+    fields.later(&["admin", "compressible"]);
     fields.hint("topic", "produce");
     fields.hint("size", "record");
     let mut kinds = KINDS.iter().filter(|kind| fields.has(kind)).copied();
@@ -32,15 +38,25 @@ pub(super) fn load(entry: &Entry, cx: &mut Context<'_>) -> Option<Load> {
         return None;
     }
     let clients = fields.integer("clients", 1..=1_000, cx.problems);
+    let mut habits = Habits::default();
     let work = match kind {
         Some("produce") => produce(&mut fields, cx).map(Work::Produce),
-        Some("consume") => consume(&mut fields, cx),
+        Some("consume") => {
+            let topic = fields.text("consume", cx.problems);
+            consume(&mut fields, topic, None, cx)
+        }
+        Some("transact") => {
+            let (from, to) = transact(&mut fields, cx).unzip();
+            habits.copies_to = to.map(|to| Spanned::new(to.value.to_owned(), to.span));
+            habits.reads_committed = true;
+            consume(&mut fields, from, Some(&entry.key), cx)
+        }
         Some(_) => echo(&mut fields, cx),
         None => {
-            if !["transact", "admin"].iter().any(|key| fields.has(key)) {
+            if !fields.has("admin") {
                 cx.problems
                     .error(code::MISSING_KEY, entry.key_span.clone(), format!("{title} does nothing"))
-                    .label("it needs `produce`, `consume` or `echo`");
+                    .label("it needs `produce`, `consume`, `transact` or `echo`");
             }
             for kind in KINDS {
                 fields.get(kind);
@@ -48,14 +64,46 @@ pub(super) fn load(entry: &Entry, cx: &mut Context<'_>) -> Option<Load> {
             None
         }
     };
-    if kind.is_some() || work.is_some() {
-        fields.finish(cx.problems);
-    }
-    Some(Load {
+    let mut load = work.map(|work| Load {
         name: Spanned::new(entry.key.clone(), entry.key_span.clone()),
         clients: clients.and_then(|found| u32::try_from(found.value).ok()).unwrap_or(1),
-        work: work?,
-    })
+        work,
+        habits,
+    });
+    match &mut load {
+        Some(load) => {
+            read_habits(&mut fields, load, cx);
+            fields.finish(cx.problems);
+        }
+        None if kind.is_some() => fields.finish_except(cx.problems, |key| Habit::all().any(|(name, _)| name == key)),
+        None => {}
+    }
+    load
+}
+
+fn read_habits(fields: &mut Fields<'_>, load: &mut Load, cx: &mut Context<'_>) {
+    for (name, habit) in Habit::all() {
+        let key = Key::Habit(habit);
+        let found = match key.kind() {
+            _ if !habit.is_of(load) => None,
+            Kind::Count(range) => {
+                let found = fields.integer(name, range.start().cast_signed()..=range.end().cast_signed(), cx.problems);
+                found.map(|found| Spanned::new(Drawn::Number(found.value.cast_unsigned()), found.span))
+            }
+            _ => fields.read(name, cx.problems, cx.source, |text| swarm::value(text, key, name)),
+        };
+        let Some(found) = found else { continue };
+        let obstacle = match &load.work {
+            Work::Produce(produce) if habit == Habit::Transaction && !produce.idempotent => {
+                Some("it takes an idempotent load, with all acks and `in_flight = 5` or less")
+            }
+            _ => habit.obstacle(load),
+        };
+        if let Some(why) = obstacle {
+            cx.problems.error(code::NOT_TOGETHER, found.span, format!("this load cannot have `{name}`")).label(why);
+        }
+        load.habits.set(habit, &found.value);
+    }
 }
 
 /// Reads rate, arrivals and size. An invalid value is reported and replaced, so that no problems follow from a
@@ -163,8 +211,31 @@ fn keys(text: &str) -> Result<Keys, Refusal> {
     }
 }
 
-fn consume(fields: &mut Fields<'_>, cx: &mut Context<'_>) -> Option<Work> {
-    let topic = fields.text("consume", cx.problems);
+/// The topics of `transact = { from = "orders", to = "ledger" }`.
+fn transact<'a>(fields: &mut Fields<'a>, cx: &mut Context<'_>) -> Option<(Spanned<&'a str>, Spanned<&'a str>)> {
+    let (entry, entries) = fields.table("transact", cx.problems)?;
+    let mut fields = Fields::new("`transact`", entry.key_span.clone(), entries);
+    let [from, to] = ["from", "to"].map(|key| {
+        let topic = fields.text(key, cx.problems);
+        fields.require(key, topic, cx.problems)
+    });
+    fields.finish(cx.problems);
+    let (from, to) = from.zip(to)?;
+    if from.value == to.value {
+        cx.problems
+            .error(code::NOT_TOGETHER, to.span.clone(), "this load would read its own records for ever")
+            .label("name another topic");
+    }
+    Some((from, to))
+}
+
+/// `pipeline` is the name of a load that copies in transactions. It always has a group, which has that name by default.
+fn consume(
+    fields: &mut Fields<'_>,
+    topic: Option<Spanned<&str>>,
+    pipeline: Option<&str>,
+    cx: &mut Context<'_>,
+) -> Option<Work> {
     let name = fields.read("group", cx.problems, cx.source, |text| match text {
         "" => Err(Refusal::new(code::OUT_OF_RANGE, 0..0, "a group needs a name")),
         name => Ok(name.to_owned()),
@@ -173,6 +244,8 @@ fn consume(fields: &mut Fields<'_>, cx: &mut Context<'_>) -> Option<Work> {
     let protocol = fields.word("protocol", GROUP_PROTOCOLS, &[], cx.problems);
     let assignor = fields.word("assignor", GroupAssignor::WORDS, &[], cx.problems);
     let is_static = fields.boolean("static", cx.problems);
+    let every = if pipeline.is_some() { TRANSACTION_EVERY } else { Group::COMMIT };
+    let name = name.map(|name| name.value).or_else(|| pipeline.map(str::to_owned));
     let group = name.map(|name| {
         let protocol = protocol.as_ref().map_or(GroupProtocol::Classic, |found| found.value);
         if let Some(wrong) = assignor.as_ref().filter(|found| !found.value.fits(protocol)) {
@@ -183,14 +256,14 @@ fn consume(fields: &mut Fields<'_>, cx: &mut Context<'_>) -> Option<Work> {
             cx.problems.error(code::NOT_TOGETHER, wrong.span.clone(), title).label(known);
         }
         Group {
-            name: name.value,
-            commit: commit.as_ref().map_or(Group::COMMIT, |found| found.value),
+            name,
+            commit: commit.as_ref().map_or(every, |found| found.value),
             protocol,
             assignor: assignor.as_ref().map_or(GroupAssignor::first(protocol), |found| found.value),
             is_static: is_static.as_ref().is_some_and(|found| found.value),
         }
     });
-    if !fields.has("group") {
+    if !fields.has("group") && pipeline.is_none() {
         let without = [
             commit.map(|found| ("commit", found.span)),
             protocol.map(|found| ("protocol", found.span)),

@@ -90,7 +90,8 @@ impl Reader<'_> {
                     Kind::Duration => "[\"1ms\", \"5ms\"], \"1ms..5ms\" or \"log(100us..10ms)\"",
                     Kind::Rate => "[\"10/s\", \"50/s\"], \"10/s..50/s\" or \"log(10/s..1k/s)\"",
                     Kind::Size(_) => "[\"1KiB\", \"4KiB\"], \"1KiB..4KiB\" or \"log(64B..64KiB)\"",
-                    Kind::Word(_) => "a list of words",
+                    Kind::Share => "[\"0%\", \"10%\"] or \"1%..20%\"",
+                    Kind::Text | Kind::Word(_) => "a list of words",
                     Kind::Count(_) | Kind::Property(_) => "[1, 3, 5], \"1..5\" or \"log(1..100)\"",
                 };
                 let kind = if matches!(other, TomlValue::List(_)) { "an empty list" } else { other.kind() };
@@ -159,7 +160,7 @@ fn range(text: &str, key: Key, name: &str) -> Result<Choice, Refusal> {
 }
 
 /// One value of a key.
-fn value(text: &str, key: Key, name: &str) -> Result<Drawn, Refusal> {
+pub(super) fn value(text: &str, key: Key, name: &str) -> Result<Drawn, Refusal> {
     let whole = || 0..text.len();
     let within = |number: u64, range: &RangeInclusive<u64>| {
         if range.contains(&number) {
@@ -177,6 +178,8 @@ fn value(text: &str, key: Key, name: &str) -> Result<Drawn, Refusal> {
             Err(_) => Err(Refusal::new(code::WRONG_TYPE, whole(), format!("`{text}` is no whole number"))),
         },
         Kind::Duration => units::duration(text).map(Drawn::Number),
+        Kind::Share => units::share_or_none(text).map(|share| Drawn::Number(share.into())),
+        Kind::Text => Ok(Drawn::Word(text.to_owned())),
         Kind::Rate => units::rate(text).map(Drawn::Number),
         Kind::Size(range) => within(units::size(text)?, &range),
         Kind::Word(words) if words.contains(&text) => Ok(Drawn::Word(text.to_owned())),

@@ -1,0 +1,81 @@
+//! Requests to a coordinator, which are repeated until they have a final answer.
+
+use protocol::{ErrorCode, Request, Str};
+use rand_chacha::ChaCha8Rng;
+use transport::client::{Channel, RpcError};
+
+use crate::cluster::{Cluster, ClusterError, Coordinated};
+use crate::producer::SendError;
+
+/// The coordinator of a transactional id or of a group, on whichever broker it is.
+#[derive(Debug)]
+pub(super) struct Coordinator {
+    cluster: Cluster,
+    of: Coordinated,
+    pub(super) key: Str,
+    channel: Option<Channel>,
+    random: ChaCha8Rng,
+    /// The number of requests that got no answer and may still arrive.
+    pub(super) unanswered: u64,
+}
+
+impl Coordinator {
+    pub(super) fn new(cluster: &Cluster, of: Coordinated, key: Str) -> Self {
+        let random = cluster.env().rng(&format!("coordinator of {key}"));
+        Self { cluster: cluster.clone(), of, key, channel: None, random, unanswered: 0 }
+    }
+
+    /// Repeats a request for `default.api.timeout.ms` while its error may pass. `code` finds the error in a response.
+    pub(super) async fn ask<R: Request + Clone>(
+        &mut self,
+        request: R,
+        code: fn(&R::Response) -> i16,
+    ) -> Result<R::Response, SendError> {
+        let until = self.cluster.env().mono() + self.cluster.config().default_api_timeout;
+        let mut failures = 0;
+        loop {
+            let answer = match self.channel().await {
+                Ok(channel) => {
+                    let answer = channel.send(request.clone()).await;
+                    self.unanswered += u64::from(answer.as_ref().is_err_and(RpcError::may_have_been_sent));
+                    answer.map_err(ClusterError::Rpc)
+                }
+                Err(error) => Err(error),
+            };
+            let error = match answer {
+                Ok(response) if code(&response) == 0 => return Ok(response),
+                Ok(response) => ClusterError::Code(ErrorCode::from_code(code(&response))),
+                Err(error) => error,
+            };
+            if !self.may_pass(&error) || self.cluster.env().mono() >= until {
+                return Err(error.into());
+            }
+            failures += 1;
+            let pause = self.cluster.config().backoff().after(failures, &mut self.random);
+            self.cluster.env().sleep(pause).await;
+        }
+    }
+
+    async fn channel(&mut self) -> Result<Channel, ClusterError> {
+        let channel = match self.channel.take() {
+            Some(channel) => channel,
+            None => self.cluster.coordinator(self.of, &self.key).await?,
+        };
+        Ok(self.channel.insert(channel).clone())
+    }
+
+    /// Whether another attempt may succeed. Forgets the broker if another one may coordinate now.
+    fn may_pass(&mut self, error: &ClusterError) -> bool {
+        use ErrorCode as E;
+        match error {
+            ClusterError::Rpc(RpcError::UnsupportedVersion { .. }) => false,
+            ClusterError::Code(E::NotCoordinator | E::CoordinatorNotAvailable | E::RequestTimedOut)
+            | ClusterError::Rpc(_)
+            | ClusterError::NoNodes => {
+                self.channel = None;
+                true
+            }
+            ClusterError::Code(code) => code.is_retriable(),
+        }
+    }
+}

@@ -1,0 +1,307 @@
+//! A producer whose records and offsets become visible together or not at all (KIP-98).
+//!
+//! A transaction begins with its first record or offset. In version 2 of the protocol (KIP-890) the brokers add partitions
+//! to it, and its end gives the producer the next epoch. In version 1 the producer adds them, and gets a new epoch only after
+//! a failure (KIP-360).
+
+mod coordinator;
+
+use std::collections::BTreeSet;
+
+use protocol::messages::add_partitions_to_txn_request::AddPartitionsToTxnTopic;
+use protocol::messages::txn_offset_commit_request::{TxnOffsetCommitRequestPartition, TxnOffsetCommitRequestTopic};
+use protocol::messages::{
+    AddOffsetsToTxnRequest, AddPartitionsToTxnRequest, ApiVersionsRequest, EndTxnRequest, InitProducerIdRequest,
+    TxnOffsetCommitRequest,
+};
+use protocol::{ErrorCode, Offset, Str, TopicPartition};
+use runtime::Env;
+
+use crate::cluster::{Cluster, Coordinated};
+use crate::config::{Acks, ClientConfig};
+use crate::group::Membership;
+use crate::murmur2::partition_of_key;
+use crate::producer::{Delivered, Producer, ProducerCounters, ProducerRecord, SendError};
+use coordinator::Coordinator;
+
+/// Why a step of a transaction has failed.
+#[derive(Clone, PartialEq, Eq, Debug, thiserror::Error)]
+pub enum TransactionError {
+    /// The transaction is not committed and cannot be. The producer goes on after [`TransactionalProducer::abort`].
+    #[error("the transaction must be aborted: {0}")]
+    Abortable(SendError),
+    /// The producer cannot go on: it is fenced, or does not know how its transaction ended. A new producer with the same
+    /// transactional id ends what is open.
+    #[error("the producer cannot go on: {0}")]
+    Fatal(SendError),
+}
+
+/// See the module's documentation. Its calls are not cancel-safe: a producer whose call was dropped must be dropped too.
+#[derive(Debug)]
+pub struct TransactionalProducer {
+    producer: Producer,
+    coordinator: Coordinator,
+    /// The coordinator of the group whose offsets were sent last.
+    group: Option<Coordinator>,
+    identity: (i64, i16),
+    /// Whether the coordinator may know of the present transaction.
+    has_begun: bool,
+    /// Version 1: the partitions of the present transaction.
+    added: BTreeSet<TopicPartition>,
+    error: Option<TransactionError>,
+    /// The number of transactions that have ended.
+    ended: u32,
+}
+
+impl TransactionalProducer {
+    /// Takes over `transactional.id`: fences its earlier producers and ends their transaction. `sink` gets the outcomes of
+    /// records, as with [`Producer::with_sink`].
+    pub async fn init(
+        env: &Env,
+        mut config: ClientConfig,
+        sink: Box<dyn FnMut(Delivered) + Send>,
+    ) -> Result<Self, TransactionError> {
+        let id = config.transactional_id.clone().unwrap_or_default();
+        (config.acks, config.enable_idempotence) = (Acks::All, true);
+        config.max_in_flight_requests_per_connection = config.max_in_flight_requests_per_connection.min(5);
+        let mut coordinator = None;
+        if config.epoch_per_transaction {
+            let mut asked = Coordinator::new(&Cluster::new(env, config.clone()), Coordinated::Transaction, id.clone());
+            config.epoch_per_transaction = level(&mut asked).await.map_err(TransactionError::Fatal)? >= 2;
+            coordinator = Some(asked).filter(|_| config.epoch_per_transaction);
+        }
+        let producer = Producer::with_sink(env, config, sink);
+        let coordinator =
+            coordinator.unwrap_or_else(|| Coordinator::new(producer.cluster(), Coordinated::Transaction, id));
+        let mut new = Self {
+            producer,
+            coordinator,
+            group: None,
+            identity: (-1, -1),
+            has_begun: false,
+            added: BTreeSet::new(),
+            error: None,
+            ended: 0,
+        };
+        new.renew().await.map_err(TransactionError::Fatal)?;
+        Ok(new)
+    }
+
+    /// The producer's id and present epoch.
+    pub const fn identity(&self) -> (i64, i16) {
+        self.identity
+    }
+
+    /// Whether it speaks version 2 of the protocol.
+    pub fn has_epoch_per_transaction(&self) -> bool {
+        self.producer.cluster().config().epoch_per_transaction
+    }
+
+    /// The number of requests to coordinators that got no answer and may still arrive.
+    pub fn unanswered(&self) -> u64 {
+        self.coordinator.unanswered + self.group.as_ref().map_or(0, |group| group.unanswered)
+    }
+
+    /// The counters so far.
+    pub fn counters(&self) -> ProducerCounters {
+        self.producer.counters()
+    }
+
+    /// Sends a record in the present transaction. After an error it is not sent, and the sink is not called.
+    pub async fn submit(&mut self, mut record: ProducerRecord, tag: u64) -> Result<(), TransactionError> {
+        self.check()?;
+        self.has_begun = true;
+        let added = if self.has_epoch_per_transaction() { Ok(()) } else { self.add_partition(&mut record).await };
+        added
+            .and_then(|()| self.producer.submit(record, tag))
+            .map_err(|error| self.fail(TransactionError::Abortable(error)))
+    }
+
+    /// Waits until every record so far has an outcome.
+    pub async fn flush(&self) {
+        self.producer.flush().await;
+    }
+
+    /// Commits the offsets of a group with the present transaction.
+    pub async fn send_offsets(
+        &mut self,
+        member: &Membership,
+        offsets: &[(TopicPartition, Offset)],
+    ) -> Result<(), TransactionError> {
+        self.check()?;
+        if offsets.is_empty() {
+            return Ok(());
+        }
+        self.has_begun = true;
+        self.commit_offsets(member, offsets).await.map_err(|error| self.fail(TransactionError::Abortable(error)))
+    }
+
+    /// Waits for the records of the transaction, and commits it.
+    pub async fn commit(&mut self) -> Result<(), TransactionError> {
+        self.flush().await;
+        self.check()?;
+        self.end(true).await.map_err(|error| self.fail(TransactionError::Fatal(error)))
+    }
+
+    /// Waits for the records of the transaction, and aborts it.
+    pub async fn abort(&mut self) -> Result<(), TransactionError> {
+        self.flush().await;
+        let has_failed = match self.check() {
+            Err(fatal @ TransactionError::Fatal(_)) => return Err(fatal),
+            checked => checked.is_err(),
+        };
+        self.error = None;
+        let mut ended = self.end(false).await;
+        // Sequence numbers may have a gap now. If no partition had joined, the coordinator has nothing to abort.
+        if has_failed
+            && !self.has_epoch_per_transaction()
+            && matches!(ended, Ok(()) | Err(SendError::Code(ErrorCode::InvalidTxnState)))
+        {
+            ended = self.renew().await;
+        }
+        ended.map_err(|error| self.fail(TransactionError::Fatal(error)))
+    }
+
+    fn check(&self) -> Result<(), TransactionError> {
+        self.error.clone().or_else(|| self.producer.failure().map(TransactionError::Abortable)).map_or(Ok(()), Err)
+    }
+
+    fn fail(&mut self, error: TransactionError) -> TransactionError {
+        self.error.insert(error).clone()
+    }
+
+    fn begin_epoch(&mut self, identity: (i64, i16)) {
+        self.identity = identity;
+        self.producer.begin_epoch(identity);
+    }
+
+    /// Asks for the next epoch.
+    async fn renew(&mut self) -> Result<(), SendError> {
+        let timeout = self.producer.cluster().config().transaction_timeout;
+        let request = InitProducerIdRequest {
+            transactional_id: Some(self.coordinator.key.clone()),
+            transaction_timeout_ms: i32::try_from(timeout.as_millis()).unwrap_or(i32::MAX),
+            producer_id: self.identity.0,
+            producer_epoch: self.identity.1,
+            ..Default::default()
+        };
+        let response = self.coordinator.ask(request, |response| response.error_code).await?;
+        self.begin_epoch((response.producer_id, response.producer_epoch));
+        Ok(())
+    }
+
+    async fn end(&mut self, committed: bool) -> Result<(), SendError> {
+        if !std::mem::take(&mut self.has_begun) {
+            return Ok(());
+        }
+        self.added.clear();
+        self.ended = self.ended.wrapping_add(1);
+        let (transactional_id, (producer_id, producer_epoch)) = (self.coordinator.key.clone(), self.identity);
+        let request = EndTxnRequest { transactional_id, producer_id, producer_epoch, committed, ..Default::default() };
+        let response = self.coordinator.ask(request, |response| response.error_code).await?;
+        if self.has_epoch_per_transaction() {
+            self.begin_epoch((response.producer_id, response.producer_epoch));
+        }
+        Ok(())
+    }
+
+    /// The partition of a record that names none. Records without a key share one for each transaction.
+    async fn choose(&self, record: &ProducerRecord) -> Result<i32, SendError> {
+        let cluster = self.producer.cluster();
+        let count =
+            || cluster.metadata().topics.get(record.topic.as_str()).map_or(0, |topic| topic.partitions.len() as u32);
+        if count() == 0 {
+            cluster.refresh(std::slice::from_ref(&record.topic)).await?;
+        }
+        match (count(), &record.key) {
+            (0, _) => Err(SendError::NoSuchPartition),
+            (count, Some(key)) => Ok(partition_of_key(key, count.cast_signed())),
+            (count, None) => Ok((self.ended % count).cast_signed()),
+        }
+    }
+
+    async fn add_partition(&mut self, record: &mut ProducerRecord) -> Result<(), SendError> {
+        let index = match record.partition {
+            Some(index) => index,
+            None => self.choose(record).await?,
+        };
+        record.partition = Some(index);
+        if !self.added.insert(TopicPartition::new(record.topic.clone(), index)) {
+            return Ok(());
+        }
+        let topic =
+            AddPartitionsToTxnTopic { name: record.topic.clone(), partitions: vec![index], ..Default::default() };
+        let request = AddPartitionsToTxnRequest {
+            v3_and_below_transactional_id: self.coordinator.key.clone(),
+            v3_and_below_producer_id: self.identity.0,
+            v3_and_below_producer_epoch: self.identity.1,
+            v3_and_below_topics: vec![topic],
+            ..Default::default()
+        };
+        let asked = self.coordinator.ask(request, |response| {
+            let mut results = response.results_by_topic_v3_and_below.iter().flat_map(|it| &it.results_by_partition);
+            results.next().map_or(-1, |result| result.partition_error_code)
+        });
+        asked.await.map(drop)
+    }
+
+    async fn commit_offsets(
+        &mut self,
+        member: &Membership,
+        offsets: &[(TopicPartition, Offset)],
+    ) -> Result<(), SendError> {
+        let (id, (producer_id, producer_epoch)) = (self.coordinator.key.clone(), self.identity);
+        if !self.has_epoch_per_transaction() {
+            let (transactional_id, group_id) = (id.clone(), member.group.clone());
+            let request = AddOffsetsToTxnRequest {
+                transactional_id,
+                producer_id,
+                producer_epoch,
+                group_id,
+                ..Default::default()
+            };
+            self.coordinator.ask(request, |response| response.error_code).await?;
+        }
+        let partition = |(partition, offset): &(TopicPartition, Offset)| TxnOffsetCommitRequestPartition {
+            partition_index: partition.partition,
+            committed_offset: offset.0,
+            ..Default::default()
+        };
+        let topics = offsets.chunk_by(|a, b| a.0.topic == b.0.topic).map(|of_topic| TxnOffsetCommitRequestTopic {
+            name: of_topic[0].0.topic.clone(),
+            partitions: of_topic.iter().map(partition).collect(),
+            ..Default::default()
+        });
+        let request = TxnOffsetCommitRequest {
+            transactional_id: id,
+            group_id: member.group.clone(),
+            producer_id,
+            producer_epoch,
+            generation_id: member.epoch,
+            member_id: member.member.clone(),
+            group_instance_id: member.instance.clone(),
+            topics: topics.collect(),
+            ..Default::default()
+        };
+        if let Some(other) = self.group.take_if(|group| group.key != member.group) {
+            self.coordinator.unanswered += other.unanswered;
+        }
+        let new = || Coordinator::new(self.producer.cluster(), Coordinated::Group, member.group.clone());
+        let asked = self.group.get_or_insert_with(new).ask(request, |response| {
+            let partitions = response.topics.iter().flat_map(|topic| &topic.partitions);
+            partitions.map(|partition| partition.error_code).find(|code| *code != 0).unwrap_or(0)
+        });
+        asked.await.map(drop)
+    }
+}
+
+/// The cluster's level of `transaction.version`.
+async fn level(coordinator: &mut Coordinator) -> Result<i16, SendError> {
+    let request = ApiVersionsRequest {
+        client_software_name: Str::from_static("wavetank"),
+        client_software_version: Str::from_static(env!("CARGO_PKG_VERSION")),
+        ..Default::default()
+    };
+    let features = coordinator.ask(request, |response| response.error_code).await?.finalized_features;
+    Ok(features.iter().find(|it| it.name == "transaction.version").map_or(0, |it| it.max_version_level))
+}

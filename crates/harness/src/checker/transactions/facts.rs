@@ -1,0 +1,140 @@
+//! What the history and the final read-back say about each transaction.
+
+use std::collections::BTreeMap;
+
+use protocol::{Offset, TopicPartition};
+
+use crate::checker::compaction::keyed::Keyed;
+use crate::checker::judgement::Violation;
+use crate::checker::run_end::RunEnd;
+use crate::checker::tally::Tally;
+use crate::event::grouped;
+use crate::history::{Send, SendOutcome, Transaction, Value};
+
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub enum Check {
+    Atomic,
+    Isolation,
+    Stable,
+    Fence,
+    Markers,
+    Cycle,
+    Hole,
+    Once,
+    Compaction,
+}
+
+impl Check {
+    pub const COUNT: usize = Self::Compaction as usize + 1;
+}
+
+#[derive(Default)]
+pub struct Tallies([Tally; Check::COUNT]);
+
+impl Tallies {
+    pub const fn of(&mut self, check: Check) -> &mut Tally {
+        &mut self.0[check as usize]
+    }
+
+    /// Counts a breach by a transaction. In version 1 of the protocol a late EndTxn or marker ends the next transaction of
+    /// its epoch, in any broker. So the breaches of such a transaction count for C-TXN-V1.
+    pub fn breach(&mut self, check: Check, by: &Transaction, mut violation: Violation) {
+        let seconds = |at_ns: u64| format!("{:.3}s", at_ns as f64 / 1e9);
+        let told = match (by.asked_ns, by.committed_ns) {
+            (_, Some(at_ns)) => format!("heard at {} that it is committed", seconds(at_ns)),
+            (Some(at_ns), None) => format!("asked to commit at {}, and heard of no success", seconds(at_ns)),
+            (None, None) => "never asked to commit".to_owned(),
+        };
+        let (id, epoch) = by.producer;
+        violation.at_ns = violation.at_ns.or(by.asked_ns).or(Some(by.began_ns));
+        let violation = violation
+            .with("transaction", format!("of {}, begun at {}", by.id, seconds(by.began_ns)))
+            .with("producer", format!("{id} in epoch {epoch} {told}"));
+        if by.shares_epoch && !by.has_own_epoch && check != Check::Fence {
+            let cause = "allows this in version 1: a late EndTxn or marker ends the next transaction. Version 2 does not (KIP-890)";
+            self.of(Check::Hole).breach(|| violation.with("the protocol", cause));
+        } else {
+            self.of(check).breach(|| violation);
+        }
+    }
+}
+
+/// The place of a record.
+pub type Place<'a> = (&'a TopicPartition, Offset);
+
+impl Violation {
+    /// Adds a line with the place of a record, whose partition the story is then about.
+    pub(super) fn with_place(mut self, label: &'static str, (partition, offset): Place<'_>) -> Self {
+        self.partition = Some(partition.clone());
+        self.with(label, format!("{partition} offset {}", grouped(offset.0)))
+    }
+}
+
+/// What `read_committed` has shown of a transaction.
+#[derive(Clone, Copy, Default)]
+pub struct Seen<'a> {
+    /// A record that a consumer got.
+    pub shown: Option<Place<'a>>,
+    /// An acknowledged record that the final read-back passed over, although neither retention nor compaction took it.
+    pub hidden: Option<Place<'a>>,
+}
+
+pub struct Facts<'a> {
+    pub run: &'a RunEnd,
+    pub keyed: Keyed<'a>,
+    /// By transaction.
+    pub seen: Vec<Seen<'a>>,
+    /// The records of topics with transactions that were acknowledged with acks=all.
+    pub acknowledged: BTreeMap<&'a TopicPartition, BTreeMap<Offset, &'a Send>>,
+    of_sends: Vec<Option<usize>>,
+}
+
+impl<'a> Facts<'a> {
+    pub fn new(run: &'a RunEnd) -> Self {
+        let history = &run.history;
+        let (seen, of_sends) = (vec![Seen::default(); history.transactions.len()], history.transaction_of_sends());
+        let mut facts = Self { run, keyed: Keyed::new(run), seen, acknowledged: BTreeMap::new(), of_sends };
+        let live = history.reads.iter().filter(|read| history.reading_committed.contains(&read.load));
+        let live = live.map(|read| (history.partition_of(read), read.offset, read.value));
+        let views = run.read_back.committed.iter();
+        let last = views
+            .flat_map(|(partition, view)| view.records.iter().map(move |(offset, value)| (partition, *offset, *value)));
+        for (partition, offset, value) in live.chain(last) {
+            if let Some((index, _)) = facts.writer(value) {
+                facts.seen[index].shown.get_or_insert((partition, offset));
+            }
+        }
+        for send in history.sends.iter().filter(|send| send.acks == -1 && run.setup.is_transacted(&send.partition)) {
+            let SendOutcome::Ok(offset) = send.outcome else { continue };
+            facts.acknowledged.entry(&send.partition).or_default().insert(offset, send);
+            if let Some((index, _)) = facts.writer(Value::Of(send.id))
+                && let Some(view) = run.read_back.committed.get(&send.partition)
+                && let Some(later) = run.read_back.partitions.get(&send.partition)
+                && view.incomplete.is_none()
+                && (later.start.max(view.start)..view.end).contains(&offset)
+                && view.at(offset).is_none()
+                && !facts.keyed.may_be_gone(send, offset, run.ended_ns)
+            {
+                facts.seen[index].hidden.get_or_insert((&send.partition, offset));
+            }
+        }
+        facts
+    }
+
+    /// The transaction that wrote a value, with its index.
+    pub fn writer(&self, value: Value) -> Option<(usize, &'a Transaction)> {
+        let Value::Of(id) = value else { return None };
+        let index = (*self.of_sends.get(id as usize)?)?;
+        Some((index, &self.run.history.transactions[index]))
+    }
+
+    /// Whether a transaction is committed: as its producer knows, or else as consumers saw. `None` if nothing tells.
+    pub fn is_committed(&self, index: usize) -> Option<bool> {
+        let (transaction, seen) = (&self.run.history.transactions[index], &self.seen[index]);
+        match (transaction.asked_ns, transaction.committed_ns) {
+            (None, _) => Some(false),
+            (_, Some(_)) => Some(true),
+            _ => seen.shown.map(|_| true).or(seen.hidden.map(|_| false)),
+        }
+    }
+}

@@ -1,0 +1,73 @@
+//! C-EOS: a pipeline copies each record below its group's offset in exactly one committed transaction, and none beyond it.
+//! C-TXN-ATOM judges whether the copies are visible. The check is a black-box check.
+
+use std::collections::BTreeMap;
+
+use protocol::Offset;
+
+use super::facts::{Check, Facts, Tallies};
+use crate::checker::judgement::Violation;
+use crate::checker::run_end::GroupEnd;
+use crate::history::Transaction;
+use crate::topics::is_first_of_its_name;
+
+/// The offsets of a partition that may have been copied, each with the transaction that certainly did so.
+type Copied<'a> = BTreeMap<Offset, Option<&'a Transaction>>;
+
+pub fn judge(facts: &Facts<'_>, tallies: &mut Tallies) {
+    facts.run.groups.iter().for_each(|group| judge_group(facts, group, tallies));
+}
+
+fn judge_group(facts: &Facts<'_>, group: &GroupEnd, tallies: &mut Tallies) {
+    let (run, history) = (facts.run, &facts.run.history);
+    // The offsets of a deleted topic are deleted with it.
+    let is_judged = |index: usize| !history.gone[index] && is_first_of_its_name(&history.partitions[index].topic);
+    let mut copied: Vec<Option<Copied<'_>>> = vec![None; history.partitions.len()];
+    for (index, transaction) in history.transactions.iter().enumerate() {
+        if history.loads[usize::from(transaction.load)].group.as_ref().is_none_or(|it| it.name != group.name) {
+            continue;
+        }
+        for input in transaction.inputs.iter().filter(|input| is_judged(input.partition as usize)) {
+            let of_partition = copied[input.partition as usize].get_or_insert_default();
+            match facts.is_committed(index) {
+                Some(false) => {}
+                None => {
+                    of_partition.entry(input.offset).or_default();
+                }
+                Some(true) => {
+                    tallies.of(Check::Once).judged += 1;
+                    if let Some(Some(first)) = of_partition.insert(input.offset, Some(transaction)) {
+                        let violation = Violation::new("a pipeline copied a record twice")
+                            .with_place("record", (&history.partitions[input.partition as usize], input.offset))
+                            .with(
+                                "again",
+                                format!("by {} at {:.3}s", transaction.id, transaction.began_ns as f64 / 1e9),
+                            );
+                        tallies.breach(Check::Once, first, violation);
+                    }
+                }
+            }
+        }
+    }
+    let Some(offsets) = &group.offsets else { return };
+    for (partition, copied) in history.partitions.iter().zip(&copied) {
+        let Some(copied) = copied else { continue };
+        let end = offsets.get(partition).map_or(Offset::ZERO, |(offset, _)| *offset);
+        let place = format!("{} is at offset {end}", group.name);
+        if let Some((offset, by)) = copied.range(end..).find_map(|(offset, by)| Some((*offset, (*by)?))) {
+            let violation =
+                Violation::new("a copy was committed without its offset").with_place("record", (partition, offset));
+            tallies.breach(Check::Once, by, violation.with("group", &place));
+        }
+        let views =
+            if run.setup.is_transacted(partition) { &run.read_back.committed } else { &run.read_back.partitions };
+        let records = views.get(partition).into_iter().flat_map(|view| &view.records);
+        for (offset, _) in records.filter(|(offset, _)| *offset < end && !copied.contains_key(offset)) {
+            tallies.of(Check::Once).breach(|| {
+                Violation::new("an offset was committed without a copy of its record")
+                    .with_place("record", (partition, *offset))
+                    .with("group", &place)
+            });
+        }
+    }
+}

@@ -1,0 +1,116 @@
+//! Histories that break one promise each.
+
+use protocol::{LeaderEpoch, Offset};
+
+use crate::checker::tests::{StreamFixture, orders};
+use crate::checker::{GroupAnswer, GroupEnd, Keep};
+use crate::history::{GroupInfo, Input, Takeover, Transaction, Value};
+
+/// Two committed transactions of two records each, of which `read_committed` shows these in the end.
+fn fixture(visible: &[u64]) -> StreamFixture {
+    let mut fixture = StreamFixture::new(Keep::Committed);
+    (0..4).for_each(|id| fixture.acknowledged(id, id.cast_signed()));
+    fixture.read_back(&[0, 1, 2, 3]);
+    let run = &mut fixture.run;
+    run.setup.transacted.push("orders".to_owned());
+    (run.history.partitions, run.history.gone) = (vec![orders()], vec![false]);
+    run.history.reading_committed = vec![0, 1];
+    let mut view = run.read_back.partitions[&orders()].clone();
+    view.records.retain(|(offset, _)| visible.contains(&offset.0.cast_unsigned()));
+    run.read_back.committed.insert(orders(), view);
+    for (epoch, sends) in [(0, vec![0, 1]), (1, vec![2, 3])] {
+        let (producer, asked_ns, committed_ns) = ((7, epoch), Some(0), Some(0));
+        run.history.transactions.push(Transaction {
+            producer,
+            sends,
+            asked_ns,
+            committed_ns,
+            ..Transaction::default()
+        });
+    }
+    fixture
+}
+
+/// The claim of a check after a change of the second transaction.
+fn claim(check: &str, mut fixture: StreamFixture, change: fn(&mut Transaction)) -> String {
+    change(&mut fixture.run.history.transactions[1]);
+    fixture.claim(check).unwrap_or_default()
+}
+
+const ALL: &[u64] = &[0, 1, 2, 3];
+
+fn aborted(it: &mut Transaction) {
+    (it.asked_ns, it.committed_ns) = (None, None);
+}
+
+#[test]
+fn a_transaction_is_visible_as_a_whole_and_as_its_producer_was_told() {
+    let atomic = |visible, change| claim("C-TXN-ATOM", fixture(visible), change);
+    assert_eq!(atomic(ALL, |_| {}), "");
+    assert_eq!(atomic(&[0, 1], aborted), "");
+    assert_eq!(atomic(&[0, 1], |it| it.committed_ns = None), "");
+    assert!(atomic(&[0, 1, 2], |it| it.committed_ns = None).contains("torn"));
+    assert!(atomic(&[0, 1], |_| {}).contains("lost"));
+    assert!(atomic(ALL, aborted).contains("aborted"));
+}
+
+#[test]
+fn only_a_shared_epoch_makes_a_breach_the_protocols() {
+    assert_eq!(claim("C-TXN-V1", fixture(&[0, 1, 2]), |_| {}), "");
+    assert_eq!(claim("C-TXN-ATOM", fixture(&[0, 1, 2]), |it| it.shares_epoch = true), "");
+    assert!(claim("C-TXN-V1", fixture(&[0, 1, 2]), |it| it.shares_epoch = true).contains("torn"));
+}
+
+#[test]
+fn read_committed_returns_exactly_what_is_committed() {
+    let isolation = |read: &[u64], change| {
+        let mut fixture = fixture(ALL);
+        read.iter().for_each(|id| fixture.read(id.cast_signed(), *id));
+        claim("C-TXN-ISO", fixture, change)
+    };
+    assert_eq!(isolation(ALL, |_| {}), "");
+    assert!(isolation(&[0, 1, 3], |_| {}).contains("skipped"));
+    assert!(isolation(ALL, aborted).contains("aborted"));
+    assert!(isolation(ALL, |it| it.asked_ns = Some(u64::MAX)).contains("open"));
+}
+
+#[test]
+fn a_replaced_producer_commits_no_more() {
+    let fence = |change| {
+        let mut fixture = fixture(ALL);
+        fixture.run.history.takeovers.push(Takeover { producer: (7, 3), at_ns: 50 });
+        claim("C-TXN-FENCE", fixture, change)
+    };
+    assert_eq!(fence(|it| it.asked_ns = Some(49)), "");
+    assert_eq!(fence(|it| it.asked_ns = Some(51)), "a fenced producer committed");
+}
+
+fn input(id: u64) -> Input {
+    Input { partition: 0, offset: Offset(id.cast_signed()), value: Value::Of(id) }
+}
+
+#[test]
+fn no_transaction_reads_what_depends_on_it() {
+    assert_eq!(claim("C-TXN-CYCLE", fixture(ALL), |it| it.inputs = vec![input(0)]), "");
+    let mut ahead = fixture(ALL);
+    ahead.run.history.transactions[0].inputs = vec![input(2)];
+    assert!(claim("C-TXN-CYCLE", ahead, |_| {}).contains("circle"));
+}
+
+#[test]
+fn a_pipeline_copies_each_record_below_its_offset_once() {
+    let once = |second: u64, end| {
+        let mut fixture = fixture(ALL);
+        let (run, name) = (&mut fixture.run, "copiers".to_owned());
+        run.history.loads[0].group = Some(GroupInfo { name: name.clone(), is_modern: false, session_ns: 1 });
+        let offsets = Some([(orders(), (Offset(end), LeaderEpoch::NONE))].into());
+        run.groups.push(GroupEnd { name, asked_ns: 0, offsets, answer: GroupAnswer::None });
+        run.history.transactions[0].inputs = vec![input(0)];
+        run.history.transactions[1].inputs = vec![input(second)];
+        claim("C-EOS", fixture, |_| {})
+    };
+    assert_eq!(once(1, 2), "");
+    assert!(once(0, 1).contains("twice"));
+    assert!(once(1, 1).contains("without its offset"));
+    assert!(once(2, 3).contains("without a copy"));
+}
