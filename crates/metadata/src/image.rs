@@ -336,12 +336,13 @@ impl Image {
 
     /// The values that topics inherit at one broker, including those in its file.
     pub fn inherited<'a>(&'a self, node: NodeId, file: &'a Configs) -> Inherited<'a> {
-        // This is the usual case, and it is needed for each batch of a producer. It allocates no keys.
-        if self.configs.is_empty() {
-            return Inherited { broker: None, cluster: None, file };
-        }
-        let of = |resource| self.configs.get(&resource).map(AsRef::as_ref);
-        Inherited { broker: of(ConfigResource::broker(node)), cluster: of(ConfigResource::cluster()), file }
+        // Each batch of a producer needs this. The key of a broker is allocated, and few brokers have values of their own.
+        let cluster = ConfigResource::cluster();
+        let mut brokers =
+            self.configs.range(&cluster..).take_while(|(resource, _)| resource.kind == cluster.kind).peekable();
+        let cluster = brokers.next_if(|(resource, _)| **resource == cluster).map(|(_, values)| values.as_ref());
+        let broker = brokers.peek().and_then(|_| self.configs.get(&ConfigResource::broker(node))).map(AsRef::as_ref);
+        Inherited { broker, cluster, file }
     }
 
     /// The first producer id that was not given to a broker.

@@ -190,7 +190,9 @@ impl Chunks {
             n -= first.len();
             self.pop();
         }
-        drop(self.split_to(n));
+        if n > 0 {
+            drop(self.split_to(n));
+        }
     }
 
     /// The bytes `from..to`, shared.

@@ -8,46 +8,65 @@ use bytes::Bytes;
 /// in a log is a prefix of its own and the shared rest. They then need no list on the heap.
 #[derive(Clone, Default)]
 pub(crate) struct Pieces {
-    /// Invariant: empty only if there are no pieces.
-    first: Bytes,
-    /// Invariant: empty only if there are no others.
-    second: Bytes,
+    /// Invariant: `None` only if there are no pieces.
+    first: Option<Bytes>,
+    /// Invariant: `None` only if there are no others.
+    second: Option<Bytes>,
     #[expect(clippy::box_collection, reason = "few ropes have any, and ropes are moved and dropped a lot")]
     others: Option<Box<VecDeque<Bytes>>>,
 }
 
 impl Pieces {
+    #[inline]
     pub const fn new() -> Self {
-        Self { first: Bytes::new(), second: Bytes::new(), others: None }
+        Self { first: None, second: None, others: None }
     }
 
-    pub fn is_empty(&self) -> bool {
-        self.first.is_empty()
+    #[inline]
+    pub const fn is_empty(&self) -> bool {
+        self.first.is_none()
     }
 
+    #[inline]
     pub fn len(&self) -> usize {
         let others = self.others.as_ref().map_or(0, |others| others.len());
-        usize::from(!self.first.is_empty()) + usize::from(!self.second.is_empty()) + others
+        usize::from(self.first.is_some()) + usize::from(self.second.is_some()) + others
     }
 
+    #[inline]
     pub fn push_back(&mut self, piece: Bytes) {
-        if self.first.is_empty() {
-            self.first = piece;
-        } else if self.second.is_empty() {
-            self.second = piece;
-        } else {
-            self.others.get_or_insert_default().push_back(piece);
+        match self {
+            Self { first: place @ None, .. } | Self { second: place @ None, .. } => *place = Some(piece),
+            _ => self.push_other(piece),
         }
     }
 
-    pub fn pop_front(&mut self) -> Option<Bytes> {
-        let third = self.others.as_mut().and_then(|others| others.pop_front()).unwrap_or_default();
-        let second = std::mem::replace(&mut self.second, third);
-        Some(std::mem::replace(&mut self.first, second)).filter(|piece| !piece.is_empty())
+    fn push_other(&mut self, piece: Bytes) {
+        self.others.get_or_insert_default().push_back(piece);
     }
 
-    pub fn front_mut(&mut self) -> Option<&mut Bytes> {
-        Some(&mut self.first).filter(|piece| !piece.is_empty())
+    #[inline]
+    pub fn pop_front(&mut self) -> Option<Bytes> {
+        if self.second.is_none() {
+            return self.first.take();
+        }
+        let third = self.others.as_mut().and_then(|others| others.pop_front());
+        let second = std::mem::replace(&mut self.second, third);
+        std::mem::replace(&mut self.first, second)
+    }
+
+    #[inline]
+    pub const fn front_mut(&mut self) -> Option<&mut Bytes> {
+        self.first.as_mut()
+    }
+
+    #[inline]
+    fn get(&self, index: usize) -> Option<&Bytes> {
+        match index {
+            0 => self.first.as_ref(),
+            1 => self.second.as_ref(),
+            _ => self.others.as_ref()?.get(index - 2),
+        }
     }
 
     pub fn append(&mut self, other: Self) {
@@ -67,8 +86,7 @@ impl Pieces {
     }
 
     pub fn iter(&self) -> impl Iterator<Item = &Bytes> {
-        let others = self.others.iter().flat_map(|others| others.iter());
-        [&self.first, &self.second].into_iter().filter(|piece| !piece.is_empty()).chain(others)
+        (0..).map_while(|index| self.get(index))
     }
 
     pub fn into_list(self) -> VecDeque<Bytes> {

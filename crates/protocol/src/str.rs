@@ -36,8 +36,11 @@ impl Str {
     }
 
     /// The text.
+    #[inline]
+    #[expect(unsafe_code, reason = "a request reads some fifty texts, and each was checked when it was made")]
     pub fn as_str(&self) -> &str {
-        std::str::from_utf8(&self.bytes).expect("checked when made")
+        // SAFETY: the invariant of `bytes`, which only the functions of this file set.
+        unsafe { std::str::from_utf8_unchecked(&self.bytes) }
     }
 
     /// The bytes of the text, shared.

@@ -2,7 +2,8 @@
 
 use std::collections::VecDeque;
 use std::future::poll_fn;
-use std::sync::{Arc, Mutex};
+use std::sync::atomic::{AtomicUsize, Ordering};
+use std::sync::{Arc, Mutex, MutexGuard};
 use std::task::{Poll, Waker};
 
 use crate::cause::{self, Cause};
@@ -20,52 +21,41 @@ pub struct Closed;
 
 /// Makes an inbox for at most `capacity` messages, and the [`Post`] that sends to it.
 pub fn inbox<T>(capacity: usize) -> (Post<T>, Inbox<T>) {
-    let shared = Arc::new(Mutex::new(Shared {
-        queue: VecDeque::new(),
-        receiver: None,
-        senders_waiting: Vec::new(),
-        posts: 1,
-        open: true,
-    }));
+    let state = Mutex::new(State { queue: VecDeque::new(), receiver: None, senders_waiting: Vec::new(), open: true });
+    let shared = Arc::new(Shared { posts: AtomicUsize::new(1), state });
     (Post { shared: Arc::clone(&shared), capacity }, Inbox { shared })
 }
 
 struct Shared<T> {
+    /// The number of [`Post`]s. When the last one is dropped, the receiver learns that no more messages will come.
+    posts: AtomicUsize,
+    state: Mutex<State<T>>,
+}
+
+struct State<T> {
     queue: VecDeque<(Cause, T)>,
     receiver: Option<Waker>,
     senders_waiting: Vec<Waker>,
-    /// The number of [`Post`]s. When the last one is dropped, the receiver learns that no more messages will come.
-    posts: usize,
     open: bool,
 }
 
-impl<T> Shared<T> {
-    fn take(&mut self) -> Option<Taken<T>> {
-        let (cause, message) = self.queue.pop_front()?;
-        Some(Taken { cause, message, senders: std::mem::take(&mut self.senders_waiting) })
+/// Takes the first message, and wakes the senders that waited for its room.
+#[inline]
+fn take<T>(mut state: MutexGuard<'_, State<T>>) -> Option<T> {
+    let (cause, message) = state.queue.pop_front()?;
+    if !state.senders_waiting.is_empty() {
+        let senders = std::mem::take(&mut state.senders_waiting);
+        drop(state);
+        senders.into_iter().for_each(Waker::wake);
     }
+    cause::set(cause);
+    Some(message)
 }
 
-/// A message taken out of the inbox, and the senders that waited for its room.
-struct Taken<T> {
-    cause: Cause,
-    message: T,
-    senders: Vec<Waker>,
-}
+type SharedInbox<T> = Arc<Shared<T>>;
 
-impl<T> Taken<T> {
-    /// Wakes the senders and returns the message. The caller must not hold the lock.
-    fn open(self) -> T {
-        self.senders.into_iter().for_each(Waker::wake);
-        cause::set(self.cause);
-        self.message
-    }
-}
-
-type SharedInbox<T> = Arc<Mutex<Shared<T>>>;
-
-fn with<T, R>(shared: &SharedInbox<T>, f: impl FnOnce(&mut Shared<T>) -> R) -> R {
-    f(&mut lock(shared))
+fn with<T, R>(shared: &SharedInbox<T>, f: impl FnOnce(&mut State<T>) -> R) -> R {
+    f(&mut lock(&shared.state))
 }
 
 /// Sends messages to an inbox. Clones send to the same one.
@@ -76,18 +66,17 @@ pub struct Post<T> {
 
 impl<T> Clone for Post<T> {
     fn clone(&self) -> Self {
-        with(&self.shared, |shared| shared.posts += 1);
+        self.shared.posts.fetch_add(1, Ordering::Relaxed);
         Self { shared: Arc::clone(&self.shared), capacity: self.capacity }
     }
 }
 
 impl<T> Drop for Post<T> {
     fn drop(&mut self) {
-        let waker = with(&self.shared, |shared| {
-            shared.posts -= 1;
-            if shared.posts == 0 { shared.receiver.take() } else { None }
-        });
-        if let Some(waker) = waker {
+        // The receiver reads the number while it holds the lock: it has seen 0, or its waker is there.
+        if self.shared.posts.fetch_sub(1, Ordering::AcqRel) == 1
+            && let Some(waker) = with(&self.shared, |shared| shared.receiver.take())
+        {
             waker.wake();
         }
     }
@@ -103,15 +92,14 @@ impl<T> Post<T> {
     /// Sends a message even if the inbox is full. This is for completions and answers, which are bounded by the number
     /// of their requests. If the receiver has been dropped, so is the message.
     pub fn post(&self, message: T) {
-        let cause = cause::current();
-        let (waker, refused) = with(&self.shared, |shared| {
-            if !shared.open {
-                return (None, Some(message));
-            }
-            shared.queue.push_back((cause, message));
-            (shared.receiver.take(), None)
-        });
-        drop(refused);
+        let mut state = lock(&self.shared.state);
+        if !state.open {
+            // The lock is released before the message is dropped.
+            return;
+        }
+        state.queue.push_back((cause::current(), message));
+        let waker = state.receiver.take();
+        drop(state);
         if let Some(waker) = waker {
             waker.wake();
         }
@@ -167,29 +155,26 @@ impl<T> std::fmt::Debug for Inbox<T> {
 
 impl<T> Inbox<T> {
     /// The next message. Its cause becomes the current cause. `None` when every [`Post`] has been dropped.
-    pub async fn recv(&mut self) -> Option<T> {
-        poll_fn(|cx| self.poll_recv(cx)).await
+    pub fn recv(&mut self) -> impl Future<Output = Option<T>> {
+        poll_fn(|cx| self.poll_recv(cx))
     }
 
     /// Like [`Inbox::recv`], for futures written by hand.
     pub fn poll_recv(&mut self, cx: &mut std::task::Context<'_>) -> Poll<Option<T>> {
-        let next = with(&self.shared, |shared| match shared.take() {
-            Some(next) => Poll::Ready(Some(next)),
-            None if shared.posts == 0 => Poll::Ready(None),
-            None => {
-                match &mut shared.receiver {
-                    Some(receiver) => receiver.clone_from(cx.waker()),
-                    none => *none = Some(cx.waker().clone()),
-                }
-                Poll::Pending
-            }
-        });
-        next.map(|next| next.map(Taken::open))
+        let mut state = lock(&self.shared.state);
+        if !state.queue.is_empty() || self.shared.posts.load(Ordering::Acquire) == 0 {
+            return Poll::Ready(take(state));
+        }
+        match &mut state.receiver {
+            Some(receiver) => receiver.clone_from(cx.waker()),
+            none => *none = Some(cx.waker().clone()),
+        }
+        Poll::Pending
     }
 
     /// The next message if there is one. Its cause becomes the current cause.
     pub fn try_recv(&mut self) -> Option<T> {
-        with(&self.shared, Shared::take).map(Taken::open)
+        take(lock(&self.shared.state))
     }
 
     /// How many messages wait.

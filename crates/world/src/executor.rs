@@ -203,7 +203,9 @@ impl Turn {
         if task.aborted.load(Relaxed) || task.node.killed.load(Relaxed) {
             return self.end(task);
         }
-        let spins = self.ready.polls.fetch_add(1, Relaxed) >= POLLS_MAX;
+        let polls = self.ready.polls.load(Relaxed);
+        self.ready.polls.store(polls + 1, Relaxed);
+        let spins = polls >= POLLS_MAX;
         let result = self.take(|cx| {
             quietly(|| {
                 assert!(!spins, "livelock: {POLLS_MAX} polls within one instant");

@@ -132,7 +132,7 @@ impl Heap {
 
     /// Removes turns from the front until there is one of an event, and all others without an event if there are many.
     fn drop_lost_turns(&mut self) {
-        if self.turns.len() > 2 * self.len() + TURNS_FEW {
+        if self.turns.len() > 4 * self.len() + TURNS_FEW {
             let places = &self.places;
             self.turns.retain(|Reverse(turn)| is_current(places, turn));
         }
@@ -155,6 +155,7 @@ impl Heap {
 }
 
 /// Whether an event still has this turn. If not, it has been cancelled or moved.
+#[inline]
 fn is_current(places: &[Option<Entry>], turn: &Turn) -> bool {
     places[turn.place].as_ref().is_some_and(|entry| entry.has(turn))
 }

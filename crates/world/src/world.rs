@@ -5,7 +5,7 @@ use std::future::{Future, poll_fn};
 use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
 use std::pin::{Pin, pin};
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering::Relaxed};
-use std::sync::{Arc, Mutex, TryLockError};
+use std::sync::{Arc, Mutex, MutexGuard, TryLockError};
 use std::task::{Poll, Waker};
 use std::time::Duration;
 
@@ -287,8 +287,8 @@ impl World {
 
     /// Reports that something happened to the world, or to `host` from outside.
     pub fn observe(&self, host: Option<HostId>, what: Observation) {
-        if let Some(event) = self.with(|inner| inner.stamp(host, cause::current(), what)) {
-            self.publish(std::iter::once(event));
+        if let Some(event) = &self.with(|inner| inner.stamp(host, cause::current(), what)) {
+            self.publish(std::slice::from_ref(event));
         }
     }
 
@@ -301,13 +301,18 @@ impl World {
     pub(crate) fn with<R>(&self, f: impl FnOnce(&mut Inner) -> R) -> R {
         let mut inner = lock(&self.0.inner);
         let result = f(&mut inner);
-        if inner.out.is_empty() {
-            return result;
+        if !inner.out.is_empty() {
+            self.release(inner);
         }
+        result
+    }
+
+    /// Releases the lock, and runs what was left in [`Out`]. It is a function of its own so that it is compiled once.
+    #[inline(never)]
+    fn release(&self, mut inner: MutexGuard<'_, Inner>) {
         let mut out = std::mem::take(&mut inner.out);
         drop(inner);
         self.flush(&mut out);
-        result
     }
 
     /// Moves time until an event wakes a task or completes an operation. `out` is empty and only provides its memory.
@@ -337,7 +342,8 @@ impl World {
     fn flush(&self, out: &mut Out) {
         let before = cause::current();
         if !out.events.is_empty() {
-            self.publish(out.events.drain(..));
+            self.publish(&out.events);
+            out.events.clear();
         }
         for (event, waker) in out.wakes.drain(..) {
             cause::set(Cause(event));
@@ -358,21 +364,22 @@ impl World {
     }
 
     /// Passes events to the subscribers. Events that a subscriber causes follow after it has returned.
-    fn publish(&self, events: impl Iterator<Item = Event>) {
+    fn publish(&self, events: &[Event]) {
         let mut subscribers = match self.0.subscribers.try_lock() {
             Ok(subscribers) => subscribers,
             Err(TryLockError::Poisoned(poisoned)) => poisoned.into_inner(),
             Err(TryLockError::WouldBlock) => {
                 // A subscriber caused these events. The running call of this function passes them on.
-                lock(&self.0.later).extend(events);
+                lock(&self.0.later).extend_from_slice(events);
                 self.0.has_later.store(true, Relaxed);
                 return;
             }
         };
         for event in events {
-            subscribers.iter_mut().for_each(|subscriber| subscriber(&event));
+            subscribers.iter_mut().for_each(|subscriber| subscriber(event));
         }
-        while self.0.has_later.swap(false, Relaxed) {
+        while self.0.has_later.load(Relaxed) {
+            self.0.has_later.store(false, Relaxed);
             let later = std::mem::take(&mut *lock(&self.0.later));
             for event in later {
                 subscribers.iter_mut().for_each(|subscriber| subscriber(&event));

@@ -35,10 +35,10 @@ type Read<T> = Result<T, DecodeError>;
 
 impl Decoder {
     /// Reads from the start of `input`.
-    pub fn new(input: Chunks) -> Self {
+    pub fn new(mut input: Chunks) -> Self {
         let memory = memory_max(input.len());
         Self {
-            front: Bytes::new(),
+            front: input.pop().unwrap_or_default(),
             at: 0,
             rest: input,
             passed: 0,
@@ -240,6 +240,10 @@ impl Decoder {
 
     /// An unsigned variable-length integer.
     pub fn uvarint(&mut self) -> Read<u32> {
+        if let Some(byte @ ..0x80) = self.front.get(self.at) {
+            self.at += 1;
+            return Ok(u32::from(*byte));
+        }
         match varint::read_u32(&self.front[self.at..]) {
             Ok((value, size)) => {
                 self.at += size;

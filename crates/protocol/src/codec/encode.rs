@@ -3,7 +3,7 @@
 //! Small values are gathered in one buffer. Large byte arrays and records become pieces of their own, which the caller
 //! shares.
 
-use bytes::{BufMut, Bytes, BytesMut};
+use bytes::{Bytes, BytesMut};
 
 use super::error::EncodeError;
 use super::tagged::RawTaggedField;
@@ -14,6 +14,9 @@ use crate::str::Str;
 
 /// Byte arrays of at least this size are shared instead of copied.
 const SHARED_FROM: usize = 512;
+
+/// Most tagged fields are no larger than this.
+const TAGGED_BYTES: usize = 32;
 
 /// The largest length of a string.
 const STRING_BYTES_MAX: usize = i16::MAX as usize;
@@ -83,7 +86,9 @@ impl Encoder {
 
     /// Adds bytes as a piece of their own.
     fn push(&mut self, bytes: Bytes) {
-        self.out.push(self.buffer.split().freeze());
+        if !self.buffer.is_empty() {
+            self.out.push(self.buffer.split().freeze());
+        }
         self.out.push(bytes);
     }
 
@@ -111,42 +116,42 @@ impl Encoder {
 
     /// A byte that is 0 or 1.
     pub fn bool(&mut self, value: bool) {
-        self.buffer.put_u8(u8::from(value));
+        self.i8(value.into());
     }
 
     /// A signed byte.
     pub fn i8(&mut self, value: i8) {
-        self.buffer.put_i8(value);
+        self.buffer.extend_from_slice(&value.to_be_bytes());
     }
 
     /// Two bytes, signed.
     pub fn i16(&mut self, value: i16) {
-        self.buffer.put_i16(value);
+        self.buffer.extend_from_slice(&value.to_be_bytes());
     }
 
     /// Two bytes, unsigned.
     pub fn u16(&mut self, value: u16) {
-        self.buffer.put_u16(value);
+        self.buffer.extend_from_slice(&value.to_be_bytes());
     }
 
     /// Four bytes, signed.
     pub fn i32(&mut self, value: i32) {
-        self.buffer.put_i32(value);
+        self.buffer.extend_from_slice(&value.to_be_bytes());
     }
 
     /// Four bytes, unsigned.
     pub fn u32(&mut self, value: u32) {
-        self.buffer.put_u32(value);
+        self.buffer.extend_from_slice(&value.to_be_bytes());
     }
 
     /// Eight bytes, signed.
     pub fn i64(&mut self, value: i64) {
-        self.buffer.put_i64(value);
+        self.buffer.extend_from_slice(&value.to_be_bytes());
     }
 
     /// Eight bytes, IEEE 754.
     pub fn f64(&mut self, value: f64) {
-        self.buffer.put_f64(value);
+        self.buffer.extend_from_slice(&value.to_be_bytes());
     }
 
     /// Sixteen bytes.
@@ -156,7 +161,10 @@ impl Encoder {
 
     /// An unsigned variable-length integer.
     pub fn uvarint(&mut self, value: u32) {
-        varint::put_u32(&mut self.buffer, value);
+        match i8::try_from(value) {
+            Ok(small) => self.i8(small),
+            Err(_) => varint::put_u32(&mut self.buffer, value),
+        }
     }
 
     /// A zigzag variable-length integer of 32 bits.
@@ -298,9 +306,16 @@ impl Encoder {
 
     /// One tagged field, preceded by the size of what `write` writes.
     pub fn tagged(&mut self, tag: u32, write: impl FnOnce(&mut Self) -> Written) -> Written {
-        let mut inner = Self { field: self.field, cuts: self.cuts, refusal: self.refusal, ..Self::new() };
+        let buffer = BytesMut::with_capacity(TAGGED_BYTES);
+        let mut inner = Self { field: self.field, cuts: self.cuts, refusal: self.refusal, buffer, out: Chunks::new() };
         write(&mut inner)?;
-        self.raw(tag, inner.finish())
+        if !inner.out.is_empty() || inner.buffer.len() >= SHARED_FROM {
+            return self.raw(tag, inner.finish());
+        }
+        self.uvarint(tag);
+        self.uvarint(inner.buffer.len() as u32);
+        self.buffer.extend_from_slice(&inner.buffer);
+        Ok(())
     }
 
     fn raw(&mut self, tag: u32, data: Chunks) -> Written {

@@ -271,7 +271,11 @@ impl<K: Copy + Ord + std::fmt::Debug> Fetcher<K> {
     }
 
     fn follow(&mut self, partition: K, leader_epoch: LeaderEpoch, position: Option<FetchPosition>) {
-        if !self.partitions.contains_key(&partition) {
+        let known = self.partitions.get(&partition);
+        if known.is_some_and(|known| (known.leader_epoch, known.position) == (leader_epoch, position)) {
+            return;
+        }
+        if known.is_none() {
             let rank = self.rank();
             // The following change updates the counters.
             self.partitions.insert(partition, Followed { leader_epoch, position: None, state: State::Failed, rank });
@@ -421,9 +425,10 @@ impl<K: Copy + Ord + std::fmt::Debug> Fetcher<K> {
         if self.busy > 0 || self.listed.is_empty() && self.session.len() == 0 {
             return;
         }
-        let listed = std::mem::take(&mut self.listed);
+        // The map keeps its memory for the next Fetch.
+        let listed = std::iter::from_fn(|| self.listed.pop_first());
         let position = |partition: &K| self.partitions[partition].wanted().expect("it is listed");
-        let parts = listed.into_values().map(|partition| FetchPart { partition, position: position(&partition) });
+        let parts = listed.map(|(_, partition)| FetchPart { partition, position: position(&partition) });
         let order = self.session.order(parts.collect(), std::mem::take(&mut self.forgotten));
         self.in_flight = true;
         out.push(FetcherEffect::Send(order));

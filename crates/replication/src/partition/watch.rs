@@ -57,15 +57,12 @@ impl Watches {
     }
 
     fn take_range(&mut self, kind: WatchKind, from: Offset, to: Offset) -> Vec<Token> {
-        if self.ordered.is_empty() {
+        if self.ordered.first().is_none_or(|first| (first.0, first.1) > (kind, to)) {
             return Vec::new();
         }
         let range = (kind, from, Token(0))..=(kind, to, Token(u64::MAX));
-        let found: Vec<_> = self.ordered.range(range).copied().collect();
-        for entry in &found {
-            self.ordered.remove(entry);
-            self.by_token.remove(&entry.2);
-        }
-        found.into_iter().map(|(_, _, token)| token).collect()
+        let found: Vec<Token> = self.ordered.range(range).map(|(_, _, token)| *token).collect();
+        found.iter().for_each(|token| self.remove(*token));
+        found
     }
 }

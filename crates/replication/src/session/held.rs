@@ -145,11 +145,12 @@ impl<K: Clone + Ord> Session<K> {
 
     fn change(&mut self, rank: u64, change: impl FnOnce(&mut Entry<K>)) {
         let Some(entry) = self.entries.get_mut(&rank) else { return };
+        let was_quiet = entry.is_quiet();
         change(entry);
-        if entry.is_quiet() {
-            self.due.remove(&rank);
-        } else {
-            self.due.insert(rank);
+        match (was_quiet, entry.is_quiet()) {
+            (false, true) => drop(self.due.remove(&rank)),
+            (true, false) => drop(self.due.insert(rank)),
+            _ => {}
         }
     }
 

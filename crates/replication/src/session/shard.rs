@@ -73,13 +73,15 @@ impl<K: Clone + Ord> Shard<K> {
     pub(super) fn touch(&mut self, id: SessionId, now: Monotonic) {
         let Some(session) = self.sessions.get_mut(&id) else { return };
         self.last_used.remove(&(session.last_used, id));
+        self.last_used.insert((now, id));
         let before = (session.is_follower, session.size, id);
-        self.evictable_by_all.remove(&before);
-        self.evictable_by_follower.remove(&before);
         session.last_used = now;
         session.size = session.len();
-        self.last_used.insert((now, id));
         let rank = (session.is_follower, session.size, id);
+        if rank != before {
+            self.evictable_by_all.remove(&before);
+            self.evictable_by_follower.remove(&before);
+        }
         let is_old = now.since(session.created) > EVICTION;
         if is_old {
             self.evictable_by_all.insert(rank);

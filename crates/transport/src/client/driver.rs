@@ -95,7 +95,10 @@ impl Driver {
                     Poll::Ready(Some(Order::Send { request, timeout, done })) => self.send(request, timeout, done),
                 }
             }
-            let wrote = !self.out.is_empty() && self.writer.0.poll_write(cx, &mut self.out)?.is_ready();
+            if !self.out.is_empty() {
+                // What is left stays in `out`, and the stream wakes this task when it has room.
+                let _ = self.writer.0.poll_write(cx, &mut self.out)?;
+            }
             if !self.open && self.in_flight.0.is_empty() && self.out.is_empty() {
                 return Ok(Poll::Ready(()));
             }
@@ -107,7 +110,7 @@ impl Driver {
                         self.answer(frame)?;
                     }
                 }
-                Poll::Pending if wrote => {}
+
                 Poll::Pending => return self.poll_timer(cx).map(|()| Poll::Pending),
             }
         }

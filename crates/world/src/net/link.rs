@@ -159,7 +159,16 @@ impl Links {
         })
     }
 
+    #[inline]
     pub fn get(&mut self, streams: Streams, hosts: &[HostState], from: HostId, to: HostId) -> &mut Link {
+        if !matches!(self.rows.get(from.index()).and_then(|row| row.get(to.index())), Some(Some(_))) {
+            return self.make(streams, hosts, from, to);
+        }
+        self.rows[from.index()][to.index()].as_mut().expect("looked at just now")
+    }
+
+    #[cold]
+    fn make(&mut self, streams: Streams, hosts: &[HostState], from: HostId, to: HostId) -> &mut Link {
         if self.rows.len() <= from.index() {
             self.rows.resize_with(from.index() + 1, Vec::new);
         }

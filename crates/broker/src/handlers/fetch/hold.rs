@@ -6,11 +6,11 @@ use replication::Held;
 
 use crate::handlers::HandlerContext;
 use crate::shard::requests::RequestId;
-use crate::shard::{Sessions, ShardMessage};
+use crate::shard::{Sessions, ShardMessage, Shards};
 
 /// The watches of a request.
 pub(super) struct Watches {
-    broker: HandlerContext,
+    all: Shards,
     pub request: RequestId,
     pub shards: BTreeSet<usize>,
     /// The number of first reads without an answer. The shards that were asked for them may still place a watch.
@@ -22,7 +22,7 @@ impl Watches {
     pub(super) fn new(broker: &HandlerContext) -> Self {
         Self {
             request: broker.shards.request_id(),
-            broker: broker.clone(),
+            all: broker.shards.clone(),
             shards: BTreeSet::new(),
             unread: 0,
             asked: BTreeSet::new(),
@@ -36,7 +36,7 @@ impl Drop for Watches {
             self.shards.append(&mut self.asked);
         }
         for shard in &self.shards {
-            self.broker.shards.post(*shard, ShardMessage::Unwatch(self.request));
+            self.all.post(*shard, ShardMessage::Unwatch(self.request));
         }
     }
 }

@@ -181,9 +181,13 @@ impl Fetching {
     /// Adds the partitions of the session that have to be read.
     fn add_due(&mut self) {
         let Some(hold) = &self.session else { return };
-        let image = self.broker.image.load();
         let (id, all) = (hold.held.id, self.min_bytes > 1);
         let due = hold.sessions.cache(|cache| if all { cache.all(id) } else { cache.due(id) });
+        if due.is_empty() {
+            return;
+        }
+        let image = self.broker.image.load();
+        self.partitions.reserve_exact(due.len());
         for part in due {
             self.add(&image, part.key, &part.asked, Some(SessionEntry { session: id, rank: part.rank }));
         }
@@ -278,8 +282,7 @@ impl Fetching {
         mut inbox: Inbox<FetchReply>,
         reply: Post<FetchReply>,
     ) -> Option<()> {
-        let env = self.broker.env.clone();
-        let mut alarm = Alarm::new(&env);
+        let mut alarm = Alarm::new(&self.broker.env);
         loop {
             let next = match gather.deadline() {
                 None => Ok(inbox.recv().await),
@@ -296,7 +299,7 @@ impl Fetching {
                 Ok(Some(FetchReply::Changed)) => FetchGatherEvent::Changed,
                 Err(_) => FetchGatherEvent::Tick,
             };
-            match gather.step(env.now(), event) {
+            match gather.step(self.broker.env.now(), event) {
                 None => {}
                 Some(FetchGatherEffect::ReadAnew) => {
                     if self.waits_for_session() {

@@ -31,33 +31,31 @@ impl Fetching {
         });
         let given = share_out(self.max_bytes, sizes);
         let version = self.context.api_version;
-        let parts = std::mem::take(&mut self.partitions).into_iter().zip(given);
-        let mut answers: Vec<_> = parts.map(|(part, given)| part.answer(given, version)).collect();
         let mut response = FetchResponse::default();
         if let Some(hold) = &mut self.session {
             hold.answered = true;
             response.session_id = hold.held.id;
-            // The session records what the client is told of every partition. Only an incremental response omits
-            // partitions without news.
-            let is_full = hold.is_new;
-            hold.sessions.cache(|cache| {
-                answers.retain(|(part, answer)| {
-                    let must = part.place.is_none_or(|place| cache.tell(place, told(answer)));
-                    must || is_full
-                });
-            });
         }
         let mut endpoints = BTreeMap::new();
-        for (part, mut answer) in answers {
-            if version >= 16 {
-                self.say_leader(&part, &mut answer, &mut endpoints);
+        for (part, given) in std::mem::take(&mut self.partitions).iter_mut().zip(given) {
+            let mut answer = part.answer(given, version);
+            // The session records what the client is told of every partition. Only an incremental response omits
+            // partitions without news.
+            if let (Some(hold), Some(place)) = (&self.session, part.place)
+                && !hold.sessions.cache(|cache| cache.tell(place, told(&answer)))
+                && !hold.is_new
+            {
+                continue;
             }
-            let key = part.key;
+            if version >= 16 {
+                self.say_leader(part, &mut answer, &mut endpoints);
+            }
+            let key = &mut part.key;
             let same = |known: &&mut FetchableTopicResponse| known.topic == key.topic && known.topic_id == key.topic_id;
             match response.responses.last_mut().filter(same) {
                 Some(known) => known.partitions.push(answer),
                 None => response.responses.push(FetchableTopicResponse {
-                    topic: key.topic,
+                    topic: std::mem::take(&mut key.topic),
                     topic_id: key.topic_id,
                     partitions: vec![answer],
                     ..Default::default()
@@ -97,7 +95,7 @@ impl Fetching {
 }
 
 impl FetchedPartition {
-    fn answer(mut self, given: usize, version: i16) -> (Self, PartitionData) {
+    fn answer(&mut self, given: usize, version: i16) -> PartitionData {
         let error = self.read.as_ref().map_or(self.error, |read| read.error);
         let error = match error {
             ErrorCode::KafkaStorageError if version <= 5 => ErrorCode::NotLeaderOrFollower,
@@ -117,23 +115,23 @@ impl FetchedPartition {
             // As in Kafka, the list is null if the read failed, and empty for an unknown partition.
             answer.aborted_transactions = None;
         }
-        if let Some(mut read) = self.read.take()
+        if let Some(read) = &mut self.read
             && error == ErrorCode::None
         {
             answer.high_watermark = read.high_watermark.0;
             answer.last_stable_offset = read.last_stable_offset.0;
             answer.log_start_offset = read.log_start_offset.0;
             // A response that omits the first batch because of its size does not list aborted transactions either.
-            let aborted = read.aborted.filter(|_| given > 0 || read.records.is_empty());
+            let aborted = read.aborted.as_ref().filter(|_| given > 0 || read.records.is_empty());
             answer.aborted_transactions = aborted.map(|aborted| aborted.iter().map(told_aborted).collect());
             if let Some(diverging) = read.diverging {
                 answer.diverging_epoch =
                     EpochEndOffset { epoch: diverging.epoch.0, end_offset: diverging.end.0, ..Default::default() };
             }
             answer.preferred_read_replica = read.preferred.0;
-            answer.records = Some(if given < read.records.len() { read.records.split_to(given) } else { read.records });
+            answer.records = Some(read.records.split_to(given.min(read.records.len())));
         }
-        (self, answer)
+        answer
     }
 }
 

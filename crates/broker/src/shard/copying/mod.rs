@@ -107,7 +107,7 @@ impl Shard {
 
     pub fn act(&mut self) {
         let Some(image) = &self.image else { return };
-        let broker_epoch = self.ctx.lifecycle.broker_epoch();
+
         let slots = &self.slots;
         let name = |id: TopicIdPartition| match slots.get(&id) {
             Some(Slot::Open(hosted, _)) => Some(hosted.name.topic.clone()),
@@ -123,7 +123,7 @@ impl Shard {
                     env: &self.ctx.env,
                     config: &self.ctx.config,
                     node: self.ctx.node,
-                    broker_epoch,
+                    broker_epoch: self.ctx.lifecycle.broker_epoch(),
                     image,
                     post: &self.ctx.post,
                     name: &name,

@@ -243,7 +243,7 @@ impl Source {
 
     /// Splits a response into the answers for the single partitions.
     pub fn parts(&self, response: FetchResponse) -> Vec<(TopicIdPartition, SourceAnswer)> {
-        let mut parts = Vec::new();
+        let mut parts = Vec::with_capacity(response.responses.iter().map(|topic| topic.partitions.len()).sum());
         for topic in response.responses {
             for data in topic.partitions {
                 let partition = TopicIdPartition { topic_id: topic.topic_id, partition: data.partition_index };

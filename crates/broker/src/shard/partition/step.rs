@@ -18,13 +18,20 @@ use crate::shard::message::ShardMessage;
 impl HostedPartition {
     /// Gives an event to the machine, and then all events that result from it.
     pub fn run(&mut self, ctx: &mut Context, event: Event) {
-        self.events.push_back((event, None));
-        self.settle(ctx);
+        self.take(ctx, event, None);
     }
 
     /// Like [`run`](Self::run), for an event that brings the records of an append.
     pub fn run_with(&mut self, ctx: &mut Context, event: Event, records: Incoming) {
-        self.events.push_back((event, Some(records)));
+        self.take(ctx, event, Some(records));
+    }
+
+    fn take(&mut self, ctx: &mut Context, event: Event, incoming: Option<Incoming>) {
+        if self.events.is_empty() {
+            self.step(ctx, event, incoming);
+        } else {
+            self.events.push_back((event, incoming));
+        }
         self.settle(ctx);
     }
 
