@@ -119,6 +119,7 @@ pub const PROBES: &[Probe] = &[
     probe("broker_superseded", "a broker learned that another process has registered its id, and stopped"),
     probe("broker_saw_itself_fenced", "a running broker learned that it is fenced"),
     // Storage.
+    probe("checkpoint_written", "a broker wrote a checkpoint with offsets of its logs"),
     probe("log_rolled", "a log began a new segment"),
     probe("log_rolled_by_time", "a log began a new segment because of segment.ms"),
     probe("log_expired", "retention raised a log's start"),
@@ -244,7 +245,13 @@ pub fn count(index: usize) {
 #[must_use]
 pub fn times(name: &str) -> Option<u64> {
     let index = PROBES.iter().position(|probe| probe.name == name)?;
-    Some(COUNTS[index].load(Relaxed))
+    Some(times_of_row(index))
+}
+
+/// How often the branch in this row of [`PROBES`] was reached in this process.
+#[must_use]
+pub fn times_of_row(index: usize) -> u64 {
+    COUNTS[index].load(Relaxed)
 }
 
 /// Every branch reached in this process, with its count.

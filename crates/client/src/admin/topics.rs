@@ -1,13 +1,15 @@
-//! Administrative requests that change existing topics.
+//! Administrative requests that change existing topics, or the features of the cluster.
 
 use std::collections::BTreeMap;
 
 use protocol::messages::alter_partition_reassignments_request::{ReassignablePartition, ReassignableTopic};
+use protocol::messages::create_partitions_request::{CreatePartitionsRequest, CreatePartitionsTopic};
 use protocol::messages::delete_records_request::{DeleteRecordsPartition, DeleteRecordsTopic};
 use protocol::messages::delete_records_response::{DeleteRecordsPartitionResult, DeleteRecordsTopicResult};
 use protocol::messages::delete_topics_request::DeleteTopicState;
 use protocol::messages::elect_leaders_request::TopicPartitions;
 use protocol::messages::incremental_alter_configs_request::{AlterConfigsResource, AlterableConfig};
+use protocol::messages::update_features_request::{FeatureUpdateKey, UpdateFeaturesRequest};
 use protocol::messages::{
     AlterPartitionReassignmentsRequest, DeleteRecordsRequest, DeleteRecordsResponse, DeleteTopicsRequest,
     ElectLeadersRequest, IncrementalAlterConfigsRequest,
@@ -87,7 +89,43 @@ impl Admin {
             replicas: Some(nodes.iter().map(|node| node.0).collect()),
             ..ReassignablePartition::default()
         };
-        let partitions = replicas.iter().map(partition).collect();
+        self.alter_reassignments(topic, replicas.iter().map(partition).collect()).await
+    }
+
+    /// Cancels the reassignments of these partitions: they keep the replicas that they had before. A partition whose
+    /// reassignment is complete stays as it is.
+    pub async fn cancel_reassignments(&self, topic: &Str, partitions: &[i32]) -> Result<(), AdminError> {
+        let partition = |number: &i32| ReassignablePartition {
+            partition_index: *number,
+            replicas: None,
+            ..ReassignablePartition::default()
+        };
+        self.alter_reassignments(topic, partitions.iter().map(partition).collect()).await
+    }
+
+    /// Adds partitions to a topic until it has `count`. A topic that has as many already stays as it is.
+    pub async fn grow_topic(&self, topic: &Str, count: i32) -> Result<(), AdminError> {
+        let topic = CreatePartitionsTopic { name: topic.clone(), count, assignments: None, ..Default::default() };
+        let request =
+            CreatePartitionsRequest { topics: vec![topic], timeout_ms: self.patience(), ..Default::default() };
+        let answer = |response: &<CreatePartitionsRequest as Request>::Response| {
+            response.results.first().map(|answer| (answer.error_code, answer.error_message.clone()))
+        };
+        self.until_done(&request, answer, &[ErrorCode::InvalidPartitions]).await
+    }
+
+    /// Raises the level of a feature of the cluster (KIP-584).
+    pub async fn upgrade_feature(&self, feature: &Str, level: i16) -> Result<(), AdminError> {
+        let update = FeatureUpdateKey { feature: feature.clone(), max_version_level: level, ..Default::default() };
+        let request =
+            UpdateFeaturesRequest { feature_updates: vec![update], timeout_ms: self.patience(), ..Default::default() };
+        let answer = |response: &<UpdateFeaturesRequest as Request>::Response| {
+            Some((response.error_code, response.error_message.clone()))
+        };
+        self.until_done(&request, answer, &[]).await
+    }
+
+    async fn alter_reassignments(&self, topic: &Str, partitions: Vec<ReassignablePartition>) -> Result<(), AdminError> {
         let topic = ReassignableTopic { name: topic.clone(), partitions, ..ReassignableTopic::default() };
         let request = AlterPartitionReassignmentsRequest {
             timeout_ms: self.patience(),
@@ -96,7 +134,8 @@ impl Admin {
         };
         let answer = |response: &<AlterPartitionReassignmentsRequest as Request>::Response| {
             let partitions = response.responses.iter().flat_map(|topic| &topic.partitions);
-            let mut failed = partitions.filter(|answer| answer.error_code != ErrorCode::None.code());
+            let good = [ErrorCode::None.code(), ErrorCode::NoReassignmentInProgress.code()];
+            let mut failed = partitions.filter(|answer| !good.contains(&answer.error_code));
             let failed = failed.next().map(|answer| (answer.error_code, answer.error_message.clone()));
             Some(failed.unwrap_or_else(|| (response.error_code, response.error_message.clone())))
         };

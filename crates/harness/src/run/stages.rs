@@ -263,7 +263,7 @@ impl<'a> Stage<'a> {
             disks,
             healed_ns,
             progress_bound_ns: bound.total_ns,
-            service_bound_ns: timers::bound(scenario, true).total_ns,
+            service_bound_ns: timers::service_bound(scenario),
             core,
             stuck,
             overloaded: overload.as_ref().is_some_and(OverloadRow::is_certain),

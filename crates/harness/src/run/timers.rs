@@ -195,6 +195,13 @@ pub fn bound(scenario: &Scenario, controller_lost: bool) -> Bound {
     Bound { total_ns: terms.iter().map(|(_, nanos)| nanos).sum(), terms }
 }
 
+/// The longest time until a record is acknowledged while enough replicas can be reached, in ns: a failover, or the removal
+/// of a follower that keeps its session and does not fetch. A leader looks for those twice in `replica.lag.time.max.ms`.
+pub fn service_bound(scenario: &Scenario) -> u64 {
+    let without_session = bound(scenario, false).total_ns - ms(scenario, "broker.session.timeout.ms");
+    bound(scenario, true).total_ns.max(without_session + ms(scenario, "replica.lag.time.max.ms") * 3 / 2)
+}
+
 /// The most that the loads may have written so far, for one replica of all partitions.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
 pub struct Written {

@@ -3,8 +3,10 @@
 use std::sync::Arc;
 
 use protocol::{NodeId, TopicPartition};
+use runtime::observation::{Observation, QuorumRole};
 use tokio::sync::Notify;
 
+use crate::event::Stamped;
 use crate::hosts::host_of;
 use crate::scenario::reach::is_about;
 use crate::scenario::{ReachKind, Trigger, TriggerEvent};
@@ -17,8 +19,8 @@ struct Waiting {
     since_ns: u64,
     /// How many events have come.
     seen: u32,
-    /// The name of its probe, and how often that was reached so far.
-    probe: Option<(&'static str, u64)>,
+    /// The row of its probe, and how often that was reached so far.
+    probe: Option<(usize, u64)>,
 }
 
 /// An event that a fault has waited for.
@@ -51,7 +53,9 @@ impl Triggers {
     pub fn wait(&mut self, line: usize, trigger: &Trigger, now: u64) {
         let probe = match &trigger.event.value {
             TriggerEvent::Reached(event) => match event.kind {
-                ReachKind::Probe(name) => Some((name, times(name))),
+                ReachKind::Probe(name) => {
+                    Some(probe::index_of(name)).map(|row| (row, probe::probes::times_of_row(row)))
+                }
                 _ => None,
             },
             TriggerEvent::Struck(_) => None,
@@ -81,8 +85,8 @@ impl Triggers {
             return;
         }
         self.come(at_ns, None, |waiting| {
-            let Some((name, known)) = &mut waiting.probe else { return false };
-            let now = times(name);
+            let Some((row, known)) = &mut waiting.probe else { return false };
+            let now = probe::probes::times_of_row(*row);
             std::mem::replace(known, now) < now
         });
     }
@@ -117,9 +121,28 @@ impl Triggers {
     }
 }
 
-/// How often a probe was reached.
-fn times(name: &str) -> u64 {
-    probe::times(name).expect("the reader knows all probes")
+/// The event that an observation is by itself, with its partition and its node. The other events are differences between
+/// two observations.
+pub fn event_of(event: &Stamped) -> Option<(ReachKind, Option<&TopicPartition>, NodeId)> {
+    let here = |kind| Some((kind, None, event.node));
+    match &event.what {
+        Observation::Isr { partition, committed, maximal, .. } => {
+            let joining = maximal.iter().find(|node| !committed.contains(node))?;
+            Some((ReachKind::IsrJoining, Some(partition), *joining))
+        }
+        Observation::LogCleaned { partition, .. } => Some((ReachKind::Compacted, Some(partition), event.node)),
+        Observation::ProcessStarted if !event.node.is_none() => here(ReachKind::Started),
+        Observation::QuorumState { role: QuorumRole::Candidate, .. } => here(ReachKind::ElectionBegan),
+        Observation::QuorumState { role: QuorumRole::Unattached, voted, .. }
+            if !voted.is_none() && *voted != event.node =>
+        {
+            here(ReachKind::Voted)
+        }
+        Observation::GroupState { state, .. } if !matches!(*state, "Stable" | "Empty" | "Dead") => {
+            here(ReachKind::Rebalancing)
+        }
+        _ => None,
+    }
 }
 
 #[cfg(test)]

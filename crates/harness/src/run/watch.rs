@@ -20,7 +20,7 @@ use crate::run::budget::Budget;
 use crate::run::gauges::{Gauges, PartitionState};
 use crate::run::goals::Goals;
 use crate::run::reigns::Reigns;
-use crate::run::triggers::Triggers;
+use crate::run::triggers::{Triggers, event_of};
 use crate::run::twins::{Origin, Twins};
 use crate::scenario::{Reach, ReachKind};
 use crate::topics::{PresentEvent, Topics};
@@ -302,6 +302,9 @@ impl Watch {
     fn follow(&mut self, event: &Stamped) {
         let at_ns = event.at_ns;
         self.reigns.observe(event);
+        if let Some((kind, partition, node)) = event_of(event) {
+            self.hit(kind, partition, node, at_ns);
+        }
         match &event.what {
             Observation::PartitionCommitted {
                 partition, leader, leader_epoch, partition_epoch, isr, replicas, ..
@@ -374,7 +377,9 @@ impl Watch {
             Observation::LogRemoved { partition } => {
                 self.ends.remove(&(event.node, partition.clone()));
             }
-            Observation::Appended { partition, last, .. } => self.appended(event.node, partition, last.plus(1)),
+            Observation::Appended { partition, last, .. } => {
+                self.ends.insert((event.node, partition.clone()), last.plus(1));
+            }
             Observation::LogOpened { partition, end, .. } => {
                 let key = (event.node, partition.clone());
                 let before = self.ends.insert(key, *end);
@@ -445,16 +450,6 @@ impl Watch {
             Observation::Acknowledged { .. } => self.acknowledged_batches += 1,
             Observation::FaultStruck { label, .. } => self.triggers.struck(label, at_ns),
             _ => {}
-        }
-    }
-
-    /// Avoids a copy of the key for each batch.
-    fn appended(&mut self, node: NodeId, partition: &TopicPartition, end: Offset) {
-        match self.ends.get_mut(&(node, partition.clone())) {
-            Some(known) => *known = end,
-            None => {
-                self.ends.insert((node, partition.clone()), end);
-            }
         }
     }
 }

@@ -27,8 +27,9 @@ pub mod units;
 pub use chaos::Plan;
 pub use diagnostic::{Problem, Problems, Severity, Source, Spanned, closest, code};
 pub use fault::{
-    Action, At, ClientAction, ClockAction, DiskAction, FaultLine, Heal, MessageTerm, NetworkAction, ProcessAction,
-    Slower, Target, TopicAction, TopicOrder, Trigger, TriggerEvent, is_here as fault_is_here, words as fault_words,
+    Action, At, ClientAction, ClockAction, DiskAction, ELR_FEATURE, FaultLine, Heal, MessageTerm, NetworkAction,
+    ProcessAction, Slower, Target, TopicAction, TopicOrder, Trigger, TriggerEvent, Upgrade, is_here as fault_is_here,
+    words as fault_words,
 };
 pub use model::chaos::{Chaos, ChaosWord};
 pub use model::habits::Habits;

@@ -25,6 +25,18 @@ pub enum ReachKind {
     ControllerChanged,
     /// A probe reached its code: a name in [`probe::PROBES`].
     Probe(&'static str),
+    /// A leader asked the controller to add a replica to its ISR.
+    IsrJoining,
+    /// The process of a node started.
+    Started,
+    /// A voter of the quorum stood for election.
+    ElectionBegan,
+    /// A voter of the quorum gave its vote to another one.
+    Voted,
+    /// A group entered a state of a rebalance.
+    Rebalancing,
+    /// A replica began to replace segments by compacted ones.
+    Compacted,
 }
 
 impl ReachKind {
@@ -36,6 +48,12 @@ impl ReachKind {
         ("truncated", Self::Truncated),
         ("fenced", Self::Fenced),
         ("controller_changed", Self::ControllerChanged),
+        ("isr_joining", Self::IsrJoining),
+        ("compacted", Self::Compacted),
+        ("started", Self::Started),
+        ("election_began", Self::ElectionBegan),
+        ("voted", Self::Voted),
+        ("rebalancing", Self::Rebalancing),
     ];
 
     /// The meaning of a word.
@@ -55,7 +73,15 @@ impl ReachKind {
 
     /// Whether it is about partitions, so that it may name one.
     pub const fn has_scope(self) -> bool {
-        !matches!(self, Self::Fenced | Self::ControllerChanged | Self::Probe(_))
+        matches!(
+            self,
+            Self::LeaderChanged
+                | Self::IsrShrunk
+                | Self::IsrExpanded
+                | Self::Truncated
+                | Self::IsrJoining
+                | Self::Compacted
+        )
     }
 
     /// Whether it happens on a host that is known.

@@ -72,6 +72,8 @@ impl Scenario {
             writeln!(out, "every = \"{}\"", chaos.every)?;
             writeln!(out, "swarm = {}", chaos.swarm)?;
             writeln!(out, "on_event = \"{}\"", show_share(chaos.on_event))?;
+            writeln!(out, "chains = \"{}\"", show_share(chaos.chains))?;
+            writeln!(out, "service = \"{}\"", show_share(chaos.service))?;
             writeln!(out, "max_concurrent = {}", chaos.max_concurrent)?;
             writeln!(out, "heal_at_end = {}", chaos.heal_at_end)?;
             let menu: Vec<String> =
@@ -216,6 +218,7 @@ fn action_fields(action: &Action) -> Vec<String> {
         Target::Link(link) => format!("{word} = {}", quoted(&format!("{}{}", action.before_link(), link.value))),
         Target::Nobody => match action {
             Action::Heal(Heal::Label(label)) => format!("{word} = {}", quoted(&label.value)),
+            Action::Upgrade(upgrade) => format!("{word} = {}", quoted(upgrade.feature)),
             Action::Topic(action) => format!("{word} = {}", quoted(&action.topic.value)),
             _ => format!("{word} = \"all\""),
         },

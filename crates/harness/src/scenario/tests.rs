@@ -370,7 +370,7 @@ fn an_objective_that_says_little_is_a_warning() {
             "disk    = { fsync = \"1ms\" }\n\n[hardware.b3]\ndisk = { fsync = \"9ms\" }",
             "",
             code::IDEAL_HARDWARE,
-            "not yours",
+            "real hardware is slower",
         ),
     ];
     for (old, new, wanted, words) in table {

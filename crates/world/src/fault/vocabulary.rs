@@ -73,4 +73,6 @@ pub const VOCABULARY: &[Word] = &[
     word("unclean_election", By::Nothing),
     word("late_message", By::World),
     word("lost_message", By::World),
+    word("add_partitions", By::Administrator),
+    word("upgrade", By::Administrator),
 ];

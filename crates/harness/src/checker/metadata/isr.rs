@@ -85,6 +85,8 @@ pub struct IsrSound {
     /// registration.
     markers: BTreeMap<NodeId, Option<i64>>,
     proofs: BTreeMap<(i32, i64), Option<i64>>,
+    /// Partitions without a leader that lost it before there were eligible leader replicas.
+    kept_last: Vec<(protocol::Uuid, i32)>,
     tally: Tally,
 }
 
@@ -304,7 +306,14 @@ impl IsrSound {
                     continue;
                 }
                 self.tally.judged += 1;
-                if let Some(why) = unsound(state, topic, partition).or_else(|| self.unproven(state, partition)) {
+                // A partition that has no leader at the upgrade keeps the last member of its ISR.
+                let place = (*id, *number);
+                let keeps_last = partition.leader == -1 && !partition.isr.is_empty();
+                let has_elr = state.has_elr() && !(keeps_last && self.kept_last.contains(&place));
+                self.kept_last.retain(|known| *known != place);
+                self.kept_last.extend((keeps_last && !has_elr).then_some(place));
+                if let Some(why) = unsound(state, topic, partition, has_elr).or_else(|| self.unproven(state, partition))
+                {
                     self.tally.breach(|| {
                         let mut violation = Violation::new("the controller committed an ISR that is not sound")
                             .with("partition", format!("{}/{number} at offset {}", topic.name, grouped(offset.0)))
@@ -436,6 +445,7 @@ fn unsound(
     state: &MetadataState,
     topic: &replay::MetadataTopic,
     partition: &replay::MetadataPartition,
+    has_elr: bool,
 ) -> Option<String> {
     let members = partition.members();
     let all: Vec<i32> = members.iter().chain(&partition.elr).copied().collect();
@@ -448,7 +458,7 @@ fn unsound(
     if partition.leader != -1 && !members.contains(&partition.leader) {
         return Some("its leader is not in sync".to_owned());
     }
-    let has_elr = state.has_elr();
+
     if members.is_empty() && !has_elr {
         return Some("its ISR is empty".to_owned());
     }

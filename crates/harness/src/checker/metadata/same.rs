@@ -170,7 +170,7 @@ fn half_created(state: &MetadataState, batch: &Batch, run: &RunEnd, tally: &mut 
         tally.judged += 1;
         let wanted = run.setup.topics.iter().find(|wanted| name_of(&wanted.name) == topic.name);
         let numbered = topic.partitions.keys().copied().eq(0..topic.partitions.len() as i32);
-        let all = wanted.is_none_or(|wanted| topic.partitions.len() as i32 == wanted.partitions);
+        let all = wanted.is_none_or(|wanted| topic.partitions.len() as i32 >= wanted.partitions);
         if !numbered || !all {
             tally.breach(|| {
                 Violation::new("a topic is half created").with(

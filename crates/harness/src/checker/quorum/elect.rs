@@ -7,6 +7,7 @@ use runtime::Observation;
 use runtime::observation::QuorumRole;
 
 use crate::checker::judgement::{Checker, Judgement, Violation};
+use crate::checker::quorum::pre_vote::PreVotes;
 use crate::checker::run_end::{HostDisk, RunEnd};
 use crate::checker::tally::Tally;
 use crate::event::{Stamped, StoryLine};
@@ -19,6 +20,7 @@ pub struct OneLeader {
     nodes: BTreeMap<NodeId, VoterView>,
     /// Each vote given: (voter, epoch) → candidate.
     votes: BTreeMap<(NodeId, LeaderEpoch), (NodeId, StoryLine)>,
+    pre_votes: PreVotes,
     /// Counts epochs with a leader.
     tally: Tally,
 }
@@ -30,6 +32,10 @@ struct VoterView {
 }
 
 impl OneLeader {
+    pub fn new(voters: &[NodeId]) -> Self {
+        Self { pre_votes: PreVotes::new(voters), ..Self::default() }
+    }
+
     fn epoch(&mut self, event: &Stamped, epoch: LeaderEpoch) {
         let line = StoryLine::of(event);
         if let Some(before) = self.nodes.insert(event.node, VoterView { epoch, line })
@@ -103,6 +109,9 @@ impl Checker for OneLeader {
     }
 
     fn observe(&mut self, event: &Stamped) {
+        if let Some(violation) = self.pre_votes.observe(event) {
+            self.tally.breach(|| violation);
+        }
         match event.what {
             Observation::QuorumState { role, epoch, leader, voted } => {
                 self.epoch(event, epoch);

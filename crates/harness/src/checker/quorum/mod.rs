@@ -10,6 +10,7 @@ mod disk;
 mod durable;
 mod elect;
 mod high_watermark;
+mod pre_vote;
 mod shadow;
 mod starts;
 
@@ -24,7 +25,7 @@ mod tests;
 pub fn checkers(setup: &Setup) -> Vec<Box<dyn Checker>> {
     let voters: Vec<NodeId> = setup.nodes.iter().filter(|node| node.controller).map(|node| node.id).collect();
     vec![
-        Box::<elect::OneLeader>::default(),
+        Box::new(elect::OneLeader::new(&voters)),
         Box::new(high_watermark::TrueHighWatermark::new(voters.clone())),
         Box::<agree::LogsEqual>::default(),
         Box::new(durable::Durable::new(voters)),

@@ -123,6 +123,13 @@ impl Memory {
             Observation::LogOpened { partition, start, clean, .. } => {
                 self.start_opened(event, partition, *start, *clean)
             }
+            Observation::Truncated { partition, to, .. } => self.cut_keeps_committed(event, partition, *to),
+            // The controller may add a replica as soon as the present leader has asked for it.
+            Observation::Isr { partition, leader_epoch, committed, maximal, .. } => {
+                if self.partition(partition).controller_isr.as_ref().is_some_and(|(epoch, ..)| epoch == leader_epoch) {
+                    self.joiners_have_all(event, partition, *leader_epoch, maximal, committed);
+                }
+            }
             Observation::DiskReplaced => self.starts.forget(event.node),
             Observation::TopicDeleted { topic, .. } => drop(self.deleted.insert(topic.clone())),
             Observation::LogRemoved { partition } => self.starts.removed(event.node, partition),

@@ -5,6 +5,7 @@ use runtime::observation::ReplicaRole;
 
 use crate::checker::judgement::Violation;
 use crate::checker::replication::memory::Memory;
+use crate::checker::setup::Keep;
 use crate::event::{Stamped, grouped};
 
 impl Memory {
@@ -53,6 +54,33 @@ impl Memory {
                 Violation::new("the high watermark advanced with fewer in-sync replicas than min.insync.replicas")
                     .with("advance", format!("{partition} to {} in epoch {epoch}", grouped(to.0)))
                     .with("isr", format!("{members:?}, min.insync.replicas {min_isr}"))
+                    .at(event)
+            });
+        }
+    }
+
+    /// Checks that a member of the ISR cuts nothing that is committed, since it may be elected before it has copied that
+    /// again.
+    pub(super) fn cut_keeps_committed(&mut self, event: &Stamped, partition: &TopicPartition, to: Offset) {
+        let (Some(replica), Some(known)) = (self.shadow.replica(partition, event.node), self.partitions.get(partition))
+        else {
+            return;
+        };
+        let is_member = |(epoch, _, isr): &(LeaderEpoch, i32, Vec<NodeId>)| {
+            *epoch == replica.leader_epoch && isr.contains(&event.node)
+        };
+        if self.setup.keep == Keep::Nothing
+            || replica.unreconciled
+            || !known.controller_isr.as_ref().is_some_and(is_member)
+        {
+            return;
+        }
+        let committed = known.committed_end.0;
+        if to < committed.min(replica.end) {
+            self.safe.breach(|| {
+                Violation::new("a member of the ISR cut committed records")
+                    .with("member", format!("{partition}: node {} in epoch {}", event.node, replica.leader_epoch))
+                    .with("log", format!("cut to {}, committed is all below {}", grouped(to.0), grouped(committed.0)))
                     .at(event)
             });
         }

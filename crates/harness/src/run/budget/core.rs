@@ -28,7 +28,8 @@ impl Budget {
             }
             // All replicas that have a copy now may be about to leave.
             let target: Vec<NodeId> = partition.target.iter().copied().collect();
-            for replicas in [&partition.replicas, &target] {
+            let origin: Vec<NodeId> = partition.origin.iter().copied().collect();
+            for replicas in [&partition.replicas, &target, &origin] {
                 let members = |core: &BTreeSet<NodeId>| replicas.iter().filter(|id| core.contains(id)).count();
                 let (rotten, sound) = replicas.iter().partition(|id| self.is_rotten(**id));
                 for id in drawn(sound, rng).into_iter().chain(drawn(rotten, rng)) {

@@ -156,7 +156,7 @@ impl Impact {
                 ClockAction::Drift { .. } => disturbed(&mut impact),
             },
             // Replicas of a new topic are placed on sound disks, and clients have none.
-            Action::Topic(_) | Action::Client(_) | Action::Heal(_) => {}
+            Action::Topic(_) | Action::Upgrade(_) | Action::Client(_) | Action::Heal(_) => {}
         }
         // Clients have no replicas.
         impact.away.remove(&NodeId::NONE);

@@ -11,7 +11,7 @@ use crate::run::budget::state::{Budget, BudgetPartition};
 impl BudgetPartition {
     /// Whether this replica stays, or is to be added.
     pub(super) fn stays(&self, id: NodeId) -> bool {
-        self.target.is_empty() || self.target.contains(&id)
+        [&self.target, &self.origin].iter().all(|replicas| replicas.is_empty() || replicas.contains(&id))
     }
 
     /// Ends the move if only the replicas of the target have a copy.
@@ -33,6 +33,30 @@ impl Budget {
                 self.is_sound(node)
             }
         })
+    }
+
+    /// Whether a move of the partition may begin that will be cancelled. If so, the budget relies only on replicas that
+    /// stay in both cases from now on.
+    pub fn may_return(&mut self, partition: &TopicPartition) -> bool {
+        let is_at_rest = |known: &&mut BudgetPartition| known.target.is_empty() && known.damaged.is_empty();
+        let Some(known) = self.partitions.get_mut(partition).filter(is_at_rest) else { return false };
+        known.origin = known.replicas.iter().copied().collect();
+        true
+    }
+
+    /// The moves of a topic's partitions were cancelled, or were complete before.
+    pub fn cancelled(&mut self, topic: &str) {
+        for (_, known) in
+            self.partitions.iter_mut().filter(|(name, known)| name.topic == topic && !known.origin.is_empty())
+        {
+            known.target.clear();
+            known.origin.clear();
+        }
+    }
+
+    /// The cluster may have eligible leader replicas from now on.
+    pub const fn enable_elr(&mut self) {
+        self.has_elr = true;
     }
 
     /// The partition is to have these replicas.

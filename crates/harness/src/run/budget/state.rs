@@ -107,6 +107,8 @@ pub(super) struct BudgetPartition {
     pub(super) replicas: Vec<NodeId>,
     /// The replicas that the partition is to have. Empty while no move is going on.
     pub(super) target: BTreeSet<NodeId>,
+    /// The replicas that it has again if the move is cancelled. Empty unless that is planned.
+    pub(super) origin: BTreeSet<NodeId>,
     /// As the controller committed it last.
     pub(super) isr: BTreeSet<NodeId>,
     /// The replicas that are about to join, as the leader of this epoch reported.

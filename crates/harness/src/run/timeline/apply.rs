@@ -27,6 +27,10 @@ impl Driver<'_> {
             Action::Process(action) => self.process(action, line, hosts, index, &mut down),
             Action::Disk(action) => self.disk(action, hosts),
             Action::Clock(action) => self.clock(action, hosts),
+            Action::Upgrade(upgrade) => {
+                self.upgrade(index, line, *upgrade);
+                Vec::new()
+            }
             Action::Topic(action) => {
                 self.administer(index, line, action);
                 Vec::new()

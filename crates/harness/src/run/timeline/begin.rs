@@ -39,7 +39,7 @@ impl Driver<'_> {
             let lost = watch.controller.is_some_and(|(_, node)| involved.iter().any(|host| node_id(host) == node));
             let led: usize = hosts.iter().map(|host| watch.led_by(node_id(host))).sum();
             let no_host = hosts.is_empty() && links.as_ref().is_none_or(|(from, to)| from.is_empty() || to.is_empty());
-            let applied = !no_host || matches!(line.action, Action::Heal(_) | Action::Topic(_));
+            let applied = !no_host || matches!(line.action, Action::Heal(_) | Action::Topic(_) | Action::Upgrade(_));
             (applied, hosts, links, lost, (led, watch.partitions.len()))
         };
         if !applied && line.within_budget {
@@ -158,8 +158,10 @@ fn describe(line: &FaultLine, hosts: &[String], links: Option<&Sides>) -> String
         Target::Link(link) if link.value.one_way => "->",
         _ => "|",
     };
-    if let Action::Topic(action) = &line.action {
-        return format!("{word} {}", action.topic.value);
+    match &line.action {
+        Action::Topic(action) => return format!("{word} {}", action.topic.value),
+        Action::Upgrade(upgrade) => return format!("{word} {}", upgrade.feature),
+        _ => {}
     }
     match links {
         // If both sides are the same set, the fault hits every pair of it.

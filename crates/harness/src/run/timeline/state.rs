@@ -118,12 +118,19 @@ pub(super) enum JobKind {
     /// Keeps this number of records in each partition.
     DeleteRecords(u32),
     Elect,
-    Reassign,
+    Reassign {
+        replicas: Option<u32>,
+        cancel_after: Option<u64>,
+    },
+    AddPartitions(u32),
+    /// To this level.
+    Upgrade(i16),
 }
 
 pub(super) struct Job {
     /// The index of the fault. `None` for an order that undoes one.
     pub(super) index: Option<usize>,
+    /// The topic, or the feature of an upgrade.
     pub(super) topic: String,
     pub(super) order: JobKind,
     /// The result, once the job has begun.

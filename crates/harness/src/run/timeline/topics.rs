@@ -18,7 +18,7 @@ use crate::run::record::Recorder;
 use crate::run::timeline::driver::Driver;
 use crate::run::timeline::state::{Job, JobKind, JobResult, TICK};
 use crate::run::{brokers, cluster, load};
-use crate::scenario::{FaultLine, TopicAction, TopicOrder};
+use crate::scenario::{ELR_FEATURE, FaultLine, TopicAction, TopicOrder, Upgrade};
 
 /// A request with everything that it needs.
 enum TopicRequest {
@@ -28,6 +28,11 @@ enum TopicRequest {
     DeleteRecords(Vec<i32>, u32),
     Elect(Vec<i32>),
     Reassign(BTreeMap<i32, Vec<NodeId>>),
+    Wait(Duration),
+    Cancel(Vec<i32>),
+    /// To this number of partitions.
+    Grow(i32),
+    Upgrade(i16),
 }
 
 impl Driver<'_> {
@@ -50,12 +55,31 @@ impl Driver<'_> {
             }
             TopicOrder::DeleteRecords { leave } => (JobKind::DeleteRecords(*leave), None),
             TopicOrder::ElectLeaders => (JobKind::Elect, None),
-            TopicOrder::Reassign => (JobKind::Reassign, None),
+            TopicOrder::Reassign => (JobKind::Reassign { replicas: None, cancel_after: None }, None),
+            &TopicOrder::ReassignWith { replicas, cancel_after } => {
+                (JobKind::Reassign { replicas, cancel_after }, None)
+            }
+            TopicOrder::AddPartitions(more) => (JobKind::AddPartitions(*more), None),
         };
         if let Some(undo) = undo {
             self.topics.undo.insert(index, (topic.clone(), undo));
         }
         self.topics.jobs.push(Job { index: Some(index), topic, order, begun: None });
+    }
+
+    /// Lets the administrator raise the level of a feature.
+    pub(super) fn upgrade(&mut self, index: usize, line: &FaultLine, Upgrade { feature, level }: Upgrade) {
+        let what = format!("{} {feature}", line.action.word());
+        self.world.observe(None, Observation::FaultBegan { label: line.label.clone(), what });
+        if feature == ELR_FEATURE {
+            self.with_watch(|watch| watch.budget.enable_elr());
+        }
+        self.topics.jobs.push(Job {
+            index: Some(index),
+            topic: feature.to_owned(),
+            order: JobKind::Upgrade(level),
+            begun: None,
+        });
     }
 
     /// A fault ends, so its change to a topic is undone.
@@ -75,6 +99,9 @@ impl Driver<'_> {
                 job.begun = Some(self.ask(&job));
             }
             let ended = job.begun.as_ref().and_then(|ended| lock(ended).clone());
+            if ended.is_some() && matches!(job.order, JobKind::Reassign { cancel_after: Some(_), .. }) {
+                self.with_watch(|watch| watch.budget.cancelled(&job.topic));
+            }
             match (ended, job.index) {
                 (None, _) => {
                     busy.insert(job.topic.clone());
@@ -119,7 +146,14 @@ impl Driver<'_> {
         };
         let id = self.with_watch(|watch| watch.topics().id(&job.topic));
         if id.is_none()
-            && matches!(job.order, JobKind::Alter(_) | JobKind::DeleteRecords(_) | JobKind::Elect | JobKind::Reassign)
+            && matches!(
+                job.order,
+                JobKind::Alter(_)
+                    | JobKind::DeleteRecords(_)
+                    | JobKind::Elect
+                    | JobKind::Reassign { .. }
+                    | JobKind::AddPartitions(_)
+            )
         {
             // The job that creates the topic again waits behind this one.
             end(Err("there is no such topic now".to_owned()));
@@ -142,13 +176,25 @@ impl Driver<'_> {
             JobKind::Alter(changes) => vec![TopicRequest::Alter(changes.clone())],
             JobKind::DeleteRecords(leave) => vec![TopicRequest::DeleteRecords(partitions(), *leave)],
             JobKind::Elect => vec![TopicRequest::Elect(partitions())],
-            JobKind::Reassign => {
-                let replicas = self.elsewhere(&job.topic);
+            JobKind::Upgrade(level) => vec![TopicRequest::Upgrade(*level)],
+            JobKind::AddPartitions(more) => {
+                let present =
+                    self.with_watch(|watch| watch.partitions.keys().filter(|it| it.topic == *job.topic).count());
+                vec![TopicRequest::Grow(i32::try_from(present + *more as usize).unwrap_or(i32::MAX))]
+            }
+            JobKind::Reassign { replicas, cancel_after } => {
+                let replicas = self.elsewhere(&job.topic, *replicas, cancel_after.is_some());
                 if replicas.is_empty() {
                     end(Err("too few brokers may have a replica now".to_owned()));
                     return ended;
                 }
-                vec![TopicRequest::Reassign(replicas)]
+                let cancel = cancel_after.map(|after| {
+                    [
+                        TopicRequest::Wait(Duration::from_nanos(after)),
+                        TopicRequest::Cancel(replicas.keys().copied().collect()),
+                    ]
+                });
+                [TopicRequest::Reassign(replicas)].into_iter().chain(cancel.into_iter().flatten()).collect()
             }
         };
         if asks.iter().any(|ask| matches!(ask, TopicRequest::Delete(_))) {
@@ -190,9 +236,9 @@ impl Driver<'_> {
 
     /// Other replicas for the partitions of a topic, with at least one new one if a broker can take it. Partitions
     /// without enough suitable brokers are left out. From now on the budget does not rely on replicas that leave.
-    fn elsewhere(&self, name: &str) -> BTreeMap<i32, Vec<NodeId>> {
+    fn elsewhere(&self, name: &str, count: Option<u32>, will_cancel: bool) -> BTreeMap<i32, Vec<NodeId>> {
         let topic = self.scenario.topic(name).expect("checked when the scenario was read");
-        let count = topic.replicas.value as usize;
+        let count = count.unwrap_or(topic.replicas.value) as usize;
         let mut rng = self.world.rng(&format!("reassign/{name}/{}", self.now()));
         let brokers: Vec<NodeId> = self.scenario.cluster.broker_hosts().iter().map(|host| node_id(host)).collect();
         let mut found = BTreeMap::new();
@@ -211,6 +257,9 @@ impl Driver<'_> {
                     nodes.swap(at, rng.random_range(0..count));
                 }
                 let target: Vec<NodeId> = nodes.into_iter().take(count).map(|(_, id)| id).collect();
+                if will_cancel && !watch.budget.may_return(&partition) {
+                    return;
+                }
                 watch.budget.moves(&partition, &target);
                 found.insert(number, target);
             });
@@ -235,6 +284,10 @@ async fn carry_out(admin: &Admin, topic: &Str, asks: Vec<TopicRequest>, recorder
                 }
                 TopicRequest::Elect(partitions) => admin.elect_preferred_leaders(topic, partitions.clone()).await,
                 TopicRequest::Reassign(replicas) => admin.reassign(topic, replicas).await,
+                TopicRequest::Wait(time) => break admin.cluster().env().sleep(*time).await,
+                TopicRequest::Cancel(partitions) => admin.cancel_reassignments(topic, partitions).await,
+                TopicRequest::Grow(count) => admin.grow_topic(topic, *count).await,
+                TopicRequest::Upgrade(level) => admin.upgrade_feature(topic, *level).await,
             };
             match result {
                 Ok(()) | Err(AdminError::Code { code: ErrorCode::TopicAlreadyExists, .. }) => break,

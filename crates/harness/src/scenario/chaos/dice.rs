@@ -29,6 +29,11 @@ impl Dice {
         self.below(n) == 0
     }
 
+    /// True in this share of the draws, in parts per million.
+    pub fn share(&mut self, share: u32) -> bool {
+        self.below(1_000_000) < u64::from(share)
+    }
+
     /// Uniformly distributed from `from` to `to`, both included.
     pub fn even(&mut self, from: u64, to: u64) -> u64 {
         from + self.below((to - from).saturating_add(1))

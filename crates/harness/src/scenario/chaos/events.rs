@@ -4,10 +4,9 @@
 //! change of that partition.
 
 use crate::scenario::chaos::dice::Dice;
-use crate::scenario::chaos::rules::{DrawnFault, MS, S, returning};
+use crate::scenario::chaos::rules::{DrawnFault, MS, S, lasting, returning};
 use crate::scenario::chaos::targets::placeless;
 use crate::scenario::fault::{Action, ProcessAction, Target, Trigger, TriggerEvent};
-use crate::scenario::model::chaos::ChaosWord;
 use crate::scenario::reach::{EventTerm, ReachKind};
 use crate::scenario::term::{self, NodeTerm};
 
@@ -28,7 +27,12 @@ const OF_CLUSTER: &[&str] = &[
     "eligible_leader_elected",
     "broker_registered_again",
     "controlled_shutdown",
-    "quorum_candidate",
+    "election_began",
+    "voted",
+    "started",
+    "isr_joining",
+    "compacted",
+    "checkpoint_written",
     "quorum_leader",
     "quorum_truncated",
     "quorum_snapshot_written",
@@ -89,12 +93,7 @@ pub(super) fn follow(action: &mut Action, wait: u64, dice: &mut Dice) -> Trigger
 }
 
 /// Every second message that is late or lost is followed by the end, or a pause, of a host at one side of its link.
-pub(super) fn crash_after(
-    hit: &DrawnFault,
-    label: &str,
-    wait: u64,
-    dice: &mut Dice,
-) -> Option<(ChaosWord, DrawnFault, Trigger)> {
+pub(super) fn crash_after(hit: &DrawnFault, label: &str, wait: u64, dice: &mut Dice) -> Option<(DrawnFault, Trigger)> {
     let (Target::Link(link), false) = (hit.action.target(), hit.action.before_link().is_empty()) else { return None };
     let is_node = |term: &&NodeTerm| !matches!(term, NodeTerm::Host(name) if !term::is_host(name));
     let nodes: Vec<NodeTerm> = link.value.terms().filter(is_node).cloned().collect();
@@ -103,17 +102,16 @@ pub(super) fn crash_after(
     }
     let hosts = vec![placeless(dice.pick(&nodes).clone())];
     let back = dice.log(100 * MS, 5 * S);
-    let (word, crash) = if dice.one_in(3) {
-        let action = ProcessAction::Pause(hosts).into();
-        (ChaosWord::Pause, DrawnFault { action, lasts: Some(back), restart_after: None })
+    let crash = if dice.one_in(3) {
+        lasting(ProcessAction::Pause(hosts), back)
     } else {
-        (ChaosWord::Kill, returning(ProcessAction::Kill(hosts), back))
+        returning(ProcessAction::Kill(hosts), back)
     };
     let event = placeless(TriggerEvent::Struck(label.to_owned()));
-    Some((word, crash, Trigger { event, delay: delay(dice), skip: 0, times: 1, wait: Some(wait) }))
+    Some((crash, Trigger { event, delay: delay(dice), skip: 0, times: 1, wait: Some(wait) }))
 }
 
 /// The time between an event and a fault.
-fn delay(dice: &mut Dice) -> u64 {
+pub(super) fn delay(dice: &mut Dice) -> u64 {
     if dice.one_in(3) { 0 } else { dice.log(MS, 300 * MS) }
 }

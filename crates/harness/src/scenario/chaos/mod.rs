@@ -8,11 +8,13 @@
 //! The fault budget is not applied here. A drawn line is marked [`within_budget`](super::FaultLine::within_budget),
 //! and the state of the cluster at its time decides whether it fires.
 
+mod chains;
 mod dice;
 mod events;
 mod messages;
 mod plan;
 mod rules;
+mod service;
 pub(super) mod swarm;
 mod targets;
 

@@ -1,10 +1,11 @@
 //! Makes the plan of a seed.
 
+use crate::scenario::chaos::chains::{self, Step};
 use crate::scenario::chaos::dice::Dice;
-use crate::scenario::chaos::events;
 use crate::scenario::chaos::rules::DrawnFault;
 use crate::scenario::chaos::swarm;
 use crate::scenario::chaos::targets::Targets;
+use crate::scenario::chaos::{events, service};
 use crate::scenario::diagnostic::Spanned;
 use crate::scenario::fault::{Action, At, FaultLine, Heal, Trigger};
 use crate::scenario::model::Scenario;
@@ -71,53 +72,17 @@ fn strike(plan: &mut Plan, chaos: &Chaos, seed: u64) {
     let index = plan.scenario.phases.iter().position(|phase| phase.name.value == chaos.window.value);
     let Some(index) = index else { return };
     let length = plan.scenario.phases[index].length;
-    let (mut when, mut which) = (dice("when"), dice("which"));
-    let mut of_words: Vec<Dice> = plan.taken.iter().map(|word| dice(&format!("word/{}", word.word()))).collect();
-    let targets = Targets::new(&plan.scenario);
-    let mut of_events = dice("event");
-    // Half of the seeds let no fault follow an event.
-    let on_event = if chaos.swarm && dice("out/event").one_in(2) { 0 } else { chaos.on_event };
-    let mut lines = Vec::new();
-    let mut at = 0u64;
-    while lines.len() < FAULTS_MAX {
-        let interval = match chaos.every {
-            Distribution::Fixed(nanos) => nanos,
-            Distribution::Exp(mean) => when.exp(mean),
-            Distribution::Uniform(from, to) => when.even(from, to),
-        };
-        // At least a millisecond, so that the loop ends, and whole ones, so that a plan is readable.
-        let interval = (u128::from(interval) * u128::from(plan.pace) / 1_000 / 1_000_000).max(1);
-        at = at.saturating_add(u64::try_from(interval * 1_000_000).unwrap_or(u64::MAX));
-        if at >= length {
-            break;
-        }
-        let Some(chosen) = which.weighted(&weights) else { break };
-        let word = plan.taken[chosen];
-        let Some(mut hit) = word.draw(&targets, &mut of_words[chosen]) else { continue };
-        assert_eq!(ChaosWord::of(&hit.action), Some(word), "the rule of a word draws that word");
-        let next = word.followed_by(&hit, &mut of_words[chosen]);
-        let label = |lines: &[FaultLine], word: ChaosWord| format!("chaos-{:02}-{}", lines.len() + 1, word.word());
-        let begins = |at| At::Phase(chaos.window.value.clone(), at);
-        let on = (next.is_empty() && of_events.below(1_000_000) < u64::from(on_event))
-            .then(|| events::follow(&mut hit.action, length - at, &mut of_events));
-        let name = label(&lines, word);
-        let crash = events::crash_after(&hit, &name, length - at, &mut of_words[chosen]);
-        lines.push(line(begins(at), on, hit, name));
-        // The following fault belongs to the first one, even if this seed leaves out its word. But the menu must have
-        // the word.
-        let in_menu = |word| chaos.menu.iter().any(|(known, _)| *known == word);
-        for (word, after, hit) in next {
-            if in_menu(word) && at + after < length {
-                lines.push(line(begins(at + after), None, hit, label(&lines, word)));
-            }
-        }
-        if let Some((word, hit, on)) = crash.filter(|(word, ..)| in_menu(*word)) {
-            lines.push(line(begins(at), Some(on), hit, label(&lines, word)));
-        }
+    let mut lines = Lines { chaos, length, drawn: Vec::new() };
+    if dice("out/service").share(chaos.service) {
+        service::owe(&mut plan.scenario);
+        let (timers, targets) = (plan.scenario.cluster.timers, Targets::new(&plan.scenario));
+        lines.add_steps(0, service::draw(timers, length, &targets, &mut dice("service")));
+    } else {
+        storm(&mut lines, plan, &weights, &dice);
     }
     plan.scenario.max_concurrent = Some(chaos.max_concurrent);
     plan.scenario.core_first = true;
-    plan.scenario.faults.extend(lines);
+    plan.scenario.faults.extend(lines.drawn);
     if chaos.heal_at_end
         && let Some(next) = plan.scenario.phases.get(index + 1)
     {
@@ -134,15 +99,84 @@ fn strike(plan: &mut Plan, chaos: &Chaos, seed: u64) {
     }
 }
 
-fn line(at: At, on: Option<Trigger>, hit: DrawnFault, label: String) -> FaultLine {
-    FaultLine {
-        at: Spanned::new(at, 0..0),
-        on,
-        action: hit.action,
-        lasts: hit.lasts,
-        restart_after: hit.restart_after,
-        within_budget: true,
-        label,
-        span: 0..0,
+/// Draws single faults and chains, at random times of the window. `weights` are those of the words that the seed uses.
+fn storm(lines: &mut Lines<'_>, plan: &Plan, weights: &[u64], dice: &dyn Fn(&str) -> Dice) {
+    let (chaos, length) = (lines.chaos, lines.length);
+    let (mut when, mut which, mut of_events, mut of_chains) =
+        (dice("when"), dice("which"), dice("event"), dice("chain"));
+    let mut of_words: Vec<Dice> = plan.taken.iter().map(|word| dice(&format!("word/{}", word.word()))).collect();
+    let targets = Targets::new(&plan.scenario);
+    // Half of the seeds let no single fault follow an event.
+    let on_event = if chaos.swarm && dice("out/event").one_in(2) { 0 } else { chaos.on_event };
+    let kinds: Vec<u64> =
+        chains::KINDS.iter().map(|(weight, _)| weight * if chaos.swarm { of_chains.log(1, 30) } else { 1 }).collect();
+    let mut at = 0u64;
+    while lines.drawn.len() < FAULTS_MAX {
+        let interval = match chaos.every {
+            Distribution::Fixed(nanos) => nanos,
+            Distribution::Exp(mean) => when.exp(mean),
+            Distribution::Uniform(from, to) => when.even(from, to),
+        };
+        // At least a millisecond, so that the loop ends, and whole ones, so that a plan is readable.
+        let interval = (u128::from(interval) * u128::from(plan.pace) / 1_000 / 1_000_000).max(1);
+        at = at.saturating_add(u64::try_from(interval * 1_000_000).unwrap_or(u64::MAX));
+        if at >= length {
+            break;
+        }
+        if of_chains.share(chaos.chains) {
+            let kind = of_chains.weighted(&kinds).expect("no weight is 0");
+            lines.add_steps(at, chains::draw(kind, &targets, &mut of_chains));
+            continue;
+        }
+        let Some(chosen) = which.weighted(weights) else { break };
+        let word = plan.taken[chosen];
+        let Some(mut hit) = word.draw(&targets, &mut of_words[chosen]) else { continue };
+        assert_eq!(ChaosWord::of(&hit.action), Some(word), "the rule of a word draws that word");
+        let next = word.followed_by(&hit, &mut of_words[chosen]);
+        let on = (next.is_empty() && of_events.share(on_event))
+            .then(|| events::follow(&mut hit.action, length - at, &mut of_events));
+        let crash = events::crash_after(&hit, &lines.next_label(word), length - at, &mut of_words[chosen]);
+        lines.add(at, on, hit);
+        next.into_iter().for_each(|(after, hit)| lines.add(at + after, None, hit));
+        if let Some((hit, on)) = crash {
+            lines.add(at, Some(on), hit);
+        }
+    }
+}
+
+/// The faults of a plan.
+struct Lines<'a> {
+    chaos: &'a Chaos,
+    /// The length of the window, in ns.
+    length: u64,
+    drawn: Vec<FaultLine>,
+}
+
+impl Lines<'_> {
+    fn next_label(&self, word: ChaosWord) -> String {
+        format!("chaos-{:02}-{}", self.drawn.len() + 1, word.word())
+    }
+
+    fn add_steps(&mut self, at: u64, steps: Vec<Step>) {
+        steps.into_iter().for_each(|step| self.add(at + step.after, step.on, step.fault));
+    }
+
+    /// Adds a fault if it lies in the window and the menu has its word. A fault that belongs to another one is added even
+    /// if this seed leaves out its word.
+    fn add(&mut self, at: u64, on: Option<Trigger>, hit: DrawnFault) {
+        let word = ChaosWord::of(&hit.action).expect("a drawn fault has a word");
+        if at >= self.length || self.chaos.menu.iter().all(|(known, _)| *known != word) {
+            return;
+        }
+        self.drawn.push(FaultLine {
+            at: Spanned::new(At::Phase(self.chaos.window.value.clone(), at), 0..0),
+            on: on.map(|on| Trigger { wait: on.wait.map(|wait| wait.min(self.length - at)), ..on }),
+            action: hit.action,
+            lasts: hit.lasts,
+            restart_after: hit.restart_after,
+            within_budget: true,
+            label: self.next_label(word),
+            span: 0..0,
+        });
     }
 }

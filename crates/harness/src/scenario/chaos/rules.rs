@@ -11,8 +11,8 @@ use world::{Lose, Which};
 use crate::scenario::chaos::dice::Dice;
 use crate::scenario::chaos::targets::{Targets, placeless};
 use crate::scenario::fault::{
-    Action, ClientAction, ClockAction, DiskAction, MessageTerm, NetworkAction, ProcessAction, Slower, Target,
-    TopicAction, TopicOrder,
+    Action, ClientAction, ClockAction, DiskAction, ELR_FEATURE, MessageTerm, NetworkAction, ProcessAction, Slower,
+    Target, TopicAction, TopicOrder, Upgrade,
 };
 use crate::scenario::model::chaos::ChaosWord;
 
@@ -217,7 +217,18 @@ impl ChaosWord {
                 at_once(TopicAction { topic: placeless(targets.topic(dice)?), order: TopicOrder::ElectLeaders })
             }
             Self::Reassign => {
-                at_once(TopicAction { topic: placeless(targets.topic(dice)?), order: TopicOrder::Reassign })
+                let topic = placeless(targets.topic(dice)?);
+                let replicas = dice.one_in(2).then(|| targets.replicas(dice));
+                let cancel_after = dice.one_in(3).then(|| dice.log(MS, 2 * S));
+                at_once(TopicAction { topic, order: TopicOrder::reassign(replicas, cancel_after) })
+            }
+            Self::AddPartitions => {
+                let topic = placeless(targets.topic(dice)?);
+                at_once(TopicAction { topic, order: TopicOrder::AddPartitions(*dice.pick(&[1, 1, 2])) })
+            }
+            Self::Upgrade => {
+                targets.topic(dice)?;
+                at_once(Action::Upgrade(Upgrade::highest(dice.pick::<&str>(&["metadata.version", ELR_FEATURE]))?))
             }
             Self::Rest => {
                 let client = placeless(targets.client(dice)?);
@@ -237,8 +248,8 @@ fn messages(targets: &Targets, dice: &mut Dice) -> Option<(MessageTerm, Option<u
     })
 }
 
-/// Faults that follow a fault on the same hosts: the word, the delay, and the fault.
-pub(super) type Follows = Vec<(ChaosWord, u64, DrawnFault)>;
+/// Faults that follow a fault on the same hosts: the delay, and the fault.
+pub(super) type Follows = Vec<(u64, DrawnFault)>;
 
 impl ChaosWord {
     /// Some faults only have an effect together with another one: a tail or a name is lost when the power fails, and
@@ -260,11 +271,11 @@ impl ChaosWord {
                 // The process starts and reads its logs while reads fail.
                 let after = after(dice, 100 * MS);
                 let back = dice.log(100 * MS, lasts - after) / MS * MS;
-                vec![(Self::Kill, after, returning(ProcessAction::Kill(hosts), back))]
+                vec![(after, returning(ProcessAction::Kill(hosts), back))]
             }
             Self::ZeroTail if often => {
                 let after = after(dice, 100 * MS);
-                vec![(Self::PowerOff, after, power_off(dice))]
+                vec![(after, power_off(dice))]
             }
             // A name is synced right after it is created, so hardly any is in danger unless syncs are slow.
             Self::LostRename if often => {
@@ -272,7 +283,7 @@ impl ChaosWord {
                 let fsync = Some(Slower::Takes(dice.log(300 * MS, 3 * S)));
                 let slow = DiskAction::Slow { host: host.clone(), read: None, write: None, fsync };
                 let (slow, off) = (lasting(slow, after + 100 * MS), power_off(dice));
-                vec![(Self::SlowDisk, 0, slow), (Self::PowerOff, after, off)]
+                vec![(0, slow), (after, off)]
             }
             _ => Vec::new(),
         }
@@ -296,7 +307,7 @@ fn at_once(action: impl Into<Action>) -> DrawnFault {
 }
 
 /// A fault with a duration.
-fn lasting(action: impl Into<Action>, lasts: u64) -> DrawnFault {
+pub(super) fn lasting(action: impl Into<Action>, lasts: u64) -> DrawnFault {
     DrawnFault { action: action.into(), lasts: Some(lasts), restart_after: None }
 }
 

@@ -91,6 +91,11 @@ impl Targets {
         self.partition(dice).map(|(topic, ..)| topic)
     }
 
+    /// Another number of replicas for a topic: at least two if there are two brokers.
+    pub fn replicas(&self, dice: &mut Dice) -> u32 {
+        u32::try_from(dice.even(self.brokers.min(2).into(), self.brokers.min(5).into())).unwrap_or(1)
+    }
+
     /// The numbers of partitions and replicas of a new topic.
     pub fn shape(&self, dice: &mut Dice) -> Option<(u32, u32)> {
         let number = |dice: &mut Dice, most: u32| u32::try_from(dice.even(1, u64::from(most))).unwrap_or(1);

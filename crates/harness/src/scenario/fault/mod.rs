@@ -13,6 +13,7 @@ mod process;
 mod target;
 mod topic;
 mod trigger;
+mod upgrade;
 
 use std::ops::Range;
 
@@ -30,6 +31,7 @@ pub use process::ProcessAction;
 pub use target::Target;
 pub use topic::{TopicAction, TopicOrder};
 pub use trigger::{Trigger, TriggerEvent};
+pub use upgrade::{ELR_FEATURE, Upgrade};
 
 /// Words of `faults` that are not in the world's vocabulary. `heal` ends faults, `run` is not supported by this
 /// version, `rest` is for the clients of loads.
@@ -42,7 +44,15 @@ pub fn words() -> impl Iterator<Item = &'static str> {
 
 /// Whether this version supports a word.
 pub fn is_here(word: &str) -> bool {
-    let families = [network::WORDS, process::WORDS, disk::WORDS, clock::WORDS, topic::WORDS, client::WORDS, &["heal"]];
+    let families = [
+        network::WORDS,
+        process::WORDS,
+        disk::WORDS,
+        clock::WORDS,
+        topic::WORDS,
+        client::WORDS,
+        &["heal", upgrade::WORD],
+    ];
     families.iter().any(|family| family.contains(&word))
 }
 
@@ -86,6 +96,8 @@ pub enum Action {
     Client(ClientAction),
     /// Ends other faults.
     Heal(Heal),
+    /// An administrator raises the level of a feature.
+    Upgrade(Upgrade),
 }
 
 impl From<NetworkAction> for Action {
@@ -146,6 +158,7 @@ impl Action {
             Self::Topic(action) => action.word(),
             Self::Client(action) => action.word(),
             Self::Heal(_) => "heal",
+            Self::Upgrade(_) => upgrade::WORD,
         }
     }
 
@@ -158,7 +171,7 @@ impl Action {
             Self::Clock(action) => action.target(),
             Self::Client(action) => action.target(),
             Self::Heal(Heal::Link(link)) => Target::Link(link),
-            Self::Heal(_) | Self::Topic(_) => Target::Nobody,
+            Self::Heal(_) | Self::Topic(_) | Self::Upgrade(_) => Target::Nobody,
         }
     }
 
@@ -195,7 +208,7 @@ impl Action {
             Self::Clock(action) => action.has_length(),
             Self::Topic(action) => action.has_length(),
             Self::Client(action) => action.has_length(),
-            Self::Heal(_) => false,
+            Self::Heal(_) | Self::Upgrade(_) => false,
         }
     }
 
@@ -207,6 +220,7 @@ impl Action {
             Self::Disk(action) => action.arguments(),
             Self::Clock(action) => action.arguments(),
             Self::Topic(action) => action.arguments(),
+            Self::Upgrade(upgrade) => vec![format!("level = {}", upgrade.level)],
             Self::Client(_) | Self::Heal(_) => Vec::new(),
         }
     }
@@ -224,11 +238,15 @@ pub fn read(node: &TomlNode, problems: &mut Problems, source: &Source) -> Option
     let within_budget = fields.boolean("within_budget", problems);
 
     // `pause` is a fault, but also the time that a `roll` waits between two hosts.
-    let rolls = entries.iter().any(|entry| entry.key == "roll");
+    let is_time = |entry: &document::Entry| matches!(&entry.node.value, document::TomlValue::Text(text) if units::duration(text).is_ok());
+    let is_like_roll =
+        |key: &str| crate::scenario::diagnostic::closest(key, &["roll"]).is_some() || key.starts_with("roll");
+    let waits = entries.iter().any(|entry| entry.key == "pause" && is_time(entry));
+    let rolls = entries.iter().any(|entry| entry.key == "roll" || waits && is_like_roll(&entry.key));
     let is_word = |key: &str| words().any(|word| word == key) && !(rolls && key == "pause");
     let mut found = entries.iter().filter(|entry| is_word(&entry.key));
     let Some(word) = found.next() else {
-        if let Some(entry) = fields.rest(|key| !["for", "restart_after"].contains(&key)).first() {
+        if let Some(entry) = fields.rest(|key| !["for", "restart_after", "pause"].contains(&key)).first() {
             problems
                 .error(code::UNKNOWN_WORD, entry.key_span.clone(), format!("unknown fault `{}`", entry.key))
                 .suggest(&entry.key, "faults", words().filter(|word| is_here(word)));
@@ -299,7 +317,10 @@ fn read_action(
         return clock::read(name, fields, problems, source).map(Action::Clock);
     }
     if topic::WORDS.contains(&name) {
-        return topic::read(name, fields, problems).map(Action::Topic);
+        return topic::read(name, fields, problems, source).map(Action::Topic);
+    }
+    if name == upgrade::WORD {
+        return upgrade::read(fields, problems).map(Action::Upgrade);
     }
     if client::WORDS.contains(&name) {
         return client::read(name, fields, problems, source).map(Action::Client);

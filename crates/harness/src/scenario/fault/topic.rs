@@ -3,13 +3,22 @@
 use std::collections::BTreeMap;
 
 use crate::scenario::config;
-use crate::scenario::diagnostic::{Problems, Spanned};
-use crate::scenario::document::Fields;
+use crate::scenario::diagnostic::{Problems, Source, Spanned};
+use crate::scenario::document::{Fields, duration};
 use crate::scenario::property::PropertyOf;
 use crate::scenario::toml_text::properties;
+use crate::scenario::units::show_duration;
 
-pub(super) const WORDS: &[&str] =
-    &["create_topic", "delete_topic", "recreate_topic", "alter_config", "delete_records", "elect_leaders", "reassign"];
+pub(super) const WORDS: &[&str] = &[
+    "create_topic",
+    "delete_topic",
+    "recreate_topic",
+    "alter_config",
+    "delete_records",
+    "elect_leaders",
+    "reassign",
+    "add_partitions",
+];
 
 /// What happens to a topic.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -42,6 +51,26 @@ pub enum TopicOrder {
     ElectLeaders,
     /// Gives the partitions other replicas, in the same number, while they serve.
     Reassign,
+    /// Like [`Self::Reassign`], with at least one of these.
+    ReassignWith {
+        /// Another number of replicas.
+        replicas: Option<u32>,
+        /// After so many ns the reassignment is cancelled.
+        cancel_after: Option<u64>,
+    },
+    /// Adds so many partitions.
+    AddPartitions(u32),
+}
+
+impl TopicOrder {
+    /// A reassignment with the values of its keys.
+    pub(crate) const fn reassign(replicas: Option<u32>, cancel_after: Option<u64>) -> Self {
+        if replicas.is_none() && cancel_after.is_none() {
+            Self::Reassign
+        } else {
+            Self::ReassignWith { replicas, cancel_after }
+        }
+    }
 }
 
 impl TopicAction {
@@ -53,7 +82,8 @@ impl TopicAction {
             TopicOrder::AlterConfig(_) => "alter_config",
             TopicOrder::DeleteRecords { .. } => "delete_records",
             TopicOrder::ElectLeaders => "elect_leaders",
-            TopicOrder::Reassign => "reassign",
+            TopicOrder::Reassign | TopicOrder::ReassignWith { .. } => "reassign",
+            TopicOrder::AddPartitions(_) => "add_partitions",
         }
     }
 
@@ -63,7 +93,9 @@ impl TopicAction {
             TopicOrder::Recreate
             | TopicOrder::DeleteRecords { .. }
             | TopicOrder::ElectLeaders
-            | TopicOrder::Reassign => false,
+            | TopicOrder::Reassign
+            | TopicOrder::ReassignWith { .. }
+            | TopicOrder::AddPartitions(_) => false,
         }
     }
 
@@ -73,21 +105,30 @@ impl TopicAction {
                 vec![format!("partitions = {partitions}"), format!("replicas = {replicas}")]
             }
             TopicOrder::AlterConfig(config) => vec![format!("config = {}", properties(config))],
+            TopicOrder::ReassignWith { replicas, cancel_after } => {
+                let cancel = cancel_after.map(|after| format!("cancel_after = \"{}\"", show_duration(after)));
+                replicas.map(|replicas| format!("replicas = {replicas}")).into_iter().chain(cancel).collect()
+            }
+            TopicOrder::AddPartitions(partitions) => vec![format!("partitions = {partitions}")],
             TopicOrder::DeleteRecords { leave } => vec![format!("leave = {leave}")],
             TopicOrder::Delete | TopicOrder::Recreate | TopicOrder::ElectLeaders | TopicOrder::Reassign => Vec::new(),
         }
     }
 }
 
-pub(super) fn read(name: &'static str, fields: &mut Fields<'_>, problems: &mut Problems) -> Option<TopicAction> {
+pub(super) fn read(
+    name: &'static str,
+    fields: &mut Fields<'_>,
+    problems: &mut Problems,
+    source: &Source,
+) -> Option<TopicAction> {
+    let mut count = |key, most| u32::try_from(fields.integer(key, 1..=most, problems)?.value).ok();
     let order = match name {
-        "create_topic" => {
-            let mut count = |key, most| {
-                let found = fields.integer(key, 1..=most, problems);
-                found.and_then(|found| u32::try_from(found.value).ok()).unwrap_or(1)
-            };
-            TopicOrder::Create { partitions: count("partitions", 10_000), replicas: count("replicas", 99) }
-        }
+        "create_topic" => TopicOrder::Create {
+            partitions: count("partitions", 10_000).unwrap_or(1),
+            replicas: count("replicas", 99).unwrap_or(1),
+        },
+        "add_partitions" => TopicOrder::AddPartitions(count("partitions", 10_000).unwrap_or(1)),
         "delete_topic" => TopicOrder::Delete,
         "recreate_topic" => TopicOrder::Recreate,
         "alter_config" => {
@@ -100,7 +141,10 @@ pub(super) fn read(name: &'static str, fields: &mut Fields<'_>, problems: &mut P
             TopicOrder::DeleteRecords { leave: leave.and_then(|found| u32::try_from(found.value).ok()).unwrap_or(0) }
         }
         "elect_leaders" => TopicOrder::ElectLeaders,
-        "reassign" => TopicOrder::Reassign,
+        "reassign" => {
+            let replicas = count("replicas", 99);
+            TopicOrder::reassign(replicas, duration(fields, "cancel_after", problems, source).map(|after| after.value))
+        }
         _ => return None,
     };
     let topic = fields.text(name, problems)?;

@@ -7,6 +7,9 @@ use crate::scenario::lint::context::Lint;
 impl Lint<'_> {
     /// A topic that is created must be new. All others must exist.
     pub(super) fn administered(&mut self, fault: &FaultLine) {
+        if matches!(fault.action, Action::Upgrade(_)) && !self.scenario.needs_cluster() {
+            self.problems.error(code::NOT_TOGETHER, fault.span.clone(), "features need a cluster, an echo has none");
+        }
         let Action::Topic(action) = &fault.action else { return };
         let (name, span) = (action.topic.value.as_str(), action.topic.span.clone());
         let is_there = self.scenario.topic(name).is_some();
@@ -16,7 +19,9 @@ impl Lint<'_> {
                     .error(code::NAMED_TWICE, span, format!("[topics] has a topic `{name}` already"))
                     .label("take another name, or `recreate_topic`");
             }
-            TopicOrder::Create { replicas, .. } if replicas > self.scenario.cluster.brokers => {
+            TopicOrder::Create { replicas, .. } | TopicOrder::ReassignWith { replicas: Some(replicas), .. }
+                if replicas > self.scenario.cluster.brokers =>
+            {
                 let brokers = self.scenario.cluster.brokers;
                 self.problems.error(
                     code::TOO_FEW_BROKERS,

@@ -18,6 +18,11 @@ pub struct Chaos {
     pub swarm: bool,
     /// `on_event`: the share of the drawn faults that follow an event, in parts per million; default 0.
     pub on_event: u32,
+    /// `chains`: the share of the draws that are chains of faults, in parts per million; default 0.
+    pub chains: u32,
+    /// `service`: the share of the seeds in which the cluster must serve during the faults, in parts per million;
+    /// default 0.
+    pub service: u32,
     /// `max_concurrent`: how many drawn faults may be active at a time; default 2.
     pub max_concurrent: u32,
     /// `heal_at_end`: whether everything is healed when the window ends; default true.
@@ -91,6 +96,8 @@ words! {
     Rest = "rest";
     LateMessage = "late_message";
     LostMessage = "lost_message";
+    AddPartitions = "add_partitions";
+    Upgrade = "upgrade";
 }
 
 impl ChaosWord {
@@ -154,8 +161,10 @@ impl ChaosWord {
                 TopicOrder::AlterConfig(_) => Self::AlterConfig,
                 TopicOrder::DeleteRecords { .. } => Self::DeleteRecords,
                 TopicOrder::ElectLeaders => Self::ElectLeaders,
-                TopicOrder::Reassign => Self::Reassign,
+                TopicOrder::Reassign | TopicOrder::ReassignWith { .. } => Self::Reassign,
+                TopicOrder::AddPartitions(_) => Self::AddPartitions,
             },
+            Action::Upgrade(_) => Self::Upgrade,
             Action::Client(ClientAction::Rest(_)) => Self::Rest,
             // `heal_at_end` decides when faults are healed.
             Action::Heal(_) => return None,

@@ -28,7 +28,8 @@ pub(super) fn read(
     let menu = fields.get("menu").map(|entry| menu(entry, problems));
     let menu = fields.require("menu", menu, problems).unwrap_or_default();
     let swarm = fields.boolean("swarm", problems);
-    let on_event = fields.read("on_event", problems, source, units::share_or_none);
+    let [on_event, chains, service] = ["on_event", "chains", "service"]
+        .map(|key| fields.read(key, problems, source, units::share_or_none).map_or(0, |share| share.value));
     let max_concurrent = fields.integer("max_concurrent", 1..=99, problems);
     let keep = fields.word("keep", KEEP_WORDS, &[], problems);
     let heal_at_end = fields.boolean("heal_at_end", problems);
@@ -39,7 +40,9 @@ pub(super) fn read(
             every: every.value,
             menu,
             swarm: swarm.is_some_and(|swarm| swarm.value),
-            on_event: on_event.map_or(0, |share| share.value),
+            on_event,
+            chains,
+            service,
             max_concurrent: max_concurrent.and_then(|found| u32::try_from(found.value).ok()).unwrap_or(2),
             heal_at_end: heal_at_end.is_none_or(|heal| heal.value),
         }),
