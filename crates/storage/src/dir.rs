@@ -189,7 +189,9 @@ impl LogDir {
             },
         };
         let failed = |error| DiskError::new("remove", CLEAN_SHUTDOWN, None, error);
-        self.disk.remove(CLEAN_SHUTDOWN).await.map_err(failed)?;
+        if !probe::planted!(clean_flag_late_delete) {
+            self.disk.remove(CLEAN_SHUTDOWN).await.map_err(failed)?;
+        }
         self.disk.sync_dir("").await.map_err(failed)?;
         let marker: Result<CleanShutdown, _> = serde_json::from_str(&text);
         // A marker that cannot be read does not prove a clean shutdown.

@@ -203,7 +203,7 @@ impl Shard {
             let assigned = image.topic_named(&found.partition.topic).filter(is_here).map(|topic| topic.id);
             match assigned {
                 Some(topic_id) if found.is_nameless => self.name(image, found, topic_id),
-                Some(_) if assigned == found.topic_id => {}
+                Some(_) if assigned == found.topic_id || probe::planted!(stray_log_adopted) => {}
                 _ => {
                     tracing::warn!(partition = %found.partition, "log set aside as a stray: the metadata does not assign it to this broker");
                     self.take_out(found.partition.clone(), true);

@@ -122,10 +122,14 @@ impl Group {
             self.unsynced.insert(id.clone());
         }
         self.hear(core, &id);
-        if self.phase == Phase::Stable && self.choose_protocol() == self.protocol {
+        let is_stable = self.phase == Phase::Stable
+            || self.phase == Phase::Completing && probe::planted!(static_return_while_completing);
+        if is_stable && self.choose_protocol() == self.protocol {
             probe::sometimes!("static_member_replaced");
             // The new id must be in the log before the member hears of it, or a new coordinator would know the old one.
-            self.write(core);
+            if !probe::planted!(static_id_not_written) {
+                self.write(core);
+            }
             let skips = caller.version >= SKIPS_ASSIGNMENT_FROM;
             let response = JoinGroupResponse {
                 members: if skips && led { self.member_list() } else { Vec::new() },

@@ -147,7 +147,8 @@ impl Group {
         let Some(member) = self.members.get_mut(id) else { return };
         let until = core.now.mono + member.session_timeout;
         // An earlier alarm reminds of the later end, too.
-        let is_set = member.session_until <= until;
+        let is_set = member.session_until <= until
+            || probe::planted!(newcomer_never_expires) && member.session_until < Monotonic::NEVER;
         member.session_until = until;
         if !is_set {
             core.alarm(until, Alarm::Session { group: self.name.clone(), member: id.clone() });

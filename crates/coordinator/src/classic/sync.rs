@@ -60,7 +60,9 @@ impl Group {
             // A member that the leader leaves out gets nothing.
             member.assignment = parts.remove(id).map(|part| Bytes::copy_from_slice(part)).unwrap_or_default();
         }
-        self.write(core);
+        if !probe::planted!(assignment_not_written) {
+            self.write(core);
+        }
         if core.end_operation().is_err() {
             self.refuse_syncs(core, ErrorCode::UnknownServerError);
             return self.prepare(core);

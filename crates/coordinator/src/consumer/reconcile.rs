@@ -132,7 +132,7 @@ impl Group {
             target: targeted(core.state.targets.get(&self.key(id))).collect(),
             has_resubscribed,
             is_subscribed: &is_subscribed,
-            is_free: &|partition| self.index.is_free(partition),
+            is_free: &|partition| self.index.is_free(partition) || probe::planted!(owned_partition_assigned),
             owned,
         };
         let next = situation.next(&current);

@@ -66,6 +66,7 @@ impl Work<'_> {
         if let Some(known) = &known
             && known.incarnation != request.incarnation_id
             && self.has_session(id, known.epoch)
+            && !probe::planted!(quick_bounce_unnoticed)
         {
             probe::sometimes!("broker_duplicate_refused");
             return Err(ErrorCode::DuplicateBrokerRegistration);
@@ -91,7 +92,9 @@ impl Work<'_> {
         let epoch = same.as_ref().map_or(BrokerEpoch(self.active.next_offset.0), |known| known.epoch);
         if same.is_none() {
             // The broker leaves every ISR. Without the proof of a clean shutdown it is not an eligible leader either.
-            self.remove_from_isrs(id, !clean && self.state.has_elr());
+            if !(probe::planted!(quick_bounce_unnoticed) && self.state.is_active(id)) {
+                self.remove_from_isrs(id, !clean && self.state.has_elr());
+            }
             self.active.sessions.remove(&id);
         }
         let record = RegisterBrokerRecord {
@@ -248,7 +251,10 @@ impl Work<'_> {
 
     /// Removes a broker from every ISR, fences it, and ends its controlled shutdown.
     fn fence(&mut self, id: NodeId) {
-        self.remove_from_isrs(id, false);
+        // KAFKA-13173: the records for the second broker, made from the same state, replaced those for the first.
+        if !(probe::planted!(two_fencings_one_state) && self.expired().nth(1).is_some()) {
+            self.remove_from_isrs(id, false);
+        }
         let change = BrokerRegistrationChangeRecord { fenced: FENCE, ..self.registration_change(id) };
         self.push(change.into());
         if let Some(session) = self.active.sessions.get_mut(&id) {
@@ -275,12 +281,16 @@ impl Work<'_> {
         self.active.sessions.get_mut(&id).expect("it has just sent a heartbeat").shutdown_offset = Some(last);
     }
 
+    /// The unfenced brokers whose sessions have expired.
+    fn expired(&self) -> impl Iterator<Item = NodeId> {
+        let brokers = self.state.brokers.iter();
+        brokers.filter(|(id, broker)| !broker.fenced && !self.has_session(**id, broker.epoch)).map(|(id, _)| *id)
+    }
+
     /// Fences one broker whose session has expired, and returns whether there was one. Each is fenced by an operation
     /// of its own, which sees the result of the one before (KAFKA-13173).
     pub(super) fn fence_one_expired(&mut self) -> bool {
-        let expired =
-            self.state.brokers.iter().find(|(id, broker)| !broker.fenced && !self.has_session(**id, broker.epoch));
-        let Some(id) = expired.map(|(id, _)| *id) else { return false };
+        let Some(id) = self.expired().next() else { return false };
         probe::sometimes!("broker_session_expired");
         self.fence(id);
         true

@@ -65,7 +65,8 @@ impl PartitionChange<'_> {
         let valid = |id: NodeId| candidates.contains(&id) && (self.acceptable)(id);
         let mut replicas = self.assignment.replicas.iter().map(|(id, _)| *id);
         if self.election == Election::Preferred
-            && let Some(preferred) = replicas.clone().next().filter(|first| valid(*first))
+            && let Some(preferred) =
+                replicas.clone().next().filter(|first| valid(*first) || probe::planted!(preferred_outside_isr))
         {
             return (preferred, false);
         }
@@ -137,7 +138,7 @@ impl PartitionChange<'_> {
             record.adding_replicas = (assignment.adding != before.adding).then(|| ids(&assignment.adding));
             record.removing_replicas = (assignment.removing != before.removing).then(|| ids(&assignment.removing));
         }
-        if isr.is_empty() && min_isr.is_none() {
+        if isr.is_empty() && min_isr.is_none() && !probe::planted!(isr_becomes_empty) {
             probe::sometimes!("last_isr_member_kept");
         } else if isr != partition.isr {
             record.isr = Some(ids(&isr));

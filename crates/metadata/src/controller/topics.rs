@@ -112,7 +112,8 @@ impl Work<'_> {
 
     /// The record of a new partition. At least one of `replicas` must be active.
     pub(super) fn new_partition(&self, topic_id: Uuid, partition_id: i32, replicas: &[NodeId]) -> Record {
-        let isr: Vec<NodeId> = replicas.iter().copied().filter(|id| self.state.is_active(*id)).collect();
+        let is_active = |id: &NodeId| self.state.is_active(*id) || probe::planted!(fenced_in_new_isr);
+        let isr: Vec<NodeId> = replicas.iter().copied().filter(is_active).collect();
         let record = PartitionRecord {
             partition_id,
             topic_id,

@@ -33,4 +33,65 @@ pub(super) const PLANTS: &[Plant] = &[
         source: "KIP-630's rule",
         about: "a node writes a snapshot without the last change below the offset in its name",
     },
+    Plant {
+        name: "two_fencings_one_state",
+        source: "KAFKA-13173",
+        about: "of two brokers that are fenced together, the first stays in its ISRs",
+    },
+    Plant {
+        name: "no_prevote",
+        source: "KIP-996",
+        about: "a voter that misses its leader begins a new epoch without asking the others",
+    },
+    Plant {
+        name: "vote_by_length",
+        source: "noraft #22",
+        about: "a voter compares the length of a candidate's log with its own, not the last epochs",
+    },
+    Plant {
+        name: "vote_by_epoch",
+        source: "liferaft #6",
+        about: "a voter votes for a shorter log of the same last epoch",
+    },
+    Plant {
+        name: "commit_before_own_sync",
+        source: "etcd #14370",
+        about: "the leader of the quorum counts its own records before it has synced them",
+    },
+    Plant {
+        name: "elected_before_replay",
+        source: "KAFKA-15345",
+        about: "a controller becomes active before it has replayed the log up to its epoch",
+    },
+    Plant {
+        name: "quorum_cut_by_offset",
+        source: "KAFKA-10487",
+        about: "a follower of the quorum cuts its log at the offset that the leader names, whatever epoch ends there",
+    },
+    Plant { name: "fenced_in_new_isr", source: "KAFKA-13083", about: "a new partition has fenced brokers in its ISR" },
+    Plant {
+        name: "isr_keeps_removed",
+        source: "KAFKA-9672",
+        about: "a reassignment ends with the removed replicas still in the ISR",
+    },
+    Plant {
+        name: "reassignment_ends_early",
+        source: "KAFKA-15665",
+        about: "a reassignment to fewer replicas ends although some that stay are not in sync",
+    },
+    Plant {
+        name: "preferred_outside_isr",
+        source: "KAFKA-9866",
+        about: "the preferred replica is elected although it is not in the ISR",
+    },
+    Plant {
+        name: "isr_becomes_empty",
+        source: "KAFKA-708",
+        about: "the last member leaves an ISR although no other replica can be elected then",
+    },
+    Plant {
+        name: "quick_bounce_unnoticed",
+        source: "KAFKA-7235",
+        about: "a broker that restarts within its session keeps its places in the ISRs",
+    },
 ];

@@ -58,4 +58,59 @@ pub(super) const PLANTS: &[Plant] = &[
         source: "Kafka's rule for rebalances",
         about: "the answers to heartbeats do not tell members that their group rebalances",
     },
+    Plant {
+        name: "offsets_expire_in_rebalance",
+        source: "KAFKA-13636",
+        about: "offsets of a classic group expire while it rebalances",
+    },
+    Plant {
+        name: "offsets_retention_overflows",
+        source: "KAFKA-4472",
+        about: "the retention of offsets is computed in 32 bits, and is negative for 30 days",
+    },
+    Plant {
+        name: "static_id_not_written",
+        source: "KAFKA-10284",
+        about: "the new id of a static member that returns is not written to the log",
+    },
+    Plant {
+        name: "static_return_while_completing",
+        source: "KAFKA-9801",
+        about: "a static member that returns while the leader assigns causes no new rebalance",
+    },
+    Plant {
+        name: "newcomer_never_expires",
+        source: "KAFKA-9752",
+        about: "a member that dies in its first generation keeps the long time-out of a newcomer",
+    },
+    Plant {
+        name: "assignment_not_written",
+        source: "KAFKA-2017",
+        about: "a classic group gives out an assignment that it has not written to the log",
+    },
+    Plant {
+        name: "load_keeps_first_group",
+        source: "KAFKA-5600",
+        about: "a new coordinator keeps the first record of a classic group that it reads instead of the last",
+    },
+    Plant {
+        name: "load_needs_small_batches",
+        source: "KAFKA-7286",
+        about: "a new coordinator cannot read a batch that is larger than offsets.load.buffer.size",
+    },
+    Plant {
+        name: "load_refuses_tombstone",
+        source: "KAFKA-17306",
+        about: "a new coordinator takes it for granted that a tombstone follows its member, which compaction may have removed",
+    },
+    Plant {
+        name: "empty_batch_not_loaded",
+        source: "KAFKA-7467",
+        about: "a reader of a compacted log takes it for granted that every batch has a record",
+    },
+    Plant {
+        name: "owned_partition_assigned",
+        source: "KIP-848's rule",
+        about: "a consumer gets a partition that its former owner has not given up yet",
+    },
 ];

@@ -58,4 +58,50 @@ pub(super) const PLANTS: &[Plant] = &[
         source: "KAFKA-9892",
         about: "snapshots of producers are not synced, and a damaged one counts as empty",
     },
+    Plant {
+        name: "clean_flag_late_delete",
+        source: "KAFKA-10471",
+        about: "the marker of a clean shutdown is still on the disk when the next process crashes",
+    },
+    Plant {
+        name: "retention_past_hw",
+        source: "KAFKA-5634",
+        about: "retention removes segments that reach above the high watermark",
+    },
+    Plant { name: "epoch_zero_not_recovered", source: "KAFKA-10432", about: "recovery leaves out the leader epoch 0" },
+    Plant {
+        name: "recovered_not_synced",
+        source: "KAFKA-10101",
+        about: "the recovery point passes recovered records that were never synced",
+    },
+    Plant {
+        name: "lookup_below_start",
+        source: "Redpanda #18112",
+        about: "a lookup by time finds records below the start of the log",
+    },
+    Plant {
+        name: "lookup_names_batch",
+        source: "Redpanda #6606",
+        about: "a lookup by time returns the first record of the batch that has the wanted one",
+    },
+    Plant {
+        name: "newest_is_last_of_batch",
+        source: "KAFKA-16342",
+        about: "a lookup by time in a compressed batch returns the batch's last offset",
+    },
+    Plant {
+        name: "newest_from_index_after_cut",
+        source: "Redpanda #8509",
+        about: "after a truncation a segment takes its largest timestamp from its last index entry",
+    },
+    Plant {
+        name: "torn_tail_refused",
+        source: "etcd #6378",
+        about: "a log whose unsynced end was written out of order cannot be opened",
+    },
+    Plant {
+        name: "cleaner_start_in_active",
+        source: "KAFKA-9133",
+        about: "the cleaner takes it for granted that a log does not start inside its active segment",
+    },
 ];

@@ -86,8 +86,9 @@ impl Quorum {
     fn tell_host(&mut self, out: &mut Effects) {
         let (epoch, replayed) = (self.election.epoch, self.replayed);
         let (epoch_start, start) = (self.leader().epoch_start, self.leader().next_offset);
-        if self.elected.is_none() && replayed > epoch_start {
-            assert_eq!(start, replayed, "records were written before the host was elected");
+        let is_early = probe::planted!(elected_before_replay) && self.leader().high_watermark.is_some();
+        if self.elected.is_none() && (replayed > epoch_start || is_early) {
+            assert!(start == replayed || is_early, "records were written before the host was elected");
             self.elected = Some(epoch);
             out.push(Effect::Elected { epoch, start });
         }
@@ -220,7 +221,7 @@ impl Quorum {
     pub(crate) fn update_leader_high_watermark(&mut self, out: &mut Effects) {
         let Role::Leader(leader) = &self.role else { return };
         let mut ends: Vec<Offset> = leader.voters.values().map(|replica| replica.end.unwrap_or(Offset::NONE)).collect();
-        ends.push(self.log.flushed());
+        ends.push(if probe::planted!(commit_before_own_sync) { self.log.appended() } else { self.log.flushed() });
         ends.sort_by(|a, b| b.cmp(a));
         let majority_has = ends[self.config.majority() - 1];
         // KAFKA-12619: a majority that reaches the epoch's start may still lose records of older epochs. It cannot once

@@ -78,6 +78,8 @@ impl Quorum {
         if !self.is_me(request.addressee) {
             return Err(ErrorCode::InvalidVoterKey);
         }
+        let last_epoch = if probe::planted!(vote_by_length) { self.log.last_epoch() } else { last_epoch };
+        let last_offset = if probe::planted!(vote_by_epoch) { self.log.end() } else { last_offset };
         let up_to_date = (last_epoch, last_offset) >= (self.log.last_epoch(), self.log.end());
         Ok(match &self.role {
             Role::Leader(_) => false,

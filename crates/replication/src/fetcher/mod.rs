@@ -282,7 +282,7 @@ impl<K: Copy + Ord + std::fmt::Debug> Fetcher<K> {
             self.change(partition, |followed| followed.state = State::Fetching);
         }
         self.change(partition, |followed| {
-            if leader_epoch > followed.leader_epoch {
+            if leader_epoch > followed.leader_epoch && !probe::planted!(fetcher_not_updated) {
                 *followed = Followed { leader_epoch, position, state: State::Fetching, ..*followed };
             }
             followed.position = position;
@@ -309,6 +309,11 @@ impl<K: Copy + Ord + std::fmt::Debug> Fetcher<K> {
                     if self.outcome(partition, position, State::OutOfRange) {
                         out.push(FetcherEffect::AskRange(FetchPart { partition, position }));
                     }
+                }
+                Answer::Error(ErrorCode::CorruptMessage | ErrorCode::KafkaStorageError)
+                    if probe::planted!(fetcher_ends_at_bad_read) =>
+                {
+                    self.outcome(partition, position, State::Failed);
                 }
                 Answer::Error(error) if is_final(error) => {
                     self.outcome(partition, position, State::Failed);
@@ -368,7 +373,7 @@ impl<K: Copy + Ord + std::fmt::Debug> Fetcher<K> {
     /// Sets the state of a fetched partition, unless it has got a new leader epoch since.
     fn outcome(&mut self, partition: K, asked: FetchPosition, state: State) -> bool {
         let current = self.partitions.get(&partition).is_some_and(|known| known.leader_epoch == asked.leader_epoch);
-        if current {
+        if current || probe::planted!(old_answer_fails_partition) {
             self.change(partition, |followed| followed.state = state);
         }
         current

@@ -75,6 +75,12 @@ impl Follower {
             // Nothing else in the response is used, because its high watermark may lie in the part that is cut
             // (KAFKA-14704).
             probe::sometimes!("follower_diverged");
+            if probe::planted!(hw_before_truncate)
+                && replica.high_watermark < fetched.high_watermark.min(replica.log_end_offset)
+            {
+                self.leader_high_watermark = Some(fetched.high_watermark);
+                return self.take_leader_facts(replica, out);
+            }
             let to = truncation_offset(replica, diverging);
             replica.truncate(to, out);
             return;
@@ -91,7 +97,7 @@ impl Follower {
         };
         if first.base < replica.log_end_offset {
             let is_empty = replica.log_start_offset == replica.log_end_offset;
-            if is_empty && first.last >= replica.log_end_offset {
+            if is_empty && first.last >= replica.log_end_offset && !probe::planted!(start_inside_batch) {
                 // The start of the leader's log lies inside this batch. The copy contains the whole batch, so it begins
                 // with its base offset.
                 replica.restart(first.base, out);
@@ -166,6 +172,9 @@ impl Follower {
 /// again. If it has none of them, it is cut at the leader's end.
 fn truncation_offset(replica: &Replica, leader: Diverging) -> Offset {
     let own_end = replica.log_end_offset;
+    if probe::planted!(kip279_no_epoch_in_reply) {
+        return leader.end.min(own_end);
+    }
     match replica.epochs.end_offset_for(leader.epoch, own_end) {
         Some((epoch, end)) if epoch == leader.epoch => end.min(leader.end).min(own_end),
         Some((epoch, end)) if epoch < leader.epoch => end.min(own_end),

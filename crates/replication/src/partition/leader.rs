@@ -120,7 +120,7 @@ impl Leader {
     pub(super) fn same_epoch(&mut self, replica: &mut Replica, now: Now, newer: bool, out: &mut Effects) {
         follow_assignment(replica, &mut self.followers);
         self.low_watermark_moved(replica, out);
-        if newer {
+        if newer || probe::planted!(pending_isr_forgotten) {
             self.pending = None;
         }
         // Metadata can repeat a state that is already known from a response to AlterPartition. A change that was
@@ -287,7 +287,7 @@ impl Leader {
     /// Whether a follower is in sync (KIP-16): it has all records of the leader, or had them less than
     /// `replica.lag.time.max.ms` ago.
     fn is_in_sync(follower: &FollowerState, replica: &Replica, now: Now) -> bool {
-        follower.log_end_offset == Some(replica.log_end_offset)
+        follower.log_end_offset == Some(replica.log_end_offset) && !probe::planted!(idle_follower_leaves_isr)
             || follower.caught_up.is_some_and(|at| now.mono.since(at) <= replica.config.lag_time_max)
     }
 
@@ -308,7 +308,8 @@ impl Leader {
         // A follower below the start of the epoch cannot join, because committed records may lie above this leader's
         // high watermark (KAFKA-7128).
         let has = self.followers[&id].log_end_offset;
-        if has.is_none_or(|end| end < replica.high_watermark || end < self.epoch_start()) {
+        let start = if probe::planted!(isr_join_at_hw) { Offset::ZERO } else { self.epoch_start() };
+        if has.is_none_or(|end| end < replica.high_watermark || end < start) {
             return;
         }
         probe::sometimes!("isr_expansion_asked");
@@ -333,7 +334,7 @@ impl Leader {
     fn ask(&mut self, replica: &mut Replica, joining: Option<NodeId>, isr: Vec<NodeId>, out: &mut Effects) {
         let with_epoch = |id: NodeId| {
             let seen = self.followers.get(&id).and_then(|follower| follower.broker_epoch);
-            (id, seen.unwrap_or(BrokerEpoch::NONE))
+            (id, seen.filter(|_| !probe::planted!(stale_broker_epoch_isr)).unwrap_or(BrokerEpoch::NONE))
         };
         let request = AlterPartition {
             leader_epoch: replica.leader_epoch,
@@ -357,7 +358,7 @@ impl Leader {
     /// Raises the high watermark to the offset that every possible next leader has reached: the maximal ISR (KIP-497)
     /// and the replicas about to join it. It does not rise while the committed ISR is too small.
     fn maybe_increment_high_watermark(&mut self, replica: &mut Replica, now: Now, out: &mut Effects) {
-        if !self.is_serving() || replica.isr.len() < replica.min_isr() {
+        if !self.is_serving() || replica.isr.len() < replica.min_isr() && !probe::planted!(hw_under_min_isr) {
             return;
         }
         let mut offset = replica.log_end_offset;

@@ -244,7 +244,9 @@ impl Partition {
     }
 
     fn metadata(&mut self, now: Now, state: PartitionState, out: &mut Effects) {
-        if state.partition_epoch < self.replica.partition_epoch || state.leader_epoch < self.replica.leader_epoch {
+        let is_old =
+            state.partition_epoch < self.replica.partition_epoch && !probe::planted!(old_partition_state_applied);
+        if is_old || state.leader_epoch < self.replica.leader_epoch {
             return;
         }
         if self.is_offline_for_good() {

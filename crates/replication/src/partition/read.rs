@@ -38,7 +38,7 @@ impl Partition {
                 return Err(ErrorCode::NotLeaderOrFollower);
             }
         }
-        if !from.last_fetched_epoch.is_none() {
+        if !from.last_fetched_epoch.is_none() && !probe::planted!(trunc_hw_divergence) {
             let Some((epoch, end)) = replica.epochs.end_offset_for(from.last_fetched_epoch, replica.log_end_offset)
             else {
                 return Err(ErrorCode::OffsetOutOfRange);
@@ -61,6 +61,8 @@ impl Partition {
         }
         let (limit, kind) = if is_follower {
             (replica.log_end_offset, ReadLimit::LogEnd)
+        } else if probe::planted!(dirty_visible) && !replica.watches.has_kind(super::WatchKind::Replicated) {
+            (replica.log_end_offset, ReadLimit::HighWatermark)
         } else if from.read_committed {
             (replica.last_stable_offset, ReadLimit::LastStable)
         } else {
@@ -141,7 +143,7 @@ impl Partition {
 
     fn check_epoch(&self, asked: LeaderEpoch) -> Result<(), ErrorCode> {
         let known = self.replica.leader_epoch;
-        if asked.is_none() || asked == known {
+        if asked.is_none() || asked == known || probe::planted!(no_fetch_epoch_fencing) {
             Ok(())
         } else if asked < known {
             Err(ErrorCode::FencedLeaderEpoch)

@@ -102,6 +102,8 @@ impl Replica {
             if why == Fired::NotLeader {
                 probe::sometimes!("produce_lost_leadership");
             }
+            let why =
+                if probe::planted!(replicate_result_by_term) && why == Fired::NotLeader { Fired::Reached } else { why };
             out.push(Effect::Fire { token, why });
         }
         for token in self.watches.take_kind(WatchKind::LowWatermark) {
@@ -129,7 +131,9 @@ impl Replica {
         probe::sometimes!("follower_truncated");
         let from = self.log_end_offset;
         self.truncating = true;
-        self.set_end(to);
+        if to < from || !probe::planted!(epochs_kept_at_end) {
+            self.set_end(to);
+        }
         out.push(Effect::Truncate { to });
         if to < from {
             // Readers beyond the new end must read again, which gives them OFFSET_OUT_OF_RANGE.
@@ -149,7 +153,9 @@ impl Replica {
         self.log_start_offset = at;
         self.log_end_offset = at;
         self.next_offset = at;
-        self.high_watermark = at;
+        if !probe::planted!(hw_kept_at_restart) {
+            self.high_watermark = at;
+        }
         self.epochs.clear();
         out.push(Effect::Restart { at });
         self.fire_readers(Fired::Changed, out);

@@ -206,7 +206,7 @@ impl Log {
         segment.end = end;
         segment.index.truncate(position);
         segment.time.truncate(end);
-        if let Some(newest) = newest {
+        if let Some(newest) = newest.filter(|_| !probe::planted!(newest_from_index_after_cut)) {
             segment.time.note(newest.offset, newest.timestamp, false);
         }
         if position == 0 {

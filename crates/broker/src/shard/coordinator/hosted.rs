@@ -206,7 +206,7 @@ impl HostedPartition {
             if from >= end || is_loaded {
                 return self.serve::<M>(ctx);
             }
-            match self.log.read(from, end, bytes, true) {
+            match self.log.read(from, end, bytes, !probe::planted!(load_needs_small_batches)) {
                 Ok(Reading::Ready(data)) => self.loaded_by::<M>(ctx, Ok(data)),
                 Ok(Reading::Pending(ticket)) => {
                     self.tickets.insert(ticket, Purpose::Load);

@@ -59,6 +59,9 @@ impl HostedPartition {
                 data.last_stable_offset = last_stable_offset;
                 data.log_start_offset = log_start_offset;
                 data.diverging = Some(diverging);
+                if probe::planted!(diverging_fetch_counts) {
+                    self.count_follower(ctx, fetch, part);
+                }
                 fetch.reply.post(FetchReply::Read(data));
                 return (0, None);
             }
@@ -80,15 +83,7 @@ impl HostedPartition {
         let committed_from = part.from.read_committed.then_some(offset);
         let max_bytes = part.max_bytes.min(budget);
         let reading = self.log.read_to_send(offset, limit, max_bytes as u64, min_one);
-        if fetch.arrives && !part.from.replica.is_none() {
-            let follower = FollowerFetch {
-                replica: part.from.replica,
-                broker_epoch: part.from.broker_epoch,
-                offset,
-                log_start_offset: part.log_start_offset,
-            };
-            self.run(ctx, Event::FollowerFetch(follower));
-        }
+        self.count_follower(ctx, fetch, part);
         let may_wait = fetch.may_wait && fetch.arrives;
         let (taken, watched) = match reading {
             Err(error) => {
@@ -139,6 +134,15 @@ impl HostedPartition {
             reply: fetch.reply.clone(),
         };
         (taken, Some(self.watch(ctx, wait, limit.plus(1))))
+    }
+
+    /// Tells the machine how far a follower has come, when its fetch arrives.
+    fn count_follower(&mut self, ctx: &mut Context, fetch: &Fetch, part: &FetchPart) {
+        let replication::FetchFrom { replica, broker_epoch, offset, .. } = part.from;
+        if fetch.arrives && !replica.is_none() {
+            let follower = FollowerFetch { replica, broker_epoch, offset, log_start_offset: part.log_start_offset };
+            self.run(ctx, Event::FollowerFetch(follower));
+        }
     }
 
     /// The aborted transactions that overlap `read`, for a consumer of committed records that asked for the offset

@@ -68,6 +68,8 @@ impl Scan {
 
 /// The first record of a batch at or above the offset `start` with at least the timestamp `time`.
 fn first_at_least(batch: &AnyBatch, time: Timestamp, start: Offset) -> Result<Option<OffsetAnswer>, ErrorCode> {
+    let start = if probe::planted!(lookup_below_start) { Offset::ZERO } else { start };
+    let time = if probe::planted!(lookup_names_batch) { Timestamp::NONE } else { time };
     let wanted = |record: &Result<Record, BatchError>| {
         record.as_ref().map_or(true, |record| record.timestamp >= time && record.offset >= start)
     };
@@ -78,8 +80,10 @@ fn first_at_least(batch: &AnyBatch, time: Timestamp, start: Offset) -> Result<Op
             .map(|records| records.into_iter().find(|record| record.timestamp >= time && record.offset >= start)),
     };
     let found = found.map_err(|_| ErrorCode::CorruptMessage)?;
+    let is_packed =
+        matches!(batch, AnyBatch::Now(batch) if batch.header.attributes.codec() != Ok(protocol::batch::Codec::None));
     Ok(found.map(|Record { offset, timestamp, .. }| OffsetAnswer {
-        offset,
+        offset: if probe::planted!(newest_is_last_of_batch) && is_packed { batch.last_offset() } else { offset },
         timestamp,
         leader_epoch: batch.leader_epoch(),
     }))
