@@ -18,6 +18,14 @@ use crate::interrupt;
 use crate::line::Line;
 use crate::machine::{self, Stopwatch};
 
+/// When a run writes its folder.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub enum Report {
+    Never,
+    UnlessPassed,
+    Always,
+}
+
 /// A run in a process of its own.
 #[derive(Clone, Debug)]
 pub struct ChildRun {
@@ -28,8 +36,7 @@ pub struct ChildRun {
     pub plant: Option<String>,
     /// The folder for reports.
     pub out: PathBuf,
-    /// Whether it writes its folder even if it passes.
-    pub keep: bool,
+    pub report: Report,
     /// The hosts whose events are written to its trace.
     pub trace: Option<Vec<String>>,
     /// Whether it begins with holes in its heap, so that addresses have another order than in the run with which it is
@@ -59,30 +66,42 @@ pub struct ChildOutcome {
 }
 
 impl ChildRun {
-    /// One of the runs of `simctl run` with several seeds.
-    pub fn of_run(arguments: &RunArguments, file: &Path, seed: u64) -> Self {
+    /// A run without options and without a folder, which may take `limit_ns` of CPU time.
+    pub fn new(file: &Path, seed: u64, limit_ns: u64) -> Self {
         Self {
             file: file.to_owned(),
             seed,
+            sets: Vec::new(),
+            plant: None,
+            out: PathBuf::from("."),
+            report: Report::Never,
+            trace: None,
+            second: false,
+            window: None,
+            limit: Duration::from_nanos(limit_ns),
+        }
+    }
+
+    /// One of the runs of `simctl run` with several seeds.
+    pub fn of_run(arguments: &RunArguments, file: &Path, seed: u64) -> Self {
+        Self {
             sets: arguments.sets.clone(),
             plant: arguments.plant.clone(),
             out: arguments.out.clone(),
-            keep: true,
+            report: Report::Always,
             trace: arguments.trace.clone(),
-            second: false,
-            window: None,
-            limit: Duration::from_nanos(arguments.timeout),
+            ..Self::new(file, seed, arguments.timeout)
         }
     }
 
     /// The same run again, in another process with another heap, and without a folder.
     pub fn again(&self) -> Self {
-        Self { keep: false, trace: None, second: true, ..self.clone() }
+        Self { report: Report::Never, trace: None, second: true, ..self.clone() }
     }
 
     /// The same run, which also reports these events and every checkpoint.
     pub fn telling(&self, window: Range<u64>) -> Self {
-        Self { window: Some(window), keep: false, trace: None, ..self.clone() }
+        Self { window: Some(window), report: Report::Never, trace: None, ..self.clone() }
     }
 
     /// The command that repeats the run, for a run that printed no result.
@@ -104,9 +123,11 @@ impl ChildRun {
         if let Some(hosts) = &self.trace {
             command.arg(format!("--trace={}", hosts.join(",")));
         }
-        if self.keep {
-            command.arg("--keep");
-        }
+        command.args(match self.report {
+            Report::Never => Some("--no-report"),
+            Report::UnlessPassed => None,
+            Report::Always => Some("--keep"),
+        });
         if self.second {
             command.arg("--second");
         }
@@ -121,9 +142,9 @@ impl ChildRun {
     }
 
     /// Runs the process until it ends.
-    pub fn run(&self, program: &Path) -> io::Result<ChildOutcome> {
+    pub fn run(&self) -> io::Result<ChildOutcome> {
         let (mut reader, writer) = io::pipe()?;
-        let mut command = self.process(program);
+        let mut command = self.process(&std::env::current_exe()?);
         command.stdin(Stdio::null()).stdout(writer.try_clone()?).stderr(writer);
         let watch = Stopwatch::start();
         let mut child = command.spawn()?;

@@ -7,7 +7,6 @@
 
 use std::io;
 use std::ops::Range;
-use std::path::Path;
 
 use harness::event::grouped;
 use harness::run::Recorded;
@@ -51,14 +50,14 @@ const BEFORE: u64 = 40;
 const KEPT: u64 = 4_000;
 
 /// Searches for the first difference. `one` and `two` are runs that differ, with their checkpoints.
-pub fn find(child: &ChildRun, program: &Path, one: &Line, two: &Line) -> io::Result<Divergence> {
+pub fn find(child: &ChildRun, one: &Line, two: &Line) -> io::Result<Divergence> {
     let mut window = window(one, two);
     for pairs in 1..=PAIRS {
         if interrupt::asked() {
             return Ok(Divergence::Gone { pairs: pairs - 1 });
         }
-        let first = child.telling(window.clone()).run(program)?;
-        let second = child.again().telling(window.clone()).run(program)?;
+        let first = child.telling(window.clone()).run()?;
+        let second = child.again().telling(window.clone()).run()?;
         let (Some(one), Some(two)) = (first.line, second.line) else { continue };
         if one.trace == two.trace {
             continue;

@@ -69,7 +69,18 @@ pub fn write(
     Ok(folder)
 }
 
-fn at(path: &Path, error: &io::Error) -> io::Error {
+/// Writes a file under another name and then renames it, so that an interruption leaves the old or the new one.
+#[expect(clippy::disallowed_methods, reason = "the command line writes its own files")]
+pub fn save(path: &Path, bytes: &[u8]) -> io::Result<()> {
+    let beside = path.with_extension(format!("new-{}", std::process::id()));
+    std::fs::write(&beside, bytes).and_then(|()| std::fs::rename(&beside, path)).map_err(|error| {
+        drop(std::fs::remove_file(&beside));
+        at(path, &error)
+    })
+}
+
+/// The error of a write, with its path.
+pub fn at(path: &Path, error: &io::Error) -> io::Error {
     io::Error::new(error.kind(), format!("failed to write {}: {error}", path.display()))
 }
 

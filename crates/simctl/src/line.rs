@@ -8,6 +8,8 @@ use harness::report::{CheckOutcome, Cost, RunResult, SloVerdict, Verdict};
 use harness::run::{Outcome, Recorded};
 use serde::{Deserialize, Serialize};
 
+use crate::symptom::{Symptom, symptoms};
+
 /// The result of one run.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub struct Line {
@@ -20,6 +22,8 @@ pub struct Line {
     pub signature: String,
     /// Why the run did not pass, as text for the user.
     pub why: String,
+    /// What went wrong, the earliest first.
+    pub symptoms: Vec<Symptom>,
     /// The simulated time in ns.
     pub virtual_ns: u64,
     /// The number of events of the world.
@@ -74,6 +78,7 @@ impl Line {
             command: result.command(),
             signature,
             why,
+            symptoms: symptoms(result),
             virtual_ns: result.virtual_ns,
             events: result.events,
             acked: measured.phases.iter().map(|row| row.acked).sum(),

@@ -11,16 +11,21 @@ mod divergence;
 mod exit;
 mod explain;
 mod folder;
+mod hunt;
 mod init;
 mod interrupt;
 mod line;
 mod list;
 mod load;
 mod machine;
+mod markup;
+mod odds;
+mod pool;
 mod run;
 mod seeds;
 mod shipped;
 mod sweep;
+mod symptom;
 mod terminal;
 
 use std::process::ExitCode;
@@ -51,6 +56,7 @@ fn main() -> ExitCode {
     let outcome = std::panic::catch_unwind(std::panic::AssertUnwindSafe(|| match cli.command {
         Command::Run(arguments) => run::run(&arguments, &mut terminal),
         Command::Sweep(arguments) => sweep::sweep(&arguments, &mut terminal),
+        Command::Hunt(arguments) => hunt::hunt(&arguments, &mut terminal),
         Command::Check(arguments) => check::check(&arguments, &mut terminal),
         Command::Explain(arguments) => explain::explain(&arguments, &mut terminal),
         Command::List(arguments) => list::list(&arguments, &mut terminal),

@@ -30,7 +30,7 @@ pub fn run(arguments: &RunArguments, terminal: &mut Terminal) -> io::Result<u8> 
     // A folder that cannot be written is reported before the run.
     let seeds = arguments.seed.clone().unwrap_or_else(|| Seeds::one(random_seed()));
     let name = seeds.only().map(|seed| folder::marked(&seed.to_string(), &arguments.sets, arguments.plant.as_deref()));
-    for reading in &readings {
+    for reading in readings.iter().filter(|_| !arguments.no_report) {
         if let Err(error) = folder::prepare(&arguments.out, &reading.scenario.name, name.as_deref()) {
             terminal.error(&format!("error: cannot write reports to {}: {error}", arguments.out.display()));
             return Ok(USAGE);
@@ -112,11 +112,8 @@ fn one(arguments: &RunArguments, reading: &Reading, file: &Path, seed: u64, term
         let line = Line::of(&outcome.result, &cost);
         let line = if arguments.window.is_some() { line.with_trace_of(&outcome) } else { line };
         let code = outcome.result.verdict.exit_code();
-        // The first of two runs that are compared has an empty window. Runs that search for a difference have a window
-        // with events, and their report was written before.
-        let first = !arguments.second && arguments.window.as_ref().is_none_or(std::ops::Range::is_empty);
         terminal.say(&line.to_json())?;
-        if (arguments.keep || code != 0 && first)
+        if (arguments.keep || code != 0 && !arguments.no_report)
             && let Err(error) = write_folder(arguments, scenario, &outcome.result, &outcome.trace, &cost)
         {
             terminal.error(&format!("error: {error}"));
@@ -186,14 +183,13 @@ fn run_again(
     outcome: &Outcome,
     cost: &Cost,
 ) -> io::Result<Option<Divergence>> {
-    let program = std::env::current_exe()?;
     let child = ChildRun::of_run(arguments, file, seed);
-    let other = child.again().telling(0..0).run(&program)?;
+    let other = child.again().telling(0..0).run()?;
     match other.line {
         Some(other) if other.trace == outcome.result.trace_hash => Ok(None),
         Some(other) => {
             let line = Line::of(&outcome.result, cost).with_trace_of(outcome);
-            divergence::find(&child, &program, &line, &other).map(Some)
+            divergence::find(&child, &line, &other).map(Some)
         }
         None => Ok(Some(Divergence::Ended { last_words: other.last_words })),
     }

@@ -4,6 +4,8 @@ use std::io::{self, IsTerminal, Write};
 
 use harness::report::Style;
 
+use crate::exit::USAGE;
+
 /// The two outputs and their abilities.
 pub struct Terminal {
     out: io::Stdout,
@@ -79,6 +81,12 @@ impl Terminal {
         if !text.ends_with('\n') {
             drop(self.err.write_all(b"\n"));
         }
+    }
+
+    /// Prints why a command cannot be carried out, and returns the exit code for that.
+    pub fn refuse(&mut self, why: &str) -> u8 {
+        self.error(&format!("error: {why}"));
+        USAGE
     }
 
     /// Replaces the progress line, if the output is a terminal.

@@ -10,6 +10,7 @@ use crate::disk::profile::DiskProfile;
 use crate::ids::HostId;
 use crate::inner::Counters;
 use crate::net::link::LinkProfile;
+use crate::tape::{SentFrame, Tape};
 use crate::trace::{Checkpoint, Recorded, TraceHash};
 use crate::world::World;
 
@@ -32,6 +33,16 @@ impl World {
     /// The recorded events so far.
     pub fn recorded(&self) -> Vec<Recorded> {
         self.with(|inner| inner.trace.recorded.clone())
+    }
+
+    /// Puts the frames that processes write on this tape.
+    pub fn record_frames(&self, tape: Tape<SentFrame>) {
+        self.with(|inner| inner.trace.frames = tape);
+    }
+
+    /// Takes the frames from their tape.
+    pub fn take_frames(&self) -> Vec<SentFrame> {
+        self.with(|inner| inner.trace.frames.take())
     }
 
     /// The counters so far.

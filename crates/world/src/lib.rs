@@ -25,6 +25,7 @@ mod net;
 mod process;
 mod strays;
 mod streams;
+mod tape;
 mod time;
 mod trace;
 mod words;
@@ -53,6 +54,7 @@ pub use crate::{
     inner::Counters,
     net::{link::LinkProfile, state::TcpProfile},
     streams::{below, stream},
+    tape::{SentFrame, Tape},
     time::Time,
     trace::{CHECKPOINT_EVERY, Checkpoint, Recorded, TraceHash},
     world::{Config, Stalled, World},

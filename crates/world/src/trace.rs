@@ -11,6 +11,7 @@ use runtime::Observation;
 use runtime::cause::Cause;
 
 use crate::ids::HostId;
+use crate::tape::{SentFrame, Tape};
 use crate::time::Time;
 use crate::words::{NO_HOST, words};
 
@@ -71,6 +72,7 @@ pub(crate) struct Trace {
     /// The numbers of the events to record.
     pub window: Range<u64>,
     pub recorded: Vec<Recorded>,
+    pub frames: Tape<SentFrame>,
 }
 
 impl Trace {
@@ -82,6 +84,7 @@ impl Trace {
             checkpoints: Vec::new(),
             window: 0..0,
             recorded: Vec::new(),
+            frames: Tape::default(),
         };
         trace.word(seed);
         trace

@@ -1,5 +1,7 @@
 //! The trait of a checker, and what it finds.
 
+use std::panic::Location;
+
 use protocol::TopicPartition;
 
 use crate::checker::run_end::{HostDisk, RunEnd};
@@ -75,10 +77,13 @@ pub struct Violation {
     pub at_ns: Option<u64>,
     /// The checker's lines of the story. The report adds the run's milestones around them.
     pub story: Vec<StoryLine>,
+    /// The rule that found the breach: the caller of [`Violation::new`]. Sweeps group their failures by it.
+    pub site: &'static Location<'static>,
 }
 
 impl Violation {
     /// A violation that has only its claim yet.
+    #[track_caller]
     pub fn new(claim: impl Into<String>) -> Self {
         Self {
             claim: claim.into(),
@@ -88,6 +93,7 @@ impl Violation {
             first_wrong: None,
             at_ns: None,
             story: Vec::new(),
+            site: Location::caller(),
         }
     }
 

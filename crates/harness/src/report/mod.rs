@@ -21,7 +21,7 @@ pub use result::{
     SloVerdict, StoryRow, StuckRow, Verdict, ViolationRow,
 };
 pub use story::check_rows;
-pub use terminal::{Style, closing, story_time, summary};
+pub use terminal::{Style, closing, failure_text, story_time, summary, summary_with};
 
 #[cfg(test)]
 mod tests;

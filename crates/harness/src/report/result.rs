@@ -1,6 +1,6 @@
 //! The result of a run, with the fields of `result.json`.
 
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 
 use crate::checker::{Loss, Stuck};
 use crate::measure::{Measured, Window};
@@ -49,7 +49,7 @@ impl Verdict {
 }
 
 /// The program that ran.
-#[derive(Clone, PartialEq, Eq, Debug, Serialize)]
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub struct Build {
     pub version: String,
     /// The commit, followed by `+` if files were changed; empty if it is unknown.
@@ -87,7 +87,7 @@ pub enum CheckOutcome {
     },
 }
 
-#[derive(Clone, PartialEq, Eq, Debug, Serialize)]
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub struct ViolationRow {
     /// For example "an acknowledged record is gone".
     pub claim: String,
@@ -101,15 +101,25 @@ pub struct ViolationRow {
     pub allowed: bool,
     /// At most eight lines.
     pub story: Vec<StoryRow>,
+    /// The place of the check's rule in the sources.
+    pub site: String,
+    /// The partition of the first breach, if it has one.
+    pub partition: Option<String>,
+    /// The time of the first breach, if it is known.
+    pub at_ns: Option<u64>,
 }
 
-#[derive(Clone, PartialEq, Eq, Debug, Serialize)]
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub struct StoryRow {
     pub at_ns: u64,
     pub host: String,
     pub text: String,
     /// Whether this is the first wrong step.
     pub first_wrong: bool,
+    /// The id of the event; 0 if the line is not about an event of the trace.
+    pub id: u64,
+    /// Whether the check itself names the line. The others are what happened around it.
+    pub by_check: bool,
 }
 
 #[derive(Clone, PartialEq, Debug, Serialize)]

@@ -33,6 +33,9 @@ pub fn check_rows(
                         first_wrong: violation.first_wrong,
                         allowed: allowed.iter().any(|slug| slug == finding.slug),
                         story,
+                        site: format!("{}:{}", violation.site.file(), violation.site.line()),
+                        partition: violation.partition.map(|partition| partition.to_string()),
+                        at_ns: violation.at_ns,
                     }))
                 }
             };
@@ -67,6 +70,8 @@ fn story(violation: &Violation, milestones: &[Stamped]) -> Vec<StoryRow> {
     lines
         .into_iter()
         .map(|line| StoryRow {
+            id: line.id,
+            by_check: violation.story.contains(&line),
             at_ns: line.at_ns,
             host: line.host.to_string(),
             text: line.text,

@@ -13,6 +13,7 @@ mod core;
 mod echo;
 mod ending;
 mod ends;
+mod evidence;
 mod fresh;
 mod gauges;
 mod goals;
@@ -46,17 +47,28 @@ use world::World;
 
 use crate::scenario::{Scenario, hardware};
 
+pub use evidence::{Detail, Evidence};
 pub use outcome::{Options, Outcome, Recorded};
 pub use start::check_trace;
 pub use watch::TraceOf;
-pub use world::CHECKPOINT_EVERY;
+pub use world::{CHECKPOINT_EVERY, SentFrame};
 
 /// Runs the plan that the seed makes of a scenario. `progress` is called with the world's time now and then.
 pub fn run(scenario: &Scenario, options: &Options, progress: &mut dyn FnMut(u64)) -> Result<Outcome, String> {
+    run_with_evidence(scenario, options, Detail::default(), progress).map(|(outcome, _)| outcome)
+}
+
+/// Like [`run`], and also returns what happened. The run and its trace hash do not depend on `detail`.
+pub fn run_with_evidence(
+    scenario: &Scenario,
+    options: &Options,
+    detail: Detail,
+    progress: &mut dyn FnMut(u64),
+) -> Result<(Outcome, Evidence), String> {
     let scenario = &scenario.derive(options.seed);
     let config = hardware::world_config(scenario);
     let collected =
-        World::run_with(options.seed, config, |world| stages::carry_out(world, scenario, options, progress));
+        World::run_with(options.seed, config, |world| stages::carry_out(world, scenario, options, detail, progress));
     let collected = collected.map_err(|stalled| stalled.to_string())??;
     Ok(verdict::judge(scenario, options, collected))
 }

@@ -7,10 +7,9 @@ use std::time::Duration;
 
 use protocol::TopicPartition;
 use runtime::{Observation, lock};
-use world::{Time, TraceHash, World};
+use world::{Tape, Time, TraceHash, World};
 
 use crate::checker::{self, CoreEnd, Finding, GroupEnd, RunEnd, Setup, Stuck};
-use crate::event::Stamped;
 use crate::history::ReadBack;
 use crate::hosts::DEVICE;
 use crate::measure::{FaultSpan, Gauge, Window};
@@ -18,6 +17,7 @@ use crate::report::{Bound, CoreRow, Crash, OverloadRow, ReachRow, SkippedRow};
 use crate::run::brokers::{self, Brokers};
 use crate::run::budget::{self, Budget};
 use crate::run::cluster::{EchoServers, Program, READER, SimulatedCluster};
+use crate::run::evidence::{Detail, Evidence};
 use crate::run::load::RunningProducers;
 use crate::run::outcome::{Options, Recorded};
 use crate::run::overload::{self, LinkUse};
@@ -50,7 +50,8 @@ pub(super) struct Collected {
     pub(super) gauges: Vec<Gauge>,
     pub(super) elections: Vec<u64>,
     pub(super) candidacies: Vec<u64>,
-    pub(super) milestones: Vec<Stamped>,
+    /// Without the history, which is in `end`.
+    pub(super) evidence: Evidence,
     pub(super) crashes: Vec<Crash>,
     pub(super) stops: Vec<Crash>,
     pub(super) reached: Vec<ReachRow>,
@@ -67,9 +68,12 @@ pub(super) async fn carry_out(
     world: World,
     scenario: &Scenario,
     options: &Options,
+    detail: Detail,
     progress: &mut dyn FnMut(u64),
 ) -> Result<Collected, String> {
     let mut stage = Stage::build(&world, scenario, options, progress)?;
+    world.record_frames(Tape::new(detail.most, detail.until_ns));
+    lock(&stage.watch).traffic = Tape::new(detail.most, detail.until_ns);
     let formed = stage.form().await;
     let played = stage.play(formed).await;
     let ended = stage.end().await;
@@ -301,7 +305,13 @@ impl<'a> Stage<'a> {
             gauges: watch.gauges.over_time().to_vec(),
             elections: watch.elections.clone(),
             candidacies: watch.candidacies.clone(),
-            milestones: std::mem::take(&mut watch.milestones),
+            evidence: Evidence {
+                milestones: std::mem::take(&mut watch.milestones),
+                traffic: watch.traffic.take(),
+                messages: world.take_frames(),
+                hosts: watch.hosts.clone(),
+                ..Evidence::default()
+            },
             crashes: watch.crashes.clone(),
             stops: watch.stops.clone(),
             reached,

@@ -3,13 +3,14 @@
 use crate::checker::Stuck;
 use crate::measure::{Input, gaps, groups, measure};
 use crate::report::{CheckOutcome, OverloadRow, RunResult, SloVerdict, Verdict, check_rows, count, duration};
+use crate::run::evidence::Evidence;
 use crate::run::outcome::{Options, Outcome};
 use crate::run::stages::Collected;
 use crate::run::{acks, objective, outage, timers};
 use crate::scenario::Scenario;
 
 /// Measures the run, judges its objectives and decides the verdict.
-pub(super) fn judge(scenario: &Scenario, options: &Options, collected: Collected) -> Outcome {
+pub(super) fn judge(scenario: &Scenario, options: &Options, collected: Collected) -> (Outcome, Evidence) {
     let Collected { windows, mut faults, .. } = collected;
     let end_ns = collected.end.loads_ended_ns;
     for fault in &mut faults {
@@ -20,9 +21,9 @@ pub(super) fn judge(scenario: &Scenario, options: &Options, collected: Collected
     let input =
         Input { history: &history, gaps: &gaps, windows: &windows, faults: &faults, gauges: &collected.gauges, end_ns };
     let mut measured = measure(&input);
-    measured.groups = groups(&input, &collected.milestones);
+    measured.groups = groups(&input, &collected.evidence.milestones);
     let allowed: Vec<String> = scenario.expect.allow.iter().map(|allow| allow.what.clone()).collect();
-    let checks = check_rows(collected.findings, &collected.milestones, &scenario.expect.safety, &allowed);
+    let checks = check_rows(collected.findings, &collected.evidence.milestones, &scenario.expect.safety, &allowed);
     let broken = checks
         .iter()
         .filter(|check| matches!(&check.outcome, CheckOutcome::Violated(violation) if !violation.allowed))
@@ -45,7 +46,7 @@ pub(super) fn judge(scenario: &Scenario, options: &Options, collected: Collected
     let outages = outage::find(&outage::OutageFacts {
         setup: &collected.end.setup,
         gaps: &gaps,
-        milestones: &collected.milestones,
+        milestones: &collected.evidence.milestones,
         reigns: &collected.reigns,
         faults: &faults,
         sides: &collected.sides,
@@ -94,7 +95,8 @@ pub(super) fn judge(scenario: &Scenario, options: &Options, collected: Collected
         acks: acks::count(&collected.end.history, &collected.end.read_back),
     };
     decide(&mut result, broken, collected.misses);
-    Outcome { result, trace: collected.trace, checkpoints: collected.checkpoints, recorded: collected.recorded }
+    let Collected { trace, checkpoints, recorded, evidence, .. } = collected;
+    (Outcome { result, trace, checkpoints, recorded }, Evidence { history: collected.end.history, ..evidence })
 }
 
 /// What a run was not judged by although it passed: without objectives, its figures may have any value.

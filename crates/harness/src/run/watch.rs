@@ -49,7 +49,7 @@ pub struct Watch {
     /// The number of the next event.
     next_id: u64,
     /// Names and node ids of hosts, by the world's number.
-    hosts: BTreeMap<u32, (Arc<str>, NodeId)>,
+    pub hosts: BTreeMap<u32, (Arc<str>, NodeId)>,
     world_name: Arc<str>,
     checkers: Vec<Box<dyn Checker>>,
     /// Names of topics. Checkers get all events with these names; the runner uses the present topic of each name.
@@ -80,6 +80,8 @@ pub struct Watch {
     pub triggers: Triggers,
     /// Rare events, for the stories.
     pub milestones: Vec<Stamped>,
+    /// The last of the other events.
+    pub traffic: world::Tape<Stamped>,
     /// Processes that ended by themselves.
     pub crashes: Vec<Crash>,
     /// Processes that stopped because their disk failed, as they should.
@@ -129,6 +131,7 @@ impl Watch {
             goals: Goals::new(reach),
             triggers: Triggers::default(),
             milestones: Vec::new(),
+            traffic: world::Tape::default(),
             crashes: Vec::new(),
             stops: Vec::new(),
             given_up_by_disk: BTreeSet::new(),
@@ -279,6 +282,8 @@ impl Watch {
         }
         if is_milestone(&stamped.what) {
             self.milestones.push(stamped);
+        } else {
+            self.traffic.push(stamped.at_ns, stamped);
         }
     }
 

@@ -1,7 +1,6 @@
 //! Runs jobs with a few threads, each of which waits for one process at a time, and passes the results to the caller.
 
 use std::io;
-use std::path::PathBuf;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::sync::mpsc::{RecvTimeoutError, channel};
 use std::time::Duration;
@@ -59,13 +58,12 @@ pub struct Engine<'a> {
     jobs: Vec<Job>,
     at_once: usize,
     child: &'a (dyn Fn(usize, u64) -> ChildRun + Sync),
-    program: PathBuf,
 }
 
 impl<'a> Engine<'a> {
     /// Makes an engine for these jobs, which run in this order.
     pub fn new(jobs: Vec<Job>, at_once: usize, child: &'a (dyn Fn(usize, u64) -> ChildRun + Sync)) -> io::Result<Self> {
-        Ok(Self { at_once: at_once.clamp(1, jobs.len().max(1)), jobs, child, program: std::env::current_exe()? })
+        Ok(Self { at_once: at_once.clamp(1, jobs.len().max(1)), jobs, child })
     }
 
     /// Runs the jobs. `step` is called with each result, and with `None` a few times a second. Once it returns `false`,
@@ -106,17 +104,17 @@ impl<'a> Engine<'a> {
     fn one(&self, job: Job) -> io::Result<Done> {
         let child = (self.child)(job.file, job.seed);
         if !job.twice {
-            return Ok(Done { job, outcome: child.run(&self.program)?, compared: false, divergence: None });
+            return Ok(Done { job, outcome: child.run()?, compared: false, divergence: None });
         }
         // An empty window reports all checkpoints and no events.
-        let outcome = ChildRun { window: Some(0..0), ..child.clone() }.run(&self.program)?;
+        let outcome = ChildRun { window: Some(0..0), ..child.clone() }.run()?;
         let Some(line) = &outcome.line else {
             return Ok(Done { job, outcome, compared: false, divergence: None });
         };
-        let other = child.again().telling(0..0).run(&self.program)?;
+        let other = child.again().telling(0..0).run()?;
         let divergence = match &other.line {
             _ if other.dropped || other.hung => None,
-            Some(other) if other.trace != line.trace => Some(divergence::find(&child, &self.program, line, other)?),
+            Some(other) if other.trace != line.trace => Some(divergence::find(&child, line, other)?),
             Some(_) => None,
             // If only one of two runs ends, they differ.
             None => Some(Divergence::Ended { last_words: other.last_words }),

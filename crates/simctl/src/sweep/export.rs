@@ -8,6 +8,8 @@ use harness::report::Build;
 use serde::Serialize;
 use serde_json::{Map, Value};
 
+use crate::markup::escape;
+
 /// The description of a sweep.
 #[derive(Clone, Debug, Serialize)]
 pub struct About {
@@ -79,7 +81,7 @@ pub fn json(about: &About, table: &str, failures: &[Failure]) -> Vec<u8> {
 /// Makes `junit.xml`. An inconclusive run has not passed, so it counts as a failure.
 pub fn junit(about: &About, table: &str, failures: &[Failure]) -> Vec<u8> {
     let why: BTreeMap<u64, &Failure> = failures.iter().map(|failure| (failure.seed, failure)).collect();
-    let name = xml(&about.scenario);
+    let name = escape(&about.scenario);
     let (mut cases, mut counts, mut seconds) = (String::new(), (0, 0, 0), 0.0);
     for row in rows(table) {
         let cell = |wanted: &str| row.iter().find(|(column, _)| column == wanted).map_or("", |(_, cell)| cell.as_str());
@@ -97,7 +99,7 @@ pub fn junit(about: &About, table: &str, failures: &[Failure]) -> Vec<u8> {
         *count += 1;
         let failure = seed.parse().ok().and_then(|seed: u64| why.get(&seed));
         let (message, command) = failure.map_or(("", ""), |failure| (&failure.why, &failure.command));
-        let (message, command) = (xml(message), xml(command));
+        let (message, command) = (escape(message), escape(command));
         writeln!(
             cases,
             ">\n      <{element} type=\"{verdict}\" message=\"{message}\">{command}</{element}>\n    </testcase>"
@@ -111,25 +113,6 @@ pub fn junit(about: &About, table: &str, failures: &[Failure]) -> Vec<u8> {
          <testsuite name=\"{name}\" {sums}>\n{cases}  </testsuite>\n</testsuites>\n"
     )
     .into_bytes()
-}
-
-/// Escapes text for use between tags or quotes. Characters that XML does not allow become question marks.
-fn xml(text: &str) -> String {
-    let mut out = String::with_capacity(text.len());
-    for c in text.chars() {
-        match c {
-            '&' => out.push_str("&amp;"),
-            '<' => out.push_str("&lt;"),
-            '>' => out.push_str("&gt;"),
-            '"' => out.push_str("&quot;"),
-            '\n' => out.push_str("&#10;"),
-            '\t' => out.push_str("&#9;"),
-            '\u{fffe}' | '\u{ffff}' => out.push('?'),
-            c if c.is_ascii_control() => out.push('?'),
-            c => out.push(c),
-        }
-    }
-    out
 }
 
 #[cfg(test)]

@@ -20,7 +20,7 @@ use harness::report::{command_options, shell_word};
 use harness::scenario::{Reading, units::show_share};
 
 use crate::check::{plant, read_all};
-use crate::child::ChildRun;
+use crate::child::{ChildRun, Report};
 use crate::cli::{RunArguments, SweepArguments};
 use crate::exit::{BUG, INTERRUPTED, USAGE};
 use crate::folder::marked;
@@ -61,7 +61,7 @@ pub fn sweep(arguments: &SweepArguments, terminal: &mut Terminal) -> io::Result<
         sets: arguments.sets.clone(),
         plant: arguments.plant.clone(),
         out: arguments.out.clone(),
-        keep: arguments.keep,
+        report: if arguments.keep { Report::Always } else { Report::UnlessPassed },
         trace: None,
         second: false,
         window: None,

@@ -36,7 +36,7 @@ const MAY_USE: &[(&str, &[&str])] = &[
     ("client", &["protocol", "probe", "runtime", "transport"]),
     ("world", &["protocol", "probe", "runtime"]),
     ("harness", &["protocol", "probe", "problem", "runtime", "world", "client", "broker"]),
-    ("simctl", &["harness", "server", "probe"]),
+    ("simctl", &["harness", "server", "probe", "protocol", "runtime"]),
 ];
 
 /// Crates that decide. They do no IO, so they use no library that could.

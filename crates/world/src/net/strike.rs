@@ -10,10 +10,15 @@ use crate::ids::HostId;
 use crate::inner::Inner;
 use crate::net::aim::Mark;
 use crate::net::ids::PipeId;
+use crate::tape::SentFrame;
 
 impl Inner {
     /// A process will write this frame, behind `at` bytes of the stream.
     pub fn announced(&mut self, id: PipeId, frame: Frame, at: u64) {
+        if let Some(conn) = self.net.get(id.conn) {
+            let pipe = &conn.pipes[id.side];
+            self.trace.frames.push(self.now, SentFrame { at_ns: self.now, from: pipe.from, to: pipe.to, frame });
+        }
         if self.net.aims.is_empty() {
             return;
         }

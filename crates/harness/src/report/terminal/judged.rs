@@ -6,7 +6,9 @@ use crate::report::result::{CheckOutcome, RunResult, SloVerdict, Verdict, Violat
 use crate::report::terminal::page::{Style, WIDTH, push, story_time};
 
 pub(super) fn failure(out: &mut String, slug: &str, violation: &ViolationRow, style: Style) {
-    push(out, &format!("{}  {slug} — {}", style.bad("FAIL"), violation.claim));
+    for line in wrap("FAIL  ", &words_of(&format!("{slug} — {}", violation.claim)), " ", WIDTH) {
+        push(out, &line.strip_prefix("FAIL").map_or_else(|| line.clone(), |rest| style.bad("FAIL") + rest));
+    }
     for (label, text) in &violation.evidence {
         for line in wrap(&format!("  {label:<8} "), &words_of(text), " ", WIDTH) {
             push(out, &line);

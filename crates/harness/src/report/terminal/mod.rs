@@ -13,23 +13,36 @@ use std::fmt::Write;
 use crate::event::grouped;
 use crate::measure::{FaultRow, GroupRow, PhaseRow, Rebalance};
 use crate::report::format::{self, beyond, bytes, count, duration, rate, sparkline, words_of, wrap};
-use crate::report::result::{CheckOutcome, Cost, RunResult, Verdict};
+use crate::report::result::{CheckOutcome, Cost, RunResult, Verdict, ViolationRow};
 use page::{WIDTH, micros, push, seconds, table};
 
 pub use page::{Style, story_time};
 
 /// Everything that does not differ from run to run.
 pub fn summary(result: &RunResult, style: Style) -> String {
-    write(result, style, style.verbose)
+    write(result, None, style, style.verbose)
+}
+
+/// Like [`summary`], with this text in place of the first broken promise. `never`: whether a verbose summary lists the
+/// probes that were never reached.
+pub fn summary_with(result: &RunResult, failure: Option<&str>, style: Style, never: bool) -> String {
+    write(result, failure, style, never)
+}
+
+/// A failure with its claim, its evidence and its story.
+pub fn failure_text(slug: &str, violation: &ViolationRow, style: Style) -> String {
+    let mut out = String::new();
+    judged::failure(&mut out, slug, violation, style);
+    out
 }
 
 /// The complete summary for a file, without the probes that were never reached; `result.json` lists them.
 pub(super) fn record(result: &RunResult) -> String {
-    write(result, Style { colour: false, verbose: true }, false)
+    write(result, None, Style { colour: false, verbose: true }, false)
 }
 
 /// `never`: whether to list probes that were never reached.
-fn write(result: &RunResult, style: Style, never: bool) -> String {
+fn write(result: &RunResult, failure: Option<&str>, style: Style, never: bool) -> String {
     let mut out = String::new();
     head(&mut out, result, style);
     phases(&mut out, result, style);
@@ -38,7 +51,10 @@ fn write(result: &RunResult, style: Style, never: bool) -> String {
     circumstances::outages(&mut out, result, style);
     skipped(&mut out, result, style);
     sparklines(&mut out, result);
-    if let Some((check, violation)) = result.violation() {
+    if let Some(failure) = failure {
+        out.push('\n');
+        out.push_str(failure);
+    } else if let Some((check, violation)) = result.violation() {
         out.push('\n');
         judged::failure(&mut out, &check.slug, violation, style);
     }
@@ -297,8 +313,8 @@ fn fault_cells(row: &FaultRow) -> Vec<String> {
         duration(row.unavailable_ns),
         match (row.recover_ns, row.recover_after_ns) {
             (Some(nanos), _) => duration(nanos),
-            (None, Some(nanos)) => format!("> {}", duration(nanos)),
-            (None, None) => "-".to_owned(),
+            (None, Some(nanos @ 1..)) => format!("> {}", duration(nanos)),
+            (None, _) => "-".to_owned(),
         },
         format!("{:.0} %", row.dip_bp as f64 / 100.0),
         grouped(i64::try_from(row.delayed).unwrap_or(i64::MAX)),

@@ -1,11 +1,17 @@
 //! The command line, with examples in every `--help`.
 
+mod hunt;
+mod values;
+
 use std::path::PathBuf;
 
 use clap::{Args, Parser, Subcommand};
 use server::paths::typed;
 
 use crate::seeds::Seeds;
+
+pub use hunt::HuntArguments;
+use values::{AtMost, at_least_one, at_most, set, share, time, trace_prefix, window};
 
 /// The program.
 #[derive(Parser, Debug)]
@@ -44,6 +50,8 @@ pub enum Command {
     Run(RunArguments),
     /// Run scenarios with many seeds, each in its own process, and sum up the results
     Sweep(SweepArguments),
+    /// Measure how many seeds it takes to find each planted bug
+    Hunt(HuntArguments),
     /// Read scenario files and report every problem in them; run nothing
     Check(CheckArguments),
     /// Print a scenario with every default filled in, or the plan that a seed makes of it
@@ -54,61 +62,6 @@ pub enum Command {
     Init(InitArguments),
     /// Start a real broker on this machine, or several (--brokers 3), like `wavetank-broker`
     Serve(server::Arguments),
-}
-
-/// A share in millionths: `5%` or `0.05`.
-fn share(text: &str) -> Result<u32, String> {
-    let (number, scale) = match text.trim().strip_suffix('%') {
-        Some(number) => (number.trim(), 10_000.0),
-        None => (text.trim(), 1_000_000.0),
-    };
-    match number.parse::<f64>() {
-        Ok(value) if (0.0..=1_000_000.0).contains(&(value * scale)) => Ok((value * scale).round() as u32),
-        _ => Err("a share is from 0% to 100%, like 5%".to_owned()),
-    }
-}
-
-/// A limit; `None` for no limit.
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub struct AtMost(pub Option<usize>);
-
-fn at_most(text: &str) -> Result<AtMost, String> {
-    match (text, text.parse::<usize>()) {
-        ("all", _) => Ok(AtMost(None)),
-        (_, Ok(number)) if number > 0 => Ok(AtMost(Some(number))),
-        _ => Err("a number from 1 on, or `all`".to_owned()),
-    }
-}
-
-/// A time in ns: `90s`, `2m`.
-fn time(text: &str) -> Result<u64, String> {
-    match harness::scenario::units::duration(text) {
-        Ok(nanos) if nanos > 0 => Ok(nanos),
-        Ok(_) => Err("a time longer than 0, like 90s".to_owned()),
-        Err(why) => Err(why.title),
-    }
-}
-
-/// A range of event numbers.
-fn window(text: &str) -> Result<std::ops::Range<u64>, String> {
-    let (from, to) = text.split_once("..").ok_or("the form is A..B")?;
-    let number = |text: &str| text.parse::<u64>().map_err(|error| error.to_string());
-    Ok(number(from)?..number(to)?)
-}
-
-fn trace_prefix(text: &str) -> Result<String, String> {
-    let digits = text.strip_prefix("trace:").unwrap_or(text).to_lowercase();
-    if digits.len() < 8 || digits.len() > 32 || !digits.bytes().all(|byte| byte.is_ascii_hexdigit()) {
-        return Err("the form is trace:HASH, 8 to 32 hexadecimal digits".to_owned());
-    }
-    Ok(digits)
-}
-
-fn set(text: &str) -> Result<String, String> {
-    match text.split_once('=') {
-        Some((key, _)) if !key.trim().is_empty() => Ok(text.to_owned()),
-        _ => Err("the form is KEY=VALUE, like load.writers.rate=4k/s".to_owned()),
-    }
 }
 
 /// `simctl run`.
@@ -165,6 +118,9 @@ pub struct RunArguments {
     /// For `simctl` itself: write the folder of this run even if it passes
     #[arg(long, hide = true)]
     pub keep: bool,
+    /// For `simctl` itself: write no folder, even if this run does not pass
+    #[arg(long, hide = true)]
+    pub no_report: bool,
     /// For `simctl` itself: begin with holes in the heap, so that addresses have another order
     #[arg(long, hide = true)]
     pub second: bool,
@@ -222,10 +178,6 @@ pub struct SweepArguments {
     /// Show no head line
     #[arg(short, long)]
     pub quiet: bool,
-}
-
-fn at_least_one(text: &str) -> Result<usize, String> {
-    text.parse::<usize>().ok().filter(|number| *number > 0).ok_or_else(|| "a number from 1 on".to_owned())
 }
 
 /// `simctl check`.
@@ -311,25 +263,5 @@ mod tests {
     #[test]
     fn the_command_line_is_well_formed() {
         Cli::command().debug_assert();
-    }
-
-    #[test]
-    fn shares_and_limits_are_read() {
-        assert_eq!(share("5%"), Ok(50_000));
-        assert_eq!(share("0.05"), Ok(50_000));
-        assert_eq!(share("100 %"), Ok(1_000_000));
-        assert!(share("101%").is_err() && share("-1%").is_err() && share("x").is_err());
-        assert_eq!(at_most("all"), Ok(AtMost(None)));
-        assert_eq!(at_most("20"), Ok(AtMost(Some(20))));
-        assert!(at_most("0").is_err());
-        assert_eq!(time("90s"), Ok(90_000_000_000));
-        assert!(time("0s").is_err() && time("soon").is_err());
-    }
-
-    #[test]
-    fn a_trace_needs_at_least_eight_digits() {
-        assert_eq!(trace_prefix("trace:9C3F81D2"), Ok("9c3f81d2".to_owned()));
-        assert!(trace_prefix("trace:9c3f81").is_err());
-        assert!(trace_prefix("trace:9c3f81dx").is_err());
     }
 }

@@ -1,0 +1,106 @@
+//! Counts the seeds that find one planted bug, by all checks and by the black-box checks alone.
+
+use probe::Plant;
+
+use crate::odds;
+use crate::symptom::OBJECTIVE;
+
+/// The checks that read only what clients asked and were told.
+const BLACK_BOX: &[&str] = &[
+    "acked-durable",
+    "one-value-per-offset",
+    "no-gap-no-step-back",
+    "no-phantom",
+    "producer-order",
+    "timestamps",
+    "all-owned",
+    "commit-durable",
+    "zombie-commit-rejected",
+    "at-least-once",
+];
+
+/// One run with the bug.
+pub struct Trial {
+    /// The checks that it broke, the earliest first.
+    pub checks: Vec<String>,
+    pub cpu_s: f64,
+}
+
+/// The runs with one bug.
+pub struct Tally {
+    pub plant: &'static Plant,
+    /// The number of seeds that count.
+    pub seeds: usize,
+    /// The seeds that found the bug, each with its checks, of which there is at least one.
+    pub finds: Vec<(u64, Vec<String>)>,
+    pub cpu_s: f64,
+}
+
+/// So many of so many seeds found a bug.
+#[derive(Clone, Copy)]
+pub struct Rate {
+    pub finds: usize,
+    pub seeds: usize,
+}
+
+impl Rate {
+    pub fn share(self) -> f64 {
+        self.finds as f64 / self.seeds.max(1) as f64
+    }
+
+    pub fn interval(self) -> (f64, f64) {
+        odds::interval(self.finds, self.seeds)
+    }
+
+    /// The number of seeds that find the bug with this probability.
+    pub fn seeds_to_find(self, probability: f64) -> Option<u64> {
+        odds::seeds_to_find(self.share(), probability)
+    }
+}
+
+impl Tally {
+    pub fn new(plant: &'static Plant) -> Self {
+        Self { plant, seeds: 0, finds: Vec::new(), cpu_s: 0.0 }
+    }
+
+    /// Counts a seed, if it has a trial.
+    pub fn add(&mut self, seed: u64, trial: Option<Trial>) {
+        let Some(Trial { checks, cpu_s }) = trial else { return };
+        self.seeds += 1;
+        self.cpu_s += cpu_s;
+        if !checks.is_empty() {
+            self.finds.push((seed, checks));
+        }
+    }
+
+    pub fn all(&self) -> Rate {
+        Rate { finds: self.finds.len(), seeds: self.seeds }
+    }
+
+    pub fn black_box(&self) -> Rate {
+        let is_black_box = |check: &String| check == OBJECTIVE || BLACK_BOX.contains(&check.as_str());
+        Rate { finds: self.finds.iter().filter(|(_, checks)| checks.iter().any(is_black_box)).count(), ..self.all() }
+    }
+
+    /// The checks that were the first to break in some run, in order of the seeds.
+    pub fn checks(&self) -> Vec<&str> {
+        let mut list = Vec::new();
+        for (_, checks) in &self.finds {
+            if !list.contains(&checks[0].as_str()) {
+                list.push(checks[0].as_str());
+            }
+        }
+        list
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn black_box_checks_are_those_that_the_manual_names() {
+        let rows = include_str!("../../../../docs/checks.md").lines().filter(|row| row.ends_with("| clients |"));
+        assert_eq!(rows.filter_map(|row| row.split('`').nth(1)).collect::<Vec<_>>(), BLACK_BOX);
+    }
+}
