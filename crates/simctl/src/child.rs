@@ -4,7 +4,7 @@
 //! [`ChildRun`] describes a run and carries it out, and [`ChildOutcome`] has the result. The process is `simctl run`
 //! with `--one-of-many`, which prints one [`Line`].
 
-use std::io::{self, Read};
+use std::io::{self, Read, Write};
 use std::ops::Range;
 use std::path::{Path, PathBuf};
 use std::process::{Command, ExitStatus, Stdio};
@@ -30,6 +30,8 @@ pub enum Report {
 #[derive(Clone, Debug)]
 pub struct ChildRun {
     pub file: PathBuf,
+    /// The scenario, if it is not to be read from `file`.
+    pub text: Option<String>,
     pub seed: u64,
     /// Values that replace those of the scenario.
     pub sets: Vec<String>,
@@ -65,11 +67,19 @@ pub struct ChildOutcome {
     pub wall_s: f64,
 }
 
+impl ChildOutcome {
+    /// The CPU seconds of the run; its wall time if they are not known.
+    pub fn cpu_s(&self) -> f64 {
+        self.line.as_ref().map(|line| line.cpu_s).filter(|cpu_s| *cpu_s > 0.0).unwrap_or(self.wall_s)
+    }
+}
+
 impl ChildRun {
     /// A run without options and without a folder, which may take `limit_ns` of CPU time.
     pub fn new(file: &Path, seed: u64, limit_ns: u64) -> Self {
         Self {
             file: file.to_owned(),
+            text: None,
             seed,
             sets: Vec::new(),
             plant: None,
@@ -128,6 +138,7 @@ impl ChildRun {
             Report::UnlessPassed => None,
             Report::Always => Some("--keep"),
         });
+        command.args(self.text.as_ref().map(|_| "--piped"));
         if self.second {
             command.arg("--second");
         }
@@ -145,7 +156,7 @@ impl ChildRun {
     pub fn run(&self) -> io::Result<ChildOutcome> {
         let (mut reader, writer) = io::pipe()?;
         let mut command = self.process(&std::env::current_exe()?);
-        command.stdin(Stdio::null()).stdout(writer.try_clone()?).stderr(writer);
+        command.stdin(Stdio::piped()).stdout(writer.try_clone()?).stderr(writer);
         let watch = Stopwatch::start();
         let mut child = command.spawn()?;
         // Now only the process holds the pipe's writing end.
@@ -156,6 +167,10 @@ impl ChildRun {
             let read = reader.read_to_end(&mut bytes);
             drop(said.send(read.map(|_| bytes)));
         })?;
+        if let (Some(mut input), Some(text)) = (child.stdin.take(), &self.text) {
+            // A process that ends before it has read this has no result, which is reported.
+            drop(input.write_all(text.as_bytes()));
+        }
         let (mut hung, mut dropped) = (false, false);
         let bytes = loop {
             match words.recv_timeout(Duration::from_millis(200)) {

@@ -4,5 +4,7 @@
 pub const USAGE: u8 = 2;
 /// A bug of this program, a run that did not end, or a report that could not be written.
 pub const BUG: u8 = 70;
+/// A sweep has not run all its seeds in its time, and those that it ran have passed. `timeout` uses the same code.
+pub const OUT_OF_TIME: u8 = 124;
 /// Interrupted: 128 + SIGINT, as shells count.
 pub const INTERRUPTED: u8 = 130;

@@ -1,19 +1,26 @@
-//! `simctl explain`: prints a scenario with all defaults, or the plan that a seed makes of it. Nothing is run.
+//! `simctl explain`: tells why a run failed, or prints a scenario with all defaults or the plan that a seed makes of it.
 
 use std::io;
 use std::path::Path;
 
-use harness::report::{command_options, words_of, wrap};
+use harness::report::{command_options, shell_word, story_time, words_of, wrap};
 use harness::scenario::{Plan, Scenario};
 
 use crate::check::read_all;
-use crate::cli::ExplainArguments;
+use crate::cli::{ExplainArguments, ReplayArguments, SubjectArguments};
+use crate::diagnosis::Diagnosis;
 use crate::exit::USAGE;
+use crate::played::USUAL;
+use crate::subject::{Subject, is_run};
 use crate::terminal::Terminal;
+use crate::{folder, replay, report};
 
 /// Runs the command.
 pub fn explain(arguments: &ExplainArguments, terminal: &mut Terminal) -> io::Result<u8> {
     let file = arguments.file.as_path();
+    if is_run(file) || arguments.around.is_some() {
+        return of_run(arguments, terminal);
+    }
     let readings = read_all(std::slice::from_ref(&arguments.file), &arguments.sets, terminal);
     let Some(reading) = readings.and_then(|list| list.into_iter().next()) else { return Ok(USAGE) };
     let scenario = &reading.scenario;
@@ -47,6 +54,43 @@ pub fn explain(arguments: &ExplainArguments, terminal: &mut Terminal) -> io::Res
     };
     terminal.say(&format!("{} is written; to run it: {run}", out.display()))?;
     Ok(0)
+}
+
+/// Explains a run. A folder has the explanation; the run of a token is made again.
+fn of_run(arguments: &ExplainArguments, terminal: &mut Terminal) -> io::Result<u8> {
+    let ExplainArguments { file, seed, sets, around, node, out } = arguments;
+    let subject = SubjectArguments { run: file.clone(), seed: *seed, sets: sets.clone(), plant: None };
+    if out.is_some() {
+        return Ok(terminal.refuse("--out writes the plan of a scenario; that of a run is its scenario.resolved.toml"));
+    }
+    if around.is_some() {
+        let window =
+            ReplayArguments { subject, from: None, until: None, around: *around, trace: node.clone(), force: false };
+        // The verdict of the run is not that of this command.
+        return replay::replay(&window, terminal).map(|code| if matches!(code, 1 | 3 | 4) { 0 } else { code });
+    }
+    let style = terminal.style(false);
+    let told = if file.is_dir() {
+        let diagnosis = folder::read(&file.join("failure.json")).ok().and_then(|text| serde_json::from_str(&text).ok());
+        folder::read(&file.join("summary.txt")).map(|summary| (diagnosis, summary))
+    } else {
+        Subject::to_play(&subject, false).and_then(|subject| {
+            let mut played = subject.play(USUAL).map_err(|error| error.to_string())?;
+            subject.other_trace(&played).map_or(Ok(()), Err)?;
+            Ok((Diagnosis::of(&mut played), report::summary(&played.outcome.result, None, style, false)))
+        })
+    };
+    let run = shell_word(&file.display().to_string());
+    let text = match told {
+        Err(why) => return Ok(terminal.refuse(&why)),
+        Ok((None, summary)) => format!("{summary}next   simctl why {run}"),
+        Ok((Some(diagnosis), _)) => {
+            let window =
+                diagnosis.failure.at_ns.map_or(String::new(), |at| format!(" --around {} --trace net", story_time(at)));
+            format!("{}next   simctl shrink {run}\n       simctl replay {run}{window}", diagnosis.text(style))
+        }
+    };
+    terminal.say(&text).map(|()| 0)
 }
 
 /// The comments above a plan.

@@ -4,7 +4,7 @@
 use std::io;
 use std::path::{Path, PathBuf};
 
-use harness::report::{Cost, RunResult, env_json, files, options_mark};
+use harness::report::{RunResult, options_mark};
 
 /// Checks before the run that reports can be written.
 #[expect(clippy::disallowed_methods, reason = "the command line writes its own files")]
@@ -15,7 +15,9 @@ pub fn prepare(out: &Path, scenario: &str, name: Option<&str>) -> io::Result<()>
     let known = name.map(|name| parent.join(name)).filter(|folder| folder.exists());
     for folder in [parent].into_iter().chain(known) {
         let probe = folder.join(format!(".probe-{}", std::process::id()));
-        std::fs::write(&probe, b"can this be written?\n").and_then(|()| std::fs::remove_file(&probe))?;
+        std::fs::write(&probe, b"can this be written?\n")?;
+        // A shard on another machine may have the same process id, and may have removed the file.
+        drop(std::fs::remove_file(&probe));
     }
     Ok(())
 }
@@ -27,13 +29,7 @@ pub fn marked(name: &str, sets: &[String], plant: Option<&str>) -> String {
 
 /// Writes every file of a run, and returns the folder.
 #[expect(clippy::disallowed_methods, reason = "the command line writes its own files")]
-pub fn write(
-    out: &Path,
-    result: &RunResult,
-    resolved: &str,
-    trace: Option<&[String]>,
-    cost: &Cost,
-) -> io::Result<PathBuf> {
+pub fn write(out: &Path, result: &RunResult, files: &[(&str, Vec<u8>)]) -> io::Result<PathBuf> {
     let parent = out.join(&result.scenario);
     let name = marked(&result.seed.to_string(), &result.sets, result.plant.as_deref());
     let (folder, new) = (parent.join(&name), parent.join(format!(".{name}-{}", std::process::id())));
@@ -44,15 +40,7 @@ pub fn write(
         saved.map_err(|error| at(&folder.join(name), &error))
     };
     let all = || {
-        for (name, bytes) in files(result, resolved) {
-            save(name, &bytes)?;
-        }
-        save("env.json", &env_json(result, cost, std::env::consts::OS, std::env::consts::ARCH))?;
-        if let Some(lines) = trace {
-            let mut text = lines.join("\n");
-            text.push('\n');
-            save("trace.jsonl", text.as_bytes())?;
-        }
+        files.iter().try_for_each(|(name, bytes)| save(name, bytes))?;
         // A complete folder replaces the old one.
         match std::fs::remove_dir_all(&folder) {
             Err(error) if error.kind() != io::ErrorKind::NotFound => return Err(at(&folder, &error)),
@@ -77,6 +65,42 @@ pub fn save(path: &Path, bytes: &[u8]) -> io::Result<()> {
         drop(std::fs::remove_file(&beside));
         at(path, &error)
     })
+}
+
+/// Like [`save`]. If options have given the file another name than `plain`, a link of that name leads to it.
+pub fn save_as(path: &Path, plain: &str, bytes: &[u8]) -> io::Result<()> {
+    save(path, bytes)?;
+    if let Some(name) = path.file_name().filter(|name| *name != plain) {
+        point(&path.with_file_name(plain), &name.to_string_lossy());
+    }
+    Ok(())
+}
+
+/// Reads a file of a report. The error names it.
+#[expect(clippy::disallowed_methods, reason = "the command line reads its own files")]
+pub fn read(path: &Path) -> Result<String, String> {
+    let bytes = std::fs::read(path).map_err(|error| format!("failed to read {}: {error}", path.display()))?;
+    Ok(String::from_utf8_lossy(&bytes).into_owned())
+}
+
+/// Copies the folder of a run, if there is one and `to` is another. Links are not followed.
+pub fn copy(from: &Path, to: &Path) -> io::Result<()> {
+    if !from.is_dir() || from.is_symlink() || from.canonicalize().ok() == to.canonicalize().ok() {
+        return Ok(());
+    }
+    // Like a repeated run, the copy replaces an older folder.
+    drop(std::fs::remove_dir_all(to));
+    std::fs::create_dir_all(to).map_err(|error| at(to, &error))?;
+    for entry in std::fs::read_dir(from)? {
+        let entry = entry?;
+        let target = to.join(entry.file_name());
+        if entry.file_type()?.is_file() {
+            std::fs::copy(entry.path(), &target).map_err(|error| at(&target, &error))?;
+        } else {
+            copy(&entry.path(), &target)?;
+        }
+    }
+    Ok(())
 }
 
 /// The error of a write, with its path.

@@ -8,7 +8,20 @@ use harness::report::{CheckOutcome, Cost, RunResult, SloVerdict, Verdict};
 use harness::run::{Outcome, Recorded};
 use serde::{Deserialize, Serialize};
 
-use crate::symptom::{Symptom, symptoms};
+use crate::diagnosis::Diagnosis;
+use crate::symptom::{CRASH, Symptom, symptoms};
+
+/// A fault that began.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+pub struct Struck {
+    pub label: String,
+    /// The word of the fault.
+    pub kind: String,
+    pub at_ns: u64,
+    pub hosts: Vec<String>,
+    /// How often it had an effect.
+    pub hits: u64,
+}
 
 /// The result of one run.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
@@ -24,6 +37,12 @@ pub struct Line {
     pub why: String,
     /// What went wrong, the earliest first.
     pub symptoms: Vec<Symptom>,
+    /// The faults before the first symptom; none if there is no symptom.
+    pub struck: Vec<Struck>,
+    /// The explanation of the failure, if the run wrote a report.
+    pub diagnosis: Option<Diagnosis>,
+    /// When the first phase began.
+    pub origin_ns: u64,
     /// The simulated time in ns.
     pub virtual_ns: u64,
     /// The number of events of the world.
@@ -40,8 +59,8 @@ pub struct Line {
     pub recover_ns: Option<u64>,
     /// The number of effects of each fault that began, by its word.
     pub faults: BTreeMap<String, u64>,
-    /// The branches of `probe::PROBES` that were reached.
-    pub reached: Vec<String>,
+    /// The branches that were reached, as indexes into `probe::PROBES`.
+    pub reached: Vec<usize>,
     /// Why the run was stuck at its end, if it was.
     pub stuck: Option<String>,
     /// CPU seconds of the run itself.
@@ -59,7 +78,13 @@ pub struct Line {
 impl Line {
     /// Makes the line from a result.
     pub fn of(result: &RunResult, cost: &Cost) -> Self {
-        let (signature, why) = failure(result);
+        let symptoms = symptoms(result);
+        let (signature, why) = failure(result, symptoms.first().is_some_and(|first| first.check == CRASH));
+        let until = symptoms.first().map(|first| first.at_ns.unwrap_or(u64::MAX));
+        let struck = result.measured.faults.iter().filter(|row| Some(row.span.start_ns) <= until).map(|row| {
+            let harness::measure::FaultSpan { label, kind, start_ns, hosts, hits, .. } = row.span.clone();
+            Struck { label, kind, at_ns: start_ns, hosts, hits }
+        });
         let measured = &result.measured;
         let rows = || measured.phases.iter().filter(|row| row.measured);
         let seconds: f64 = {
@@ -78,16 +103,21 @@ impl Line {
             command: result.command(),
             signature,
             why,
-            symptoms: symptoms(result),
+            symptoms,
+            struck: struck.collect(),
+            diagnosis: None,
+            origin_ns: result.windows.first().map_or(0, |setup| setup.end_ns),
             virtual_ns: result.virtual_ns,
             events: result.events,
             acked: measured.phases.iter().map(|row| row.acked).sum(),
-            throughput: (seconds > 0.0 && rows().any(|row| row.offered > 0)).then(|| within as f64 / seconds),
+            // With few digits the number reads back from JSON exactly.
+            throughput: (seconds > 0.0 && rows().any(|row| row.offered > 0))
+                .then(|| (within as f64 / seconds * 1e3).round() / 1e3),
             latency_us: (overall.samples > 0).then_some([overall.p50_us, overall.p99_us, overall.p999_us]),
             unavailable_ns: measured.faults.iter().map(|row| row.unavailable_ns).max(),
             recover_ns: measured.faults.iter().filter_map(|row| row.recover_ns).max(),
             faults,
-            reached: result.sometimes.iter().filter(|(_, times)| *times > 0).map(|(name, _)| name.clone()).collect(),
+            reached: (0..result.sometimes.len()).filter(|index| result.sometimes[*index].1 > 0).collect(),
             stuck: result.stuck.first().map(|row| row.class.clone()),
             cpu_s: cost.cpu_s,
             peak_bytes: cost.peak_bytes,
@@ -115,12 +145,15 @@ impl Line {
 }
 
 /// The signature of a failure and its description; both are empty if the run passed.
-fn failure(result: &RunResult) -> (String, String) {
-    if let Some((check, violation)) = result.violation() {
+fn failure(result: &RunResult, crashed_first: bool) -> (String, String) {
+    if let Some((check, violation)) = result.violation().filter(|_| !crashed_first) {
         return (check.slug.clone(), format!("{} — {}", check.slug, violation.claim));
     }
     if let Some(crash) = result.crashes.first() {
-        return (format!("crash: {}", without_numbers(&crash.message)), format!("{} {}", crash.host, crash.message));
+        return (
+            format!("crash: {}", without_numbers(&crash.message)),
+            format!("{} {}", crash.host, crash.message.replace('\n', " ")),
+        );
     }
     let missed: Vec<_> = result.slo.iter().filter(|row| row.verdict == SloVerdict::Missed).collect();
     if let Some(first) = missed.first() {

@@ -86,6 +86,30 @@ fn peak_bytes() -> u64 {
     line.split_whitespace().next().and_then(|text| text.parse::<u64>().ok()).unwrap_or(0) * 1_024
 }
 
+/// The date and the time: `2026-03-01 02:15 UTC`.
+#[expect(clippy::disallowed_types, reason = "the time of day is what this tells")]
+pub fn now_utc() -> String {
+    utc(std::time::SystemTime::UNIX_EPOCH.elapsed().unwrap_or_default().as_secs())
+}
+
+fn utc(seconds: u64) -> String {
+    let (mut year, mut month, mut days) = (1970_u64, 0, seconds / 86_400);
+    loop {
+        let is_leap = year.is_multiple_of(4) && (!year.is_multiple_of(100) || year.is_multiple_of(400));
+        let length = [31, 28 + u64::from(is_leap), 31, 30, 31, 30, 31, 31, 30, 31, 30, 31][month];
+        if days < length {
+            return format!(
+                "{year}-{:02}-{:02} {:02}:{:02} UTC",
+                month + 1,
+                days + 1,
+                seconds / 3_600 % 24,
+                seconds / 60 % 60
+            );
+        }
+        (year, month, days) = (year + u64::from(month == 11), (month + 1) % 12, days - length);
+    }
+}
+
 /// The version of this program.
 pub fn build() -> Build {
     Build {
@@ -98,6 +122,11 @@ pub fn build() -> Build {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn dates_have_leap_days() {
+        assert_eq!(utc(1_709_251_199), "2024-02-29 23:59 UTC");
+    }
 
     #[test]
     fn the_kernels_account_is_read_behind_the_name() {

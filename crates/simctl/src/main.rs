@@ -7,6 +7,7 @@
 mod check;
 mod child;
 mod cli;
+mod diagnosis;
 mod divergence;
 mod exit;
 mod explain;
@@ -20,19 +21,27 @@ mod load;
 mod machine;
 mod markup;
 mod odds;
+mod page;
+mod played;
 mod pool;
+mod replay;
+mod report;
 mod run;
 mod seeds;
 mod shipped;
+mod shrink;
+mod subject;
 mod sweep;
 mod symptom;
 mod terminal;
+mod token;
+mod why;
 
 use std::process::ExitCode;
 
 use clap::Parser;
 
-use cli::{Cli, Command};
+use cli::{Cli, Command, ReportCommand};
 use exit::{BUG, USAGE};
 use terminal::Terminal;
 
@@ -57,6 +66,10 @@ fn main() -> ExitCode {
         Command::Run(arguments) => run::run(&arguments, &mut terminal),
         Command::Sweep(arguments) => sweep::sweep(&arguments, &mut terminal),
         Command::Hunt(arguments) => hunt::hunt(&arguments, &mut terminal),
+        Command::Report(ReportCommand::Merge(arguments)) => sweep::merge(&arguments, &mut terminal),
+        Command::Shrink(arguments) => shrink::shrink(&arguments, &mut terminal),
+        Command::Replay(arguments) => replay::replay(&arguments, &mut terminal),
+        Command::Why(arguments) => why::why(&arguments, &mut terminal),
         Command::Check(arguments) => check::check(&arguments, &mut terminal),
         Command::Explain(arguments) => explain::explain(&arguments, &mut terminal),
         Command::List(arguments) => list::list(&arguments, &mut terminal),

@@ -1,27 +1,38 @@
 //! `simctl run`: one run in this process, or several runs in processes of their own.
 
 use std::io;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 
-use harness::report::{Cost, RunResult, Verdict, closing, duration, summary};
-use harness::run::{Options, Outcome, TraceOf, check_trace, timers};
+use harness::report::{Cost, Verdict, closing, duration, shell_word};
+use harness::run::{Detail, Options, Outcome, TraceOf, check_trace, timers};
 use harness::scenario::{Reading, Scenario};
 
 use crate::check::{plant, read_all};
 use crate::child::{self, ChildRun};
 use crate::cli::RunArguments;
+use crate::diagnosis::Diagnosis;
 use crate::divergence::{self, Divergence};
 use crate::exit::{BUG, INTERRUPTED, USAGE};
 use crate::line::Line;
 use crate::machine::{Meter, Stopwatch, build};
+use crate::played::{Played, USUAL};
 use crate::seeds::Seeds;
 use crate::terminal::Terminal;
-use crate::{folder, interrupt, sweep};
+use crate::{folder, interrupt, report, sweep};
 
 /// Runs the command.
 pub fn run(arguments: &RunArguments, terminal: &mut Terminal) -> io::Result<u8> {
     if !plant(arguments.plant.as_deref(), terminal) {
         return Ok(USAGE);
+    }
+    if arguments.piped {
+        let (file, text) = (&arguments.files[0], io::read_to_string(io::stdin())?);
+        return match harness::scenario::read(&file.display().to_string(), text.as_bytes(), &arguments.sets) {
+            Ok(reading) => {
+                one(arguments, &reading, file, arguments.seed.as_ref().and_then(Seeds::only).unwrap_or(0), terminal)
+            }
+            Err(rejection) => Ok(terminal.refuse(&rejection.problems.render(&rejection.source, false))),
+        };
     }
     let Some(readings) = read_all(&arguments.files, &arguments.sets, terminal) else { return Ok(USAGE) };
     if arguments.second {
@@ -84,7 +95,7 @@ fn one(arguments: &RunArguments, reading: &Reading, file: &Path, seed: u64, term
     let total = about(&scenario.derive(seed)) as f64 / 1e9;
     let meter = Meter::start();
     let show = loud && terminal.is_live();
-    let outcome = {
+    let played = {
         let terminal = &mut *terminal;
         let (mut last, watch) = (0, Stopwatch::start());
         let mut progress = move |at_ns: u64| {
@@ -97,37 +108,23 @@ fn one(arguments: &RunArguments, reading: &Reading, file: &Path, seed: u64, term
                 terminal.progress(&line);
             }
         };
-        harness::run::run(scenario, &options, &mut progress)
+        Played::run(scenario, options, if arguments.no_report { Detail::default() } else { USUAL }, &mut progress)
     };
     terminal.clear();
     let cost = meter.cost();
-    let outcome = match outcome {
-        Ok(outcome) => outcome,
-        Err(why) => {
-            terminal.error(&format!("error: the run of {} with seed {seed} did not end: {why}", scenario.name));
-            return Ok(Verdict::Bug.exit_code());
-        }
-    };
+    let mut played = played.map_err(io::Error::other)?;
     if arguments.one_of_many {
-        let line = Line::of(&outcome.result, &cost);
-        let line = if arguments.window.is_some() { line.with_trace_of(&outcome) } else { line };
-        let code = outcome.result.verdict.exit_code();
-        terminal.say(&line.to_json())?;
-        if (arguments.keep || code != 0 && !arguments.no_report)
-            && let Err(error) = write_folder(arguments, scenario, &outcome.result, &outcome.trace, &cost)
-        {
-            terminal.error(&format!("error: {error}"));
-        }
-        return Ok(code);
+        return one_of_many(arguments, played, &cost, terminal);
     }
     let mut failed = false;
-    let twice = arguments.twice.then(|| run_again(arguments, file, seed, &outcome, &cost)).transpose();
+    let twice = arguments.twice.then(|| run_again(arguments, file, seed, &played.outcome, &cost)).transpose();
     let twice = twice.unwrap_or_else(|error| {
         terminal.error(&format!("error: failed to start the second run: {error}"));
         failed = true;
         None
     });
-    let mut result = outcome.result;
+    let diagnosis = Diagnosis::of(&mut played);
+    let result = &mut played.outcome.result;
     if let Some(wanted) = &arguments.expect
         && !result.trace_hash.starts_with(wanted.as_str())
     {
@@ -140,27 +137,34 @@ fn one(arguments: &RunArguments, reading: &Reading, file: &Path, seed: u64, term
         result.why = vec![divergence.short()];
     }
     // The result is printed before the report is written, since that may fail.
+    let result = &played.outcome.result;
     let style = terminal.style(arguments.verbose);
     if arguments.quiet {
         let (word, why) = (result.verdict.word(), result.why.join(" "));
         terminal.surely(&format!("{word}   {}  seed {seed}  {why}", result.scenario));
     } else {
-        terminal.surely(&summary(&result, style));
+        terminal.surely(&report::summary(result, diagnosis.as_ref(), style, style.verbose));
     }
     match &twice {
         Some(Some(divergence)) => terminal.surely(&divergence.story().join("\n")),
         Some(None) => terminal.surely("twice  the second run, in another process, has the same trace"),
         None => {}
     }
-    let report = match write_folder(arguments, scenario, &result, &outcome.trace, &cost) {
-        Ok(folder) => Some(folder.join("summary.txt").display().to_string()),
+    let report = match report::write(arguments, &played, diagnosis.as_ref(), &cost) {
+        Ok(folder) => {
+            if diagnosis.is_some() {
+                terminal.surely(&format!("next   simctl shrink {}", shell_word(&folder.display().to_string())));
+            }
+            terminal.surely(&format!("page   {}", folder.join("report.html").display()));
+            Some(folder.join("summary.txt").display().to_string())
+        }
         Err(error) => {
             terminal.error(&format!("error: failed to write the report of this run: {error}"));
             failed = true;
             None
         }
     };
-    terminal.surely(&closing(&result, report.as_deref(), Some(&cost), style));
+    terminal.surely(&closing(result, report.as_deref(), Some(&cost), style));
     Ok(match result.verdict.exit_code() {
         _ if interrupt::asked() => INTERRUPTED,
         0 if failed => BUG,
@@ -195,14 +199,18 @@ fn run_again(
     }
 }
 
-/// Writes the folder of a run. Its scenario is the plan that the seed made.
-fn write_folder(
-    arguments: &RunArguments,
-    scenario: &Scenario,
-    result: &RunResult,
-    trace: &[String],
-    cost: &Cost,
-) -> io::Result<PathBuf> {
-    let trace = arguments.trace.is_some().then_some(trace);
-    folder::write(&arguments.out, result, &scenario.derive(result.seed).resolved(), trace, cost)
+/// Prints the result as one line for the process that started this one, and writes the folder if that is wanted.
+fn one_of_many(arguments: &RunArguments, mut played: Played, cost: &Cost, terminal: &mut Terminal) -> io::Result<u8> {
+    let line = Line::of(&played.outcome.result, cost);
+    let mut line = if arguments.window.is_some() { line.with_trace_of(&played.outcome) } else { line };
+    let code = played.outcome.result.verdict.exit_code();
+    let has_folder = arguments.keep || code != 0 && !arguments.no_report;
+    if has_folder {
+        line.diagnosis = Diagnosis::of(&mut played);
+    }
+    terminal.say(&line.to_json())?;
+    if has_folder && let Err(error) = report::write(arguments, &played, line.diagnosis.as_ref(), cost) {
+        terminal.error(&format!("error: {error}"));
+    }
+    Ok(code)
 }

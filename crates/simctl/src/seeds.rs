@@ -2,6 +2,8 @@
 
 use std::fmt;
 
+use serde::{Deserialize, Serialize};
+
 /// The most seeds at a time. More would take years.
 const MOST: u64 = 10_000_000;
 
@@ -9,7 +11,8 @@ const FORMS: &str = "`1..101` (without the 101), or a list like `5,9,12..20`";
 
 /// Sorted seeds without repetition, as ranges without their ends. Invariant: there is at least one seed, and at most
 /// [`MOST`].
-#[derive(Clone, PartialEq, Eq, Debug)]
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
+#[serde(into = "String", try_from = "String")]
 pub struct Seeds(Vec<(u64, u64)>);
 
 impl Seeds {
@@ -53,6 +56,10 @@ impl Seeds {
         }
     }
 
+    pub fn contains(&self, seed: u64) -> bool {
+        self.0.get(self.0.partition_point(|(_, to)| *to <= seed)).is_some_and(|(from, _)| *from <= seed)
+    }
+
     pub fn iter(&self) -> impl Iterator<Item = u64> {
         self.0.iter().flat_map(|(from, to)| *from..*to)
     }
@@ -83,6 +90,50 @@ impl fmt::Display for Seeds {
             .iter()
             .map(|(from, to)| if several && *to == from + 1 { from.to_string() } else { format!("{from}..{to}") });
         f.write_str(&parts.collect::<Vec<_>>().join(","))
+    }
+}
+
+impl From<Seeds> for String {
+    fn from(seeds: Seeds) -> Self {
+        seeds.to_string()
+    }
+}
+
+impl TryFrom<String> for Seeds {
+    type Error = String;
+
+    fn try_from(text: String) -> Result<Self, String> {
+        Self::read(&text)
+    }
+}
+
+/// One of several equal parts of all seeds. A seed's shard does not depend on the other seeds of a sweep.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
+pub struct Shard {
+    /// From 1 to `of`.
+    pub number: u64,
+    pub of: u64,
+}
+
+impl Shard {
+    /// Reads `2/8`.
+    pub fn read(text: &str) -> Result<Self, String> {
+        let shard = text
+            .split_once('/')
+            .and_then(|(m, n)| Some(Self { number: m.trim().parse().ok()?, of: n.trim().parse().ok()? }));
+        shard
+            .filter(|it| (1..=it.of).contains(&it.number))
+            .ok_or_else(|| "the form is M/N with M from 1 to N, like 2/8".to_owned())
+    }
+
+    pub fn has(self, seed: u64) -> bool {
+        seed.checked_rem(self.of) == self.number.checked_rem(self.of)
+    }
+}
+
+impl fmt::Display for Shard {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{}/{}", self.number, self.of)
     }
 }
 

@@ -7,6 +7,19 @@ use serde::{Deserialize, Serialize};
 pub const CRASH: &str = "crash";
 /// The name that stands for a check if an objective was missed.
 pub const OBJECTIVE: &str = "objective";
+/// The check that finds a cluster which is stuck.
+pub const PROGRESS: &str = "progress";
+
+/// The checks whose wrong step may be an answer to a client, which has a time but no event. Other checks without an
+/// event only know when a record was still there.
+const OF_ANSWERS: &[&str] = &[
+    "no-gap-no-step-back",
+    "latest-never-back",
+    "log-start-monotone",
+    "one-owner",
+    "commit-durable",
+    "zombie-commit-rejected",
+];
 
 /// A broken promise, a crash or a missed objective.
 #[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
@@ -23,10 +36,16 @@ pub struct Symptom {
 }
 
 impl Symptom {
+    /// What the symptoms of one cause have in common.
+    pub fn key(&self) -> String {
+        format!("{} {}", self.check, self.site)
+    }
+
     fn of_violation(slug: &str, violation: &ViolationRow) -> Self {
         let step = violation.story.iter().find(|line| line.first_wrong);
+        let at_ns = step.map(|line| line.at_ns).or(violation.at_ns.filter(|_| OF_ANSWERS.contains(&slug)));
         let (site, claim) = (violation.site.clone(), violation.claim.clone());
-        Self { check: slug.to_owned(), site, claim, at_ns: step.map(|line| line.at_ns) }
+        Self { check: slug.to_owned(), site, claim, at_ns }
     }
 
     fn of_crash(crash: &Crash) -> Self {
@@ -50,7 +69,7 @@ pub fn symptoms(result: &RunResult) -> Vec<Symptom> {
         }
     }
     // Any breach may leave a cluster that makes no progress.
-    list.sort_by_key(|symptom| (symptom.check == "progress", symptom.at_ns.unwrap_or(u64::MAX)));
+    list.sort_by_key(|symptom| (symptom.check == PROGRESS, symptom.at_ns.unwrap_or(u64::MAX)));
     list.extend(result.slo.iter().filter(|row| row.verdict == SloVerdict::Missed).map(|row| Symptom {
         check: OBJECTIVE.to_owned(),
         site: row.expr.clone(),

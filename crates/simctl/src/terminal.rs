@@ -17,6 +17,8 @@ pub struct Terminal {
     shown: usize,
     /// Whether a result was printed successfully.
     heard: bool,
+    /// Whether standard output has events for programs. Results for people then go to standard error.
+    json_lines: bool,
 }
 
 impl Terminal {
@@ -33,6 +35,21 @@ impl Terminal {
             err,
             shown: 0,
             heard: false,
+            json_lines: false,
+        }
+    }
+
+    /// From now on standard output has only what [`Terminal::event`] prints.
+    pub fn use_json_lines(&mut self) {
+        (self.json_lines, self.colour_out) = (true, self.colour_err);
+    }
+
+    /// Prints an object as a line of JSON with this `type`, if such lines were asked for.
+    pub fn event(&mut self, kind: &str, fields: serde_json::Value) {
+        if let (true, serde_json::Value::Object(mut fields)) = (self.json_lines, fields) {
+            fields.shift_insert(0, "type".to_owned(), kind.into());
+            self.clear();
+            drop(writeln!(self.out, "{}", serde_json::Value::Object(fields)));
         }
     }
 
@@ -53,6 +70,10 @@ impl Terminal {
 
     /// Prints a result. The error names standard output as its cause.
     pub fn say(&mut self, text: &str) -> io::Result<()> {
+        if self.json_lines {
+            self.error(text);
+            return Ok(());
+        }
         self.clear();
         let end: &[u8] = if text.ends_with('\n') { b"" } else { b"\n" };
         let written = self.out.write_all(text.as_bytes()).and_then(|()| self.out.write_all(end));

@@ -1,6 +1,8 @@
 //! The command line, with examples in every `--help`.
 
 mod hunt;
+mod study;
+mod sweep;
 mod values;
 
 use std::path::PathBuf;
@@ -11,7 +13,9 @@ use server::paths::typed;
 use crate::seeds::Seeds;
 
 pub use hunt::HuntArguments;
-use values::{AtMost, at_least_one, at_most, set, share, time, trace_prefix, window};
+pub use study::{ReplayArguments, ShrinkArguments, Slowest, SubjectArguments, WhyArguments};
+pub use sweep::{MergeArguments, MessageFormat, ReportCommand, SweepArguments};
+use values::{instant, set, time, trace_prefix, window};
 
 /// The program.
 #[derive(Parser, Debug)]
@@ -24,6 +28,7 @@ use values::{AtMost, at_least_one, at_most, set, share, time, trace_prefix, wind
   simctl init first.toml                                write a first scenario of your own
   simctl sweep scenarios/swarm.toml --seeds 1..301      many seeds, and a table of them
   simctl run scenarios/kip-101.toml --plant trunc_to_hw watch a historical bug lose a record
+  simctl shrink results/runs/latest                     the smallest scenario that fails like it
   simctl check scenarios/*.toml                         find the mistakes in scenario files
   simctl explain scenarios/swarm.toml --seed 7          the cluster and the faults of seed 7
   simctl list                                           the scenarios to run
@@ -33,7 +38,8 @@ Exit codes:
   0 every guarantee held               1 a guarantee was broken, or a broker crashed
   2 bad usage or scenario, nothing ran 3 safe, but an objective was missed
   4 inconclusive                       5 same seed, but another trace
-  70 bug of simctl, a run that did not end, or a report that could not be written   130 interrupted
+  70 bug of simctl, a run that did not end, or a report that could not be written
+  124 a sweep ran out of its --budget  130 interrupted
   Several runs end with the first of 70, 5, 1, 4, 3, 0 that one of them has.",
     arg_required_else_help = true
 )]
@@ -50,11 +56,20 @@ pub enum Command {
     Run(RunArguments),
     /// Run scenarios with many seeds, each in its own process, and sum up the results
     Sweep(SweepArguments),
+    /// Work with the reports of sweeps: `report merge` joins shards
+    #[command(subcommand)]
+    Report(ReportCommand),
+    /// Make the smallest scenario that fails like a given run
+    Shrink(ShrinkArguments),
+    /// Make a run again, and print its events and messages in a window of time
+    Replay(ReplayArguments),
+    /// Show where the time of a slow record went, wait by wait
+    Why(WhyArguments),
     /// Measure how many seeds it takes to find each planted bug
     Hunt(HuntArguments),
     /// Read scenario files and report every problem in them; run nothing
     Check(CheckArguments),
-    /// Print a scenario with every default filled in, or the plan that a seed makes of it
+    /// Tell why a run failed; or print a scenario with its defaults, or the plan of a seed
     Explain(ExplainArguments),
     /// List the scenarios, each with its description
     List(ListArguments),
@@ -76,8 +91,8 @@ pub enum Command {
   simctl run FILE --plant trunc_to_hw                   activate a historical bug
   simctl run FILE --seed 7 --trace=b2,world             also write the events of these hosts
 
-The report is in results/runs/SCENARIO/SEED/: summary.txt, result.json, CSV files and plots. With
---set or --plant, the folder is SEED-MARK.")]
+The report is in results/runs/SCENARIO/SEED/: report.html, summary.txt, JSON, CSV files and plots.
+With --set or --plant, the folder is SEED-MARK.")]
 pub struct RunArguments {
     /// Scenario files, or names of those that `simctl list` shows
     #[arg(required = true, value_name = "FILE", value_parser = typed())]
@@ -121,63 +136,15 @@ pub struct RunArguments {
     /// For `simctl` itself: write no folder, even if this run does not pass
     #[arg(long, hide = true)]
     pub no_report: bool,
+    /// For `simctl` itself: the text of the scenario is on standard input
+    #[arg(long, hide = true)]
+    pub piped: bool,
     /// For `simctl` itself: begin with holes in the heap, so that addresses have another order
     #[arg(long, hide = true)]
     pub second: bool,
     /// For `simctl` itself: report all checkpoints, and the events with these numbers
     #[arg(long, hide = true, value_parser = window)]
     pub window: Option<std::ops::Range<u64>>,
-}
-
-/// `simctl sweep`.
-#[derive(Args, Debug)]
-#[command(after_help = "Examples:
-  simctl sweep scenarios/swarm.toml --seeds 3000             three thousand seeds, on all cores
-  simctl sweep scenarios/*.toml --seeds 1..51 --max-fail all fifty of each, whatever fails
-  simctl sweep FILE --seeds 1..201 --double-run 100%         is it deterministic?
-  simctl sweep FILE --seeds 1..51 --plant trunc_to_hw        how many seeds find a historical bug?
-
-Each seed that does not pass is printed at once, with the command that repeats it. Its report is in
-results/runs/SCENARIO/SEED/. All seeds are rows of results/runs/SCENARIO/sweep.csv, and also in
-sweep.json and junit.xml beside it. The summary shows the number of each failure, the faults that
-had an effect, the branches that were never reached, and the cost.")]
-pub struct SweepArguments {
-    /// Scenario files, or names of those that `simctl list` shows
-    #[arg(required = true, value_name = "FILE", value_parser = typed())]
-    pub files: Vec<PathBuf>,
-    /// The number of seeds, from 1 on; or the seeds: 1..101, or 5,9,12..20
-    #[arg(long, value_name = "N|A..B", value_parser = Seeds::read_many)]
-    pub seeds: Seeds,
-    /// How many runs are active at a time; by default one for each core
-    #[arg(long, value_name = "N", value_parser = at_least_one)]
-    pub jobs: Option<usize>,
-    /// The folder for reports and tables
-    #[arg(long, value_name = "DIR", default_value = "results/runs", value_parser = typed())]
-    pub out: PathBuf,
-    /// Start no more runs after this many that did not pass
-    #[arg(long, value_name = "N|all", value_parser = at_most, default_value = "20")]
-    pub max_fail: AtMost,
-    /// The share of seeds that run twice, to compare their traces
-    #[arg(long, value_name = "SHARE", value_parser = share, default_value = "0%")]
-    pub double_run: u32,
-    /// Activate a historical bug; `simctl list --plants` names them
-    #[arg(long, value_name = "NAME")]
-    pub plant: Option<String>,
-    /// Replace a value of the scenario, named by its path
-    #[arg(long = "set", value_name = "KEY=VALUE", value_parser = set)]
-    pub sets: Vec<String>,
-    /// The CPU time limit of each run (wall time: 5x)
-    #[arg(long, value_name = "TIME", value_parser = time, default_value = "5m")]
-    pub timeout: u64,
-    /// Also write the folders of runs that pass
-    #[arg(long)]
-    pub keep: bool,
-    /// Also show seeds that pass, and faults and branches that never occurred
-    #[arg(short, long, conflicts_with = "quiet")]
-    pub verbose: bool,
-    /// Show no head line
-    #[arg(short, long)]
-    pub quiet: bool,
 }
 
 /// `simctl check`.
@@ -200,13 +167,15 @@ pub struct CheckArguments {
 /// `simctl explain`.
 #[derive(Args, Debug)]
 #[command(after_help = "Examples:
+  simctl explain results/runs/swarm/7                        why this run failed, step by step
+  simctl explain results/runs/swarm/7 --around 20s --node b2 also what b2 did at that time
   simctl explain scenarios/swarm.toml --seed 7               the cluster and its faults
   simctl explain scenarios/swarm.toml --seed 7 -o plan.toml  the same as a file, to change and run
   simctl run plan.toml --seed 7                              the same run as of swarm.toml
   simctl explain scenarios/leader-failover.toml              every value, with the defaults")]
 pub struct ExplainArguments {
-    /// A scenario file, or a name that `simctl list` shows
-    #[arg(value_name = "FILE", value_parser = typed())]
+    /// A scenario file, a name that `simctl list` shows, or the folder or token of a run
+    #[arg(value_name = "FILE|RUN", value_parser = typed())]
     pub file: PathBuf,
     /// The seed whose plan is printed
     #[arg(long, value_name = "N")]
@@ -217,6 +186,12 @@ pub struct ExplainArguments {
     /// Write to this file instead of standard output
     #[arg(short, long, value_name = "FILE", value_parser = typed())]
     pub out: Option<PathBuf>,
+    /// Of a run: also show the events of the 250 ms before and after this time
+    #[arg(long, value_name = "TIME", value_parser = instant, conflicts_with = "out")]
+    pub around: Option<u64>,
+    /// Show only the events of these hosts
+    #[arg(long, value_name = "HOSTS", value_delimiter = ',', requires = "around")]
+    pub node: Vec<String>,
 }
 
 /// `simctl list`.

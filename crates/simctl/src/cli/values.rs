@@ -33,6 +33,19 @@ pub fn time(text: &str) -> Result<u64, String> {
     }
 }
 
+/// A time of a run in ns: `20.114s`.
+pub fn instant(text: &str) -> Result<u64, String> {
+    harness::scenario::units::duration(text).map_err(|why| format!("{}; a time is like 20.114s", why.title))
+}
+
+/// A partition and an offset: `orders/0@1500`.
+pub fn record(text: &str) -> Result<(String, i64), String> {
+    let place = text.rsplit_once('@').filter(|(partition, _)| partition.contains('/'));
+    let place = place
+        .and_then(|(partition, offset)| Some((partition.to_owned(), offset.replace([' ', '_'], "").parse().ok()?)));
+    place.ok_or_else(|| "the form is TOPIC/PARTITION@OFFSET, like orders/0@1500".to_owned())
+}
+
 /// A range of event numbers.
 pub fn window(text: &str) -> Result<std::ops::Range<u64>, String> {
     let (from, to) = text.split_once("..").ok_or("the form is A..B")?;

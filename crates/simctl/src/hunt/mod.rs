@@ -125,7 +125,7 @@ impl Hunter<'_> {
             fails_anyway.get_or_init(|| fails);
         }
         let is_void = interrupt::insisted() || !checks.is_empty() && fails_anyway.get() == Some(&true);
-        Ok((!is_void).then(|| Trial { checks, cpu_s: outcome.line.map_or(outcome.wall_s, |line| line.cpu_s) }))
+        Ok((!is_void).then(|| Trial { checks, cpu_s: outcome.cpu_s() }))
     }
 }
 

@@ -17,6 +17,11 @@ const BLACK_BOX: &[&str] = &[
     "commit-durable",
     "zombie-commit-rejected",
     "at-least-once",
+    "txn-atomic",
+    "read-committed",
+    "producer-fenced",
+    "no-cycle",
+    "exactly-once",
 ];
 
 /// One run with the bug.

@@ -1,129 +1,144 @@
-//! Runs jobs with a few threads, each of which waits for one process at a time, and passes the results to the caller.
+//! Runs the seeds that a sweep still lacks, each in its own process, and reports each as it ends.
 
 use std::io;
-use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
-use std::sync::mpsc::{RecvTimeoutError, channel};
-use std::time::Duration;
 
-use harness::report::duration;
+use serde_json::json;
 
-use crate::child::{ChildOutcome, ChildRun};
-use crate::divergence::{self, Divergence};
+use super::conclusion::Ending;
+use super::part::Part;
+use super::record::{self, Done};
+use super::table::Growing;
+use super::totals::{SweepCost, clock};
+use super::verdict::SweepVerdict;
+use crate::child::ChildRun;
+use crate::exit::{BUG, INTERRUPTED, OUT_OF_TIME};
+use crate::machine::{Stopwatch, children_cpu_s};
+use crate::terminal::Terminal;
+use crate::{interrupt, pool};
 
-/// One seed of one scenario file.
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub struct Job {
-    /// The index of the file.
-    pub file: usize,
-    pub seed: u64,
+/// One seed of one scenario.
+struct Job {
+    /// The index of the scenario's part.
+    part: usize,
+    seed: u64,
     /// Whether it runs twice, to compare the traces.
-    pub twice: bool,
+    twice: bool,
 }
 
-/// The result of a job.
-pub struct Done {
-    pub job: Job,
-    /// The result of the first run.
-    pub outcome: ChildOutcome,
-    /// Whether there were two runs.
-    pub compared: bool,
-    /// How the second run differed, if it did.
-    pub divergence: Option<Divergence>,
+/// The runs that sorted parts lack.
+fn jobs(parts: &[Part]) -> Vec<Job> {
+    let order = &parts[0].head.order;
+    // The jobs go through all scenarios for each seed, so that an interrupted sweep has covered each of them.
+    let all = order.seeds.iter().flat_map(|seed| (0..parts.len()).map(move |part| (part, seed)));
+    // The runs with a repetition are evenly distributed, in the same way with and without shards.
+    let twice_before = |number: u64| number * u64::from(order.double_run) / 1_000_000;
+    let all = all.zip(0..).map(|((part, seed), number)| Job {
+        part,
+        seed,
+        twice: twice_before(number + 1) > twice_before(number),
+    });
+    all.filter(|job| {
+        order.has(job.seed) && parts[job.part].records.binary_search_by_key(&job.seed, |it| it.seed).is_err()
+    })
+    .collect()
 }
 
-impl Done {
-    /// Why the folder could not be written, if that failed.
-    pub fn unwritten(&self) -> Option<&str> {
-        self.outcome.line.as_ref()?;
-        self.outcome.last_words.strip_prefix("error: ")
-    }
-
-    /// Why the run did not pass, in one line.
-    pub fn why(&self) -> String {
-        if self.outcome.hung {
-            return format!("no end after {}: killed", patience(self.outcome.wall_s));
-        }
-        if let Some(divergence) = &self.divergence {
-            return divergence.short();
-        }
-        match &self.outcome.line {
-            Some(line) => line.why.clone(),
-            None => self.outcome.last_words.clone(),
-        }
-    }
-}
-
-/// Runs jobs in processes.
+/// How runs are made and shown.
 pub struct Engine<'a> {
-    jobs: Vec<Job>,
-    at_once: usize,
-    child: &'a (dyn Fn(usize, u64) -> ChildRun + Sync),
+    /// The run of a part's scenario with a seed.
+    pub child: &'a (dyn Fn(usize, u64) -> ChildRun + Sync),
+    pub at_once: usize,
+    /// The number of runs that did not pass after which no more are started.
+    pub max_fail: Option<usize>,
+    /// The wall time in ns after which no more are started.
+    pub budget: Option<u64>,
+    /// Whether records leave out what their runs cost.
+    pub no_cost: bool,
+    pub show_passing: bool,
+    /// Whether to print a command for each run that did not pass.
+    pub commands: bool,
 }
 
-impl<'a> Engine<'a> {
-    /// Makes an engine for these jobs, which run in this order.
-    pub fn new(jobs: Vec<Job>, at_once: usize, child: &'a (dyn Fn(usize, u64) -> ChildRun + Sync)) -> io::Result<Self> {
-        Ok(Self { at_once: at_once.clamp(1, jobs.len().max(1)), jobs, child })
-    }
-
-    /// Runs the jobs. `step` is called with each result, and with `None` a few times a second. Once it returns `false`,
-    /// no more jobs are started.
-    pub fn run(&self, mut step: impl FnMut(Option<Done>) -> io::Result<bool>) -> io::Result<()> {
-        let next = AtomicUsize::new(0);
-        let stop = AtomicBool::new(false);
-        let (sender, done) = channel();
-        std::thread::scope(|scope| {
-            for _ in 0..self.at_once {
-                let sender = sender.clone();
-                let (next, stop) = (&next, &stop);
-                scope.spawn(move || {
-                    while !stop.load(Ordering::Relaxed)
-                        && let Some(job) = self.jobs.get(next.fetch_add(1, Ordering::Relaxed))
-                    {
-                        if sender.send(self.one(*job)).is_err() {
-                            break;
-                        }
-                    }
-                });
-            }
-            drop(sender);
-            loop {
-                let goes_on = match done.recv_timeout(Duration::from_millis(200)) {
-                    Ok(result) => result.and_then(|result| step(Some(result))),
-                    Err(RecvTimeoutError::Timeout) => step(None),
-                    Err(RecvTimeoutError::Disconnected) => return Ok(()),
-                };
-                if !matches!(goes_on, Ok(true)) {
-                    stop.store(true, Ordering::Relaxed);
+impl Engine<'_> {
+    /// Adds the runs to their parts, which stay sorted, and to the files of the parts if they have any.
+    pub fn run(&self, parts: &mut [Part], files: &mut [Growing], terminal: &mut Terminal) -> io::Result<Ending> {
+        let jobs = jobs(parts);
+        let total = jobs.len();
+        let (watch, cpu_before) = (Stopwatch::start(), children_cpu_s());
+        let (mut ending, mut cost) = (Ending::default(), SweepCost::default());
+        let (mut ended, mut not_passed, mut told_s) = (0, 0, 0.0);
+        let has_failed = |not_passed: usize| self.max_fail.is_some_and(|most| not_passed >= most);
+        let work = |index: usize| record::run(&(self.child)(jobs[index].part, jobs[index].seed), jobs[index].twice);
+        pool::run(total, self.at_once, &work, &mut |result| {
+            if let Some((index, Some(mut done))) = result {
+                let part = jobs[index].part;
+                ended += 1;
+                not_passed += usize::from(done.record.verdict != SweepVerdict::Pass);
+                cost.add(&done.record);
+                if self.no_cost {
+                    done.record.forget_cost();
                 }
-                goes_on?;
+                files.get_mut(part).into_iter().for_each(|files| files.add(&done.record));
+                // The sweep continues if the reader of standard output closes the pipe.
+                drop(self.tell(&parts[part].head.scenario, &done, terminal));
+                if let Some(why) = &done.unwritten {
+                    ending.code = BUG;
+                    terminal.error(&format!("  failed to write the report of seed {}: {why}", done.record.seed));
+                }
+                parts[part].records.push(done.record);
             }
-        })
+            let seconds = watch.seconds();
+            if terminal.is_live() {
+                terminal.progress(&progress(ended, not_passed, total, seconds));
+            } else if seconds - told_s >= 10.0 {
+                told_s = seconds;
+                terminal.error(&progress(ended, not_passed, total, seconds));
+            }
+            !has_failed(not_passed) && !interrupt::asked() && self.budget.is_none_or(|ns| seconds * 1e9 < ns as f64)
+        })?;
+        parts.iter_mut().for_each(Part::sort);
+        ending.cost = Some(SweepCost { wall_s: watch.seconds(), cpu_s: children_cpu_s() - cpu_before, ..cost });
+        if ended < total {
+            let (code, note) = if interrupt::asked() {
+                (INTERRUPTED, format!("interrupted after {ended} of {total} runs; the rest was not run"))
+            } else if has_failed(not_passed) {
+                (0, format!("stopped after {not_passed} that did not pass (--max-fail); {ended} of {total} done"))
+            } else {
+                (OUT_OF_TIME, format!("out of time after {ended} of {total} runs (--budget)"))
+            };
+            ending.code = code;
+            ending.notes.push(if files.is_empty() { note } else { note + "; --resume goes on" });
+        }
+        Ok(ending)
     }
 
-    fn one(&self, job: Job) -> io::Result<Done> {
-        let child = (self.child)(job.file, job.seed);
-        if !job.twice {
-            return Ok(Done { job, outcome: child.run()?, compared: false, divergence: None });
+    /// Prints one line for a run, and the command that repeats it if it did not pass.
+    fn tell(&self, name: &str, Done { record, divergence, .. }: &Done, terminal: &mut Terminal) -> io::Result<()> {
+        let record::Record { seed, verdict, why, command, .. } = record;
+        let trace = record.line.as_ref().map(|line| &line.trace);
+        let event = json!({ "scenario": name, "seed": seed, "verdict": verdict, "why": why, "trace_hash": trace, "command": command });
+        terminal.event("run", event);
+        let has_passed = *verdict == SweepVerdict::Pass;
+        if has_passed && !self.show_passing {
+            return Ok(());
         }
-        // An empty window reports all checkpoints and no events.
-        let outcome = ChildRun { window: Some(0..0), ..child.clone() }.run()?;
-        let Some(line) = &outcome.line else {
-            return Ok(Done { job, outcome, compared: false, divergence: None });
-        };
-        let other = child.again().telling(0..0).run()?;
-        let divergence = match &other.line {
-            _ if other.dropped || other.hung => None,
-            Some(other) if other.trace != line.trace => Some(divergence::find(&child, line, other)?),
-            Some(_) => None,
-            // If only one of two runs ends, they differ.
-            None => Some(Divergence::Ended { last_words: other.last_words }),
-        };
-        Ok(Done { job, outcome, compared: true, divergence })
+        let trace = trace.filter(|_| !self.commands).map_or(String::new(), |trace| format!("  trace:{trace:.8}"));
+        terminal.say(format!("  {:<16} {name}  seed {seed}{trace}  {why}", verdict.shown()).trim_end())?;
+        for line in divergence.iter().flat_map(|divergence| divergence.story()) {
+            terminal.say(&format!("  {line}"))?;
+        }
+        if self.commands && !has_passed {
+            terminal.say(&format!("    repro  {command}"))?;
+        }
+        Ok(())
     }
 }
 
-/// The time until a hanging run was killed.
-fn patience(seconds: f64) -> String {
-    duration((seconds * 1e9) as u64)
+fn progress(ended: usize, not_passed: usize, total: usize, seconds: f64) -> String {
+    if ended == 0 {
+        return format!("  0 of {total}");
+    }
+    let rate = ended as f64 / seconds.max(1e-9);
+    let (passed, rest) = (ended - not_passed, clock((total - ended) as f64 / rate));
+    format!("  {ended} of {total}  {rate:.1}/s  {passed} passed, {not_passed} not  {rest} to go")
 }

@@ -39,7 +39,7 @@ pub struct Failure {
 }
 
 /// The columns that are always text, even if they look like numbers.
-const TEXTS: [&str; 4] = ["verdict", "signature", "trace_hash", "stuck"];
+const TEXTS: [&str; 5] = ["verdict", "signature", "trace_hash", "stuck", "group"];
 
 /// The rows of a table, as pairs of column and cell.
 fn rows(table: &str) -> Vec<Vec<(String, String)>> {

@@ -25,18 +25,33 @@ impl Figure {
         self.values.extend(value.map(|value| (value, seed)));
     }
 
-    /// The statistics; `None` if there are no values.
-    pub fn spread(&self, less_is_worse: bool) -> Option<Spread> {
+    /// The values from the best to the worst.
+    fn sorted(&self, less_is_worse: bool) -> Vec<(f64, u64)> {
         let mut values = self.values.clone();
         values.sort_by(|one, two| {
             let order = one.0.total_cmp(&two.0);
             if less_is_worse { order.reverse() } else { order }.then(two.1.cmp(&one.1))
         });
-        let (worst, seed) = *values.last()?;
-        // The smallest rank that covers the percentage.
-        let at = |percent: usize| values[(values.len() * percent).div_ceil(100).max(1) - 1].0;
-        Some(Spread { median: at(50), p99: at(99), worst, seed })
+        values
     }
+
+    /// The statistics; `None` if there are no values.
+    pub fn spread(&self, less_is_worse: bool) -> Option<Spread> {
+        let values = self.sorted(less_is_worse);
+        let (worst, seed) = *values.last()?;
+        Some(Spread { median: percentile(&values, 50)?, p99: percentile(&values, 99)?, worst, seed })
+    }
+
+    /// The percentiles from 1 to 100, the smallest first.
+    pub fn percentiles(&self) -> Vec<f64> {
+        let values = self.sorted(false);
+        (1..=100).filter_map(|percent| percentile(&values, percent)).collect()
+    }
+}
+
+/// The value of the smallest rank that covers the percentage.
+fn percentile(sorted: &[(f64, u64)], percent: usize) -> Option<f64> {
+    Some(sorted.get((sorted.len() * percent).div_ceil(100).checked_sub(1)?)?.0)
 }
 
 #[cfg(test)]

@@ -1,14 +1,15 @@
-//! Sums up all runs: verdicts, causes of failures, faults, branches, statistics and cost.
+//! Sums up all runs: verdicts, faults, branches, statistics and cost.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
 use harness::report::{bytes, count, duration, rate, words_of, wrap};
-use harness::scenario::Reading;
 
-use super::engine::Done;
 use super::figures::{Figure, Spread};
+use super::part::Part;
+use super::record::Record;
 use super::table::fault_words;
-use super::verdict::{SweepVerdict, signature};
+use super::verdict::SweepVerdict;
+use crate::exit::{INTERRUPTED, OUT_OF_TIME};
 
 /// The exit codes from the worst to the best.
 const WORST_FIRST: [u8; 7] = [70, 5, 1, 6, 4, 3, 0];
@@ -19,33 +20,55 @@ fn worse(one: u8, two: u8) -> u8 {
 }
 
 /// The cost of a sweep.
-#[derive(Clone, Copy, PartialEq, Debug)]
+#[derive(Clone, Copy, PartialEq, Debug, Default)]
 pub struct SweepCost {
     /// The wall time in seconds.
     pub wall_s: f64,
     /// The CPU seconds of all runs, including the start of their processes; 0 if the kernel does not report them.
     pub cpu_s: f64,
+    pub processes: usize,
+    /// The most memory of one run.
+    pub peak_bytes: u64,
+    /// The simulated seconds of all runs.
+    pub virtual_s: f64,
 }
 
-/// A scenario of a sweep.
-pub struct SweptScenario {
-    pub name: String,
-    /// The time-outs: `fast`, `kafka` or `drawn`; empty without a cluster.
-    pub timers: String,
-}
-
-impl SweptScenario {
-    /// The scenario that was read from a file.
-    pub fn of(reading: &Reading) -> Self {
-        let scenario = &reading.scenario;
-        let drawn = scenario.swarm.iter().any(|line| line.place() == "cluster.timers");
-        let timers = match scenario.cluster.timers {
-            _ if !scenario.needs_cluster() => "",
-            _ if drawn => "drawn",
-            timers => timers.word(),
-        };
-        Self { name: scenario.name.clone(), timers: timers.to_owned() }
+impl SweepCost {
+    pub fn add(&mut self, record: &Record) {
+        self.processes += 1 + usize::from(record.compared);
+        if let Some(line) = &record.line {
+            self.peak_bytes = self.peak_bytes.max(line.peak_bytes);
+            self.virtual_s += line.virtual_ns as f64 / 1e9;
+        }
     }
+
+    pub fn line(&self) -> String {
+        let mut words = vec![format!("wall {}", clock(self.wall_s))];
+        if self.cpu_s > 0.0 && self.processes > 0 {
+            words.push(format!("CPU {}", clock(self.cpu_s)));
+            words.push(format!("{:.0} seeds per core-minute", self.processes as f64 * 60.0 / self.cpu_s));
+            words.push(format!("{} simulated s/CPU-s", count((self.virtual_s / self.cpu_s) as u64)));
+        }
+        words.push(format!("memory {} at most in one run", bytes(self.peak_bytes)));
+        wrap("cost   ", &words, "  ", WIDTH).join("\n")
+    }
+}
+
+/// The verdict that belongs to an exit code.
+pub fn verdict_word(code: u8) -> &'static str {
+    match code {
+        0 => "PASS",
+        4 => "INCONCLUSIVE",
+        OUT_OF_TIME => "INCOMPLETE",
+        INTERRUPTED => "INTERRUPTED",
+        _ => "FAIL",
+    }
+}
+
+/// The verdict with its exit code.
+pub fn verdict_line(code: u8) -> String {
+    let word = verdict_word(code);
+    if matches!(code, 0 | INTERRUPTED) { word.to_owned() } else { format!("{word}   (exit {code})") }
 }
 
 /// The results of one scenario.
@@ -62,84 +85,57 @@ struct OfScenario {
     cpu: Figure,
 }
 
-/// The runs with one signature.
-#[derive(Clone, Debug)]
-struct Group {
-    verdict: SweepVerdict,
-    runs: usize,
-    scenario: String,
-    first_seed: u64,
-}
-
 /// The results of all runs.
 #[derive(Clone, Debug, Default)]
 pub struct Totals {
     scenarios: Vec<OfScenario>,
     done: usize,
-    processes: usize,
     compared: usize,
     worst: u8,
-    groups: BTreeMap<String, Group>,
     /// For each fault the number of runs in which it began, and of those in which it had an effect.
     faults: BTreeMap<String, (usize, usize)>,
-    reached: BTreeSet<String>,
+    /// For each of `probe::PROBES` whether a run reached it.
+    reached: Vec<bool>,
     stuck: BTreeMap<String, usize>,
-    peak_bytes: u64,
-    virtual_s: f64,
-    acked: u64,
-    events: u64,
 }
 
 impl Totals {
-    /// Totals without results.
-    pub fn new(files: &[SweptScenario]) -> Self {
-        let of = |SweptScenario { name, timers }: &SweptScenario| OfScenario {
-            name: name.clone(),
-            timers: timers.clone(),
-            ..OfScenario::default()
-        };
-        Self { scenarios: files.iter().map(of).collect(), ..Self::default() }
+    /// Sums up the runs of these parts.
+    pub fn of(parts: &[Part]) -> Self {
+        let mut totals = Self { reached: vec![false; probe::PROBES.len()], ..Self::default() };
+        for Part { head, records } in parts {
+            let options = head.order.options();
+            let is_shared = parts.iter().all(|other| other.head.order.options() == options);
+            let name = head.scenario.clone() + if is_shared { "" } else { &options };
+            let mut scenario = OfScenario { name, timers: head.timers.clone(), ..OfScenario::default() };
+            records.iter().for_each(|record| totals.add(&mut scenario, record));
+            totals.scenarios.push(scenario);
+        }
+        totals
     }
 
-    /// Adds the result of a run, and returns its verdict.
-    pub fn add(&mut self, done: &Done) -> SweepVerdict {
-        let verdict = SweepVerdict::of(done);
-        let code = verdict.exit_code();
-        self.worst = if self.done == 0 { code } else { worse(self.worst, code) };
+    fn add(&mut self, scenario: &mut OfScenario, record: &Record) {
+        self.worst = worse(self.worst, record.verdict.exit_code());
         self.done += 1;
-        self.processes += 1 + usize::from(done.compared);
-        self.compared += usize::from(done.compared);
-        let seed = done.job.seed;
-        let scenario = &mut self.scenarios[done.job.file];
-        *scenario.counts.entry(verdict).or_insert(0) += 1;
-        if verdict != SweepVerdict::Pass {
-            let name = scenario.name.clone();
-            let group = Group { verdict, runs: 0, scenario: name, first_seed: seed };
-            let group = self.groups.entry(format!("{} {}", verdict.name(), signature(done))).or_insert(group);
-            group.runs += 1;
-        }
-        let Some(line) = &done.outcome.line else { return verdict };
+        self.compared += usize::from(record.compared);
+        *scenario.counts.entry(record.verdict).or_insert(0) += 1;
+        let (seed, Some(line)) = (record.seed, &record.line) else { return };
         let nanos = |value: Option<u64>| value.map(|nanos| nanos as f64);
         scenario.throughput.add(line.throughput, seed);
         scenario.unavailable.add(nanos(line.unavailable_ns), seed);
         scenario.recover.add(nanos(line.recover_ns), seed);
         scenario.p99.add(line.latency_us.map(|latency| latency[1] as f64 * 1e3), seed);
-        scenario.memory.add(Some(line.peak_bytes as f64), seed);
-        scenario.cpu.add(Some(line.cpu_s * 1e9), seed);
+        scenario.memory.add(record.wall_ms.and(Some(line.peak_bytes as f64)), seed);
+        scenario.cpu.add(record.wall_ms.and(Some(line.cpu_s * 1e9)), seed);
         for (fault, hits) in &line.faults {
             let (began, mattered) = self.faults.entry(fault.clone()).or_default();
             *began += 1;
             *mattered += usize::from(*hits > 0);
         }
-        self.reached.extend(line.reached.iter().cloned());
+        line.reached.iter().for_each(|index| self.reached[*index] = true);
         if let Some(class) = &line.stuck {
             *self.stuck.entry(class.clone()).or_insert(0) += 1;
         }
-        self.peak_bytes = self.peak_bytes.max(line.peak_bytes);
-        self.virtual_s += line.virtual_ns as f64 / 1e9;
-        self.acked += line.acked;
-        self.events += line.events;
-        verdict
     }
 
     /// The number of runs so far.
@@ -161,54 +157,26 @@ impl Totals {
         self.scenarios.iter().map(|scenario| scenario.counts.get(&verdict).copied().unwrap_or(0)).sum()
     }
 
-    /// The progress line.
-    pub fn progress(&self, total: usize, seconds: f64) -> String {
-        let rate = self.done as f64 / seconds.max(1e-9);
-        let mut text = format!("  {} of {total}", self.done);
-        if self.done > 0 {
-            text.push_str(&format!(
-                "  {rate:.1}/s  {} passed, {} not",
-                self.count(SweepVerdict::Pass),
-                self.not_passed()
-            ));
-            let rest = (total - self.done) as f64 / rate;
-            text.push_str(&format!("  {} to go", clock(rest)));
-        }
-        text
-    }
-
-    /// The report without the commands at its end. With `full` it includes faults, branches and statistics, and with
-    /// `never` the names of faults and branches that did not occur.
-    pub fn report(&self, cost: &SweepCost, interrupted: bool, full: bool, never: bool) -> String {
+    /// Statistics, faults and branches; with `never` also the names of those that did not occur.
+    pub fn details(&self, never: bool) -> Vec<String> {
         let mut lines = Vec::new();
-        self.verdicts(&mut lines);
-        if full {
-            self.failures(&mut lines);
-            self.figures(&mut lines);
-            self.faults(&mut lines, never);
-            self.stuck(&mut lines);
-            self.branches(&mut lines, never);
-        } else if let [only] = &self.scenarios[..]
-            && let Some(spread) = only.unavailable.spread(false)
-        {
-            let (median, worst) = (duration(spread.median as u64), duration(spread.worst as u64));
-            let of = conditions(only);
-            lines.push(format!("unavailable after a fault: median {median}, worst {worst}  ({of})"));
-        }
-        lines.push(self.cost(cost));
-        let word = match self.worst {
-            0 if interrupted => "INTERRUPTED",
-            0 if self.done == 0 => "INCONCLUSIVE",
-            0 => "PASS",
-            4 => "INCONCLUSIVE",
-            _ => "FAIL",
-        };
-        let exit = if self.worst == 0 { String::new() } else { format!("   (exit {})", self.worst) };
-        lines.push(format!("{word}{exit}"));
-        lines.join("\n") + "\n"
+        self.figures(&mut lines);
+        self.faults(&mut lines, never);
+        self.stuck(&mut lines);
+        self.branches(&mut lines, never);
+        lines
     }
 
-    fn verdicts(&self, lines: &mut Vec<String>) {
+    /// The one figure of the short form, if there is one scenario.
+    pub fn unavailable(&self) -> Option<String> {
+        let [only] = &self.scenarios[..] else { return None };
+        let spread = only.unavailable.spread(false)?;
+        let (median, worst) = (duration(spread.median as u64), duration(spread.worst as u64));
+        Some(format!("unavailable after a fault: median {median}, worst {worst}  ({})", conditions(only)))
+    }
+
+    /// The number of runs with each verdict, in all and for each scenario.
+    pub fn verdicts(&self) -> Vec<String> {
         let mut words = vec![
             format!("{} passed", self.count(SweepVerdict::Pass)),
             format!("{} failed", self.count(SweepVerdict::Fail)),
@@ -221,9 +189,9 @@ impl Totals {
         if self.compared > 0 {
             words[4].push_str(&format!(" ({} run twice)", self.compared));
         }
-        lines.extend(wrap(&format!("{} runs: ", self.done), &words, ", ", WIDTH));
+        let mut lines = wrap(&format!("{} runs: ", self.done), &words, ", ", WIDTH);
         if self.scenarios.len() < 2 {
-            return;
+            return lines;
         }
         let width = self.scenarios.iter().map(|scenario| scenario.name.chars().count()).max().unwrap_or(0);
         for scenario in &self.scenarios {
@@ -237,19 +205,7 @@ impl Totals {
             let line = format!("  {:<width$}  {}{unavailable}", scenario.name, words.join(" · "));
             lines.push(line.trim_end().to_owned());
         }
-    }
-
-    fn failures(&self, lines: &mut Vec<String>) {
-        let mut groups: Vec<(&String, &Group)> = self.groups.iter().collect();
-        groups.sort_by_key(|(_, group)| std::cmp::Reverse(group.runs));
-        let several = self.scenarios.len() > 1;
-        for (index, (signature, group)) in groups.into_iter().enumerate() {
-            let head = format!("  {:<8} {:>5}x ", if index == 0 { "failed" } else { "" }, group.runs);
-            let signature = signature.strip_prefix(group.verdict.name()).unwrap_or(signature).trim();
-            let of = if several { format!("{} ", group.scenario) } else { String::new() };
-            let text = format!("{}: {signature}  (first {of}seed {})", group.verdict.shown(), group.first_seed);
-            lines.extend(wrap(&head, &words_of(&text), " ", WIDTH));
-        }
+        lines
     }
 
     fn figures(&self, lines: &mut Vec<String>) {
@@ -292,6 +248,10 @@ impl Totals {
                 Some((began, mattered)) => fired.push(format!("{word} {mattered} (of {began})")),
             }
         }
+        if fired.len() > FAULTS && !with_never {
+            let (fired, others) = (fired.len(), idle.len() + never.len());
+            return lines.push(format!("  faults   {fired} kinds had an effect, {others} had none (-v names them)"));
+        }
         if !fired.is_empty() {
             lines.extend(wrap("  faults   had an effect in so many runs: ", &fired, " · ", WIDTH));
         }
@@ -313,9 +273,13 @@ impl Totals {
     }
 
     fn branches(&self, lines: &mut Vec<String>, with_never: bool) {
-        let never: Vec<_> = probe::PROBES.iter().filter(|probe| !self.reached.contains(probe.name)).collect();
+        let never: Vec<_> = probe::PROBES
+            .iter()
+            .zip(&self.reached)
+            .filter_map(|(probe, reached)| (!reached).then_some(probe))
+            .collect();
         let all = probe::PROBES.len();
-        if self.reached.is_empty() {
+        if never.len() == all {
             return;
         }
         let rest = if with_never || never.is_empty() { "" } else { " (-v names the others)" };
@@ -335,17 +299,6 @@ impl Totals {
             lines.extend(wrap(&head, &words_of(probe.about), " ", WIDTH));
         }
     }
-
-    fn cost(&self, cost: &SweepCost) -> String {
-        let mut words = vec![format!("wall {}", clock(cost.wall_s))];
-        if cost.cpu_s > 0.0 && self.processes > 0 {
-            words.push(format!("CPU {}", clock(cost.cpu_s)));
-            words.push(format!("{:.0} seeds per core-minute", self.processes as f64 * 60.0 / cost.cpu_s));
-            words.push(format!("{} simulated s/CPU-s", count((self.virtual_s / cost.cpu_s) as u64)));
-        }
-        words.push(format!("memory {} at most in one run", bytes(self.peak_bytes)));
-        wrap("cost   ", &words, "  ", WIDTH).join("\n")
-    }
 }
 
 /// The conditions on which the statistics depend.
@@ -356,12 +309,14 @@ fn conditions(scenario: &OfScenario) -> String {
     }
 }
 
+/// The number of kinds of faults up to which each is named.
+const FAULTS: usize = 15;
 const WIDTH: usize = 100;
 /// The number of unreached branches up to which their descriptions are printed. If there are more, only names are.
 const SENTENCES: usize = 20;
 
 /// Formats a time as `42.1s`, `7m12s` or `1h02m`.
-fn clock(seconds: f64) -> String {
+pub fn clock(seconds: f64) -> String {
     let whole = seconds.round() as u64;
     match whole {
         0..100 => format!("{seconds:.1}s"),

@@ -1,9 +1,12 @@
 //! The verdict on one run of a sweep.
 
-use super::engine::Done;
+use serde::{Deserialize, Serialize};
+
+use crate::child::ChildOutcome;
 
 /// The verdict on a run.
-#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug, Serialize, Deserialize)]
+#[serde(rename_all = "lowercase")]
 pub enum SweepVerdict {
     /// At least one check was made, and all held.
     Pass,
@@ -26,11 +29,10 @@ impl SweepVerdict {
         [Self::Pass, Self::Fail, Self::Slo, Self::Inconclusive, Self::Nondeterministic, Self::Hung, Self::Bug];
 
     /// The verdict on this result.
-    pub fn of(done: &Done) -> Self {
-        match done.outcome.code {
-            _ if done.outcome.hung => Self::Hung,
-            _ if done.divergence.is_some() => Self::Nondeterministic,
-            0 if done.outcome.line.is_some() => Self::Pass,
+    pub fn of(outcome: &ChildOutcome) -> Self {
+        match outcome.code {
+            _ if outcome.hung => Self::Hung,
+            0 if outcome.line.is_some() => Self::Pass,
             1 => Self::Fail,
             3 => Self::Slo,
             4 => Self::Inconclusive,
@@ -73,19 +75,5 @@ impl SweepVerdict {
             // These runs have no result.
             Self::Hung | Self::Bug => 70,
         }
-    }
-}
-
-/// What runs that failed in the same way have in common.
-pub fn signature(done: &Done) -> String {
-    if done.outcome.hung {
-        return "hung".to_owned();
-    }
-    if done.divergence.is_some() {
-        return "nondeterministic".to_owned();
-    }
-    match &done.outcome.line {
-        Some(line) => line.signature.clone(),
-        None => "no result".to_owned(),
     }
 }

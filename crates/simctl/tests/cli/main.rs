@@ -1,5 +1,9 @@
 //! The program as its user sees it: its output, its files, its exit codes.
 
+mod study;
+mod support;
+mod sweeps;
+
 use std::path::{Path, PathBuf};
 use std::process::{Command, Output};
 
@@ -24,6 +28,7 @@ fn files(folder: &Path) -> Vec<(String, Vec<u8>)> {
     for name in [
         "result.json",
         "summary.txt",
+        "report.html",
         "scenario.resolved.toml",
         "timeseries.csv",
         "phases.csv",
@@ -347,9 +352,9 @@ fn an_explained_plan_gives_the_same_run() {
 
 #[test]
 fn help_teaches_by_examples() {
-    for command in ["run", "sweep", "check", "explain", "list", ""] {
-        let arguments: &[&str] = if command.is_empty() { &["--help"] } else { &[command, "--help"] };
-        let said = text(&simctl(arguments).stdout);
+    for command in ["run", "sweep", "check", "explain", "list", "hunt", "shrink", "replay", "why", "report merge", ""] {
+        let arguments: Vec<&str> = command.split_whitespace().chain(["--help"]).collect();
+        let said = text(&simctl(&arguments).stdout);
         assert!(said.contains("Examples:\n  simctl "), "{said}");
         for line in said.lines() {
             assert!(line.chars().count() <= 100, "{} columns: {line}", line.chars().count());

@@ -1,0 +1,274 @@
+//! Chooses the lines of a story: the wrong step, and what had happened to its host, its partition and its records.
+//!
+//! The choice follows rules and proves no cause. The story of a shrunk scenario has only faults that the failure needs.
+
+use harness::event::{Stamped, describe, is_milestone, partition_of};
+use harness::hosts::{node_id, partition_of_file};
+use harness::measure::FaultSpan;
+use harness::report::{StoryRow, ViolationRow, duration};
+use protocol::TopicPartition;
+use runtime::Observation;
+use runtime::observation::{ProcessEnd, QuorumRole};
+
+use super::acknowledgement;
+use crate::played::Played;
+
+/// The fewest lines of a story, if so much has happened.
+const FEWEST: usize = 5;
+const MOST: usize = 8;
+/// For so many ns a message that was struck may explain a step.
+const RECENT: u64 = 10_000_000_000;
+
+/// The story of `root`, the earliest failure, which `check` found at `at_ns`. `shown` is the failure that heads the
+/// report; it may be the same.
+pub fn tell(
+    played: &Played,
+    check: &str,
+    root: &ViolationRow,
+    shown: &ViolationRow,
+    at_ns: Option<u64>,
+) -> Vec<StoryRow> {
+    let result = &played.outcome.result;
+    let events = played.events();
+    let event = |id: Option<u64>| events.iter().copied().find(|event| Some(event.id) == id);
+    let at_ns = at_ns.unwrap_or(result.virtual_ns);
+    let before = |it: &&Stamped| root.first_wrong.map_or(it.at_ns <= at_ns, |id| it.id < id);
+    let past = &events[..events.partition_point(before)];
+    let hosts = hosts(root);
+    let faults = result.measured.faults.iter().map(|row| &row.span);
+    let mut story = Story {
+        past,
+        at_ns,
+        origin_ns: result.windows.first().map_or(0, |setup| setup.end_ns),
+        partition: partition(root, past, &hosts, at_ns),
+        hosts,
+        faults: faults.filter(|fault| fault.start_ns <= at_ns && fault.hits > 0).collect(),
+        lines: Vec::new(),
+    };
+    // The order of these calls is that of their importance: lines are added while there is room.
+    root.story.iter().filter(|line| line.first_wrong).for_each(|line| story.add(line.clone()));
+    for line in shown.story.iter().filter(|line| line.first_wrong) {
+        story.add(StoryRow { first_wrong: false, ..line.clone() });
+    }
+    root.story.iter().rev().filter(|line| line.by_check).take(3).for_each(|line| story.add(line.clone()));
+    let id = result.checks.iter().find(|row| row.slug == check).map_or("", |row| &row.id);
+    let mut steps = [root.first_wrong, shown.first_wrong].into_iter().filter_map(event);
+    if let Some((ack, text)) = steps.find_map(|step| acknowledgement::broken_by(&events, step)) {
+        story.add(StoryRow { text, ..row(ack) });
+    }
+    story.mishaps();
+    story.fault();
+    if id.starts_with("C-RAFT") || id == "C-META" {
+        story.quorum();
+    } else {
+        if id.starts_with("C-GRP") {
+            story.group();
+        }
+        story.replicas();
+    }
+    story.fault();
+    story.fault();
+    story.fill();
+    story.lines.sort_by_key(|line| (line.at_ns, line.first_wrong && line.id == 0, line.id));
+    story.lines
+}
+
+fn words(text: &str) -> impl Iterator<Item = &str> {
+    text.split(|letter: char| !letter.is_alphanumeric() && letter != '-')
+}
+
+/// The hosts that a failure is about; that of the wrong step is the first.
+fn hosts(failure: &ViolationRow) -> Vec<&str> {
+    let lines =
+        failure.story.iter().filter(|line| line.first_wrong).chain(failure.story.iter().filter(|it| it.by_check));
+    let is_client = |word: &str| word.rsplit_once('-').is_some_and(|(_, number)| number.parse::<u16>().is_ok());
+    let named = failure.evidence.iter().flat_map(|(_, text)| words(text));
+    let named = named.filter(|word| !node_id(word).is_none() || is_client(word));
+    lines.map(|line| line.host.as_str()).chain(named).collect()
+}
+
+/// The partition of a failure. That of a crash is the one on which its process worked at that instant.
+fn partition(failure: &ViolationRow, past: &[&Stamped], hosts: &[&str], at_ns: u64) -> Option<TopicPartition> {
+    if let Some((topic, number)) = failure.partition.as_ref().and_then(|name| name.rsplit_once('/')) {
+        return Some(TopicPartition::new(topic, number.parse().ok()?));
+    }
+    let instant = past.iter().rev().take_while(|event| event.at_ns == at_ns && failure.first_wrong.is_none());
+    instant.filter(|event| hosts.first() == Some(&&*event.host)).find_map(|event| partition_of(&event.what).cloned())
+}
+
+fn row(event: &Stamped) -> StoryRow {
+    let (host, text) = (event.host.to_string(), describe(&event.what));
+    StoryRow { at_ns: event.at_ns, host, text, first_wrong: false, id: event.id, by_check: false }
+}
+
+struct Story<'a> {
+    /// The events before the wrong step.
+    past: &'a [&'a Stamped],
+    at_ns: u64,
+    /// When the first phase began.
+    origin_ns: u64,
+    partition: Option<TopicPartition>,
+    hosts: Vec<&'a str>,
+    /// The faults that began before the wrong step, had an effect, and are not in the story yet.
+    faults: Vec<&'a FaultSpan>,
+    /// Invariant: there are at most [`MOST`], and no event is there twice.
+    lines: Vec<StoryRow>,
+}
+
+impl<'a> Story<'a> {
+    fn add(&mut self, line: StoryRow) {
+        let same = |known: &StoryRow| {
+            known.id == line.id && (line.id > 0 || (known.at_ns, &known.text) == (line.at_ns, &line.text))
+        };
+        if self.lines.len() < MOST && !self.lines.iter().any(same) {
+            self.lines.push(line);
+        }
+    }
+
+    fn last(&self, is_it: &dyn Fn(&Self, &Stamped) -> bool) -> Option<&'a Stamped> {
+        self.past.iter().copied().rfind(|event| is_it(self, event))
+    }
+
+    fn add_last(&mut self, is_it: &dyn Fn(&Self, &Stamped) -> bool) {
+        self.last(is_it).into_iter().for_each(|event| self.add(row(event)));
+    }
+
+    fn is_involved(&self, host: &str) -> bool {
+        self.hosts.is_empty() || self.hosts.contains(&host)
+    }
+
+    /// Whether an event is of the failure's partition, if both have one.
+    fn is_of_partition(&self, event: &Stamped) -> bool {
+        self.partition.as_ref().zip(partition_of(&event.what)).is_none_or(|(own, other)| own == other)
+    }
+
+    /// The last operation of a disk that failed, the last message that was struck, and the last end of a process.
+    fn mishaps(&mut self) {
+        let disk = self.last(&|story, event| match &event.what {
+            Observation::DiskFault { path, .. } if story.is_involved(&event.host) => {
+                let own = story.partition.as_ref().map(harness::topics::named);
+                own.zip(partition_of_file(path)).is_none_or(|(own, other)| own == other)
+            }
+            _ => false,
+        });
+        if let Some(event @ Stamped { what: Observation::DiskFault { fault, path, .. }, .. }) = disk {
+            let text = match fault.as_str() {
+                "fsync_error" => format!("a sync of {path} fails (fsync_error)"),
+                "write_error" => format!("a write to {path} fails (write_error)"),
+                _ => describe(&event.what),
+            };
+            self.faults.retain(|span| span.kind != *fault);
+            self.add(StoryRow { text, ..row(event) });
+        }
+        let message = self.last(&|story, event| match &event.what {
+            Observation::FaultStruck { what, .. } => {
+                event.at_ns + RECENT > story.at_ns && words(what).any(|word| story.is_involved(word))
+            }
+            _ => false,
+        });
+        if let Some(event @ Stamped { what: Observation::FaultStruck { label, what }, .. }) = message {
+            let is_lost = self.faults.iter().any(|span| span.label == *label && span.kind == "lost_message");
+            self.faults.retain(|span| span.label != *label);
+            let text = format!("{what} is {}", if is_lost { "lost" } else { "delayed" });
+            self.add(StoryRow { text, ..row(event) });
+        }
+        let end = self.last(&|story, event| {
+            let ended = matches!(&event.what, Observation::ProcessEnded { how, .. } if *how != ProcessEnd::Panicked);
+            ended && story.is_involved(&event.host)
+        });
+        if let Some(event) = end {
+            match self.faults.iter().position(|span| span.start_ns == event.at_ns) {
+                Some(index) => self.add_fault(index),
+                None => self.add(row(event)),
+            }
+        }
+    }
+
+    /// The fault that is nearest to the wrong step. Those of other hosts count as further away.
+    fn fault(&mut self) {
+        let distance = |span: &FaultSpan| {
+            let age = self.at_ns - span.start_ns + 2 * self.at_ns.saturating_sub(span.end_ns);
+            if span.hosts.iter().any(|host| self.is_involved(host)) { age } else { 3 * age }
+        };
+        if let Some(index) = (0..self.faults.len()).min_by_key(|index| distance(self.faults[*index])) {
+            self.add_fault(index);
+        }
+    }
+
+    fn add_fault(&mut self, index: usize) {
+        let FaultSpan { what, start_ns, end_ns, .. } = self.faults.remove(index);
+        let has_ended = (start_ns + 1..=self.at_ns).contains(end_ns);
+        let text = if has_ended { format!("{what}, for {}", duration(end_ns - start_ns)) } else { what.clone() };
+        self.add(StoryRow {
+            at_ns: *start_ns,
+            host: "world".to_owned(),
+            text,
+            first_wrong: false,
+            id: 0,
+            by_check: false,
+        });
+    }
+
+    fn quorum(&mut self) {
+        self.add_last(&|_, event| matches!(event.what, Observation::QuorumState { role: QuorumRole::Leader, .. }));
+        self.add_last(&|story, event| {
+            use Observation::{QuorumOpened, QuorumReset, QuorumSnapshot, QuorumTruncated};
+            let changed = matches!(
+                event.what,
+                QuorumOpened { .. } | QuorumReset { .. } | QuorumSnapshot { .. } | QuorumTruncated { .. }
+            );
+            changed && story.is_involved(&event.host)
+        });
+        self.add_last(&|story, event| {
+            matches!(event.what, Observation::QuorumFlushed { .. }) && story.is_involved(&event.host)
+        });
+    }
+
+    /// The last states of a group. The story goes on with the partition of its coordinator.
+    fn group(&mut self) {
+        let is_state = |event: &&Stamped| matches!(event.what, Observation::GroupState { .. });
+        for event in self.past.iter().copied().rev().filter(is_state).take(2) {
+            self.partition = partition_of(&event.what).cloned();
+            self.hosts.push(&event.host);
+            self.add(row(event));
+        }
+    }
+
+    /// The last change of an involved log other than an append, the election of the leader, and the last ISR.
+    fn replicas(&mut self) {
+        self.add_last(&|story, event| {
+            let changed = match &event.what {
+                Observation::Truncated { from, to, .. } => to < from,
+                Observation::LogOpened { .. } => event.at_ns > story.origin_ns,
+                Observation::LogCleaned { .. } | Observation::LogRemoved { .. } => true,
+                _ => false,
+            };
+            changed && story.is_involved(&event.host) && story.is_of_partition(event)
+        });
+        let epoch = |event: &'a Stamped| match &event.what {
+            Observation::PartitionCommitted { partition, leader_epoch, .. } => Some((partition, *leader_epoch)),
+            _ => None,
+        };
+        let states = || self.past.iter().copied().filter(|event| self.is_of_partition(event));
+        let present = states().rev().find_map(epoch);
+        let Some(election) = states().find(|event| present.is_some() && epoch(event) == present) else { return };
+        let Observation::PartitionCommitted { partition_epoch: elected_in, .. } = &election.what else { return };
+        self.add(row(election));
+        self.add_last(&|story, event| match &event.what {
+            Observation::Isr { partition_epoch, committed, maximal, .. } if event.id > election.id => {
+                (partition_epoch > elected_in || committed != maximal) && story.is_of_partition(event)
+            }
+            _ => false,
+        });
+    }
+
+    /// Adds the last milestones to a story that is too short.
+    fn fill(&mut self) {
+        for event in self.past.iter().rev() {
+            let is_told = matches!(event.what, Observation::FaultBegan { .. } | Observation::ProcessEnded { .. });
+            if self.lines.len() < FEWEST && !is_told && is_milestone(&event.what) && self.is_of_partition(event) {
+                self.add(row(event));
+            }
+        }
+    }
+}

@@ -1,0 +1,133 @@
+// The page of a run.
+
+/** @param {Row} result @returns {Child[]} */
+function numbers(result) {
+  /** @type {(of: string, key: string) => (row: Row) => string} */
+  const latency = (of, key) => (row) => (row[of].samples > 0 ? duration(row[of][key] * 1e3) : "-");
+  /** @type {(key: string) => (row: Row) => string} */
+  const perSecond = (key) => (row) => rate((row[key] * 1e9) / (row.end_ns - row.start_ns || 1));
+  /** @type {Record<string, Row[]>} */
+  const { phases, faults } = result.measured;
+  return [
+    table("Phases", phases.filter((row) => row.offered > 0), 2, [
+      ["phase", "A part of the scenario's timeline", (row) => (row.measured ? row.phase : toned(`${row.phase} (not measured)`, "dim"))],
+      ["load", "The clients that sent", (row) => row.load],
+      ["offered", "Records a second that were to be sent", perSecond("offered")],
+      ["acked", "Records a second that were acknowledged within the phase", perSecond("acked_within")],
+      ["errors", "Records that failed, or had no answer when the loads ended", (row) => count(row.failed + row.unknown + row.unresolved)],
+      ["p50", "Half of the records took at most this long, from the intended send to the acknowledgement", latency("latency", "p50_us")],
+      ["p99", "99 % of the records took at most this long", latency("latency", "p99_us")],
+      ["p99.9", "99.9 % of the records took at most this long", latency("latency", "p999_us")],
+      ["max", "The slowest record; simctl why shows where its time went", latency("latency", "max_us")],
+      ["e2e p99", "From the intended send to the arrival at a consumer, for 99 % of the records", latency("e2e", "p99_us")],
+      ["lag max", "The most records that consumers had still to read", (row) => count(row.lag_max)],
+    ]),
+    table("Faults", faults, 2, [
+      ["fault", "Its label in the scenario", (row) => row.label],
+      ["what", "What was done to which hosts", (row) => row.what],
+      ["at", "When it began, counted from the start of the cluster", (row) => instant(row.start_ns)],
+      ["hits", "How often it had an effect; 0 means that it did not matter", (row) => count(row.hits)],
+      ["unavailable", "The longest time between two acknowledgements of a partition while a send waited, up to the next fault", (row) => duration(row.unavailable_ns)],
+      ["recovered", "From its beginning until rate and p99 were as before for 2 s; - if that cannot be told", (row) =>
+        html("span", { title: row.recover_why_not ?? "" }, row.recover_ns === null && row.recover_after_ns ? `> ${duration(row.recover_after_ns)}` : duration(row.recover_ns))],
+      ["dip", "The lowest rate, compared with the rate before", (row) => `${Math.round(row.dip_bp / 100)} %`],
+      ["late records", "Records that took longer than any in the 5 s before the fault", (row) => count(row.delayed)],
+    ]),
+    table("Outages", result.outages, 1, [
+      ["cause", "What was wrong with the cluster meanwhile", (row) => row.causes.join(" · ")],
+      ["from", "The last acknowledgement before it", (row) => instant(row.from_ns)],
+      ["to", "The first acknowledgement after it", (row) => instant(row.to_ns)],
+      ["partitions", "Those that acknowledged nothing for more than 500 ms, of all that were written to", (row) => `${row.partitions} of ${row.of}`],
+      ["longest", "The longest wait of one partition", (row) => duration(row.longest_ns)],
+    ]),
+    table("Consumer groups", data.timeline.groups, 1, [
+      ["group", "Its group.id", (row) => row.group],
+      ["lag max", "The most records that were acknowledged and that no member had read", (row) => count(row.lag_max)],
+      ["rebalances", "How often it shared out its partitions, the first time included", (row) => count(row.rebalances)],
+      ["longest", "The longest rebalance", (row) => duration(row.longest_ns)],
+      ["no progress", "The longest time in which records of a partition waited and the group read none", (row) => duration(row.no_progress_ns)],
+    ]),
+  ];
+}
+
+/** @param {Row} result @returns {Child[]} */
+function expectations(result) {
+  return [
+    table("", result.slo, 2, [
+      ["objective", "As the scenario has it", (row) => row.expr],
+      ["verdict", "Objectives are not judged if a promise broke", (row) =>
+        toned(row.verdict + (row.why ? `: ${row.why}` : ""), row.verdict === "met" ? "good" : row.verdict === "missed" ? "bad" : "dim")],
+      ["value", "What was measured", (row) => row.value],
+      ["limit", "What was asked for", (row) => `${row.op} ${row.limit}`],
+      ["margin", "The distance to the limit as a share of it; negative if it was missed", (row) => (row.margin === null ? "-" : `${Math.round(row.margin * 100)} %`)],
+      ["samples", "The number of values behind the figure", (row) => count(row.samples)],
+    ]),
+    table("Events to reach", result.reached, 1, [
+      ["event", "What must happen, or the run is inconclusive", (row) => row.what],
+      ["times", "How often it happened", (row) => row.times || toned("never", "bad")],
+      ["first", "When it first happened", (row) => (row.first_ns === null ? "-" : instant(row.first_ns))],
+    ]),
+  ];
+}
+
+/** @param {Record<string, Row[]>} result @returns {Child[]} */
+function checks(result) {
+  const order = ["violated", "held", "nothing-to-judge", "not-judged"];
+  return [
+    table("", order.flatMap((outcome) => result.checks.filter((row) => row.outcome === outcome)), 3, [
+      ["check", "One promise of Kafka's, with its id in the manual", (row) => html("span", {}, row.slug, toned(` ${row.id}`, "dim"))],
+      ["verdict", "A check that had nothing to judge does not pass", (row) => row.outcome === "held" ? toned("✓ held", "good")
+        : row.claim ? toned(row.allowed ? "broken, allowed" : "✗ broken", "bad") : toned(row.outcome.replaceAll("-", " "), "dim")],
+      ["of", "What it judged, or its first counterexample", (row) =>
+        row.claim ? folded(row.claim, facts(row.evidence)) : row.why ? toned(row.why, "dim") : `${count(row.judged)} ${row.unit}`],
+    ]),
+    table("Processes that ended by themselves", [...result.crashes, ...result.stops], 3, [
+      ["host", "Where the process ran", (row) => row.host],
+      ["verdict", "A process may stop if its disk fails", (row) => (result.crashes.includes(row) ? toned("crash", "bad") : "allowed")],
+      ["message", "Its last message", (row) => row.message],
+      ["at", "When it ended", (row) => instant(row.at_ns)],
+    ]),
+    table("Not recovered", result.stuck, 2, [
+      ["what", "What did not serve again in time", (row) => row.partition ?? "the cluster"],
+      ["why", "The class of the cause, and the cause", (row) => `${row.class}${row.allowed ? " (allowed)" : ""}: ${row.why}`],
+    ]),
+  ];
+}
+
+function runPage() {
+  const { result } = data;
+  const { build, conditions, windows } = result;
+  const failure = data.failure?.failure;
+  verdict(`${result.scenario}, seed ${result.seed}`,
+    html("p", {}, html("strong", {}, result.why.join(" ") || "Every promise held, and every objective was met.")),
+    html("p", {}, result.about),
+    note([`simctl ${build.version} (${build.commit})`, result.plant && `planted bug ${result.plant}`, conditions.timers && `time-outs ${conditions.timers}`,
+      `hardware ${result.hardware}: link ${duration(conditions.link_latency_ns)}, sync ${duration(conditions.disk_fsync_ns)}, CPU no time`,
+      `${duration(result.virtual_ns)} simulated`, plural(result.events, "event")].filter(Boolean).join(" · ")),
+    command(data.command));
+  const [parts, show] = timeline();
+  if (failure) {
+    /** @type {(ns: number) => Child} */
+    const link = (ns) => Object.assign(html("a", { href: "#timeline" }, instant(ns)), { onclick: () => show(ns - 1e9, ns + 1e9) });
+    section("Failure", html("p", { class: "bad" }, html("strong", {}, `${data.failure.check} — ${failure.claim}`)), account(failure, link));
+  }
+  if (!failure) section("Objectives", expectations(result));
+  section("Timeline", parts);
+  show(0, Math.max(windows[windows.length - 1].end_ns, (failure?.at_ns ?? 0) + 1e9));
+  if (data.timeline.around) {
+    const [rows, draw] = sequence(failure);
+    section("Messages", rows);
+    draw();
+  }
+  section("Numbers", numbers(result));
+  section("Checks", checks(result));
+  if (failure) section("Objectives", expectations(result));
+  section("Look closer",
+    ["safety", "slo"].includes(result.verdict) && command(`simctl shrink ${data.token}`),
+    command(`simctl replay ${data.token}${failure?.at_ns ? ` --around ${instant(failure.at_ns)} --trace net` : ""}`),
+    conditions.timers && command(`simctl why ${data.token} --slowest produce`),
+    folded("The scenario as it was run", html("pre", {}, data.resolved)),
+    note("Every number of this page is in the JSON and CSV files beside it."));
+}
+
+runPage();

@@ -1,0 +1,125 @@
+// The page of a sweep.
+
+/** A link to the page of a run, if it has one. @type {(run: Row, text: Child, more?: Attributes) => HTMLElement} */
+const runLink = (run, text, more = {}) =>
+  run.folder ? html("a", { href: `./${data.root}${run.folder}/report.html`, ...more }, text) : html("span", more, text);
+
+/** @param {Row} group @param {number} index */
+function groupCard(group, index) {
+  const { simplest, shrunk } = group;
+  /** @type {Row[]} */
+  const runs = group.runs;
+  const diagnosis = shrunk?.diagnosis ?? group.diagnosis;
+  document.body.append(html("section", { id: `group-${group.id}`, "data-tone": group.verdict === "inconclusive" ? "warn" : "bad" },
+    html("h2", {}, `#${index + 1} ${group.check} — ${group.claim}`),
+    facts([
+      ["found at", html("code", {}, group.site)],
+      ["broke later", group.later_checks.join(", ")],
+      ["simplest run", runLink(simplest, `${simplest.scenario}, seed ${simplest.seed}, after ${plural(simplest.faults, "fault")}`)],
+      ["shrunk", shrunk && runLink(shrunk, shrunk.size)],
+    ]),
+    diagnosis && [html("h3", {}, `The ${shrunk ? "shrunk" : "simplest"} run: ${diagnosis.failure.claim}`), ...account(diagnosis.failure, instant)],
+    command((shrunk ?? group).command),
+    shrunk && folded("The shrunk scenario", html("pre", {}, shrunk.scenario)),
+    folded(plural(group.count, "run"), html("nav", {}, runs.map((run) => runLink(run, `${run.scenario} ${run.seed}`))))));
+}
+
+/**
+ * A curve of steps, on axes from 0.
+ * @param {string} title @param {number[][]} points @param {((value: number) => string)[]} show
+ * @returns {HTMLElement}
+ */
+function curve(title, points, show) {
+  const steps = [0, 1].map((axis) => round(Math.max(...points.map((point) => point[axis]), 5) / 5));
+  const [x, y] = [[46, 62], [140, -26]].map(([zero, pixels], axis) => (/** @type {number} */ value) => zero + (pixels * value) / steps[axis]);
+  const grid = [0, 1, 2, 3, 4, 5].flatMap((tick) => {
+    const [across, up] = steps.map((step) => step * tick);
+    return [stroke(`M46 ${y(up)}H356`, "line"), label(40, y(up) + 4, show[1](up), END), label(x(across), 157, show[0](across), MIDDLE)];
+  });
+  const line = stroke(`M46 140${points.map(([across, up]) => `H${x(across)}V${y(up)}`).join("")}`, "c0", { "stroke-width": 1.6 });
+  return html("div", {}, note(title), svg("svg", { viewBox: "0 0 384 164", role: "img", "aria-label": title }, grid, line));
+}
+
+/** The seeds of a scenario as cells, and how its figures are distributed. @param {Row} scenario @param {Row[]} failed */
+function distributions(scenario, failed) {
+  /** @type {number[][]} */
+  const cells = scenario.strip;
+  const own = failed.filter((run) => run.scenario === scenario.name);
+  const strip = cells.map(([first, last, runs, bad]) => {
+    const title = runs === 1 ? `seed ${first}` : `seeds ${first} to ${last}: ${bad} of ${runs} did not pass`;
+    return runLink((bad > 0 && own.find((run) => first <= run.seed && run.seed <= last)) || {}, "", { title, "data-tone": bad > 0 ? "bad" : "good" });
+  });
+  /** @type {[string, Row | null, (value: number) => string][]} */
+  const figures = [["Throughput", scenario.throughput_per_s, rate], ["Produce p99", scenario.p99_ns, duration], ["Unavailable", scenario.unavailable_ns, duration]];
+  const curves = figures.map(([name, figure, show]) => figure && curve(
+    `${name}: median ${show(figure.median)}, worst ${show(figure.worst)} (seed ${figure.seed})`,
+    Array.from(figure.percentiles, (value, index) => [value, index + 1]), [show, (share) => `${share} %`]));
+  return [html("div", { class: "strip" }, strip), html("div", { class: "columns" }, curves), note("Each curve shows the share of the runs with at most this value.")];
+}
+
+/** In how many runs two kinds of faults both had an effect. @param {string[]} words @param {number[][]} pairs @returns {Child} */
+function faultPairs(words, pairs) {
+  const seen = [...words.keys()].filter((index) => pairs[index][index] > 0);
+  const most = Math.max(...pairs.flat());
+  const rows = seen.flatMap((one, row) => [
+    ...seen.slice(0, row + 1).map((two, column) => {
+      const runs = pairs[one][two];
+      const cell = box(14 * column, 14 * row, 13, 13, runs > 0 ? "c0" : "warn", 0.25 + (0.75 * runs) / most);
+      return fill(cell, {}, [svg("title", {}, `${words[one]} and ${words[two]}: ${plural(runs, "run")}`)]);
+    }),
+    label(14 * row + 18, 14 * row + 10, `${words[one]} ${count(pairs[one][one])}`),
+  ]);
+  const never = words.filter((_, index) => !seen.includes(index)).join(", ");
+  return seen.length > 0 && folded(`${seen.length} of ${words.length} kinds of faults had an effect`,
+    note("A number counts the runs with this fault. A cell stands for the runs with the faults of its row and its column; it is yellow if there was none."),
+    html("div", { class: "scroll" }, svg("svg", { width: 14 * seen.length + 190, height: 14 * seen.length }, rows)), never && note(`Never: ${never}`));
+}
+
+function sweepPage() {
+  /** @type {Record<string, Row[]>} */
+  const { groups, scenarios, branches } = { ...data, ...data.coverage };
+  /** @type {(of: (scenario: Row) => number) => string} */
+  const sum = (of) => count(scenarios.reduce((total, scenario) => total + of(scenario), 0));
+  const names = [...new Set(scenarios.map((scenario) => scenario.name))];
+  const isWhole = scenarios.every((it) => it.runs >= it.planned);
+  verdict(`sweep of ${names.length === 1 ? names[0] : plural(names.length, "scenario")}`,
+    html("p", {}, html("strong", {}, `${sum((it) => it.totals.pass)} of ${sum((it) => it.runs)} runs passed`,
+      groups.length > 0 && `; the others are in ${plural(groups.length, "group")}`, !isWhole && `. ${sum((it) => it.planned)} were planned`)),
+    facts([["canary", data.canary], ["unseen bugs", data.rarity], ["build", `simctl ${data.build.version} (${data.build.commit})`]]),
+    data.commands.length > 2 ? folded("Commands", ...data.commands.map(command)) : data.commands.map(command));
+  section("Failures", table("", groups, 3, [
+    ["group", "Runs whose first wrong step was found by the same rule of this check", (row) => html("a", { href: `#group-${row.id}` }, `#${groups.indexOf(row) + 1}\u00a0${row.check}`)],
+    ["first wrong step", "What the rule says in the group's first run", (row) => row.claim],
+    ["faults in all runs", "The kinds of faults that had an effect before that step in every run of the group", (row) => row.common_faults.join(", ") || "-"],
+    ["runs", "The size of the group", (row) => count(row.count)],
+    ["simplest", "The seed with the fewest faults before that step", (row) => runLink(row.simplest, `seed ${row.simplest.seed}`)],
+  ]));
+  groups.forEach(groupCard);
+  /** @type {(name: string, meaning: string) => Column} */
+  const total = (name, meaning) => [name, meaning, (row) => toned(count(row.totals[name]), row.totals[name] === 0 ? "dim" : name === "pass" ? "good" : "bad")];
+  const failed = groups.flatMap((group) => group.runs);
+  section("Runs", table("", scenarios, 1, [
+    ["scenario", "Its name, options and time-outs", (row) => html("span", {}, `${row.name} ${row.options} `, row.timers && toned(`time-outs ${row.timers}`, "dim"))],
+    total("pass", "Every promise held, and every objective was met"),
+    total("fail", "A promise was broken, or a process crashed"),
+    total("slo", "An objective was missed"),
+    total("inconclusive", "Nothing was judged, or an event to reach did not happen"),
+    total("nondeterministic", "A second run of the seed had another trace"),
+    total("hung", "The run did not end within --timeout"),
+    total("bug", "simctl itself failed"),
+    ["run twice", "Seeds whose two traces were compared", (row) => count(row.run_twice)],
+  ]), scenarios.flatMap((it) => (scenarios.length === 1 ? distributions(it, failed) : folded(`Seeds and figures of ${it.name} ${it.options}`, ...distributions(it, failed)))));
+  section("Coverage",
+    html("div", { class: "columns" }, curve("Branches reached after so many runs", data.coverage.discovery, [count, count])),
+    faultPairs(data.coverage.faults, data.coverage.fault_pairs),
+    folded(`${branches.filter((it) => it.runs > 0).length} of ${branches.length} branches worth reaching were reached`,
+      table("", [...branches].sort((one, two) => one.runs - two.runs), 2, [
+        ["branch", "A place in the broker that a sweep should reach; the rarest come first", (row) => row.name],
+        ["meaning", "What happens there", (row) => row.about],
+        ["runs", "How many runs reached it", (row) => (row.runs > 0 ? count(row.runs) : toned("never", "warn"))],
+        ["first", "The scenario and the seed that first reached it", (row) => row.first?.join(" ")],
+      ])),
+    note("Every number of this page is in the JSON file of the same name."));
+}
+
+sweepPage();

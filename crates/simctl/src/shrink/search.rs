@@ -1,0 +1,194 @@
+//! Tries smaller plans, and keeps each that fails in the same way.
+//!
+//! Any change of a plan changes the order of all later events, so a plan that can fail often does not with the same
+//! seed. Each plan is therefore tried with several seeds, and with more of them as the runs get cheaper.
+
+use std::collections::BTreeSet;
+use std::io;
+
+use harness::scenario::Scenario;
+
+use super::case::{Case, valid};
+use super::{cluster, faults, time};
+use crate::child::ChildRun;
+use crate::line::Line;
+use crate::symptom::OBJECTIVE;
+use crate::token::digest;
+use crate::{interrupt, pool};
+
+/// Makes plans that are smaller than that of a case, the most promising one first.
+type Step<'a> = &'a dyn Fn(&Case) -> Vec<Scenario>;
+
+pub struct Search<'a> {
+    /// The smallest case so far.
+    pub best: Case,
+    /// The number of runs so far.
+    pub runs: usize,
+    /// Their CPU time.
+    pub spent_s: f64,
+    /// No run starts once `spent_s` has reached this.
+    limit_s: f64,
+    /// What all runs have in common.
+    child: &'a ChildRun,
+    at_once: usize,
+    /// The number of seeds with which a plan is tried.
+    seeds: u64,
+    /// The plans and seeds that were tried.
+    tried: BTreeSet<String>,
+    /// Gets each case that is smaller.
+    tell: &'a mut dyn FnMut(&Case),
+}
+
+impl<'a> Search<'a> {
+    pub fn new(best: Case, child: &'a ChildRun, at_once: usize, tell: &'a mut dyn FnMut(&Case)) -> Self {
+        let spent_s = best.line.cpu_s;
+        Self { best, runs: 1, spent_s, limit_s: 0.0, child, at_once, seeds: 1, tried: BTreeSet::new(), tell }
+    }
+
+    /// Searches until nothing smaller fails, or this much CPU time is spent.
+    pub fn run(&mut self, budget_s: f64) -> io::Result<()> {
+        self.limit_s = budget_s;
+        // Less load, less time or another cluster would miss an objective for other reasons.
+        if self.best.line.symptoms[0].check == OBJECTIVE {
+            self.fewer_faults()?;
+            return self.apply(&faults::shorter);
+        }
+        self.apply(&|case| vec![case.with(|plan| plan.faults.iter_mut().for_each(|it| it.within_budget = true))])?;
+        // A part of the budget is kept for the details.
+        self.limit_s = budget_s * 0.75;
+        for seeds in [1, 3] {
+            self.seeds = seeds;
+            self.outline()?;
+        }
+        while self.seeds < 48 && !self.is_small() {
+            self.seeds *= 2;
+            self.outline()?;
+        }
+        (self.seeds, self.limit_s) = (2, budget_s);
+        self.details()?;
+        self.outline()
+    }
+
+    /// Whether a person can follow the case, so that more seeds are not worth their time.
+    fn is_small(&self) -> bool {
+        let plan = &self.best.plan;
+        plan.faults.len() <= 3 && plan.cluster.brokers <= 3 && super::case::length(plan) <= 8 * super::case::SECOND
+    }
+
+    /// Whether the cluster may change. In a smaller one the same faults may break a promise without any bug, unless the
+    /// fault budget prevents that or a run without the planted bug shows it.
+    fn may_change_cluster(&self) -> bool {
+        self.child.plant.is_some() || self.best.plan.faults.iter().all(|fault| fault.within_budget)
+    }
+
+    /// Reduces what makes a story long: faults, brokers, loads and time.
+    fn outline(&mut self) -> io::Result<()> {
+        self.apply(&time::earlier_end)?;
+        self.apply(&|case| cluster::less_load(case, 50))?;
+        self.fewer_faults()?;
+        self.apply(&time::earlier_end)?;
+        self.apply(&time::closer)?;
+        if self.may_change_cluster() {
+            self.apply(&|case| cluster::fewer_brokers(case, 3))?;
+        }
+        self.apply(&cluster::fewer_loads)?;
+        self.apply(&faults::pinned)
+    }
+
+    /// Reduces the rest. It comes later, because it makes the failure rarer.
+    fn details(&mut self) -> io::Result<()> {
+        self.apply(&cluster::fewer_partitions)?;
+        self.apply(&cluster::fewer_clients)?;
+        if self.may_change_cluster() {
+            self.apply(&time::faster)?;
+            self.apply(&cluster::fewer_controllers)?;
+            self.halving(cluster::properties, cluster::without_properties)?;
+            self.apply(&|case| cluster::fewer_brokers(case, 1))?;
+        }
+        self.apply(&faults::shorter)?;
+        self.apply(&|case| cluster::less_load(case, 5))?;
+        self.apply(&cluster::steady_loads)?;
+        self.apply(&cluster::plain_hardware)?;
+        self.apply(&faults::plainer)
+    }
+
+    fn fewer_faults(&mut self) -> io::Result<()> {
+        self.apply(&faults::without_idle)?;
+        self.halving(|case| case.plan.faults.len(), faults::without)
+    }
+
+    /// Drops all items, then halves, quarters and so on, down to single ones.
+    fn halving(&mut self, count: fn(&Case) -> usize, without: fn(&Case, usize) -> Vec<Scenario>) -> io::Result<()> {
+        let mut size = count(&self.best);
+        while size > 0 {
+            self.apply(&|case| without(case, size))?;
+            size = if size == 1 { 0 } else { size.min(count(&self.best)).div_ceil(2) };
+        }
+        Ok(())
+    }
+
+    pub fn is_out_of_time(&self) -> bool {
+        self.spent_s >= self.limit_s || interrupt::asked()
+    }
+
+    /// Goes through the plans of a step once. After one that fails, it goes on at the same place among the new plans.
+    fn apply(&mut self, step: Step<'_>) -> io::Result<()> {
+        let mut from = 0;
+        while !self.is_out_of_time()
+            && let Some(index) = self.first_that_fails(step(&self.best).get(from..).unwrap_or_default())?
+        {
+            from += index;
+            (self.tell)(&self.best);
+        }
+        Ok(())
+    }
+
+    /// Makes the first plan that fails the best one, and returns its index.
+    fn first_that_fails(&mut self, plans: &[Scenario]) -> io::Result<Option<usize>> {
+        let present = self.best.plan.resolved();
+        let texts: Vec<String> = plans.iter().map(Scenario::resolved).collect();
+        let key = |index: usize, seed: u64| format!("{} {seed}", digest(&texts[index]));
+        let mut jobs = Vec::new();
+        for (index, text) in
+            texts.iter().enumerate().filter(|(index, text)| **text != present && !texts[..*index].contains(text))
+        {
+            let seeds = (0..self.seeds).map(|more| self.best.line.seed.wrapping_add(more) % u64::MAX);
+            jobs.extend(seeds.filter(|seed| !self.tried.contains(&key(index, *seed))).map(|seed| (index, text, seed)));
+        }
+        let (child, before) = (self.child, self.best.clone());
+        let mut found = None;
+        let work = |job: usize| attempt(child, &before, jobs[job].1, jobs[job].2);
+        pool::in_order(jobs.len(), self.at_once, &work, &mut |job, (costs, case)| {
+            let (index, _, seed) = jobs[job];
+            self.tried.insert(key(index, seed));
+            self.runs += costs.len();
+            self.spent_s += costs.iter().sum::<f64>();
+            if let Some(case) = case {
+                (self.best, found) = (case, Some(index));
+            }
+            found.is_none() && !self.is_out_of_time()
+        })?;
+        Ok(found)
+    }
+}
+
+/// Whether a run has the same first wrong step as a case.
+pub fn fails_like(line: &Line, case: &Case) -> bool {
+    line.symptoms.first().is_some_and(|symptom| symptom.key() == case.line.symptoms[0].key())
+}
+
+/// Runs a plan. Returns the CPU time of each run that this took, and the case if it fails like the one before.
+fn attempt(child: &ChildRun, before: &Case, text: &str, seed: u64) -> io::Result<(Vec<f64>, Option<Case>)> {
+    let Some(plan) = valid(text) else { return Ok((Vec::new(), None)) };
+    let child = ChildRun { text: Some(text.to_owned()), seed, ..child.clone() };
+    let outcome = child.run()?;
+    let mut costs = vec![outcome.cpu_s()];
+    let mut line = outcome.line.filter(|line| fails_like(line, before));
+    let is_guarded = plan.cluster == before.plan.cluster && plan.faults.iter().all(|fault| fault.within_budget);
+    if line.is_some() && child.plant.is_some() && !is_guarded {
+        let control = ChildRun { plant: None, ..child }.run()?;
+        costs.push(control.cpu_s());
+        line = line.filter(|_| control.code == 0);
+    }
+    Ok((costs, line.map(|line| Case { plan, line })))
+}

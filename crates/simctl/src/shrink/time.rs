@@ -1,0 +1,85 @@
+//! Plans that take less simulated time.
+
+use std::ops::Range;
+
+use harness::scenario::{At, Scenario, Timers};
+
+use super::case::{Case, SECOND, due, length};
+
+/// Times are cut in multiples of this.
+const STEP: u64 = SECOND / 10;
+
+/// Takes a time out of a plan. What came after it comes earlier, and what lasted through it is shorter.
+fn without(case: &Case, gap: Range<u64>) -> Scenario {
+    let moved = |at: u64| at - (at.clamp(gap.start, gap.end) - gap.start);
+    case.with(|plan| {
+        for fault in &mut plan.faults {
+            let at = due(&case.plan, fault);
+            let start = case.struck(fault).map_or(at, |struck| case.in_plan(struck.at_ns));
+            fault.at.value = At::Absolute(moved(at));
+            for time in [&mut fault.lasts, &mut fault.restart_after].into_iter().flatten() {
+                *time = (moved(start + *time) - moved(start)).max(STEP.min(*time));
+            }
+        }
+        let mut end = 0;
+        for phase in &mut plan.phases {
+            end += phase.length;
+            phase.length = moved(end) - moved(end - phase.length);
+            phase.measure = true;
+        }
+        plan.phases.retain(|phase| phase.length > 0);
+        // A phase that changes nothing becomes a part of the one before it.
+        plan.phases.dedup_by(|next, phase| {
+            let is_plain = next.pause.is_empty() && next.resume.is_empty() && !next.until_no_lag && !phase.until_no_lag;
+            if is_plain {
+                (phase.length, phase.name.value) = (phase.length + next.length, next.name.value.clone());
+            }
+            is_plain
+        });
+        if let [only] = &mut plan.phases[..] {
+            "steady".clone_into(&mut only.name.value);
+        }
+        let end = length(plan);
+        plan.faults.retain(|fault| matches!(fault.at.value, At::Absolute(at) if at < end));
+    })
+}
+
+/// The run ends soon after the first wrong step or the last fault, and in one step.
+pub fn earlier_end(case: &Case) -> Vec<Scenario> {
+    let end = length(&case.plan);
+    let last = case.line.struck.last().map_or(0, |struck| case.in_plan(struck.at_ns));
+    let ends = match case.wrong_at().filter(|at| *at < end) {
+        Some(at) => vec![at + SECOND / 2],
+        None => vec![last + SECOND, last + 4 * SECOND, last.midpoint(end)],
+    };
+    let ends = ends.into_iter().map(|at| at.next_multiple_of(STEP)).filter(|at| at + SECOND / 2 <= end);
+    let shorter: Vec<Scenario> = ends.map(|at| without(case, at..end)).collect();
+    let in_one_step = |plan: &Scenario| Scenario { core_first: false, ..plan.clone() };
+    shorter.iter().chain([&case.plan]).map(in_one_step).chain(shorter.clone()).collect()
+}
+
+/// Less time passes before the first fault, between two faults, or after the last one. Long times come first.
+pub fn closer(case: &Case) -> Vec<Scenario> {
+    let end = length(&case.plan);
+    let mut times = vec![0];
+    times.extend(case.line.struck.iter().map(|struck| case.in_plan(struck.at_ns).min(end)));
+    times.push(end);
+    let mut gaps = Vec::new();
+    for pair in times.windows(2) {
+        let room = pair[1].saturating_sub(pair[0]);
+        let cuts = [room.saturating_sub(SECOND), room / 2, room / 4].map(|cut| cut / STEP * STEP);
+        let until = pair[1] / STEP * STEP;
+        gaps.extend(cuts.into_iter().filter(|cut| *cut >= SECOND / 2).map(|cut| until - cut..until));
+    }
+    gaps.sort_by_key(|gap| std::cmp::Reverse(gap.end - gap.start));
+    gaps.into_iter().map(|gap| without(case, gap)).collect()
+}
+
+/// Shorter time-outs, from which the time for the recovery at the end follows.
+pub fn faster(case: &Case) -> Vec<Scenario> {
+    let is_time_out = |name: &str| name.ends_with("timeout.ms") || name == "replica.lag.time.max.ms";
+    vec![case.with(|plan| {
+        plan.cluster.timers = Timers::Fast;
+        plan.cluster.config.retain(|name, _| !is_time_out(name));
+    })]
+}

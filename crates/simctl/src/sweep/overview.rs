@@ -1,0 +1,209 @@
+//! What a sweep found over all its scenarios: lines for the terminal, and `report.json`, which its page shows.
+//!
+//! Nothing here depends on the machine, on the order in which runs ended, or on shards.
+
+use std::path::Path;
+
+use harness::report::{count, shell_word, words_of, wrap};
+use serde_json::{Value, json};
+
+use super::canary::Canary;
+use super::figures::Figure;
+use super::groups::{Group, Member, distinct, group};
+use super::part::Part;
+use super::table::fault_words;
+use super::verdict::SweepVerdict;
+use crate::line::Line;
+use crate::shrink::Shrunk;
+
+/// The most groups in a terminal, so that they fit on a screen.
+const SHOWN: usize = 12;
+
+pub struct Overview<'a> {
+    parts: &'a [Part],
+    pub groups: Vec<Group<'a>>,
+    /// For each group its shrunk scenario, if there is one.
+    pub shrunk: Vec<Option<Shrunk>>,
+}
+
+impl<'a> Overview<'a> {
+    /// `parts` are sorted, and there is at least one.
+    pub fn of(parts: &'a [Part]) -> Self {
+        let groups = group(parts);
+        Self { parts, shrunk: vec![None; groups.len()], groups }
+    }
+
+    /// The canary; a silent one if some shard had that.
+    pub fn canary(&self) -> Option<&Canary> {
+        self.parts.iter().filter_map(|part| part.head.canary.as_ref()).max_by_key(|canary| canary.is_silent())
+    }
+
+    /// The commands that repeat the sweep.
+    pub fn commands(&self) -> Vec<String> {
+        distinct(self.parts.iter().map(|part| part.head.order.command()))
+    }
+
+    /// How rare a bug must be to have stayed unseen.
+    fn rarity(&self) -> String {
+        let passed = |part: &Part| part.records.iter().filter(|record| record.verdict == SweepVerdict::Pass).count();
+        let clean = self.parts.iter().map(passed).min().unwrap_or(0);
+        let each = if self.parts.len() > 1 { " of each scenario" } else { "" };
+        if clean < 5 || self.canary().is_some_and(Canary::is_silent) {
+            return format!("too few clean seeds{each} to rule out any bug");
+        }
+        let one_in = count((1.0 / (1.0 - 0.05_f64.powf(1.0 / clean as f64))) as u64);
+        let clean = count(clean as u64);
+        format!("after {clean} clean seeds{each}, an unseen bug shows in less than 1 of {one_in} (95 % confidence)")
+    }
+
+    /// The groups and the canary. `out` is the folder for reports.
+    pub fn lines(&self, out: &Path, all: bool) -> Vec<String> {
+        let mut lines = Vec::new();
+        let mut put = |head: &str, text: &str| lines.extend(wrap(head, &words_of(text), " ", 100));
+        if !self.groups.is_empty() {
+            put("  failed   ", &format!("grouped by their first wrong step ({})", self.groups.len()));
+        }
+        let shown = if all { usize::MAX } else { SHOWN };
+        for (index, (group, shrunk)) in self.groups.iter().zip(&self.shrunk).enumerate().take(shown) {
+            let head = format!("  {:>3} {:>4}x  ", format!("#{}", index + 1), group.members.len());
+            let indent = " ".repeat(head.len());
+            put(&head, &format!("{} — {}", group.cause.check, group.cause.claim));
+            let (simplest, common) = (group.simplest(), group.common_faults());
+            if !group.is_judged() {
+                put(&indent, &simplest.record.command);
+                continue;
+            }
+            let faults = simplest.faults().count();
+            let mut text = format!(
+                "{}, after {faults} fault{}",
+                out.join(simplest.folder()).display(),
+                if faults == 1 { "" } else { "s" }
+            );
+            if group.members.len() > 1 && !common.is_empty() {
+                text.push_str(&format!("; all had {}", common.join(", ")));
+            }
+            put(&indent, &text);
+            if let Some(shrunk) = shrunk {
+                put(&indent, &format!("{}, shrunk: {}", out.join(&shrunk.folder).display(), shrunk.size));
+            }
+        }
+        if self.groups.len() > shown {
+            put("           ", &format!("and {} more groups (-v, or the page)", self.groups.len() - shown));
+        }
+        if let Some(canary) = self.canary() {
+            put("  canary   ", &canary.sentence());
+            put("           ", &self.rarity());
+        }
+        lines
+    }
+
+    /// The command with which to go on, if something failed.
+    pub fn next(&self, out: &Path) -> Option<String> {
+        let (group, shrunk) = self.groups.iter().zip(&self.shrunk).find(|(group, _)| group.is_judged())?;
+        let (command, folder) =
+            shrunk.as_ref().map_or(("shrink", group.simplest().folder()), |it| ("explain", it.folder.clone()));
+        Some(format!("simctl {command} {}", shell_word(&out.join(folder).display().to_string())))
+    }
+
+    /// The content of `report.json`. `root` leads from its folder to the folder for reports.
+    pub fn json(&self, verdict: &str, root: &str) -> Value {
+        let groups = self.groups.iter().zip(&self.shrunk).map(|(group, shrunk)| group_json(group, shrunk.as_ref()));
+        json!({
+            "schema_version": 1,
+            "verdict": verdict,
+            "build": self.parts[0].head.build,
+            "commands": self.commands(),
+            "root": root,
+            "canary": self.canary().map(Canary::sentence),
+            "rarity": self.rarity(),
+            "groups": groups.collect::<Value>(),
+            "scenarios": self.parts.iter().map(scenario_json).collect::<Value>(),
+            "coverage": coverage(self.parts),
+        })
+    }
+}
+
+fn group_json(group: &Group<'_>, shrunk: Option<&Shrunk>) -> Value {
+    let run = |member: Member<'_>| {
+        let folder = member.record.line.as_ref().filter(|line| !line.why.is_empty()).map(|_| member.folder());
+        let (scenario, faults) = (&member.part.head.scenario, member.faults().count());
+        json!({ "scenario": scenario, "seed": member.record.seed, "faults": faults, "folder": folder })
+    };
+    let simplest = group.simplest();
+    json!({
+        "id": group.id,
+        "verdict": simplest.record.verdict,
+        "check": group.cause.check,
+        "site": group.cause.site,
+        "claim": group.cause.claim,
+        "count": group.members.len(),
+        "common_faults": group.common_faults(),
+        "later_checks": group.later_checks(),
+        "simplest": run(simplest),
+        "command": simplest.record.command,
+        "diagnosis": simplest.record.line.as_ref().map(|line| &line.diagnosis),
+        "shrunk": shrunk,
+        "runs": group.members.iter().copied().map(run).collect::<Value>(),
+    })
+}
+
+fn scenario_json(part: &Part) -> Value {
+    let figure = |of: fn(&Line) -> Option<f64>, less_is_worse: bool| {
+        let mut figure = Figure::default();
+        part.records.iter().for_each(|record| figure.add(record.line.as_ref().and_then(of), record.seed));
+        figure.spread(less_is_worse).map(|it| {
+            json!({ "median": it.median, "p99": it.p99, "worst": it.worst, "seed": it.seed, "percentiles": figure.percentiles() })
+        })
+    };
+    let runs =
+        |verdict: &SweepVerdict| (verdict.name(), part.records.iter().filter(|it| it.verdict == *verdict).count());
+    // Each cell has its first and its last seed, its runs, and those of them that did not pass.
+    let cells = part.records.chunks(part.records.len().div_ceil(400).max(1)).map(|cell| {
+        let failed = cell.iter().filter(|record| record.verdict != SweepVerdict::Pass).count();
+        json!([cell[0].seed, cell[cell.len() - 1].seed, cell.len(), failed])
+    });
+    json!({
+        "name": part.head.scenario,
+        "options": part.head.order.options().trim(),
+        "timers": part.head.timers,
+        "planned": part.planned(),
+        "runs": part.records.len(),
+        "run_twice": part.records.iter().filter(|record| record.compared).count(),
+        "totals": SweepVerdict::ALL.iter().map(runs).collect::<Value>(),
+        "strip": cells.collect::<Value>(),
+        "throughput_per_s": figure(|line| line.throughput, true),
+        "p99_ns": figure(|line| Some(line.latency_us?[1] as f64 * 1e3), false),
+        "unavailable_ns": figure(|line| Some(line.unavailable_ns? as f64), false),
+    })
+}
+
+/// The faults, pairs of faults and branches that the runs had, and how the number of branches grew with the runs.
+fn coverage(parts: &[Part]) -> Value {
+    let words: Vec<&str> = fault_words().collect();
+    let mut pairs = vec![vec![0_u64; words.len()]; words.len()];
+    let mut branches: Vec<(u64, Option<(&str, u64)>)> = vec![(0, None); probe::PROBES.len()];
+    let (mut runs, mut reached, mut discovery) = (0_u64, 0_u64, Vec::new());
+    // The runs count in the order in which a sweep starts them.
+    for index in 0..parts.iter().map(|part| part.records.len()).max().unwrap_or(0) {
+        for (part, line) in parts.iter().filter_map(|part| Some((part, part.records.get(index)?.line.as_ref()?))) {
+            let had: Vec<usize> =
+                (0..words.len()).filter(|it| line.faults.get(words[*it]).is_some_and(|hits| *hits > 0)).collect();
+            had.iter().for_each(|one| had.iter().for_each(|two| pairs[*one][*two] += 1));
+            let before = reached;
+            for branch in &line.reached {
+                let (times, first) = &mut branches[*branch];
+                reached += u64::from(*times == 0);
+                *times += 1;
+                first.get_or_insert((&part.head.scenario, line.seed));
+            }
+            runs += 1;
+            discovery.extend((reached > before).then_some((runs, reached)));
+        }
+    }
+    discovery.push((runs, reached));
+    let branches = probe::PROBES.iter().zip(branches);
+    let branches = branches.map(
+        |(probe, (runs, first))| json!({ "name": probe.name, "about": probe.about, "runs": runs, "first": first }),
+    );
+    json!({ "faults": words, "fault_pairs": pairs, "branches": branches.collect::<Value>(), "discovery": discovery })
+}

@@ -1,0 +1,96 @@
+//! Runs one seed of a sweep, and what is kept of it.
+
+use std::io;
+
+use harness::report::duration;
+use serde::{Deserialize, Serialize};
+
+use super::verdict::SweepVerdict;
+use crate::child::ChildRun;
+use crate::divergence::{self, Divergence};
+use crate::line::Line;
+
+/// What is kept of a run. Every report of a sweep is made of these.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct Record {
+    pub seed: u64,
+    pub verdict: SweepVerdict,
+    /// Why the run did not pass, in one line.
+    pub why: String,
+    /// The command that repeats the run.
+    pub command: String,
+    /// Whether there were two runs, to compare their traces.
+    pub compared: bool,
+    /// `None` if the sweep leaves out what runs cost.
+    pub wall_ms: Option<u64>,
+    /// `None` if the run printed no result.
+    pub line: Option<Line>,
+}
+
+impl Record {
+    /// The broken check or the missed objective.
+    pub fn signature(&self) -> &str {
+        match (self.verdict, &self.line) {
+            (SweepVerdict::Hung | SweepVerdict::Nondeterministic, _) => self.verdict.name(),
+            (_, Some(line)) => &line.signature,
+            (_, None) => "no result",
+        }
+    }
+
+    /// Leaves out what differs between two runs of a seed.
+    pub fn forget_cost(&mut self) {
+        self.wall_ms = None;
+        self.line.iter_mut().for_each(|line| (line.cpu_s, line.peak_bytes) = (0.0, 0));
+    }
+}
+
+/// A run that has ended.
+pub struct Done {
+    pub record: Record,
+    /// How the second run differed, if it did.
+    pub divergence: Option<Divergence>,
+    /// Why its folder could not be written, if that failed.
+    pub unwritten: Option<String>,
+}
+
+/// Runs a seed once or twice. `None` if the user ended it.
+pub fn run(child: &ChildRun, twice: bool) -> io::Result<Option<Done>> {
+    // An empty window reports all checkpoints and no events.
+    let outcome = ChildRun { window: twice.then_some(0..0), ..child.clone() }.run()?;
+    if outcome.dropped {
+        return Ok(None);
+    }
+    let first = outcome.line.as_ref().filter(|_| twice);
+    let divergence = first.map(|line| compare(child, line)).transpose()?.flatten();
+    let (why, command) = match (&outcome.line, &divergence) {
+        _ if outcome.hung => {
+            (format!("no end after {}: killed", duration((outcome.wall_s * 1e9) as u64)), child.command())
+        }
+        (_, Some(divergence)) => (divergence.short(), format!("{} --twice", child.command())),
+        (Some(line), None) => (line.why.clone(), line.command.clone()),
+        (None, None) => (outcome.last_words.clone(), child.command()),
+    };
+    let unwritten = outcome.last_words.strip_prefix("error: ").filter(|_| outcome.line.is_some()).map(str::to_owned);
+    let record = Record {
+        seed: child.seed,
+        verdict: if divergence.is_some() { SweepVerdict::Nondeterministic } else { SweepVerdict::of(&outcome) },
+        why,
+        command,
+        compared: first.is_some(),
+        wall_ms: Some((outcome.wall_s * 1e3).round() as u64),
+        line: outcome.line.map(|line| Line { checkpoints: Vec::new(), ..line }),
+    };
+    Ok(Some(Done { record, divergence, unwritten }))
+}
+
+/// Runs a seed again. Returns the first difference, if there is one.
+fn compare(child: &ChildRun, line: &Line) -> io::Result<Option<Divergence>> {
+    let other = child.again().telling(0..0).run()?;
+    Ok(match &other.line {
+        _ if other.dropped || other.hung => None,
+        Some(other) if other.trace != line.trace => Some(divergence::find(child, line, other)?),
+        Some(_) => None,
+        // If only one of two runs ends, they differ.
+        None => Some(Divergence::Ended { last_words: other.last_words }),
+    })
+}
