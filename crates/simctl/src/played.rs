@@ -43,9 +43,14 @@ impl Played {
         events.max(messages).unwrap_or(0)
     }
 
+    /// Whether the evidence has all traffic of this time.
+    pub fn has(&self, time: &Range<u64>) -> bool {
+        self.complete_from() <= time.start && time.end <= self.detail.until_ns
+    }
+
     /// Gets the traffic of this time, up to `most` events. If the run has not kept it, it is run once more.
     pub fn look_at(&mut self, time: Range<u64>, most: usize) {
-        if self.complete_from() <= time.start && time.end <= self.detail.until_ns {
+        if self.has(&time) {
             return;
         }
         let detail = Detail { most, until_ns: time.end };

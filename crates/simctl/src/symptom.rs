@@ -7,6 +7,8 @@ use serde::{Deserialize, Serialize};
 pub const CRASH: &str = "crash";
 /// The name that stands for a check if an objective was missed.
 pub const OBJECTIVE: &str = "objective";
+/// The check that finds a lost record.
+pub const LOSS: &str = "acked-durable";
 /// The check that finds a cluster which is stuck.
 pub const PROGRESS: &str = "progress";
 
@@ -68,8 +70,9 @@ pub fn symptoms(result: &RunResult) -> Vec<Symptom> {
             list.push(Symptom::of_violation(&check.slug, violation));
         }
     }
-    // Any breach may leave a cluster that makes no progress.
-    list.sort_by_key(|symptom| (symptom.check == PROGRESS, symptom.at_ns.unwrap_or(u64::MAX)));
+    // Any breach may leave a cluster that makes no progress. A wrong truncation loses a record only in some runs,
+    // so another check that names the same step says more about the cause.
+    list.sort_by_key(|symptom| (symptom.check == PROGRESS, symptom.at_ns.unwrap_or(u64::MAX), symptom.check == LOSS));
     list.extend(result.slo.iter().filter(|row| row.verdict == SloVerdict::Missed).map(|row| Symptom {
         check: OBJECTIVE.to_owned(),
         site: row.expr.clone(),

@@ -35,9 +35,9 @@ impl Diagnosis {
             let (host, text) = ("client".to_owned(), first.claim.clone());
             root.story.push(StoryRow { at_ns, host, text, first_wrong: true, id: 0, by_check: true });
         }
-        if first.check != check {
+        if first.check != check && root.first_wrong != failure.first_wrong {
             let when = first.at_ns.map_or(String::new(), |at| format!(" at {}", story_time(at)));
-            failure.evidence.push(("earlier".to_owned(), format!("{} broke{when}: {}", first.check, first.claim)));
+            failure.evidence.push(("cause".to_owned(), format!("{} broke{when}: {}", first.check, first.claim)));
             failure
                 .evidence
                 .extend(root.evidence.iter().map(|(label, text)| (String::new(), format!("{label}: {text}"))));

@@ -5,10 +5,10 @@
 use harness::event::{Stamped, describe, is_milestone, partition_of};
 use harness::hosts::{node_id, partition_of_file};
 use harness::measure::FaultSpan;
-use harness::report::{StoryRow, ViolationRow, duration};
+use harness::report::{CoreRow, StoryRow, ViolationRow, duration};
 use protocol::TopicPartition;
 use runtime::Observation;
-use runtime::observation::{ProcessEnd, QuorumRole};
+use runtime::observation::{ProcessEnd, QuorumRole, ReplicaRole};
 
 use super::acknowledgement;
 use crate::played::Played;
@@ -16,7 +16,7 @@ use crate::played::Played;
 /// The fewest lines of a story, if so much has happened.
 const FEWEST: usize = 5;
 const MOST: usize = 8;
-/// For so many ns a message that was struck may explain a step.
+/// For so many ns a message that was struck, or a fault that has ended, may explain a step.
 const RECENT: u64 = 10_000_000_000;
 
 /// The story of `root`, the earliest failure, which `check` found at `at_ns`. `shown` is the failure that heads the
@@ -57,6 +57,9 @@ pub fn tell(
         story.add(StoryRow { text, ..row(ack) });
     }
     story.mishaps();
+    if let Some(core) = result.core.as_ref().filter(|core| !core.rest.is_empty()) {
+        story.freeze(core, result.windows.last().map_or(0, |last| last.end_ns));
+    }
     story.fault();
     if id.starts_with("C-RAFT") || id == "C-META" {
         story.quorum();
@@ -65,6 +68,9 @@ pub fn tell(
             story.group();
         }
         story.replicas();
+    }
+    if let Some(step) = event(root.first_wrong) {
+        story.after_truncation(step, &events[past.len()..]);
     }
     story.fault();
     story.fault();
@@ -99,6 +105,10 @@ fn partition(failure: &ViolationRow, past: &[&Stamped], hosts: &[&str], at_ns: u
 fn row(event: &Stamped) -> StoryRow {
     let (host, text) = (event.host.to_string(), describe(&event.what));
     StoryRow { at_ns: event.at_ns, host, text, first_wrong: false, id: event.id, by_check: false }
+}
+
+fn of_world(at_ns: u64, text: String) -> StoryRow {
+    StoryRow { at_ns, host: "world".to_owned(), text, first_wrong: false, id: 0, by_check: false }
 }
 
 struct Story<'a> {
@@ -186,11 +196,13 @@ impl<'a> Story<'a> {
 
     /// The fault that is nearest to the wrong step. Those of other hosts count as further away.
     fn fault(&mut self) {
+        let is_near =
+            |index: &usize| self.lines.len() < FEWEST || self.at_ns.saturating_sub(self.faults[*index].end_ns) < RECENT;
         let distance = |span: &FaultSpan| {
             let age = self.at_ns - span.start_ns + 2 * self.at_ns.saturating_sub(span.end_ns);
             if span.hosts.iter().any(|host| self.is_involved(host)) { age } else { 3 * age }
         };
-        if let Some(index) = (0..self.faults.len()).min_by_key(|index| distance(self.faults[*index])) {
+        if let Some(index) = (0..self.faults.len()).filter(is_near).min_by_key(|index| distance(self.faults[*index])) {
             self.add_fault(index);
         }
     }
@@ -199,14 +211,31 @@ impl<'a> Story<'a> {
         let FaultSpan { what, start_ns, end_ns, .. } = self.faults.remove(index);
         let has_ended = (start_ns + 1..=self.at_ns).contains(end_ns);
         let text = if has_ended { format!("{what}, for {}", duration(end_ns - start_ns)) } else { what.clone() };
-        self.add(StoryRow {
-            at_ns: *start_ns,
-            host: "world".to_owned(),
-            text,
-            first_wrong: false,
-            id: 0,
-            by_check: false,
+        self.add(of_world(*start_ns, text));
+    }
+
+    /// The hosts that were frozen at `since_ns`, so that the core had to recover without them.
+    fn freeze(&mut self, core: &CoreRow, since_ns: u64) {
+        let until_ns = core.healed_ns + core.took_ns.unwrap_or(core.bound.total_ns);
+        if (since_ns..=until_ns + RECENT / 5).contains(&self.at_ns) {
+            let rest: Vec<String> = core.rest.iter().map(|(host, how)| format!("{host}: {how}")).collect();
+            self.add(of_world(since_ns, format!("only {} are healed ({})", core.hosts.join(", "), rest.join(", "))));
+        }
+    }
+
+    /// If a replica cut its log and was elected before it had copied the records again: that, and the end of a process
+    /// in between.
+    fn after_truncation(&mut self, step: &Stamped, later: &[&Stamped]) {
+        let Observation::Truncated { partition: cut, from, .. } = &step.what else { return };
+        let leads = later.iter().position(|event| match &event.what {
+            Observation::ReplicaRole { partition, role: ReplicaRole::Leader, log_end_offset, .. } => {
+                partition == cut && event.host == step.host && log_end_offset < from
+            }
+            _ => false,
         });
+        let Some(leads) = leads else { return };
+        let end = later[..leads].iter().rfind(|event| matches!(event.what, Observation::ProcessEnded { .. }));
+        [&later[leads]].into_iter().chain(end).for_each(|event| self.add(row(event)));
     }
 
     fn quorum(&mut self) {
@@ -262,12 +291,23 @@ impl<'a> Story<'a> {
         });
     }
 
-    /// Adds the last milestones to a story that is too short.
+    /// Makes a story longer that is too short: with the last steps of its partition or its hosts, and then with any
+    /// milestones.
     fn fill(&mut self) {
-        for event in self.past.iter().rev() {
-            let is_told = matches!(event.what, Observation::FaultBegan { .. } | Observation::ProcessEnded { .. });
-            if self.lines.len() < FEWEST && !is_told && is_milestone(&event.what) && self.is_of_partition(event) {
-                self.add(row(event));
+        let is_own = |event: &&&Stamped| match &self.partition {
+            Some(own) => partition_of(&event.what) == Some(own),
+            None => self.hosts.contains(&&*event.host),
+        };
+        let own = self.past.iter().rev().filter(is_own);
+        let events = own.chain(self.past.iter().rev().filter(|event| is_milestone(&event.what)));
+        // Other lines say the same as these.
+        use Observation::{FaultBegan, LogFlushed, ProcessEnded, Truncating};
+        let events = events.filter(|it| {
+            !matches!(it.what, FaultBegan { .. } | LogFlushed { .. } | ProcessEnded { .. } | Truncating { .. })
+        });
+        for line in events.take(2 * FEWEST).map(|event| row(event)).collect::<Vec<_>>() {
+            if self.lines.len() < FEWEST {
+                self.add(line);
             }
         }
     }

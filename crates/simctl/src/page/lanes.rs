@@ -6,9 +6,9 @@ use harness::event::{Stamped, describe, nodes};
 use harness::history::Transaction;
 use harness::hosts::{is_broker, node_name};
 use harness::report::ViolationRow;
-use protocol::Offset;
+use protocol::{Offset, TopicPartition};
 use runtime::Observation;
-use runtime::observation::ProcessEnd;
+use runtime::observation::{ProcessEnd, ReplicaRole};
 use serde::Serialize;
 
 use crate::played::Played;
@@ -16,7 +16,7 @@ use crate::played::Played;
 /// The most states and marks of all lanes together.
 const ITEMS: usize = 8_000;
 /// The most points of a high watermark.
-const POINTS: usize = 400;
+const POINTS: usize = 1_000;
 
 /// The kinds of lanes, in their order on the page.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize)]
@@ -69,12 +69,7 @@ pub fn lanes(played: &Played, failure: Option<&ViolationRow>) -> (Vec<Lane>, usi
     played.evidence.milestones.iter().for_each(|event| lanes.observe(event));
     let history = &played.evidence.history;
     history.transactions.iter().for_each(|transaction| lanes.transaction(transaction));
-    let mut curves = vec![Vec::new(); history.partitions.len()];
-    history.latest.iter().for_each(|it| curves[it.partition as usize].push((it.at_ns, it.offset.0)));
-    for (partition, curve) in history.partitions.iter().zip(curves).filter(|(_, curve)| !curve.is_empty()) {
-        let points = curve.iter().step_by(curve.len().div_ceil(POINTS)).chain(curve.last());
-        lanes.lane(Section::Partitions, &partition.to_string(), "high watermark").curve.extend(points);
-    }
+    lanes.high_watermarks(played);
     let failed = failure.and_then(|failure| failure.partition.as_ref());
     let (all, mut list) = (lanes.list.len(), lanes.list);
     list.sort_by_cached_key(|lane| {
@@ -131,6 +126,26 @@ impl Lanes {
             self.list.push(Lane { section, name, aspect, states: Vec::new(), marks: Vec::new(), curve: Vec::new() });
         }
         &mut self.list[index]
+    }
+
+    /// The high watermarks of the leaders. In a run that has not kept all its events, those that a client was told.
+    fn high_watermarks(&mut self, played: &Played) {
+        let mut add = |partition: &TopicPartition, at_ns: u64, offset: Offset| {
+            self.lane(Section::Partitions, &partition.to_string(), "high watermark").curve.push((at_ns, offset.0));
+        };
+        let history = &played.evidence.history;
+        if played.has(&(0..u64::MAX)) {
+            for event in &played.evidence.traffic {
+                if let Observation::HighWatermark { partition, role: ReplicaRole::Leader, to, .. } = &event.what {
+                    add(partition, event.at_ns, *to);
+                }
+            }
+        } else {
+            history.latest.iter().for_each(|it| add(&history.partitions[it.partition as usize], it.at_ns, it.offset));
+        }
+        for curve in self.list.iter_mut().map(|lane| &mut lane.curve).filter(|curve| curve.len() > POINTS) {
+            *curve = curve.iter().step_by(curve.len().div_ceil(POINTS)).chain(curve.last()).copied().collect();
+        }
     }
 
     /// A transaction as its producer knows it. One without a commit is shown until the next one begins.
@@ -201,7 +216,7 @@ fn of_host(lane: &mut Lane, event: &Stamped) {
     let (tone, text) = match &event.what {
         Observation::ProcessStarted if is_broker(&event.host) => ("idle", "started"),
         Observation::ProcessStarted => ("good", "up"),
-        Observation::BrokerRunning { .. } => ("good", "unfenced"),
+        Observation::BrokerRunning { .. } => ("good", "running"),
         Observation::BrokerFenced { .. } => ("warn", "fenced"),
         Observation::ProcessEnded { how: ProcessEnd::Exited, .. } => ("bad", "stopped"),
         Observation::ProcessEnded { how: ProcessEnd::Killed, .. } => ("bad", "killed"),

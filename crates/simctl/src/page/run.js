@@ -34,7 +34,7 @@ function numbers(result) {
       ["late records", "Records that took longer than any in the 5 s before the fault", (row) => count(row.delayed)],
     ]),
     table("Outages", result.outages, 1, [
-      ["cause", "What was wrong with the cluster meanwhile", (row) => row.causes.join(" · ")],
+      ["cause", "What was wrong with the cluster meanwhile", (row) => html("div", {}, Array.from(row.causes, (cause) => html("div", {}, cause)))],
       ["from", "The last acknowledgement before it", (row) => instant(row.from_ns)],
       ["to", "The first acknowledgement after it", (row) => instant(row.to_ns)],
       ["partitions", "Those that acknowledged nothing for more than 500 ms, of all that were written to", (row) => `${row.partitions} of ${row.of}`],

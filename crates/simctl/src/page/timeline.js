@@ -1,12 +1,12 @@
 // Draws a run over time: charts and lanes on one axis, and the messages around a failure.
 
 /** @typedef {[key: string, name: string, colour: string]} Curve */
-/** @typedef {{ from: number, to: number, tone: string, text: string }} Span */
+/** @typedef {{ from: number, to: number, tone: string, text: string, hosts?: string[] }} Span */
 
 /** @type {(text: string, pixels: number) => string} */
 const fitted = (text, pixels) => {
-  const room = Math.floor(pixels / 6.3);
-  return text.length <= room ? text : room < 2 ? "" : room < 5 ? text.slice(0, 2) : `${text.slice(0, room - 1)}…`;
+  const [room, word] = [Math.floor(pixels / 6.7), text.split(/[ ,]/)[0]];
+  return text.length <= room ? text : room < 5 ? (word.length <= room ? word : "") : `${text.slice(0, room - 1)}…`;
 };
 
 /** The colour of a tone; a host has one of its own. @type {(tone: string) => string} */
@@ -107,6 +107,8 @@ class Drawing {
       if (values.some(Boolean)) this.body.append(stroke(steps.join(""), colour, { "stroke-width": 1.4 }));
       this.names.append(box(0, top + 23 + 17 * index, 14, 3, colour, 1), label(20, top + 28 + 17 * index, name));
     });
+    const peak = Math.max(...curves.flatMap(([key]) => series[key]));
+    if (share(peak) > 1.06) this.names.append(label(0, top + 102, `peak ${show(peak)}, cut off`, { class: "dim" }));
     this.advance(height + 22, (ns) => curves.map(([key, name]) => {
       const value = series[key][Math.floor(ns / series.step_ns)] ?? null;
       return `${name}: ${value === null ? "-" : show(value)}`;
@@ -135,17 +137,17 @@ class Drawing {
 
   /** Offsets over time, scaled to those in the window. @param {[number, number][]} points */
   offsets(points) {
-    const seen = points.filter(([ns], at) => ns <= this.to && (points[at + 1]?.[0] ?? ns) >= this.from);
+    const seen = points.filter(([ns], at) => ns <= this.to && (points[at + 1]?.[0] ?? Infinity) >= this.from);
     const [low, high] = [Math.min, Math.max].map((of) => of(...seen.map(([, offset]) => offset)));
     const steps = seen.map(([ns, offset], at) => `${at ? "H" : "M"}${this.x(ns)}${at ? "V" : " "}${this.y + 19 - (18 * (offset - low)) / (high - low || 1)}`);
     if (seen.length > 0) {
-      this.body.append(stroke(`${steps.join("")}H${this.x(points[points.length - 1][0])}`, "c0"), label(this.width - 3, this.y + 17, count(high), END));
+      this.body.append(stroke(`${steps.join("")}H${this.width}`, "c0"), label(this.width - 3, this.y + 17, count(high), END));
     }
-    this.advance(21, (ns) => seen.filter(([at]) => at <= ns).slice(-1).map(([at, offset]) => `high watermark ${count(offset)}, as a client was told at ${instant(at)}`));
+    this.advance(21, (ns) => seen.filter(([at]) => at <= ns).slice(-1).map(([at, offset]) => `high watermark ${count(offset)} at ${instant(at)}`));
   }
 
-  /** @param {Row[]} lanes */
-  lanes(lanes) {
+  /** @param {Row[]} lanes @param {Span[]} faults */
+  lanes(lanes, faults) {
     lanes.forEach((lane, index) => {
       const before = lanes[index - 1];
       if (lane.section !== before?.section) {
@@ -159,6 +161,8 @@ class Drawing {
       this.names.append(label(this.left - 8, this.y + 12, lane.aspect, END));
       /** @type {Row[]} */
       const states = lane.states;
+      const hit = lane.section === "hosts" ? faults.filter((span) => span.hosts?.includes(lane.name)) : [];
+      this.body.append(...this.placed(hit).map(([, x, width]) => box(x, this.y + 14, width, 2, "warn", 1)));
       if (lane.curve.length > 0) this.offsets(lane.curve);
       else this.band(states.map(({ at_ns, tone, text }, at) => ({ from: at_ns, to: states[at + 1]?.at_ns ?? data.result.virtual_ns, tone, text })).filter((span) => span.tone), lane.marks);
     });
@@ -186,10 +190,11 @@ function timeline() {
   /** @type {Record<string, Row[]>} */
   const { windows, faults: faultRows, lanes } = { ...data.result, ...data.result.measured, ...data.timeline };
   const [end, failure] = [data.result.virtual_ns, data.failure?.failure];
-  const phases = windows.map((it) => ({ from: it.start_ns, to: it.end_ns, tone: it.measured ? "c1" : "idle", text: it.name }));
+  const phases = windows.map((it) => ({ from: it.start_ns, to: it.end_ns, tone: it.measured ? "b1" : "idle", text: it.name }));
   const loadsEnd = phases[phases.length - 1].to;
   phases.push({ from: loadsEnd, to: end, tone: "idle", text: "healing and final reading" });
-  const faults = faultRows.map((it) => ({ from: it.start_ns, to: it.end_ns, tone: it.hits > 0 ? "warn" : "idle", text: it.what }));
+  const faults = faultRows.map((it) => ({ from: it.start_ns, to: it.end_ns, tone: it.hits > 0 ? "warn" : "idle", text: it.what, hosts: it.hosts }));
+  const effective = faults.filter((span) => span.tone === "warn");
   const partitions = [...new Set(lanes.filter((lane) => lane.section === "partitions").map((lane) => lane.name))];
   let hidden = partitions.slice(4);
   const [holder, tip] = [html("div"), html("div", { class: "tip", hidden: "" })];
@@ -203,8 +208,8 @@ function timeline() {
     drawing.names.append(label(drawing.left - 8, drawing.y + 12, "phases", END));
     drawing.band(phases);
     drawing.stacked(faults);
-    drawing.charts(faults.filter((span) => span.tone === "warn"));
-    drawing.lanes(lanes.filter((lane) => !hidden.includes(lane.name)));
+    drawing.charts(effective);
+    drawing.lanes(lanes.filter((lane) => !hidden.includes(lane.name)), effective);
     const { width, left, x, y, ticks } = drawing;
     if (failure?.at_ns) drawing.body.append(stroke(`M${x(failure.at_ns)} 27V${y}`, "bad", { "stroke-width": 1.5, "stroke-dasharray": "5 3" }));
     const cursor = box(0, 0, 0, y, "text", 0.3);
@@ -229,7 +234,7 @@ function timeline() {
     failure?.at_ns && button("Failure", () => show(failure.at_ns - 2e9, failure.at_ns + 5e8)),
     button("Zoom out", () => show(2 * shownFrom - shownTo, 2 * shownTo - shownFrom)),
     hidden.length > 0 && more,
-    toned("Drag to zoom, point for values. ◆ is a truncation or an error of a disk.", "dim"));
+    toned("Drag to zoom, point for values. ◆ truncation or disk error. Underlined: a fault of this host. Grey fault: no effect.", "dim"));
   const leftOut = data.timeline.lanes_left_out;
   return [[tools, holder, tip, leftOut > 0 && note(`${plural(leftOut, "lane")} had no room; simctl replay prints their events.`)], show];
 }

@@ -137,7 +137,9 @@ fn text(case: &Case, subject: &Subject, child: &ChildRun) -> String {
     lines.dedup_by(|next, line| next.is_empty() && line.is_empty());
     let comments =
         [format!("Made by: simctl shrink {}", subject.scenario_words()), format!("Fails in: {}", child.command())];
-    comments.map(|text| format!("# {}\n", text.replace(char::is_control, " "))).concat() + &lines.join("\n") + "\n"
+    comments.map(|text| format!("# {}\n", text.replace(char::is_control, " "))).concat()
+        + &lines.join("\n").replace(", measure = true }", " }")
+        + "\n"
 }
 
 /// Runs the file twice, once without the planted bug, and with other seeds.

@@ -13,7 +13,7 @@ use crate::{folder, shipped};
 const SCENARIO: &str = "canary";
 const PLANT: &str = "last_replica_standing";
 /// The check that must find it. For that, faults, loads, the final reading and the checks must all work.
-const CHECK: &str = "acked-durable";
+const CHECK: &str = crate::symptom::LOSS;
 /// Nearly every seed finds it.
 const SEEDS: u64 = 5;
 

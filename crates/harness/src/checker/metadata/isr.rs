@@ -76,6 +76,8 @@ pub struct IsrSound {
     leaders: BTreeMap<(TopicPartition, LeaderEpoch), NodeId>,
     said: BTreeMap<NodeId, BTreeMap<TopicPartition, BrokerView>>,
     known: BTreeMap<TopicPartition, CommittedPartition>,
+    /// For the offset of each committed state, the event that reported it.
+    commits: Vec<(protocol::Offset, Stamped)>,
     joins: BTreeMap<TopicPartition, Vec<Join>>,
     applied: BTreeMap<TopicPartition, Vec<Applied>>,
     /// When the process of each node, and of each registration, began.
@@ -219,6 +221,9 @@ impl Checker for IsrSound {
     }
 
     fn observe(&mut self, event: &Stamped) {
+        if let Observation::PartitionCommitted { offset, .. } = event.what {
+            self.commits.push((offset, event.clone()));
+        }
         match &event.what {
             Observation::ReplicaRole { partition, role, leader_epoch, .. } => {
                 self.rises(event, partition, *leader_epoch, None);
@@ -330,7 +335,10 @@ impl IsrSound {
                             )
                             .with("but", why);
                         violation.partition = Some(TopicPartition::new(topic.name.as_str(), *number));
-                        violation
+                        match self.commits.iter().find(|(at, _)| at.0 == offset.0) {
+                            Some((_, event)) => violation.at(event),
+                            None => violation,
+                        }
                     });
                 }
             }

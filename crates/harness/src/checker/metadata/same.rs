@@ -31,6 +31,8 @@ pub struct SameMetadata {
     log: Committed,
     high_watermark: Offset0,
     claims: Vec<Claim>,
+    /// For the end of each snapshot, the event in which it became durable.
+    written: Vec<(Offset, Stamped)>,
 }
 
 impl SameMetadata {
@@ -65,6 +67,7 @@ impl Checker for SameMetadata {
                 self.high_watermark = self.high_watermark.max(Offset0(offset));
                 return;
             }
+            Observation::QuorumSnapshot { end, .. } => return self.written.push((end, event.clone())),
             Observation::ImageApplied { offset, digest } => (offset, digest, "image"),
             Observation::ControllerApplied { offset, digest } => (offset, digest, "controller's state"),
             _ => return,
@@ -122,9 +125,13 @@ impl Checker for SameMetadata {
                 tally.judged += 1;
                 if let Err(why) = holds(&snapshot, &state) {
                     tally.breach(|| {
-                        Violation::new("a snapshot does not hold what the log says")
+                        let violation = Violation::new("a snapshot does not hold what the log says")
                             .with("snapshot", format!("{} on {host}", snapshot.path))
-                            .with("but", why)
+                            .with("but", why);
+                        match self.written.iter().find(|(end, _)| *end == snapshot.end) {
+                            Some((_, event)) => violation.at(event),
+                            None => violation,
+                        }
                     });
                 }
             }

@@ -34,7 +34,10 @@ impl Lint<'_> {
                     self.problems.warning(code::NEVER_MET, span, title).label(why);
                 } else if *limit < OF_TIME_OUTS && !self.has_hardware() {
                     let title = format!("`{}` is asked of ideal hardware", slo.text.value);
-                    let why = format!("links take {}, disks and CPU next to nothing; real hardware is slower", show_duration(way));
+                    let why = format!(
+                        "links take {}, disks and CPU next to nothing; real hardware is slower",
+                        show_duration(way)
+                    );
                     self.problems.warning(code::IDEAL_HARDWARE, span, title).label(why).note(
                         "say what yours takes: [hardware] link = { latency = \"200us\" }, disk = { write = \"20us\", fsync = \"1ms\" }",
                     );
