@@ -315,7 +315,10 @@ public class Interop {
         String group = "java-group-classic";
         var first = new TopicPartition(group, 0);
         check(admin.listGroups().all().get(30, TimeUnit.SECONDS).stream().anyMatch(it -> it.groupId().equals(group)), "it is not listed");
-        admin.alterConsumerGroupOffsets(group, Map.of(first, new OffsetAndMetadata(1))).all().get(30, TimeUnit.SECONDS);
+        // The members may have committed nothing for a partition without records.
+        Map<TopicPartition, OffsetAndMetadata> all = new HashMap<>();
+        for (int partition = 0; partition < 6; partition++) all.put(new TopicPartition(group, partition), new OffsetAndMetadata(1));
+        admin.alterConsumerGroupOffsets(group, all).all().get(30, TimeUnit.SECONDS);
         admin.deleteConsumerGroupOffsets(group, Set.of(new TopicPartition(group, 1))).all().get(30, TimeUnit.SECONDS);
         var left = admin.listConsumerGroupOffsets(group).partitionsToOffsetAndMetadata().get(30, TimeUnit.SECONDS);
         check(left.get(first).offset() == 1 && left.size() == 5, left);

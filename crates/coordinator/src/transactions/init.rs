@@ -45,7 +45,8 @@ pub fn init(core: &mut Core, token: Token, request: InitProducerIdRequest) {
 /// What is wrong with a request, whatever is known of its transactional id.
 pub fn check(core: &Core, request: &InitProducerIdRequest) -> Result<(), ErrorCode> {
     let timeout = u64::try_from(request.transaction_timeout_ms).map(Duration::from_millis).unwrap_or_default();
-    if request.transactional_id.as_ref().is_none_or(|id| id.is_empty()) {
+    let is_half_known = (request.producer_id == NO_ID) != (request.producer_epoch == NO_EPOCH);
+    if is_half_known || request.transactional_id.as_ref().is_none_or(|id| id.is_empty()) {
         Err(ErrorCode::InvalidRequest)
     } else if request.enable2_pc {
         Err(ErrorCode::TransactionalIdAuthorizationFailed)
