@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use protocol::messages::ProduceResponse;
 use protocol::messages::produce_response::PartitionProduceResponse;
-use protocol::{ErrorCode, LeaderEpoch, NodeId, Offset, Timestamp};
+use protocol::{ErrorCode, LeaderEpoch, NodeId, Offset, Timestamp, Uuid};
 use transport::client::RpcError;
 
 use super::accumulator::with;
@@ -36,8 +36,11 @@ impl Sender {
                     .iter()
                     .map(|node| (NodeId(node.node_id), address(&node.host, node.port)))
                     .collect();
-                for sent in batches {
-                    let answer = answer(&response, &sent).cloned();
+// A request by name may have reached a newer topic of that name.
+let by_name = response.responses.iter().any(|topic| topic.topic_id.is_zero());
+for mut sent in batches {
+let answer = answer(&response, &sent).cloned();
+if by_name { sent.topic_id = Uuid::ZERO; }
                     self.judge(sent, answer.as_ref(), &endpoints);
                 }
             }

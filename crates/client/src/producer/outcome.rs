@@ -17,7 +17,7 @@ use crate::config::Acks;
 pub enum Outcome {
     /// It was acknowledged.
     Ok {
-        /// The id of the topic; zero if the cluster has none.
+        /// The id of the topic; zero if the request named the topic, as versions below 13 do.
         topic_id: Uuid,
         /// The partition.
         partition: i32,

@@ -329,6 +329,14 @@ impl Recorder {
         self.with(|state| state.gone[partition as usize])
     }
 
+    /// The same for the topic of a send. An answer without a topic id does not say then where the record is.
+    pub fn is_topic_gone(&self, send: u64) -> bool {
+        self.with(|state| {
+            let History { sends, partitions, .. } = &state.history;
+            partitions.iter().zip(&state.gone).any(|(it, gone)| *gone && *it == sends[send as usize].partition)
+        })
+    }
+
     /// The ends that a client was told, in order of time.
     pub fn latest(&self, answers: impl IntoIterator<Item = Latest>) {
         self.with(|state| {
