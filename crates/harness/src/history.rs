@@ -290,15 +290,15 @@ impl History {
         partitions.filter(|it| name_of(&it.topic) != &*it.topic).for_each(|it| *it = named(it));
     }
 
-    /// The name of a load's client in reports.
+    /// The name of a load's client in reports: that of its host. Clients that began anew have further numbers.
     pub fn client(&self, load: u16, client: u16) -> String {
         let name = self.loads.get(usize::from(load)).map_or("?", |load| load.name.as_str());
-        format!("{name}-{client}")
+        format!("{name}-{}", u32::from(client) + 1)
     }
 
     /// The host of a load's client.
     pub fn member(&self, load: u16, client: u16) -> String {
-        self.client(load, client.saturating_add(1))
+        self.client(load, client)
     }
 
     /// The send that wrote `value`.

@@ -36,11 +36,13 @@ impl Sender {
                     .iter()
                     .map(|node| (NodeId(node.node_id), address(&node.host, node.port)))
                     .collect();
-// A request by name may have reached a newer topic of that name.
-let by_name = response.responses.iter().any(|topic| topic.topic_id.is_zero());
-for mut sent in batches {
-let answer = answer(&response, &sent).cloned();
-if by_name { sent.topic_id = Uuid::ZERO; }
+                // A request by name may have reached a newer topic of that name.
+                let by_name = response.responses.iter().any(|topic| topic.topic_id.is_zero());
+                for mut sent in batches {
+                    let answer = answer(&response, &sent).cloned();
+                    if by_name {
+                        sent.topic_id = Uuid::ZERO;
+                    }
                     self.judge(sent, answer.as_ref(), &endpoints);
                 }
             }

@@ -122,8 +122,10 @@ impl Records {
                 recorder.appended_at(delivered.tag, log_append_time);
             }
             let outcome = match &delivered.outcome {
-                client::Outcome::Ok { topic_id, .. } if topic_id.is_zero() && recorder.is_topic_gone(delivered.tag) => SendOutcome::Unknown(-1),
-client::Outcome::Ok { offset, topic_id, .. } => {
+                client::Outcome::Ok { topic_id, .. } if topic_id.is_zero() && recorder.is_topic_gone(delivered.tag) => {
+                    SendOutcome::Unknown(-1)
+                }
+                client::Outcome::Ok { offset, topic_id, .. } => {
                     recorder.taken_by(delivered.tag, *topic_id);
                     SendOutcome::Ok(*offset)
                 }

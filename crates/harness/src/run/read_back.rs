@@ -133,6 +133,11 @@ async fn read(
                 }
                 read.incomplete = (next < read.end).then(|| format!("reading stopped at offset {next}"));
             }
+            // Retention has overtaken the consumer.
+            ConsumerEvent::Positioned { offset, .. } if offset > read.start => {
+                let incomplete = read.incomplete.take().filter(|_| offset < read.end);
+                *read = PartitionRead { incomplete, ..PartitionRead::new(offset, read.end.max(offset)) };
+            }
             ConsumerEvent::Positioned { .. } => {}
             ConsumerEvent::Truncated { to, .. } => read.incomplete = Some(format!("was truncated to {to} while read")),
             ConsumerEvent::OutOfRange { position, .. } => {

@@ -377,9 +377,17 @@ impl HostedPartition {
 
     pub fn tick_coordinator(&mut self, ctx: &mut Context) {
         if self.coordinator_deadline().is_some_and(|at| at <= ctx.now.mono) {
-            self.tell::<Coordinator>(ctx, Event::Tick);
-            self.tell::<transactions::Coordinator>(ctx, Event::Tick);
+            self.tick_with::<Coordinator>(ctx);
+            self.tick_with::<transactions::Coordinator>(ctx);
         }
+    }
+
+    fn tick_with<M: Machine>(&mut self, ctx: &mut Context) {
+        // The pause is over even if the log cannot be read now, for example while it closes.
+        if let Some(hosted) = M::of(self) {
+            hosted.retry_at.take_if(|at| *at <= ctx.now.mono);
+        }
+        self.tell::<M>(ctx, Event::Tick);
     }
 }
 

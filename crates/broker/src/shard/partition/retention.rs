@@ -34,7 +34,8 @@ impl HostedPartition {
     /// Flushes the log if records have been unflushed for `flush.ms`. A flush that fails is repeated after the same
     /// time.
     pub fn flush_if_due(&mut self, now: Monotonic) {
-        if self.flush_at.is_some_and(|at| at <= now) && !self.closed {
+        // A time that stayed in the past would keep the shard busy until the log has closed.
+        if self.flush_at.take_if(|at| *at <= now).is_some() && !self.closed {
             probe::sometimes!("log_flushed_by_time");
             self.flush_at = self.upkeep.flush_interval.map(|interval| now + interval);
             self.log.flush();

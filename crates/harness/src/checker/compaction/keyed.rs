@@ -6,7 +6,7 @@ use protocol::{Offset, TopicPartition};
 
 use crate::checker::run_end::RunEnd;
 use crate::checker::setup::Setup;
-use crate::history::{Send, SendOutcome, Transaction};
+use crate::history::{Send, SendOutcome, Transaction, Value};
 use crate::topics::{name_of, named};
 
 impl Setup {
@@ -79,6 +79,11 @@ impl<'a> Keyed<'a> {
         self.may_be_deleted(send, offset, by_ns)
             || self.may_be_aborted(send) && self.run.setup.compacted(&send.partition).is_some()
             || self.of_key(send).any(|other| other.sent_ns < by_ns && self.may_follow(other, &send.partition, offset))
+    }
+
+    /// Whether a record of the final read-back may have been gone from the replica that a consumer read before.
+    pub fn may_be_gone_elsewhere(&self, value: Value, offset: Offset) -> bool {
+        self.run.history.send_of(value).is_some_and(|send| self.may_be_gone(send, offset, self.run.ended_ns))
     }
 
     /// Whether a tombstone at this offset or behind it may have been removed, too, so that nothing is left of the key.

@@ -117,6 +117,8 @@ impl Reigns {
         }
         let mut found = Vec::new();
         for (partition, mut list) in self.ended {
+            // A member that hears of a partition only after its session never owned it for certain.
+            list.retain(|reign| reign.from_ns <= reign.until_ns);
             list.sort_by_key(|reign| reign.from_ns);
             let mut longest: Option<Reign> = None;
             for reign in list {

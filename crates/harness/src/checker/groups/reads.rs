@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use protocol::Offset;
 
+use crate::checker::compaction::keyed::Keyed;
 use crate::checker::groups::steps::{NO_GROUP, by_group};
 use crate::checker::judgement::{Checker, Judgement, Violation};
 use crate::checker::lost::legally_lost;
@@ -47,6 +48,7 @@ impl Checker for AtLeastOnce {
 
     fn finish(&mut self, run: &RunEnd) -> Judgement {
         let (history, mut tally) = (&run.history, Tally::default());
+        let keyed = Keyed::new(run);
         for (group, steps) in by_group(history) {
             let is_of_group = |load: u16| {
                 let info = history.loads[usize::from(load)].group.as_ref();
@@ -81,6 +83,7 @@ impl Checker for AtLeastOnce {
                 for (offset, value) in back.records.iter().take_while(|(offset, _)| *offset < end) {
                     tally.judged += 1;
                     if offsets.binary_search(offset).is_ok()
+                        || keyed.may_be_gone_elsewhere(*value, *offset)
                         || legally_lost(run, partition, *offset, history.sent_ns(*value))
                     {
                         continue;

@@ -62,6 +62,7 @@ fn judge_group(facts: &Facts<'_>, group: &GroupEnd, tallies: &mut Tallies) {
         let views =
             if run.setup.is_transacted(partition) { &run.read_back.committed } else { &run.read_back.partitions };
         let records = views.get(partition).into_iter().flat_map(|view| &view.records);
+        let records = records.filter(|(offset, value)| !facts.keyed.may_be_gone_elsewhere(*value, *offset));
         for (offset, _) in records.filter(|(offset, _)| *offset < end && !copied.contains_key(offset)) {
             tallies.of(Check::Once).breach(|| {
                 Violation::new("an offset was committed without a copy of its record")
