@@ -345,11 +345,7 @@ pub async fn ask(asker: &mut Asker<'_>) {
     };
     asker.each(all, add).await;
     asker
-        .each(all, |_| AddOffsetsToTxnRequest {
-            transactional_id: ID.into(),
-            group_id: GROUP.into(),
-            ..Default::default()
-        })
+        .each(all, |_| AddOffsetsToTxnRequest { transactional_id: ID.into(), group_id: GROUP, ..Default::default() })
         .await;
     asker.each(all, |_| EndTxnRequest { transactional_id: ID.into(), ..Default::default() }).await;
     let topics = vec![TxnOffsetCommitRequestTopic {
@@ -357,8 +353,7 @@ pub async fn ask(asker: &mut Asker<'_>) {
         partitions: vec![Default::default()],
         ..Default::default()
     }];
-    let commit =
-        TxnOffsetCommitRequest { transactional_id: ID.into(), group_id: GROUP.into(), topics, ..Default::default() };
+    let commit = TxnOffsetCommitRequest { transactional_id: ID.into(), group_id: GROUP, topics, ..Default::default() };
     asker.each(all, |_| commit.clone()).await;
     let topics =
         vec![WritableTxnMarkerTopic { name: TOPIC.into(), partition_indexes: vec![0, 7], ..Default::default() }];
