@@ -1,7 +1,5 @@
 //! The versions of each API that one end of a connection supports.
 
-use std::collections::BTreeMap;
-
 use protocol::ApiKey;
 
 /// The first and the last version of an API.
@@ -9,12 +7,15 @@ pub type VersionRange = (i16, i16);
 
 /// The versions that one end of a connection supports, by API.
 #[derive(Clone, PartialEq, Eq, Default)]
-pub struct ApiRanges(BTreeMap<i16, VersionRange>);
+pub struct ApiRanges(
+    /// Invariant: the keys rise.
+    Vec<(i16, VersionRange)>,
+);
 
 impl ApiRanges {
     /// No APIs at all.
     pub const fn new() -> Self {
-        Self(BTreeMap::new())
+        Self(Vec::new())
     }
 
     /// The stable versions of all APIs whose messages this build has.
@@ -24,16 +25,22 @@ impl ApiRanges {
 
     /// Sets the range of an API, which this build need not know. An empty range removes the API.
     pub fn set(&mut self, key: i16, range: VersionRange) {
-        if range.0 <= range.1 {
-            self.0.insert(key, range);
-        } else {
-            self.0.remove(&key);
+        match (self.place(key), range.0 <= range.1) {
+            (Ok(at), true) => self.0[at].1 = range,
+            (Ok(at), false) => drop(self.0.remove(at)),
+            (Err(at), true) => self.0.insert(at, (key, range)),
+            (Err(_), false) => {}
         }
+    }
+
+    /// Where an API is, or where it belongs.
+    fn place(&self, key: i16) -> Result<usize, usize> {
+        self.0.binary_search_by_key(&key, |(key, _)| *key)
     }
 
     /// The range of an API, if it is supported.
     pub fn get(&self, key: ApiKey) -> Option<VersionRange> {
-        self.0.get(&key.code()).copied()
+        self.place(key.code()).ok().map(|at| self.0[at].1)
     }
 
     /// Whether this version of the API is supported.
@@ -46,7 +53,7 @@ impl ApiRanges {
     pub fn intersect(&self, other: &Self) -> Self {
         let mut both = Self::new();
         for (key, (first, last)) in &self.0 {
-            if let Some((other_first, other_last)) = other.0.get(key) {
+            if let Ok((other_first, other_last)) = other.place(*key).map(|at| &other.0[at].1) {
                 both.set(*key, (*first.max(other_first), *last.min(other_last)));
             }
         }

@@ -4,7 +4,7 @@
 //!
 //! Without idempotence only acknowledged offsets are judged: a request that was stuck on an abandoned connection may
 //! be appended once more, later, and records with unknown outcomes may lie anywhere. With idempotence every record
-//! that is there lies in its order, whatever its client was told. Two exceptions hold: a loss that the budget allows
+//! that is there lies in its order, whatever its client was told. Two exceptions hold: expiry, or a loss that the budget allows,
 //! may have made leaders forget earlier records, and the leader of a topic that was created again does not know the
 //! producer, so it accepts whichever of several requests arrives first.
 //!
@@ -59,7 +59,11 @@ impl Checker for ProducerOrder {
     fn finish(&mut self, run: &RunEnd) -> Judgement {
         let sends = || {
             let load = |send: &Send| run.history.loads.get(usize::from(send.load));
-            let of = move |send: &&Send| load(send).is_some_and(|load| ordered_in(load, &send.partition));
+            let of = move |send: &&Send| {
+                load(send).is_some_and(|load| {
+                    ordered_in(load, &send.partition) && (load.in_flight == 1 || !run.may_have_expired(send))
+                })
+            };
             run.history.sends.iter().filter(of).filter_map(|send| match send.outcome {
                 SendOutcome::Ok(offset) if offset >= Offset::ZERO => Some((send, offset)),
                 _ => None,
@@ -109,7 +113,7 @@ impl Checker for ProducerOrder {
                 let Some(send) = run.history.send_of(*value) else { continue };
                 let load = run.history.loads.get(usize::from(send.load));
                 let Some(load) = load.filter(|load| ordered_in(load, partition)) else { continue };
-                if !load.idempotent && send.connection.is_none() {
+                if (!load.idempotent || run.may_have_expired(send)) && send.connection.is_none() {
                     continue;
                 }
                 tally.judged += u64::from(send.connection.is_some());

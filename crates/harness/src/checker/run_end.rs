@@ -11,7 +11,7 @@ use world::Damage;
 
 use crate::checker::crashes::Crashes;
 use crate::checker::setup::Setup;
-use crate::history::{History, ReadBack};
+use crate::history::{History, ReadBack, Send};
 use crate::topics::Topics;
 
 /// Records that a node lost in a power failure: its log ended at `to` before the failure and at `from` after it.
@@ -143,4 +143,13 @@ pub struct RunEnd {
     pub groups_ended_ns: u64,
     pub loads_ended_ns: u64,
     pub ended_ns: u64,
+}
+
+impl RunEnd {
+    /// Whether a leader may have forgotten the producer of this send (`producer.id.expiration.ms`) before the last
+    /// request with it arrived. A request on an abandoned connection may arrive long after the send has ended.
+    pub fn may_have_expired(&self, send: &Send) -> bool {
+        let age_ms = self.ended_ns.saturating_sub(send.intended_ns) / 1_000_000;
+        self.setup.producers_expire_ms.is_some_and(|expire| self.setup.clocks_lie || age_ms >= expire)
+    }
 }

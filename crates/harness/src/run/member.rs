@@ -160,7 +160,7 @@ impl Member {
             let index = self.partitions.get(partition).copied();
             index.filter(|index| !recorder.is_gone(*index))
         };
-        let indexes = |list: &[TopicPartition]| list.iter().filter_map(index).collect();
+        let indexes = |list: &[TopicPartition]| list.iter().filter_map(|it| self.partitions.get(it).copied()).collect();
         let (act, epoch) = match event {
             GroupEvent::Read(event) => {
                 self.read(event, now, recorder);

@@ -7,6 +7,8 @@ use crate::hosts::{is_broker, node_id};
 use crate::run::timers;
 use crate::scenario::{Action, Scenario, Topic, TopicAction, TopicOrder};
 
+const DAY_MS: u64 = 24 * 60 * 60 * 1_000;
+
 pub fn setup(scenario: &Scenario) -> Setup {
     let voters = scenario.cluster.controller_hosts();
     let nodes = scenario.cluster.hosts().into_iter().map(|host| NodeInfo {
@@ -31,8 +33,7 @@ pub fn setup(scenario: &Scenario) -> Setup {
     let clocks_lie = scenario.faults.iter().map(|fault| fault.action.word()).any(is_of_clocks)
         || scenario.chaos.iter().flat_map(|chaos| &chaos.menu).any(|(word, _)| is_of_clocks(word.word()));
     let elr = timers::number(scenario, "wavetank.eligible.leader.replicas.version") > 0;
-    let producers_expire_ms =
-        scenario.cluster.config.get("producer.id.expiration.ms").and_then(|text| text.parse().ok());
+    let producers_expire_ms = least(&[&scenario.cluster.config], "producer.id.expiration.ms").filter(|ms| *ms < DAY_MS);
     Setup {
         nodes,
         topics,
@@ -72,7 +73,7 @@ fn compacted(scenario: &Scenario) -> BTreeMap<String, u64> {
     if !scenario.needs_cluster() {
         return BTreeMap::new();
     }
-    const DAY_MS: u64 = 24 * 60 * 60 * 1_000;
+
     let of_nodes = least(&[&scenario.cluster.config], "log.cleaner.delete.retention.ms").unwrap_or(DAY_MS);
     let is_compacted = |config: &&BTreeMap<String, String>| {
         config.get("cleanup.policy").is_some_and(|policy| policy.contains("compact"))

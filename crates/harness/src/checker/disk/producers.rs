@@ -43,6 +43,8 @@ pub struct Producers {
     last: BTreeMap<i64, Last>,
     /// Whether batches may be missing. The last one of each producer is there, unless it was cut.
     compacted: bool,
+    /// Whether a broker may forget producers (`producer.id.expiration.ms`). Such a producer may go on with any number.
+    expire: bool,
     /// The first batch that does not follow its producer's batch before.
     pub wrong: Option<String>,
 }
@@ -51,6 +53,11 @@ impl Producers {
     /// No producer, of a log that is `compacted` or not.
     pub fn of(compacted: bool) -> Self {
         Self { compacted, ..Self::default() }
+    }
+
+    /// The same, for brokers whose producers `expire` within a run or not.
+    pub fn expiring(self, expire: bool) -> Self {
+        Self { expire, ..self }
     }
 
     /// Takes the next batch. An unknown producer may begin with any number.
@@ -74,12 +81,18 @@ impl Producers {
         // A log that begins with a marker does not show the numbers before it.
         let follows =
             first == due || before.sequence < 0 || self.compacted && (epoch > before.epoch || is_ahead(due, first));
-        if self.wrong.is_none() && (epoch < before.epoch || !follows) {
+        if self.wrong.is_none() && !self.expire && (epoch < before.epoch || !follows) {
             self.wrong = Some(format!(
                 "at offset {base} number {first} in epoch {epoch} of producer {id}, after {} in epoch {}",
                 before.sequence, before.epoch
             ));
         }
+    }
+
+    /// Whether expiry explains what a broker knows of a producer: nothing, or a marker without a `sequence` before it. In
+    /// a compacted log the batches of a producer that was forgotten are in no order.
+    fn may_be_forgotten(&self, sequence: Option<i32>) -> bool {
+        self.expire && (self.compacted || sequence.is_none_or(|sequence| sequence < 0))
     }
 
     /// Whether the last batch of a producer ends at this offset.
@@ -95,6 +108,7 @@ impl Producers {
                 Some(known) if (known.epoch, known.last_sequence) == (last.epoch, last.sequence) => {}
                 Some(known) if last.sequence < 0 && known.epoch == last.epoch => {}
                 Some(known) if self.compacted && last.is_before(known.epoch, known.last_sequence) => {}
+                known if self.may_be_forgotten(known.map(|known| known.last_sequence)) => {}
                 known => return Some(format!("producer {id}: {last:?} by its batches, {known:?} known")),
             }
         }
@@ -129,7 +143,10 @@ impl Producers {
                 || last.sequence < 0 && entry.epoch == last.epoch
         };
         let is_right = |entry: &Last, last: &Last| entry == last || is_newer(entry, last);
-        let wrong = self.last.iter().find(|(id, last)| !entries.get(id).is_some_and(|entry| is_right(entry, last)));
+        let remembered =
+            self.last.iter().filter(|(id, _)| !self.may_be_forgotten(entries.get(id).map(|entry| entry.sequence)));
+        let wrong =
+            remembered.into_iter().find(|(id, last)| !entries.get(id).is_some_and(|entry| is_right(entry, last)));
         wrong.map(|(id, last)| format!("producer {id}: {last:?} by its batches, {:?} in the snapshot", entries.get(id)))
     }
 }

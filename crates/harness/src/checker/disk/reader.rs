@@ -161,7 +161,7 @@ pub fn logs(files: &BTreeMap<String, Chunks>, setup: &Setup) -> Vec<ReplicaLog> 
             let compacted = setup.compacted(&partition).is_some();
             let segments: Vec<_> = segments.plain.into_iter().collect();
             let first = Offset(segments.first()?.0);
-            let producers = Producers::of(compacted);
+            let producers = Producers::of(compacted).expiring(setup.producers_expire_ms.is_some());
             let log = ReplicaLog {
                 partition,
                 dir: dir.to_owned(),

@@ -32,6 +32,9 @@ impl Memory {
         batch: ProducerBatch,
         next: Offset,
     ) {
+        if self.setup.producers_expire_ms.is_some() {
+            return;
+        }
         // A batch on its way into the log already counts among the last five.
         let replica = self.shadow.replica(partition, event.node).filter(|replica| replica.end == next);
         let Some(at) = replica.and_then(|replica| replica.recent(batch)) else { return };
@@ -76,10 +79,8 @@ impl Memory {
 /// Whether a leader may have forgotten that it has a record at this offset.
 fn may_be_forgotten(run: &RunEnd, send: &Send, partition: &TopicPartition, offset: Offset) -> bool {
     let start = run.read_back.partitions.get(partition).map_or(Offset::ZERO, |read| read.start);
-    let age_ms = send.done_ns.min(run.ended_ns).saturating_sub(send.sent_ns) / 1_000_000;
-    offset < start
-        || run.setup.producers_expire_ms.is_some_and(|expire| age_ms >= expire)
-        || legally_lost(run, partition, offset, send.sent_ns)
+
+    offset < start || run.may_have_expired(send) || legally_lost(run, partition, offset, send.sent_ns)
 }
 
 fn tell(run: &RunEnd, send: &Send, partition: &TopicPartition, first: Offset, second: Offset) -> Violation {

@@ -39,8 +39,8 @@ pub(super) fn check_chaos(scenario: &Scenario, problems: &mut Problems) {
 
 /// Reports lines about places that do not exist.
 pub(super) fn check_swarm(scenario: &Scenario, problems: &mut Problems) {
+    let mut copy = scenario.clone();
     for line in &scenario.swarm {
-        let mut copy = scenario.clone();
         if put(&mut copy, line, &line.least()).is_some() {
             continue;
         }

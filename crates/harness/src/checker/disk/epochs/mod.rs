@@ -47,6 +47,7 @@ struct Log {
     entries: Entries,
     /// The epoch of the last batch.
     last: LeaderEpoch,
+    start: Offset,
     end: Offset,
     /// Whether every batch is known.
     certain: bool,
@@ -62,6 +63,7 @@ impl Default for Log {
         Self {
             entries: Vec::new(),
             last: LeaderEpoch::NONE,
+            start: Offset::ZERO,
             end: Offset::ZERO,
             certain: true,
             role: LeaderEpoch::NONE,
@@ -161,8 +163,10 @@ impl Epochs {
             return;
         }
         let Some(truth) = log.end_of(asked) else { return };
+        // A log need not know the epochs below its start. Each of them ends there.
+        let is_forgotten = truth.1 <= log.start && told == (asked, log.start);
         self.tally.judged += 1;
-        if truth != told {
+        if truth != told && !is_forgotten {
             self.tally.breach(|| {
                 Violation::new("a leader reports a wrong end of an epoch")
                     .with("asked", format!("{partition} on {}: the end of epoch {asked}", event.host))
@@ -201,8 +205,10 @@ impl Epochs {
                 }
                 log.cut(*to);
             }
-            Observation::LogOpened { partition, end, .. } => {
+            Observation::LogStart { partition, to, .. } => self.log(event.node, partition).start = *to,
+            Observation::LogOpened { partition, start, end, .. } => {
                 let log = self.log(event.node, partition);
+                log.start = *start;
                 log.certain &= *end <= log.end;
                 log.cut(*end);
             }
