@@ -42,6 +42,19 @@ impl Alarms {
         self.0.pop_first().map(|(_, alarm)| alarm)
     }
 
+    /// The time of the first alarm for the session of each member of a classic group, by group and member.
+    pub fn sessions(&self) -> Vec<((&Str, &Str), Monotonic)> {
+        let mut sessions = Vec::new();
+        for (at, alarm) in &self.0 {
+            if let Alarm::Session { group, member } = alarm {
+                sessions.push(((group, member), *at));
+            }
+        }
+        sessions.sort_unstable();
+        sessions.dedup_by_key(|(of, _)| *of);
+        sessions
+    }
+
     pub fn clear(&mut self) {
         self.0.clear();
     }

@@ -389,10 +389,12 @@ impl Coordinator {
     /// Checks all invariants, and panics if one does not hold.
     pub fn check_invariants(&self) {
         self.core.check_invariants();
+        let sessions = self.core.alarms.sessions();
         for (name, group) in &self.classic {
             assert_eq!(*name, group.name, "a group under another name");
             assert!(!self.consumer.contains(name), "{name} has two protocols");
             group.check_invariants();
+            group.check_members(&self.core, &sessions);
         }
         self.consumer.check_invariants(&self.core);
     }

@@ -244,6 +244,23 @@ impl Group {
         core.write(Record::Classic(self.name.clone(), Some(value)));
     }
 
+    /// Checks that this coordinator would notice the loss of each member, and that the next one would know the members of
+    /// a stable group. `sessions` are the alarms of all groups.
+    pub fn check_members(&self, core: &Core, sessions: &[((&Str, &Str), Monotonic)]) {
+        for (id, member) in self.members.iter().filter(|(_, member)| member.join.is_none() && member.sync.is_none()) {
+            let alarm = sessions.binary_search_by_key(&(&self.name, id), |(of, _)| *of).map(|at| sessions[at].1);
+            assert!(
+                alarm.is_ok_and(|at| at <= member.session_until),
+                "{}: no alarm for the session of {id}",
+                self.name
+            );
+        }
+        if self.phase == Phase::Stable {
+            let written = core.state.classic.get(&self.name).map_or(0, |record| record.members.len());
+            assert_eq!(written, self.members.len(), "{}: a stable group has other members than its record", self.name);
+        }
+    }
+
     pub fn check_invariants(&self) {
         let waiting = self.members.values().filter(|member| member.join.is_some()).count();
         assert_eq!(self.joined, waiting, "{}: wrong number of waiting members", self.name);

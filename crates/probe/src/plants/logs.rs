@@ -68,7 +68,6 @@ pub(super) const PLANTS: &[Plant] = &[
         source: "KAFKA-5634",
         about: "retention removes segments that reach above the high watermark",
     },
-    Plant { name: "epoch_zero_not_recovered", source: "KAFKA-10432", about: "recovery leaves out the leader epoch 0" },
     Plant {
         name: "recovered_not_synced",
         source: "KAFKA-10101",

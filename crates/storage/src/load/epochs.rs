@@ -47,7 +47,7 @@ impl Loader<'_> {
             }
         };
         for (epoch, base) in std::mem::take(&mut self.epochs) {
-            if epoch.0 < i32::from(probe::planted!(epoch_zero_not_recovered)) || epochs.epoch_of(base) == Some(epoch) {
+            if epoch.0 < 0 || epochs.epoch_of(base) == Some(epoch) {
                 continue;
             }
             // The batches are right. Entries that contradict them belong to a part of the log that was cut.

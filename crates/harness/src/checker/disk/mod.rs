@@ -280,10 +280,12 @@ impl Checker for RecoverySound {
 
     fn observe(&mut self, event: &Stamped) {
         match &event.what {
-            Observation::LogOpened { partition, start, end, producers, .. } => {
+            Observation::LogOpened { partition, start, end, producers, clean } => {
                 self.producers(event, partition, producers, *end);
                 self.known(event.node, partition).written.retain(|_, last| *last < *end);
                 self.opened(event, partition, Some(*start), *end);
+                // Recovery moves the recovery point to the end, so what it found must be durable.
+                self.known(event.node, partition).durable = (!clean).then_some(*end);
             }
             Observation::QuorumOpened { end, .. } => self.opened(event, &reader::metadata(), None, *end),
             Observation::Appended { partition, last, producer: Some(producer), .. }

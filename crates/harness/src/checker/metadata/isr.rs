@@ -23,6 +23,7 @@ use runtime::observation::ReplicaRole;
 use crate::checker::judgement::{Checker, Judgement, Violation};
 use crate::checker::known::{self, Offset0};
 use crate::checker::metadata::committed::Committed;
+use crate::checker::metadata::moves;
 use crate::checker::metadata::replay::{self, MetadataState};
 use crate::checker::run_end::{HostDisk, RunEnd};
 use crate::checker::tally::Tally;
@@ -292,6 +293,10 @@ impl Checker for IsrSound {
                 }
             }
             self.stale(&history);
+            for (partition, states) in &history {
+                let early = states.windows(2).filter_map(|pair| moves::ended_early(partition, &pair[0], &pair[1]));
+                early.for_each(|violation| self.tally.breach(|| violation));
+            }
             if *all {
                 self.prefixes(&history);
             }

@@ -9,6 +9,7 @@
 mod committed;
 pub mod isr;
 mod log;
+mod moves;
 mod replay;
 mod same;
 

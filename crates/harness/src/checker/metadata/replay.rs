@@ -34,8 +34,8 @@ pub struct MetadataPartition {
     pub leader: i32,
     pub leader_epoch: i32,
     pub partition_epoch: i32,
-    removing: Vec<i32>,
-    adding: Vec<i32>,
+    pub removing: Vec<i32>,
+    pub adding: Vec<i32>,
     directories: Vec<Uuid>,
     recovery: i8,
 }

@@ -7,6 +7,7 @@ use runtime::Observation;
 use runtime::observation::QuorumRole;
 
 use crate::checker::judgement::{Checker, Judgement, Violation};
+use crate::checker::quorum::ballots::Ballots;
 use crate::checker::quorum::pre_vote::PreVotes;
 use crate::checker::run_end::{HostDisk, RunEnd};
 use crate::checker::tally::Tally;
@@ -21,6 +22,9 @@ pub struct OneLeader {
     /// Each vote given: (voter, epoch) → candidate.
     votes: BTreeMap<(NodeId, LeaderEpoch), (NodeId, StoryLine)>,
     pre_votes: PreVotes,
+    ballots: Ballots,
+    /// The leaders that have written in their epoch.
+    written: Vec<(NodeId, LeaderEpoch)>,
     /// Counts epochs with a leader.
     tally: Tally,
 }
@@ -33,7 +37,7 @@ struct VoterView {
 
 impl OneLeader {
     pub fn new(voters: &[NodeId]) -> Self {
-        Self { pre_votes: PreVotes::new(voters), ..Self::default() }
+        Self { pre_votes: PreVotes::new(voters), ballots: Ballots::new(voters.len()), ..Self::default() }
     }
 
     fn epoch(&mut self, event: &Stamped, epoch: LeaderEpoch) {
@@ -73,6 +77,14 @@ impl OneLeader {
     }
 
     fn leads(&mut self, event: &Stamped, epoch: LeaderEpoch) {
+        // The process before may have written records in this epoch that are lost here, and that others have.
+        if self.written.contains(&(event.node, epoch)) {
+            self.tally.breach(|| {
+                Violation::new("a node leads an epoch of the quorum again after a restart")
+                    .with("epoch", format!("{epoch} on {}", event.host))
+                    .at(event)
+            });
+        }
         let line = StoryLine::of(event);
         let (leader, first) = self.leaders.entry(epoch).or_insert_with(|| {
             self.tally.judged += 1;
@@ -109,7 +121,7 @@ impl Checker for OneLeader {
     }
 
     fn observe(&mut self, event: &Stamped) {
-        if let Some(violation) = self.pre_votes.observe(event) {
+        if let Some(violation) = self.pre_votes.observe(event).or(self.ballots.observe(event)) {
             self.tally.breach(|| violation);
         }
         match event.what {
@@ -123,6 +135,13 @@ impl Checker for OneLeader {
             Observation::QuorumPersisted { epoch, leader, voted } => {
                 self.epoch(event, epoch);
                 self.vote(event, epoch, voted, leader == event.node);
+            }
+            // An epoch counts from its first batch on: before that, the leadership may not be durable.
+            Observation::QuorumAppended { epoch, .. }
+                if self.written.last() != Some(&(event.node, epoch))
+                    && self.leaders.get(&epoch).is_some_and(|(leader, _)| *leader == event.node) =>
+            {
+                self.written.push((event.node, epoch))
             }
             // The node remembers nothing. If it votes twice, two leaders in one epoch show that.
             Observation::DiskReplaced => self.forgets(event.node),

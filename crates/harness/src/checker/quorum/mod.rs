@@ -6,6 +6,7 @@
 //! the end ([`disk`]).
 
 mod agree;
+mod ballots;
 mod disk;
 mod durable;
 mod elect;

@@ -18,7 +18,7 @@ use crate::scenario::chaos::targets::{Targets, placeless};
 use crate::scenario::fault::{
     Action, ClientAction, DiskAction, MessageTerm, NetworkAction, ProcessAction, Slower, Trigger, TriggerEvent,
 };
-use crate::scenario::model::chaos::ChaosWord;
+use crate::scenario::model::chaos::{Chaos, ChaosWord};
 use crate::scenario::reach::{EventTerm, ReachKind};
 use crate::scenario::term::{LinkTerm, NodeTerm};
 
@@ -34,11 +34,24 @@ pub(super) struct Step {
 type Kind = fn(&mut Chain<'_>) -> Option<()>;
 
 /// The kinds of chains, with their frequency relative to the others.
-pub(super) const KINDS: &[(u64, Kind)] =
-    &[(4, failover), (3, rejoin), (3, absence), (4, rebalance), (3, election), (2, restart)];
+const KINDS: &[(u64, Kind)] = &[(4, failover), (3, rejoin), (3, absence), (5, rebalance), (3, election), (2, restart)];
 
 /// How long a fault waits for its event.
 const WAIT: u64 = 7 * S;
+
+/// The share of a seed's draws that are chains, in parts per million, and the weight of each kind.
+pub(super) fn mixture(chaos: &Chaos, dice: &mut Dice) -> (u32, Vec<u64>) {
+    let weights: Vec<u64> = KINDS.iter().map(|(weight, _)| *weight).collect();
+    if !chaos.swarm || chaos.chains == 0 {
+        return (chaos.chains, weights);
+    }
+    if dice.below(5) >= 2 {
+        return (chaos.chains, weights.iter().map(|weight| weight * dice.log(1, 30)).collect());
+    }
+    // Under faults of all kinds a cluster is seldom well enough to get to the end of a chain.
+    let only = dice.weighted(&weights);
+    (chaos.chains.max(800_000), (0..KINDS.len()).map(|kind| u64::from(Some(kind) == only)).collect())
+}
 
 /// Draws a chain of the kind with this index.
 pub(super) fn draw(kind: usize, targets: &Targets, dice: &mut Dice) -> Vec<Step> {
@@ -48,7 +61,7 @@ pub(super) fn draw(kind: usize, targets: &Targets, dice: &mut Dice) -> Vec<Step>
 }
 
 /// A chain that is being drawn.
-pub(super) struct Chain<'a> {
+struct Chain<'a> {
     targets: &'a Targets,
     dice: &'a mut Dice,
     /// The partition that the chain is about, if it is about one.
@@ -103,6 +116,11 @@ fn absence(chain: &mut Chain<'_>) -> Option<()> {
     use ChaosWord::{AddPartitions, AlterConfig, DeleteRecords, ElectLeaders, Reassign, RecreateTopic};
     let away = chain.pick(&[chain.leader(), chain.follower(), NodeTerm::Any]);
     chain.remove(away);
+    if chain.dice.one_in(4) {
+        // The broker that returns needs old records.
+        let fails = DiskAction::ReadError(placeless(chain.leader()), world::Which::Share(500_000));
+        chain.push(None, DrawnFault { restart_after: Some(WAIT), ..lasting(fails, WAIT * 2 / 3 / MS * MS) });
+    }
     for _ in 0..chain.dice.even(1, 2) {
         chain.pass(200 * MS, 3 * S);
         let word = chain.pick(&[
@@ -134,7 +152,7 @@ fn rebalance(chain: &mut Chain<'_>) -> Option<()> {
     let (group, members) = chain.targets.group(chain.dice)?;
     let coordinator = NodeTerm::Coordinator(group.to_owned());
     let member = |chain: &mut Chain<'_>| NodeTerm::Host(chain.pick(members));
-    if chain.dice.one_in(3) {
+    if chain.dice.one_in(5) {
         chain.hold_records(&coordinator, None);
     } else {
         let beats = [ApiKey::Heartbeat, ApiKey::ConsumerGroupHeartbeat];
@@ -149,7 +167,7 @@ fn rebalance(chain: &mut Chain<'_>) -> Option<()> {
         chain.hold(of, None);
     }
     chain.pass(20 * MS, S);
-    match chain.dice.below(5) {
+    match chain.dice.below(8) {
         0 => chain.remove(coordinator.clone()),
         1 => chain.crash_at(coordinator.clone(), "coordinator."),
         _ => {
@@ -166,7 +184,7 @@ fn rebalance(chain: &mut Chain<'_>) -> Option<()> {
             probes[0],
             probes[1],
         ]));
-        if chain.dice.one_in(3) {
+        if chain.dice.one_in(6) {
             chain.strike(coordinator.clone(), on);
         } else {
             let member = member(chain);
@@ -333,11 +351,13 @@ impl Chain<'_> {
 
     /// A member of a group leaves, dies or falls silent.
     fn lose_member(&mut self, member: NodeTerm, on: Option<Trigger>) {
-        let (member, time) = (placeless(member), self.dice.log(200 * MS, 6 * S));
-        let fault = match self.dice.below(6) {
+        // Every third time for longer than its session.
+        let (from, to) = self.pick(&[(20 * MS, S), (200 * MS, 3 * S), (3_500 * MS, 6 * S)]);
+        let (member, time) = (placeless(member), self.dice.log(from, to));
+        let fault = match self.dice.below(7) {
             0 | 1 => lasting(ClientAction::Rest(vec![member]), time),
             2 | 3 => returning(ProcessAction::Kill(vec![member]), time),
-            4 => lasting(ProcessAction::Pause(vec![member]), time),
+            4 | 5 => lasting(ProcessAction::Pause(vec![member]), time),
             _ => lasting(NetworkAction::Isolate(member), time),
         };
         self.push(on, fault);

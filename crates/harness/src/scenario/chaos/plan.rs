@@ -108,8 +108,7 @@ fn storm(lines: &mut Lines<'_>, plan: &Plan, weights: &[u64], dice: &dyn Fn(&str
     let targets = Targets::new(&plan.scenario);
     // Half of the seeds let no single fault follow an event.
     let on_event = if chaos.swarm && dice("out/event").one_in(2) { 0 } else { chaos.on_event };
-    let kinds: Vec<u64> =
-        chains::KINDS.iter().map(|(weight, _)| weight * if chaos.swarm { of_chains.log(1, 30) } else { 1 }).collect();
+    let (share_of_chains, kinds) = chains::mixture(chaos, &mut of_chains);
     let mut at = 0u64;
     while lines.drawn.len() < FAULTS_MAX {
         let interval = match chaos.every {
@@ -123,8 +122,8 @@ fn storm(lines: &mut Lines<'_>, plan: &Plan, weights: &[u64], dice: &dyn Fn(&str
         if at >= length {
             break;
         }
-        if of_chains.share(chaos.chains) {
-            let kind = of_chains.weighted(&kinds).expect("no weight is 0");
+        if of_chains.share(share_of_chains) {
+            let kind = of_chains.weighted(&kinds).expect("one kind has a weight");
             lines.add_steps(at, chains::draw(kind, &targets, &mut of_chains));
             continue;
         }

@@ -153,7 +153,7 @@ impl ChaosWord {
             }
             Self::FsyncLie => lasting(DiskAction::SyncLie(placeless(targets.one(dice))), dice.log(500 * MS, 15 * S)),
             Self::DiskFull => {
-                let after = dice.log_binary(1 << 10, 1 << 20);
+                let after = dice.log_binary(64, 256 << 10);
                 lasting(DiskAction::Full(placeless(targets.one(dice)), after), dice.log(500 * MS, 10 * S))
             }
             Self::ShortWrite => {
@@ -210,7 +210,7 @@ impl ChaosWord {
             }
             Self::DeleteRecords => {
                 let topic = placeless(targets.topic(dice)?);
-                let leave = if dice.one_in(4) { 0 } else { u32::try_from(dice.log(1, 200)).unwrap_or(1) };
+                let leave = if dice.one_in(4) { 0 } else { u32::try_from(dice.log(1, 50)).unwrap_or(1) };
                 at_once(TopicAction { topic, order: TopicOrder::DeleteRecords { leave } })
             }
             Self::ElectLeaders => {

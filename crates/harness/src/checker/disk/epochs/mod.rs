@@ -56,6 +56,10 @@ struct Log {
     leads: bool,
     /// Whether the log is about to begin anew.
     anew: bool,
+    /// The truncations in a row that cut nothing, in this role.
+    idle_cuts: i32,
+    /// Whether the replica has asked for a truncation. A log also cuts by itself what a failed append has left.
+    is_asked: bool,
 }
 
 impl Default for Log {
@@ -69,6 +73,8 @@ impl Default for Log {
             role: LeaderEpoch::NONE,
             leads: false,
             anew: false,
+            idle_cuts: 0,
+            is_asked: false,
         }
     }
 }
@@ -177,6 +183,20 @@ impl Epochs {
         }
     }
 
+    /// Checks that a follower comes to an end with its truncations: each one takes records or an epoch away (KIP-279).
+    fn reconciles(&mut self, event: &Stamped, partition: &TopicPartition, is_idle: bool) {
+        let log = self.log(event.node, partition);
+        log.idle_cuts = if is_idle && std::mem::take(&mut log.is_asked) { log.idle_cuts + 1 } else { 0 };
+        let (cuts, epochs) = (log.idle_cuts, log.role.0 + 1);
+        if cuts > epochs + 1 {
+            self.tally.breach(|| {
+                Violation::new("a follower truncates again and again, and cuts nothing")
+                    .with("log", format!("{partition} on {}: {cuts} times", event.host))
+                    .at(event)
+            });
+        }
+    }
+
     fn observe(&mut self, event: &Stamped) {
         match &event.what {
             Observation::Appended { partition, base, last, leader_epoch, .. } => {
@@ -186,6 +206,7 @@ impl Epochs {
                 let leads = *role == ReplicaRole::Leader;
                 let log = self.log(event.node, partition);
                 log.role = *leader_epoch;
+                log.idle_cuts = 0;
                 log.leads = leads;
                 if leads {
                     self.leads(event, partition, *leader_epoch, *epoch_start);
@@ -195,9 +216,11 @@ impl Epochs {
                 self.told(event, partition, *asked, (*epoch, *end))
             }
             Observation::Truncating { partition, to } => {
-                self.log(event.node, partition).anew = *to == Offset::ZERO;
+                let log = self.log(event.node, partition);
+                (log.anew, log.is_asked) = (*to == Offset::ZERO, true);
             }
-            Observation::Truncated { partition, to, .. } => {
+            Observation::Truncated { partition, from, to, .. } => {
+                self.reconciles(event, partition, from == to);
                 let log = self.log(event.node, partition);
                 if std::mem::take(&mut log.anew) {
                     log.cut(Offset::ZERO);
