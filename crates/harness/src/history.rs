@@ -212,12 +212,13 @@ pub struct Input {
 /// The offset that a transaction has committed for a group that nothing else uses.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Bookmark {
+    pub group: Str,
     pub partition: TopicPartition,
     pub written: Offset,
     /// The offset of a plain commit that followed before the transaction ended.
     pub overwritten: Option<Offset>,
-    /// What the group had after the transaction.
-    pub found: Option<Offset>,
+    /// What the group had at the end of the run, if its coordinator answered. Before, a former coordinator might answer.
+    pub found: Option<Option<Offset>>,
 }
 
 /// A new producer got its id and epoch for a transactional id.

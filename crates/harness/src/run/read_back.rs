@@ -65,6 +65,11 @@ pub async fn read_back(
         {
             env.sleep(QUIET / 2).await;
         }
+        for (index, mut bookmark) in recorder.bookmarks() {
+            let Ok(found) = admin.group_offset(&bookmark.group, &bookmark.partition).await else { break };
+            bookmark.found = Some(found);
+            recorder.amend(index, |transaction| transaction.bookmark = Some(bookmark));
+        }
         committed = read(&stable, recorder, &transacted, true, patience).await.partitions;
     }
     let has_gaps = !transacted.is_empty() || scenario.topics.iter().any(Topic::is_compacted);

@@ -7,7 +7,8 @@ use protocol::{NodeId, Offset, Timestamp, TopicPartition, Uuid};
 use runtime::lock;
 
 use crate::history::{
-    Deletion, GroupAct, GroupStep, History, Latest, LoadInfo, Read, Send, SendOutcome, Takeover, Transaction, Value,
+    Bookmark, Deletion, GroupAct, GroupStep, History, Latest, LoadInfo, Read, Send, SendOutcome, Takeover, Transaction,
+    Value,
 };
 use crate::run::timers::Written;
 use crate::run::value;
@@ -281,6 +282,19 @@ impl Recorder {
         self.with(|state| {
             state.history.transactions.push(transaction);
             state.history.transactions.len() - 1
+        })
+    }
+
+    /// The bookmarks, with the indexes of their transactions.
+    pub fn bookmarks(&self) -> Vec<(usize, Bookmark)> {
+        self.with(|state| {
+            state
+                .history
+                .transactions
+                .iter()
+                .enumerate()
+                .filter_map(|(index, it)| Some((index, it.bookmark.clone()?)))
+                .collect()
         })
     }
 

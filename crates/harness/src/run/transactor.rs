@@ -243,8 +243,7 @@ impl Transactor {
         self.replace(next);
     }
 
-    /// Adds an offset of a new group to the transaction, which a plain commit follows in half of the cases. Asks afterwards
-    /// what the group has.
+    /// Adds an offset of a new group to the transaction, which a plain commit follows in half of the cases.
     async fn end_with_bookmark(&mut self, mut open: Open, admin: &Admin) {
         let (group, index) = (self.name_after(&open), open.index);
         let (partition, written) = (TopicPartition::new(self.own.records.topic.clone(), 0), Offset(1));
@@ -256,11 +255,9 @@ impl Transactor {
         if let Some(offset) = overwritten {
             is_certain = admin.set_group_offset(&group, &partition, offset).await.is_ok();
         }
+        let bookmark = is_certain.then_some(Bookmark { group, partition, written, overwritten, found: None });
+        self.own.recorder.amend(index, |transaction| transaction.bookmark = bookmark);
         self.end(open).await;
-        if is_certain && let Ok(found) = admin.group_offset(&group, &partition).await {
-            let bookmark = Bookmark { partition, written, overwritten, found };
-            self.own.recorder.amend(index, |transaction| transaction.bookmark = Some(bookmark));
-        }
     }
 }
 

@@ -52,11 +52,12 @@ fn records(transaction: &Transaction, seen: Seen<'_>) -> Option<Violation> {
 /// The offset of the later record counts, whenever the transaction ends.
 fn offset(facts: &Facts<'_>, transaction: &Transaction, is_committed: bool) -> Option<Violation> {
     let (history, bookmark) = (&facts.run.history, transaction.bookmark.as_ref()?);
+    let found = bookmark.found?;
     let is_deleted = history.partitions.iter().zip(&history.gone).any(|(it, gone)| *gone && *it == bookmark.partition);
-    let may_have_expired = facts.run.setup.clocks_lie && bookmark.found.is_none();
+    let may_have_expired = facts.run.setup.clocks_lie && found.is_none();
     let right = bookmark.overwritten.or(is_committed.then_some(bookmark.written));
     let shown = |offset: Option<Offset>| offset.map_or("none".to_owned(), |offset| offset.to_string());
-    (bookmark.found != right && !is_deleted && !may_have_expired).then(|| {
+    (found != right && !is_deleted && !may_have_expired).then(|| {
         Violation::new("a group has the wrong offset after a transaction")
             .with(
                 "written",
@@ -66,7 +67,7 @@ fn offset(facts: &Facts<'_>, transaction: &Transaction, is_committed: bool) -> O
                     shown(bookmark.overwritten)
                 ),
             )
-            .with("found", format!("{} instead of {}", shown(bookmark.found), shown(right)))
+            .with("found", format!("{} instead of {}", shown(found), shown(right)))
     })
 }
 
