@@ -18,7 +18,7 @@ use crate::shard::copying::source::address;
 use crate::shard::message::ShardMessage;
 use crate::shard::requests::markers::{Mark, Marked, Markers};
 use crate::shard::requests::produce::ProduceReply;
-use crate::shard::requests::verification::{Verified, Verify, outcome};
+use crate::shard::requests::verification::{answers, request};
 use crate::shard::state::{Shard, Slot};
 
 impl Shard {
@@ -60,21 +60,23 @@ impl Shard {
         }
     }
 
-    /// Asks the coordinators of transactions about the partitions that got transactional batches.
+    /// Asks the coordinators of transactions about the partitions that got transactional batches. Those of one
+    /// Produce request share a question, so the coordinator writes one record for them.
     pub fn ask_coordinators(&mut self) {
-        for Verify { partition, number, transactional_id, request } in std::mem::take(&mut self.ctx.verifications) {
-            let Some(Slot::Open(hosted, _)) = self.slots.get(&partition) else { continue };
-            let (post, name) = (self.ctx.post.clone(), hosted.name.clone());
-            let joins = !request.transactions[0].verify_only;
-            let answer = move |response: Option<&AddPartitionsToTxnResponse>| {
-                let error = outcome(response, &name, joins);
-                ShardMessage::Verified(Verified { partition, number, error })
+        let mut questions = std::mem::take(&mut self.ctx.verifications).into_iter().peekable();
+        while let Some(first) = questions.next() {
+            let mut together = vec![first];
+            while let Some(next) = questions.next_if(|next| next.asker == together[0].asker) {
+                together.push(next);
+            }
+            let coordinator = self.image.as_ref().and_then(|image| coordinator(image, &together[0].asker.0.id));
+            let (post, request) = (self.ctx.post.clone(), request(&together));
+            let answer = move |response: Option<AddPartitionsToTxnResponse>| {
+                answers(&together, response).for_each(|answer| post.post(ShardMessage::Verified(answer)));
             };
-            let coordinator = self.image.as_ref().and_then(|image| coordinator(image, &transactional_id));
-            let channel = coordinator.and_then(|broker| self.coordinator_channel(broker));
-            match channel {
-                Some(channel) => channel.submit(request, move |result| post.post(answer(result.ok().as_ref()))),
-                None => post.post(answer(None)),
+            match coordinator.and_then(|broker| self.coordinator_channel(broker)) {
+                Some(channel) => channel.submit(request, move |result| answer(result.ok())),
+                None => answer(None),
             }
         }
     }

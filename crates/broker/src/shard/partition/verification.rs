@@ -8,10 +8,8 @@
 use std::collections::BTreeMap;
 
 use coordinator::{Coordinator, TransactionEnd};
+use protocol::ErrorCode;
 use protocol::batch::BatchHeader;
-use protocol::messages::AddPartitionsToTxnRequest;
-use protocol::messages::add_partitions_to_txn_request::{AddPartitionsToTxnTopic, AddPartitionsToTxnTransaction};
-use protocol::{ErrorCode, TopicPartition};
 use replication::Role;
 use runtime::Post;
 
@@ -99,9 +97,8 @@ impl HostedPartition {
         let batches = vec![(acks, part, reply.clone())];
         let leader_epoch = self.view.leader_epoch;
         self.verifications.waiting.insert(id, Verification { number, epoch, leader_epoch, batches });
-        let request = request(&self.name, &transaction, id, epoch);
-        let (partition, transactional_id) = (self.id, transaction.id);
-        ctx.verifications.push(Verify { partition, number, transactional_id, request });
+        let (name, asker) = (self.name.clone(), (transaction, (id, epoch)));
+        ctx.verifications.push(Verify { partition: self.id, number, name, asker });
     }
 
     /// Keeps a group's offsets until the coordinator of their transaction has answered.
@@ -112,10 +109,9 @@ impl HostedPartition {
         self.verifications.number += 1;
         let number = self.verifications.number;
         let (id, epoch) = commit.producer;
-        let request = request(&self.name, &transaction, id, epoch);
         self.verifications.commits.insert(number, commit);
-        let (partition, transactional_id) = (self.id, transaction.id);
-        ctx.verifications.push(Verify { partition, number, transactional_id, request });
+        let (name, asker) = (self.name.clone(), (transaction, (id, epoch)));
+        ctx.verifications.push(Verify { partition: self.id, number, name, asker });
     }
 
     /// The coordinator has answered.
@@ -174,18 +170,4 @@ impl HostedPartition {
             reply.post(ProduceReply::refused(part.part, error, self.view.leader_epoch));
         }
     }
-}
-
-fn request(name: &TopicPartition, transaction: &Transactional, id: i64, epoch: i16) -> AddPartitionsToTxnRequest {
-    let topic =
-        AddPartitionsToTxnTopic { name: name.topic.clone(), partitions: vec![name.partition], ..Default::default() };
-    let transaction = AddPartitionsToTxnTransaction {
-        transactional_id: transaction.id.clone(),
-        producer_id: id,
-        producer_epoch: epoch,
-        verify_only: !transaction.joins,
-        topics: vec![topic],
-        ..Default::default()
-    };
-    AddPartitionsToTxnRequest { transactions: vec![transaction], ..Default::default() }
 }

@@ -1,5 +1,8 @@
 //! Questions of partitions to the coordinators of transactions: has this partition joined?
 
+use std::collections::BTreeMap;
+
+use protocol::messages::add_partitions_to_txn_request::{AddPartitionsToTxnTopic, AddPartitionsToTxnTransaction};
 use protocol::messages::{AddPartitionsToTxnRequest, AddPartitionsToTxnResponse};
 use protocol::{ErrorCode, Str, TopicIdPartition, TopicPartition};
 
@@ -17,8 +20,9 @@ pub struct Verify {
     pub partition: TopicIdPartition,
     /// The number of the question at its partition.
     pub number: u64,
-    pub transactional_id: Str,
-    pub request: AddPartitionsToTxnRequest,
+    pub name: TopicPartition,
+    /// The transaction, and its producer's id and epoch.
+    pub asker: (Transactional, (i64, i16)),
 }
 
 /// The answer to [`Verify`].
@@ -29,17 +33,51 @@ pub struct Verified {
     pub error: ErrorCode,
 }
 
+/// The request for questions that have one asker. There is at least one.
+pub fn request(questions: &[Verify]) -> AddPartitionsToTxnRequest {
+    let topics = questions.chunk_by(|a, b| a.name.topic == b.name.topic).map(|of_topic| AddPartitionsToTxnTopic {
+        name: of_topic[0].name.topic.clone(),
+        partitions: of_topic.iter().map(|question| question.name.partition).collect(),
+        ..Default::default()
+    });
+    let (Transactional { id, joins }, (producer_id, producer_epoch)) = questions[0].asker.clone();
+    let transaction = AddPartitionsToTxnTransaction {
+        transactional_id: id,
+        producer_id,
+        producer_epoch,
+        verify_only: !joins,
+        topics: topics.collect(),
+        ..Default::default()
+    };
+    AddPartitionsToTxnRequest { transactions: vec![transaction], ..Default::default() }
+}
+
+/// The answer to each question of a [`request`].
+pub fn answers(questions: &[Verify], response: Option<AddPartitionsToTxnResponse>) -> impl Iterator<Item = Verified> {
+    let mut codes = BTreeMap::new();
+    for topic in response.into_iter().flat_map(|it| it.results_by_transaction).flat_map(|it| it.topic_results) {
+        for result in topic.results_by_partition {
+            codes.insert(TopicPartition::new(topic.name.clone(), result.partition_index), result.partition_error_code);
+        }
+    }
+    questions.iter().map(move |it| Verified {
+        partition: it.partition,
+        number: it.number,
+        error: outcome(codes.get(&it.name).copied(), it.asker.0.joins),
+    })
+}
+
 /// What the answer of a coordinator says about a partition, in the words of a Produce response. Producers repeat a request
 /// that got NOT_ENOUGH_REPLICAS. Those whose partitions join with the data know CONCURRENT_TRANSACTIONS as well.
-pub fn outcome(response: Option<&AddPartitionsToTxnResponse>, partition: &TopicPartition, joins: bool) -> ErrorCode {
-    let results = response.into_iter().flat_map(|it| &it.results_by_transaction).flat_map(|it| &it.topic_results);
-    let of_topic = results.filter(|topic| topic.name == partition.topic).flat_map(|topic| &topic.results_by_partition);
-    let mut errors = of_topic.filter(|it| it.partition_index == partition.partition).map(|it| it.partition_error_code);
-    match errors.next().map(ErrorCode::from_code) {
+fn outcome(code: Option<i16>, joins: bool) -> ErrorCode {
+    match code.map(ErrorCode::from_code) {
         None
-        | Some(ErrorCode::CoordinatorLoadInProgress | ErrorCode::CoordinatorNotAvailable | ErrorCode::NotCoordinator) => {
-            ErrorCode::NotEnoughReplicas
-        }
+        | Some(
+            ErrorCode::CoordinatorLoadInProgress
+            | ErrorCode::CoordinatorNotAvailable
+            | ErrorCode::NotCoordinator
+            | ErrorCode::OperationNotAttempted,
+        ) => ErrorCode::NotEnoughReplicas,
         Some(ErrorCode::ConcurrentTransactions) if !joins => ErrorCode::NotEnoughReplicas,
         Some(ErrorCode::ProducerFenced) => ErrorCode::InvalidProducerEpoch,
         Some(error) => error,
