@@ -264,3 +264,14 @@ fn gaps_that_kafka_left_are_closed() {
     assert_eq!((driver.log.log_end_offset(), &driver.recovery.dropped), (Offset(42), &Vec::new()));
     assert_eq!(records(&mut driver, &mut random), cleaned(&before, 40));
 }
+
+#[test]
+fn a_read_goes_on_behind_emptied_segments() {
+    let mut random = Random::new(1);
+    let mut driver = filled(&mut random);
+    clean(&mut driver, &mut random);
+    let reading = driver.log.read_to_send(Offset(0), ALL, 1 << 20, true).expect("an offset of the log");
+    let read = driver.finish(&mut random, reading).expect("a sound disk");
+    let counts: Vec<i32> = Batches::new(read.records).map(|batch| batch.expect("a whole batch").header.count).collect();
+    assert!(counts.starts_with(&[0, 0]) && counts.iter().any(|count| *count > 0), "{counts:?}");
+}

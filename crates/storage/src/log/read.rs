@@ -35,7 +35,8 @@ enum Looked {
 
 impl Log {
     /// Reads whole batches of one segment, beginning with the one that contains `from`. They end at or below `upper`
-    /// and the log's end, and have at most `bytes` together. With `min_one` the first batch may be larger.
+    /// and the log's end, and have at most `bytes` together. With `min_one` the first batch may be larger. If compaction
+    /// has emptied all of them, those of the next segment follow.
     ///
     /// Recent appends are read from memory. The error is [`LogError::OutOfRange`], or that the log is broken or is
     /// being emptied.
@@ -105,6 +106,7 @@ impl Log {
             data: bounds.nothing(),
             from_index: position > 0,
             passed: false,
+            has_records: false,
             part,
         };
         self.reads.0.insert(ticket, read);
@@ -178,6 +180,13 @@ impl Log {
         match next {
             Some(next) if read.data.records.is_empty() && self.segments[next].base < read.bounds.upper => {
                 self.start_read(ticket, read.part, read.bounds, next);
+            }
+            // librdkafka takes an answer with nothing but emptied batches for a sign that its fetch is too small, and reports an
+            // error after ten of them.
+            Some(next) if !read.has_records && read.rest.is_empty() && self.segments[next].base < read.bounds.upper => {
+                let (segment, bytes) = (self.segments[next].id, read.bounds.bytes.max(READ_BYTES_MIN));
+                self.reads.0.insert(ticket, Read { segment, position: 0, from_index: false, ..read });
+                self.read_more(ticket, bytes);
             }
             _ => {
                 let nothing = read.data.records.is_empty() && read.rest.is_empty();
@@ -324,6 +333,7 @@ fn look(read: &mut Read, unchecked: &mut Range<u64>, size: u64) -> Looked {
             read.data.start = span.base;
         }
         read.data.end = span.end();
+        read.has_records |= span.size as usize != HEADER_SIZE;
         read.data.records.append(read.rest.split_to(span.size as usize));
     }
 }

@@ -22,6 +22,8 @@ pub(crate) struct Read {
     pub from_index: bool,
     /// Whether a batch below the requested offset was skipped.
     pub passed: bool,
+    /// Whether a batch of `data` has records.
+    pub has_records: bool,
     pub part: FileUse,
 }
 
