@@ -125,6 +125,16 @@ impl PartitionChange<'_> {
                 elr.retain(|id| *id != leader && min_isr.is_some_and(|min_isr| min_isr > 1));
             }
         }
+        // The partition lost its leader before eligible leader replicas were on, so only its ISR names the last one.
+        if min_isr.is_some()
+            && leader.is_none()
+            && partition.leader.is_none()
+            && isr.is_empty()
+            && partition.last_known_elr.is_empty()
+            && let Some(last) = partition.isr.first()
+        {
+            record.last_known_elr = Some(vec![last.0]);
+        }
         let before = Assignment::of(partition);
         if assignment != before {
             if leader == partition.leader && partition.replicas.iter().any(|id| !assignment.has(*id)) {

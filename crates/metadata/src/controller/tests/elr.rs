@@ -230,3 +230,15 @@ fn elr_can_be_enabled_but_not_disabled() {
     cluster.falls_silent(&[1], &[]);
     assert_eq!(cluster.eligible(orders), (-1, vec![], vec![1]));
 }
+
+#[test]
+fn a_partition_that_had_no_leader_when_elr_was_enabled_gets_its_last_one_back() {
+    let mut cluster = Cluster::new(2);
+    let orders = cluster.topic_on("orders", &[1, 2]);
+    cluster.falls_silent(&[2], &[1]);
+    cluster.falls_silent(&[1], &[]);
+    assert_eq!(update(&mut cluster, "eligible.leader.replicas.version", 1, 1, false), (ErrorCode::None, true));
+    assert_eq!(cluster.eligible(orders), (-1, vec![1], vec![]));
+    cluster.returns(1, false);
+    assert_eq!(cluster.eligible(orders), (1, vec![1], vec![]));
+}
