@@ -19,9 +19,7 @@ impl Log {
     /// Where the first record with the largest timestamp is.
     pub fn newest(&self) -> Newest {
         let largest = |segment: &crate::segment::Segment| segment.time.largest();
-        if let Some(first) = largest(&self.segments[0])
-            && first.offset < self.log_start_offset
-        {
+        if self.segments.iter().filter_map(largest).any(|entry| entry.offset < self.log_start_offset) {
             return Newest::Hidden;
         }
         let mut newest: Option<::log::TimeEntry> = None;

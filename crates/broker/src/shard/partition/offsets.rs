@@ -30,7 +30,8 @@ impl HostedPartition {
             (_, Newest::Hidden) => None,
         };
         let (part, reply) = (ask.part, reply.clone());
-        self.scan(Scan { part, plan, at_least, start, next: start, end, largest: None, reply });
+        let wants_newest = !matches!(ask.what, ListOffsets::AtTimestamp(_));
+        self.scan(Scan { part, plan, at_least, wants_newest, start, next: start, end, largest: None, reply });
     }
 
     fn scan(&mut self, mut scan: Scan) {

@@ -22,8 +22,10 @@ pub struct Scan {
     pub next: Offset,
     /// The log end when the scan began.
     pub end: Offset,
-    /// The batch with the largest timestamp so far.
-    pub largest: Option<AnyBatch>,
+    /// Whether the first record with the largest timestamp is wanted. Then `at_least` is that timestamp, if it is known.
+    pub wants_newest: bool,
+    /// The largest timestamp so far, and its batch.
+    pub largest: Option<(Timestamp, AnyBatch)>,
     pub reply: Post<OffsetReply>,
 }
 
@@ -38,7 +40,13 @@ impl Scan {
         self.next = self.next.max(data.end);
         for batch in AnyBatches::new(data.records) {
             let Ok(batch) = batch else { return Some(Err(ErrorCode::CorruptMessage)) };
-            let time = batch.max_timestamp();
+            let mut time = batch.max_timestamp();
+            if self.wants_newest && batch.base_offset() < self.start {
+                let Ok(newest) = newest_from(&batch, self.start) else { return Some(Err(ErrorCode::CorruptMessage)) };
+                // The newest record of the log may be a deleted one. Then only the whole log says which is next.
+                self.at_least.take_if(|at_least| *at_least == time && newest < time);
+                time = newest;
+            }
             match self.at_least {
                 Some(at_least) if time >= at_least => match first_at_least(&batch, at_least, self.start) {
                     Ok(None) => {}
@@ -47,8 +55,8 @@ impl Scan {
                 },
                 Some(_) => {}
                 None if time == Timestamp::NONE => {}
-                None if self.largest.as_ref().is_none_or(|largest| time > largest.max_timestamp()) => {
-                    self.largest = Some(batch);
+                None if self.largest.as_ref().is_none_or(|(largest, _)| time > *largest) => {
+                    self.largest = Some((time, batch));
                 }
                 None => {}
             }
@@ -58,11 +66,20 @@ impl Scan {
         }
         Some(match &self.largest {
             None => self.plan.found(None),
-            Some(largest) => {
-                let newest = largest.max_timestamp();
-                first_at_least(largest, newest, self.start).and_then(|found| self.plan.found(found))
+            Some((newest, largest)) => {
+                first_at_least(largest, *newest, self.start).and_then(|found| self.plan.found(found))
             }
         })
+    }
+}
+
+/// The largest timestamp in a batch at or above the offset `start`.
+fn newest_from(batch: &AnyBatch, start: Offset) -> Result<Timestamp, BatchError> {
+    let newer =
+        |newest: Timestamp, record: Record| if record.offset < start { newest } else { newest.max(record.timestamp) };
+    match batch {
+        AnyBatch::Now(batch) => batch.records()?.try_fold(Timestamp::NONE, |newest, record| Ok(newer(newest, record?))),
+        AnyBatch::Old(batch) => Ok(batch.records()?.into_iter().fold(Timestamp::NONE, newer)),
     }
 }
 
