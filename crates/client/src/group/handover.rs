@@ -13,7 +13,7 @@ use crate::config::GroupProtocol;
 impl GroupConsumer {
     /// Goes on as far as that is possible now. Returns when to look again.
     pub(super) fn hand_over(&mut self, now: Monotonic) -> Monotonic {
-        let commits = (self.commit_wanted || self.committing) && self.epoch != NONE;
+        let commits = (self.commit_wanted || self.committing.is_some()) && self.epoch != NONE;
         if let Some(giving) = &mut self.giving {
             match giving.told {
                 Some(false) => return Monotonic::NEVER,
@@ -32,6 +32,8 @@ impl GroupConsumer {
             }
         }
         let Some(target) = self.target.take() else { return Monotonic::NEVER };
+        // The group counts a partition as owned while its offset is still asked for.
+        self.gave |= !self.starting.is_subset(&target);
         self.starting.retain(|partition| target.contains(partition));
         let partitions: BTreeSet<_> = self.owned.keys().filter(|owned| !target.contains(owned)).cloned().collect();
         if !partitions.is_empty() {

@@ -147,8 +147,8 @@ pub struct GroupConsumer {
     fetching: bool,
     fetches: Attempts,
     commit_wanted: bool,
-    /// Whether an OffsetCommit is in flight.
-    committing: bool,
+    /// The OffsetCommit that is in flight.
+    committing: Option<Commit>,
     commits: Attempts,
     commit_at: Monotonic,
 }
@@ -203,7 +203,7 @@ impl GroupConsumer {
             fetching: false,
             fetches: Attempts::default(),
             commit_wanted: false,
-            committing: false,
+            committing: None,
             commits: Attempts::default(),
             commit_at,
         }
@@ -334,6 +334,7 @@ impl GroupConsumer {
     /// Tells the user the last event.
     fn end(&mut self, event: GroupEvent) {
         if self.phase != Phase::Over {
+            self.ready.extend(self.committing.take().map(GroupEvent::Committed));
             self.lose();
             self.phase = Phase::Over;
             self.ready.push_back(event);

@@ -23,7 +23,7 @@ impl GroupConsumer {
             }
             wake_at = self.commit_at;
         }
-        if self.commit_wanted && !self.committing {
+        if self.commit_wanted && self.committing.is_none() {
             wake_at = wake_at.min(self.commit_offsets(now));
         }
         if !self.starting.is_empty() && !self.fetching {
@@ -76,7 +76,7 @@ impl GroupConsumer {
         };
         let offsets = places.into_iter().map(|(partition, (offset, _))| (partition, offset)).collect();
         let commit = Commit { offsets, epoch: self.epoch, sent: now, outcome: CommitOutcome::Unknown };
-        (self.commit_wanted, self.committing) = (false, true);
+        (self.commit_wanted, self.committing) = (false, Some(commit.clone()));
         let (events, id) = (self.events.clone(), self.id.clone());
         channel.submit(request, move |result| events.post(Event::Committed(commit, id, result)));
         Monotonic::NEVER
@@ -87,7 +87,7 @@ impl GroupConsumer {
     }
 
     pub(super) fn committed(&mut self, commit: Commit, id: &Str, result: Answer<OffsetCommitResponse>) {
-        self.committing = false;
+        self.committing = None;
         let is_present = commit.epoch == self.epoch && *id == self.id && self.phase == Phase::Member;
         let mut by_code: BTreeMap<i16, Vec<(TopicPartition, Offset)>> = BTreeMap::new();
         let mut repeat = false;
