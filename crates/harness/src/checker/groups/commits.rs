@@ -3,12 +3,13 @@
 use std::collections::BTreeMap;
 
 use protocol::Offset;
+use runtime::observation::Observation;
 
 use crate::checker::groups::steps::{NO_GROUP, by_group, may_have_forgotten};
 use crate::checker::judgement::{Checker, Judgement, Violation};
 use crate::checker::run_end::RunEnd;
 use crate::checker::tally::Tally;
-use crate::event::grouped;
+use crate::event::{Stamped, grouped};
 use crate::history::{CommitOutcome, GroupAct, GroupStep};
 
 /// A commit that may have been written.
@@ -157,7 +158,10 @@ impl Checker for CommitDurable {
 
 /// C-GRP-FENCE: a commit of an old generation is refused, and one for a partition that has another owner now.
 #[derive(Default)]
-pub struct ZombieCommitRejected;
+pub struct ZombieCommitRejected {
+    /// When each group became empty. Without offsets it then expires, and its generations begin again.
+    emptied: BTreeMap<String, Vec<u64>>,
+}
 
 impl Checker for ZombieCommitRejected {
     fn id(&self) -> &'static str {
@@ -172,6 +176,12 @@ impl Checker for ZombieCommitRejected {
         "accepted commits"
     }
 
+    fn observe(&mut self, event: &Stamped) {
+        if let Observation::GroupState { group, members: 0, .. } = &event.what {
+            self.emptied.entry(group.to_string()).or_default().push(event.at_ns);
+        }
+    }
+
     fn finish(&mut self, run: &RunEnd) -> Judgement {
         let (history, mut tally) = (&run.history, Tally::default());
         if may_have_forgotten(run) {
@@ -184,13 +194,15 @@ impl Checker for ZombieCommitRejected {
                     tally.judged += 1;
                     let member = (step.load, step.client);
                     let is_modern = history.loads[usize::from(step.load)].group.as_ref().is_some_and(|it| it.is_modern);
+                    let own = assigned.iter().rfind(|own| (own.load, own.client) == member).map_or(0, |own| own.at_ns);
+                    let emptied = self.emptied.get(group).into_iter().flatten().rfind(|at_ns| **at_ns < own);
                     // A member may commit with an older epoch what it still has (KIP-1251). Generations of classic groups
                     // have no such rule.
                     let newer = assigned.iter().rev().find(|newer| {
                         let GroupAct::Assigned { partitions, .. } = &newer.what else { return false };
                         let moved = || partitions.iter().any(|(it, _)| offsets.iter().any(|(own, _)| own == it));
                         let is_about = !is_modern || (newer.load, newer.client) != member && moved();
-                        newer.epoch > step.epoch && newer.at_ns < *sent_ns && is_about
+                        newer.epoch > step.epoch && newer.at_ns < *sent_ns && Some(&newer.at_ns) > emptied && is_about
                     });
                     if let Some(newer) = newer {
                         tally.breach(|| {

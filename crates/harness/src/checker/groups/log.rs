@@ -10,6 +10,7 @@ use std::collections::BTreeMap;
 
 use protocol::{Bytes, Chunks};
 
+use crate::checker::disk::reader::ReplicaLog;
 use crate::checker::fields::Fields;
 
 /// The producer of a batch that belongs to no transaction.
@@ -27,24 +28,12 @@ pub struct LogRecord {
     pub value: Option<Bytes>,
 }
 
-/// The records in the segments of one directory. `Err` says what cannot be read.
-pub fn records(files: &BTreeMap<String, Chunks>, dir: &str) -> Result<Vec<LogRecord>, String> {
-    let inside = format!("{dir}/");
-    let own = files.range(inside.clone()..).take_while(|(path, _)| path.starts_with(&inside));
+/// The records of a log. `Err` says what cannot be read.
+pub fn records(files: &BTreeMap<String, Chunks>, log: &ReplicaLog) -> Result<Vec<LogRecord>, String> {
     let mut records = Vec::new();
-    for (path, content) in own.filter(|(path, _)| path.ends_with(".log")) {
-        let bytes = Bytes::from(content.to_vec());
-        let mut at = 0;
-        while bytes.len() >= at + 61 {
-            let header = &bytes[at..at + 61];
-            let size = 12 + usize::try_from(four(header, 8)).unwrap_or(0);
-            if header[16] != 2 || size < 61 || bytes.len() < at + size {
-                break;
-            }
-            let batch = bytes.slice(at..at + size);
-            at += size;
-            batch_records(&batch, &mut records).ok_or_else(|| format!("{path}: the batch before byte {at}"))?;
-        }
+    for (batch, bytes) in log.contents(files) {
+        batch_records(&Bytes::from(bytes.to_vec()), &mut records)
+            .ok_or_else(|| format!("{}: the batch at offset {}", log.dir, batch.base))?;
     }
     Ok(records)
 }

@@ -12,12 +12,12 @@ use protocol::messages::{
 };
 use protocol::{Bytes, Decoder, LeaderEpoch, Offset, Str, TopicPartition, Uuid};
 
+use crate::checker::disk::reader;
 use crate::checker::groups::log::{LogRecord, NO_PRODUCER, records};
 use crate::checker::groups::steps::{NO_GROUP, OFFSETS_TOPIC};
 use crate::checker::judgement::{Checker, Judgement, Violation};
 use crate::checker::run_end::{GroupAnswer, GroupEnd, RunEnd};
 use crate::checker::tally::Tally;
-use crate::hosts::partition_of;
 
 /// An offset, with the place of its record in the log.
 type Place = (i64, (Offset, LeaderEpoch));
@@ -200,12 +200,12 @@ impl Checker for CoordinatorState {
         let mut logs: BTreeMap<TopicPartition, Vec<LogRecord>> = BTreeMap::new();
         let mut tally = Tally::default();
         for disk in run.disks.iter().filter(|disk| disk.damage.is_empty()) {
-            let dirs: BTreeSet<&str> = disk.files.keys().filter_map(|path| Some(path.rsplit_once('/')?.0)).collect();
-            for dir in dirs {
-                let Some(partition) = partition_of(dir).filter(|it| it.topic == OFFSETS_TOPIC) else { continue };
-                match records(&disk.files, dir) {
+            let own = disk.files.iter().filter(|(path, _)| path.contains(OFFSETS_TOPIC));
+            let files = own.map(|(path, content)| (path.clone(), content.clone())).collect();
+            for log in reader::logs(&files, &run.setup).into_iter().filter(|log| log.partition.topic == OFFSETS_TOPIC) {
+                match records(&files, &log) {
                     Ok(found) => {
-                        let known = logs.entry(partition).or_default();
+                        let known = logs.entry(log.partition).or_default();
                         if found.last().map(|record| record.offset) > known.last().map(|record| record.offset) {
                             *known = found;
                         }

@@ -125,10 +125,14 @@ impl Memory {
             }
             Observation::Truncated { partition, to, .. } => self.cut_keeps_committed(event, partition, *to),
             // The controller may add a replica as soon as the present leader has asked for it.
-            Observation::Isr { partition, leader_epoch, committed, maximal, .. } => {
-                if self.partition(partition).controller_isr.as_ref().is_some_and(|(epoch, ..)| epoch == leader_epoch) {
-                    self.joiners_have_all(event, partition, *leader_epoch, maximal, committed);
-                }
+            Observation::Isr { partition, leader_epoch, committed, maximal, .. }
+                if self
+                    .partition(partition)
+                    .controller_isr
+                    .as_ref()
+                    .is_some_and(|(epoch, ..)| epoch == leader_epoch) =>
+            {
+                self.joiners_have_all(event, partition, *leader_epoch, maximal, committed);
             }
             Observation::DiskReplaced => self.starts.forget(event.node),
             Observation::TopicDeleted { topic, .. } => drop(self.deleted.insert(topic.clone())),
@@ -174,7 +178,11 @@ impl Memory {
             },
             Observation::Served { partition, from, to, high_watermark, leader_epoch } => {
                 self.served(event, partition, *from..*to, *high_watermark);
-                self.partition(partition).shown.note(*leader_epoch, event.at_ns, *to);
+                let known = self.partition(partition);
+                known.shown.note(*leader_epoch, event.at_ns, *to);
+                if known.controller_isr.as_ref().is_some_and(|(.., isr)| !isr.contains(&event.node)) {
+                    self.starts.served_outside_isr.push((partition.clone(), *from..*to));
+                }
             }
             Observation::OutOfOrder { partition, batch, next } => {
                 self.refused_for_its_number(event, partition, *batch, *next);
@@ -184,7 +192,13 @@ impl Memory {
                 known.cleaned = known.cleaned.max(Offset0(*end));
                 known.committed = known.committed.split_off(&known.cleaned.0);
             }
-            Observation::LogStart { partition, from, to } => self.start_moved(event, partition, *from, *to),
+            Observation::LogStart { partition, from, to } => {
+                self.start_moved(event, partition, *from, *to);
+                // A leader has no epochs below its start, so it cannot tell a follower that it differs there.
+                let known = self.partition(partition);
+                known.cleaned = known.cleaned.max(Offset0(*to));
+                known.committed = known.committed.split_off(&known.cleaned.0);
+            }
             Observation::Truncating { partition, to } | Observation::Truncated { partition, to, .. } => {
                 self.starts.cut(event, partition, *to);
             }

@@ -83,6 +83,7 @@ impl Memory {
         if deletions.is_empty() {
             return;
         }
+        let outside = std::mem::take(&mut self.starts.served_outside_isr);
         let mut look = |partition: &TopicPartition, offset: Offset, asked_ns: u64, at_ns: u64, what: &str| {
             let Some(deletions) = deletions.get(partition) else { return };
             self.log_start.judged += 1;
@@ -115,7 +116,10 @@ impl Memory {
             if *last < read.at_ns {
                 (*before, *last) = (*last, read.at_ns);
             }
-            look(run.history.partition_of(read), read.offset, *before, read.at_ns, "a consumer was given offset");
+            let partition = run.history.partition_of(read);
+            if !outside.iter().any(|(of, offsets)| offsets.contains(&read.offset) && of == partition) {
+                look(partition, read.offset, *before, read.at_ns, "a consumer was given offset");
+            }
         }
         for (partition, read) in &run.read_back.partitions {
             look(partition, read.start, run.ended_ns, run.ended_ns, "the log begins at");

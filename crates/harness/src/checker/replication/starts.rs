@@ -18,6 +18,8 @@ pub(super) struct Starts {
     pub(super) back: Option<(Offset, Stamped)>,
     /// The last log that was cut to nothing, or below its start: node, partition and time.
     pub(super) anew: Option<(NodeId, TopicPartition, u64)>,
+    /// What consumers got from replicas outside the ISR. DeleteRecords does not wait for those of fenced brokers.
+    pub(super) served_outside_isr: Vec<(TopicPartition, std::ops::Range<Offset>)>,
 }
 
 impl Starts {

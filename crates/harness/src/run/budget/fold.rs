@@ -24,6 +24,11 @@ impl Budget {
             | Observation::BrokerRunning { .. }
             | Observation::BrokerFenced { .. }
             | Observation::BrokerCommitted { .. } => self.process(event),
+            Observation::LogCleaned { partition, .. } => {
+                if let Some(node) = self.nodes.get_mut(&node) {
+                    node.compacted = (!node.lies.is_empty()).then(|| partition.clone());
+                }
+            }
             Observation::PartitionCommitted { .. } => {
                 self.settle(event.at_ns);
                 self.partition_committed(event);

@@ -47,6 +47,8 @@ pub(super) struct BudgetNode {
     pub(super) rot: BTreeSet<FaultKey>,
     /// Faults during which its disk reported syncs that did nothing.
     pub(super) lies: BTreeSet<FaultKey>,
+    /// A log that it has compacted since its disk lied.
+    pub(super) compacted: Option<TopicPartition>,
     /// Faults that end its process, now or later.
     pub(super) ending: BTreeSet<FaultKey>,
     /// Those of them that may end it at an unpredictable time.

@@ -18,7 +18,7 @@ const FROM: usize = 1_000_000;
 const PATIENCE: u32 = 200;
 
 /// Faults whose hosts need not be frozen any more.
-const STILL: &[&str] = &["isolate", "pause", "hang"];
+const STILL: &[&str] = &["isolate", "pause"];
 
 impl Driver<'_> {
     /// Cancels all planned faults and undoes changes to topics. Returns when no host is stopping. A process that

@@ -296,7 +296,9 @@ impl Epochs {
             // The broker also builds a file again that does not cover the beginning of the log.
             return;
         }
-        let recovered = recover(entries.clone(), &log.batches, point, log.end);
+        // Recovery reads the whole segment that holds the recovery point.
+        let from = log.segments.iter().map(|(base, _)| *base).rfind(|base| *base <= point).unwrap_or(point);
+        let recovered = recover(entries.clone(), &log.batches, from, log.end);
         if let Some(why) = contradiction(&recovered, log) {
             self.tally.breach(|| {
                 Violation::new("a file of leader epochs does not match its log, and recovery would not correct it")
