@@ -116,3 +116,16 @@ fn a_dead_member_that_keeps_its_partitions_is_found() {
     assert!(text.contains("✗ e2e.max in both"), "{text}");
     holds("coordinator-failover", "1");
 }
+
+#[test]
+fn a_late_end_of_a_transaction_is_a_bug_in_version_2_and_the_protocols_hole_in_version_1() {
+    breaks("tv1_delayed_endtxn", "delayed-endtxn", "1", "txn-atomic");
+    let hole = run("delayed-endtxn-v1", "1", None);
+    assert_eq!(hole.status.code(), Some(0));
+    assert!(matches!(&broken(&hole)[..], [only] if only.starts_with("version-1-hole")), "{:?}", broken(&hole));
+}
+
+#[test]
+fn a_hanging_transaction_is_found() {
+    breaks("late_produce_hangs_txn", "hanging-transaction", "1", "lso-advances");
+}
