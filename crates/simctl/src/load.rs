@@ -3,9 +3,14 @@
 use std::io::ErrorKind;
 use std::path::Path;
 
-use harness::scenario::{self, Reading, Rejection};
+use harness::scenario::{self, Reading, Rejection, Scenario};
 
 use crate::shipped;
+
+/// The scenario of a text that this program has made, if it has no errors.
+pub fn valid(text: &str) -> Option<Scenario> {
+    scenario::read("plan.toml", text.as_bytes(), &[]).ok().map(|reading| reading.scenario)
+}
 
 /// Reads a scenario from a file or from the program.
 #[expect(clippy::disallowed_methods, reason = "the command line reads its own files")]

@@ -62,6 +62,9 @@ pub struct SweepArguments {
     /// Shrink one run of each group of failures, with this CPU time each
     #[arg(long, value_name = "TIME", value_parser = time)]
     pub shrink: Option<u64>,
+    /// Keep plans that reach something new here; half the seeds vary them
+    #[arg(long, value_name = "DIR", value_parser = typed(), conflicts_with = "sets")]
+    pub corpus: Option<PathBuf>,
     /// Leave time and memory out of the files, to compare them
     #[arg(long)]
     pub no_cost: bool,

@@ -7,7 +7,7 @@ use harness::report::{CheckOutcome, Crash, RunResult, StoryRow, Style, Violation
 use serde::{Deserialize, Serialize};
 
 use crate::played::{AROUND, Played, USUAL};
-use crate::symptom::{CRASH, Symptom, symptoms};
+use crate::symptom::{CRASH, LOSS, Symptom, symptoms};
 
 const SECOND: u64 = 1_000_000_000;
 
@@ -28,7 +28,11 @@ impl Diagnosis {
         let (first, later) = symptoms.split_first()?;
         let (check, mut failure) = match result.crashes.first() {
             Some(crash) if first.check == CRASH => (CRASH.to_owned(), of_crash(crash, first, later)),
-            _ => result.violation().map(|(check, violation)| (check.slug.clone(), violation.clone()))?,
+            _ => {
+                // A lost record is what users must hear of first. Otherwise the earliest failure heads the report.
+                let shown = symptoms.iter().find(|symptom| symptom.check == LOSS).unwrap_or(first);
+                (shown.check.clone(), violation_of(result, &shown.check)?.clone())
+            }
         };
         let mut root = violation_of(result, &first.check).unwrap_or(&failure).clone();
         if let Some(at_ns) = first.at_ns.filter(|_| root.story.iter().all(|line| !line.first_wrong)) {

@@ -12,6 +12,7 @@ use runtime::observation::{ProcessEnd, QuorumRole, ReplicaRole};
 
 use super::acknowledgement;
 use crate::played::Played;
+use crate::symptom::PROGRESS;
 
 /// The fewest lines of a story, if so much has happened.
 const FEWEST: usize = 5;
@@ -38,8 +39,8 @@ pub fn tell(
     let faults = result.measured.faults.iter().map(|row| &row.span);
     let mut story = Story {
         past,
+        ends: past.iter().copied().filter(|event| matches!(event.what, Observation::ProcessEnded { .. })).collect(),
         at_ns,
-        origin_ns: result.windows.first().map_or(0, |setup| setup.end_ns),
         partition: partition(root, past, &hosts, at_ns),
         hosts,
         faults: faults.filter(|fault| fault.start_ns <= at_ns && fault.hits > 0).collect(),
@@ -55,6 +56,16 @@ pub fn tell(
     let mut steps = [root.first_wrong, shown.first_wrong].into_iter().filter_map(event);
     if let Some((ack, text)) = steps.find_map(|step| acknowledgement::broken_by(&events, step)) {
         story.add(StoryRow { text, ..row(ack) });
+    }
+    if id == "C-GRP-OFF"
+        && let Some(partition) = &story.partition
+    {
+        acknowledgement::last_commit(&played.evidence.history, partition, at_ns)
+            .into_iter()
+            .for_each(|line| story.add(line));
+    }
+    if check != PROGRESS && root.story.iter().all(|line| !line.first_wrong) {
+        story.after_acknowledgement(&events[past.len()..]);
     }
     story.mishaps();
     if let Some(core) = result.core.as_ref().filter(|core| !core.rest.is_empty()) {
@@ -114,9 +125,9 @@ fn of_world(at_ns: u64, text: String) -> StoryRow {
 struct Story<'a> {
     /// The events before the wrong step.
     past: &'a [&'a Stamped],
+    /// The ends of processes among them.
+    ends: Vec<&'a Stamped>,
     at_ns: u64,
-    /// When the first phase began.
-    origin_ns: u64,
     partition: Option<TopicPartition>,
     hosts: Vec<&'a str>,
     /// The faults that began before the wrong step, had an effect, and are not in the story yet.
@@ -150,6 +161,11 @@ impl<'a> Story<'a> {
     /// Whether an event is of the failure's partition, if both have one.
     fn is_of_partition(&self, event: &Stamped) -> bool {
         self.partition.as_ref().zip(partition_of(&event.what)).is_none_or(|(own, other)| own == other)
+    }
+
+    /// Whether a log is opened by a process that is not the first of its host.
+    fn is_reopened(&self, opened: &Stamped) -> bool {
+        self.ends.iter().any(|end| end.host == opened.host && end.id < opened.id)
     }
 
     /// The last operation of a disk that failed, the last message that was struck, and the last end of a process.
@@ -194,13 +210,19 @@ impl<'a> Story<'a> {
         }
     }
 
-    /// The fault that is nearest to the wrong step. Those of other hosts count as further away.
+    /// The fault that is nearest to the wrong step. Those of other hosts count as further away, and those of other
+    /// topics even more.
     fn fault(&mut self) {
         let is_near =
             |index: &usize| self.lines.len() < FEWEST || self.at_ns.saturating_sub(self.faults[*index].end_ns) < RECENT;
         let distance = |span: &FaultSpan| {
             let age = self.at_ns - span.start_ns + 2 * self.at_ns.saturating_sub(span.end_ns);
-            if span.hosts.iter().any(|host| self.is_involved(host)) { age } else { 3 * age }
+            let factor = match &self.partition {
+                Some(own) if span.hosts.is_empty() && !span.what.ends_with(harness::topics::name_of(&own.topic)) => 30,
+                _ if span.hosts.iter().any(|host| self.is_involved(host)) => 1,
+                _ => 3,
+            };
+            factor * (age + RECENT / 10)
         };
         if let Some(index) = (0..self.faults.len()).filter(is_near).min_by_key(|index| distance(self.faults[*index])) {
             self.add_fault(index);
@@ -212,6 +234,7 @@ impl<'a> Story<'a> {
         let has_ended = (start_ns + 1..=self.at_ns).contains(end_ns);
         let text = if has_ended { format!("{what}, for {}", duration(end_ns - start_ns)) } else { what.clone() };
         self.add(of_world(*start_ns, text));
+        self.faults.retain(|span| span.what != *what);
     }
 
     /// The hosts that were frozen at `since_ns`, so that the core had to recover without them.
@@ -236,6 +259,18 @@ impl<'a> Story<'a> {
         let Some(leads) = leads else { return };
         let end = later[..leads].iter().rfind(|event| matches!(event.what, Observation::ProcessEnded { .. }));
         [&later[leads]].into_iter().chain(end).for_each(|event| self.add(row(event)));
+    }
+
+    /// If a check knows only when a record was still there: the acknowledgement of that time, and the next changes of
+    /// the partition's logs.
+    fn after_acknowledgement(&mut self, later: &[&Stamped]) {
+        use Observation::{Acknowledged, LogCleaned, LogOpened, LogStart, Truncated};
+        let Some(own) = self.partition.clone().filter(|_| !later.is_empty()) else { return };
+        self.add_last(&|story, event| matches!(event.what, Acknowledged { .. }) && story.is_of_partition(event));
+        let changes = later
+            .iter()
+            .filter(|it| matches!(it.what, LogCleaned { .. } | LogOpened { .. } | LogStart { .. } | Truncated { .. }));
+        changes.filter(|event| partition_of(&event.what) == Some(&own)).take(2).for_each(|event| self.add(row(event)));
     }
 
     fn quorum(&mut self) {
@@ -265,14 +300,12 @@ impl<'a> Story<'a> {
 
     /// The last change of an involved log other than an append, the election of the leader, and the last ISR.
     fn replicas(&mut self) {
-        self.add_last(&|story, event| {
-            let changed = match &event.what {
-                Observation::Truncated { from, to, .. } => to < from,
-                Observation::LogOpened { .. } => event.at_ns > story.origin_ns,
-                Observation::LogCleaned { .. } | Observation::LogRemoved { .. } => true,
-                _ => false,
-            };
-            changed && story.is_involved(&event.host) && story.is_of_partition(event)
+        self.add_last(&|story, event| match &event.what {
+            _ if !story.is_involved(&event.host) || !story.is_of_partition(event) => false,
+            Observation::Truncated { from, to, .. } => to < from,
+            Observation::LogOpened { .. } => story.is_reopened(event),
+            Observation::LogCleaned { .. } | Observation::LogRemoved { .. } => true,
+            _ => false,
         });
         let epoch = |event: &'a Stamped| match &event.what {
             Observation::PartitionCommitted { partition, leader_epoch, .. } => Some((partition, *leader_epoch)),

@@ -85,7 +85,7 @@ function sweepPage() {
   verdict(`sweep of ${names.length === 1 ? names[0] : plural(names.length, "scenario")}`,
     html("p", {}, html("strong", {}, `${sum((it) => it.totals.pass)} of ${sum((it) => it.runs)} runs passed`,
       groups.length > 0 && `; the others are in ${plural(groups.length, "group")}`, !isWhole && `. ${sum((it) => it.planned)} were planned`)),
-    facts([["canary", data.canary], ["unseen bugs", data.rarity], ["build", `simctl ${data.build.version} (${data.build.commit})`]]),
+    facts([["canary", data.canary], ["unseen bugs", data.rarity], ["corpus", data.corpus], ["build", `simctl ${data.build.version} (${data.build.commit})`]]),
     data.commands.length > 2 ? folded("Commands", ...data.commands.map(command)) : data.commands.map(command));
   section("Failures", table("", groups, 3, [
     ["group", "Runs whose first wrong step was found by the same rule of this check", (row) => html("a", { href: `#group-${row.id}` }, `#${groups.indexOf(row) + 1}\u00a0${row.check}`)],

@@ -4,6 +4,7 @@ use harness::report::duration;
 use harness::scenario::{At, FaultLine, Scenario};
 
 use crate::line::{Line, Struck};
+use crate::load::valid;
 
 pub const SECOND: u64 = 1_000_000_000;
 
@@ -90,9 +91,4 @@ pub fn renamed(plan: &Scenario, only: Option<usize>, names: &[(&str, &str)]) -> 
         }
     }
     valid(&text)
-}
-
-/// The scenario of a text, if it has no errors.
-pub fn valid(text: &str) -> Option<Scenario> {
-    harness::scenario::read("shrunk.toml", text.as_bytes(), &[]).ok().map(|reading| reading.scenario)
 }

@@ -67,7 +67,12 @@ pub fn plainer(case: &Case) -> Vec<Scenario> {
         })
     };
     let labelled = case.with(|plan| {
-        for (index, fault) in plan.faults.iter_mut().enumerate().filter(|(_, it)| it.label.starts_with("chaos-")) {
+        for (index, fault) in plan
+            .faults
+            .iter_mut()
+            .enumerate()
+            .filter(|(_, it)| it.label.starts_with("chaos-") || it.label.starts_with("copy-"))
+        {
             fault.label = format!("{}-{}", fault.action.word(), index + 1);
         }
     });

@@ -129,7 +129,7 @@ fn text(case: &Case, subject: &Subject, child: &ChildRun) -> String {
         let is_telling = ["safety", "timers", "acks", " "].iter().any(|key| lines[index].starts_with(key));
         if !is_telling && !lines[index].is_empty() {
             let line = lines.remove(index);
-            if case::valid(&lines.join("\n")).is_none_or(|plan| plan.resolved() != resolved) {
+            if crate::load::valid(&lines.join("\n")).is_none_or(|plan| plan.resolved() != resolved) {
                 lines.insert(index, line);
             }
         }

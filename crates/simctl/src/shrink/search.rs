@@ -8,10 +8,11 @@ use std::io;
 
 use harness::scenario::Scenario;
 
-use super::case::{Case, valid};
+use super::case::Case;
 use super::{cluster, faults, time};
 use crate::child::ChildRun;
 use crate::line::Line;
+use crate::load::valid;
 use crate::symptom::OBJECTIVE;
 use crate::token::digest;
 use crate::{interrupt, pool};

@@ -5,6 +5,7 @@ use std::io;
 use serde_json::json;
 
 use super::conclusion::Ending;
+use super::corpus::Corpus;
 use super::part::Part;
 use super::record::{self, Done};
 use super::table::Growing;
@@ -45,6 +46,8 @@ fn jobs(parts: &[Part]) -> Vec<Job> {
 
 /// How runs are made and shown.
 pub struct Engine<'a> {
+    /// The corpus of each part, or none at all.
+    pub corpora: &'a [Corpus<'a>],
     /// The run of a part's scenario with a seed.
     pub child: &'a (dyn Fn(usize, u64) -> ChildRun + Sync),
     pub at_once: usize,
@@ -68,7 +71,11 @@ impl Engine<'_> {
         let (mut ending, mut cost) = (Ending::default(), SweepCost::default());
         let (mut ended, mut not_passed, mut told_s) = (0, 0, 0.0);
         let has_failed = |not_passed: usize| self.max_fail.is_some_and(|most| not_passed >= most);
-        let work = |index: usize| record::run(&(self.child)(jobs[index].part, jobs[index].seed), jobs[index].twice);
+        let work = |index: usize| {
+            let Job { part, seed, twice } = jobs[index];
+            let child = (self.child)(part, seed);
+            self.corpora.get(part).map_or_else(|| record::run(&child, twice), |corpus| corpus.run(&child, twice))
+        };
         pool::run(total, self.at_once, &work, &mut |result| {
             if let Some((index, Some(mut done))) = result {
                 let part = jobs[index].part;

@@ -29,8 +29,12 @@ pub fn merge(arguments: &MergeArguments, terminal: &mut Terminal) -> io::Result<
         if let Err(error) = folder::prepare(out, &part.head.scenario, None) {
             return Ok(terminal.refuse(&format!("cannot write reports to {}: {error}", out.display())));
         }
-        for name in part.records.iter().map(|record| part.run_name(record.seed)) {
-            folder::copy(&path.with_file_name(&name), &out.join(&part.head.scenario).join(name))?;
+        for record in &part.records {
+            let (name, parent) = (part.run_name(record.seed), out.join(&part.head.scenario));
+            folder::copy(&path.with_file_name(&name), &parent.join(&name))?;
+            if parent.join(&name).is_dir() && name != record.seed.to_string() {
+                folder::point(&parent.join(record.seed.to_string()), &name);
+            }
         }
     }
     interrupt::listen_for_sweep();
@@ -118,7 +122,11 @@ fn is_repetition(other: &mut Record, kept: &mut Record) -> bool {
     if other.verdict > kept.verdict {
         std::mem::swap(other, kept);
     }
-    if let Some((one, two)) = kept.line.as_ref().zip(other.line.as_ref()).filter(|(one, two)| one.trace != two.trace) {
+    if !kept.mutated
+        && !other.mutated
+        && let Some((one, two)) =
+            kept.line.as_ref().zip(other.line.as_ref()).filter(|(one, two)| one.trace != two.trace)
+    {
         kept.why = format!("two sweeps have other traces for this seed: {} and {}", one.trace, two.trace);
         kept.verdict = SweepVerdict::Nondeterministic;
     }

@@ -6,11 +6,13 @@
 
 mod canary;
 mod conclusion;
+mod corpus;
 mod engine;
 mod export;
 mod figures;
 mod groups;
 mod merge;
+mod mutation;
 mod overview;
 mod part;
 mod record;
@@ -34,6 +36,7 @@ use crate::{folder, interrupt, pool};
 
 use canary::Canary;
 use conclusion::Conclusion;
+use corpus::Corpus;
 use engine::Engine;
 pub use merge::merge;
 use part::{Order, Part};
@@ -51,8 +54,15 @@ pub fn sweep(arguments: &SweepArguments, terminal: &mut Terminal) -> io::Result<
         return Ok(USAGE);
     }
     let Some(readings) = read_all(files, sets, terminal) else { return Ok(USAGE) };
-    let plant = arguments.plant.clone();
-    let order = Order { files: names(files), seeds: seeds.clone(), shard, sets: sets.clone(), plant, double_run };
+    let corpora =
+        readings.iter().filter_map(|reading| Some(Corpus::open(arguments.corpus.as_ref()?, &reading.scenario)));
+    let corpora = &match corpora.collect::<Result<Vec<_>, _>>() {
+        Ok(corpora) => corpora,
+        Err(why) => return Ok(terminal.refuse(&why)),
+    };
+    let (plant, corpus) = (arguments.plant.clone(), arguments.corpus.as_ref().map(|root| root.display().to_string()));
+    let order =
+        Order { files: names(files), seeds: seeds.clone(), shard, sets: sets.clone(), plant, double_run, corpus };
     let mut parts = parts(&order, &readings, terminal);
     interrupt::listen_for_sweep();
     let mut growing = match open(&mut parts, out, arguments.resume) {
@@ -69,7 +79,8 @@ pub fn sweep(arguments: &SweepArguments, terminal: &mut Terminal) -> io::Result<
         ..ChildRun::new(&files[file], seed, arguments.timeout)
     };
     let max_fail = arguments.max_fail.0;
-    let engine = Engine { child: &child, at_once, max_fail, budget, no_cost, show_passing: verbose, commands: true };
+    let engine =
+        Engine { corpora, child: &child, at_once, max_fail, budget, no_cost, show_passing: verbose, commands: true };
     let ending = engine.run(&mut parts, &mut growing, terminal)?;
     drop(growing);
     Ok(Conclusion { out, shrink, jobs, verbose }.draw(&parts, &ending, terminal))
@@ -125,6 +136,7 @@ pub fn several(
         files: names(&arguments.files),
         seeds: seeds.clone(),
         shard: None,
+        corpus: None,
         sets: arguments.sets.clone(),
         plant: arguments.plant.clone(),
         double_run: if arguments.twice { 1_000_000 } else { 0 },
@@ -135,6 +147,7 @@ pub fn several(
         child: &|file, seed| ChildRun::of_run(arguments, &arguments.files[file], seed),
         at_once: pool::jobs(None),
         max_fail: None,
+        corpora: &[],
         budget: None,
         no_cost: false,
         show_passing: arguments.verbose,

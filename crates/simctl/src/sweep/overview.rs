@@ -43,9 +43,10 @@ impl<'a> Overview<'a> {
         distinct(self.parts.iter().map(|part| part.head.order.command()))
     }
 
-    /// How rare a bug must be to have stayed unseen.
+    /// How rare a bug must be to have stayed unseen. Changed plans do not count, since they are not independent.
     fn rarity(&self) -> String {
-        let passed = |part: &Part| part.records.iter().filter(|record| record.verdict == SweepVerdict::Pass).count();
+        let passed =
+            |part: &Part| part.records.iter().filter(|it| it.verdict == SweepVerdict::Pass && !it.mutated).count();
         let clean = self.parts.iter().map(passed).min().unwrap_or(0);
         let each = if self.parts.len() > 1 { " of each scenario" } else { "" };
         if clean < 5 || self.canary().is_some_and(Canary::is_silent) {
@@ -54,6 +55,20 @@ impl<'a> Overview<'a> {
         let one_in = count((1.0 / (1.0 - 0.05_f64.powf(1.0 / clean as f64))) as u64);
         let clean = count(clean as u64);
         format!("after {clean} clean seeds{each}, an unseen bug shows in less than 1 of {one_in} (95 % confidence)")
+    }
+
+    /// How changed plans compare with those of the seeds, if the sweep has a corpus.
+    fn corpus(&self) -> Option<String> {
+        let [changed, drawn] = [true, false].map(|mutated| {
+            let runs = self.parts.iter().flat_map(|part| &part.records).filter(|record| record.mutated == mutated);
+            format!(
+                "{} of {}",
+                runs.clone().filter(|record| record.verdict != SweepVerdict::Pass).count(),
+                runs.count()
+            )
+        });
+        let has_one = self.parts.iter().any(|part| part.head.order.corpus.is_some());
+        has_one.then(|| format!("{changed} changed plans did not pass, and {drawn} plans of seeds"))
     }
 
     /// The groups and the canary. `out` is the folder for reports.
@@ -90,6 +105,7 @@ impl<'a> Overview<'a> {
         if self.groups.len() > shown {
             put("           ", &format!("and {} more groups (-v, or the page)", self.groups.len() - shown));
         }
+        self.corpus().iter().for_each(|text| put("  corpus   ", text));
         if let Some(canary) = self.canary() {
             put("  canary   ", &canary.sentence());
             put("           ", &self.rarity());
@@ -115,6 +131,7 @@ impl<'a> Overview<'a> {
             "commands": self.commands(),
             "root": root,
             "canary": self.canary().map(Canary::sentence),
+            "corpus": self.corpus(),
             "rarity": self.rarity(),
             "groups": groups.collect::<Value>(),
             "scenarios": self.parts.iter().map(scenario_json).collect::<Value>(),

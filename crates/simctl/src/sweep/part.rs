@@ -28,6 +28,8 @@ pub struct Order {
     pub plant: Option<String>,
     /// The share of runs that are made twice, in millionths.
     pub double_run: u32,
+    /// The folder of the corpus.
+    pub corpus: Option<String>,
 }
 
 impl Order {
@@ -49,6 +51,7 @@ impl Order {
     pub fn command(&self) -> String {
         let mut text = format!("simctl sweep {} --seeds {}{}", self.file_words(), self.seeds, self.options());
         text.extend((self.double_run > 0).then(|| format!(" --double-run {}", show_share(self.double_run))));
+        text.extend(self.corpus.as_ref().map(|corpus| format!(" --corpus {}", shell_word(corpus))));
         text.extend(self.shard.map(|shard| format!(" --shard {shard}")));
         text
     }
@@ -205,10 +208,11 @@ pub mod tests {
     /// A part whose runs have failed with these lines, from seed 1 on.
     pub fn part(lines: Vec<Option<Line>>) -> Part {
         let seeds = Seeds::read("1..9").unwrap();
-        let order = Order { files: Vec::new(), seeds, shard: None, sets: Vec::new(), plant: None, double_run: 0 };
+        let order =
+            Order { files: Vec::new(), seeds, shard: None, sets: Vec::new(), plant: None, double_run: 0, corpus: None };
         let record = |(seed, line)| {
             let (verdict, why, command) = (SweepVerdict::Fail, String::new(), String::new());
-            Record { seed, verdict, why, command, compared: false, wall_ms: None, line }
+            Record { seed, verdict, why, command, compared: false, mutated: false, wall_ms: None, line }
         };
         let scenario = crate::load::load(Path::new("echo"), &[]).unwrap().scenario;
         Part { records: (1..).zip(lines).map(record).collect(), ..Part::new(&scenario, 0, &order) }

@@ -21,6 +21,9 @@ pub struct Record {
     pub command: String,
     /// Whether there were two runs, to compare their traces.
     pub compared: bool,
+    /// Whether its plan was a changed one from a corpus, and not that of the seed.
+    #[serde(default)]
+    pub mutated: bool,
     /// `None` if the sweep leaves out what runs cost.
     pub wall_ms: Option<u64>,
     /// `None` if the run printed no result.
@@ -76,6 +79,7 @@ pub fn run(child: &ChildRun, twice: bool) -> io::Result<Option<Done>> {
         verdict: if divergence.is_some() { SweepVerdict::Nondeterministic } else { SweepVerdict::of(&outcome) },
         why,
         command,
+        mutated: child.text.is_some(),
         compared: first.is_some(),
         wall_ms: Some((outcome.wall_s * 1e3).round() as u64),
         line: outcome.line.map(|line| Line { checkpoints: Vec::new(), ..line }),

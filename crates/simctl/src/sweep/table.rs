@@ -84,7 +84,7 @@ fn head() -> String {
         head.push_str(",faults_");
         head.push_str(word);
     }
-    head.push_str(",reached,group\r\n");
+    head.push_str(",reached,group,mutated\r\n");
     head
 }
 
@@ -113,7 +113,7 @@ fn row(record: &Record, group: &str) -> String {
         cell(line.and_then(|line| line.faults.get(word)).map(u64::to_string));
     }
     cell(line.map(|line| line.reached.len().to_string()));
-    cells.push(group.to_owned());
+    cells.extend([group.to_owned(), u8::from(record.mutated).to_string()]);
     csv_line(&cells)
 }
 
