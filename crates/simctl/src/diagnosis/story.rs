@@ -32,6 +32,7 @@ pub fn tell(
     let result = &played.outcome.result;
     let events = played.events();
     let event = |id: Option<u64>| events.iter().copied().find(|event| Some(event.id) == id);
+    let recent_ns = at_ns.map_or(0, |at_ns| at_ns.saturating_sub(RECENT));
     let at_ns = at_ns.unwrap_or(result.virtual_ns);
     let before = |it: &&Stamped| root.first_wrong.map_or(it.at_ns <= at_ns, |id| it.id < id);
     let past = &events[..events.partition_point(before)];
@@ -41,6 +42,7 @@ pub fn tell(
         past,
         ends: past.iter().copied().filter(|event| matches!(event.what, Observation::ProcessEnded { .. })).collect(),
         at_ns,
+        recent_ns,
         partition: partition(root, past, &hosts, at_ns),
         hosts,
         faults: faults.filter(|fault| fault.start_ns <= at_ns && fault.hits > 0).collect(),
@@ -128,6 +130,8 @@ struct Story<'a> {
     /// The ends of processes among them.
     ends: Vec<&'a Stamped>,
     at_ns: u64,
+    /// What is older hardly explains the wrong step; 0 if the time of that is not known.
+    recent_ns: u64,
     partition: Option<TopicPartition>,
     hosts: Vec<&'a str>,
     /// The faults that began before the wrong step, had an effect, and are not in the story yet.
@@ -188,7 +192,7 @@ impl<'a> Story<'a> {
         }
         let message = self.last(&|story, event| match &event.what {
             Observation::FaultStruck { what, .. } => {
-                event.at_ns + RECENT > story.at_ns && words(what).any(|word| story.is_involved(word))
+                event.at_ns >= story.recent_ns && words(what).any(|word| story.is_involved(word))
             }
             _ => false,
         });
@@ -213,8 +217,7 @@ impl<'a> Story<'a> {
     /// The fault that is nearest to the wrong step. Those of other hosts count as further away, and those of other
     /// topics even more.
     fn fault(&mut self) {
-        let is_near =
-            |index: &usize| self.lines.len() < FEWEST || self.at_ns.saturating_sub(self.faults[*index].end_ns) < RECENT;
+        let is_near = |index: &usize| self.lines.len() < FEWEST || self.faults[*index].end_ns >= self.recent_ns;
         let distance = |span: &FaultSpan| {
             let age = self.at_ns - span.start_ns + 2 * self.at_ns.saturating_sub(span.end_ns);
             let factor = match &self.partition {

@@ -69,7 +69,19 @@ pub fn fewer_loads(case: &Case) -> Vec<Scenario> {
     };
     let topics = case.plan.topics.iter().rev().map(|topic| without(Some(&topic.name.value), None));
     let loads = case.plan.loads.iter().rev().map(|load| without(None, Some(&load.name.value)));
-    topics.chain(loads).filter(|plan| !plan.topics.is_empty()).collect()
+    topics
+        .chain(loads)
+        .filter(|plan| !plan.topics.is_empty() && idle_readers(plan) <= idle_readers(&case.plan))
+        .collect()
+}
+
+/// The number of loads that read a topic which no load writes. `simctl check` warns of each.
+fn idle_readers(plan: &Scenario) -> usize {
+    let is_written = |name: &str| plan.loads.iter().filter_map(Load::written).any(|topic| topic.value == name);
+    plan.loads
+        .iter()
+        .filter(|load| matches!(&load.work, Work::Consume { topic, .. } if !is_written(&topic.value)))
+        .count()
 }
 
 fn uses(load: &Load, name: &str) -> bool {

@@ -77,7 +77,9 @@ impl Conclusion<'_> {
         lines.extend(page.as_ref().map(|page| format!("page   {}", page.display())));
         lines.extend(overview.next(self.out).map(|command| format!("next   {command}")));
         lines.extend(overview.commands().iter().map(|command| format!("again  {command}")));
-        terminal.surely(&lines.join("\n"));
+        // A reader that has taken the first line may close the pipe.
+        terminal.surely(&lines[0]);
+        terminal.surely(&lines[1..].join("\n"));
 
         let code = if code == 0 && !errors.is_empty() { BUG } else { code };
         data["groups"].as_array().into_iter().flatten().for_each(|group| terminal.event("group", group.clone()));

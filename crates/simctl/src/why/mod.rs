@@ -101,7 +101,12 @@ fn lines(played: &Played, Wait { time, until }: &Wait, total: u64) -> Vec<String
     let faults = faults.filter(|it| it.hits > 0 && it.start_ns < time.end && it.end_ns > time.start);
     let faults: Vec<String> = faults.map(|it| format!("{} since {}", it.what, story_time(it.start_ns))).collect();
     if share >= 10.0 && !faults.is_empty() {
-        lines.extend(wrap(&format!("{}  meanwhile: ", " ".repeat(head.len())), &faults, "; ", 100));
+        lines.extend(wrap(
+            &format!("{}  meanwhile: ", " ".repeat(head.len())),
+            &words_of(&faults.join("; ")),
+            " ",
+            100,
+        ));
     }
     lines
 }

@@ -67,6 +67,7 @@ pub fn waits(played: &Played, send: &Send, read: Option<&Read>, end_ns: u64) -> 
     }
     steps.retain(|(at_ns, _)| (send.intended_ns..=end_ns).contains(at_ns));
     steps.sort_by_key(|(at_ns, _)| *at_ns);
+    steps.dedup();
     let last = match (reader, send.outcome) {
         (Some(load), _) => format!("a consumer of {} returns it", load.name),
         (None, SendOutcome::Ok(_)) if send.acks == 0 => format!("{client} has written it to the connection"),

@@ -57,3 +57,34 @@ fn shrinking_keeps_the_fault_that_matters() {
     desk.run("shrink small.toml --seed 1 -o small.toml", 2, "the scenario itself");
     desk.run("shrink canary --seed 1", 4, "nothing to shrink");
 }
+
+#[test]
+fn a_story_names_the_failed_sync_and_the_lost_answer() {
+    let desk = Desk::new();
+    let faults = r#"{ at = "0.5s", lost_message = "Produce answers leader(orders/0) -> writers-1" },
+                    { at = "1.9s", fsync_error = "leader(orders/0)", for = "1500ms" },
+                    { at = "3.5s","#;
+    desk.write("own.toml", &desk.run("list --show canary", 0, "").replace("{ at = \"3.5s\",", faults));
+    let set = "cluster.config.'replica.high.watermark.checkpoint.interval.ms'=3000";
+    let told = desk.run(&format!("run own.toml --seed 1 --plant {PLANT} --set {set}"), 1, "-> writers-1 is lost");
+    assert!(told.contains("a sync of "), "{told}");
+}
+
+#[test]
+fn a_panic_comes_before_the_promises_that_broke_after_it() {
+    let group = "--set load.members={consume='orders',group='g'} --set timeline.faults=[]";
+    let told =
+        Desk::new().run(&format!("run canary --seed 1 --plant assignment_not_written {group}"), 1, "  later    ");
+    assert!(told.lines().find(|line| line.starts_with("FAIL")).unwrap().ends_with("panicked"), "{told}");
+}
+
+#[test]
+fn a_shrunk_cluster_is_smaller_and_needs_the_planted_bug() {
+    let desk = Desk::new();
+    let run = "canary --seed 1 --plant hw_under_min_isr --set cluster.brokers=4 --set load.writers.clients=2";
+    desk.run(&format!("shrink {run} -o small.toml --jobs 1"), 0, "it passes without the planted bug");
+    let small = desk.read("small.toml");
+    assert!(!small.contains("brokers = 4") && small.matches("{ at").count() == 1, "{small}");
+    assert!(!small.contains("clients") && !small.contains("\"7s\""), "{small}");
+    desk.run(small.lines().find_map(|line| line.strip_prefix("# Fails in: simctl")).unwrap(), 1, "high-watermark-safe");
+}
