@@ -85,6 +85,6 @@ fn a_shrunk_cluster_is_smaller_and_needs_the_planted_bug() {
     desk.run(&format!("shrink {run} -o small.toml --jobs 1"), 0, "it passes without the planted bug");
     let small = desk.read("small.toml");
     assert!(!small.contains("brokers = 4") && small.matches("{ at").count() == 1, "{small}");
-    assert!(!small.contains("clients") && !small.contains("\"7s\""), "{small}");
+    assert!(!small.contains("clients = ") && !small.contains("\"7s\""), "{small}");
     desk.run(small.lines().find_map(|line| line.strip_prefix("# Fails in: simctl")).unwrap(), 1, "high-watermark-safe");
 }
