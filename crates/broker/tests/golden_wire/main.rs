@@ -120,8 +120,8 @@ impl Frame {
         }
     }
 
-    /// Whether the request concerns groups or transactions, which this version does not have, so that its response must
-    /// be different.
+    /// Whether the request concerns groups or transactions, whose state is not that of the recording, so that its
+    /// response must be different.
     fn is_of_coordinators(&self) -> bool {
         match self.key {
             ApiKey::FindCoordinator => drop_body::<FindCoordinatorRequest>(self),
