@@ -48,3 +48,17 @@ fn a_fault_that_waits_in_vain_is_reported() {
     let why = run.0.why.join("; ");
     assert!(why.contains("the fault kill waited for `truncated(orders/0)`, which did not happen"), "{why}");
 }
+
+#[test]
+fn the_steps_of_an_election_and_of_a_return_come_in_their_order() {
+    let events = ["election_began", "voted", "started", "isr_joining(orders/0)"];
+    let follow =
+        events.map(|on| format!(r#"at = "storm", on = "{on}", pause = "there", for = "20ms", label = "{}""#, &on[..3]));
+    let kill = r#"at = "storm+10ms", kill = "controller", restart_after = "4s", label = "kill""#;
+    let lines: Vec<&str> = follow.iter().map(String::as_str).chain([kill]).collect();
+    let run = small(&lines, &[], 8, 1);
+    let [kill, began, voted, started, joining] =
+        ["kill", "ele", "vot", "sta", "isr"].map(|label| begins(&run, label)[0]);
+    assert!([kill, began, voted, started, joining].is_sorted_by_key(|(at, _)| *at));
+    assert_eq!(started.1, kill.1);
+}

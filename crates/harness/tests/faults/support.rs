@@ -23,6 +23,12 @@ pub fn with_a_spare(faults: &[&str], reach: &[&str], storm_s: u32, seed: u64) ->
     run_text(&text(&Small::default(), faults, reach, storm_s).replacen("brokers = 3", "brokers = 4", 1), seed)
 }
 
+/// The same with both. The run may have any verdict.
+pub fn with_controllers_and_a_spare(faults: &[&str], reach: &[&str], storm_s: u32, seed: u64) -> Run {
+    let small = Small { cluster: "controllers = 3", ..Small::default() };
+    any_verdict(&text(&small, faults, reach, storm_s).replacen("brokers = 3", "brokers = 4", 1), seed)
+}
+
 /// The same with further properties of the brokers: `, "name" = value`.
 pub fn with_config(config: &str, faults: &[&str], reach: &[&str], storm_s: u32, seed: u64) -> Run {
     run_text(&text(&Small { config, ..Small::default() }, faults, reach, storm_s), seed)

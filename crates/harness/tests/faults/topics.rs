@@ -2,7 +2,7 @@
 
 use harness::report::CheckOutcome;
 
-use super::support::{small, with_a_spare, with_config};
+use super::support::{small, with_a_spare, with_config, with_controllers_and_a_spare};
 
 #[test]
 fn a_recreated_topic_begins_empty() {
@@ -59,4 +59,31 @@ fn a_serving_partition_can_be_reassigned() {
     let run = with_a_spare(&[moves], &["isr_expanded(orders/0)"], 3, 1);
     assert_eq!(run.hits("move"), 1);
     assert!(run.slowest_ms("storm") < 500, "{} ms", run.slowest_ms("storm"));
+}
+
+#[test]
+fn a_reassignment_can_add_a_replica_or_take_one() {
+    let more = r#"at = "storm", reassign = "orders", replicas = 4, label = "more""#;
+    let fewer = r#"at = "storm+2s", reassign = "orders", replicas = 2, label = "fewer""#;
+    let run = with_a_spare(&[more, fewer], &["isr_expanded(orders/0)", "isr_shrunk(orders/0)"], 4, 1);
+    assert_eq!((run.hits("more"), run.hits("fewer"), run.errors("storm")), (1, 1, 0));
+}
+
+#[test]
+fn a_cancelled_reassignment_adds_no_replica() {
+    let joins = |cancel: &str| {
+        let slow = r#"at = "storm", stall_disk = ["b1", "b2", "b3", "b4"], for = "400ms""#;
+        let moves = format!(r#"at = "storm+10ms", reassign = "orders", replicas = 4{cancel}"#);
+        let run = with_controllers_and_a_spare(&[slow, &moves], &["isr_expanded(orders/0)"], 3, 1);
+        run.reached("isr_expanded(orders/0)")
+    };
+    assert_eq!((joins(""), joins(r#", cancel_after = "5ms""#)), (1, 0));
+}
+
+#[test]
+fn partitions_are_added_and_a_feature_is_raised_under_load() {
+    let more = r#"at = "storm", add_partitions = "orders", partitions = 2, label = "more""#;
+    let raise = r#"at = "storm+1s", upgrade = "metadata.version", level = 30, label = "raise""#;
+    let run = with_config(r#", "wavetank.metadata.version" = 25"#, &[more, raise], &[], 3, 1);
+    assert_eq!((run.hits("more"), run.hits("raise"), run.errors("storm")), (1, 1, 0));
 }

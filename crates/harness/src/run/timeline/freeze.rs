@@ -17,9 +17,6 @@ const FROM: usize = 1_000_000;
 /// How many ticks a clean stop may take before the process is killed: 10 s.
 const PATIENCE: u32 = 200;
 
-/// Faults whose hosts need not be frozen any more.
-const STILL: &[&str] = &["isolate", "pause"];
-
 impl Driver<'_> {
     /// Cancels all planned faults and undoes changes to topics. Returns when no host is stopping. A process that
     /// cannot stop cleanly, for example without a controller, is killed after a while, as an operator would do.
@@ -52,14 +49,15 @@ impl Driver<'_> {
         let rest: Vec<String> = self.cluster.names().filter(|host| !core.contains(*host)).cloned().collect();
         let mut became = Vec::new();
         for host in rest {
-            let still = self.active.iter().zip(&self.faults).find(|(active, span)| {
+            // A pause does not count, because it ends with its process.
+            let is_isolated = self.active.iter().zip(&self.faults).any(|(active, span)| {
                 let of_the_rest = span.hosts.iter().all(|host| !core.contains(host));
-                !active.ended && of_the_rest && STILL.contains(&span.kind.as_str()) && span.hosts.contains(&host)
+                !active.ended && of_the_rest && span.kind == "isolate" && span.hosts.contains(&host)
             });
-            let how = match (self.cluster.is_up(&host), still.map(|(_, span)| span.kind.clone())) {
+            let how = match (self.cluster.is_up(&host), is_isolated) {
                 (false, _) => "down",
-                (true, Some(kind)) => STILL.iter().copied().find(|word| *word == kind).unwrap_or("down"),
-                (true, None) => self.freeze(&host, rng),
+                (true, true) => "isolate",
+                (true, false) => self.freeze(&host, rng),
             };
             became.push((host, how));
         }

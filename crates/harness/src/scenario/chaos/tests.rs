@@ -323,3 +323,22 @@ proptest::proptest! {
         let _ = spoilt("\"log(16KiB..1MiB)\"", &format!("{text:?}"));
     }
 }
+
+#[test]
+fn chains_follow_events_and_read_back() {
+    let follows = |text: &str| {
+        let scenario = good(text);
+        let plans = (1..=30).map(|seed| scenario.plan(seed).scenario.resolved());
+        plans.inspect(|plan| drop(good(plan))).filter(|plan| plan.contains(" on = ")).count()
+    };
+    assert_eq!(follows(GOOD), 0);
+    assert!(follows(&GOOD.replacen("swarm  = true", "swarm = true\nchains = \"50%\"", 1)) > 20);
+}
+
+#[test]
+fn a_share_of_the_seeds_owes_service() {
+    let scenario = good(&GOOD.replacen("swarm  = true", "swarm = true\nservice = \"25%\"", 1));
+    let plans = (1..=100).map(|seed| scenario.plan(seed).scenario.resolved());
+    let owing = plans.filter(|plan| plan.contains("keep = \"service\"")).inspect(|plan| drop(good(plan))).count();
+    assert!((12..40).contains(&owing), "{owing}");
+}
