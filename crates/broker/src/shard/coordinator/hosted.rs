@@ -355,6 +355,10 @@ impl HostedPartition {
         if M::of(self).is_some() {
             self.tell::<M>(ctx, Event::Lost);
             *M::of(self) = None;
+            // The next coordinator reads from the start, and must not take this one's read for its own.
+            for purpose in self.tickets.values_mut().filter(|purpose| matches!(purpose, Purpose::Load)) {
+                *purpose = Purpose::Abandoned;
+            }
         }
     }
 

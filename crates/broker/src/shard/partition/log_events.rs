@@ -60,6 +60,7 @@ impl HostedPartition {
                 }
                 Some(Purpose::Scan(scan)) => self.scan_goes_on(*scan, data),
                 Some(Purpose::Load) => self.loaded(ctx, Ok(data)),
+                Some(Purpose::Abandoned) => {}
                 _ => unreachable!("a read that nobody asked for"),
             },
             LogEvent::Truncated { ticket, from, end } => {
@@ -127,7 +128,7 @@ impl HostedPartition {
             Some(Purpose::Load) => self.loaded(ctx, Err(error.to_string())),
             Some(Purpose::Close) => self.closed = true,
             Some(Purpose::Replace(reply)) => drop(reply.send(false)),
-            Some(Purpose::Cut) | None => {}
+            Some(Purpose::Cut | Purpose::Abandoned) | None => {}
         }
     }
 

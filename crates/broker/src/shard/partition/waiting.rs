@@ -76,6 +76,8 @@ pub enum Purpose {
     Scan(Box<Scan>),
     /// A read for the coordinator, which loads the log.
     Load,
+    /// A read for a coordinator that was dismissed.
+    Abandoned,
     /// A cleaned segment takes its place. The cleaner waits for the answer.
     Replace(oneshot::Sender<bool>),
     Close,
