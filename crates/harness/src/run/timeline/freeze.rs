@@ -47,6 +47,12 @@ impl Driver<'_> {
     /// Freezes the running hosts outside the core, then heals the core. Returns the state of the other hosts.
     pub fn heal_core(&mut self, core: &BTreeSet<String>, rng: &mut impl Rng) -> Vec<(String, &'static str)> {
         let rest: Vec<String> = self.cluster.names().filter(|host| !core.contains(*host)).cloned().collect();
+        // A twin would take the id of a frozen node, which would exit after everything is healed.
+        for index in 0..self.active.len() {
+            if self.faults[index].kind == "twin" {
+                self.end(index);
+            }
+        }
         let mut became = Vec::new();
         for host in rest {
             // A pause does not count, because it ends with its process.
