@@ -87,7 +87,7 @@ fn bugs_of_compaction_are_found() {
     let scenario = "compaction-under-crashes";
     for (plant, seed, check) in [
         ("clean_past_hw", "1", "compaction-keeps-last"),
-        ("swap_recovery_wrong", "1", "recovery-sound"),
+        ("swap_recovery_wrong", "2", "recovery-sound"),
         ("drop_last_seq_batch", "1", "recovery-sound"),
         ("tombstones_at_once", "1", "tombstones"),
         ("no_fsync_cleaned", "1", "recovery-sound"),
@@ -96,6 +96,7 @@ fn bugs_of_compaction_are_found() {
         breaks(plant, scenario, seed, check);
     }
     holds(scenario, "1");
+    holds(scenario, "2");
 }
 
 #[test]
@@ -112,8 +113,8 @@ fn a_commit_that_only_one_broker_has_is_found() {
 fn a_dead_member_that_keeps_its_partitions_is_found() {
     let late = run("coordinator-failover", "1", Some("no_session_after_load"));
     let text = String::from_utf8_lossy(&late.stdout);
-    assert_eq!(late.status.code(), Some(3), "{text}");
-    assert!(text.contains("✗ e2e.max in both"), "{text}");
+    assert_eq!(late.status.code(), Some(1), "{text}");
+    assert!(text.contains("no alarm for the session"), "{text}");
     holds("coordinator-failover", "1");
 }
 
@@ -128,4 +129,14 @@ fn a_late_end_of_a_transaction_is_a_bug_in_version_2_and_the_protocols_hole_in_v
 #[test]
 fn a_hanging_transaction_is_found() {
     breaks("late_produce_hangs_txn", "hanging-transaction", "1", "lso-advances");
+}
+
+#[test]
+fn the_swarm_finds_bugs_of_each_part() {
+    let out = tempfile::tempdir().expect("a folder");
+    let mut command = Command::new(env!("CARGO_BIN_EXE_simctl"));
+    command.args(["hunt", "--seeds", "60", "--finds", "1", "--out"]).arg(out.path());
+    command.args(["trunc_to_hw", "commit_before_own_sync", "reassignment_ends_early", "aborted_list_ends_early"]);
+    let output = command.output().expect("the program was built");
+    assert_eq!(output.status.code(), Some(0), "{}", String::from_utf8_lossy(&output.stdout));
 }

@@ -241,6 +241,17 @@ impl GroupConsumer {
         alarm.timeout_at(until, woken).await.ok().flatten()
     }
 
+    /// Says how many members with this `client.id` the process has had before. Each needs a member id of its own, because a
+    /// late request with which an earlier one left would remove it.
+    #[must_use]
+    pub fn after_members(mut self, earlier: u32) -> Self {
+        if earlier > 0 && self.config().group_protocol == GroupProtocol::Consumer {
+            let purpose = format!("group {} {earlier}", self.config().client_id);
+            self.id = consumer::new_id(&mut self.cluster().env().rng(&purpose));
+        }
+        self
+    }
+
     /// Commits the positions of all partitions soon, and reports the outcome as [`GroupEvent::Committed`].
     pub fn commit(&mut self) {
         self.commit_wanted = true;

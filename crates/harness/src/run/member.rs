@@ -68,7 +68,7 @@ impl Member {
     /// Reads until the process ends. While the load pauses or the client rests, it is not in the group.
     pub async fn run(mut self, env: Env, recorder: Recorder, mut pipeline: Option<Transactor>) {
         self.note(GroupAct::Started, 0, Monotonic::default(), env.mono(), &recorder);
-        loop {
+        for earlier in 0.. {
             while recorder.is_paused(self.load, self.client) {
                 if recorder.is_ended()
                     && let Some(pipeline) = pipeline.take()
@@ -81,7 +81,7 @@ impl Member {
             if let Some(pipeline) = &mut pipeline {
                 pipeline.get_ready().await;
             }
-            let mut member = GroupConsumer::new(&env, self.config.clone(), [self.topic.clone()]);
+            let mut member = GroupConsumer::new(&env, self.config.clone(), [self.topic.clone()]).after_members(earlier);
             let (mut leaves, mut noted) = (false, env.mono());
             let mut copy_at = noted;
             loop {

@@ -188,12 +188,6 @@ fn each_mistake_has_a_code_and_a_suggestion() {
             code::NOT_TOGETHER,
             "it takes `in_flight = 5` or less",
         ),
-        (
-            "consume = \"orders\"",
-            "consume = \"orders\"\nisolation = \"read_committed\"",
-            code::LATER,
-            "`isolation` in [load.readers] is not supported by this version",
-        ),
         ("consume = \"orders\"", "consume = \"orders\"\ncommit = \"every 1s\"", code::NOT_TOGETHER, "name the `group`"),
         (
             "consume = \"orders\"",

@@ -72,7 +72,7 @@ fn a_reassignment_can_add_a_replica_or_take_one() {
 #[test]
 fn a_cancelled_reassignment_adds_no_replica() {
     let joins = |cancel: &str| {
-        let slow = r#"at = "storm", stall_disk = ["b1", "b2", "b3", "b4"], for = "400ms""#;
+        let slow = r#"at = "storm", pause = "leader(orders/0)", for = "400ms""#;
         let moves = format!(r#"at = "storm+10ms", reassign = "orders", replicas = 4{cancel}"#);
         let run = with_controllers_and_a_spare(&[slow, &moves], &["isr_expanded(orders/0)"], 3, 1);
         run.reached("isr_expanded(orders/0)")

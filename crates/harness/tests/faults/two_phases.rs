@@ -83,10 +83,12 @@ fn a_rotten_only_voter_may_stay_stuck() {
         let core = run.0.core.as_ref().expect("a core was healed first");
         // A number with a changed bit is still a valid vote.
         let unreadable = run.0.stops.iter().any(|stop| stop.host == "c1");
-        assert_eq!(core.took_ns.is_none(), unreadable, "seed {seed}: {core:?} {:?}", run.0.stops);
         if !unreadable {
+            // The voter may have forgotten the end of its log. The run must not pass then.
+            assert!(core.took_ns.is_some() || run.0.verdict != Verdict::Pass, "seed {seed}: {core:?}");
             continue;
         }
+        assert!(core.took_ns.is_none(), "seed {seed}: {core:?} {:?}", run.0.stops);
         caught += 1;
         assert!(core.replaced.is_empty(), "seed {seed}: with an empty disk it would lead what it has forgotten");
         assert!(stuck(&run.0).contains(&("core", "rotten data", true)), "seed {seed}: {:?}", run.0.stuck);

@@ -259,7 +259,8 @@ fn a_half_created_topic_is_found() {
     };
     let other = || TopicRecord { name: "other".into(), topic_id: Uuid([9; 16]), ..Default::default() }.into();
     assert_eq!(fixture().batch(&[other()]).meta().as_deref(), half);
-    assert_eq!(fixture().batch(&[partition(1)]).meta().as_deref(), half, "one more than was asked for");
+    assert_eq!(fixture().batch(&[partition(1)]).meta(), None, "a partition may be added");
+    assert_eq!(fixture().batch(&[partition(2)]).meta().as_deref(), half, "partition 1 is missing");
     assert_eq!(fixture().batch(&[topic()]).meta().as_deref(), Some("a metadata record contradicts those before it"));
 }
 

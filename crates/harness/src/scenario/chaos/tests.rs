@@ -202,6 +202,8 @@ fn drawn_faults_begin_within_the_window() {
                         "delete_records",
                         "elect_leaders",
                         "reassign",
+                        "add_partitions",
+                        "upgrade",
                     ];
                     let at_once = at_once.contains(&fault.action.word());
                     assert!(ends || at_once, "{fault:?} never ends");
