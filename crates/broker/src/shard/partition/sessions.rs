@@ -33,10 +33,14 @@ impl HostedPartition {
         kind: WatchKind,
         ends: (Offset, Offset),
     ) {
-        let other = |standing: &Standing| {
-            standing.place.session != place.session && (replica.is_none() || standing.replica != replica)
+        let same = |standing: &mut Standing| {
+            standing.place.session == place.session || (!replica.is_none() && standing.replica == replica)
         };
-        self.standing.retain(other);
+        // This fetch may be the last one of a process that has ended. Then the session that loses its place is the
+        // living one, which must read again to get it back.
+        for displaced in self.standing.extract_if(.., same).filter(|displaced| displaced.place != place) {
+            ctx.sessions.changed(displaced.place, false);
+        }
         if self.standing.len() >= STANDING_MANY {
             self.standing.retain(|standing| ctx.sessions.last_asked(standing.place).is_some());
         }
