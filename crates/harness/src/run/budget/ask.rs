@@ -173,7 +173,8 @@ impl Budget {
         let deafens = self.controller.is_some_and(|(_, leader)| disturbs(&leader) && !impact.ended.contains(&leader));
         let worse = deafens
             || members().any(|id| {
-                let newly = harmed.contains(id) && !partition.damaged.contains_key(id);
+                // A replica on a disk that may have spoilt something can still have all records, and lose them now.
+                let newly = harmed.contains(id) && (!partition.damaged.contains_key(id) || self.is_rotten(*id));
                 // Without eligible leader replicas, a member that is not well cannot be relied on anyway.
                 let crashes = self.has_elr && impact.ended.contains(id) && self.nodes[id].lives();
                 newly
