@@ -18,6 +18,8 @@ pub struct SnapshotAtStart {
     /// The ends of the snapshots of each node.
     snapshots: BTreeMap<NodeId, BTreeSet<Offset>>,
     leads: BTreeSet<NodeId>,
+    /// Nodes whose disk was replaced. A process that takes over from its twin may have written snapshots unseen.
+    replaced: BTreeSet<NodeId>,
     tally: Tally,
 }
 
@@ -66,7 +68,8 @@ impl Checker for SnapshotAtStart {
                 self.snapshots.entry(event.node).or_default().insert(end);
             }
             Observation::QuorumOpened { start, .. } => self.begins(event, start, false),
-            Observation::QuorumTrimmed { start } => self.begins(event, start, true),
+            Observation::DiskReplaced => drop(self.replaced.insert(event.node)),
+            Observation::QuorumTrimmed { start } => self.begins(event, start, !self.replaced.contains(&event.node)),
             Observation::QuorumReset { start } => {
                 self.begins(event, start, true);
                 if self.leads.contains(&event.node) {

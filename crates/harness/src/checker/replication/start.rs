@@ -126,14 +126,17 @@ impl Memory {
         }
     }
 
-    /// Whether at some moment between these times all in-sync replicas had stopped uncleanly since the first of them.
+    /// Whether at some moment between these times all in-sync replicas had stopped uncleanly since the first of them,
+    /// or the leader came from outside the ISR: DeleteRecords does not wait for an eligible replica that is fenced.
     fn may_forget(&self, partition: &TopicPartition, since_ns: u64, until_ns: u64) -> bool {
         let Some(known) = self.partitions.get(partition) else { return false };
         let ends = known.isrs.iter().skip(1).map(|(at_ns, _)| *at_ns).chain([u64::MAX]);
+        let mut before: Option<&[NodeId]> = None;
         known.isrs.iter().zip(ends).any(|((from, isr), to)| {
+            let is_new = before.replace(isr).is_some_and(|before| !isr.iter().any(|id| before.contains(id)));
             let within = since_ns..=to.min(until_ns);
             let stopped = |id: &NodeId| self.starts.unclean.iter().any(|(node, at)| node == id && within.contains(at));
-            since_ns <= to && *from <= until_ns && isr.iter().all(stopped)
+            since_ns <= to && *from <= until_ns && (is_new || isr.iter().all(stopped))
         })
     }
 
