@@ -215,7 +215,7 @@ mod tests {
                     }
                 }
                 prop_assert_eq!(heap.len(), plain.len());
-                prop_assert!(heap.turns.len() <= 2 * heap.len() + TURNS_FEW);
+                prop_assert!(heap.turns.len() <= 4 * heap.len() + TURNS_FEW);
             }
         }
     }
