@@ -54,10 +54,13 @@ impl<'a> Membership<'a> {
             GroupAct::Committed { sent_ns, outcome: CommitOutcome::Done, .. } => *sent_ns,
             _ => 0,
         });
-        // Later heartbeats may have been answered by the coordinator that was replaced then.
+        // Later heartbeats may have been answered by the coordinator that was replaced then, or by one that was still
+        // loading, which accepts those of any member, as in Kafka.
         let replaced = self.changes.iter().copied().find(|at_ns| at_ns > proven).unwrap_or(u64::MAX);
         let heard = self.heard.entry(client).or_default();
-        *heard = (*heard).max(step.heard_ns.min(replaced));
+        if step.heard_ns <= replaced {
+            *heard = (*heard).max(step.heard_ns);
+        }
         *heard
     }
 }

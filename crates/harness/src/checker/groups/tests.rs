@@ -97,6 +97,8 @@ fn a_replaced_coordinator_proves_nothing() {
         holds(checker, &run(steps))
     };
     assert!(after_failover(steps.clone()), "the old coordinator may have answered the heartbeat");
+    let removed = vec![(1, 0, assigned(None, 1)), (120, 1, assigned(None, 119)), heard(150)];
+    assert!(after_failover(removed), "a later heartbeat does not prove that the member was there at the failover");
     steps.insert(1, (180, 0, committed(1, 170)));
     assert!(!after_failover(steps), "the new coordinator took a commit of the first member");
 }
