@@ -17,6 +17,7 @@ use crate::observation::Observation;
 use crate::os::process::Process;
 use crate::task::{Task, TaskHandle};
 use crate::timer::{Inner, Sleep};
+use crate::work::Work;
 
 /// Everything that a process may ask of its machine. It is cheap to clone and passed explicitly. Once its process has
 /// ended, its calls fail or do nothing.
@@ -156,6 +157,13 @@ impl Env {
     pub fn charge(&self, nanos: u64) {
         if let Self::Sim(host) = self {
             host.charge(nanos);
+        }
+    }
+
+    /// Like [`Env::charge`], for the time that the simulated hardware takes for this work.
+    pub fn charge_for(&self, work: Work, records: usize, bytes: usize) {
+        if let Self::Sim(host) = self {
+            host.charge_for(work, records, bytes);
         }
     }
 }

@@ -14,6 +14,7 @@ use crate::effect::{EffectPoint, Side};
 use crate::net::{Address, Connection, RawListener};
 use crate::observation::Observation;
 use crate::task::TaskHandle;
+use crate::work::Work;
 
 /// A future on the heap that a host can run.
 pub type BoxFuture<T> = Pin<Box<dyn Future<Output = T> + Send>>;
@@ -62,6 +63,9 @@ pub trait Host: Send + Sync + 'static {
 
     /// Adds `nanos` of CPU time to this lane's account. The hardware profile `ideal` ignores it.
     fn charge(&self, nanos: u64);
+
+    /// Adds the CPU time that the host's hardware takes for this work to the task that is running.
+    fn charge_for(&self, _work: Work, _records: usize, _bytes: usize) {}
 
     /// Whether reports of [`Self::observe`] reach anything. If not, callers need not build them.
     fn observed(&self) -> bool {

@@ -25,6 +25,7 @@ pub mod os;
 mod sync;
 mod task;
 mod timer;
+mod work;
 
 pub use alarm::{Alarm, Elapsed};
 pub use disk::{Completion, DirEntry, Disk, DiskOp, DiskOutput, DiskResult, DiskSpace, OpenFile, OpenMode, RawDisk};
@@ -38,3 +39,4 @@ pub use protocol::{Chunk, Chunks};
 pub use sync::lock;
 pub use task::{Task, TaskHandle};
 pub use timer::Sleep;
+pub use work::Work;

@@ -5,6 +5,7 @@ use std::collections::BinaryHeap;
 use std::task::Waker;
 
 use crate::disk::event::DiskEvent;
+use crate::hardware::cores::Step;
 use crate::ids::{FaultId, HostId};
 use crate::net::ids::{AttemptId, ConnId, ConnectOutcome, PipeId};
 
@@ -36,6 +37,10 @@ pub(crate) enum Scheduled {
     Disk(Box<DiskEvent>),
     /// The next step of a fault with several steps.
     Fault(FaultId, u32),
+    /// A thread ends a piece of work on its core.
+    Thread(Step),
+    /// The sleep of a process ends, and it looks at its timers.
+    SleepEnds(HostId),
 }
 
 /// The number of turns without an event that are always allowed.

@@ -15,6 +15,7 @@ use crate::disk::profile::DiskProfile;
 use crate::event::Event;
 use crate::executor::Node;
 use crate::fault::registry::Faults;
+use crate::hardware::machine::Hardware;
 use crate::heap::{Heap, Key, Scheduled};
 use crate::host::{End, HostState};
 use crate::ids::HostId;
@@ -87,6 +88,7 @@ pub(crate) struct Inner {
     pub hosts: Vec<HostState>,
     pub by_name: BTreeMap<Arc<str>, HostId>,
     pub net: Net,
+    pub hardware: Hardware,
     pub faults: Faults,
     pub streams: Streams,
     pub trace: Trace,
@@ -170,7 +172,7 @@ impl Inner {
             Scheduled::Timer { host, waker, .. } => {
                 self.begin(host, Kind::Timer, 0);
                 self.counters.timers += 1;
-                self.wake(Some(waker));
+                self.ring(host, waker);
             }
             Scheduled::Deliver(pipe) => self.deliver(pipe),
             Scheduled::Credit(pipe) => self.credit(pipe),
@@ -182,6 +184,8 @@ impl Inner {
             Scheduled::Established(conn, tries) => self.established(conn, tries),
             Scheduled::Disk(event) => self.disk_done(event),
             Scheduled::Fault(id, step) => self.fault_step(id, step),
+            Scheduled::Thread(step) => self.thread_goes_on(step),
+            Scheduled::SleepEnds(host) => self.notice_timers(host),
         }
     }
 
@@ -195,6 +199,7 @@ impl Inner {
             }
             return key;
         }
+        let mono = self.timer_end(host, mono);
         let at = host.map_or(mono, |host| self.host(host).clock.true_time(mono));
         self.heap.push(at.max(self.now), Scheduled::Timer { host, mono, waker: waker.clone() })
     }
@@ -257,6 +262,7 @@ impl Inner {
         process.node.resume();
         let start = process.start;
         self.begin(Some(host), Kind::Resumed, 0);
+        self.wake_thread(host);
         self.out.completions.extend(parked.into_iter().map(|(cause, done, result)| (cause, host, start, done, result)));
     }
 }

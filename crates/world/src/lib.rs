@@ -16,6 +16,7 @@ mod disk;
 mod event;
 mod executor;
 mod fault;
+mod hardware;
 mod heap;
 mod host;
 mod ids;
@@ -48,6 +49,13 @@ pub use crate::{
         process::ProcessFault,
         registry::{Fault, FaultReport},
         vocabulary::{By, VOCABULARY, Word},
+    },
+    hardware::{
+        cores::WorkDone,
+        machine::Totals,
+        profile::{CpuProfile, DriveProfile, MachineProfile, Price},
+        quantiles::Quantiles,
+        station::Account,
     },
     host::{End, Stop},
     ids::{FaultId, HostId},

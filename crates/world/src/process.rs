@@ -9,12 +9,13 @@ use protocol::{Monotonic, Now};
 use rand_chacha::ChaCha8Rng;
 use runtime::cause::Cause;
 use runtime::{
-    Address, Connection, EffectPoint, Env, Host, Observation, RawDisk, RawListener, Side, TaskHandle, TimerId,
+    Address, Connection, EffectPoint, Env, Host, Observation, RawDisk, RawListener, Side, TaskHandle, TimerId, Work,
 };
 
 use crate::clock::HostClock;
 use crate::disk::access::SimDisk;
 use crate::executor::{BoxFuture, Node, OnPanic};
+use crate::hardware::lane::on_cores;
 use crate::host::{End, RunningProcess};
 use crate::ids::HostId;
 use crate::net::connect;
@@ -32,6 +33,8 @@ pub(crate) struct Process {
     node: Arc<Node>,
     clock: Arc<HostClock>,
     on_panic: Arc<Crash>,
+    /// Whether its work takes CPU time.
+    has_cores: bool,
 }
 
 impl World {
@@ -42,13 +45,14 @@ impl World {
     pub fn start(&self, host: HostId) -> Env {
         let process = self.with(|inner| {
             let node = Arc::new(self.node());
+            let has_cores = inner.hardware.cpu(host).is_some();
             let state = inner.host_mut(host);
             assert!(state.process.is_none(), "a process runs on {} already", state.name);
             state.up = true;
             state.starts += 1;
             let armed = Arc::new(AtomicBool::new(!state.crash_points.is_empty()));
             let running = RunningProcess { start: state.starts, node, alive: Arc::new(AtomicBool::new(true)), armed };
-            let process = Process::new(self.clone(), host, &running, Arc::clone(&state.clock));
+            let process = Process::new(self.clone(), host, &running, Arc::clone(&state.clock), has_cores);
             state.process = Some(running);
             let cause = Cause(inner.begin(Some(host), Kind::Started, 0));
             inner.observe(Some(host), cause, Observation::ProcessStarted);
@@ -59,12 +63,18 @@ impl World {
 }
 
 impl Process {
-    pub fn new(world: World, host: HostId, running: &RunningProcess, clock: Arc<HostClock>) -> Arc<Self> {
+    pub fn new(
+        world: World,
+        host: HostId,
+        running: &RunningProcess,
+        clock: Arc<HostClock>,
+        has_cores: bool,
+    ) -> Arc<Self> {
         let start = running.start;
         let on_panic = Arc::new(Crash { world: world.clone(), host, start });
         let (alive, node) = (Arc::clone(&running.alive), Arc::clone(&running.node));
         let armed = Arc::clone(&running.armed);
-        Arc::new(Self { world, host, start, alive, armed, node, clock, on_panic })
+        Arc::new(Self { world, host, start, alive, armed, node, clock, on_panic, has_cores })
     }
 
     pub fn is_alive(&self) -> bool {
@@ -121,6 +131,7 @@ impl Host for Process {
         if !self.is_alive() {
             return TaskHandle { abort: Box::new(|| ()) };
         }
+        let task = if self.has_cores { Box::pin(on_cores(self.world.clone(), self.host, name, task)) } else { task };
         self.node.spawn(name, task, Arc::clone(&self.on_panic) as Arc<dyn OnPanic>)
     }
 
@@ -157,7 +168,15 @@ impl Host for Process {
         }
     }
 
-    fn charge(&self, _nanos: u64) {
-        // In the profile `ideal` CPUs are infinitely fast.
+    fn charge(&self, nanos: u64) {
+        if self.has_cores {
+            self.world.with(|inner| inner.hardware.spend(nanos));
+        }
+    }
+
+    fn charge_for(&self, work: Work, records: usize, bytes: usize) {
+        if self.has_cores {
+            self.world.with(|inner| inner.hardware.charge(work, records as u64, bytes as u64));
+        }
     }
 }

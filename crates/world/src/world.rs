@@ -17,6 +17,7 @@ use crate::disk::profile::DiskProfile;
 use crate::event::Event;
 use crate::executor::{Executor, Node, quietly};
 use crate::fault::registry::Faults;
+use crate::hardware::machine::Hardware;
 use crate::heap::{Heap, Key};
 use crate::host::{End, HostState, Stop};
 use crate::ids::HostId;
@@ -131,6 +132,7 @@ impl World {
                 hosts: Vec::new(),
                 by_name: BTreeMap::new(),
                 net: Net::new(config.link, config.tcp),
+                hardware: Hardware::default(),
                 faults: Faults::default(),
                 streams,
                 trace: Trace::new(streams.seed),
@@ -407,7 +409,7 @@ impl World {
             let net = std::mem::replace(&mut inner.net, Net::new(LinkProfile::default(), TcpProfile::default()));
             let disks = inner.hosts.iter_mut().flat_map(|host| host.devices.values_mut());
             let held: Vec<_> = disks.flat_map(|device| std::mem::take(&mut device.held)).collect();
-            (inner.heap.clear(), net, (std::mem::take(&mut inner.out), held))
+            (inner.heap.clear(), net, (std::mem::take(&mut inner.out), std::mem::take(&mut inner.hardware), held))
         });
         drop((events, net, out));
         lock(&self.0.subscribers).clear();

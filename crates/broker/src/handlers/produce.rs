@@ -7,14 +7,14 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use protocol::batch::{Batch, Invalid, TimestampType, single, validate};
+use protocol::batch::{Batch, Codec, Invalid, TimestampType, single, validate};
 use protocol::messages::produce_response::{
     BatchIndexAndErrorMessage, LeaderIdAndEpoch, NodeEndpoint, PartitionProduceResponse, TopicProduceResponse,
 };
 use protocol::messages::{ProduceRequest, ProduceResponse};
 use protocol::{Chunks, ErrorCode, NodeId, Offset, Str, Timestamp, TopicPartition, Uuid};
 use replication::{ProduceGather, ProduceOutcome};
-use runtime::{Alarm, Inbox, Observation, inbox};
+use runtime::{Alarm, Inbox, Observation, Work, inbox};
 use transport::server::{Answer, Reply, RequestContext, RequestFrame};
 
 use super::lookup::{Named, current_leader, find};
@@ -178,6 +178,11 @@ impl Producing {
             return Err(Refused::At(ErrorCode::NotLeaderOrFollower));
         }
         let rules = rules::batch_rules(image, &self.broker.config, name, now);
+        let (records, bytes) = (usize::try_from(batch.header.last_offset_delta).unwrap_or(0) + 1, batch.bytes.len());
+        self.broker.env.charge_for(Work::Check, records, bytes);
+        if batch.header.codec() != Ok(Codec::None) {
+            self.broker.env.charge_for(Work::Decompress, records, bytes);
+        }
         validate(&batch, &rules).map_err(|invalid| match invalid.error {
             ErrorCode::CorruptMessage | ErrorCode::MessageTooLarge => Refused::At(invalid.error),
             _ => Refused::Log(invalid),

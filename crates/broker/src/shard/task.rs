@@ -7,7 +7,7 @@ use std::sync::atomic::Ordering;
 use coordinator::{Coordinator, transactions};
 use protocol::Monotonic;
 use replication::Event;
-use runtime::{Alarm, Inbox, Observation};
+use runtime::{Alarm, Inbox, Observation, Work};
 use tokio::sync::oneshot;
 
 use super::checkpoint::Report;
@@ -142,6 +142,7 @@ impl Shard {
         {
             self.timers.pop_first();
             if let Some(Slot::Open(hosted, _)) = self.slots.get_mut(&id) {
+                self.ctx.env.charge_for(Work::Tick, 0, 0);
                 hosted.timer = None;
                 hosted.flush_if_due(now.mono);
                 hosted.run(&mut self.ctx, Event::Tick);
@@ -171,7 +172,9 @@ impl Shard {
         loop {
             let mut again = VecDeque::new();
             self.follow_touched();
-            for id in std::mem::take(&mut self.ctx.touched) {
+            let touched = self.ctx.touched.len();
+            for index in 0..touched {
+                let id = self.ctx.touched[index];
                 let Some(Slot::Open(hosted, waiting)) = self.slots.get_mut(&id) else { continue };
                 hosted.touched = false;
                 if let Some(image) = &self.image {
@@ -192,6 +195,7 @@ impl Shard {
                     again.extend(std::mem::take(waiting));
                 }
             }
+            self.ctx.touched.drain(..touched);
             self.list_watches();
             if again.is_empty() && self.ctx.touched.is_empty() {
                 break;

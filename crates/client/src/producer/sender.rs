@@ -8,7 +8,7 @@ use protocol::messages::produce_request::{PartitionProduceData, TopicProduceData
 use protocol::messages::{ProduceRequest, ProduceResponse};
 use protocol::{Monotonic, NodeId, Str, Uuid};
 use rand_chacha::ChaCha8Rng;
-use runtime::{Alarm, Inbox, Post};
+use runtime::{Alarm, Inbox, Post, Work};
 use tokio::sync::oneshot;
 use transport::client::RpcError;
 
@@ -297,6 +297,7 @@ impl Sender {
             }
             let records = sent.batch.built.as_ref().map(|batch| batch.bytes.clone()).unwrap_or_default();
             bytes += records.len() as u64;
+            cluster.env().charge_for(Work::Batch, sent.batch.completions.len(), records.len());
             again += u64::from(sent.batch.attempts > 0);
             sent.batch.attempts += 1;
             sent.batch.first_sent.get_or_insert(now);

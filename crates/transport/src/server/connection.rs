@@ -9,7 +9,7 @@ use std::task::{Context, Poll};
 
 use bytes::{BufMut, Bytes, BytesMut};
 use protocol::{ApiKey, Chunks, ErrorCode, FileRun, Monotonic};
-use runtime::{Address, Frame, ReadHalf, Sleep, WriteHalf};
+use runtime::{Address, Frame, ReadHalf, Sleep, Work, WriteHalf};
 use tokio::sync::oneshot;
 
 use super::answer::{Answer, ConnectionId, Reply, RequestContext, RequestFrame};
@@ -210,6 +210,7 @@ impl ConnectionTask {
         self.unwritten += 1;
         let took = self.shared.env.mono().since(slot.arrival);
         self.shared.counters.response(slot.api_key, bytes, took);
+        self.shared.env.charge_for(Work::Response, 0, bytes);
     }
 
     /// Writes what is waiting, and returns whether all of it is written.
@@ -283,6 +284,7 @@ impl ConnectionTask {
             slot.answer = Reply::Response(unsupported_version(range).into()).into();
         } else {
             self.shared.counters.request(api_key, bytes);
+            self.shared.env.charge_for(Work::Request, 0, bytes);
             let context = RequestContext {
                 connection: self.id,
                 listener: config.listener.clone(),

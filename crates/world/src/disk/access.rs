@@ -4,7 +4,7 @@ use std::io;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 
-use runtime::{Completion, DiskOp, DiskOutput, Observation, OpenFile, OpenMode, RawDisk, cause::Cause};
+use runtime::{Completion, DiskOp, DiskOutput, Observation, OpenFile, OpenMode, RawDisk, Work, cause::Cause};
 
 use crate::disk::device::Device;
 use crate::disk::event::{DiskEvent, Synced};
@@ -92,7 +92,7 @@ impl Inner {
         let now = self.now;
         self.counters.disk_ops += 1;
         let device = self.device_mut(disk.host, &disk.device);
-        let (mut file, mut syncs, mut bytes) = (None, None, 0);
+        let (mut file, mut syncs, mut position, mut bytes) = (None, None, 0, 0);
         let open_file = |file: &mut Option<(OpenFile, Arc<SimFile>)>, open: OpenFile| {
             let sim = Arc::clone(&open.raw).downcast::<SimFile>().expect("a file that this world opened");
             let parts = (sim.file, Arc::clone(&sim));
@@ -116,20 +116,20 @@ impl Inner {
             }
             DiskOp::Append { file: open, data } => {
                 let (id, sim) = open_file(&mut file, open);
-                bytes = data.len() as u64;
                 let at = device.file(id).len;
+                (position, bytes) = (at, data.len() as u64);
                 (2, Cost::Write, check_writable(&sim).and_then(|()| device.write(id, at, data)))
             }
             DiskOp::WriteAt { file: open, at, data } => {
                 let (id, sim) = open_file(&mut file, open);
-                bytes = data.len() as u64;
+                (position, bytes) = (at, data.len() as u64);
                 (3, Cost::Write, check_writable(&sim).and_then(|()| device.write(id, at, data)))
             }
             DiskOp::ReadAt { file: open, at, len } => {
                 let (id, _) = open_file(&mut file, open);
                 let result = device.check_faults(Cost::Read).map(|()| {
                     let chunks = device.file(id).read(at, len);
-                    bytes = chunks.len() as u64;
+                    (position, bytes) = (at, chunks.len() as u64);
                     DiskOutput::Read(chunks)
                 });
                 (4, Cost::Read, result)
@@ -175,11 +175,13 @@ impl Inner {
             DiskOp::Space => (14, Cost::Read, Ok(DiskOutput::Space(device.space()))),
         };
         let (time, fault) = device.time(cost);
+        let ends = self.end_of(disk, cost, time, file.as_ref().map(|(_, sim)| sim.file), position..position + bytes);
+        let device = self.device_mut(disk.host, &disk.device);
         let last = match &file {
             Some((_, sim)) => &mut device.file(sim.file).last_done,
             None => &mut device.names_done,
         };
-        let at = (now + time).max(*last);
+        let at = ends.max(*last);
         *last = at;
         let boot = device.boot;
         let hit = !device.hits.is_empty();
@@ -189,7 +191,10 @@ impl Inner {
         match cost {
             Cost::Read => self.counters.bytes_read += bytes,
             Cost::Write => self.counters.bytes_written += bytes,
-            Cost::Sync => self.counters.syncs += 1,
+            Cost::Sync => {
+                self.counters.syncs += 1;
+                self.hardware.totals.sync_ns += at - now;
+            }
         }
         if hit {
             let path = file.as_ref().map_or_else(|| Arc::from("the directory"), |(open, _)| Arc::clone(&open.path));
@@ -199,6 +204,24 @@ impl Inner {
         let event = DiskEvent { host, start, device, boot, syncs, code, bytes, done, result };
         self.heap.push(at, Scheduled::Disk(Box::new(event)));
         file
+    }
+
+    /// When an operation on a range of a file ends. Without a machine it takes `time`.
+    fn end_of(&mut self, disk: &SimDisk, cost: Cost, time: u64, file: Option<u64>, range: std::ops::Range<u64>) -> u64 {
+        let bytes = range.end - range.start;
+        self.hardware.charge(if matches!(cost, Cost::Sync) { Work::Sync } else { Work::File }, 0, bytes);
+        let spent = self.hardware.spent();
+        let Some(drive) = self.hardware.drive(disk.host) else { return self.now + spent + time };
+        let (all, sync) = self.hosts[disk.host.index()].devices[&disk.device].slower();
+        drive.catch_up(self.now);
+        drive.slow(all);
+        let ends = match (cost, file.map(|file| (disk.host.0, file))) {
+            (Cost::Sync, file) => drive.sync(file, sync),
+            (Cost::Write, Some(file)) if bytes > 0 => drive.write(file, range.start, bytes) + time,
+            (Cost::Read, Some(file)) => drive.read(file, range.start, bytes) + time,
+            _ => self.now + time,
+        };
+        ends + spent
     }
 
     /// Counts the effects of faults on an operation, and reports failed operations and spoilt bytes as observations.

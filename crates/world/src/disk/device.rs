@@ -249,6 +249,17 @@ impl Device {
         (time, slowed_by)
     }
 
+    /// How many times as long faults make the work of the drive, and a sync. The drive itself is slower only by a factor
+    /// that several kinds of operations share; a fault that gives each a time delays them without a queue.
+    pub fn slower(&self) -> (f64, f64) {
+        let DiskProfile { read, write, sync } = self.profile;
+        let factors = [(Cost::Read, read), (Cost::Write, write), (Cost::Sync, sync)]
+            .map(|(cost, usual)| self.time(cost).0.max(1) as f64 / nanos(usual).max(1) as f64);
+        let least = factors.into_iter().fold(f64::INFINITY, f64::min);
+        let is_shared = factors.iter().filter(|factor| **factor < least * 1.001).count() > 1;
+        (if is_shared { least } else { 1.0 }, factors[2])
+    }
+
     /// Replaces the drive by an empty one with the same speed and the same faults.
     pub fn wipe(&mut self) {
         self.names = Names::default();

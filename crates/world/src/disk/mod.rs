@@ -5,7 +5,7 @@
 //! moment when it completes. The end of a process loses nothing. [`power`] has the effects of a power loss, and
 //! [`trouble`] those of faults on operations.
 //!
-//! The disk deliberately has no queue that the operations of different files share.
+//! Files share a queue and a bandwidth only if their host is on a machine with a drive (`hardware`).
 
 pub(crate) mod access;
 mod content;

@@ -28,7 +28,7 @@ impl Inner {
         }
         let link = links.get(self.streams, &self.hosts, pipe.from, pipe.to);
         let mut room = usize::MAX;
-        if link.effective().bytes_per_second.is_some() {
+        if link.effective().bytes_per_second.is_some() || self.hardware.has_card(pipe.from, pipe.to) {
             if pipe.card_free > now {
                 if pipe.transmit.is_none() {
                     pipe.transmit = Some(self.heap.push(pipe.card_free, Scheduled::Transmit(id)));
@@ -61,7 +61,8 @@ impl Inner {
             pipe.fin = Fin::Sent;
             pipe.flights.push_back(flight(Bytes::new()));
         }
-        let depart = link.occupy(now, bytes_sent);
+        let passed = self.hardware.pass(now, pipe.from, pipe.to, bytes_sent as u64);
+        let depart = link.occupy(now, bytes_sent).max(passed) + self.hardware.spent();
         pipe.card_free = depart;
         let (late, loss) = (link.late.draw(), link.loss.draw());
         let held = marks.iter().map(|mark| if let Blow::Late(by) = mark.blow { by } else { 0 }).max();
@@ -96,7 +97,8 @@ impl Inner {
             return;
         }
         let link = links.get(self.streams, &self.hosts, pipe.from, pipe.to);
-        let depart = link.occupy(now, pipe.flights.iter().map(|flight| flight.bytes.len()).sum());
+        let bytes: usize = pipe.flights.iter().map(|flight| flight.bytes.len()).sum();
+        let depart = link.occupy(now, bytes).max(self.hardware.pass(now, pipe.from, pipe.to, bytes as u64));
         let late = link.late.draw();
         let by = late.map_or(0, |(_, by)| by);
         let arrive = depart.saturating_add(link.draw_latency()).saturating_add(by);

@@ -5,6 +5,7 @@ use std::io;
 use std::task::{Context, Poll};
 
 use bytes::Bytes;
+use runtime::Work;
 
 use crate::heap::Scheduled;
 use crate::ids::HostId;
@@ -39,6 +40,7 @@ impl Inner {
             Poll::Pending
         };
         if accepted > 0 {
+            self.hardware.charge(Work::Send, 0, accepted as u64);
             self.transmit(id);
         }
         if result.is_pending() {
@@ -68,6 +70,7 @@ impl Inner {
         let pipe = &mut conn.pipes[1 - side];
         let taken = pipe.take(into, max);
         if taken > 0 {
+            self.hardware.charge(Work::Receive, 0, taken as u64);
             self.consumed(pipe_id, taken);
             return Poll::Ready(Ok(taken));
         }

@@ -15,6 +15,7 @@ use crate::tape::SentFrame;
 impl Inner {
     /// A process will write this frame, behind `at` bytes of the stream.
     pub fn announced(&mut self, id: PipeId, frame: Frame, at: u64) {
+        self.hardware.totals.requests += u64::from(!frame.is_answer);
         if let Some(conn) = self.net.get(id.conn) {
             let pipe = &conn.pipes[id.side];
             self.trace.frames.push(self.now, SentFrame { at_ns: self.now, from: pipe.from, to: pipe.to, frame });

@@ -3,7 +3,7 @@
 use log::AbortedTransaction;
 use protocol::{Chunks, ErrorCode, NodeId, Offset};
 use replication::{Event, FetchEnd, FetchPlan, FollowerFetch, PartRead, ReadLimit, WatchKind};
-use runtime::Observation;
+use runtime::{Observation, Work};
 use storage::{ReadData, Reading};
 
 use super::state::HostedPartition;
@@ -156,6 +156,7 @@ impl HostedPartition {
 
     /// Counts bytes sent to consumers and followers. Observers hear of those sent to consumers.
     pub fn served(&mut self, ctx: &Context, read: &ReadData, consumer: bool, high_watermark: Offset) {
+        ctx.env.charge_for(Work::Read, 0, read.records.len());
         let bytes = read.records.len() as u64;
         if !consumer {
             self.traffic.replication_bytes_out += bytes;

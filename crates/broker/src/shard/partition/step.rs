@@ -6,7 +6,7 @@
 
 use protocol::{ErrorCode, NodeId, Offset};
 use replication::{AlterPartition, Effect, Event, Role};
-use runtime::{EffectPoint, Observation, effect};
+use runtime::{EffectPoint, Observation, Work, effect};
 use storage::AppendError;
 
 use super::state::HostedPartition;
@@ -117,11 +117,14 @@ impl HostedPartition {
     fn carry_out_now(&mut self, ctx: &mut Context, effect: Effect, incoming: Option<Incoming>) {
         match effect {
             Effect::Append { base, next, stamp, .. } => {
+                let records = usize::try_from(next.0 - base.0).unwrap_or(0);
                 let assigned = match (incoming, stamp) {
                     (Some(Incoming::Produced(batch)), Some(epoch)) => {
+                        ctx.env.charge_for(Work::Append, records, batch.bytes.len());
                         self.log.append_as_leader(epoch, vec![batch], ctx.now.wall)
                     }
                     (Some(Incoming::Copied(bytes)), None) => {
+                        ctx.env.charge_for(Work::Copy, records, bytes.len());
                         self.log.append_as_follower(bytes, self.view.leader_epoch, ctx.now.wall)
                     }
                     _ => unreachable!("an append is ordered in the step that brought its batches"),

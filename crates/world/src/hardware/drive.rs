@@ -1,0 +1,126 @@
+//! When the operations of a drive with a page cache end. All files of a machine share it.
+//!
+//! This decides times only. Pages that were written back are not durable before a sync: a drive may still have them in
+//! its own cache.
+
+use std::collections::{BTreeMap, VecDeque};
+
+use rand_chacha::ChaCha8Rng;
+
+use crate::hardware::profile::DriveProfile;
+use crate::hardware::station::{Station, time_for};
+
+/// The most bytes of one write in the background, and the precision with which the age of cached bytes is known.
+const CHUNK: u64 = 1 << 20;
+
+/// A file of the machine: the numbers of its host and of the file.
+pub(crate) type FileKey = (u32, u64);
+
+#[derive(Default)]
+struct Pages {
+    dirty: u64,
+    /// Whether the file is in [`Drive::aging`].
+    is_aging: bool,
+    /// Positions in the file, each with [`Drive::taken`] when it was written. Invariant: both rise.
+    marks: Vec<(u64, u64)>,
+}
+
+pub(crate) struct Drive {
+    profile: DriveProfile,
+    pub transfers: Station,
+    pub syncs: Station,
+    files: BTreeMap<FileKey, Pages>,
+    /// Files with the time at which they became dirty, the oldest first. Invariant: has every dirty file.
+    aging: VecDeque<(u64, FileKey)>,
+    /// The bytes that processes have written. Invariant: `taken == written + dirty`.
+    taken: u64,
+    written: u64,
+    dirty: u64,
+    /// The time up to which the write-back is done.
+    now: u64,
+    /// How many times as long a fault makes transfers and syncs.
+    slower: f64,
+    rng: ChaCha8Rng,
+}
+
+impl Drive {
+    pub fn new(profile: DriveProfile, rng: ChaCha8Rng) -> Self {
+        let (transfers, syncs) = (Station::new(1), Station::new(profile.queue));
+        let (files, aging) = (BTreeMap::new(), VecDeque::new());
+        Self { profile, transfers, syncs, files, aging, taken: 0, written: 0, dirty: 0, now: 0, slower: 1.0, rng }
+    }
+
+    /// Does the write-back that would have begun before `now`.
+    pub fn catch_up(&mut self, now: u64) {
+        while let Some(&(since, file)) = self.aging.front() {
+            let due =
+                if self.dirty > self.profile.dirty / 2 { 0 } else { since.saturating_add(self.profile.write_back) };
+            let begins = due.max(self.now).max(self.transfers.free_at());
+            if begins >= now {
+                break;
+            }
+            self.write_back(begins, file, CHUNK);
+            let pages = self.files.get_mut(&file).expect("an aging file is known");
+            if pages.dirty == 0 {
+                pages.is_aging = false;
+                self.aging.pop_front();
+            }
+        }
+        self.now = self.now.max(now);
+        assert_eq!(self.taken, self.written + self.dirty, "bytes are written or dirty");
+    }
+
+    /// From now on its work takes so many times as long as the profile says.
+    pub const fn slow(&mut self, slower: f64) {
+        self.slower = slower;
+    }
+
+    /// Writes into the page cache at the position `at`. Returns when the writer may go on.
+    pub fn write(&mut self, file: FileKey, at: u64, bytes: u64) -> u64 {
+        let pages = self.files.entry(file).or_default();
+        pages.marks.truncate(pages.marks.partition_point(|(known, _)| *known < at));
+        if pages.marks.last().is_none_or(|(_, taken)| self.taken - taken >= CHUNK) {
+            pages.marks.push((at, self.taken));
+        }
+        if !std::mem::replace(&mut pages.is_aging, true) {
+            self.aging.push_back((self.now, file));
+        }
+        pages.dirty += bytes;
+        self.dirty += bytes;
+        self.taken += bytes;
+        if self.dirty > self.profile.dirty { self.write_back(self.now, file, bytes.max(CHUNK)) } else { self.now }
+    }
+
+    /// Returns when the bytes at the position `at` are in the page cache.
+    pub fn read(&mut self, file: FileKey, at: u64, bytes: u64) -> u64 {
+        let marks = self.files.get(&file).map_or(&[][..], |pages| &pages.marks);
+        let mark = marks[..marks.partition_point(|(known, _)| *known <= at)].last();
+        let is_evicted = mark.is_some_and(|(_, taken)| self.taken - taken > self.profile.cache.saturating_add(CHUNK));
+        self.transfer(self.now, if is_evicted { bytes } else { 0 }, self.profile.read_bytes_per_second)
+    }
+
+    /// Returns when the sync of a file or of a directory ends. A fault makes it `slower` times as long.
+    pub fn sync(&mut self, file: Option<FileKey>, slower: f64) -> u64 {
+        let written = file.map_or(self.now, |file| self.write_back(self.now, file, u64::MAX));
+        let time = self.profile.sync.draw(&mut self.rng) as f64;
+        self.syncs.serve(written, (time * self.slower) as u64, 0) + (time * (slower - self.slower)) as u64
+    }
+
+    /// Writes at most `most` dirty bytes of a file from `at` on. Returns when that ends.
+    fn write_back(&mut self, at: u64, file: FileKey, most: u64) -> u64 {
+        let Some(pages) = self.files.get_mut(&file) else { return at };
+        let bytes = pages.dirty.min(most);
+        pages.dirty -= bytes;
+        self.dirty -= bytes;
+        self.written += bytes;
+        self.transfer(at, bytes, self.profile.write_bytes_per_second)
+    }
+
+    fn transfer(&mut self, at: u64, bytes: u64, per_second: u64) -> u64 {
+        if bytes == 0 {
+            return at;
+        }
+        let time = time_for(bytes, per_second).max(time_for(1, self.profile.iops)) as f64 * self.slower;
+        self.transfers.serve(at, time as u64, bytes)
+    }
+}

@@ -1,0 +1,149 @@
+//! The machines of a world, and the hosts on them.
+
+use std::collections::{BTreeMap, VecDeque};
+
+use runtime::Work;
+
+use crate::hardware::cores::{Cores, Lane, Threads};
+use crate::hardware::drive::Drive;
+use crate::hardware::profile::MachineProfile;
+use crate::hardware::station::{Account, Station, time_for};
+use crate::ids::HostId;
+use crate::streams::Streams;
+
+/// Figures of all hosts so far, with or without machines.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
+#[non_exhaustive]
+pub struct Totals {
+    /// Requests that were sent.
+    pub requests: u64,
+    /// The time of all syncs, from their submission to their end.
+    pub sync_ns: u64,
+}
+
+struct Card {
+    bytes_per_second: u64,
+    out: Station,
+    into: Station,
+}
+
+pub(crate) struct Machine {
+    pub name: String,
+    cores: Option<Cores>,
+    drive: Option<Drive>,
+    card: Option<Card>,
+}
+
+impl Machine {
+    pub fn new(name: &str, profile: MachineProfile, streams: Streams) -> Self {
+        let cores = profile.cpu.map(|profile| Cores {
+            idle: profile.cores,
+            waiting: VecDeque::new(),
+            account: Account { servers: profile.cores.into(), ..Account::default() },
+            rng: streams.get(&format!("cpu/{name}")),
+            profile,
+        });
+        assert!(cores.as_ref().is_none_or(|cores| cores.idle > 0), "{name} has a CPU without cores");
+        let drive = profile.drive.map(|profile| Drive::new(profile, streams.get(&format!("drive/{name}"))));
+        let card =
+            profile.card.map(|bytes_per_second| Card { bytes_per_second, out: Station::new(1), into: Station::new(1) });
+        Self { name: name.to_owned(), cores, drive, card }
+    }
+
+    /// The account of each resource, by its name.
+    pub fn accounts(&mut self, now: u64) -> Vec<(&'static str, Account)> {
+        let mut accounts = Vec::from_iter(self.cores.as_ref().map(|cores| ("cpu", cores.account)));
+        if let Some(drive) = &mut self.drive {
+            drive.catch_up(now);
+            accounts.extend([("disk", drive.transfers.account(now)), ("sync", drive.syncs.account(now))]);
+        }
+        if let Some(card) = &self.card {
+            accounts.extend([("nic-out", card.out.account(now)), ("nic-in", card.into.account(now))]);
+        }
+        accounts
+    }
+}
+
+/// The poll that is going on.
+pub(crate) struct Polling {
+    pub lane: u64,
+    pub host: HostId,
+    /// Its CPU time so far.
+    pub spent: u64,
+}
+
+#[derive(Default)]
+pub(crate) struct Hardware {
+    pub machines: Vec<Machine>,
+    /// By host: the index of its machine, and its threads.
+    pub places: Vec<Option<(usize, Threads)>>,
+    pub lanes: BTreeMap<u64, Lane>,
+    pub next_lane: u64,
+    pub polling: Option<Polling>,
+    pub totals: Totals,
+}
+
+impl Hardware {
+    fn machine_of(&self, host: HostId) -> Option<usize> {
+        Some(self.places.get(host.index())?.as_ref()?.0)
+    }
+
+    pub fn cpu(&mut self, host: HostId) -> Option<(&mut Cores, &mut Threads)> {
+        let (machine, threads) = self.places.get_mut(host.index())?.as_mut()?;
+        Some((self.machines[*machine].cores.as_mut()?, threads))
+    }
+
+    pub fn drive(&mut self, host: HostId) -> Option<&mut Drive> {
+        let machine = self.machine_of(host)?;
+        self.machines[machine].drive.as_mut()
+    }
+
+    /// Counts work of a host, and returns its CPU time.
+    pub fn count(&mut self, host: HostId, work: Work, records: u64, bytes: u64) -> u64 {
+        let Some((cores, threads)) = self.cpu(host) else { return 0 };
+        let (time, done) = (cores.profile.prices[work as usize].of(records, bytes), &mut threads.done[work as usize]);
+        done.times += 1;
+        done.records += records;
+        done.bytes += bytes;
+        done.cpu_ns += time;
+        time
+    }
+
+    /// Adds work to the poll that is going on, if it is on a core.
+    #[inline]
+    pub fn charge(&mut self, work: Work, records: u64, bytes: u64) {
+        if let Some(polling) = &self.polling {
+            let time = self.count(polling.host, work, records, bytes);
+            self.spend(time);
+        }
+    }
+
+    pub fn spend(&mut self, nanos: u64) {
+        self.polling.iter_mut().for_each(|polling| polling.spent += nanos);
+    }
+
+    /// The CPU time of the present poll so far. What the task does now takes effect that much later.
+    pub fn spent(&self) -> u64 {
+        self.polling.as_ref().map_or(0, |polling| polling.spent)
+    }
+
+    /// Whether a network card limits what goes from one host to the other.
+    pub fn has_card(&self, from: HostId, to: HostId) -> bool {
+        let ends = [from, to].map(|host| self.machine_of(host));
+        ends[0] != ends[1] && ends.into_iter().flatten().any(|machine| self.machines[machine].card.is_some())
+    }
+
+    /// Sends bytes through the cards of both hosts, and returns when they have passed.
+    pub fn pass(&mut self, now: u64, from: HostId, to: HostId, bytes: u64) -> u64 {
+        if !self.has_card(from, to) {
+            return now;
+        }
+        let ends = [from, to].map(|host| {
+            let machine = self.machine_of(host)?;
+            let card = self.machines[machine].card.as_mut()?;
+            let way = if host == from { &mut card.out } else { &mut card.into };
+            Some(way.serve(now, time_for(bytes, card.bytes_per_second), bytes))
+        });
+        ends.into_iter().flatten().fold(now, u64::max)
+    }
+}

@@ -1,0 +1,15 @@
+//! Hardware that takes time: the cores, the drive and the network card of a machine.
+//!
+//! A host has such costs once it is placed on a machine, which it may share with other hosts. Without a machine its CPU
+//! takes no time and its disks have no bandwidth. Every resource is a queue in front of servers ([`station`]), and
+//! keeps an account of its use.
+
+pub(crate) mod cores;
+pub(crate) mod drive;
+pub(crate) mod lane;
+pub(crate) mod machine;
+mod placement;
+pub(crate) mod profile;
+pub(crate) mod quantiles;
+mod schedule;
+pub(crate) mod station;

@@ -1,0 +1,60 @@
+//! Puts hosts on machines, and reads their accounts.
+
+use runtime::Work;
+
+use crate::hardware::cores::{Threads, WorkDone};
+use crate::hardware::machine::{Machine, Totals};
+use crate::hardware::profile::MachineProfile;
+use crate::hardware::station::Account;
+use crate::ids::HostId;
+use crate::world::World;
+
+impl World {
+    /// Puts a host on the machine of this name. The first host of a machine gives it its profile.
+    ///
+    /// # Panics
+    /// If a process has been started on the host.
+    pub fn place(&self, host: HostId, machine: &str, profile: MachineProfile) {
+        self.with(|inner| {
+            assert_eq!(inner.host(host).starts, 0, "a host is placed before its first process starts");
+            let machines = &mut inner.hardware.machines;
+            let index = machines.iter().position(|known| known.name == machine).unwrap_or_else(|| {
+                machines.push(Machine::new(machine, profile, inner.streams));
+                machines.len() - 1
+            });
+            inner.hardware.places.resize_with(inner.hosts.len(), || None);
+            inner.hardware.places[host.index()] = Some((index, Threads::default()));
+        });
+    }
+
+    /// The use of each resource so far, by the names of its machine and of the resource: `cpu`, `disk`, `sync`,
+    /// `nic-out` or `nic-in`. Those of later machines come last.
+    pub fn accounts(&self) -> Vec<(String, &'static str, Account)> {
+        self.with(|inner| {
+            let mut all = Vec::new();
+            for machine in &mut inner.hardware.machines {
+                let accounts = machine.accounts(inner.now).into_iter();
+                all.extend(accounts.map(|(resource, account)| (machine.name.clone(), resource, account)));
+            }
+            all
+        })
+    }
+
+    /// The tasks that run on cores, in the order of their numbers. A task uses one core at a time, so it may be what limits
+    /// a machine with idle cores.
+    pub fn task_accounts(&self) -> Vec<(u64, HostId, &'static str, Account)> {
+        self.with(|inner| {
+            inner.hardware.lanes.iter().map(|(id, lane)| (*id, lane.host, lane.name, lane.account)).collect()
+        })
+    }
+
+    /// The work that the cores have done for a host so far, in the order of [`Work::WORDS`].
+    pub fn work_done(&self, host: HostId) -> [WorkDone; Work::WORDS.len()] {
+        self.with(|inner| inner.hardware.cpu(host).map(|(_, threads)| threads.done).unwrap_or_default())
+    }
+
+    /// Figures of all hosts that [`World::counters`] does not have.
+    pub fn totals(&self) -> Totals {
+        self.with(|inner| inner.hardware.totals)
+    }
+}

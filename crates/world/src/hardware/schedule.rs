@@ -1,0 +1,192 @@
+//! Gives cores to threads, and threads to tasks.
+//!
+//! A thread keeps its core while its process has ready tasks, or for a time slice if others wait. A task is polled at
+//! the instant at which it gets a thread; then the CPU time that it was charged passes. Waking a thread has its own
+//! price, so a busy process pays less for a request than one that sleeps between two.
+
+use std::task::Waker;
+
+use runtime::Work;
+
+use crate::hardware::cores::{Cores, Lane, LaneState, Step, Threads};
+use crate::hardware::machine::Polling;
+use crate::hardware::station::Account;
+use crate::heap::Scheduled;
+use crate::ids::HostId;
+use crate::inner::{Garbage, Inner};
+
+/// How long a thread may keep a core for which another one waits, in ns. This is Linux's order of magnitude.
+const SLICE: u64 = 1_500_000;
+
+impl Inner {
+    fn cpu(&mut self, host: HostId) -> (&mut Cores, &mut Threads) {
+        self.hardware.cpu(host).expect("only hosts with cores have lanes")
+    }
+
+    /// Adds a lane that sleeps, and returns its number.
+    pub fn add_lane(&mut self, host: HostId, name: &'static str, waker: Waker) -> u64 {
+        self.hardware.next_lane += 1;
+        let account = Account { servers: 1, ..Account::default() };
+        let lane = Lane {
+            host,
+            name,
+            account,
+            waker,
+            state: LaneState::Asleep,
+            woken_by: None,
+            wakes: Vec::new(),
+            has_ended: false,
+        };
+        self.hardware.lanes.insert(self.hardware.next_lane, lane);
+        self.hardware.next_lane
+    }
+
+    pub fn wake_lane(&mut self, id: u64, cause: u64) {
+        let Some(lane) = self.hardware.lanes.get_mut(&id).filter(|lane| lane.woken_by.is_none()) else { return };
+        lane.woken_by = Some(cause);
+        let host = lane.host;
+        match self.hardware.polling.as_ref().filter(|polling| polling.host == host) {
+            Some(polling) => self.hardware.lanes.get_mut(&polling.lane).expect("it is being polled").wakes.push(id),
+            None => {
+                self.make_ready(id);
+                self.wake_thread(host);
+            }
+        }
+    }
+
+    /// Puts a lane into the queue of its process if it was woken and sleeps.
+    fn make_ready(&mut self, id: u64) {
+        if let Some(lane @ Lane { state: LaneState::Asleep, woken_by: Some(_), .. }) = self.hardware.lanes.get_mut(&id)
+        {
+            lane.state = LaneState::Ready;
+            let (host, now) = (lane.host, self.now);
+            self.cpu(host).1.ready.push_back((id, now));
+        }
+    }
+
+    /// Wakes another thread of a host if there are tasks for it.
+    pub fn wake_thread(&mut self, host: HostId) {
+        let is_paused = self.host(host).paused > 0;
+        let Some((cores, threads)) = self.hardware.cpu(host) else { return };
+        if is_paused || threads.is_waking || threads.ready.is_empty() || threads.running == cores.profile.cores {
+            return;
+        }
+        threads.is_waking = true;
+        if cores.idle == 0 {
+            return cores.waiting.push_back(host);
+        }
+        cores.idle -= 1;
+        let after = cores.profile.wake_up.draw(&mut cores.rng);
+        self.give_core(host, after);
+    }
+
+    fn give_core(&mut self, host: HostId, after: u64) {
+        let (time, since) = (self.hardware.count(host, Work::Wake, 0, 0), self.now + after);
+        let (cores, threads) = self.cpu(host);
+        cores.account.busy_ns += time;
+        threads.running += 1;
+        self.heap.push(since + time, Scheduled::Thread(Step { host, since, lane: None }));
+        self.notice_timers(host);
+    }
+
+    /// A thread has ended a piece of work. It takes the next task, or gives its core away.
+    pub fn thread_goes_on(&mut self, Step { host, since, lane }: Step) {
+        match lane {
+            Some(id) => self.end_work(id),
+            None => self.cpu(host).1.is_waking = false,
+        }
+        let (now, is_paused) = (self.now, self.host(host).paused > 0);
+        let must_yield = lane.is_some() && now - since >= SLICE && !self.cpu(host).0.waiting.is_empty();
+        if is_paused || must_yield || !self.choose_lane(host, since) {
+            let (cores, threads) = self.cpu(host);
+            (threads.running, threads.asleep_since) = (threads.running - 1, now);
+            match cores.waiting.pop_front() {
+                Some(next) => self.give_core(next, 0),
+                None => cores.idle += 1,
+            }
+        }
+        self.wake_thread(host);
+    }
+
+    /// Lets the executor poll the first ready task of a host. Returns whether there is one.
+    fn choose_lane(&mut self, host: HostId, since: u64) -> bool {
+        while let Some((id, ready_since)) = self.cpu(host).1.ready.pop_front() {
+            let Some(lane) = self.hardware.lanes.get_mut(&id) else { continue };
+            assert_eq!(std::mem::replace(&mut lane.state, LaneState::Chosen(since)), LaneState::Ready);
+            self.out.wakes.push((lane.woken_by.unwrap_or_default(), lane.waker.clone()));
+            let waited = self.now - ready_since;
+            lane.account.begin(waited);
+            self.cpu(host).0.account.begin(waited);
+            return true;
+        }
+        false
+    }
+
+    /// Whether the task has a thread. If so, [`Self::end_poll`] or [`Self::end_lane`] must follow.
+    pub fn begin_poll(&mut self, id: u64) -> bool {
+        let Some(lane @ Lane { state: LaneState::Chosen(_), .. }) = self.hardware.lanes.get_mut(&id) else {
+            return false;
+        };
+        lane.woken_by = None;
+        let before = self.hardware.polling.replace(Polling { lane: id, host: lane.host, spent: 0 });
+        assert!(before.is_none(), "one task is polled at a time");
+        self.hardware.charge(Work::Poll, 0, 0);
+        true
+    }
+
+    /// Lets the time of a poll pass, if the lane has a thread.
+    pub fn end_poll(&mut self, id: u64) {
+        let Some(lane) = self.hardware.lanes.get_mut(&id) else { return };
+        let (host, LaneState::Chosen(since)) = (lane.host, lane.state) else { return };
+        lane.state = LaneState::Working;
+        let spent = self.hardware.polling.take_if(|polling| polling.lane == id).map_or(0, |polling| polling.spent);
+        lane.account.busy_ns += spent;
+        self.cpu(host).0.account.busy_ns += spent;
+        self.heap.push(self.now + spent, Scheduled::Thread(Step { host, since, lane: Some(id) }));
+    }
+
+    /// The time of a poll is over.
+    fn end_work(&mut self, id: u64) {
+        let lane = self.hardware.lanes.get_mut(&id).expect("a lane stays while it works");
+        assert_eq!(std::mem::replace(&mut lane.state, LaneState::Asleep), LaneState::Working);
+        let wakes = std::mem::take(&mut lane.wakes);
+        if lane.has_ended {
+            self.end_lane(id);
+        }
+        wakes.into_iter().chain([id]).for_each(|id| self.make_ready(id));
+    }
+
+    /// The task has ended, perhaps within its poll.
+    pub fn end_lane(&mut self, id: u64) {
+        self.end_poll(id);
+        match self.hardware.lanes.get_mut(&id) {
+            Some(lane) if lane.state == LaneState::Working => lane.has_ended = true,
+            _ => self.out.garbage.extend(self.hardware.lanes.remove(&id).map(|lane| Garbage::Waker(lane.waker))),
+        }
+    }
+
+    /// When a host's timer for `mono` ends, by its clock.
+    pub fn timer_end(&mut self, host: Option<HostId>, mono: u64) -> u64 {
+        let tick = host.and_then(|host| self.hardware.cpu(host)).map(|(cores, _)| cores.profile.timer);
+        tick.and_then(|tick| mono.checked_next_multiple_of(tick)).unwrap_or(mono)
+    }
+
+    /// A timer has ended. A process sleeps for whole ticks, so it notices that later, unless something else wakes it.
+    pub fn ring(&mut self, host: Option<HostId>, waker: Waker) {
+        if let Some(host) = host
+            && let Some((cores, threads @ Threads { running: 0, .. })) = self.hardware.cpu(host)
+            && let Some(slept) = (self.now - threads.asleep_since).checked_next_multiple_of(cores.profile.timer)
+        {
+            threads.unnoticed.push((self.current, waker));
+            self.heap.push(threads.asleep_since + slept, Scheduled::SleepEnds(host));
+        } else {
+            self.wake(Some(waker));
+        }
+    }
+
+    pub fn notice_timers(&mut self, host: HostId) {
+        if let Some((_, threads)) = self.hardware.cpu(host) {
+            self.out.wakes.append(&mut threads.unnoticed);
+        }
+    }
+}
