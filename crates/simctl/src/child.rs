@@ -29,6 +29,8 @@ pub enum Report {
 /// A run in a process of its own.
 #[derive(Clone, Debug)]
 pub struct ChildRun {
+    /// Another build of this program that makes the run.
+    pub program: Option<PathBuf>,
     pub file: PathBuf,
     /// The scenario, if it is not to be read from `file`.
     pub text: Option<String>,
@@ -78,6 +80,7 @@ impl ChildRun {
     /// A run without options and without a folder, which may take `limit_ns` of CPU time.
     pub fn new(file: &Path, seed: u64, limit_ns: u64) -> Self {
         Self {
+            program: None,
             file: file.to_owned(),
             text: None,
             seed,
@@ -155,7 +158,7 @@ impl ChildRun {
     /// Runs the process until it ends.
     pub fn run(&self) -> io::Result<ChildOutcome> {
         let (mut reader, writer) = io::pipe()?;
-        let mut command = self.process(&std::env::current_exe()?);
+        let mut command = self.process(&self.program.clone().map_or_else(std::env::current_exe, Ok)?);
         command.stdin(Stdio::piped()).stdout(writer.try_clone()?).stderr(writer);
         let watch = Stopwatch::start();
         let mut child = command.spawn()?;

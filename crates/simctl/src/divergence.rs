@@ -12,8 +12,8 @@ use harness::event::grouped;
 use harness::run::Recorded;
 
 use crate::child::ChildRun;
-use crate::interrupt;
 use crate::line::Line;
+use crate::{interrupt, pool};
 
 /// How two runs with one seed differ.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -70,6 +70,29 @@ pub fn find(child: &ChildRun, one: &Line, two: &Line) -> io::Result<Divergence> 
     Ok(Divergence::Gone { pairs: PAIRS })
 }
 
+/// The first difference of two runs that had these trace hashes. `Err` has the index of one that has another now.
+pub fn between(runs: [(&ChildRun, &str); 2]) -> io::Result<Result<Option<Divergence>, usize>> {
+    let mut events = 1..KEPT;
+    for _ in 0..2 {
+        let mut lines = Vec::new();
+        pool::in_order(
+            2,
+            pool::jobs(None),
+            &|side| runs[side].0.telling(events.clone()).run(),
+            &mut |side, outcome| {
+                lines.extend(outcome.line.filter(|line| line.trace == runs[side].1));
+                lines.len() > side
+            },
+        )?;
+        let [one, two] = &lines[..] else { return Ok(Err(lines.len())) };
+        if let Some(divergence) = compare(&one.recorded, &two.recorded) {
+            return Ok(Ok(Some(divergence)));
+        }
+        events = window(one, two);
+    }
+    Ok(Ok(None))
+}
+
 /// The events to record for two runs with these checkpoints.
 fn window(one: &Line, two: &Line) -> Range<u64> {
     let same = one.checkpoints.iter().zip(&two.checkpoints).take_while(|(one, two)| one == two).count() as u64;
@@ -116,7 +139,9 @@ impl Divergence {
                 let id = at.map_or(0, |event| event.id);
                 let (one, two) = (side(first), side(second));
                 if one == two {
-                    let times = [first, second].map(|list| list.first().map_or(String::new(), time));
+                    let times = [first, second].map(|list| {
+                        list.first().map_or(String::new(), |event| harness::report::seconds(event.at_ns) + "s")
+                    });
                     return format!("two runs differ at event {}: {one}, at {} or {}", number(id), times[0], times[1]);
                 }
                 format!("two runs differ at event {}: {one}, or {two}", number(id))

@@ -2,6 +2,8 @@
 
 /// Bad usage or a bad scenario: nothing ran.
 pub const USAGE: u8 = 2;
+/// Real brokers could not be run, or this machine could not be measured.
+pub const UNFIT: u8 = 6;
 /// A bug of this program, a run that did not end, or a report that could not be written.
 pub const BUG: u8 = 70;
 /// A sweep has not run all its seeds in its time, and those that it ran have passed. `timeout` uses the same code.

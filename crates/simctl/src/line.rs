@@ -9,6 +9,7 @@ use harness::run::{Outcome, Recorded};
 use serde::{Deserialize, Serialize};
 
 use crate::diagnosis::Diagnosis;
+use crate::figures::{self, Figures};
 use crate::symptom::{CRASH, Symptom, symptoms};
 
 /// A fault that began.
@@ -63,6 +64,11 @@ pub struct Line {
     pub reached: Vec<usize>,
     /// Why the run was stuck at its end, if it was.
     pub stuck: Option<String>,
+    #[serde(default)]
+    pub figures: Figures,
+    /// The partitions that served no writes when the loads ended.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub unserved: Vec<String>,
     /// CPU seconds of the run itself.
     pub cpu_s: f64,
     /// The most memory in use in bytes.
@@ -119,6 +125,8 @@ impl Line {
             faults,
             reached: (0..result.sometimes.len()).filter(|index| result.sometimes[*index].1 > 0).collect(),
             stuck: result.stuck.first().map(|row| row.class.clone()),
+            figures: figures::of(&result.windows, measured, Some(&result.usage)),
+            unserved: measured.unserved.clone(),
             cpu_s: cost.cpu_s,
             peak_bytes: cost.peak_bytes,
             checkpoints: Vec::new(),

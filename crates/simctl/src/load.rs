@@ -3,7 +3,7 @@
 use std::io::ErrorKind;
 use std::path::Path;
 
-use harness::scenario::{self, Reading, Rejection, Scenario};
+use harness::scenario::{self, Files, Problems, Reading, Rejection, Scenario, Setting, Source, Spanned, code};
 
 use crate::shipped;
 
@@ -21,7 +21,7 @@ pub fn load(path: &Path, sets: &[String]) -> Result<Reading, Box<Rejection>> {
     if file.is_none()
         && let Some((name, text)) = shipped::find(path)
     {
-        return scenario::read(name, text.as_bytes(), sets);
+        return of_text(name, text, sets);
     }
     if path.is_dir() {
         let inside = format!("give its files: {}", path.join("*.toml").display());
@@ -40,5 +40,45 @@ pub fn load(path: &Path, sets: &[String]) -> Result<Reading, Box<Rejection>> {
         }
         _ => Rejection::unreadable(&name, format!("failed to read it: {error}"), None),
     })?;
-    scenario::read(&name, &bytes, sets)
+    scenario::read_with(&name, &bytes, sets, Some(&Beside(path)))
+}
+
+/// Reads a scenario that is in no file.
+pub fn of_text(name: &str, text: &str, sets: &[String]) -> Result<Reading, Box<Rejection>> {
+    scenario::read_with(name, text.as_bytes(), sets, Some(&Beside(Path::new(""))))
+}
+
+/// The largest file that a scenario may name.
+const BYTES_MAX: u64 = 64 << 20;
+
+/// The files beside a scenario, or else in the current folder.
+struct Beside<'a>(&'a Path);
+
+impl Files for Beside<'_> {
+    #[expect(clippy::disallowed_methods, reason = "the command line reads its own files")]
+    fn read(&self, name: &str) -> Result<(String, Vec<u8>), String> {
+        let found = [self.0.with_file_name(name), name.into()].into_iter().find(|path| path.is_file());
+        let path = found.ok_or("there is no such file beside the scenario or in the current folder")?;
+        if path.metadata().is_ok_and(|known| known.len() > BYTES_MAX) {
+            return Err("it is larger than 64 MiB".to_owned());
+        }
+        Ok((path.display().to_string(), std::fs::read(&path).map_err(|error| error.to_string())?))
+    }
+
+    fn settings(&self, source: &Source, problems: &mut Problems) -> Vec<Setting> {
+        let mut found = server::problems::Problems::default();
+        let properties = server::properties::read(&source.path, &source.text, 0, &mut found).into_iter();
+        for it in found.list {
+            let own = problems.whole(code::SYNTAX, it.title);
+            (own.severity, own.place, own.label, own.notes) = (it.severity, it.place, it.label, it.notes);
+        }
+        properties
+            .map(|it| {
+                (
+                    Spanned::new(it.name, it.name_at.span.unwrap_or_default()),
+                    Spanned::new(it.value, it.value_at.span.unwrap_or_default()),
+                )
+            })
+            .collect()
+    }
 }

@@ -48,6 +48,17 @@ pub fn cpu_s_of(process: u32) -> Option<f64> {
     ticks(&read(&format!("/proc/{process}/stat")), 11)
 }
 
+/// The CPU time of the threads that a process has now, in ns; 0 if the kernel does not report it.
+pub fn cpu_ns_of(process: u32) -> u64 {
+    let threads = std::fs::read_dir(format!("/proc/{process}/task")).into_iter().flatten().flatten();
+    threads.filter_map(|thread| figure(&thread.path().join("schedstat").to_string_lossy(), "")).sum()
+}
+
+/// The first number behind `name` at the beginning of a line in a file of the kernel.
+pub fn figure(path: &str, name: &str) -> Option<u64> {
+    read(path).lines().find_map(|line| line.strip_prefix(name))?.split_whitespace().next()?.parse().ok()
+}
+
 /// The CPU seconds of all child processes that have ended; 0 if the kernel does not report them.
 pub fn children_cpu_s() -> f64 {
     ticks(&read("/proc/self/stat"), 13).unwrap_or(0.0)
@@ -63,16 +74,14 @@ fn ticks(stat: &str, first: usize) -> Option<f64> {
 }
 
 #[expect(clippy::disallowed_methods, reason = "reads the kernel's figures of this process")]
-fn read(path: &str) -> String {
+pub fn read(path: &str) -> String {
     std::fs::read_to_string(Path::new(path)).unwrap_or_default()
 }
 
 /// The CPU seconds of this process; 0 if the kernel does not report them.
 fn cpu_s() -> f64 {
     // The CPU time of the process's only thread in ns.
-    if let Some(nanos) =
-        read("/proc/self/schedstat").split_whitespace().next().and_then(|text| text.parse::<u64>().ok())
-    {
+    if let Some(nanos) = figure("/proc/self/schedstat", "") {
         return nanos as f64 / 1e9;
     }
     // The fields 14 and 15 are user and system time.
@@ -81,9 +90,7 @@ fn cpu_s() -> f64 {
 
 /// The most memory that this process used in bytes; 0 if the kernel does not report it.
 fn peak_bytes() -> u64 {
-    let status = read("/proc/self/status");
-    let line = status.lines().find_map(|line| line.strip_prefix("VmHWM:")).unwrap_or_default();
-    line.split_whitespace().next().and_then(|text| text.parse::<u64>().ok()).unwrap_or(0) * 1_024
+    figure("/proc/self/status", "VmHWM:").unwrap_or(0) * 1_024
 }
 
 /// The date and the time: `2026-03-01 02:15 UTC`.

@@ -4,6 +4,8 @@
 //! own ([`sweep`]). Only this crate uses files, terminals and the real clock, so that the result of `harness` depends
 //! on scenario and seed alone.
 
+mod answers;
+mod calibrate;
 mod check;
 mod child;
 mod cli;
@@ -11,6 +13,7 @@ mod diagnosis;
 mod divergence;
 mod exit;
 mod explain;
+mod figures;
 mod folder;
 mod hunt;
 mod init;
@@ -18,16 +21,19 @@ mod interrupt;
 mod line;
 mod list;
 mod load;
+mod local;
 mod machine;
 mod markup;
 mod odds;
 mod page;
 mod played;
+mod plot;
 mod pool;
 mod replay;
 mod report;
 mod run;
 mod seeds;
+mod sheet;
 mod shipped;
 mod shrink;
 mod subject;
@@ -44,6 +50,10 @@ use clap::Parser;
 use cli::{Cli, Command, ReportCommand};
 use exit::{BUG, USAGE};
 use terminal::Terminal;
+
+/// A run makes hundreds of small allocations for each request, which the C library's allocator does more slowly.
+#[global_allocator]
+static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 
 const SERVE: server::Program =
     server::Program { name: "simctl serve", version: env!("CARGO_PKG_VERSION"), words: &["serve"] };
@@ -64,7 +74,16 @@ fn main() -> ExitCode {
     let mut terminal = Terminal::new();
     let outcome = std::panic::catch_unwind(std::panic::AssertUnwindSafe(|| match cli.command {
         Command::Run(arguments) => run::run(&arguments, &mut terminal),
+        Command::Sweep(arguments) if answers::has_values(&arguments) => {
+            answers::run(answers::values, &arguments, &mut terminal)
+        }
         Command::Sweep(arguments) => sweep::sweep(&arguments, &mut terminal),
+        Command::Compare(arguments) => answers::run(answers::compare, &arguments, &mut terminal),
+        Command::Whatif(arguments) => answers::run(answers::whatif, &arguments, &mut terminal),
+        Command::Survive(arguments) => answers::run(answers::survive, &arguments, &mut terminal),
+        Command::Bench(arguments) => answers::run(answers::bench, &arguments, &mut terminal),
+        Command::Calibrate(arguments) => answers::run(calibrate::calibrate, &arguments, &mut terminal),
+
         Command::Hunt(arguments) => hunt::hunt(&arguments, &mut terminal),
         Command::Report(ReportCommand::Merge(arguments)) => sweep::merge(&arguments, &mut terminal),
         Command::Shrink(arguments) => shrink::shrink(&arguments, &mut terminal),

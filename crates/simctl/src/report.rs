@@ -9,7 +9,7 @@ use crate::cli::RunArguments;
 use crate::diagnosis::Diagnosis;
 use crate::played::Played;
 use crate::token::Token;
-use crate::{folder, page};
+use crate::{folder, page, plot};
 
 /// The text for a terminal. `never`: whether a verbose one lists the probes that were never reached.
 pub fn summary(result: &RunResult, diagnosis: Option<&Diagnosis>, style: Style, never: bool) -> String {
@@ -40,6 +40,11 @@ pub fn write(
     ];
     texts.extend(diagnosis.map(|diagnosis| ("failure.json", format!("{:#}\n", serde_json::json!(diagnosis)))));
     texts.extend(arguments.trace.as_ref().map(|_| ("trace.jsonl", played.outcome.trace.join("\n") + "\n")));
+    texts.extend(
+        ["plots/ramp-throughput.svg", "plots/ramp-latency.svg"]
+            .into_iter()
+            .zip(result.measured.ramps.last().into_iter().flat_map(plot::of_ramp)),
+    );
     let mut all = files(result, &resolved);
     all.retain(|(name, _)| texts.iter().all(|(own, _)| own != name));
     all.extend(texts.into_iter().map(|(name, text)| (name, text.into_bytes())));

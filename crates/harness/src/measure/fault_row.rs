@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use crate::history::SendOutcome;
-use crate::measure::gaps::Gaps;
+use crate::measure::gaps::{Gaps, OUTAGE_NS};
 use crate::measure::input::Input;
 use crate::measure::latency::ended;
 use crate::measure::rows::FaultRow;
@@ -106,7 +106,11 @@ pub(super) fn fault_row(input: &Input<'_>, index: usize, series: &Series, ground
         Some(least) if calm.rate > 0.0 => ((least / calm.rate - 1.0) * 10_000.0).min(0.0) as i64,
         _ => 0,
     };
-    let recovery = recovery(ground, start, stop, &calm);
+    // A rolling restart has calm times between its hosts, which are no recovery.
+    let outages =
+        ground.gaps.values().flatten().filter(|gap| span.kind == "roll" && gap.within(start, stop) > OUTAGE_NS);
+    let earliest = outages.map(|gap| gap.to_ns.min(stop)).fold(start, u64::max);
+    let recovery = recovery(ground, start, earliest, stop, &calm);
     let (recover_ns, recover_after_ns, recover_why_not) = match recovery {
         Recovery::After(nanos) => (Some(nanos), None, None),
         Recovery::NotWithin(nanos) => (None, Some(nanos), Some("not before the next fault or the end".to_owned())),
@@ -145,11 +149,11 @@ enum Recovery {
     Unknown(String),
 }
 
-/// Finds the first time after which rate and latency are normal for 2 s. The rate is normal if 95 % of what is sent
+/// Finds the first time from `earliest` on after which rate and latency are normal for 2 s. The rate is normal if 95 % of what is sent
 /// is acknowledged, or 95 % of the earlier rate if more is sent now. The latency is normal if p99 is at most 150 % of
 /// the earlier p99. The backlog counts, too, since latencies are taken where operations *end*. If 2 s have too few
 /// records, the time is longer.
-fn recovery(ground: &FaultContext<'_>, start: u64, stop: u64, calm: &Baseline) -> Recovery {
+fn recovery(ground: &FaultContext<'_>, start: u64, earliest: u64, stop: u64, calm: &Baseline) -> Recovery {
     let known = calm.latencies.len();
     if known < ENOUGH {
         return Recovery::Unknown(format!("{known} records before the fault are too few, {ENOUGH} are needed"));
@@ -166,7 +170,7 @@ fn recovery(ground: &FaultContext<'_>, start: u64, stop: u64, calm: &Baseline) -
             "{had:.1}s up to the next fault or the end are too short, {takes:.1}s are needed"
         ));
     }
-    let (mut at, mut most) = (start, 0);
+    let (mut at, mut most) = (earliest, 0);
     while at + steady <= stop {
         let acked = ground.acked_within(at, at + steady);
         most = most.max(acked.len());

@@ -9,6 +9,7 @@ mod gaps;
 mod groups;
 mod input;
 mod latency;
+mod ramp;
 mod rows;
 mod series;
 
@@ -21,6 +22,7 @@ pub use gaps::{Gap, Gaps, OUTAGE_NS, gaps};
 pub use groups::{GroupRow, Rebalance, groups};
 pub use input::Input;
 pub use latency::Latency;
+pub use ramp::{RampRow, StepRow};
 pub use rows::{FaultRow, FaultSpan, Gauge, PhaseRow, Window};
 pub use series::{BIN_NS, Bin};
 
@@ -38,6 +40,10 @@ pub struct Measured {
     pub overall: Latency,
     /// One row for each consumer group.
     pub groups: Vec<GroupRow>,
+    /// One row for each phase whose rate is a ramp.
+    pub ramps: Vec<RampRow>,
+    /// The partitions that had acknowledged nothing for a while when the loads ended, although records waited.
+    pub unserved: Vec<String>,
 }
 
 pub fn measure(input: &Input<'_>) -> Measured {
@@ -57,7 +63,20 @@ pub fn measure(input: &Input<'_>) -> Measured {
         let ground = fault_row::FaultContext::of(input);
         (0..input.faults.len()).map(|index| fault_row::fault_row(input, index, &series, &ground)).collect()
     };
-    Measured { phases, faults, bins: series.bins, overall: overall(input), groups: Vec::new() }
+    Measured {
+        phases,
+        faults,
+        bins: series.bins,
+        overall: overall(input),
+        unserved: unserved(input),
+        ..Measured::default()
+    }
+}
+
+fn unserved(input: &Input<'_>) -> Vec<String> {
+    const LAST_NS: u64 = 5_000_000_000;
+    let is_last = |gap: &Gap| gap.within(input.end_ns.saturating_sub(LAST_NS), input.end_ns) == LAST_NS;
+    input.gaps.iter().filter(|(_, gaps)| gaps.iter().any(is_last)).map(|(partition, _)| partition.to_string()).collect()
 }
 
 fn overall(input: &Input<'_>) -> Latency {

@@ -4,6 +4,7 @@
 use serde::Serialize;
 
 use crate::report::format::{duration, rate};
+use crate::report::usage::{ResourceRow, Usage};
 
 /// The time-outs and the hardware of a run. Figures of runs with other ones cannot be compared.
 #[derive(Clone, PartialEq, Eq, Debug, Default, Serialize)]
@@ -39,7 +40,7 @@ impl Conditions {
     }
 
     /// The hardware as a sentence.
-    pub(super) fn hardware(&self) -> String {
+    pub(super) fn hardware(&self, name: &str, usage: &Usage) -> String {
         let mut takes = vec![format!("a link takes {} one way", duration(self.link_latency_ns))];
         if self.link_jitter_ns > 0 {
             takes.push(format!("up to {} more", duration(self.link_jitter_ns)));
@@ -52,7 +53,10 @@ impl Conditions {
         } else {
             format!(" (another for {})", self.other_hosts.join(", "))
         };
-        format!("ideal: {}, CPU no time{others}", takes.join(", "))
+        match &usage.machine {
+            None => format!("{name}: {}, CPU no time{others}", takes.join(", ")),
+            Some(machine) => format!("{name}: {}, {machine}{others}; {}", takes.join(", "), usage.trust),
+        }
     }
 }
 
@@ -87,23 +91,29 @@ pub struct OverloadRow {
     pub link_busy_bp: u64,
     /// Its bandwidth.
     pub link_mbit_s: Option<u64>,
+    /// The busiest part of a machine, if the hardware has costs.
+    pub resource: Option<ResourceRow>,
 }
 
+/// From this share of the time on, in hundredths of a percent, a resource is the reason for an overload.
+const FULL_BP: u64 = 7_000;
+
 impl OverloadRow {
-    /// Whether a link was busy for most of the time, which is a sufficient reason. A full link is never busy all the
+    /// Whether a resource was busy for most of the time, which is a sufficient reason. A full link is never busy all the
     /// time, since clients and brokers wait for late answers.
     pub const fn is_certain(&self) -> bool {
-        self.link_busy_bp >= 7_000
+        self.link_busy_bp >= FULL_BP || matches!(&self.resource, Some(row) if row.busy_bp >= FULL_BP)
     }
 
     /// The overload as a sentence with its figures.
     pub fn sentence(&self) -> String {
         let (offered, acked) = (rate(self.offered_per_s), rate(self.acked_per_s));
         let mut text = format!("overloaded: {offered} offered, {acked} acknowledged, and no fault");
-        if let Some(link) = self.link.as_ref().filter(|_| self.is_certain()) {
+        if let Some(link) = self.link.as_ref().filter(|_| self.link_busy_bp >= FULL_BP) {
             let width = self.link_mbit_s.map_or(String::new(), |mbit_s| format!(" of {mbit_s} Mbit/s"));
             text.push_str(&format!("; the link {link}{width} was busy {}% of the time", self.link_busy_bp / 100));
         }
+        text.extend(self.resource.as_ref().map(|row| format!("; busiest: {row}")));
         text
     }
 }

@@ -21,6 +21,8 @@ pub fn files(result: &RunResult, resolved: &str) -> Vec<(&'static str, Vec<u8>)>
         ("faults.csv", faults(result)),
         ("slo.csv", slo(result)),
     ];
+    list.extend((!result.measured.ramps.is_empty()).then(|| ("ramp.csv", ramps(result))));
+    list.extend(result.usage.machine.is_some().then(|| ("resources.csv", resources(result))));
     if !result.measured.groups.is_empty() {
         list.push(("lag.csv", lag(result)));
         list.push(("rebalances.csv", rebalances(result)));
@@ -271,6 +273,44 @@ fn faults(result: &RunResult) -> Vec<u8> {
             ]
         }),
     )
+}
+
+fn ramps(result: &RunResult) -> Vec<u8> {
+    let rows = result.measured.ramps.iter().flat_map(|ramp| ramp.steps.iter().map(move |step| (ramp, step)));
+    csv(
+        &["phase", "start_s", "offered_per_s", "acked_per_s", "p50_us", "p99_us", "busiest", "saturated"],
+        rows.map(|(ramp, step)| {
+            let [offered, acked] = [step.offered_per_s, step.acked_per_s].map(|rate| format!("{rate:.3}"));
+            let [p50, p99] = [step.latency.p50_us, step.latency.p99_us].map(|value| of(&step.latency, value));
+            let [busiest, saturated] =
+                [step.busiest.as_deref(), step.saturated].map(|text| as_text(text.unwrap_or_default()));
+            vec![ramp.phase.clone(), seconds(step.start_ns), offered, acked, p50, p99, busiest, saturated]
+        }),
+    )
+}
+
+fn resources(result: &RunResult) -> Vec<u8> {
+    csv(
+        &["phase", "machine", "resource", "busy_pct", "wait_s", "jobs", "bytes"],
+        result.usage.resources.iter().map(|row| {
+            let (busy, jobs, bytes) =
+                (format!("{:.2}", row.busy_bp as f64 / 100.0), row.jobs.to_string(), row.bytes.to_string());
+            vec![
+                row.phase.clone(),
+                as_text(&row.machine),
+                row.resource.clone(),
+                busy,
+                seconds(row.wait_ns),
+                jobs,
+                bytes,
+            ]
+        }),
+    )
+}
+
+/// A user's text for a cell. A spreadsheet does not take it for a formula.
+pub fn as_text(text: &str) -> String {
+    if text.starts_with(['=', '+', '-', '@', '\t', '\r']) { format!("'{text}") } else { text.to_owned() }
 }
 
 fn lag(result: &RunResult) -> Vec<u8> {

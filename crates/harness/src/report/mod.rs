@@ -11,17 +11,19 @@ mod plot;
 mod result;
 mod story;
 mod terminal;
+mod usage;
 
 pub use circumstances::{AcksRow, Conditions, OutageRow, OverloadRow};
 pub use command::{command_options, options_mark, shell_word};
-pub use files::{csv_line, env_json, files, seconds, trace_line};
+pub use files::{as_text, csv_line, env_json, files, seconds, trace_line};
 pub use format::{bytes, count, duration, percent, rate, words_of, wrap};
 pub use result::{
     Bound, Build, CheckOutcome, CheckRow, CoreRow, Cost, Crash, LossRow, ReachRow, RunResult, SkippedRow, SloRow,
     SloVerdict, StoryRow, StuckRow, Verdict, ViolationRow,
 };
 pub use story::check_rows;
-pub use terminal::{Style, closing, failure_text, story_time, summary, summary_with};
+pub use terminal::{Style, closing, failure_text, story_time, summary, summary_with, table};
+pub use usage::{ResourceRow, Usage, WorkRow};
 
 #[cfg(test)]
 mod tests;

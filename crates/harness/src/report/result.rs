@@ -6,6 +6,7 @@ use crate::checker::{Loss, Stuck};
 use crate::measure::{Measured, Window};
 use crate::report::circumstances::{AcksRow, Conditions, OutageRow, OverloadRow};
 use crate::report::command::{command_options, shell_word};
+use crate::report::usage::Usage;
 use crate::topics::named;
 
 /// The verdict on a run. The last two can only be found by the command line.
@@ -294,7 +295,7 @@ pub struct RunResult {
     pub seed: u64,
     /// Always `sim`.
     pub target: String,
-    /// Always `ideal`.
+    /// The name of the hardware profile.
     pub hardware: String,
     pub build: Build,
     /// 32 hexadecimal digits.
@@ -343,6 +344,7 @@ pub struct RunResult {
     pub overload: Option<OverloadRow>,
     /// What became of records with acks=0 or acks=1.
     pub acks: Vec<AcksRow>,
+    pub usage: Usage,
 }
 
 impl RunResult {

@@ -66,6 +66,7 @@ pub(crate) fn result() -> RunResult {
         plant: None,
         seed: 42,
         target: "sim".into(),
+        usage: super::Usage::default(),
         hardware: "ideal".into(),
         build: Build { version: "0.1.0".into(), commit: "a1b2c3d".into(), profile: "release".into() },
         trace_hash: "9c3f81d2000000000000000000000000".into(),

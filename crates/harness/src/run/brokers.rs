@@ -74,23 +74,27 @@ pub fn bootstrap(scenario: &Scenario) -> Vec<Address> {
     scenario.cluster.broker_hosts().into_iter().map(|host| Address::new(host, PORT)).collect()
 }
 
-/// The configuration of a host. Like that of a real node it consists of properties only.
-fn config(scenario: &Scenario, host: &str) -> Result<Config, String> {
+/// The properties of a host's node. `address` says where a host listens that has this port in a simulated world.
+pub fn node_properties(
+    scenario: &Scenario,
+    host: &str,
+    address: &dyn Fn(&str, u16) -> Address,
+) -> BTreeMap<String, String> {
     let mut properties = timers::properties(scenario, host);
     let voters: Vec<String> = scenario.cluster.controller_hosts();
     let (broker, controller) = (is_broker(host), voters.iter().any(|voter| voter == host));
     let mut listeners = Vec::new();
     let mut roles = Vec::new();
     if broker {
-        listeners.push(format!("PLAINTEXT://{host}:{PORT}"));
+        listeners.push(format!("PLAINTEXT://{}", address(host, PORT)));
         roles.push("broker");
     }
     if controller {
-        listeners.push(format!("CONTROLLER://{host}:{CONTROLLER_PORT}"));
+        listeners.push(format!("CONTROLLER://{}", address(host, CONTROLLER_PORT)));
         roles.push("controller");
     }
     let voters: Vec<String> =
-        voters.iter().map(|voter| format!("{}@{voter}:{CONTROLLER_PORT}", node_id(voter))).collect();
+        voters.iter().map(|voter| format!("{}@{}", node_id(voter), address(voter, CONTROLLER_PORT))).collect();
     let mut set = |name: &str, value: String| properties.insert(name.to_owned(), value);
     set("node.id", node_id(host).to_string());
     set("cluster.id", CLUSTER_ID.to_owned());
@@ -99,6 +103,12 @@ fn config(scenario: &Scenario, host: &str) -> Result<Config, String> {
     set("controller.listener.names", "CONTROLLER".to_owned());
     set("controller.quorum.voters", voters.join(","));
     set("log.dirs", DEVICE.to_owned());
+    properties
+}
+
+/// The configuration of a host. Like that of a real node it consists of properties only.
+fn config(scenario: &Scenario, host: &str) -> Result<Config, String> {
+    let properties = node_properties(scenario, host, &|host, port| Address::new(host, port));
     let pairs = properties.iter().map(|(name, value)| (name.as_str(), value.as_str()));
     Config::from_properties(pairs)
         .map_err(|errors| errors.iter().map(ToString::to_string).collect::<Vec<_>>().join("; "))

@@ -4,6 +4,7 @@
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
+use std::time::Duration;
 
 use protocol::NodeId;
 use runtime::Env;
@@ -13,10 +14,14 @@ use world::{HostId, LinkProfile, World};
 use crate::checker::HostDisk;
 use crate::hosts::{DEVICE, node_id, twin_of};
 use crate::run::echo;
-use crate::scenario::hardware::{disk_of, link};
-use crate::scenario::{DiskSpec, Scenario};
+use crate::scenario::Scenario;
+use crate::scenario::hardware::{disk_of, link, machine_of};
 
 pub use crate::scenario::hardware::world_config;
+
+/// The link between two hosts of one machine. Its time is CPU time.
+const WITHIN_MACHINE: LinkProfile =
+    LinkProfile { latency: Duration::from_micros(1), jitter: Duration::ZERO, bytes_per_second: None };
 
 pub struct SimulatedCluster {
     world: World,
@@ -35,6 +40,22 @@ pub struct SimulatedCluster {
 
 /// The program of a client, which can begin anew.
 pub type ClientProgram = Box<dyn Fn(&Env)>;
+
+/// Where the clients of loads run.
+pub(super) trait ClientHosts {
+    fn env(&self, host: &str) -> Option<&Env>;
+    fn run_client(&mut self, host: &str, program: ClientProgram);
+}
+
+impl ClientHosts for SimulatedCluster {
+    fn env(&self, host: &str) -> Option<&Env> {
+        Self::env(self, host)
+    }
+
+    fn run_client(&mut self, host: &str, program: ClientProgram) {
+        Self::run_client(self, host, program);
+    }
+}
 
 /// The program on the hosts of a cluster.
 pub trait Program {
@@ -96,16 +117,31 @@ impl SimulatedCluster {
 
     /// Applies the hardware that differs from host to host. A link between two hosts has the slower profile of both.
     fn hardware(&self, scenario: &Scenario) {
+        let costs = &scenario.hardware.costs;
+        for (name, host) in self.nodes.iter().chain(&self.clients).filter(|_| !costs.are_none()) {
+            self.world.place(*host, costs.machine_of(name), machine_of(scenario, name));
+        }
         let all = link(&scenario.hardware.link, LinkProfile::default());
-        for (name, (spec, disk_spec)) in &scenario.hardware.hosts {
+        for (name, (spec, _)) in &scenario.hardware.hosts {
             let Some(host) = self.nodes.get(name) else { continue };
             let profile = link(spec, all);
             for other in self.nodes.values().chain(self.clients.values()).filter(|other| *other != host) {
                 self.world.set_link(*host, *other, profile);
                 self.world.set_link(*other, *host, profile);
             }
-            if *disk_spec != DiskSpec::default() {
+            if disk_of(scenario, name) != disk_of(scenario, "") {
                 self.world.set_disk(*host, DEVICE, disk_of(scenario, name));
+            }
+        }
+        for (name, host) in self.nodes.iter().filter(|_| !costs.shared.is_empty()) {
+            let beside = self
+                .nodes
+                .iter()
+                .chain(&self.clients)
+                .filter(|(other, _)| costs.machine_of(other) == costs.machine_of(name));
+            for (_, other) in beside {
+                self.world.set_link(*host, *other, WITHIN_MACHINE);
+                self.world.set_link(*other, *host, WITHIN_MACHINE);
             }
         }
     }

@@ -16,6 +16,8 @@ pub struct Reached {
 
 pub struct Goals {
     reach: Vec<(Reach, Reached)>,
+    /// How often each kind of event has happened, by its word.
+    pub happened: BTreeMap<&'static str, u64>,
     /// From when on goals count. Nothing counts while the cluster forms.
     counts_from_ns: u64,
     /// How often each probe had been reached when the counting began.
@@ -26,7 +28,7 @@ impl Goals {
     /// The goals in the scenario's order. Nothing counts yet.
     pub fn new(reach: &[Reach]) -> Self {
         let reach = reach.iter().map(|reach| (reach.clone(), Reached::default())).collect();
-        Self { reach, counts_from_ns: u64::MAX, probes_before: BTreeMap::new() }
+        Self { reach, happened: BTreeMap::new(), counts_from_ns: u64::MAX, probes_before: BTreeMap::new() }
     }
 
     /// Counts from `at_ns` on.
@@ -52,6 +54,7 @@ impl Goals {
         if at_ns < self.counts_from_ns {
             return;
         }
+        *self.happened.entry(kind.word()).or_default() += 1;
         for (reach, reached) in &mut self.reach {
             if reach.kind == kind && is_about(reach.topic.as_deref(), reach.partition, partition) {
                 reached.times += 1;

@@ -15,9 +15,11 @@ use protocol::batch::{Record, RecordHeader};
 use protocol::{Str, Timestamp, TopicPartition};
 use rand::RngExt;
 use rand_chacha::ChaCha8Rng;
+use rand_distr::{Distribution, Zipf};
 use runtime::{Address, Env, lock};
 
 use crate::history::{Send, SendOutcome};
+use crate::run::curve::Curve;
 use crate::run::record::Recorder;
 use crate::run::rhythm::Rhythm;
 use crate::run::schedule::Schedule;
@@ -79,6 +81,9 @@ pub struct Records {
     /// Whether the topic's leaders set the timestamps.
     times_of_appends: bool,
     keys: Keys,
+    zipf: Option<Zipf<f64>>,
+    /// The load's rates, which may have sizes.
+    curve: Option<Curve>,
     tombstones: u32,
     size: usize,
     acks: i16,
@@ -90,7 +95,7 @@ pub struct Records {
 
 impl Records {
     /// The records that a client of `load` writes to `topic`, as the load `index` of the history.
-    pub fn new(index: u16, client: u16, load: &Load, topic: &Topic, rng: ChaCha8Rng) -> Self {
+    pub fn new(index: u16, client: u16, load: &Load, topic: &Topic, curve: Option<Curve>, rng: ChaCha8Rng) -> Self {
         let (keys, tombstones, size, acks) = match &load.work {
             Work::Produce(produce) => (produce.keys, produce.tombstones, produce.pace.record, produce.acks),
             _ => (Keys::None, 0, SIZE_OF_COPIES, -1),
@@ -104,6 +109,11 @@ impl Records {
             partitions: topic.partitions.min(used.unwrap_or(u32::MAX)),
             times_of_appends: topic.config.get("message.timestamp.type").is_some_and(|time| time == "LogAppendTime"),
             keys: if keys == Keys::None && topic.is_compacted() { Keys::Uniform(KEYS_OF_COMPACTED) } else { keys },
+            zipf: match (keys, load.habits.shape.zipf) {
+                (Keys::Uniform(keys), Some(hundredths)) => Zipf::new(keys as f64, hundredths as f64 / 100.0).ok(),
+                _ => None,
+            },
+            curve,
             tombstones: if topic.is_compacted() { tombstones } else { 0 },
             size: usize::try_from(size).unwrap_or(value::SIZE_MIN),
             acks,
@@ -140,12 +150,22 @@ impl Records {
         })
     }
 
+    /// The size of the next record's value.
+    fn size(&mut self, intended_ns: u64) -> usize {
+        let of_step = self.curve.as_ref().and_then(|curve| curve.at(intended_ns).0.record);
+        let size = of_step.or_else(|| Some(self.habits.shape.sizes.as_ref()?.draw(&mut self.rng)));
+        size.map_or(self.size, |size| (size as usize).clamp(value::SIZE_MIN, SIZE_DRAWN_MAX))
+    }
+
     /// The next record, and the id of its send.
     pub fn next(&mut self, env: &Env, recorder: &Recorder, intended_ns: u64) -> (ProducerRecord, u64) {
         let key = match self.keys {
             Keys::None => None,
             Keys::Seq => Some(self.count * 1_000 + u64::from(self.client)),
-            Keys::Uniform(n) => Some(self.rng.random_range(0..n)),
+            Keys::Uniform(n) => Some(match &self.zipf {
+                Some(zipf) => zipf.sample(&mut self.rng) as u64 - 1,
+                None => self.rng.random_range(0..n),
+            }),
         };
         // Clients begin at different partitions, so that they do not use the same one at a time.
         let turn = u64::from(self.client) + self.count / self.habits.burst;
@@ -160,7 +180,8 @@ impl Records {
             most => Timestamp(now.wall.0 + self.rng.random_range(0..=most).cast_signed()),
         };
         let is_tombstone = self.tombstones > 0 && self.rng.random_range(0..1_000_000) < self.tombstones;
-        let size = if is_tombstone { value::SIZE_MIN } else { self.size };
+        let size = if is_tombstone { value::SIZE_MIN } else { self.size(intended_ns) };
+        env.charge_for(runtime::Work::Produce, 1, size);
         let id = recorder.intend(Send {
             id: 0,
             load: self.load,
@@ -261,6 +282,9 @@ impl Producing {
     }
 }
 
+/// The largest size that is drawn. A record of this size fits into a request of Kafka's default size.
+const SIZE_DRAWN_MAX: usize = 1_000_000;
+
 /// The size of the records that a pipeline writes.
 const SIZE_OF_COPIES: u64 = 64;
 
@@ -283,6 +307,14 @@ pub(super) fn code(error: &SendError) -> i16 {
     match error {
         SendError::Code(code) => code.code(),
         _ => -1,
+    }
+}
+
+/// Charges the CPU time of the records that a consumer has returned.
+pub(super) fn charge_for(env: &Env, event: &ConsumerEvent) {
+    if let ConsumerEvent::Records { records, .. } = event {
+        let bytes = records.iter().filter_map(|record| record.value.as_ref()).map(Bytes::len).sum();
+        env.charge_for(runtime::Work::Consume, records.len(), bytes);
     }
 }
 
@@ -322,7 +354,9 @@ impl Consuming {
             {
                 (client, consumer) = (next, Consumer::new(&env, self.config.clone(), start.clone()));
             }
-            match consumer.next().await {
+            let event = consumer.next().await;
+            charge_for(&env, &event);
+            match event {
                 ConsumerEvent::Records { partition, topic_id, records, .. } => {
                     let Some((_, index)) = self.partitions.iter().find(|(known, _)| *known == partition) else {
                         continue;

@@ -10,7 +10,7 @@ use protocol::{Monotonic, Offset, Str, TopicPartition};
 use runtime::Env;
 
 use crate::history::{GroupAct, GroupInfo, GroupStep, Input};
-use crate::run::load::written;
+use crate::run::load::{charge_for, written};
 use crate::run::record::Recorder;
 use crate::run::timers;
 use crate::run::transactor::Transactor;
@@ -101,7 +101,7 @@ impl Member {
                     until = copy_at.min(env.mono() + LOOK);
                 }
                 if let Ok(event) = env.timeout_at(until, member.next()).await
-                    && !self.take(event, member.heard(), env.mono(), &recorder)
+                    && !self.take(event, member.heard(), &env, &recorder)
                 {
                     break;
                 }
@@ -151,7 +151,8 @@ impl Member {
     }
 
     /// Writes an event into the history. Returns whether more can come.
-    fn take(&mut self, event: GroupEvent, heard: Monotonic, now: Monotonic, recorder: &Recorder) -> bool {
+    fn take(&mut self, event: GroupEvent, heard: Monotonic, env: &Env, recorder: &Recorder) -> bool {
+        let now = env.mono();
         if let GroupEvent::Revoked { partitions } | GroupEvent::Lost { partitions } = &event {
             self.uncopied.retain(|(partition, ..)| !partitions.contains(partition));
         }
@@ -163,6 +164,7 @@ impl Member {
         let indexes = |list: &[TopicPartition]| list.iter().filter_map(|it| self.partitions.get(it).copied()).collect();
         let (act, epoch) = match event {
             GroupEvent::Read(event) => {
+                charge_for(env, &event);
                 self.read(event, now, recorder);
                 return true;
             }

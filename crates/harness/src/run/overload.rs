@@ -1,6 +1,6 @@
 //! Finds out whether a cluster was offered more than it could handle before any fault.
 //!
-//! There may be many reasons why fewer operations were acknowledged than intended. A link that was busy nearly all
+//! There may be many reasons why fewer operations were acknowledged than intended. A resource that was busy nearly all
 //! the time is a certain one, and then the time that requests wait has no bound.
 
 use std::collections::BTreeMap;
@@ -9,20 +9,22 @@ use world::{HostId, World};
 
 use crate::history::{History, SendOutcome};
 use crate::report::OverloadRow;
+use crate::run::meters::Meters;
 use crate::run::timers::SECOND;
 use crate::scenario::Scenario;
 
-/// How long each link has been busy up to a time.
+/// How long each link and each part of a machine has been busy up to a time.
 #[derive(Clone, Debug)]
-pub(super) struct LinkUse {
+pub(super) struct Busy {
     at_ns: u64,
     links: BTreeMap<(HostId, HostId), u64>,
+    meters: Meters,
 }
 
-impl LinkUse {
+impl Busy {
     /// Up to now.
-    pub(super) fn now(world: &World) -> Self {
-        Self { at_ns: world.now().0, links: world.busy_links() }
+    pub(super) fn now(world: &World, scenario: &Scenario) -> Self {
+        Self { at_ns: world.now().0, links: world.busy_links(), meters: Meters::read(world, scenario) }
     }
 }
 
@@ -35,7 +37,7 @@ pub(super) fn find(
     world: &World,
     scenario: &Scenario,
     history: &History,
-    (from, to): (&LinkUse, &LinkUse),
+    (from, to): (&Busy, &Busy),
     struck: bool,
 ) -> Option<OverloadRow> {
     let whole = to.at_ns.saturating_sub(from.at_ns);
@@ -58,6 +60,7 @@ pub(super) fn find(
         link: busiest.map(|(_, (from, to))| format!("{} -> {}", world.name(from), world.name(to))),
         link_busy_bp: busiest.map_or(0, |(busy, _)| (u128::from(busy) * 10_000 / u128::from(whole)) as u64),
         link_mbit_s: scenario.hardware.link.mbit_s,
+        resource: to.meters.busiest(&from.meters),
     };
     // Requests that a fault left without an answer are no overload.
     (row.is_certain() || !struck).then_some(row)

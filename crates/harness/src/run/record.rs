@@ -430,6 +430,11 @@ impl Recorder {
         self.with(|state| state.ended)
     }
 
+    /// Looks at the sends so far.
+    pub fn sends(&self, look: impl FnOnce(&[Send])) {
+        self.with(|state| look(&state.history.sends));
+    }
+
     /// The number of sends without an outcome.
     pub fn pending(&self) -> u64 {
         self.with(|state| state.pending)
@@ -453,6 +458,16 @@ impl Recorder {
             }
             lag
         })
+    }
+
+    /// Gets address space for so many sends and reads, if there is that much. Real clients would wait while a list moves.
+    pub fn reserve(&self, records: usize) {
+        self.with(|state| drop(state.history.sends.try_reserve(records).and(state.history.reads.try_reserve(records))));
+    }
+
+    /// The history so far, while clients may still add to it.
+    pub fn copy(&self) -> History {
+        self.with(|state| state.history.clone())
     }
 
     /// Takes the history out.

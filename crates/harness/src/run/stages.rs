@@ -12,15 +12,15 @@ use world::{Tape, Time, TraceHash, World};
 use crate::checker::{self, CoreEnd, Finding, GroupEnd, RunEnd, Setup, Stuck};
 use crate::history::ReadBack;
 use crate::hosts::DEVICE;
-use crate::measure::{FaultSpan, Gauge, Window};
-use crate::report::{Bound, CoreRow, Crash, OverloadRow, ReachRow, SkippedRow};
+use crate::measure::{FaultSpan, Gauge, RampRow, Window};
+use crate::report::{Bound, CoreRow, Crash, OverloadRow, ReachRow, SkippedRow, Usage};
 use crate::run::brokers::{self, Brokers};
 use crate::run::budget::{self, Budget};
 use crate::run::cluster::{EchoServers, Program, READER, SimulatedCluster};
 use crate::run::evidence::{Detail, Evidence};
 use crate::run::load::RunningProducers;
 use crate::run::outcome::{Options, Recorded};
-use crate::run::overload::{self, LinkUse};
+use crate::run::overload::{self, Busy};
 use crate::run::record::Recorder;
 use crate::run::reigns::Reigns;
 use crate::run::resolve::Sides;
@@ -61,6 +61,8 @@ pub(super) struct Collected {
     pub(super) recorded: Vec<Recorded>,
     pub(super) produce_requests: u64,
     pub(super) requests: u64,
+    pub(super) usage: Usage,
+    pub(super) ramps: Vec<RampRow>,
 }
 
 /// Carries a scenario out in a new world.
@@ -93,8 +95,8 @@ struct Stage<'a> {
 
 /// How the forming of the cluster ended.
 struct Formed {
-    /// How busy links were when it began.
-    busy: LinkUse,
+    /// How busy the hardware was when it began.
+    busy: Busy,
     /// When the phases begin, ns.
     origin: u64,
     /// `Err` says what was missing.
@@ -104,8 +106,8 @@ struct Formed {
 /// What is known when the loads end.
 struct Played {
     loads_ended_ns: u64,
-    /// How busy links were at the beginning of the loads, and at the first fault or else at the end.
-    busy: (LinkUse, LinkUse),
+    /// How busy the hardware was at the beginning of the loads, and at the first fault or else at the end.
+    busy: (Busy, Busy),
     /// Whether there was a fault.
     struck: bool,
 }
@@ -178,7 +180,7 @@ impl<'a> Stage<'a> {
 
     /// Waits until the cluster serves, and then for the next whole second, at which the phases begin.
     async fn form(&mut self) -> Formed {
-        let busy = LinkUse::now(&self.world);
+        let busy = Busy::now(&self.world, self.scenario);
         let result = start::form(&self.world, self.scenario, &self.setup, &self.watch, &mut self.driver).await;
         let origin = (self.world.now().0 / SECOND + 1) * SECOND;
         self.world.sleep_until(Time(origin)).await;
@@ -192,10 +194,21 @@ impl<'a> Stage<'a> {
         let Formed { mut busy, origin, result } = formed;
         match result {
             Ok(()) => {
-                busy = LinkUse::now(&self.world);
+                busy = Busy::now(&self.world, self.scenario);
+                let of_phases = &self.driver.pacer.curve.clone();
                 let (world, scenario, hosts) = (&self.world, self.scenario, self.driver.cluster());
                 start::start_echo_loads(world, scenario, hosts, &self.recorder, origin);
-                start::start_loads(world, scenario, hosts, &self.recorder, origin, &self.producers);
+                let (recorder, producers, bootstrap) = (&self.recorder, &self.producers, &brokers::bootstrap(scenario));
+                start::Loads {
+                    scenario,
+                    recorder,
+                    producers,
+                    bootstrap,
+                    origin,
+                    of_phases,
+                    stream: &|name| world.rng(name),
+                }
+                .start(hosts);
                 self.driver.phases().await;
             }
             Err(message) => {
@@ -205,8 +218,9 @@ impl<'a> Stage<'a> {
         }
         let loads_ended_ns = self.world.now().0;
         let struck = self.driver.busy_before.is_some();
-        let busy = (busy, self.driver.busy_before.take().unwrap_or_else(|| LinkUse::now(&self.world)));
+        let busy = (busy, self.driver.busy_before.take().unwrap_or_else(|| Busy::now(&self.world, self.scenario)));
         self.recorder.end();
+        self.driver.usage.happened = lock(&self.watch).goals.happened.clone().into_iter().collect();
         Played { loads_ended_ns, busy, struck }
     }
 
@@ -319,6 +333,8 @@ impl<'a> Stage<'a> {
             trace: watch.take_trace(),
             checkpoints: world.checkpoints().iter().map(|checkpoint| checkpoint.hash).collect(),
             recorded: world.recorded().iter().map(|event| Recorded::of(event, world)).collect(),
+            usage: std::mem::take(&mut driver.usage),
+            ramps: std::mem::take(&mut driver.pacer.ramps),
             produce_requests: self.producers.requests(),
             requests,
         }

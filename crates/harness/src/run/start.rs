@@ -4,19 +4,21 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use protocol::TopicPartition;
-use runtime::{Env, lock};
+use rand_chacha::ChaCha8Rng;
+use runtime::{Address, Env, lock};
 use world::World;
 
 use crate::checker::Setup;
 use crate::history::LoadInfo;
 use crate::hosts::original_of;
-use crate::run::cluster::{self, READER};
+use crate::run::cluster::{self, ClientHosts, READER};
+use crate::run::curve::Curve;
 use crate::run::record::Recorder;
 use crate::run::timers::SECOND;
 use crate::run::transactor::Transacting;
 use crate::run::watch::TraceOf;
 use crate::run::{brokers, echo, ends, load, member, schedule, setup, timeline, watch};
-use crate::scenario::{Scenario, Work, client_host};
+use crate::scenario::{RateSource, Scenario, Work, client_host};
 
 /// The only "partition" of an echo load in the history.
 pub(super) fn echo_partition(load: &str) -> TopicPartition {
@@ -159,99 +161,121 @@ pub(super) async fn form(
 /// How long the cluster may take to form.
 const FORM_NS: u64 = 60 * SECOND;
 
-/// Starts the loads of a cluster, and the client that asks for the ends of partitions.
-pub(super) fn start_loads(
-    world: &World,
-    scenario: &Scenario,
-    hosts: &mut cluster::SimulatedCluster,
-    recorder: &Recorder,
-    origin: u64,
-    producers: &load::RunningProducers,
-) {
-    let partitions: Vec<TopicPartition> = setup::setup(scenario).partitions().collect();
-    // A cluster without loads gets no requests.
-    if !partitions.is_empty()
-        && !scenario.loads.is_empty()
-        && let Some(env) = hosts.env(READER)
-    {
-        let config = load::config(scenario, "ends", brokers::bootstrap(scenario));
-        let ends = ends::EndsClient::new(env, config, recorder.clone(), &partitions);
-        env.spawn_detached("asking for ends", ends.run());
-    }
-    for (index, load) in scenario.loads.iter().enumerate() {
-        let name = &load.name.value;
-        let index = u16::try_from(index).expect("fewer loads than that");
-        let clients = u16::try_from(load.clients).expect("at most 1,000");
-        if load.habits.reads_committed {
-            recorder.reads_committed(index);
+/// What the loads of a cluster are started with.
+#[derive(Clone, Copy)]
+pub(super) struct Loads<'a> {
+    pub scenario: &'a Scenario,
+    pub recorder: &'a Recorder,
+    pub producers: &'a load::RunningProducers,
+    pub bootstrap: &'a [Address],
+    /// When the first phase begins.
+    pub origin: u64,
+    /// The rate of loads that follow the phases.
+    pub of_phases: &'a Curve,
+    /// The random stream of a name.
+    pub stream: &'a dyn Fn(&str) -> ChaCha8Rng,
+}
+
+impl Loads<'_> {
+    /// Starts the loads, and the client that asks for the ends of partitions.
+    pub fn start(self, hosts: &mut dyn ClientHosts) {
+        let Self { scenario, recorder, producers, bootstrap, origin, of_phases, stream } = self;
+        let partitions: Vec<TopicPartition> = setup::setup(scenario).partitions().collect();
+        // A cluster without loads gets no requests.
+        if !partitions.is_empty()
+            && !scenario.loads.is_empty()
+            && let Some(env) = hosts.env(READER)
+        {
+            let config = load::config(scenario, "ends", bootstrap.to_vec());
+            let ends = ends::EndsClient::new(env, config, recorder.clone(), &partitions);
+            env.spawn_detached("asking for ends", ends.run());
         }
-        for client in 0..clients {
-            let host = client_host(name, u32::from(client));
-            let Some(env) = hosts.env(&host).cloned() else { continue };
-            let config = load::config_of(load, load::config(scenario, &host, brokers::bootstrap(scenario)));
-            let rng = |what: &str| world.rng(&format!("load/{name}/{client}/{what}"));
-            let written = load.written().and_then(|topic| scenario.topic(&topic.value));
-            let records =
-                written.map(|topic| load::Records::new(writes_as(scenario, index), client, load, topic, rng("keys")));
-            let transacting = records.clone().filter(|_| load.habits.transacts()).map(|records| {
-                let (config, recorder, producers) = (config.clone(), recorder.clone(), producers.clone());
-                Transacting { load: index, client, records, config, recorder, producers }
-            });
-            match &load.work {
-                Work::Produce(produce) => {
-                    let (rate, arrivals) = ((produce.pace.rate / load.habits.burst).max(1), produce.pace.arrivals);
-                    let schedule = move |origin, rng| {
-                        schedule::Schedule::new(origin, rate, clients.into(), client.into(), arrivals, rng)
-                    };
-                    if let Some(transacting) = transacting {
+        for (index, load) in scenario.loads.iter().enumerate() {
+            let name = &load.name.value;
+            let index = u16::try_from(index).expect("fewer loads than that");
+            let clients = u16::try_from(load.clients).expect("at most 1,000");
+            if load.habits.reads_committed {
+                recorder.reads_committed(index);
+            }
+            let curve = match &load.habits.shape.rate {
+                RateSource::Fixed => None,
+                RateSource::Phases => Some(of_phases.clone()),
+                RateSource::Steps(steps) => Some(Curve::of(origin, steps)),
+            };
+            for client in 0..clients {
+                let host = client_host(name, u32::from(client));
+                let Some(env) = hosts.env(&host).cloned() else { continue };
+                let config = load::config_of(load, load::config(scenario, &host, bootstrap.to_vec()));
+                let rng = |what: &str| stream(&format!("load/{name}/{client}/{what}"));
+                let written = load.written().and_then(|topic| scenario.topic(&topic.value));
+                let records = written.map(|topic| {
+                    load::Records::new(writes_as(scenario, index), client, load, topic, curve.clone(), rng("keys"))
+                });
+                let transacting = records.clone().filter(|_| load.habits.transacts()).map(|records| {
+                    let (config, recorder, producers) = (config.clone(), recorder.clone(), producers.clone());
+                    Transacting { load: index, client, records, config, recorder, producers }
+                });
+                match &load.work {
+                    Work::Produce(produce) => {
+                        let (rate, arrivals) = ((produce.pace.rate / load.habits.burst).max(1), produce.pace.arrivals);
+                        let (curve, together, bursts) = (curve.clone(), load.habits.burst, load.habits.shape.bursts);
+                        let schedule =
+                            move |origin, rng| {
+                                schedule::Schedule::new(origin, rate, clients.into(), client.into(), arrivals, rng)
+                                    .varied(curve.clone(), together, bursts)
+                            };
+                        if let Some(transacting) = transacting {
+                            let run = move |env: &Env| {
+                                let schedule = schedule(env.mono().0, env.rng("arrivals"));
+                                env.spawn_detached("producing in transactions", transacting.start(env).write(schedule));
+                            };
+                            hosts.run_client(&host, Box::new(run));
+                        } else if let Some(records) = records {
+                            let (producing, schedule) =
+                                (load::Producing { records, clients, config }, schedule(origin, rng("arrivals")));
+                            env.spawn_detached(
+                                "producing",
+                                producing.run(env.clone(), recorder.clone(), schedule, producers.clone()),
+                            );
+                        }
+                    }
+                    Work::Consume { topic, group: Some(group) } => {
+                        let own = partitions
+                            .iter()
+                            .zip(0u32..)
+                            .filter(|(partition, _)| partition.topic == topic.value.as_str());
+                        let own = own.map(|(partition, index)| (partition.clone(), index)).collect();
+                        let member = member::Member::new(index, client, group, own, config);
+                        let recorder = recorder.clone();
                         let run = move |env: &Env| {
-                            let schedule = schedule(env.mono().0, env.rng("arrivals"));
-                            env.spawn_detached("producing in transactions", transacting.start(env).write(schedule));
+                            let pipeline = transacting.as_ref().map(|transacting| transacting.start(env));
+                            env.spawn_detached(
+                                "consuming in a group",
+                                member.clone().run(env.clone(), recorder.clone(), pipeline),
+                            );
                         };
                         hosts.run_client(&host, Box::new(run));
-                    } else if let Some(records) = records {
-                        let (producing, schedule) =
-                            (load::Producing { records, clients, config }, schedule(origin, rng("arrivals")));
-                        env.spawn_detached(
-                            "producing",
-                            producing.run(env.clone(), recorder.clone(), schedule, producers.clone()),
-                        );
                     }
+                    Work::Consume { topic, group: None } => {
+                        let own = partitions
+                            .iter()
+                            .zip(0u32..)
+                            .filter(|(partition, _)| partition.topic == topic.value.as_str())
+                            .filter(|(partition, _)| partition.partition % i32::from(clients) == i32::from(client))
+                            .map(|(partition, index)| (partition.clone(), index))
+                            .collect();
+                        let consuming = load::Consuming {
+                            load: index,
+                            client,
+                            clients,
+                            partitions: own,
+                            config,
+                            habits: load.habits.clone(),
+                        };
+                        env.spawn_detached("consuming", consuming.run(env.clone(), recorder.clone()));
+                    }
+                    Work::Echo { .. } => {}
                 }
-                Work::Consume { topic, group: Some(group) } => {
-                    let own =
-                        partitions.iter().zip(0u32..).filter(|(partition, _)| partition.topic == topic.value.as_str());
-                    let own = own.map(|(partition, index)| (partition.clone(), index)).collect();
-                    let member = member::Member::new(index, client, group, own, config);
-                    let recorder = recorder.clone();
-                    let run = move |env: &Env| {
-                        let pipeline = transacting.as_ref().map(|transacting| transacting.start(env));
-                        env.spawn_detached(
-                            "consuming in a group",
-                            member.clone().run(env.clone(), recorder.clone(), pipeline),
-                        );
-                    };
-                    hosts.run_client(&host, Box::new(run));
-                }
-                Work::Consume { topic, group: None } => {
-                    let own = partitions
-                        .iter()
-                        .zip(0u32..)
-                        .filter(|(partition, _)| partition.topic == topic.value.as_str())
-                        .filter(|(partition, _)| partition.partition % i32::from(clients) == i32::from(client))
-                        .map(|(partition, index)| (partition.clone(), index))
-                        .collect();
-                    let consuming = load::Consuming {
-                        load: index,
-                        client,
-                        clients,
-                        partitions: own,
-                        config,
-                        habits: load.habits.clone(),
-                    };
-                    env.spawn_detached("consuming", consuming.run(env.clone(), recorder.clone()));
-                }
-                Work::Echo { .. } => {}
             }
         }
     }

@@ -10,7 +10,7 @@ use client::{ClientConfig, GroupProtocol};
 use runtime::Address;
 
 use crate::report::{Bound, Conditions};
-use crate::scenario::hardware::world_config;
+use crate::scenario::hardware::{machine_of, world_config};
 use crate::scenario::{Scenario, Timers};
 
 /// Kafka's time-outs, scaled down together: property and ms.
@@ -223,7 +223,33 @@ pub fn progress_bound(scenario: &Scenario, written: Written) -> Bound {
         ("connection set-up", clients.connect * 1_000_000),
     ];
     let more = more.map(|(name, nanos)| (name.to_owned(), nanos));
-    bound(scenario, true).and(more).and(recovery(scenario, written)).and(copy(scenario, written))
+    bound(scenario, true)
+        .and(more)
+        .and(recovery(scenario, written))
+        .and(copy(scenario, written))
+        .and(costs(scenario, written))
+}
+
+/// What the slowest machine takes to copy everything, if all replicas share it.
+fn costs(scenario: &Scenario, written: Written) -> Option<(String, u64)> {
+    let Written { records, bytes, .. } = written;
+    let at = |per_second: u64| bytes as f64 * 1e9 / per_second as f64;
+    let of_host = |host: &String| {
+        let machine = machine_of(scenario, host);
+        let prices = machine.cpu.iter().flat_map(|cpu| cpu.prices);
+        let cpu: f64 =
+            prices.map(|it| it.per_record as f64 * records as f64 + it.per_kib as f64 * bytes as f64 / 1024.0).sum();
+        let drive = machine.drive.map_or(0.0, |drive| {
+            let syncs = 4 * segments(scenario, written) + records / size(scenario, "log.flush.interval.messages");
+            at(drive.read_bytes_per_second)
+                + at(drive.write_bytes_per_second)
+                + syncs as f64 * (drive.sync.at(900_000) as f64 + 1e9 / drive.iops as f64)
+        });
+        (cpu + drive + machine.card.map_or(0.0, at)) as u64
+    };
+    let replicas = scenario.topics.iter().map(|topic| topic.replicas.value).max()?;
+    let nanos = scenario.cluster.broker_hosts().iter().map(of_host).max()?.saturating_mul(replicas.into());
+    (nanos > 0).then(|| ("CPU, disk and NIC for it".to_owned(), nanos))
 }
 
 /// The most segments. A segment has at least one batch, and two consecutive ones together hold more than

@@ -21,6 +21,7 @@ pub(super) fn judge(scenario: &Scenario, options: &Options, collected: Collected
     let input =
         Input { history: &history, gaps: &gaps, windows: &windows, faults: &faults, gauges: &collected.gauges, end_ns };
     let mut measured = measure(&input);
+    measured.ramps = collected.ramps;
     measured.groups = groups(&input, &collected.evidence.milestones);
     let allowed: Vec<String> = scenario.expect.allow.iter().map(|allow| allow.what.clone()).collect();
     let checks = check_rows(collected.findings, &collected.evidence.milestones, &scenario.expect.safety, &allowed);
@@ -62,7 +63,8 @@ pub(super) fn judge(scenario: &Scenario, options: &Options, collected: Collected
         plant: probe::chosen().map(str::to_owned),
         seed: options.seed,
         target: "sim".to_owned(),
-        hardware: "ideal".to_owned(),
+        hardware: scenario.hardware.costs.title().to_owned(),
+        usage: collected.usage,
         build: options.build.clone(),
         trace_hash: collected.trace_hash,
         verdict: Verdict::Pass,
@@ -152,14 +154,15 @@ fn decide(result: &mut RunResult, broken: usize, misses: Vec<String>) {
             why.push("nothing was judged".to_owned());
         }
         why.extend(misses);
-        // If an objective was met, figures were judged nevertheless.
-        why.extend(result.overload.as_ref().filter(|_| met == 0).map(OverloadRow::sentence));
+        // If an objective was met, figures were judged nevertheless. A ramp is meant to overload.
+        let may_overload = met > 0 || !result.measured.ramps.is_empty();
+        why.extend(result.overload.as_ref().filter(|_| !may_overload).map(OverloadRow::sentence));
         if why.is_empty() {
             why.extend(not_asked(result));
         } else {
             result.verdict = Verdict::Inconclusive;
         }
-        why.extend(result.overload.as_ref().filter(|_| met > 0).map(OverloadRow::sentence));
+        why.extend(result.overload.as_ref().filter(|_| may_overload).map(OverloadRow::sentence));
     }
     let mut classes: Vec<&str> = result.stuck.iter().filter(|row| row.allowed).map(|row| row.class.as_str()).collect();
     classes.dedup();

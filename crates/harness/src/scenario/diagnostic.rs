@@ -53,6 +53,7 @@ pub mod code {
     pub const BEYOND_THE_END: &str = "S106";
     pub const IDEAL_HARDWARE: &str = "S107";
     pub const NEVER_MET: &str = "S108";
+    pub const NO_RESERVE: &str = "S109";
 }
 
 /// A value with its place in the source.

@@ -178,6 +178,14 @@ impl<'a> Fields<'a> {
         self.entries.iter().find(|entry| entry.key == key)
     }
 
+    /// The text of a key, without asking for it. It is empty if there is none.
+    pub fn peek(&self, key: &str) -> &'a str {
+        match self.entries.iter().find(|entry| entry.key == key).map(|entry| &entry.node.value) {
+            Some(TomlValue::Text(text)) => text,
+            _ => "",
+        }
+    }
+
     /// Whether the key is there.
     pub fn has(&self, key: &str) -> bool {
         self.entries.iter().any(|entry| entry.key == key)

@@ -11,10 +11,13 @@ mod config;
 mod diagnostic;
 mod document;
 mod fault;
+mod formula;
 mod habits;
 pub(crate) mod hardware;
+mod include;
 mod lint;
 mod model;
+mod presets;
 mod property;
 pub(crate) mod reach;
 mod reader;
@@ -31,8 +34,13 @@ pub use fault::{
     ProcessAction, Slower, Target, TopicAction, TopicOrder, Trigger, TriggerEvent, Upgrade, is_here as fault_is_here,
     words as fault_words,
 };
+pub use formula::show_price;
+pub use hardware::prices;
+pub use include::{Files, Setting};
 pub use model::chaos::{Chaos, ChaosWord};
+pub use model::costs::Costs;
 pub use model::habits::Habits;
+pub use model::shape::{Pacing, PhaseRate, Ramp, RateSource, RateStep, Rise, Shape};
 pub use model::swarm::SwarmLine;
 pub use model::{
     Allow, Arrivals, Cluster, DiskSpec, Expect, GROUP_PROTOCOLS, Group, GroupAssignor, Hardware, Keys, LinkSpec, Load,
@@ -41,6 +49,8 @@ pub use model::{
 pub use reach::{EventTerm, ReachKind};
 pub use slo::{Limit, Metric, Op, Placed, Slo, Statistic, When};
 pub use term::{LinkTerm, NodeTerm};
+pub use toml_text::quoted;
+pub use world::Price;
 
 #[cfg(test)]
 mod tests;
@@ -76,6 +86,16 @@ impl Rejection {
 /// Reads a scenario from the bytes of a file. `sets` are `key.path=value` of the command line; they replace values of
 /// the file.
 pub fn read(path: &str, bytes: &[u8], sets: &[String]) -> Result<Reading, Box<Rejection>> {
+    read_with(path, bytes, sets, None)
+}
+
+/// Like [`read`], for a scenario that may name other files. A rejection is that of the first file with an error.
+pub fn read_with(
+    path: &str,
+    bytes: &[u8],
+    sets: &[String],
+    files: Option<&dyn Files>,
+) -> Result<Reading, Box<Rejection>> {
     let decoded = problem::decode(bytes)
         .map_err(|why| Rejection::unreadable(path, why, Some("a scenario is a TOML file".to_owned())))?;
     let mut source = Source { path: path.to_owned(), text: decoded.text.clone(), sets_from: 0 };
@@ -92,12 +112,16 @@ pub fn read(path: &str, bytes: &[u8], sets: &[String]) -> Result<Reading, Box<Re
     } else {
         source.sets_from = source.text.len();
     }
-    let root = document::parse(&source, &mut problems);
+    let mut root = document::parse(&source, &mut problems);
     if root.is_empty() && !problems.has_errors() {
         let what_to_do = "`simctl init FILE` writes a first scenario".to_owned();
         return Err(Rejection::unreadable(path, "this file is empty, or all comments", Some(what_to_do)));
     }
     document::guessed(&root, &decoded, &mut problems);
+    if !problems.has_errors() {
+        include::include(&mut root, files, &mut problems)
+            .map_err(|file| Rejection { source: file.0, problems: file.1 })?;
+    }
     // The parser goes on after broken TOML, which would lead to wrong problems here.
     let scenario = if problems.has_errors() { None } else { reader::read(&root, &mut problems, &source) };
     if let Some(scenario) = &scenario {

@@ -3,7 +3,10 @@
 use std::fmt::Write;
 
 use crate::scenario::fault::{Action, At, FaultLine, Heal, Target, Trigger};
+use crate::scenario::formula::{show_distribution, show_factor, show_phase_rate, show_price, show_steps};
 use crate::scenario::habits;
+use crate::scenario::model::costs::{Figure, IDEAL};
+use crate::scenario::model::shape::{RateSource, Shape};
 use crate::scenario::model::{Arrivals, DiskSpec, GROUP_PROTOCOLS, Keys, LinkSpec, Load, Pace, Phase, Scenario, Work};
 use crate::scenario::toml_text::{key, list, properties, quoted, table};
 use crate::scenario::units::{show_duration, show_rate, show_share, show_size};
@@ -32,11 +35,25 @@ impl Scenario {
         }
 
         writeln!(out, "\n[hardware]")?;
-        writeln!(out, "profile = \"ideal\"")?;
-        hardware(out, &self.hardware.link, &self.hardware.disk)?;
+        let costs = &self.hardware.costs;
+        for (key, text) in [
+            ("profile", costs.preset.or(Some(IDEAL))),
+            ("name", costs.name.as_deref()),
+            ("compared", costs.compared.as_deref()),
+        ] {
+            out.extend(text.map(|text| format!("{key} = {}\n", quoted(text))));
+        }
+        if !costs.shared.is_empty() {
+            let machines = costs
+                .shared
+                .iter()
+                .map(|(name, hosts)| format!("{} = {}", key(name), list(hosts.iter().map(|host| quoted(&host.value)))));
+            writeln!(out, "hosts = {}", table(&machines.collect::<Vec<_>>()))?;
+        }
+        hardware(out, &self.hardware.link, &self.hardware.disk, &costs.all)?;
         for (host, (link, disk)) in &self.hardware.hosts {
             writeln!(out, "\n[hardware.{host}]")?;
-            hardware(out, link, disk)?;
+            hardware(out, link, disk, costs.hosts.get(host).map_or(&[], Vec::as_slice))?;
         }
 
         for topic in &self.topics {
@@ -102,7 +119,7 @@ impl Scenario {
     }
 }
 
-fn hardware(out: &mut String, link: &LinkSpec, disk: &DiskSpec) -> std::fmt::Result {
+fn hardware(out: &mut String, link: &LinkSpec, disk: &DiskSpec, figures: &[(&str, &str, Figure)]) -> std::fmt::Result {
     let mut fields = Vec::new();
     for (key, value) in [("latency", link.latency), ("jitter", link.jitter)] {
         fields.extend(value.map(|nanos| format!("{key} = \"{}\"", show_duration(nanos))));
@@ -113,7 +130,24 @@ fn hardware(out: &mut String, link: &LinkSpec, disk: &DiskSpec) -> std::fmt::Res
     for (key, value) in [("read", disk.read), ("write", disk.write), ("fsync", disk.fsync)] {
         fields.extend(value.map(|nanos| format!("{key} = \"{}\"", show_duration(nanos))));
     }
-    writeln!(out, "disk = {}", table(&fields))
+    let mut lines = String::new();
+    for (part, key, figure) in figures {
+        let value = match figure {
+            Figure::Count(count) => count.to_string(),
+            Figure::Time(nanos) => quoted(&show_duration(*nanos)),
+            Figure::Size(bytes) => quoted(&show_size(*bytes)),
+            Figure::Percent(hundredths) => quoted(&show_factor(*hundredths)),
+            Figure::Times(times) => quoted(&show_distribution(times, show_duration)),
+            Figure::Price(price) => quoted(&show_price(*price)),
+        };
+        match (*part, *key) {
+            // A seed has drawn a time in place of the distribution.
+            ("disk", "fsync") if disk.fsync.is_some() => {}
+            ("disk", _) => fields.push(format!("{key} = {value}")),
+            _ => writeln!(lines, "{part}.{key} = {value}")?,
+        }
+    }
+    write!(out, "disk = {}\n{lines}", table(&fields))
 }
 
 fn write_load(out: &mut String, load: &Load) -> std::fmt::Result {
@@ -121,11 +155,15 @@ fn write_load(out: &mut String, load: &Load) -> std::fmt::Result {
     match &load.work {
         Work::Produce(produce) => {
             writeln!(out, "produce = {}", quoted(&produce.topic.value))?;
-            write_pace(out, &produce.pace)?;
+            write_pace(out, &produce.pace, &load.habits.shape)?;
             let keys = match produce.keys {
                 Keys::None => "none".to_owned(),
                 Keys::Seq => "seq".to_owned(),
-                Keys::Uniform(n) => format!("uniform({n})"),
+                Keys::Uniform(n) => load
+                    .habits
+                    .shape
+                    .zipf
+                    .map_or(format!("uniform({n})"), |it| format!("zipf({n}, {})", it as f64 / 100.0)),
             };
             writeln!(out, "keys = {}", quoted(&keys))?;
             if produce.tombstones > 0 {
@@ -156,7 +194,7 @@ fn write_load(out: &mut String, load: &Load) -> std::fmt::Result {
         }
         Work::Echo { from, to, pace, timeout } => {
             writeln!(out, "echo = \"{} -> {}\"", from.value, to.value)?;
-            write_pace(out, pace)?;
+            write_pace(out, pace, &load.habits.shape)?;
             writeln!(out, "timeout = \"{}\"", show_duration(*timeout))?;
         }
     }
@@ -164,10 +202,20 @@ fn write_load(out: &mut String, load: &Load) -> std::fmt::Result {
     writeln!(out, "clients = {}", load.clients)
 }
 
-fn write_pace(out: &mut String, pace: &Pace) -> std::fmt::Result {
-    writeln!(out, "rate = \"{}\"", show_rate(pace.rate))?;
-    writeln!(out, "arrivals = \"{}\"", if pace.arrivals == Arrivals::Uniform { "uniform" } else { "poisson" })?;
-    writeln!(out, "record = \"{}\"", show_size(pace.record))
+fn write_pace(out: &mut String, pace: &Pace, shape: &Shape) -> std::fmt::Result {
+    let rate = match &shape.rate {
+        RateSource::Fixed => show_rate(pace.rate),
+        RateSource::Phases => "phase".to_owned(),
+        RateSource::Steps(steps) => show_steps(steps),
+    };
+    let arrivals = match (shape.bursts, pace.arrivals) {
+        (Some((records, every)), _) => format!("burst({records}, {})", show_duration(every)),
+        (None, Arrivals::Uniform) => "uniform".to_owned(),
+        (None, Arrivals::Poisson) => "poisson".to_owned(),
+    };
+    let record =
+        shape.sizes.as_ref().map_or_else(|| show_size(pace.record), |sizes| show_distribution(sizes, show_size));
+    writeln!(out, "rate = \"{rate}\"\narrivals = \"{arrivals}\"\nrecord = \"{record}\"")
 }
 
 fn phase_line(phase: &Phase) -> String {
@@ -182,8 +230,11 @@ fn phase_line(phase: &Phase) -> String {
         }
     }
     if phase.until_no_lag {
-        fields.push("until = \"lag == 0\"".to_owned());
+        let most = phase.pacing.lag_max;
+        fields.push(format!("until = \"lag {} {most}\"", if most == 0 { "==" } else { "<=" }));
     }
+    fields.extend(phase.pacing.rate.as_ref().map(|rate| format!("rate = \"{}\"", show_phase_rate(rate.value))));
+    fields.extend(phase.pacing.stops_when_saturated.then(|| "stop_when = \"saturated\"".to_owned()));
     table(&fields)
 }
 

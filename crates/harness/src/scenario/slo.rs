@@ -44,6 +44,12 @@ pub enum Metric {
     /// The share of the time in which partitions were available: without gaps as in [`Metric::Unavailable`] that
     /// count as outages.
     Availability,
+    /// The rate of the last step of a ramp that was not saturated.
+    Capacity,
+    /// How long a phase with `until` took.
+    DrainTime,
+    /// The most records that consumers had still to read.
+    Lag,
 }
 
 /// A statistic of a distribution.
@@ -118,6 +124,9 @@ impl fmt::Display for Metric {
             Self::Unavailable => return f.write_str("unavailable"),
             Self::Recover => return f.write_str("recover"),
             Self::Errors => return f.write_str("errors"),
+            Self::Capacity => return f.write_str("capacity"),
+            Self::DrainTime => return f.write_str("drain_time"),
+            Self::Lag => return f.write_str("lag"),
             Self::Availability => return f.write_str("availability"),
         };
         let statistic = STATISTICS.iter().find(|(_, known)| known == statistic).map_or("?", |(word, _)| word);
@@ -149,10 +158,10 @@ const METRICS: &[&str] = &[
     "unavailable",
     "recover",
     "errors",
+    "capacity",
+    "drain_time",
+    "lag",
 ];
-
-/// Words that this version does not support.
-const LATER: &[&str] = &["capacity", "drain_time", "lag"];
 
 const OPERATORS: &[(&str, Op)] =
     &[("<=", Op::AtMost), (">=", Op::AtLeast), ("==", Op::Equal), ("<", Op::Below), (">", Op::Above)];
@@ -200,7 +209,7 @@ pub fn read(text: &str) -> Result<Slo, Refusal> {
     };
     let name_at = head.at.start..head.at.start + name.len();
     let metric = metric(name, name_at.clone())?;
-    if scope.is_some() && matches!(metric, Metric::Echo(_) | Metric::Recover) {
+    if scope.is_some() && matches!(metric, Metric::Echo(_) | Metric::Recover | Metric::Capacity | Metric::DrainTime) {
         return Err(refuse(head.at, format!("`{name}` has no scope")));
     }
     let when = match words.next() {
@@ -246,6 +255,9 @@ fn metric(name: &str, at: std::ops::Range<usize>) -> Result<Metric, Refusal> {
         "unavailable" => return Ok(Metric::Unavailable),
         "recover" => return Ok(Metric::Recover),
         "errors" => return Ok(Metric::Errors),
+        "capacity" => return Ok(Metric::Capacity),
+        "drain_time" => return Ok(Metric::DrainTime),
+        "lag" => return Ok(Metric::Lag),
         "availability" => return Ok(Metric::Availability),
         _ => {}
     }
@@ -253,9 +265,7 @@ fn metric(name: &str, at: std::ops::Range<usize>) -> Result<Metric, Refusal> {
     if let Some(statistic) = statistic(name) {
         return Ok(Metric::Produce(statistic));
     }
-    if LATER.contains(&name) {
-        return Err(Refusal::new(code::LATER, at, format!("the metric `{name}` is not supported by this version")));
-    }
+
     let found = name.split_once('.').and_then(|(of, word)| {
         let statistic = statistic(word)?;
         match of {
@@ -285,10 +295,10 @@ fn limit(text: &str, start: usize, metric: Metric) -> Result<Limit, Refusal> {
     }
     match metric {
         Metric::Unavailable if text == "bound" => Ok(Limit::Bound),
-        Metric::Throughput => {
+        Metric::Throughput | Metric::Capacity => {
             units::rate(text).map(Limit::Rate).map_err(|_| refuse("a rate like `2k/s`, or `98% of steady`"))
         }
-        Metric::Errors => text.parse().map(Limit::Count).map_err(|_| refuse("a whole number")),
+        Metric::Errors | Metric::Lag => text.parse().map(Limit::Count).map_err(|_| refuse("a whole number")),
         Metric::Availability => {
             units::share(text).map(Limit::Share).map_err(|_| refuse("a share like `99.9%`, or `98% of steady`"))
         }

@@ -99,7 +99,7 @@ fn ten_mistakes_are_reported_together() {
         .replacen("latency = \"200us\"", "latency = \"200\"", 1)
         .replacen("replicas   = 3", "replicas   = 5\nmin_insync = 2", 1)
         .replacen("rate    = \"2k/s\"", "rate    = \"2k\"", 1)
-        .replacen("record  = \"1KiB\"", "keys = \"zipf(10, 1.1)\"", 1)
+        .replacen("record  = \"1KiB\"", "keys = \"zipf(10)\"", 1)
         .replacen("at = \"steady\", kill", "at = \"stedy\", kill", 1)
         .replacen("b1 -> {b2, b3}", "b1 -> {b2, b7}", 1)
         .replacen("slow_disk = \"b3\"", "slow_disc = \"b3\"", 1)
@@ -153,7 +153,7 @@ fn each_mistake_has_a_code_and_a_suggestion() {
         ("\"min.insync.replicas\" = 2", "\"node.id\" = 2", code::UNKNOWN_PROPERTY, "take this line out"),
         ("\"min.insync.replicas\" = 2", "\"min.insync.replicas\" = \"two\"", code::OUT_OF_RANGE, "not a whole number"),
         ("\"min.insync.replicas\" = 2", "min.insync.replicas = 2", code::WRONG_TYPE, "write it in quotes"),
-        ("profile = \"ideal\"", "profile = \"nvme-plp\"", code::LATER, "is not supported by this version"),
+        ("profile = \"ideal\"", "profile = \"cloud-gp3\"", code::UNKNOWN_WORD, "did you mean `cloud-ssd`?"),
         ("profile = \"ideal\"", "profile = \"ideel\"", code::UNKNOWN_WORD, "did you mean `ideal`?"),
         ("[hardware.b3]", "[hardware.b9]", code::NO_SUCH_HOST, "hosts: b1, b2, b3"),
         ("latency = \"200us\"", "latency = \"200 ticks\"", code::BAD_DURATION, "`ticks` is no unit of time"),
@@ -175,12 +175,7 @@ fn each_mistake_has_a_code_and_a_suggestion() {
         ("rate    = \"2k/s\"", "rate = \"fast\"", code::BAD_RATE, "`fast` is no rate"),
         ("record  = \"1KiB\"", "record = \"1k\"", code::BAD_SIZE, "`k` may be powers of 1000 or of 1024"),
         ("record  = \"1KiB\"", "record = \"4B\"", code::OUT_OF_RANGE, "from 16B to 1MiB"),
-        (
-            "record  = \"1KiB\"",
-            "keys = \"zipf(10, 1.1)\"",
-            code::LATER,
-            "`zipf` keys are not supported by this version",
-        ),
+        ("record  = \"1KiB\"", "keys = \"zipf(10)\"", code::OUT_OF_RANGE, "and an exponent"),
         ("record  = \"1KiB\"", "acks = 1\nidempotent = true", code::NOT_TOGETHER, "it takes `acks = \"all\"`"),
         (
             "record  = \"1KiB\"",
@@ -229,7 +224,7 @@ fn each_mistake_has_a_code_and_a_suggestion() {
         ("produce.p99 in steady", "produce.p99 in warmup", code::VACUOUS_SLO, "phase `warmup` is not measured"),
         ("produce.p99 in steady", "echo.p99 in steady", code::VACUOUS_SLO, "would have no samples"),
         ("produce.p99 in steady", "produce.p99 in drain", code::VACUOUS_SLO, "would have no samples"),
-        ("produce.p99 in steady", "capacity in steady", code::LATER, "is not supported by this version"),
+        ("produce.p99 in steady", "drain_time in steady", code::VACUOUS_SLO, "a phase with `until`"),
         ("unavailable(orders)", "unavailable(order)", code::NO_SUCH_TOPIC, "`unavailable(order)`: no topic `order`"),
         ("98% of steady", "98% of stedy", code::NO_SUCH_PHASE, "did you mean `steady`?"),
         ("safety = \"all\"", "safety = [\"acked-durabel\"]", code::NOT_A_CHECK, "did you mean `acked-durable`?"),

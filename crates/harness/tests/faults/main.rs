@@ -6,6 +6,7 @@
 mod clock;
 mod disk;
 mod events;
+mod loads;
 mod network;
 mod process;
 mod support;

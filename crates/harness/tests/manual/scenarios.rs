@@ -7,7 +7,10 @@ use std::collections::BTreeSet;
 use harness::report::{Build, Verdict};
 use harness::run::cluster::world_config;
 use harness::run::{Options, run};
-use harness::scenario::{ChaosWord, ReachKind, Reading, code, fault_is_here, fault_words, read, units};
+use harness::scenario::{
+    ChaosWord, Files, Problems, ReachKind, Reading, Setting, Source, code, fault_is_here, fault_words, read, read_with,
+    units,
+};
 use toml::{Table, Value};
 
 use crate::page::{self, Section, assert_same, codes, first_column, section, sections};
@@ -44,6 +47,7 @@ const KEYS: &[(&str, &str)] = &[
     ("Hardware", "[hardware]"),
     ("Link", "[hardware.link]"),
     ("Disk", "[hardware.disk]"),
+    ("CPU", "[hardware.cpu]"),
     ("Topics", "[topics.extra]"),
     ("A load that produces", "[load.writers]\ntransaction = 5"),
     ("A load that consumes", "[load.readers]\ngroup = \"billing\""),
@@ -100,8 +104,21 @@ fn whole(example: &Table) -> String {
     scenario.to_string()
 }
 
+/// The files that examples name. All have the same rates and no properties.
+struct Named;
+
+impl Files for Named {
+    fn read(&self, name: &str) -> Result<(String, Vec<u8>), String> {
+        Ok((name.to_owned(), b"0,100".to_vec()))
+    }
+
+    fn settings(&self, _: &Source, _: &mut Problems) -> Vec<Setting> {
+        Vec::new()
+    }
+}
+
 fn good(example: &Table) -> Reading {
-    read("example.toml", whole(example).as_bytes(), &[])
+    read_with("example.toml", whole(example).as_bytes(), &[], Some(&Named))
         .unwrap_or_else(|refused| panic!("{}\n{example}", refused.problems.render(&refused.source, false)))
 }
 

@@ -1,5 +1,6 @@
 //! The command line, with examples in every `--help`.
 
+mod answers;
 mod hunt;
 mod study;
 mod sweep;
@@ -12,6 +13,10 @@ use server::paths::typed;
 
 use crate::seeds::Seeds;
 
+pub use answers::{
+    BatchArguments, BenchArguments, CalibrateArguments, ClusterArguments, CompareArguments, SurviveArguments, Target,
+    WhatifArguments,
+};
 pub use hunt::HuntArguments;
 pub use study::{ReplayArguments, ShrinkArguments, Slowest, SubjectArguments, WhyArguments};
 pub use sweep::{MergeArguments, MessageFormat, ReportCommand, SweepArguments};
@@ -29,6 +34,7 @@ use values::{instant, set, time, trace_prefix, window};
   simctl sweep scenarios/swarm.toml --seeds 1..301      many seeds, and a table of them
   simctl run scenarios/kip-101.toml --plant trunc_to_hw watch a historical bug lose a record
   simctl shrink results/runs/latest                     the smallest scenario that fails like it
+  simctl whatif --set broker.session.timeout.ms=3000    what a setting makes better and worse
   simctl check scenarios/*.toml                         find the mistakes in scenario files
   simctl explain scenarios/swarm.toml --seed 7          the cluster and the faults of seed 7
   simctl list                                           the scenarios to run
@@ -38,6 +44,7 @@ Exit codes:
   0 every guarantee held               1 a guarantee was broken, or a broker crashed
   2 bad usage or scenario, nothing ran 3 safe, but an objective was missed
   4 inconclusive                       5 same seed, but another trace
+  6 real brokers could not be run
   70 bug of simctl, a run that did not end, or a report that could not be written
   124 a sweep ran out of its --budget  130 interrupted
   Several runs end with the first of 70, 5, 1, 4, 3, 0 that one of them has.",
@@ -65,6 +72,16 @@ pub enum Command {
     Replay(ReplayArguments),
     /// Show where the time of a slow record went, wait by wait
     Why(WhyArguments),
+    /// Compare two runs or two sweeps, paired by seed; a gate against regressions
+    Compare(CompareArguments),
+    /// Show what a change of a setting makes better and worse under ordinary faults
+    Whatif(WhatifArguments),
+    /// Show which failures of hosts and racks a cluster bears
+    Survive(SurviveArguments),
+    /// Measure a scenario on simulated hardware, on real brokers, or on both
+    Bench(BenchArguments),
+    /// Measure this machine, and write its hardware profile
+    Calibrate(CalibrateArguments),
     /// Measure how many seeds it takes to find each planted bug
     Hunt(HuntArguments),
     /// Read scenario files and report every problem in them; run nothing

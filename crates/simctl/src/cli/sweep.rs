@@ -17,6 +17,7 @@ use crate::seeds::{Seeds, Shard};
   simctl sweep FILE --seeds 1..51 --plant trunc_to_hw        how many seeds find a historical bug?
   simctl sweep FILE --seeds 10000 --shard 2/8 --budget 30m   a part; `simctl report merge` joins
   simctl sweep FILE --seeds 10000 --resume --shrink 2m       go on, and shrink what fails
+  simctl sweep FILE --set load.writers.rate=1k/s,2k/s,4k/s   a table and a plot over the values
 
 Each seed that does not pass is printed at once, with the command that repeats it. Its report is in
 results/runs/SCENARIO/SEED/. All seeds are rows of results/runs/SCENARIO/sweep.csv, and also in
@@ -28,7 +29,7 @@ pub struct SweepArguments {
     pub files: Vec<PathBuf>,
     /// The number of seeds, from 1 on; or the seeds: 1..101, or 5,9,12..20
     #[arg(long, value_name = "N|A..B", value_parser = Seeds::read_many)]
-    pub seeds: Seeds,
+    pub seeds: Option<Seeds>,
     /// How many runs are active at a time; by default one for each core
     #[arg(long, value_name = "N", value_parser = at_least_one)]
     pub jobs: Option<usize>,
@@ -44,7 +45,7 @@ pub struct SweepArguments {
     /// Activate a historical bug; `simctl list --plants` names them
     #[arg(long, value_name = "NAME")]
     pub plant: Option<String>,
-    /// Replace a value of the scenario, named by its path
+    /// Replace a value of the scenario; with A,B,C sweep over these
     #[arg(long = "set", value_name = "KEY=VALUE", value_parser = set)]
     pub sets: Vec<String>,
     /// The CPU time limit of each run (wall time: 5x)

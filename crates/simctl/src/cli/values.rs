@@ -12,6 +12,21 @@ pub fn share(text: &str) -> Result<u32, String> {
     }
 }
 
+/// `5%`, `p99=10%` or `events=any`: a figure or all of them, and the share by which it may get worse.
+pub fn allowance(text: &str) -> Result<(Option<String>, f64), String> {
+    let (key, amount) =
+        text.split_once('=').map_or((None, text), |(key, amount)| (Some(key.trim().to_owned()), amount));
+    let known: Vec<String> = crate::figures::kinds().map(|kind| kind.key).collect();
+    if let Some(key) = key.as_ref().filter(|key| !known.contains(key)) {
+        return Err(format!("there is no figure `{key}`; figures: {}", known.join(", ")));
+    }
+    match (amount.trim(), harness::scenario::units::percent(amount.trim())) {
+        ("any", _) => Ok((key, f64::INFINITY)),
+        (_, Some(hundredths)) => Ok((key, hundredths as f64 / 1e4)),
+        _ => Err("the form is 5%, FIGURE=5% or FIGURE=any".to_owned()),
+    }
+}
+
 /// A limit; `None` for no limit.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct AtMost(pub Option<usize>);

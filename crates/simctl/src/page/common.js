@@ -1,4 +1,4 @@
-// What both pages use: elements, tables, numbers with units, and the account of a failure.
+// What all pages use: elements, tables, numbers with units, and the account of a failure.
 "use strict";
 
 /** @typedef {Node | string | number | null | undefined | false} Child */
@@ -99,6 +99,10 @@ const table = (title, rows, texts, columns) => {
     folded("What the columns mean", facts(columns.map(([name, meaning]) => [name, meaning]))));
 };
 
+/** The plots that came as SVG, whose texts are escaped. @type {() => Child} */
+const plots = () => data.plots.length > 0 && html("div", { class: "plots" },
+  Array.from(data.plots, (text) => new DOMParser().parseFromString(text, "image/svg+xml").documentElement));
+
 const links = html("nav");
 
 /** Adds a section to the page, and a link to its head. @type {(title: string, ...children: (Child | Child[])[]) => void} */
@@ -111,7 +115,7 @@ const section = (title, ...children) => {
 
 /** Adds the head of the page. @type {(title: string, ...children: (Child | Child[])[]) => void} */
 const verdict = (title, ...children) => {
-  const tone = data.verdict === "PASS" ? "good" : data.verdict === "FAIL" ? "bad" : "warn";
+  const tone = data.tone ?? (data.verdict === "PASS" ? "good" : data.verdict === "FAIL" ? "bad" : "warn");
   const cut = data.is_cut && note("Long lists are cut here. The JSON files beside this page have all rows.");
   document.body.append(html("section", { "data-tone": tone }, html("h1", {}, toned(data.verdict, "badge"), title), ...children, cut, links));
 };

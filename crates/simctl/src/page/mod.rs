@@ -11,6 +11,7 @@ use serde_json::{Value, json};
 
 use crate::diagnosis::Diagnosis;
 use crate::markup::escape;
+use crate::plot;
 
 pub use timeline::timeline;
 
@@ -43,6 +44,7 @@ pub fn of_run(result: &RunResult, failure: Option<&Diagnosis>, timeline: &Value,
     });
     data["is_cut"] = cut(&mut data["result"]).into();
     data["timeline"] = timeline.clone();
+    data["plots"] = result.measured.ramps.last().into_iter().flat_map(plot::of_ramp).collect();
     let title = format!("{} {} seed {}", result.verdict.word(), result.scenario, result.seed);
     let script = concat!(include_str!("timeline.js"), include_str!("run.js"));
     html(&title, data, script, texts.summary)
@@ -53,6 +55,14 @@ pub fn of_sweep(report: &Value, summary: &str) -> String {
     let mut data = report.clone();
     data["is_cut"] = cut(&mut data["groups"]).into();
     html(&format!("{} sweep", report["verdict"].as_str().unwrap_or_default()), data, include_str!("sweep.js"), summary)
+}
+
+/// The page of a sheet, from the content of its `report.json` and its plots.
+pub fn of_sheet(report: &Value, plots: Vec<&str>, summary: &str) -> String {
+    let mut data = report.clone();
+    data["is_cut"] = cut(&mut data["tables"]).into();
+    data["plots"] = plots.into();
+    html(report["title"].as_str().unwrap_or_default(), data, include_str!("sheet.js"), summary)
 }
 
 /// Calls `change` for a value, and then for everything in it.

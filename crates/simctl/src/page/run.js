@@ -40,6 +40,14 @@ function numbers(result) {
       ["partitions", "Those that acknowledged nothing for more than 500 ms, of all that were written to", (row) => `${row.partitions} of ${row.of}`],
       ["longest", "The longest wait of one partition", (row) => duration(row.longest_ns)],
     ]),
+    table("Busy resources", Array.from(result.usage.resources).filter((row) => row.busy_bp >= 100), 3, [
+      ["phase", "A measured part of the timeline", (row) => row.phase],
+      ["machine", "A host, or a machine that hosts share", (row) => row.machine],
+      ["resource", "All cores, the busiest task (it uses one core), the disk's transfers, its syncs, or the network card", (row) => row.resource],
+      ["busy", "The share of the time in which it worked", (row) => toned(`${Math.floor(row.busy_bp / 100)} %`, row.busy_bp >= 7000 ? "bad" : "")],
+      ["wait", "The mean time that a job waited for it", (row) => duration(row.wait_ns)],
+      ["jobs", "Polls of tasks, transfers or syncs", (row) => count(row.jobs)],
+    ]),
     table("Consumer groups", data.timeline.groups, 1, [
       ["group", "Its group.id", (row) => row.group],
       ["lag max", "The most records that were acknowledged and that no member had read", (row) => count(row.lag_max)],
@@ -94,6 +102,18 @@ function checks(result) {
   ];
 }
 
+/** @param {Row} ramp @returns {Child} */
+function steps(ramp) {
+  return table(`${ramp.phase}: capacity ${rate(ramp.capacity_per_s)}${ramp.is_saturated ? "" : " or more"}`, ramp.steps, 0, [
+    ["offered", "The rate of the step", (row) => rate(row.offered_per_s)],
+    ["acked", "Records a second that were acknowledged within it", (row) => rate(row.acked_per_s)],
+    ["p50", "Half of its records took at most this long; those without an answer at its end count with their age", (row) => duration(row.latency.p50_us * 1e3)],
+    ["p99", "99 % of its records took at most this long", (row) => duration(row.latency.p99_us * 1e3)],
+    ["busiest", "The resource that worked for the largest share of the time", (row) => row.busiest],
+    ["saturated", "Why the step was too much; two such steps in a row decide", (row) => toned(row.saturated, "bad")],
+  ]);
+}
+
 function runPage() {
   const { result } = data;
   const { build, conditions, windows } = result;
@@ -102,7 +122,8 @@ function runPage() {
     html("p", {}, html("strong", {}, result.why.join(" ") || "Every promise held, and every objective was met.")),
     html("p", {}, result.about),
     note([`simctl ${build.version} (${build.commit})`, result.plant && `planted bug ${result.plant}`, conditions.timers && `time-outs ${conditions.timers}`,
-      `hardware ${result.hardware}: link ${duration(conditions.link_latency_ns)}, sync ${duration(conditions.disk_fsync_ns)}, CPU no time`,
+      `hardware ${result.hardware}: link ${duration(conditions.link_latency_ns)}, sync ${duration(conditions.disk_fsync_ns)}, ${result.usage.machine ?? "CPU no time"}`,
+      result.usage.machine && result.usage.trust,
       `${duration(result.virtual_ns)} simulated`, plural(result.events, "event")].filter(Boolean).join(" · ")),
     command(data.command));
   const [parts, show] = timeline();
@@ -112,6 +133,7 @@ function runPage() {
     section("Failure", html("p", { class: "bad" }, html("strong", {}, `${data.failure.check} — ${failure.claim}`)), account(failure, link));
   }
   if (!failure) section("Objectives", expectations(result));
+  section("Capacity", plots(), result.measured.ramps.map(steps));
   section("Timeline", parts);
   show(0, Math.max(windows[windows.length - 1].end_ns, (failure?.at_ns ?? 0) + 1e9));
   if (data.timeline.around) {

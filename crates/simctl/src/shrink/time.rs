@@ -30,7 +30,12 @@ fn without(case: &Case, gap: Range<u64>) -> Scenario {
         plan.phases.retain(|phase| phase.length > 0);
         // A phase that changes nothing becomes a part of the one before it.
         plan.phases.dedup_by(|next, phase| {
-            let is_plain = next.pause.is_empty() && next.resume.is_empty() && !next.until_no_lag && !phase.until_no_lag;
+            let is_plain = next.pause.is_empty()
+                && next.resume.is_empty()
+                && !next.until_no_lag
+                && !phase.until_no_lag
+                && next.pacing.rate.is_none()
+                && phase.pacing.ramp().is_none();
             if is_plain {
                 (phase.length, phase.name.value) = (phase.length + next.length, next.name.value.clone());
             }

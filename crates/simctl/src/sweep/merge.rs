@@ -53,6 +53,11 @@ pub fn merge(arguments: &MergeArguments, terminal: &mut Terminal) -> io::Result<
     Ok(Conclusion { out, shrink: *shrink, jobs: None, verbose: *verbose }.draw(&parts, &ending, terminal))
 }
 
+/// The parts of a journal, or of those in a folder with their shards joined.
+pub fn journals(path: &Path) -> Result<Vec<Part>, String> {
+    if path.is_file() { Ok(vec![Part::read(path)?]) } else { join(&read_all(&[path.to_owned()])?) }
+}
+
 /// Every journal in these folders, with its path.
 fn read_all(folders: &[PathBuf]) -> Result<Vec<(PathBuf, Part)>, String> {
     let mut paths = Vec::new();

@@ -38,8 +38,9 @@ use canary::Canary;
 use conclusion::Conclusion;
 use corpus::Corpus;
 use engine::Engine;
-pub use merge::merge;
-use part::{Order, Part};
+pub use merge::{journals, merge};
+use part::Order;
+pub use part::Part;
 use table::Growing;
 use totals::{SweepCost, Totals, verdict_line};
 
@@ -53,6 +54,7 @@ pub fn sweep(arguments: &SweepArguments, terminal: &mut Terminal) -> io::Result<
     if !plant(arguments.plant.as_deref(), terminal) {
         return Ok(USAGE);
     }
+    let Some(seeds) = seeds else { return Ok(terminal.refuse("a sweep needs --seeds, like --seeds 100")) };
     let Some(readings) = read_all(files, sets, terminal) else { return Ok(USAGE) };
     let corpora =
         readings.iter().filter_map(|reading| Some(Corpus::open(arguments.corpus.as_ref()?, &reading.scenario)));

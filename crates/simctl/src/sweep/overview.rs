@@ -183,6 +183,7 @@ fn scenario_json(part: &Part) -> Value {
         "name": part.head.scenario,
         "options": part.head.order.options().trim(),
         "timers": part.head.timers,
+        "hardware": part.head.hardware,
         "planned": part.planned(),
         "runs": part.records.len(),
         "run_twice": part.records.iter().filter(|record| record.compared).count(),

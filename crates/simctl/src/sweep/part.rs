@@ -5,7 +5,7 @@
 
 use std::path::{Path, PathBuf};
 
-use harness::report::{Build, command_options, shell_word};
+use harness::report::{Build, Usage, command_options, shell_word};
 use harness::scenario::{Scenario, units::show_share};
 use serde::{Deserialize, Serialize};
 
@@ -76,6 +76,9 @@ pub struct Head {
     pub digest: String,
     /// The time-outs: `fast`, `kafka` or `drawn`; empty without a cluster.
     pub timers: String,
+    /// The name of a hardware profile with costs, and how far it can be trusted.
+    #[serde(default)]
+    pub hardware: Option<(String, String)>,
     pub build: Build,
     pub order: Order,
     /// `None` in `simctl run`.
@@ -85,6 +88,10 @@ pub struct Head {
 }
 
 impl Head {
+    pub fn hardware_name(&self) -> &str {
+        self.hardware.as_ref().map_or("ideal", |(name, _)| name)
+    }
+
     /// Why runs under the two heads do not belong into one table, if they do not.
     pub fn difference(&self, other: &Self) -> Option<String> {
         let (one, two) = (build_name(&self.build), build_name(&other.build));
@@ -122,6 +129,9 @@ impl Part {
             index,
             digest: digest(&scenario.resolved()),
             timers: timers.to_owned(),
+            hardware: Some(&scenario.hardware.costs)
+                .filter(|costs| !costs.are_none())
+                .map(|costs| (costs.title().to_owned(), Usage::of(scenario).trust)),
             build: build(),
             order: order.clone(),
             canary: None,

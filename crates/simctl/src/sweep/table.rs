@@ -67,7 +67,7 @@ pub fn finish(out: &Path, part: &Part, groups: &[Group<'_>]) -> io::Result<()> {
         command: part.head.order.command(),
         build: part.head.build.clone(),
         timers: part.head.timers.clone(),
-        hardware: "ideal".to_owned(),
+        hardware: part.head.hardware_name().to_owned(),
     };
     let save = |plain: &str, bytes: &[u8]| folder::save_as(&part.path(out, plain), plain, bytes);
     folder::save(&part.path(out, "sweep.jsonl"), part.journal().as_bytes())?;

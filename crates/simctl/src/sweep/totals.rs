@@ -76,6 +76,9 @@ pub fn verdict_line(code: u8) -> String {
 struct OfScenario {
     name: String,
     timers: String,
+    hardware: String,
+    /// How far a profile with costs can be trusted.
+    trust: Option<String>,
     counts: BTreeMap<SweepVerdict, usize>,
     throughput: Figure,
     unavailable: Figure,
@@ -107,7 +110,9 @@ impl Totals {
             let options = head.order.options();
             let is_shared = parts.iter().all(|other| other.head.order.options() == options);
             let name = head.scenario.clone() + if is_shared { "" } else { &options };
-            let mut scenario = OfScenario { name, timers: head.timers.clone(), ..OfScenario::default() };
+            let (hardware, trust) = (head.hardware_name().to_owned(), head.hardware.clone().map(|(_, trust)| trust));
+            let mut scenario =
+                OfScenario { name, hardware, trust, timers: head.timers.clone(), ..OfScenario::default() };
             records.iter().for_each(|record| totals.add(&mut scenario, record));
             totals.scenarios.push(scenario);
         }
@@ -225,6 +230,7 @@ impl Totals {
         if rows.iter().all(|(_, spread, _)| spread.is_none()) {
             return;
         }
+        lines.extend(only.trust.iter().flat_map(|trust| wrap("  ", &words_of(trust), " ", WIDTH)));
         let of = conditions(only);
         lines.push(format!("  {:<12} {:>10} {:>10} {:>10}  seed  ({of})", "figure", "median", "p99", "worst"));
         for (name, spread, show) in rows {
@@ -304,8 +310,8 @@ impl Totals {
 /// The conditions on which the statistics depend.
 fn conditions(scenario: &OfScenario) -> String {
     match scenario.timers.as_str() {
-        "" => "hardware ideal".to_owned(),
-        timers => format!("time-outs {timers}, hardware ideal"),
+        "" => format!("hardware {}", scenario.hardware),
+        timers => format!("time-outs {timers}, hardware {}", scenario.hardware),
     }
 }
 

@@ -1,5 +1,6 @@
 //! The program as its user sees it: its output, its files, its exit codes.
 
+mod answers;
 mod study;
 mod support;
 mod sweeps;
@@ -352,7 +353,24 @@ fn an_explained_plan_gives_the_same_run() {
 
 #[test]
 fn help_teaches_by_examples() {
-    for command in ["run", "sweep", "check", "explain", "list", "hunt", "shrink", "replay", "why", "report merge", ""] {
+    for command in [
+        "run",
+        "sweep",
+        "check",
+        "explain",
+        "list",
+        "hunt",
+        "shrink",
+        "replay",
+        "why",
+        "report merge",
+        "compare",
+        "whatif",
+        "survive",
+        "bench",
+        "calibrate",
+        "",
+    ] {
         let arguments: Vec<&str> = command.split_whitespace().chain(["--help"]).collect();
         let said = text(&simctl(&arguments).stdout);
         assert!(said.contains("Examples:\n  simctl "), "{said}");

@@ -14,7 +14,7 @@ pub(super) fn conditions(out: &mut String, result: &RunResult, style: Style) {
     if let Some(time_outs) = result.conditions.time_outs() {
         line("time-outs", &time_outs);
     }
-    line("hardware", &result.conditions.hardware());
+    line("hardware", &result.conditions.hardware(&result.hardware, &result.usage));
     if !result.sets.is_empty() {
         line("set", &result.sets.join("  "));
     }

@@ -4,6 +4,7 @@
 //! [`summary`] is the same for the same seed. [`closing`] holds what differs (wall time, CPU, memory) and the
 //! command.
 
+mod capacity;
 mod circumstances;
 mod judged;
 mod page;
@@ -14,9 +15,9 @@ use crate::event::grouped;
 use crate::measure::{FaultRow, GroupRow, PhaseRow, Rebalance};
 use crate::report::format::{self, beyond, bytes, count, duration, rate, sparkline, words_of, wrap};
 use crate::report::result::{CheckOutcome, Cost, RunResult, Verdict, ViolationRow};
-use page::{WIDTH, micros, push, seconds, table};
+use page::{WIDTH, micros, push, seconds};
 
-pub use page::{Style, story_time};
+pub use page::{Style, story_time, table};
 
 /// Everything that does not differ from run to run.
 pub fn summary(result: &RunResult, style: Style) -> String {
@@ -46,6 +47,8 @@ fn write(result: &RunResult, failure: Option<&str>, style: Style, never: bool) -
     let mut out = String::new();
     head(&mut out, result, style);
     phases(&mut out, result, style);
+    capacity::ramps(&mut out, result);
+    capacity::resources(&mut out, result);
     faults(&mut out, result, style);
     groups(&mut out, result);
     circumstances::outages(&mut out, result, style);

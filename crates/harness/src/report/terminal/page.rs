@@ -49,7 +49,7 @@ pub(super) fn micros(value: u64, latency: &Latency) -> String {
 }
 
 /// Writes a table. The first `left` columns are left-aligned, the others right-aligned.
-pub(super) fn table(out: &mut String, head: &[&str], rows: &[Vec<String>], left: usize) {
+pub fn table(out: &mut String, head: &[&str], rows: &[Vec<String>], left: usize) {
     let mut widths: Vec<usize> = head.iter().map(|cell| cell.chars().count()).collect();
     for row in rows {
         for (width, cell) in widths.iter_mut().zip(row) {

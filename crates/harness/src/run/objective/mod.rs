@@ -224,6 +224,17 @@ impl ObjectiveInput<'_> {
                 (offered > 0).then_some((errors as f64, offered))
             }
             Metric::Unavailable => self.unavailable(when, scope),
+            Metric::Lag => self.rows(when, scope).map(|row| row.lag_max).max().map(|lag| (lag as f64, 1)),
+            Metric::Capacity => {
+                let ramp = self.measured.ramps.iter().rfind(|ramp| covers(when, &ramp.phase))?;
+                Some((ramp.capacity_per_s, ramp.steps.len() as u64))
+            }
+            Metric::DrainTime => {
+                let phase =
+                    self.scenario.phases.iter().rfind(|phase| phase.until_no_lag && covers(when, &phase.name.value))?;
+                let took = self.phase(&phase.name.value).map(|window| window.end_ns - window.start_ns)?;
+                Some((if took < phase.length { took as f64 } else { f64::INFINITY }, 1))
+            }
             Metric::Availability => self.availability(when, scope),
             Metric::Recover => {
                 let recovery = self.recovery(slo).filter(|_| matches!(when, When::After(_)))?;
@@ -297,10 +308,16 @@ impl ObjectiveInput<'_> {
     }
 }
 
+/// Whether an objective is about this phase, or about none.
+fn covers(when: &When, phase: &str) -> bool {
+    !matches!(when, When::Phase(name) if name.value != phase)
+}
+
 fn show(metric: Metric, value: f64) -> String {
     match metric {
-        Metric::Throughput => rate(value),
-        Metric::Errors => count(value as u64),
+        _ if value.is_infinite() => "never".to_owned(),
+        Metric::Throughput | Metric::Capacity => rate(value),
+        Metric::Errors | Metric::Lag => count(value as u64),
         Metric::Availability => percent(value),
         _ => duration(value as u64),
     }

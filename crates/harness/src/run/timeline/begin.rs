@@ -6,7 +6,7 @@ use crate::hosts::node_id;
 use crate::measure::FaultSpan;
 use crate::report::SkippedRow;
 use crate::run::budget::{BudgetRefusal, Impact};
-use crate::run::overload::LinkUse;
+use crate::run::overload::Busy;
 use crate::run::resolve::{Resolver, Sides};
 use crate::run::timeline::driver::Driver;
 use crate::run::timeline::state::Todo;
@@ -61,7 +61,7 @@ impl Driver<'_> {
         }
         let index = self.active.len();
         let start = self.now();
-        self.busy_before.get_or_insert_with(|| LinkUse::now(&self.world));
+        self.busy_before.get_or_insert_with(|| Busy::now(&self.world, self.scenario));
         // The budget must know the fault first, since events that it causes are reported while it is applied.
         self.with_watch(|watch| watch.budget.begin(start, index, &impact));
         let mut active = self.apply(line, &hosts, links.as_ref(), index);

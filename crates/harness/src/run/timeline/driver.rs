@@ -9,9 +9,10 @@ use runtime::lock;
 use world::{FaultId, Time, World};
 
 use crate::measure::{FaultSpan, Window};
-use crate::report::SkippedRow;
+use crate::report::{SkippedRow, Usage};
 use crate::run::cluster::SimulatedCluster;
-use crate::run::overload::LinkUse;
+use crate::run::overload::Busy;
+use crate::run::pacer::Pacer;
 use crate::run::record::Recorder;
 use crate::run::resolve::Sides;
 use crate::run::timeline::state::{self, Active, Todo};
@@ -38,6 +39,9 @@ pub struct Driver<'a> {
     pub(super) topics: state::TopicJobs,
     /// Hosts that were frozen for the core phase, with the fault that freezes them.
     pub(super) frozen: Vec<(String, Option<FaultId>)>,
+    pub pacer: Pacer<'a>,
+    /// What the measured phases have used.
+    pub usage: Usage,
     /// The phases as they ran.
     pub windows: Vec<Window>,
     /// The faults as they happened.
@@ -46,8 +50,8 @@ pub struct Driver<'a> {
     pub controller_lost: Vec<bool>,
     /// For each fault of a link: the hosts on both sides.
     pub sides: Vec<Option<Sides>>,
-    /// How busy links were when the first fault began.
-    pub busy_before: Option<LinkUse>,
+    /// How busy the hardware was when the first fault began.
+    pub busy_before: Option<Busy>,
     /// Faults that found no host.
     pub misses: Vec<String>,
     /// Faults of a random plan that were left out.
@@ -66,6 +70,8 @@ impl<'a> Driver<'a> {
     ) -> Self {
         Self {
             world: world.clone(),
+            pacer: Pacer::new(scenario, recorder.clone()),
+            usage: Usage::of(scenario),
             scenario,
             watch,
             recorder,

@@ -4,6 +4,7 @@ use runtime::Observation;
 use world::Stop;
 
 use crate::measure::Window;
+use crate::run::meters::Meters;
 use crate::run::timeline::driver::Driver;
 use crate::run::timeline::state::{TICK, Todo};
 use crate::scenario::{At, Phase};
@@ -27,13 +28,9 @@ impl Driver<'_> {
         let start = self.now();
         let name = &phase.name.value;
         self.world.observe(None, Observation::Note { what: format!("phase {name} begins") });
-        for (list, paused) in [(&phase.pause, true), (&phase.resume, false)] {
-            for load in list {
-                if let Some(index) = self.scenario.loads.iter().position(|known| known.name.value == load.value) {
-                    self.recorder.set_paused(index, paused);
-                }
-            }
-        }
+        self.pacer.begin(phase, start);
+        let first = Meters::read(&self.world, self.scenario);
+        let mut of_step = first.clone();
         for (index, fault) in self.scenario.faults.iter().enumerate() {
             if let At::Phase(of, offset) = &fault.at.value
                 && of == name
@@ -46,10 +43,14 @@ impl Driver<'_> {
         loop {
             self.due();
             let now = self.now();
-            if now >= end || (phase.until_no_lag && self.recorder.lag() == 0) {
+            if let Some(step) = self.pacer.go_on(phase, now) {
+                let before = std::mem::replace(&mut of_step, Meters::read(&self.world, self.scenario));
+                step.busiest = of_step.busiest(&before).map(|row| row.to_string());
+            }
+            if now >= end || self.pacer.is_over(phase) {
                 break;
             }
-            let mut next = end;
+            let mut next = end.min(self.pacer.deadline());
             if let Some(((at, _), _)) = self.todo.first_key_value() {
                 next = next.min(*at);
             }
@@ -63,6 +64,9 @@ impl Driver<'_> {
             self.tell_progress();
         }
         self.windows.last_mut().expect("pushed above").end_ns = self.now();
+        if phase.measure {
+            Meters::read(&self.world, self.scenario).add_to(&mut self.usage, name, &first);
+        }
     }
 
     /// Does what is due.

@@ -3,6 +3,7 @@
 //! Every line draws from its own random stream, so that a new line changes no other.
 
 use crate::scenario::chaos::dice::Dice;
+use crate::scenario::model::shape::RateSource;
 use crate::scenario::model::swarm::{Choice, Drawn, Key, SwarmLine};
 use crate::scenario::model::{
     Arrivals, GROUP_PROTOCOLS, GroupAssignor, IDEMPOTENT_IN_FLIGHT, Load, Pace, Scenario, Timers, Work,
@@ -134,10 +135,10 @@ pub fn put(scenario: &mut Scenario, line: &SwarmLine, drawn: &Drawn) -> Option<(
         }
         Key::Habit(habit) => load.filter(|load| habit.obstacle(load).is_none())?.habits.set(habit, drawn)?,
         Key::Clients => load?.clients = small,
-        Key::Rate => pace(load?)?.rate = number,
-        Key::Record => pace(load?)?.record = number,
+        Key::Rate => pace(load?, line.key)?.rate = number,
+        Key::Record => pace(load?, line.key)?.record = number,
         Key::Arrivals => {
-            pace(load?)?.arrivals = if word == "poisson" { Arrivals::Poisson } else { Arrivals::Uniform };
+            pace(load?, line.key)?.arrivals = if word == "poisson" { Arrivals::Poisson } else { Arrivals::Uniform };
         }
         Key::Timeout => match &mut load?.work {
             Work::Produce(produce) => produce.timeout = number,
@@ -167,7 +168,14 @@ pub fn put(scenario: &mut Scenario, line: &SwarmLine, drawn: &Drawn) -> Option<(
     Some(())
 }
 
-fn pace(load: &mut Load) -> Option<&mut Pace> {
+/// The pace of a load, in which the value of this key does not vary any more.
+fn pace(load: &mut Load, key: Key) -> Option<&mut Pace> {
+    let shape = &mut load.habits.shape;
+    match key {
+        Key::Rate => shape.rate = RateSource::Fixed,
+        Key::Record => shape.sizes = None,
+        _ => shape.bursts = None,
+    }
     match &mut load.work {
         Work::Produce(produce) => Some(&mut produce.pace),
         Work::Echo { pace, .. } => Some(pace),

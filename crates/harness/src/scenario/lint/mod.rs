@@ -6,6 +6,7 @@ mod contradictions;
 mod faults;
 mod identity;
 mod objectives;
+mod pacing;
 mod quorum;
 mod seeded;
 mod slo;
@@ -42,6 +43,8 @@ fn once(scenario: &Scenario, problems: &mut Problems, source: &Source) {
     lint.loads();
     lint.nothing_to_read();
     lint.phases();
+    lint.pacing();
+    lint.machines();
     lint.faults();
     lint.quorum();
     lint.contradictions();
@@ -57,7 +60,9 @@ impl Lint<'_> {
         let hosts = self.scenario.cluster.hosts();
         for host in self.scenario.cluster.host_config.keys() {
             if !hosts.contains(host) {
-                let span = self.find(&format!("config_{host}"));
+                // `racks` may name it instead.
+                let table = format!("config_{host}");
+                let span = self.find(if self.source.text.contains(&table) { &table } else { host });
                 self.no_such_host(host, span);
             }
         }
@@ -84,7 +89,17 @@ impl Lint<'_> {
             }
             let min_isr =
                 topic.config.get("min.insync.replicas").or(self.scenario.cluster.config.get("min.insync.replicas"));
-            if let Some(min_isr) = min_isr.and_then(|text| text.parse::<u32>().ok())
+            let min_isr = min_isr.and_then(|text| text.parse::<u32>().ok());
+            if min_isr.unwrap_or(1) == replicas && brokers > 1 && !self.scenario.is_drawn() {
+                let title = format!(
+                    "no broker of topic `{}` may fail: it has as many replicas as min.insync.replicas, {replicas}",
+                    topic.name.value
+                );
+                self.problems
+                    .warning(code::NO_RESERVE, topic.replicas.span.clone(), title)
+                    .label("a restart of any of them stops its producers with acks=all; add a replica");
+            }
+            if let Some(min_isr) = min_isr
                 && min_isr > replicas
                 && replicas <= brokers
             {

@@ -4,6 +4,7 @@
 use crate::scenario::diagnostic::code;
 use crate::scenario::fault::Action;
 use crate::scenario::lint::context::Lint;
+use crate::scenario::model::shape::RateSource;
 use crate::scenario::model::{DiskSpec, Work};
 use crate::scenario::slo::{Limit, Metric, Op, Slo, When};
 use crate::scenario::units::{show_duration, show_rate};
@@ -54,7 +55,13 @@ impl Lint<'_> {
                 });
                 let offered: u64 = rates.sum();
                 // Random arrivals may exceed the rate a little.
-                if *limit > offered.saturating_add(offered / 10) {
+                let is_fixed = self
+                    .scenario
+                    .loads
+                    .iter()
+                    .map(|load| &load.habits.shape)
+                    .all(|it| it.rate == RateSource::Fixed && it.bursts.is_none());
+                if is_fixed && *limit > offered.saturating_add(offered / 10) {
                     let title = format!("`{}` can never be met", slo.text.value);
                     let why = format!("the loads offer {}", show_rate(offered));
                     self.problems.warning(code::NEVER_MET, span, title).label(why);
@@ -82,7 +89,7 @@ impl Lint<'_> {
         let link = hardware.link.latency.is_some() || own().any(|(link, _)| link.latency.is_some());
         let disk = hardware.disk != DiskSpec::default() || own().any(|(_, disk)| *disk != DiskSpec::default());
         let drawn = self.scenario.swarm.iter().any(|line| line.place().starts_with("hardware."));
-        drawn || link && (disk || !self.scenario.needs_cluster())
+        drawn || !hardware.costs.are_none() || link && (disk || !self.scenario.needs_cluster())
     }
 
     /// Reports consumers of topics without producers.

@@ -56,7 +56,11 @@ impl Lint<'_> {
         };
         let scope = slo.scope.as_ref().map(|scope| scope.value.as_str());
         let echoes = !self.scenario.needs_cluster();
+        let mut phases = self.scenario.phases.iter().filter(|it| phase.is_none_or(|name| it.name.value == name));
         let fed = match slo.metric {
+            Metric::Capacity => phases.any(|it| it.pacing.ramp().is_some()),
+            Metric::DrainTime => phases.any(|it| it.until_no_lag),
+            Metric::Lag => self.scenario.loads.iter().any(|load| matches!(load.work, Work::Consume { .. })),
             Metric::Produce(_) => produced(scope),
             Metric::EndToEnd(_) => consumed(scope),
             Metric::Echo(_) => echoes,
@@ -72,7 +76,11 @@ impl Lint<'_> {
                     slo.text.span.clone(),
                     format!("`{}` would have no samples: no load feeds it", slo.metric),
                 )
-                .label("an objective without samples is never met");
+                .label(match slo.metric {
+                    Metric::Capacity => "it needs a phase whose `rate` is a ramp",
+                    Metric::DrainTime => "it needs a phase with `until`",
+                    _ => "an objective without samples is never met",
+                });
         }
     }
 

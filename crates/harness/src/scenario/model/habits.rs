@@ -5,6 +5,7 @@
 use protocol::batch::Codec;
 
 use crate::scenario::diagnostic::Spanned;
+use crate::scenario::model::shape::Shape;
 
 /// The values of a load that [`Habit`] names. The default is a steady load without transactions.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -44,6 +45,7 @@ pub struct Habits {
     pub version: u64,
     /// `transaction_timeout`; 0 means that of the timers.
     pub transaction_timeout: u64,
+    pub shape: Shape,
 }
 
 impl Default for Habits {
@@ -67,6 +69,7 @@ impl Default for Habits {
             offsets: 0,
             version: 2,
             transaction_timeout: 0,
+            shape: Shape::default(),
         }
     }
 }

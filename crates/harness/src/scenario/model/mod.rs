@@ -4,7 +4,9 @@
 //! to keep their place ([`Spanned`]).
 
 pub mod chaos;
+pub mod costs;
 pub mod habits;
+pub mod shape;
 pub mod swarm;
 
 use std::collections::BTreeMap;
@@ -23,7 +25,7 @@ use swarm::SwarmLine;
 /// A valid scenario file.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Scenario {
-    /// `schema`: the version of the format. Since 2, time-outs are Kafka's defaults unless `timers` says otherwise.
+    /// `schema`: the version of the format. Since 2, time-outs are Kafka's and hardware has costs by default.
     pub schema: u32,
     /// `name`: also names the folder of its results.
     pub name: String,
@@ -114,6 +116,18 @@ impl Cluster {
         }
     }
 
+    /// The hosts of each rack that `broker.rack` names.
+    pub fn racks(&self) -> BTreeMap<String, Vec<String>> {
+        let mut racks: BTreeMap<String, Vec<String>> = BTreeMap::new();
+        for host in self.hosts() {
+            let mut configs = self.host_config.get(&host).into_iter().chain([&self.config]);
+            if let Some(rack) = configs.find_map(|config| config.get("broker.rack")) {
+                racks.entry(rack.clone()).or_default().push(host);
+            }
+        }
+        racks
+    }
+
     /// Every host of the cluster.
     pub fn hosts(&self) -> Vec<String> {
         let mut hosts = self.broker_hosts();
@@ -131,6 +145,7 @@ pub struct Hardware {
     pub disk: DiskSpec,
     /// `[hardware.bN]`.
     pub hosts: BTreeMap<String, (LinkSpec, DiskSpec)>,
+    pub costs: costs::Costs,
 }
 
 /// A link. Values that are not set are those for all hosts, or those of the profile.
@@ -357,8 +372,10 @@ pub struct Phase {
     pub pause: Vec<Spanned<String>>,
     /// Loads that resume here.
     pub resume: Vec<Spanned<String>>,
-    /// `until = "lag == 0"`: the phase ends as soon as the consumers have read everything.
+    /// `until = "lag == 0"`: the phase ends as soon as the consumers have read everything, or all but
+    /// [`shape::Pacing::lag_max`] records.
     pub until_no_lag: bool,
+    pub pacing: shape::Pacing,
 }
 
 /// `[expect]`.

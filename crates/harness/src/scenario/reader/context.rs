@@ -1,6 +1,7 @@
 //! What the readers of all tables need.
 
-use crate::scenario::diagnostic::{Problems, Source, code};
+use crate::scenario::diagnostic::{Problems, Source, Spanned, code};
+use crate::scenario::document::{Fields, TomlValue, text};
 use crate::scenario::units::Refusal;
 
 pub(super) struct Context<'a> {
@@ -17,4 +18,31 @@ pub(super) fn file_name(text: &str) -> Result<String, Refusal> {
             .label("lower-case letters, digits, `-` and `_`")),
         None => Err(Refusal::new(code::OUT_OF_RANGE, 0..text.len(), "a name has 1 to 80 characters")),
     }
+}
+
+/// Reads a table of lists in which each host may stand once: `{ east = ["b1", "b2"] }`.
+pub(super) fn host_lists(
+    fields: &mut Fields<'_>,
+    key: &'static str,
+    problems: &mut Problems,
+) -> Vec<(String, Vec<Spanned<String>>)> {
+    let mut lists: Vec<(String, Vec<Spanned<String>>)> = Vec::new();
+    for entry in fields.table(key, problems).map_or(&[][..], |(_, entries)| entries) {
+        let nodes =
+            if let TomlValue::List(nodes) = &entry.node.value { nodes } else { std::slice::from_ref(&entry.node) };
+        let mut hosts = Vec::new();
+        for node in nodes {
+            let Some(host) = text(node, &entry.key, problems) else { continue };
+            if let Some((other, _)) = lists.iter().find(|(_, known)| known.iter().any(|it| it.value == host.value)) {
+                problems.error(
+                    code::NAMED_TWICE,
+                    host.span.clone(),
+                    format!("`{}` is in `{other}` already", host.value),
+                );
+            }
+            hosts.push(Spanned::new(host.value.to_owned(), host.span));
+        }
+        lists.push((entry.key.clone(), hosts));
+    }
+    lists
 }

@@ -5,14 +5,15 @@ use client::GroupProtocol;
 use crate::scenario::diagnostic::{Spanned, code};
 use crate::scenario::document::{Entry, Fields, TomlValue, duration, table};
 use crate::scenario::model::habits::{Habit, Habits};
+use crate::scenario::model::shape::{RateSource, Shape};
 use crate::scenario::model::swarm::{Drawn, Key, Kind};
 use crate::scenario::model::{
     Arrivals, GROUP_PROTOCOLS, Group, GroupAssignor, IDEMPOTENT_IN_FLIGHT, Keys, Load, Pace, Produce, Work,
 };
 use crate::scenario::reader::context::Context;
 use crate::scenario::reader::swarm;
-use crate::scenario::term;
 use crate::scenario::units::{self, Refusal};
+use crate::scenario::{formula, term};
 
 const KINDS: [&str; 4] = ["produce", "consume", "transact", "echo"];
 
@@ -40,7 +41,7 @@ pub(super) fn load(entry: &Entry, cx: &mut Context<'_>) -> Option<Load> {
     let clients = fields.integer("clients", 1..=1_000, cx.problems);
     let mut habits = Habits::default();
     let work = match kind {
-        Some("produce") => produce(&mut fields, cx).map(Work::Produce),
+        Some("produce") => produce(&mut fields, &mut habits.shape, cx).map(Work::Produce),
         Some("consume") => {
             let topic = fields.text("consume", cx.problems);
             consume(&mut fields, topic, None, cx)
@@ -108,42 +109,38 @@ fn read_habits(fields: &mut Fields<'_>, load: &mut Load, cx: &mut Context<'_>) {
 
 /// Reads rate, arrivals and size. An invalid value is reported and replaced, so that no problems follow from a
 /// missing load.
-fn pace(fields: &mut Fields<'_>, cx: &mut Context<'_>) -> Pace {
-    let rate = fields.read("rate", cx.problems, cx.source, units::rate);
-    let rate = fields.require("rate", rate, cx.problems);
-    let arrivals = fields.word(
-        "arrivals",
-        &[("uniform", Arrivals::Uniform), ("poisson", Arrivals::Poisson)],
-        &["burst"],
-        cx.problems,
-    );
-    let record = fields.read("record", cx.problems, cx.source, |text| {
-        if text.starts_with("lognormal(") {
-            return Err(Refusal::new(
-                code::LATER,
-                0..text.len(),
-                "a distribution of sizes is not supported by this version",
-            ));
-        }
-        let bytes = units::size(text)?;
-        // The value holds the number of its send (8 bytes), and enough other bytes to detect foreign ones.
-        if (16..=1 << 20).contains(&bytes) {
-            return Ok(bytes);
-        }
-        Err(Refusal::new(code::OUT_OF_RANGE, 0..text.len(), format!("a record of {bytes} bytes"))
-            .label("from 16B to 1MiB"))
+fn pace(fields: &mut Fields<'_>, shape: &mut Shape, cx: &mut Context<'_>) -> Pace {
+    let rate = fields.read("rate", cx.problems, cx.source, |text| match text {
+        "phase" => Ok((RateSource::Phases, None)),
+        _ if text.starts_with("steps") => Ok((RateSource::Steps(formula::steps(text)?), None)),
+        _ if text.contains("..") => Err(Refusal::new(code::BAD_RATE, 0..text.len(), "a ramp is the `rate` of a phase")
+            .label("write `rate = \"phase\"` here")),
+        _ => Ok((RateSource::Fixed, Some(units::rate(text)?))),
     });
-    Pace {
-        rate: rate.map_or(1_000, |found| found.value),
-        arrivals: arrivals.map_or(Arrivals::Uniform, |found| found.value),
-        record: record.map_or(1024, |found| found.value),
-    }
+    let (rate, arrivals) = if fields.peek("arrivals").starts_with("burst") {
+        shape.bursts = fields.read("arrivals", cx.problems, cx.source, formula::burst).map(|found| found.value);
+        (rate, None)
+    } else {
+        let words =
+            [("uniform", Arrivals::Uniform), ("poisson", Arrivals::Poisson), ("burst(N, TIME)", Arrivals::Uniform)];
+        (
+            fields.require("rate", rate, cx.problems),
+            fields.word("arrivals", &words[..if fields.has("echo") { 2 } else { 3 }], &[], cx.problems),
+        )
+    };
+    let sizes = fields.read("record", cx.problems, cx.source, |text| formula::distribution(text, formula::record_size));
+    let record = sizes.as_ref().map_or(1024, |found| found.value.median());
+    shape.sizes = sizes.map(|found| found.value).filter(|sizes| sizes.points().len() > 1);
+    let without = if shape.bursts.is_some() { RateSource::Steps(Vec::new()) } else { RateSource::Fixed };
+    let (source, rate) = rate.map_or((without, None), |found| found.value);
+    shape.rate = source;
+    Pace { rate: rate.unwrap_or(1_000), arrivals: arrivals.map_or(Arrivals::Uniform, |found| found.value), record }
 }
 
-fn produce(fields: &mut Fields<'_>, cx: &mut Context<'_>) -> Option<Produce> {
+fn produce(fields: &mut Fields<'_>, shape: &mut Shape, cx: &mut Context<'_>) -> Option<Produce> {
     let topic = fields.text("produce", cx.problems);
-    let pace = pace(fields, cx);
-    let keys = fields.read("keys", cx.problems, cx.source, keys);
+    let pace = pace(fields, shape, cx);
+    let keys = fields.read("keys", cx.problems, cx.source, |text| keys(text, shape));
     let tombstones = fields.read("tombstones", cx.problems, cx.source, units::share);
     let acks = match fields.get("acks") {
         None => -1,
@@ -191,12 +188,14 @@ fn produce(fields: &mut Fields<'_>, cx: &mut Context<'_>) -> Option<Produce> {
     })
 }
 
-fn keys(text: &str) -> Result<Keys, Refusal> {
+fn keys(text: &str, shape: &mut Shape) -> Result<Keys, Refusal> {
     match text {
         "none" => Ok(Keys::None),
         "seq" => Ok(Keys::Seq),
         _ if text.starts_with("zipf(") => {
-            Err(Refusal::new(code::LATER, 0..text.len(), "`zipf` keys are not supported by this version"))
+            let (keys, exponent) = formula::zipf(text)?;
+            shape.zipf = Some(exponent);
+            Ok(Keys::Uniform(keys))
         }
         _ => text
             .strip_prefix("uniform(")
@@ -206,7 +205,7 @@ fn keys(text: &str) -> Result<Keys, Refusal> {
             .map(Keys::Uniform)
             .ok_or_else(|| {
                 Refusal::new(code::UNKNOWN_WORD, 0..text.len(), format!("no such keys: `{text}`"))
-                    .label("`none`, `seq` or `uniform(1000)`")
+                    .label("`none`, `seq`, `uniform(1000)` or `zipf(1000, 1.1)`")
             }),
     }
 }
@@ -302,7 +301,11 @@ fn echo(fields: &mut Fields<'_>, cx: &mut Context<'_>) -> Option<Work> {
                 .label("like `b2 -> b1`")),
         }
     });
-    let pace = pace(fields, cx);
+    let mut shape = Shape::default();
+    let pace = pace(fields, &mut shape, cx);
+    if shape != Shape::default() {
+        cx.problems.error(code::NOT_TOGETHER, fields.span.clone(), "an echo load has one rate, one size and no bursts");
+    }
     let timeout = duration(fields, "timeout", cx.problems, cx.source);
     let pair = pair?;
     Some(Work::Echo {

@@ -2,6 +2,7 @@
 
 pub(super) mod chaos;
 mod context;
+pub(super) mod hardware;
 mod load;
 mod swarm;
 mod timeline;
@@ -10,9 +11,11 @@ use std::collections::BTreeMap;
 
 use crate::scenario::config::{properties, read_properties};
 use crate::scenario::diagnostic::{Problems, Source, Spanned, code};
-use crate::scenario::document::{Entry, Fields, duration, table};
-use crate::scenario::model::{Cluster, DiskSpec, Hardware, LinkSpec, Scenario, Timers, Topic};
+use crate::scenario::document::{Entry, Fields, table};
+use crate::scenario::model::shape::RateSource;
+use crate::scenario::model::{Cluster, Hardware, Load, Scenario, Timers, Topic};
 use crate::scenario::property::PropertyOf;
+use crate::scenario::reader::context::host_lists;
 use crate::scenario::term;
 use context::{Context, file_name};
 use load::load;
@@ -39,14 +42,14 @@ pub(super) fn read(root: &[Entry], problems: &mut Problems, source: &Source) -> 
     let cluster = top.table("cluster", cx.problems).map(|(entry, entries)| cluster(entry, entries, timers, &mut cx));
     let cluster = top.require("cluster", cluster, cx.problems);
     let hardware = match top.table("hardware", cx.problems) {
-        Some((entry, entries)) => hardware(entry, entries, &mut cx),
+        Some((entry, entries)) => hardware::read(entry.key_span.clone(), entries, cx.problems, source),
         None => Hardware::default(),
     };
     let topics = match top.table("topics", cx.problems) {
         Some((_, entries)) => entries.iter().filter_map(|entry| topic(entry, &mut cx)).collect(),
         None => Vec::new(),
     };
-    let loads = match top.table("load", cx.problems) {
+    let mut loads: Vec<Load> = match top.table("load", cx.problems) {
         Some((_, entries)) => entries.iter().filter_map(|entry| load(entry, &mut cx)).collect(),
         None => Vec::new(),
     };
@@ -66,6 +69,13 @@ pub(super) fn read(root: &[Entry], problems: &mut Problems, source: &Source) -> 
     top.finish(cx.problems);
 
     let Timeline { phases, faults, max_concurrent, core_first } = timeline.unwrap_or_default();
+    // A file of rates may be far longer than the scenario, whose text is in every report.
+    let length = phases.iter().fold(0_u64, |sum, phase| sum.saturating_add(phase.length));
+    for load in &mut loads {
+        if let RateSource::Steps(steps) = &mut load.habits.shape.rate {
+            steps.retain(|step| step.from <= length);
+        }
+    }
     Some(Scenario {
         schema: schema?,
         name: name?.value,
@@ -88,18 +98,25 @@ pub(super) fn read(root: &[Entry], problems: &mut Problems, source: &Source) -> 
 /// `default`: the time-outs of a file that does not name any.
 fn cluster(entry: &Entry, entries: &[Entry], default: Timers, cx: &mut Context<'_>) -> Cluster {
     let mut fields = Fields::new("[cluster]", entry.key_span.clone(), entries);
-    fields.later(&["racks"]);
+
     let brokers = fields.integer("brokers", 1..=99, cx.problems);
     let brokers = fields.require("brokers", brokers, cx.problems);
     let controllers = fields.integer("controllers", 0..=9, cx.problems);
     let timers = fields.word("timers", Timers::WORDS, &[], cx.problems);
     let config = properties(&mut fields, PropertyOf::Node, cx.problems);
+    // What the file has is in `config` by now.
+    fields.text("properties", cx.problems);
     let mut host_config = BTreeMap::new();
     let is_host_config = |key: &str| key.strip_prefix("config_").is_some_and(term::is_host);
     for extra in fields.rest(is_host_config) {
         let host = extra.key.trim_start_matches("config_").to_owned();
         if let Some(inner) = table(&extra.node, &extra.key, cx.problems) {
             host_config.insert(host, read_properties(inner, PropertyOf::Node, cx.problems));
+        }
+    }
+    for (rack, hosts) in host_lists(&mut fields, "racks", cx.problems) {
+        for host in hosts {
+            host_config.entry(host.value).or_default().insert("broker.rack".to_owned(), rack.clone());
         }
     }
     fields.hint("config_", "config_b3");
@@ -114,48 +131,6 @@ fn cluster(entry: &Entry, entries: &[Entry], default: Timers, cx: &mut Context<'
         config,
         host_config,
     }
-}
-
-fn hardware(entry: &Entry, entries: &[Entry], cx: &mut Context<'_>) -> Hardware {
-    let mut fields = Fields::new("[hardware]", entry.key_span.clone(), entries);
-    fields.later(&["links"]);
-    fields.word("profile", &[("ideal", ())], &["nvme-plp", "nvme-consumer", "cloud-gp3", "hdd", "file"], cx.problems);
-    let (link, disk) = link_and_disk(&mut fields, cx);
-    fields.later(&["hosts"]);
-    let mut hosts = BTreeMap::new();
-    for extra in fields.rest(term::is_host) {
-        if let Some(inner) = table(&extra.node, &extra.key, cx.problems) {
-            let mut inner = Fields::new(format!("[hardware.{}]", extra.key), extra.key_span.clone(), inner);
-            let specs = link_and_disk(&mut inner, cx);
-            inner.finish(cx.problems);
-            hosts.insert(extra.key.clone(), specs);
-        }
-    }
-    fields.finish_except(cx.problems, term::is_host);
-    Hardware { link, disk, hosts }
-}
-
-fn link_and_disk(fields: &mut Fields<'_>, cx: &mut Context<'_>) -> (LinkSpec, DiskSpec) {
-    let mut link = LinkSpec::default();
-    if let Some((entry, entries)) = fields.table("link", cx.problems) {
-        let mut inner = Fields::new("a link", entry.node.span.clone(), entries);
-        inner.later(&["buffer"]);
-        link.latency = duration(&mut inner, "latency", cx.problems, cx.source).map(|found| found.value);
-        link.jitter = duration(&mut inner, "jitter", cx.problems, cx.source).map(|found| found.value);
-        let mbit_s = inner.integer("mbit_s", 1..=1_000_000, cx.problems);
-        link.mbit_s = mbit_s.and_then(|found| u64::try_from(found.value).ok());
-        inner.finish(cx.problems);
-    }
-    let mut disk = DiskSpec::default();
-    if let Some((entry, entries)) = fields.table("disk", cx.problems) {
-        let mut inner = Fields::new("a disk", entry.node.span.clone(), entries);
-        inner.later(&["write_mib_s", "read_mib_s", "iops"]);
-        disk.read = duration(&mut inner, "read", cx.problems, cx.source).map(|found| found.value);
-        disk.write = duration(&mut inner, "write", cx.problems, cx.source).map(|found| found.value);
-        disk.fsync = duration(&mut inner, "fsync", cx.problems, cx.source).map(|found| found.value);
-        inner.finish(cx.problems);
-    }
-    (link, disk)
 }
 
 fn topic(entry: &Entry, cx: &mut Context<'_>) -> Option<Topic> {

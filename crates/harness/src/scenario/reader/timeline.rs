@@ -5,11 +5,12 @@ use std::ops::Range;
 use crate::checker::{Keep, NAMES};
 use crate::scenario::diagnostic::{Spanned, Suggest, code};
 use crate::scenario::document::{Entry, Fields, TomlNode, TomlValue, read_at, table, text};
+use crate::scenario::model::shape::Pacing;
 use crate::scenario::model::{Allow, Expect, Phase, Reach};
 use crate::scenario::reach::{self, EventTerm};
 use crate::scenario::reader::context::{Context, file_name};
 use crate::scenario::units::{self, Refusal};
-use crate::scenario::{fault, slo};
+use crate::scenario::{fault, formula, slo};
 
 #[derive(Default)]
 pub(super) struct Timeline {
@@ -63,7 +64,7 @@ fn number_labels(faults: &mut [fault::FaultLine]) {
 fn phase(node: &TomlNode, cx: &mut Context<'_>) -> Option<Phase> {
     let entries = table(node, "phases", cx.problems)?;
     let mut fields = Fields::new("a phase", node.span.clone(), entries);
-    fields.later(&["rate", "stop_when"]);
+
     let name = fields.read("name", cx.problems, cx.source, file_name);
     let name = fields.require("name", name, cx.problems);
     let length = fields.read("for", cx.problems, cx.source, |text| match units::duration(text)? {
@@ -75,16 +76,20 @@ fn phase(node: &TomlNode, cx: &mut Context<'_>) -> Option<Phase> {
     let pause = fields.texts("pause", cx.problems);
     let resume = fields.texts("resume", cx.problems);
     let until = fields.read("until", cx.problems, cx.source, |text| {
-        let words: Vec<&str> = text.split_whitespace().collect();
-        match words.as_slice() {
-            ["lag", "==", "0"] => Ok(()),
-            ["lag", ..] => {
-                Err(Refusal::new(code::LATER, 0..text.len(), "other limits of lag are not supported by this version"))
-            }
-            _ => Err(Refusal::new(code::UNKNOWN_WORD, 0..text.len(), format!("no such end of a phase: `{text}`"))
-                .label("`lag == 0`")),
-        }
+        let plain = text.replace([' ', '_'], "");
+        let limit = |head: &str| plain.strip_prefix(head)?.parse::<u64>().ok();
+        let most =
+            limit("lag==").filter(|lag| *lag == 0).or_else(|| limit("lag<=")).or_else(|| limit("lag<")?.checked_sub(1));
+        most.ok_or_else(|| {
+            Refusal::new(code::UNKNOWN_WORD, 0..text.len(), format!("no such end of a phase: `{text}`"))
+                .label("`lag == 0` or `lag < 1000`")
+        })
     });
+    let pacing = Pacing {
+        rate: fields.read("rate", cx.problems, cx.source, formula::phase_rate),
+        stops_when_saturated: fields.word("stop_when", &[("saturated", ())], &[], cx.problems).is_some(),
+        lag_max: until.as_ref().map_or(0, |found| found.value),
+    };
     fields.finish(cx.problems);
     Some(Phase {
         name: name?,
@@ -93,6 +98,7 @@ fn phase(node: &TomlNode, cx: &mut Context<'_>) -> Option<Phase> {
         pause,
         resume,
         until_no_lag: until.is_some(),
+        pacing,
     })
 }
 

@@ -1,0 +1,82 @@
+//! The steps of a ramp, and the capacity that follows from them.
+
+use std::ops::Range;
+
+use serde::Serialize;
+
+use crate::history::{Send, SendOutcome};
+use crate::measure::latency::{Latency, Samples, ended};
+
+/// So many records may be on their way at the end of a step by chance.
+const ON_THEIR_WAY: u64 = 10;
+/// How much later than in the first step records may leave their client, in µs.
+const LATE_US: u64 = 50_000;
+
+/// A time with one rate.
+#[derive(Debug, Clone, PartialEq, Serialize)]
+#[non_exhaustive]
+pub struct StepRow {
+    pub start_ns: u64,
+    pub end_ns: u64,
+    /// The rate of the step. Random arrivals differ a little from it.
+    pub offered_per_s: f64,
+    pub acked_per_s: f64,
+    /// Records without an outcome at the end of the step count with their age.
+    pub latency: Latency,
+    pub schedule_lag_p99_us: u64,
+    /// Why the step counts as saturated.
+    pub saturated: Option<&'static str>,
+    /// The busiest resource, if the hardware has costs.
+    pub busiest: Option<String>,
+}
+
+#[derive(Debug, Clone, PartialEq, Serialize, Default)]
+#[non_exhaustive]
+pub struct RampRow {
+    pub phase: String,
+    pub steps: Vec<StepRow>,
+    /// The rate of the last step that was not saturated, before the ramp was; 0 if there is none.
+    pub capacity_per_s: f64,
+    /// Whether two steps in a row were saturated. A single one may be a hiccup. Without that the capacity may be higher.
+    pub is_saturated: bool,
+}
+
+impl RampRow {
+    /// Adds the step that has just ended. `sends` has at least those that were pending in it.
+    pub(crate) fn add<'a>(&mut self, time: Range<u64>, offered_per_s: f64, sends: impl Iterator<Item = &'a Send>) {
+        let (mut acked, mut latency, mut lag) = (0, Samples::default(), Samples::default());
+        for send in sends {
+            acked += u64::from(matches!(send.outcome, SendOutcome::Ok(_)) && time.contains(&send.done_ns));
+            if time.contains(&send.intended_ns) {
+                let (end, censored) = ended(send, time.end);
+                latency.add(end - send.intended_ns, censored);
+                lag.add(send.sent_ns.saturating_sub(send.intended_ns), false);
+            }
+        }
+        let (latency, lag) = (latency.summary(), lag.summary().p99_us);
+        let saturated = match self.steps.iter().find(|step| step.latency.samples > 0) {
+            _ if (acked + ON_THEIR_WAY) * 100 < latency.samples * 97 => Some("acked < 97 %"),
+            Some(first) if latency.p99_us > 10 * first.latency.p99_us => Some("p99 > 10 x first"),
+            Some(first) if lag > first.schedule_lag_p99_us + LATE_US => Some("sent 50ms late"),
+            // The clients are so far behind that they have not begun with this step.
+            Some(_) if latency.samples == 0 && acked > ON_THEIR_WAY => Some("sent 50ms late"),
+            _ => None,
+        };
+        self.is_saturated |= saturated.is_some() && self.steps.last().is_some_and(|last| last.saturated.is_some());
+        if saturated.is_none() && !self.is_saturated && acked > 0 {
+            self.capacity_per_s = offered_per_s;
+        }
+        let acked_per_s = acked as f64 * 1e9 / (time.end - time.start) as f64;
+        let (start_ns, end_ns) = (time.start, time.end);
+        self.steps.push(StepRow {
+            start_ns,
+            end_ns,
+            offered_per_s,
+            acked_per_s,
+            latency,
+            schedule_lag_p99_us: lag,
+            saturated,
+            busiest: None,
+        });
+    }
+}

@@ -1,0 +1,115 @@
+//! The cluster that a question is about, from a scenario, a broker's properties and options.
+
+use std::path::Path;
+
+use harness::scenario::{PhaseRate, RateSource, Reading, Scenario, Work, quoted};
+
+use super::batch::Stop;
+use crate::cli::ClusterArguments;
+use crate::load;
+
+/// The cluster without a scenario. Its load is light, so that many seeds are quick.
+const USUAL: &str = r#"schema = 2
+name = "cluster"
+about = "Brokers with one topic, a producer and a consumer."
+cluster = { brokers = 3 }
+topics.orders = { partitions = 3 }
+load.writers = { produce = "orders", rate = "20/s", arrivals = "poisson", timeout = "2min" }
+load.readers = { consume = "orders" }
+timeline.phases = [{ name = "steady", for = "10s" }]
+expect = {}
+"#;
+
+/// The `--set` of `--profile`.
+pub fn profile_set(profile: &str) -> String {
+    let is_file = !profile.starts_with("file:") && (profile.contains(['.', '/']) || Path::new(profile).is_file());
+    format!(
+        "hardware.profile={}",
+        if is_file { quoted(&format!("file:{}", absolute(Path::new(profile)))) } else { quoted(profile) }
+    )
+}
+
+/// A path of the command line, which must not mean a file beside the scenario.
+fn absolute(path: &Path) -> String {
+    std::path::absolute(path).as_deref().unwrap_or(path).display().to_string()
+}
+
+impl ClusterArguments {
+    /// Reads the cluster. A change is a path of the scenario or else a property of all nodes, with its value.
+    pub fn read(&self, changes: &[String]) -> Result<Reading, Stop> {
+        let mut sets = Vec::from_iter(
+            self.config.as_deref().map(|path| format!("cluster.properties={}", quoted(&absolute(path)))),
+        );
+        sets.extend(self.brokers.map(|brokers| format!("cluster.brokers={brokers}")));
+        sets.extend(self.profile.as_deref().map(profile_set));
+        for (name, value) in changes.iter().filter_map(|change| change.split_once('=')) {
+            let is_path =
+                ["cluster.", "hardware.", "topics.", "load."].iter().any(|table| name.trim().starts_with(table));
+            sets.push(if is_path {
+                format!("{name}={value}")
+            } else {
+                format!("cluster.config.{}={}", quoted(name.trim()), quoted(value.trim()))
+            });
+        }
+        let reading = match &self.file {
+            Some(file) => load::load(file, &sets)?,
+            None => {
+                let cluster = load::of_text("the command line", USUAL, &sets)?.scenario.cluster;
+                let number = |name: &str| cluster.config.get(name).and_then(|value| value.parse::<u32>().ok());
+                let replicas = number("default.replication.factor").unwrap_or(cluster.brokers.min(3));
+                let partitions = number("num.partitions").unwrap_or(1).max(cluster.brokers);
+                sets.insert(0, format!("topics.orders={{ replicas = {replicas}, partitions = {partitions} }}"));
+                load::of_text("the command line", USUAL, &sets)?
+            }
+        };
+        if !reading.scenario.swarm.is_empty() || reading.scenario.topics.is_empty() {
+            return Err(Stop::Usage("this takes a scenario with topics and without [swarm]".to_owned()));
+        }
+        Ok(reading)
+    }
+}
+
+/// The hosts and topics in a sentence.
+pub fn describe(scenario: &Scenario) -> String {
+    let (cluster, topics) = (&scenario.cluster, scenario.topics.iter().take(5));
+    let topics = topics.map(|topic| {
+        let least = [&topic.config, &cluster.config].into_iter().find_map(|config| config.get("min.insync.replicas"));
+        let (name, least) = (&topic.name.value, least.map_or("1", String::as_str));
+        format!(
+            "; {name}: {} partitions, {} replicas, min.insync.replicas {least}",
+            topic.partitions, topic.replicas.value
+        )
+    });
+    let controllers =
+        if cluster.controllers == 0 { "which are the".to_owned() } else { cluster.controllers.to_string() };
+    format!("{} brokers, {controllers} controllers{}", cluster.brokers, topics.collect::<String>())
+}
+
+/// The cluster, topics and loads of a scenario with another timeline: a warm-up, and a phase `hurt` of `length_ms` with
+/// these faults. Loads that followed the phases have the last fixed rate, or the first one of a ramp.
+pub fn staged(scenario: &Scenario, length_ms: u64, faults: &[String], more: &[String]) -> Result<Scenario, Stop> {
+    let mut plain = Scenario { chaos: None, core_first: false, ..scenario.clone() };
+    let rate = scenario.phases.iter().rev().find_map(|phase| match phase.pacing.rate.as_ref()?.value {
+        PhaseRate::Fixed(rate @ 1..) => Some(rate),
+        _ => phase.pacing.ramp().map(|ramp| ramp.from),
+    });
+    for load in plain.loads.iter_mut().filter(|load| load.habits.shape.rate == RateSource::Phases) {
+        load.habits.shape.rate = RateSource::Fixed;
+        if let (Work::Produce(produce), Some(rate)) = (&mut load.work, rate) {
+            produce.pace.rate = rate;
+        }
+    }
+    plain.expect.allow.push(harness::scenario::Allow {
+        what: "quorum-loss".to_owned(),
+        why: "it is a part of the question".to_owned(),
+    });
+    let warmup = if plain.groups().next().is_some() { 8 } else { 2 };
+    let own = [
+        format!(
+            r#"timeline.phases=[{{ name = "warmup", for = "{warmup}s", measure = false }}, {{ name = "hurt", for = "{length_ms}ms" }}]"#
+        ),
+        format!("timeline.faults=[{}]", faults.join(", ")),
+        r#"expect={ slo = [], reach = [], keep = "committed" }"#.to_owned(),
+    ];
+    Ok(load::of_text(&plain.name, &plain.resolved(), &[&own, more].concat())?.scenario)
+}

@@ -1,0 +1,47 @@
+//! Commands that answer an operator's questions. Each makes a [`batch`] of runs or reads some, and fills a sheet.
+
+pub mod batch;
+mod bench;
+mod cluster;
+mod compare;
+mod pairs;
+mod side;
+mod survive;
+mod values;
+mod whatif;
+
+use std::io;
+
+use batch::Stop;
+pub use bench::bench;
+pub use compare::compare;
+pub use survive::survive;
+pub use values::{has_values, values};
+pub use whatif::whatif;
+
+use crate::exit::{INTERRUPTED, UNFIT};
+use crate::interrupt;
+use crate::terminal::Terminal;
+
+/// Runs a command, and says why it has no answer if it has none.
+pub fn run<A>(
+    command: fn(&A, &mut Terminal) -> Result<u8, Stop>,
+    arguments: &A,
+    terminal: &mut Terminal,
+) -> io::Result<u8> {
+    interrupt::listen_for_sweep();
+    match command(arguments, terminal) {
+        _ if interrupt::asked() => Ok(INTERRUPTED),
+        Ok(code) => Ok(code),
+        Err(Stop::Usage(why)) => Ok(terminal.refuse(&why)),
+        Err(Stop::Rejected(it)) => {
+            terminal.error(&it.problems.render(&it.source, terminal.colour_err()));
+            Ok(terminal.refuse("nothing was run"))
+        }
+        Err(Stop::Unfit(why)) => {
+            terminal.error(&format!("error: {why}"));
+            Ok(UNFIT)
+        }
+        Err(Stop::Failed(error)) => Err(error),
+    }
+}

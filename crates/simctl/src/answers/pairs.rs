@@ -1,0 +1,155 @@
+//! What pairs of runs with one seed say about a figure.
+//!
+//! Each pair is exact. But any change moves all later events, so a figure also differs by chance, from seed to seed in
+//! either direction. A difference therefore counts only if all seeds have it, or if their mean is beyond such chance.
+
+use crate::figures::{Figures, Kind, Unit};
+use crate::sheet::{Cell, Table};
+
+/// The figures of a seed before and after a change.
+pub type Pair<'a> = [&'a Figures; 2];
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Call {
+    /// No seed differs by more than is allowed.
+    Same,
+    Better,
+    Worse,
+    /// Seeds differ, and chance explains that or their mean is as allowed.
+    Mixed,
+}
+
+pub struct Difference {
+    pub kind: Kind,
+    /// The means before and after.
+    pub means: [f64; 2],
+    pub seeds: usize,
+    pub better: usize,
+    pub worse: usize,
+    /// The index of the pair that got worst, if one got worse.
+    pub worst: Option<usize>,
+    pub call: Call,
+}
+
+/// The two-sided 99.9 % quantile of Student's t for five or more values, within 2 %. It is so high because a comparison
+/// looks at dozens of figures.
+fn t(values: usize) -> f64 {
+    if values < 5 { f64::INFINITY } else { 3.29 + 9.8 / (values as f64 - 3.15) }
+}
+
+/// The share by which chance often moves a figure of one seed. A tail depends on a few records, and events on whether a
+/// thread has just gone to sleep.
+pub fn chance(kind: &Kind) -> f64 {
+    match kind.key.as_str() {
+        "p99" | "p99.9" | "e2e-p99" | "outage" | "capacity" => 0.1,
+        "p90" | "events" | "cpu" | "client-cpu" => 0.05,
+        _ => 0.0,
+    }
+}
+
+impl Difference {
+    /// `allowed` is the share by which a figure may differ and count as the same. Seeds that agree decide by themselves if
+    /// each differs by more than `chance`, too. `None` if no pair has the figure.
+    pub fn of(kind: Kind, pairs: &[Pair<'_>], allowed: f64, chance: f64) -> Option<Self> {
+        let of_pair = |(index, [a, b]): (usize, &Pair<'_>)| Some((index, [*a.get(&kind.key)?, *b.get(&kind.key)?]));
+        let values: Vec<(usize, [f64; 2])> = pairs.iter().enumerate().filter_map(of_pair).collect();
+        let loss = |[a, b]: [f64; 2]| if kind.unit == Unit::PerSecond { a - b } else { b - a };
+        let call = |pair: [f64; 2]| match loss(pair) {
+            loss if allowed.is_infinite() || loss.abs() <= (allowed + 1e-9) * pair[0] => Call::Same,
+            0.0.. => Call::Worse,
+            _ => Call::Better,
+        };
+        let (seeds, count) = (values.len(), values.len() as f64);
+        let with = |wanted| values.iter().filter(move |(_, pair)| call(*pair) == wanted);
+        let (better, worse) = (with(Call::Better).count(), with(Call::Worse).count());
+        let worst =
+            with(Call::Worse).rev().max_by(|one, other| loss(one.1).total_cmp(&loss(other.1))).map(|(index, _)| *index);
+
+        let means = [0, 1].map(|side| values.iter().map(|(_, pair)| pair[side]).sum::<f64>() / count);
+        let variance = values.iter().map(|(_, pair)| (loss(*pair) - loss(means)).powi(2)).sum::<f64>() / (count - 1.0);
+        let agree = better.max(worse) == seeds && values.iter().all(|(_, pair)| loss(*pair).abs() > chance * pair[0]);
+        let is_clear = agree || loss(means).abs() > t(seeds) * (variance / count).sqrt();
+        let call = match call(means) {
+            _ if better + worse == 0 => Call::Same,
+            clear @ (Call::Better | Call::Worse) if is_clear => clear,
+            _ => Call::Mixed,
+        };
+        (seeds > 0).then_some(Self { kind, means, seeds, better, worse, worst, call })
+    }
+
+    /// `outage 9.1s -> 3.2s in 30 of 33 seeds`.
+    pub fn phrase(&self) -> String {
+        let ([a, b], change) =
+            (self.means.map(|mean| self.kind.unit.show(mean)), Cell::change(self.means[0], self.means[1]).text);
+        let seeds = if self.call == Call::Better { self.better } else { self.worse };
+        let how = if self.seeds > 1 { format!("{change}, {seeds} of {} seeds", self.seeds) } else { change };
+        format!("{} {a} -> {b} ({how})", self.kind.key)
+    }
+
+    /// The row in a [`table`]. `worst` is the cell of the worst seed.
+    pub fn row(&self, worst: Cell) -> Vec<Cell> {
+        let (word, tone) = match self.call {
+            Call::Same => ("same", "dim"),
+            Call::Better => ("better", "good"),
+            Call::Worse => ("WORSE", "bad"),
+            Call::Mixed => ("no call", "dim"),
+        };
+        let [a, b] = self.means.map(|mean| Cell::number(Some(mean), self.kind.unit));
+        let (change, command) =
+            (Cell::change(self.means[0], self.means[1]), Cell::text(worst.command.as_deref().unwrap_or_default()));
+        let [better, worse] = [self.better, self.worse].map(Cell::text);
+        vec![
+            Cell::text(&self.kind.key),
+            a,
+            b,
+            change,
+            better,
+            worse,
+            Cell::text(word).toned(tone),
+            worst,
+            Cell::text(self.kind.unit.word()),
+            command,
+        ]
+    }
+}
+
+/// An empty table of differences between these sides.
+pub fn table(name: &str, title: &str, [a, b]: [&str; 2]) -> Table {
+    let columns = [
+        ("figure", "What is compared, in the measured phases"),
+        (a, "The mean of all seeds before the change"),
+        (b, "The mean of all seeds after it"),
+        ("change", "Of the mean, in percent"),
+        ("better in", "Seeds in which it got better by more than is allowed"),
+        ("worse in", "Seeds in which it got worse by more than is allowed"),
+        ("verdict", "Better or worse if all seeds agree, or their mean is beyond chance (99.9 %)"),
+        ("worst seed", "The seed in which it got worst; a click shows its command"),
+        ("unit", "Of both means"),
+        ("command", "Repeats the worst seed after the change"),
+    ];
+    Table { hidden: 2, ..Table::new(name, title, 1, &columns) }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::figures;
+
+    fn call(key: &str, after: &[f64], allowed: f64) -> (Call, Option<usize>) {
+        let run = |value: &f64| Figures::from([(key.to_owned(), *value)]);
+        let (before, after): (_, Vec<_>) = (run(&100.0), after.iter().map(run).collect());
+        let pairs: Vec<Pair<'_>> = after.iter().map(|after| [&before, after]).collect();
+        Difference::of(figures::some(&[key]).remove(0), &pairs, allowed, 0.015).map(|it| (it.call, it.worst)).unwrap()
+    }
+
+    #[test]
+    fn a_difference_counts_if_it_is_beyond_what_is_allowed_and_beyond_chance() {
+        assert_eq!(call("p99", &[100.0], 0.0), (Call::Same, None));
+        assert_eq!(call("p99", &[102.0], 0.02), (Call::Same, None));
+        assert_eq!(call("p99", &[102.0], 0.01), (Call::Worse, Some(0)));
+        assert_eq!(call("p99", &[101.2], 0.01), (Call::Mixed, Some(0)));
+        assert_eq!(call("throughput", &[102.0], 0.01), (Call::Better, None));
+        assert_eq!(call("p99", &[80.0, 150.0, 120.0, 90.0, 110.0, 130.0], 0.01), (Call::Mixed, Some(1)));
+        assert_eq!(call("p99", &[100.0, 104.0, 105.0, 103.0].repeat(5), 0.01), (Call::Worse, Some(2)));
+    }
+}

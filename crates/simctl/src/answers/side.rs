@@ -1,0 +1,118 @@
+//! One side of a comparison: a run's folder, or the journals of a sweep.
+
+use std::path::Path;
+
+use harness::report::Build;
+use serde_json::Value;
+
+use crate::child::ChildRun;
+use crate::figures::{self, Figures};
+use crate::{folder, sweep, token};
+
+/// The CPU time in which a run must be repeated, in ns.
+const LIMIT: u64 = 1_800_000_000_000;
+
+pub struct Run {
+    pub scenario: String,
+    pub trace: String,
+    pub has_passed: bool,
+    pub figures: Figures,
+    /// Makes it again.
+    pub child: ChildRun,
+}
+
+pub struct Side {
+    /// Its build, its options and its hardware.
+    pub about: String,
+    /// Invariant: not empty, and sorted by scenario and seed.
+    pub runs: Vec<Run>,
+    /// The resolved scenario of a single run.
+    pub plan: Option<String>,
+}
+
+fn about(build: &Build, options: &str, hardware: &str, trust: Option<&str>) -> String {
+    format!(
+        "build {}{options}, hardware {hardware}{}",
+        token::build_name(build),
+        trust.map_or(String::new(), |it| format!("; {it}"))
+    )
+}
+
+impl Side {
+    pub fn read(path: &Path) -> Result<Self, String> {
+        let folder = path.parent().filter(|_| path.ends_with("result.json")).unwrap_or(path);
+        if folder.join("result.json").is_file() {
+            return Self::of_run(folder);
+        }
+        let parts = sweep::journals(path)
+            .map_err(|why| format!("{why}\n  a side is the folder of a run (OUT/SCENARIO/SEED) or of a sweep"))?;
+        let mut runs = Vec::new();
+        for sweep::Part { head, records } in &parts {
+            if head.order.options() != parts[0].head.order.options() {
+                return Err(format!(
+                    "{} has sweeps with different options; name one of its sweep*.jsonl",
+                    path.display()
+                ));
+            }
+            let file = Path::new(head.order.files.get(head.index).unwrap_or(&head.scenario));
+            for record in records {
+                let line = record.line.clone().unwrap_or_default();
+                let child = ChildRun {
+                    sets: head.order.sets.clone(),
+                    plant: head.order.plant.clone(),
+                    ..ChildRun::new(file, record.seed, LIMIT)
+                };
+                let has_passed = record.verdict.name() == "pass";
+                runs.push(Run {
+                    scenario: head.scenario.clone(),
+                    trace: line.trace,
+                    has_passed,
+                    figures: line.figures,
+                    child,
+                });
+            }
+        }
+        if runs.iter().all(|run| run.figures.is_empty()) {
+            return Err(format!("{} has no runs with figures; sweep again with this release", path.display()));
+        }
+        runs.sort_by(|one, other| one.key().cmp(&other.key()));
+        let head = &parts[0].head;
+        let trust = parts.iter().find_map(|part| Some(part.head.hardware.as_ref()?.1.as_str()));
+        Ok(Self { about: about(&head.build, &head.order.options(), head.hardware_name(), trust), runs, plan: None })
+    }
+
+    fn of_run(folder: &Path) -> Result<Self, String> {
+        let (path, plan) = (folder.join("result.json"), folder.join("scenario.resolved.toml"));
+        let damaged = |error: serde_json::Error| format!("{} is damaged: {error}", path.display());
+        let result: Value =
+            serde_json::from_str(folder::read(&path)?.trim_start_matches('\u{feff}')).map_err(damaged)?;
+        let (build, seed): (Build, u64) =
+            serde_json::from_value(serde_json::json!([result["build"], result["seed"]])).map_err(damaged)?;
+        let text = |key: &str| result[key].as_str().unwrap_or_default().to_owned();
+        let child =
+            ChildRun { plant: result["plant"].as_str().map(str::to_owned), ..ChildRun::new(&plan, seed, LIMIT) };
+        let options = harness::report::command_options(&[], child.plant.as_deref());
+        let about = about(&build, &options, &text("hardware"), result["usage"]["trust"].as_str());
+        let (has_passed, figures) = (result["verdict"] == "pass", figures::of_json(&result));
+        let run = Run { scenario: text("scenario"), trace: text("trace_hash"), has_passed, figures, child };
+        Ok(Self { about, runs: vec![run], plan: folder::read(&plan).ok() })
+    }
+
+    fn has_one_scenario(&self) -> bool {
+        self.runs[0].scenario == self.runs[self.runs.len() - 1].scenario
+    }
+
+    /// The runs with a partner of their seed. If each side has one scenario, their names may differ.
+    pub fn pairs<'a>(&'a self, other: &'a Self) -> Vec<[&'a Run; 2]> {
+        let only = (self.has_one_scenario() && other.has_one_scenario()).then_some(other.runs[0].scenario.as_str());
+        let partner =
+            |run: &'a Run| other.runs.binary_search_by_key(&(only.unwrap_or(&run.scenario), run.child.seed), Run::key);
+        self.runs.iter().filter_map(|run| Some([run, &other.runs[partner(run).ok()?]])).collect()
+    }
+}
+
+impl Run {
+    fn key(&self) -> (&str, u64) {
+        (&self.scenario, self.child.seed)
+    }
+}

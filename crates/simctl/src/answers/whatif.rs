@@ -1,0 +1,213 @@
+//! `simctl whatif`: a cluster before and after a change, under ordinary faults.
+
+use harness::run::timers;
+use harness::scenario::Scenario;
+
+use super::batch::{self, Ran, Stop};
+use super::cluster::{describe, staged};
+use super::pairs::{self, Call, Difference, Pair};
+use crate::cli::WhatifArguments;
+use crate::figures::{self, Unit};
+use crate::folder::marked;
+use crate::plot::Axis;
+use crate::sheet::{Cell, Sheet};
+use crate::terminal::Terminal;
+
+const SIDES: [&str; 2] = ["before", "after"];
+const FIGURES: &[&str] = &[
+    "throughput",
+    "p50",
+    "p99",
+    "e2e-p99",
+    "outage",
+    "errors",
+    "fencings",
+    "leader-changes",
+    "isr-shrinks",
+    "elections",
+];
+/// What a setting costs shows best without faults.
+const COSTS: &[&str] = &["syncs", "requests", "network-bytes", "cpu"];
+/// An operator does not notice a smaller difference.
+const NOTICED: f64 = 0.05;
+/// Cases share the seeds as far as each keeps this many.
+const SEEDS_ENOUGH: usize = 20;
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Case {
+    Calm,
+    Kill,
+    Pause,
+    SlowDisk,
+    Roll,
+    Rack,
+}
+
+const CASES: [(&str, Case); 6] = [
+    ("no fault", Case::Calm),
+    ("leader killed", Case::Kill),
+    ("long pause", Case::Pause),
+    ("slow disk", Case::SlowDisk),
+    ("rolling restart", Case::Roll),
+    ("rack cut off", Case::Rack),
+];
+
+/// What both sides have in common, so that a seed has the same fault in both.
+struct Weather {
+    leader: String,
+    /// The longer of the two sessions of brokers.
+    session_ms: u64,
+    hosts: u64,
+}
+
+impl Weather {
+    fn plan(&self, case: Case, side: &Scenario, seed: u64) -> Result<Scenario, Stop> {
+        // Multiples of an irrational number spread evenly, whichever seeds a case has.
+        let spread = |by: u64, below: u64| ((u128::from(seed.wrapping_mul(by)) * u128::from(below)) >> 64) as u64;
+        let (at, drawn) = (1_000 + spread(0x6a09_e667_f3bc_c909, 2_000), |below| spread(0x9e37_79b9_7f4a_7c15, below));
+        let (leader, long) = (&self.leader, self.session_ms * 5 / 3);
+        let (fault, length) = match case {
+            Case::Calm => return staged(side, 10_000, &[], &[]),
+            Case::Kill => (format!(r#"kill = "{leader}", restart_after = "{long}ms""#), long),
+            Case::Pause => {
+                let pause = self.session_ms / 9 + drawn(self.session_ms) + 1;
+                (format!(r#"pause = "{leader}", for = "{pause}ms""#), pause)
+            }
+            Case::SlowDisk => {
+                let write = 20 + drawn(180);
+                (
+                    format!(r#"slow_disk = "{leader}", write = "{write}ms", fsync = "{}ms", for = "10s""#, 5 * write),
+                    10_000,
+                )
+            }
+            Case::Roll => (format!(r#"roll = {:?}, pause = "2s""#, side.cluster.hosts()), self.hosts * 7_000),
+            Case::Rack => {
+                let mut racks: Vec<Vec<String>> = side.cluster.racks().into_values().collect();
+                if racks.is_empty() {
+                    racks = side.cluster.broker_hosts().into_iter().map(|host| vec![host]).collect();
+                }
+                let inside = &racks[drawn(racks.len() as u64) as usize];
+                let outside: Vec<String> = side
+                    .cluster
+                    .hosts()
+                    .into_iter()
+                    .chain(side.client_hosts())
+                    .filter(|it| !inside.contains(it))
+                    .collect();
+                // TCP may wait as long again before it notices that the cut is over.
+                (
+                    format!(r#"cut = "{{{}}} | {{{}}}", for = "{long}ms""#, inside.join(", "), outside.join(", ")),
+                    long * 5 / 3,
+                )
+            }
+        };
+        staged(side, at + length + 5_000, &[format!(r#"{{ at = "hurt + {at}ms", {fault} }}"#)], &[])
+    }
+}
+
+pub fn whatif(arguments: &WhatifArguments, terminal: &mut Terminal) -> Result<u8, Stop> {
+    let WhatifArguments { cluster, sets, seeds, batch } = arguments;
+    let sides = [cluster.read(&[])?.scenario, batch::warned(cluster.read(sets)?, terminal)];
+    if sides[0].resolved() == sides[1].resolved() {
+        return Err(Stop::Usage(
+            "this changes nothing: the value is set already, or the property has no effect here".to_owned(),
+        ));
+    }
+    let topic = sides[0]
+        .loads
+        .iter()
+        .find_map(|load| load.written())
+        .ok_or_else(|| Stop::Usage("no load produces".to_owned()))?;
+    let most = |of: fn(&Scenario) -> u64| of(&sides[0]).max(of(&sides[1]));
+    let weather = Weather {
+        leader: format!("leader({}/0)", topic.value),
+        session_ms: most(|side| timers::number(side, "broker.session.timeout.ms").unsigned_abs()).clamp(1_000, 600_000),
+        hosts: most(|side| side.cluster.hosts().len() as u64),
+    };
+    batch::limit(2 * seeds.iter().count())?;
+    let out = batch::folder_of(&batch.out, &marked("whatif", sets, None))?;
+    let turns = (seeds.iter().count() / SEEDS_ENOUGH).clamp(1, CASES.len());
+    let seeds_of = |case: usize| seeds.iter().skip(case % turns).step_by(turns);
+    let mut children = Vec::new();
+    for (index, (name, case)) in CASES.into_iter().enumerate() {
+        for seed in seeds_of(index) {
+            for (side, word) in sides.iter().zip(SIDES) {
+                let name = format!("{}-{seed}-{word}", name.replace(' ', "-"));
+                let file = out.join(format!("{name}.toml"));
+                children.push(batch.child(&file, &Scenario { name, ..weather.plan(case, side, seed)? }, seed));
+            }
+        }
+    }
+    let runs = batch.run(&children, terminal)?;
+
+    let notes = vec![format!("before: {}", describe(&sides[0])), batch::conditions(&sides[0])];
+    let mut sheet = Sheet { title: format!("what if {}", sets.join(", ")), notes, ..Sheet::default() };
+    let (mut rest, mut all) = (runs.as_chunks::<2>().0, Vec::new());
+    for (index, (name, case)) in CASES.into_iter().enumerate() {
+        let own = rest.split_off(..seeds_of(index).count()).expect("each seed has two runs");
+        all.extend(add_case(&mut sheet, name, case, own)?.into_iter().map(|difference| (name, difference)));
+    }
+    conclude(&mut sheet, &all);
+    let broken = batch::broken(&runs)?;
+    sheet.fail(broken.clone());
+    sheet.publish(&out, terminal)?;
+    Ok(broken.is_some().into())
+}
+
+/// Adds the table of a case: its main figure, and those that differ.
+fn add_case(sheet: &mut Sheet, name: &str, case: Case, runs: &[[Ran; 2]]) -> Result<Vec<Difference>, Stop> {
+    let pairs: Vec<Pair<'_>> = runs.iter().map(|[a, b]| [&a.line.figures, &b.line.figures]).collect();
+    let (main, costs) = if case == Case::Calm { ("p99", COSTS) } else { ("outage", &[][..]) };
+    let kinds = figures::some(&[FIGURES, costs].concat()).into_iter();
+    let mut differences: Vec<Difference> =
+        kinds.filter_map(|kind| Difference::of(kind, &pairs, NOTICED, NOTICED)).collect();
+    // What happens on one side only matters even if it is rare, like the fencing of a broker that pauses for long.
+    for difference in differences
+        .iter_mut()
+        .filter(|it| it.call == Call::Mixed && it.better.max(it.worse) > 1 && it.means.contains(&0.0))
+    {
+        difference.call = if difference.worse > 0 { Call::Worse } else { Call::Better };
+    }
+    let mut table = pairs::table(&name.replace(' ', "-"), &format!("{name}, {} seeds", runs.len()), SIDES);
+    let mut most = 0;
+    for difference in differences.iter().filter(|it| it.call != Call::Same || it.kind.key == main) {
+        let mut worst = Cell::default();
+        if let Some([before, after]) = difference.worst.map(|index| &runs[index]) {
+            let (_, command) = (before.keep()?, after.keep()?);
+            worst = Cell::text(after.child.seed).of_run(&command);
+            if difference.worse > most {
+                (most, table.below) = (difference.worse, vec![format!("worst  {command}")]);
+            }
+        }
+        table.rows.push(difference.row(worst));
+        sheet.explain(&difference.kind);
+    }
+    sheet.tables.push(table);
+    Ok(differences)
+}
+
+/// Adds the answer and the plots of all cases.
+fn conclude(sheet: &mut Sheet, all: &[(&str, Difference)]) {
+    let [better, worse] = [(Call::Better, "Better"), (Call::Worse, "Worse")].map(|(call, word)| {
+        let called: Vec<_> = all.iter().filter(|(_, it)| it.call == call).collect();
+        for of_case in called.chunk_by(|one, other| one.0 == other.0) {
+            let phrases: Vec<String> = of_case.iter().map(|(_, it)| it.phrase()).collect();
+            sheet.answer.push(format!("{word}, {}: {}.", of_case[0].0, phrases.join(", ")));
+        }
+        !called.is_empty()
+    });
+    let (verdict, tone) = match (better, worse) {
+        (true, true) => ("BETTER AND WORSE", "warn"),
+        (true, false) => ("BETTER", "good"),
+        (false, true) => ("WORSE", "bad"),
+        (false, false) => ("NO CLEAR DIFFERENCE", "warn"),
+    };
+    (sheet.verdict, sheet.tone) = (verdict.to_owned(), tone);
+    if all.iter().any(|(_, it)| it.call == Call::Mixed) {
+        sheet.answer.push("Figures with `no call` differ in some seeds only; more seeds may decide them.".to_owned());
+    }
+    let outages: Vec<_> = all.iter().filter(|(_, it)| it.kind.key == "outage").collect();
+    let axis = Axis { name: "", values: outages.iter().map(|(name, _)| (*name).to_owned()).collect(), mark: None };
+    let series = [0, 1].map(|side| (SIDES[side], outages.iter().map(|(_, it)| Some(it.means[side])).collect()));
+    sheet.plots.push(("outage", axis.plot("Outage", Unit::Micros, &series)));
+}

@@ -1,0 +1,157 @@
+//! Measures the disk and the wake-up of threads, and reads the kernel's limits of the page cache.
+
+#![expect(clippy::disallowed_types, clippy::disallowed_methods, reason = "the real machine is what this measures")]
+
+use std::fs::File;
+use std::io::{self, Read, Seek, SeekFrom, Write};
+use std::path::Path;
+use std::time::{Duration, Instant};
+
+use crate::machine::{self, Stopwatch};
+use crate::pool;
+
+const PAGE: usize = 4_096;
+const MIB: usize = 1 << 20;
+/// The most samples of one time.
+const SAMPLES: usize = 5_000;
+/// How many threads use the disk at a time, to find how much it does side by side.
+const THREADS: usize = 8;
+const PERCENTILES: [f64; 13] = [0.0, 5.0, 10.0, 25.0, 50.0, 75.0, 90.0, 95.0, 98.0, 99.0, 99.5, 99.9, 100.0];
+
+pub struct Devices {
+    /// The machine and the number of samples, in a line.
+    pub about: String,
+    /// In ns, sorted.
+    syncs: Vec<u64>,
+    wake_ups: Vec<u64>,
+    queue: u64,
+    iops: u64,
+    read_mib_s: u64,
+    write_mib_s: u64,
+}
+
+/// The times of a step in ns, sorted. It is repeated `most` times, or until `seconds` are over.
+fn times(most: usize, seconds: f64, step: &mut dyn FnMut(u64) -> io::Result<()>) -> io::Result<Vec<u64>> {
+    let (watch, mut all) = (Stopwatch::start(), Vec::new());
+    while all.is_empty() || all.len() < most && watch.seconds() < seconds {
+        let began = Instant::now();
+        step(all.len() as u64)?;
+        all.push(began.elapsed().as_nanos() as u64);
+    }
+    all.sort_unstable();
+    Ok(all)
+}
+
+fn per_second(times: &[u64]) -> f64 {
+    times.len() as f64 * 1e9 / times.iter().sum::<u64>().max(1) as f64
+}
+
+/// The steps a second of several threads together.
+fn side_by_side(work: &(dyn Fn(usize) -> io::Result<Vec<u64>> + Sync)) -> io::Result<f64> {
+    let (watch, mut steps) = (Stopwatch::start(), 0);
+    pool::in_order(THREADS, THREADS, work, &mut |_, times| {
+        steps += times.len();
+        true
+    })?;
+    Ok(steps as f64 / watch.seconds())
+}
+
+/// Opens a file whose pages are not cached.
+fn uncached(path: &Path) -> io::Result<File> {
+    let file = File::open(path)?;
+    #[cfg(target_os = "linux")]
+    rustix::fs::fadvise(&file, 0, None, rustix::fs::Advice::DontNeed)?;
+    Ok(file)
+}
+
+const fn scramble(number: u64) -> u64 {
+    let mixed = (number ^ number >> 31).wrapping_mul(0x9e37_79b9_7f4a_7c15);
+    (mixed ^ mixed >> 29).wrapping_mul(0xbf58_476d_1ce4_e5b9) >> 8
+}
+
+/// Each measurement takes up to twice `seconds`.
+pub fn measure(dir: &Path, seconds: f64) -> io::Result<Devices> {
+    // A file system may compress, so the bytes look random.
+    let mut block: Vec<u8> = (0..16 * MIB as u64 / 8).flat_map(|word| scramble(word).to_le_bytes()).collect();
+    let synced = |name: &str, bytes: &[u8], most: usize, seconds: f64| {
+        let mut file = File::create(dir.join(name))?;
+        times(most, seconds, &mut |_| file.write_all(bytes).and_then(|()| file.sync_data()))
+    };
+    let syncs = synced("sync", &block[..PAGE], SAMPLES, 2.0 * seconds)?;
+    let together = side_by_side(&|thread| synced(&format!("sync-{thread}"), &block[..PAGE], SAMPLES, seconds))?;
+    let (writes, large) = (synced("large", &block, 32, seconds)?, dir.join("large"));
+    let mut file = uncached(&large)?;
+    let reads = times(writes.len(), seconds, &mut |_| file.read_exact(&mut block))?;
+    let pages = uncached(&large)?.metadata()?.len() / PAGE as u64;
+    let iops = side_by_side(&|thread| {
+        let mut file = File::open(&large)?;
+        times(pages as usize / 100, seconds, &mut |step| {
+            file.seek(SeekFrom::Start(scramble(step << 8 | thread as u64) % pages * PAGE as u64))?;
+            file.read_exact(&mut [0; PAGE])
+        })
+    })?;
+    std::fs::remove_file(large)?;
+
+    let wake_ups = wake_ups(2.0 * seconds)?;
+    let (cpus, kernel) = (machine::read("/proc/cpuinfo"), machine::read("/proc/sys/kernel/osrelease"));
+    let cpu = cpus
+        .lines()
+        .find_map(|line| line.strip_prefix("model name")?.split_once(": "))
+        .map_or("An unknown CPU", |(_, name)| name);
+    let about = format!("{cpu}, Linux {}; {} syncs, {} wake-ups.", kernel.trim(), syncs.len(), wake_ups.len());
+    let whole = |number: f64| (number.round() as u64).clamp(1, 1_000_000);
+    let [read_mib_s, write_mib_s] = [reads, writes].map(|times| whole(per_second(&times) * (block.len() / MIB) as f64));
+    let queue = whole(together / per_second(&syncs)).min(THREADS as u64);
+    Ok(Devices { about, queue, iops: whole(iops.max(together)), syncs, wake_ups, read_mib_s, write_mib_s })
+}
+
+/// The times from a message to the sleeping thread that gets it.
+fn wake_ups(seconds: f64) -> io::Result<Vec<u64>> {
+    let (sender, receiver) = std::sync::mpsc::channel::<Instant>();
+    let sleeper =
+        std::thread::spawn(move || receiver.iter().map(|sent| sent.elapsed().as_nanos() as u64).collect::<Vec<_>>());
+    times(2 * SAMPLES, seconds, &mut |_| {
+        std::thread::sleep(Duration::from_micros(200));
+        sender.send(Instant::now()).map_err(io::Error::other)
+    })?;
+    drop(sender);
+    let mut all = sleeper.join().expect("the thread only collects");
+    all.sort_unstable();
+    Ok(all)
+}
+
+/// The median time of a fixed computation.
+pub fn spin() -> f64 {
+    let mut work = |step| {
+        std::hint::black_box((0..1_000_000).fold(step, |state, more| scramble(state ^ more)));
+        Ok(())
+    };
+    times(51, 1.0, &mut work).map_or(1.0, |all| all[all.len() / 2] as f64)
+}
+
+/// A table of sorted times, without the part of each that the simulator adds by itself.
+fn quantiles(sorted: &[u64], without: u64) -> String {
+    let at =
+        |percentile: f64| sorted[((sorted.len() - 1) as f64 * percentile / 100.0) as usize].saturating_sub(without);
+    format!("\"quantiles({})\"", PERCENTILES.map(|it| format!("p{it}={}us", at(it).div_ceil(1_000).max(1))).join(", "))
+}
+
+impl Devices {
+    /// The lines of a profile in which waking a thread has the price `wake_ns`.
+    pub fn lines(&self, wake_ns: u64) -> String {
+        let Self { syncs, wake_ups, queue, iops, read_mib_s, write_mib_s, .. } = self;
+        let mut text = format!("disk.fsync = {}\n", quantiles(syncs, 1_000_000_000 / iops));
+        text.push_str(&format!("disk.queue = {queue}\ndisk.iops = {iops}\ndisk.read_mib_s = {read_mib_s}\ndisk.write_mib_s = {write_mib_s}\n"));
+        let limits = [
+            ("dirty", "/proc/vmstat", "nr_dirty_threshold", (MIB / PAGE) as u64, "MiB"),
+            ("cache", "/proc/meminfo", "MemAvailable:", 1_024, "MiB"),
+            ("write_back", "/proc/sys/vm/dirty_expire_centisecs", "", 100, "s"),
+        ];
+        for (key, path, name, each, unit) in limits {
+            text.extend(
+                machine::figure(path, name).map(|number| format!("disk.{key} = \"{}{unit}\"\n", number / each)),
+            );
+        }
+        format!("{text}\ncpu.cores = {}\ncpu.wake_up = {}\n", pool::jobs(None), quantiles(wake_ups, wake_ns))
+    }
+}

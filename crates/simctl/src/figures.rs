@@ -1,0 +1,158 @@
+//! The figures by which runs are compared, each with its name, its unit and its meaning.
+
+use std::collections::BTreeMap;
+
+use harness::measure::{Measured, Window};
+use harness::report::{Usage, duration, rate};
+use serde_json::{Value, json};
+
+/// The figures of a run by their keys. They have few digits, so that they read back from JSON exactly.
+pub type Figures = BTreeMap<String, f64>;
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Unit {
+    Micros,
+    PerSecond,
+    Count,
+}
+
+impl Unit {
+    pub fn show(self, value: f64) -> String {
+        let digits =
+            if value.fract() == 0.0 { 0 } else { (2.0 - value.abs().log10().floor()).clamp(0.0, 6.0) as usize };
+        match self {
+            Self::Micros if value > 0.0 && value < 100.0 => format!("{value:.digits$}us"),
+            Self::Micros if (1e3..1e4).contains(&value) => format!("{:.2}ms", value / 1e3),
+            Self::Micros => duration((value * 1e3) as u64),
+            Self::PerSecond => rate(value),
+            Self::Count => format!("{value:.digits$}"),
+        }
+    }
+
+    /// The unit in JSON and CSV files.
+    pub const fn word(self) -> &'static str {
+        match self {
+            Self::Micros => "us",
+            Self::PerSecond => "per_s",
+            Self::Count => "count",
+        }
+    }
+}
+
+/// One kind of figure. More of a rate is better, and more of anything else is worse.
+#[derive(Debug, Clone)]
+pub struct Kind {
+    pub key: String,
+    pub unit: Unit,
+    pub meaning: String,
+}
+
+const KINDS: &[(&str, Unit, &str)] = &[
+    ("offered", Unit::PerSecond, "Records a second that were to be sent"),
+    ("throughput", Unit::PerSecond, "Records a second that were acknowledged"),
+    ("capacity", Unit::PerSecond, "The last step of the ramp that was not saturated"),
+    ("p50", Unit::Micros, "Half of the records took at most this long, from the intended send to the acknowledgement"),
+    ("p90", Unit::Micros, "90 % of the records took at most this long"),
+    ("p99", Unit::Micros, "99 % of the records took at most this long"),
+    ("p99.9", Unit::Micros, "99.9 % of the records took at most this long"),
+    ("e2e-p99", Unit::Micros, "From the intended send to a consumer, for 99 % of the records of the worst phase"),
+    ("outage", Unit::Micros, "The longest time in which a partition acknowledged nothing after a fault"),
+    ("errors", Unit::Count, "Records that failed or got no answer"),
+    ("fencings", Unit::Count, "How often a broker was fenced"),
+    ("leader-changes", Unit::Count, "How often a partition got another leader"),
+    ("isr-shrinks", Unit::Count, "How often an ISR lost a member"),
+    ("elections", Unit::Count, "How often the active controller changed"),
+    ("syncs", Unit::Count, "Syncs for each acknowledged record"),
+    ("requests", Unit::Count, "Requests of all hosts for each acknowledged record"),
+    ("network-bytes", Unit::Count, "Bytes on the network for each acknowledged record"),
+    ("disk-bytes", Unit::Count, "Bytes written to files for each acknowledged record"),
+    ("events", Unit::Count, "Events of the simulated world for each acknowledged record"),
+    ("cpu", Unit::Micros, "CPU time of all nodes for each acknowledged record"),
+    ("client-cpu", Unit::Micros, "CPU time of all clients for each acknowledged record"),
+    ("sync-time", Unit::Micros, "The mean time of a sync, with its wait"),
+];
+
+/// All kinds, in the order of reports.
+pub fn kinds() -> impl Iterator<Item = Kind> {
+    let services = runtime::Work::WORDS.iter().map(|(word, _)| Kind {
+        key: format!("service-{word}"),
+        unit: Unit::Micros,
+        meaning: format!("The mean CPU time of a node for the work `{word}`"),
+    });
+    KINDS
+        .iter()
+        .map(|(key, unit, meaning)| Kind { key: (*key).to_owned(), unit: *unit, meaning: (*meaning).to_owned() })
+        .chain(services)
+}
+
+/// The kinds with these keys.
+pub fn some(keys: &[&str]) -> Vec<Kind> {
+    kinds().filter(|kind| keys.contains(&kind.key.as_str())).collect()
+}
+
+/// The figures of the measured phases of a run. A run against real brokers has no `usage`.
+pub fn of(windows: &[Window], measured: &Measured, usage: Option<&Usage>) -> Figures {
+    let Measured { overall, phases, faults, ramps, .. } = measured;
+    let measured = json!({ "overall": overall, "phases": phases, "faults": faults, "ramps": ramps });
+    of_json(&json!({ "windows": windows, "measured": measured, "usage": usage }))
+}
+
+/// The same from a `result.json`. That of an older release gives fewer.
+pub fn of_json(result: &Value) -> Figures {
+    fn rows(list: &Value) -> impl Iterator<Item = &Value> {
+        list.as_array().into_iter().flatten().filter(|row| row["measured"] != false)
+    }
+    let (measured, usage) = (&result["measured"], &result["usage"]);
+    let sum = |list: &Value, key: &str| rows(list).filter_map(|row| row[key].as_f64()).fold(0.0, |sum, it| sum + it);
+    let most =
+        |list: &str, at: &str| rows(&measured[list]).filter_map(|row| row.pointer(at)?.as_f64()).reduce(f64::max);
+    let seconds = (sum(&result["windows"], "end_ns") - sum(&result["windows"], "start_ns")) / 1e9;
+    let [offered, acked, failed, unknown, unresolved] =
+        ["offered", "acked_within", "failed", "unknown", "unresolved"].map(|key| sum(&measured["phases"], key));
+
+    let mut figures = Figures::new();
+    let mut add = |key: &str, value: Option<f64>, by: f64| {
+        figures.extend(value.filter(|_| by > 0.0).map(|value| (key.to_owned(), (value / by * 1e6).round() / 1e6)));
+    };
+    add("offered", Some(offered), seconds);
+    add("throughput", Some(acked), seconds);
+    add("capacity", rows(&measured["ramps"]).last().and_then(|ramp| ramp["capacity_per_s"].as_f64()), 1.0);
+    for (key, field) in [("p50", "p50_us"), ("p90", "p90_us"), ("p99", "p99_us"), ("p99.9", "p999_us")] {
+        add(key, measured["overall"][field].as_f64().filter(|_| offered > 0.0), 1.0);
+    }
+    add("e2e-p99", most("phases", "/e2e/p99_us").filter(|most| *most > 0.0), 1.0);
+    add("outage", most("faults", "/unavailable_ns"), 1e3);
+    add("errors", Some(failed + unknown + unresolved), 1.0);
+    for (key, event) in [
+        ("fencings", "fenced"),
+        ("leader-changes", "leader_changed"),
+        ("isr-shrinks", "isr_shrunk"),
+        ("elections", "controller_changed"),
+    ] {
+        let times = rows(&usage["happened"]).find(|row| row[0] == event).and_then(|row| row[1].as_f64());
+        add(key, usage.is_object().then_some(times.unwrap_or(0.0)), 1.0);
+    }
+    for key in ["syncs", "requests", "network-bytes", "disk-bytes", "events"] {
+        add(key, usage[key.replace('-', "_")].as_f64(), acked);
+    }
+    add("sync-time", usage["sync_ns"].as_f64(), usage["syncs"].as_f64().unwrap_or(0.0) * 1e3);
+    let work = |of: &'static str| rows(&usage["work"]).filter(move |row| row["of"] == of);
+    for (key, of) in [("cpu", "nodes"), ("client-cpu", "clients")] {
+        add(key, work(of).filter_map(|row| row["cpu_ns"].as_f64()).reduce(|sum, it| sum + it), acked * 1e3);
+    }
+    for row in work("nodes") {
+        add(
+            &format!("service-{}", row["kind"].as_str().unwrap_or_default()),
+            row["cpu_ns"].as_f64(),
+            row["times"].as_f64().unwrap_or(0.0) * 1e3,
+        );
+    }
+    figures
+}
+
+/// The least, the median and the largest value of a figure in these runs.
+pub fn range<'a>(runs: impl IntoIterator<Item = &'a Figures>, key: &str) -> Option<[f64; 3]> {
+    let mut values: Vec<f64> = runs.into_iter().filter_map(|run| run.get(key).copied()).collect();
+    values.sort_by(f64::total_cmp);
+    Some([*values.first()?, values[(values.len() - 1) / 2].midpoint(values[values.len() / 2]), *values.last()?])
+}

@@ -1,0 +1,22 @@
+// The page of a comparison, of whatif, survive and bench, and of a sweep over values.
+
+/** A table. A cell with a run is a button, which shows its command below. @param {Row} it @returns {Child[]} */
+function sheetTable(it) {
+  const chosen = html("div");
+  const meanings = new Map(data.meanings);
+  /** @type {(cell: Row) => Child} */
+  const show = (cell) => cell.command
+    ? fill(button(cell.text, () => chosen.replaceChildren(command(cell.command))), { class: cell.tone ?? "", title: cell.command }, [])
+    : html("span", { class: cell.tone ?? "", title: meanings.get(cell.text) ?? "" }, cell.text);
+  /** @type {Column[]} */
+  const columns = Array.from(it.columns, ([name, meaning], index) => [name, meaning, (row) => show(row[index])]);
+  return [table("", it.rows, it.texts, columns.slice(0, columns.length - it.hidden)), chosen, it.below.length > 0 && html("pre", {}, it.below.join("\n"))];
+}
+
+verdict(data.title,
+  Array.from(data.answer, (sentence) => html("p", {}, html("strong", {}, sentence))),
+  Array.from(data.notes, note),
+  note(`simctl ${data.build.version} (${data.build.commit}) · Every number of this page is in the JSON and CSV files beside it.`));
+section("Plots", plots());
+for (const it of data.tables) section(it.title, sheetTable(it));
+section("What the figures mean", data.meanings.length > 0 && facts(data.meanings));
