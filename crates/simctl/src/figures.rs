@@ -58,6 +58,7 @@ const KINDS: &[(&str, Unit, &str)] = &[
     ("e2e-p99", Unit::Micros, "From the intended send to a consumer, for 99 % of the records of the worst phase"),
     ("outage", Unit::Micros, "The longest time in which a partition acknowledged nothing after a fault"),
     ("errors", Unit::Count, "Records that failed or got no answer"),
+    ("lost", Unit::Count, "Acknowledged records that are gone at the end"),
     ("fencings", Unit::Count, "How often a broker was fenced"),
     ("leader-changes", Unit::Count, "How often a partition got another leader"),
     ("isr-shrinks", Unit::Count, "How often an ISR lost a member"),
@@ -92,8 +93,8 @@ pub fn some(keys: &[&str]) -> Vec<Kind> {
 
 /// The figures of the measured phases of a run. A run against real brokers has no `usage`.
 pub fn of(windows: &[Window], measured: &Measured, usage: Option<&Usage>) -> Figures {
-    let Measured { overall, phases, faults, ramps, .. } = measured;
-    let measured = json!({ "overall": overall, "phases": phases, "faults": faults, "ramps": ramps });
+    let Measured { overall, phases, faults, ramps, lost, .. } = measured;
+    let measured = json!({ "overall": overall, "phases": phases, "faults": faults, "ramps": ramps, "lost": lost });
     of_json(&json!({ "windows": windows, "measured": measured, "usage": usage }))
 }
 
@@ -122,6 +123,7 @@ pub fn of_json(result: &Value) -> Figures {
     }
     add("e2e-p99", most("phases", "/e2e/p99_us").filter(|most| *most > 0.0), 1.0);
     add("outage", most("faults", "/unavailable_ns"), 1e3);
+    add("lost", measured["lost"].as_f64(), 1.0);
     add("errors", Some(failed + unknown + unresolved), 1.0);
     for (key, event) in [
         ("fencings", "fenced"),

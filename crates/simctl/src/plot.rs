@@ -8,10 +8,14 @@ use crate::markup::escape;
 const COLOURS: [&str; 3] = ["#2f86d6", "#d9730d", "#9a63dd"];
 const LEFT: f64 = 64.0;
 const RIGHT: f64 = 560.0;
+const BAR: f64 = 22.0;
 const TOP: f64 = 52.0;
 const BOTTOM: f64 = 270.0;
 /// So many letters fit below the axis.
-const LETTERS: usize = 70;
+const LETTERS: usize = 64;
+
+/// A name, and a figure for each value.
+type Series<'a> = (&'a str, Vec<Option<f64>>);
 
 /// The values have equal distances.
 pub struct Axis<'a> {
@@ -23,9 +27,19 @@ pub struct Axis<'a> {
 
 impl Axis<'_> {
     /// A line for each series. Times have a logarithmic axis.
-    pub fn plot(&self, title: &str, unit: Unit, series: &[(&str, Vec<Option<f64>>)]) -> String {
-        let ticks = ticks(unit, series.iter().flat_map(|(_, values)| values).flatten().copied().collect());
-        let scale = |value: f64| if unit == Unit::Micros { value.max(1.0).ln() } else { value };
+    pub fn plot(&self, title: &str, unit: Unit, series: &[Series<'_>]) -> String {
+        self.draw(title, unit, series, false)
+    }
+
+    /// A bar for each series at each value, for values that have no order.
+    pub fn bars(&self, title: &str, unit: Unit, series: &[Series<'_>]) -> String {
+        self.draw(title, unit, series, true)
+    }
+
+    fn draw(&self, title: &str, unit: Unit, series: &[Series<'_>], has_bars: bool) -> String {
+        let is_logarithmic = unit == Unit::Micros && !has_bars;
+        let ticks = ticks(is_logarithmic, series.iter().flat_map(|(_, values)| values).flatten().copied().collect());
+        let scale = |value: f64| if is_logarithmic { value.max(1.0).ln() } else { value };
         let (low, high) = (scale(ticks[0]), scale(ticks[ticks.len() - 1]));
         let y = |value: f64| BOTTOM - (BOTTOM - TOP) * (scale(value) - low) / (high - low);
         let x = |index: usize| LEFT + (RIGHT - LEFT) * (index as f64 + 0.5) / self.values.len() as f64;
@@ -42,14 +56,11 @@ impl Axis<'_> {
             parts.push(format!(r#"<path d="M{LEFT} {:.1}H{RIGHT}" stroke="gray" opacity="0.3"/>"#, y(*tick)));
             parts.push(text(LEFT - 6.0, y(*tick) + 4.0, "end", &unit.show(*tick)));
         }
-        let every = self.values.iter().map(|value| value.chars().count() + 1).sum::<usize>().div_ceil(LETTERS).max(1);
-        parts.extend(
-            self.values
-                .iter()
-                .enumerate()
-                .step_by(every)
-                .map(|(index, value)| text(x(index), BOTTOM + 18.0, "middle", value)),
-        );
+        let every = self.values.iter().map(|value| value.chars().count() + 1).sum::<usize>().div_ceil(LETTERS);
+        let every = if has_bars { 1 } else { every.max(1) };
+        parts.extend(self.values.iter().enumerate().step_by(every).map(|(index, value)| {
+            text(x(index), BOTTOM + if has_bars && index % 2 == 1 { 32.0 } else { 18.0 }, "middle", value)
+        }));
         if let Some((index, word)) = self.mark {
             parts.push(format!(
                 r##"<path d="M{:.1} {}V{BOTTOM}" stroke="#e0484f" stroke-dasharray="4"/>"##,
@@ -58,7 +69,8 @@ impl Axis<'_> {
             ));
             parts.push(text(x(index), TOP - 10.0, "middle", &format!("{word}: {}", self.values[index])));
         }
-        for (((name, values), colour), legend) in series.iter().zip(COLOURS).zip([330.0, 410.0, 490.0]) {
+        for (((name, values), colour), number) in series.iter().zip(COLOURS).zip([0.0, 1.0, 2.0]) {
+            let legend = 330.0 + 80.0 * number;
             parts.push(format!(
                 r#"<circle cx="{legend}" cy="14" r="4" fill="{colour}"/>{}"#,
                 text(legend + 8.0, 18.0, "start", name)
@@ -67,6 +79,11 @@ impl Axis<'_> {
             for (index, value) in values.iter().enumerate().filter_map(|(index, value)| Some((index, (*value)?))) {
                 let (x, y, tip) =
                     (x(index), y(value), escape(&format!("{}: {name} {}", self.values[index], unit.show(value))));
+                if has_bars {
+                    let (x, height) = (x + BAR * (number - series.len() as f64 / 2.0), BOTTOM - y);
+                    parts.push(format!(r#"<path d="M{x:.1} {y:.1}h{BAR}v{height:.1}h-{BAR}z" fill="{colour}"><title>{tip}</title></path>"#));
+                    continue;
+                }
                 points.push_str(&format!("{x:.1},{y:.1} "));
                 parts.push(format!(
                     r#"<circle cx="{x:.1}" cy="{y:.1}" r="3" fill="{colour}"><title>{tip}</title></circle>"#
@@ -79,13 +96,13 @@ impl Axis<'_> {
 }
 
 /// At least two round numbers that enclose all values.
-fn ticks(unit: Unit, values: Vec<f64>) -> Vec<f64> {
+fn ticks(is_logarithmic: bool, values: Vec<f64>) -> Vec<f64> {
     let most = values.iter().copied().fold(1.0, f64::max);
     let least = values.into_iter().fold(most, f64::min).max(1.0);
-    let factors: &[f64] = if unit == Unit::Micros && most > 100.0 * least { &[1.0] } else { &[1.0, 2.0, 5.0] };
+    let factors: &[f64] = if is_logarithmic && most > 100.0 * least { &[1.0] } else { &[1.0, 2.0, 5.0] };
     let round: Vec<f64> = (0..24).flat_map(|power| factors.iter().map(move |it| it * 10_f64.powi(power))).collect();
     let above = |value: f64| round.partition_point(|it| *it <= value).min(round.len() - 1);
-    if unit == Unit::Micros {
+    if is_logarithmic {
         return round[above(least) - 1..=above(most)].to_vec();
     }
     let step = round[above(most / 6.0)];

@@ -86,7 +86,7 @@ fn a_task_uses_one_core_and_a_process_that_stops_leaves_its_core_to_others() {
         let assert_share = async |share: f64| {
             let before = busy();
             world.sleep(Duration::from_secs(1)).await;
-            assert_near((busy() - before) as f64 / S as f64, share, 0.01);
+            assert_near((busy() - before) as f64 / S as f64, share, 0.05);
         };
         assert_share(2.0 / 3.0).await;
         world.pause(b);

@@ -14,6 +14,7 @@ mod rows;
 mod series;
 
 use serde::Serialize;
+use std::collections::BTreeSet;
 
 use crate::history::{History, SendOutcome, Value};
 use latency::{LatencyHistogram, ended};
@@ -42,8 +43,11 @@ pub struct Measured {
     pub groups: Vec<GroupRow>,
     /// One row for each phase whose rate is a ramp.
     pub ramps: Vec<RampRow>,
-    /// The partitions that had acknowledged nothing for a while when the loads ended, although records waited.
+    /// The partitions that had acknowledged nothing for a while when the loads ended, although records were sent; and those
+    /// of internal topics that could take none.
     pub unserved: Vec<String>,
+    /// Acknowledged records that are not there at the end, even if no promise covers them.
+    pub lost: u64,
 }
 
 pub fn measure(input: &Input<'_>) -> Measured {
@@ -75,8 +79,13 @@ pub fn measure(input: &Input<'_>) -> Measured {
 
 fn unserved(input: &Input<'_>) -> Vec<String> {
     const LAST_NS: u64 = 5_000_000_000;
-    let is_last = |gap: &Gap| gap.within(input.end_ns.saturating_sub(LAST_NS), input.end_ns) == LAST_NS;
-    input.gaps.iter().filter(|(_, gaps)| gaps.iter().any(is_last)).map(|(partition, _)| partition.to_string()).collect()
+    let (last, sends) = (input.end_ns.saturating_sub(LAST_NS)..input.end_ns, || input.history.sends.iter());
+    let asked = sends().filter(|send| send.intended_ns < last.start + LAST_NS / 2 && send.done_ns >= last.start);
+    let mut partitions: BTreeSet<_> = asked.map(|send| &send.partition).collect();
+    for send in sends().filter(|send| matches!(send.outcome, SendOutcome::Ok(_)) && last.contains(&send.done_ns)) {
+        partitions.remove(&send.partition);
+    }
+    partitions.iter().map(ToString::to_string).collect()
 }
 
 fn overall(input: &Input<'_>) -> Latency {

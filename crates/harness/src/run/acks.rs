@@ -1,18 +1,30 @@
-//! Counts how many records with acks=0 or acks=1 are there at the end.
+//! Counts how many acknowledged records are there at the end.
 //!
-//! Kafka makes no promise about them, so no check judges them. But a user who sends records that way wants to know.
+//! Kafka makes no promise about records with acks=0 or acks=1, so no check judges them. But their sender wants to know.
 
 use std::collections::BTreeMap;
 
 use protocol::Offset;
 
-use crate::history::{History, ReadBack, SendOutcome, Value};
+use crate::checker::RunEnd;
+use crate::history::{History, ReadBack, Send, SendOutcome, Value};
 use crate::report::AcksRow;
 
-/// A row for each such load, in order of the file.
+/// A row for each load with acks=0 or acks=1, in order of the file.
 pub(super) fn count(history: &History, back: &ReadBack) -> Vec<AcksRow> {
-    let of_one = |acks: i16| acks == 0 || acks == 1;
-    if !history.sends.iter().any(|send| of_one(send.acks)) {
+    rows(history, back, &|send| send.acks != -1)
+}
+
+/// How many acknowledged records are gone, with any acks. Compacted topics are left out.
+pub(super) fn lost(end: &RunEnd) -> u64 {
+    rows(&end.history, &end.read_back, &|send| !end.setup.compacted.contains_key(send.partition.topic.as_str()))
+        .iter()
+        .map(AcksRow::gone)
+        .sum()
+}
+
+fn rows(history: &History, back: &ReadBack, counts: &dyn Fn(&Send) -> bool) -> Vec<AcksRow> {
+    if !history.sends.iter().any(counts) {
         return Vec::new();
     }
     let mut there = vec![false; history.sends.len()];
@@ -24,7 +36,7 @@ pub(super) fn count(history: &History, back: &ReadBack) -> Vec<AcksRow> {
         }
     }
     let mut rows: BTreeMap<u16, AcksRow> = BTreeMap::new();
-    for (send, there) in history.sends.iter().zip(there).filter(|(send, _)| of_one(send.acks)) {
+    for (send, there) in history.sends.iter().zip(there).filter(|(send, _)| counts(send)) {
         let SendOutcome::Ok(offset) = send.outcome else { continue };
         let row = rows.entry(send.load).or_insert_with(|| AcksRow {
             load: history.loads[usize::from(send.load)].name.clone(),

@@ -11,7 +11,7 @@ use world::{Tape, Time, TraceHash, World};
 
 use crate::checker::{self, CoreEnd, Finding, GroupEnd, RunEnd, Setup, Stuck};
 use crate::history::ReadBack;
-use crate::hosts::DEVICE;
+use crate::hosts::{DEVICE, host_of};
 use crate::measure::{FaultSpan, Gauge, RampRow, Window};
 use crate::report::{Bound, CoreRow, Crash, OverloadRow, ReachRow, SkippedRow, Usage};
 use crate::run::brokers::{self, Brokers};
@@ -63,6 +63,7 @@ pub(super) struct Collected {
     pub(super) requests: u64,
     pub(super) usage: Usage,
     pub(super) ramps: Vec<RampRow>,
+    pub(super) without_coordinator: Vec<String>,
 }
 
 /// Carries a scenario out in a new world.
@@ -110,6 +111,7 @@ struct Played {
     busy: (Busy, Busy),
     /// Whether there was a fault.
     struck: bool,
+    without_coordinator: Vec<String>,
 }
 
 /// How everything was healed and read back.
@@ -221,7 +223,23 @@ impl<'a> Stage<'a> {
         let busy = (busy, self.driver.busy_before.take().unwrap_or_else(|| Busy::now(&self.world, self.scenario)));
         self.recorder.end();
         self.driver.usage.happened = lock(&self.watch).goals.happened.clone().into_iter().collect();
-        Played { loads_ended_ns, busy, struck }
+        Played { loads_ended_ns, busy, struck, without_coordinator: self.without_coordinator() }
+    }
+
+    /// The partitions of groups and transactions that can take no records now.
+    fn without_coordinator(&self) -> Vec<String> {
+        let (up, watch, mut stopped) = (self.driver.up(), lock(&self.watch), Vec::new());
+        for (topic, least) in
+            [("__consumer_offsets", "min.insync.replicas"), ("__transaction_state", "transaction.state.log.min.isr")]
+        {
+            let least = usize::try_from(timers::number(self.scenario, least)).unwrap_or(1);
+            for (partition, state) in watch.partitions.iter().filter(|(partition, _)| partition.topic == topic) {
+                let is_whole = state.isr.len() >= least.min(state.replicas.len())
+                    && state.isr.iter().all(|node| up.contains(&host_of(*node)));
+                stopped.extend((state.leader.is_none() || !is_whole).then(|| partition.to_string()));
+            }
+        }
+        stopped
     }
 
     /// Heals everything, gives the cluster the time that it may take to recover, and reads every partition.
@@ -258,7 +276,7 @@ impl<'a> Stage<'a> {
     /// Gathers what was recorded, and lets the checkers judge it.
     fn collect(mut self, played: Played, ended: Ended) -> Collected {
         let (world, scenario, driver) = (&self.world, self.scenario, &mut self.driver);
-        let Played { loads_ended_ns, busy, struck } = played;
+        let Played { loads_ended_ns, busy, struck, without_coordinator } = played;
         let Ended { core, core_row, healed_ns, bound, read_back, mut stuck, groups, groups_ended_ns } = ended;
         let disks = if scenario.needs_cluster() { driver.cluster().disks() } else { Vec::new() };
         let requests = driver.cluster().responses();
@@ -335,6 +353,7 @@ impl<'a> Stage<'a> {
             recorded: world.recorded().iter().map(|event| Recorded::of(event, world)).collect(),
             usage: std::mem::take(&mut driver.usage),
             ramps: std::mem::take(&mut driver.pacer.ramps),
+            without_coordinator,
             produce_requests: self.producers.requests(),
             requests,
         }

@@ -22,6 +22,8 @@ pub(super) fn judge(scenario: &Scenario, options: &Options, collected: Collected
         Input { history: &history, gaps: &gaps, windows: &windows, faults: &faults, gauges: &collected.gauges, end_ns };
     let mut measured = measure(&input);
     measured.ramps = collected.ramps;
+    measured.lost = acks::lost(&collected.end);
+    measured.unserved.extend(collected.without_coordinator);
     measured.groups = groups(&input, &collected.evidence.milestones);
     let allowed: Vec<String> = scenario.expect.allow.iter().map(|allow| allow.what.clone()).collect();
     let checks = check_rows(collected.findings, &collected.evidence.milestones, &scenario.expect.safety, &allowed);

@@ -347,7 +347,7 @@ mod tests {
         assert_eq!(read("produce.p98 <= 1s").unwrap_err().at, 0..11);
         assert_eq!(read("throughput >= fast").unwrap_err().at, 14..18);
         assert_eq!(read("throughput").unwrap_err().code, code::BAD_SLO);
-        assert_eq!(read("capacity >= 1k/s").unwrap_err().code, code::LATER);
+        assert_eq!(read("capacity >= 1k/s").unwrap().metric, Metric::Capacity);
         assert_eq!(read("recover in x <= 1s").unwrap_err().at, 0..7);
     }
 

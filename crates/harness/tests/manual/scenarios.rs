@@ -8,8 +8,8 @@ use harness::report::{Build, Verdict};
 use harness::run::cluster::world_config;
 use harness::run::{Options, run};
 use harness::scenario::{
-    ChaosWord, Files, Problems, ReachKind, Reading, Setting, Source, code, fault_is_here, fault_words, read, read_with,
-    units,
+    ChaosWord, Files, Problems, ReachKind, Reading, Setting, Source, Spanned, code, fault_is_here, fault_words, read,
+    read_with, units,
 };
 use toml::{Table, Value};
 
@@ -104,7 +104,7 @@ fn whole(example: &Table) -> String {
     scenario.to_string()
 }
 
-/// The files that examples name. All have the same rates and no properties.
+/// The files that examples name. All have the same rates and properties.
 struct Named;
 
 impl Files for Named {
@@ -113,7 +113,7 @@ impl Files for Named {
     }
 
     fn settings(&self, _: &Source, _: &mut Problems) -> Vec<Setting> {
-        Vec::new()
+        vec![["node.id", "1"].map(|text| Spanned::new(text.to_owned(), 0..0)).into()]
     }
 }
 
@@ -127,7 +127,13 @@ fn named(example: &Table, heading: &str) -> Option<Vec<String>> {
     let refused = read("example.toml", whole(example).as_bytes(), &[]).err()?;
     let mut notes = refused.problems.list.iter().flat_map(|problem| &problem.notes);
     let list = notes.find_map(|note| note.strip_prefix(heading)?.strip_prefix(": "))?;
-    Some(list.split(", ").map(str::to_owned).collect())
+    // A comma in brackets belongs to its word.
+    let mut depth = 0;
+    let ends_word = |letter: char| {
+        depth += i32::from(letter == '(') - i32::from(letter == ')');
+        letter == ',' && depth == 0
+    };
+    Some(list.split(ends_word).map(|word| word.trim().to_owned()).collect())
 }
 
 /// A part of a scenario: a place of [`KEYS`], and there `key = value`, if any.

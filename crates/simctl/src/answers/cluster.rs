@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use harness::scenario::{PhaseRate, RateSource, Reading, Scenario, Work, quoted};
+use harness::scenario::{PhaseRate, RateSource, RateStep, Reading, Scenario, quoted};
 
 use super::batch::Stop;
 use crate::cli::ClusterArguments;
@@ -29,6 +29,17 @@ pub fn profile_set(profile: &str) -> String {
     )
 }
 
+/// A change as a `--set` of a scenario. A name that is no path of a scenario is that of a property of all nodes.
+pub fn as_set(change: &str) -> String {
+    const TABLES: [&str; 8] = ["cluster", "hardware", "topics", "load", "timeline", "expect", "chaos", "swarm"];
+    match change.split_once('=').map(|(name, value)| (name.trim(), value.trim())) {
+        Some((name, value)) if name.split_once('.').is_some_and(|(first, _)| !TABLES.contains(&first)) => {
+            format!("cluster.config.{}={}", quoted(name), quoted(value))
+        }
+        _ => change.to_owned(),
+    }
+}
+
 /// A path of the command line, which must not mean a file beside the scenario.
 fn absolute(path: &Path) -> String {
     std::path::absolute(path).as_deref().unwrap_or(path).display().to_string()
@@ -42,15 +53,7 @@ impl ClusterArguments {
         );
         sets.extend(self.brokers.map(|brokers| format!("cluster.brokers={brokers}")));
         sets.extend(self.profile.as_deref().map(profile_set));
-        for (name, value) in changes.iter().filter_map(|change| change.split_once('=')) {
-            let is_path =
-                ["cluster.", "hardware.", "topics.", "load."].iter().any(|table| name.trim().starts_with(table));
-            sets.push(if is_path {
-                format!("{name}={value}")
-            } else {
-                format!("cluster.config.{}={}", quoted(name.trim()), quoted(value.trim()))
-            });
-        }
+        sets.extend(changes.iter().map(|change| as_set(change)));
         let reading = match &self.file {
             Some(file) => load::load(file, &sets)?,
             None => {
@@ -86,18 +89,23 @@ pub fn describe(scenario: &Scenario) -> String {
 }
 
 /// The cluster, topics and loads of a scenario with another timeline: a warm-up, and a phase `hurt` of `length_ms` with
-/// these faults. Loads that followed the phases have the last fixed rate, or the first one of a ramp.
+/// these faults. Loads that followed the phases have the last fixed rate, or the first one of a ramp; those with
+/// steps have their highest one.
 pub fn staged(scenario: &Scenario, length_ms: u64, faults: &[String], more: &[String]) -> Result<Scenario, Stop> {
     let mut plain = Scenario { chaos: None, core_first: false, ..scenario.clone() };
     let rate = scenario.phases.iter().rev().find_map(|phase| match phase.pacing.rate.as_ref()?.value {
         PhaseRate::Fixed(rate @ 1..) => Some(rate),
         _ => phase.pacing.ramp().map(|ramp| ramp.from),
     });
-    for load in plain.loads.iter_mut().filter(|load| load.habits.shape.rate == RateSource::Phases) {
-        load.habits.shape.rate = RateSource::Fixed;
-        if let (Work::Produce(produce), Some(rate)) = (&mut load.work, rate) {
-            produce.pace.rate = rate;
-        }
+    for load in &mut plain.loads {
+        let step = match &load.habits.shape.rate {
+            RateSource::Phases => rate.map(|rate| RateStep { rate, ..RateStep::default() }),
+            RateSource::Steps(steps) => {
+                steps.iter().max_by_key(|step| step.rate).map(|step| RateStep { from: 0, ..*step })
+            }
+            _ => continue,
+        };
+        load.habits.shape.rate = RateSource::Steps(step.into_iter().collect());
     }
     plain.expect.allow.push(harness::scenario::Allow {
         what: "quorum-loss".to_owned(),

@@ -53,6 +53,7 @@ pub fn compare(arguments: &CompareArguments, terminal: &mut Terminal) -> Result<
     let is_worse = calls.contains(&Call::Worse) || !failing.is_empty();
     let (verdict, tone, sentence) = match differing {
         _ if is_worse => ("WORSE", "bad", None),
+        _ if missing > 0 => ("INCOMPLETE", "warn", None),
         _ if calls.contains(&Call::Better) => ("BETTER", "good", None),
         None => ("EQUAL", "good", Some("Every pair has one trace: the difference is exactly 0.")),
         Some(_) => {

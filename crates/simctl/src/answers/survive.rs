@@ -4,7 +4,7 @@ use harness::run::timers;
 use harness::scenario::{Scenario, Work, quoted};
 
 use super::batch::{self, Ran, Stop};
-use super::cluster::{describe, staged};
+use super::cluster::{as_set, describe, staged};
 use crate::cli::SurviveArguments;
 use crate::figures::Unit;
 use crate::folder::marked;
@@ -73,8 +73,27 @@ fn plan(scenario: &Scenario, failure: &Failure, fault: &str) -> Result<Scenario,
         &plain,
         timers::bound(scenario, true).total_ns / 1_000_000 * silent + TRIED_MS,
         &faults,
-        &probes.collect::<Vec<_>>(),
+        &probes.chain(coordinated(scenario)).collect::<Vec<_>>(),
     )
+}
+
+/// The values that make a cluster create the topic of groups, and that of transactions if it has a use for them. Each
+/// has a partition for every broker, as Kafka's fifty would.
+fn coordinated(scenario: &Scenario) -> Vec<String> {
+    let (cluster, topic) = (&scenario.cluster, quoted(&scenario.topics[0].name.value));
+    let mut sets = vec![format!(r#"load.member={{ consume = {topic}, group = "probe" }}"#)];
+    if scenario.transacting().next().is_some() || cluster.config.keys().any(|name| name.starts_with("transaction.")) {
+        sets.push(format!(
+            r#"load.transactor={{ produce = {topic}, rate = "steps(0s: 1/s, 1s: 0/s)", transaction = 1 }}"#
+        ));
+    }
+    let counts = ["offsets.topic.num.partitions", "transaction.state.log.num.partitions"].into_iter();
+    sets.extend(
+        counts
+            .filter(|name| !cluster.config.contains_key(*name))
+            .map(|name| as_set(&format!("{name}={}", cluster.brokers))),
+    );
+    sets
 }
 
 fn outage(run: &Ran) -> Option<f64> {
@@ -91,7 +110,10 @@ pub fn survive(arguments: &SurviveArguments, terminal: &mut Terminal) -> Result<
     }
     let (failures, each) = (failures(&scenario), seeds.iter().count());
     batch::limit(failures.len() * each)?;
-    let out = batch::folder_of(&batch.out, &marked(&format!("survive-{}-{fault}", scenario.name), sets, None))?;
+    let out = batch::folder_of(
+        &batch.out,
+        &marked(&format!("survive-{}-{fault}", scenario.name), &[scenario.resolved()], None),
+    )?;
     let mut children = Vec::new();
     for failure in &failures {
         let (plan, file) = (plan(&scenario, failure, fault)?, out.join(format!("{}.toml", failure.file)));
@@ -117,6 +139,7 @@ pub fn survive(arguments: &SurviveArguments, terminal: &mut Terminal) -> Result<
         sheet.answer.push("The cluster has no racks; `racks` of [cluster] names them.".to_owned());
     }
     let (verdict, tone) = match borne[..] {
+        [true, _, false] => ("BEARS ANY ONE HOST, BUT NOT EVERY RACK", "warn"),
         [true, true, ..] => ("BEARS ANY TWO HOSTS", "good"),
         [true, ..] => ("BEARS ANY ONE HOST", "good"),
         _ => ("ONE HOST CAN STOP IT", "bad"),
@@ -134,7 +157,10 @@ fn add_kind(sheet: &mut Sheet, scenario: &Scenario, cases: &[(&Failure, &Ran)]) 
         ("fails", "The hosts, or the rack"),
         ("writes", "Whether all partitions take records after the failover; a click shows the command"),
         ("quorum", "Without a majority of the controllers no leader can be replaced"),
-        ("stopped partitions", "Of each topic: those that take no records until the hosts are back"),
+        (
+            "stopped partitions",
+            "Of each topic: those that take no records until the hosts are back. Also whether some groups or transactions have no coordinator",
+        ),
         ("outage", "The longest wait of a partition if all go on; in us in the CSV file"),
         ("seed", "The worst seed"),
         ("command", "Repeats the run"),
@@ -153,7 +179,10 @@ fn add_kind(sheet: &mut Sheet, scenario: &Scenario, cases: &[(&Failure, &Ran)]) 
                 .filter(|count| *count > 0)
                 .map(|count| format!("{} {count} of {}", topic.name.value, topic.partitions))
         });
-        let (stopped, command) = (stopped.collect::<Vec<_>>().join(", "), run.keep()?);
+        let internal = [("__consumer_offsets/", "groups"), ("__transaction_state/", "transactions")].into_iter();
+        let internal = internal.filter(|(topic, _)| run.line.unserved.iter().any(|it| it.starts_with(topic)));
+        let (stopped, command) =
+            (stopped.chain(internal.map(|(_, word)| word.to_owned())).collect::<Vec<_>>().join(", "), run.keep()?);
         let has_quorum = 2 * voters.iter().filter(|voter| !failure.hosts.contains(voter)).count() > voters.len();
         let goes_on = run.line.unserved.is_empty() && !run.is_unsafe;
         borne += usize::from(goes_on && has_quorum);

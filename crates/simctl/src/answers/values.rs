@@ -1,6 +1,7 @@
 //! `simctl sweep --set KEY=A,B,C`: figures over the values of one key.
 
 use super::batch::{self, Ran, Stop};
+use super::cluster::as_set;
 use crate::child::{ChildRun, Report};
 use crate::cli::{BatchArguments, MessageFormat, SweepArguments};
 use crate::figures::{self, Figures, Unit};
@@ -11,6 +12,8 @@ use crate::sheet::{Cell, Sheet, Table};
 use crate::terminal::Terminal;
 
 const FIGURES: &[&str] = &["offered", "throughput", "capacity", "p50", "p99", "p99.9", "outage", "errors"];
+/// With a lower p99, records that a short phase lacks are only on their way.
+const WAITING_US: f64 = 500_000.0;
 const VALUES_MAX: usize = 200;
 
 /// Splits a value at the commas outside of brackets and quotation marks.
@@ -39,7 +42,8 @@ fn lists(sets: &[String]) -> impl Iterator<Item = (usize, &str, Vec<&str>)> {
 
 /// Whether a sweep is over values. A value that is valid with its commas, like `compact,delete`, is one value.
 pub fn has_values(arguments: &SweepArguments) -> bool {
-    lists(&arguments.sets).next().is_some() && load(&arguments.files[0], &arguments.sets).is_err()
+    lists(&arguments.sets).next().is_some()
+        && (arguments.seeds.is_none() || load(&arguments.files[0], &arguments.sets).is_err())
 }
 
 /// The last value before the first one at which the cluster does not keep up, or p99 is twice its lowest so far.
@@ -50,7 +54,7 @@ fn knee(points: &[Figures]) -> Result<Option<usize>, ()> {
         let [offered, acked, p99] =
             ["offered", "throughput", "p99"].map(|key| point.get(key).copied().unwrap_or(f64::NAN));
         lowest = lowest.min(p99);
-        acked < 0.97 * offered || p99 > 2.0 * lowest
+        p99.is_nan() || acked < 0.97 * offered && (p99 > WAITING_US || acked < 0.5 * offered) || p99 > 2.0 * lowest
     });
     bend.map(|index| index.checked_sub(1).ok_or(())).transpose()
 }
@@ -92,6 +96,7 @@ pub fn values(arguments: &SweepArguments, terminal: &mut Terminal) -> Result<u8,
     for value in values {
         let mut sets = sets.clone();
         sets[*index] = format!("{key}={value}");
+        sets = sets.iter().map(|set| as_set(set)).collect();
         let reading = load(file, &sets)?;
         let scenario = if children.is_empty() { batch::warned(reading, terminal) } else { reading.scenario };
         notes.push(batch::conditions(&scenario));

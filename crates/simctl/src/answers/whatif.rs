@@ -7,7 +7,7 @@ use super::batch::{self, Ran, Stop};
 use super::cluster::{describe, staged};
 use super::pairs::{self, Call, Difference, Pair};
 use crate::cli::WhatifArguments;
-use crate::figures::{self, Unit};
+use crate::figures;
 use crate::folder::marked;
 use crate::plot::Axis;
 use crate::sheet::{Cell, Sheet};
@@ -21,6 +21,7 @@ const FIGURES: &[&str] = &[
     "e2e-p99",
     "outage",
     "errors",
+    "lost",
     "fencings",
     "leader-changes",
     "isr-shrinks",
@@ -32,6 +33,7 @@ const COSTS: &[&str] = &["syncs", "requests", "network-bytes", "cpu"];
 const NOTICED: f64 = 0.05;
 /// Cases share the seeds as far as each keeps this many.
 const SEEDS_ENOUGH: usize = 20;
+const UNCLEAN: &str = "unclean.leader.election.enable";
 
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Case {
@@ -41,15 +43,19 @@ enum Case {
     SlowDisk,
     Roll,
     Rack,
+    Alone,
+    Dark,
 }
 
-const CASES: [(&str, Case); 6] = [
+const CASES: [(&str, Case); 8] = [
     ("no fault", Case::Calm),
     ("leader killed", Case::Kill),
     ("long pause", Case::Pause),
     ("slow disk", Case::SlowDisk),
     ("rolling restart", Case::Roll),
     ("rack cut off", Case::Rack),
+    ("lone leader", Case::Alone),
+    ("power cut", Case::Dark),
 ];
 
 /// What both sides have in common, so that a seed has the same fault in both.
@@ -57,6 +63,8 @@ struct Weather {
     leader: String,
     /// The longer of the two sessions of brokers.
     session_ms: u64,
+    /// The longer of the two times for which a follower may lag.
+    lag_ms: u64,
     hosts: u64,
 }
 
@@ -66,7 +74,18 @@ impl Weather {
         let spread = |by: u64, below: u64| ((u128::from(seed.wrapping_mul(by)) * u128::from(below)) >> 64) as u64;
         let (at, drawn) = (1_000 + spread(0x6a09_e667_f3bc_c909, 2_000), |below| spread(0x9e37_79b9_7f4a_7c15, below));
         let (leader, long) = (&self.leader, self.session_ms * 5 / 3);
+        let line = |at: u64, fault: &str| format!(r#"{{ at = "hurt + {at}ms", {fault} }}"#);
+        let mut faults = Vec::new();
         let (fault, length) = match case {
+            Case::Dark => (format!(r#"power_off = {:?}, restart_after = "2s""#, side.cluster.hosts()), long + 5_000),
+            Case::Alone => {
+                let alone = self.lag_ms * 3 / 2 + 3_000;
+                faults.push(line(at + alone, &format!(r#"power_off = "{leader}", restart_after = "{long}ms""#)));
+                (
+                    format!(r#"lost_message = "Fetch requests except({leader}) -> {leader}", for = "{}ms""#, alone + 1),
+                    alone + long,
+                )
+            }
             Case::Calm => return staged(side, 10_000, &[], &[]),
             Case::Kill => (format!(r#"kill = "{leader}", restart_after = "{long}ms""#), long),
             Case::Pause => {
@@ -101,7 +120,9 @@ impl Weather {
                 )
             }
         };
-        staged(side, at + length + 5_000, &[format!(r#"{{ at = "hurt + {at}ms", {fault} }}"#)], &[])
+        faults.insert(0, line(at, &fault));
+        let keep = if matches!(case, Case::Alone | Case::Dark) { "nothing" } else { "committed" };
+        staged(side, at + length + 5_000, &faults, &[format!("expect.keep={keep}")])
     }
 }
 
@@ -122,10 +143,11 @@ pub fn whatif(arguments: &WhatifArguments, terminal: &mut Terminal) -> Result<u8
     let weather = Weather {
         leader: format!("leader({}/0)", topic.value),
         session_ms: most(|side| timers::number(side, "broker.session.timeout.ms").unsigned_abs()).clamp(1_000, 600_000),
+        lag_ms: most(|side| timers::number(side, "replica.lag.time.max.ms").unsigned_abs()).min(600_000),
         hosts: most(|side| side.cluster.hosts().len() as u64),
     };
     batch::limit(2 * seeds.iter().count())?;
-    let out = batch::folder_of(&batch.out, &marked("whatif", sets, None))?;
+    let out = batch::folder_of(&batch.out, &marked("whatif", &sides.each_ref().map(Scenario::resolved), None))?;
     let turns = (seeds.iter().count() / SEEDS_ENOUGH).clamp(1, CASES.len());
     let seeds_of = |case: usize| seeds.iter().skip(case % turns).step_by(turns);
     let mut children = Vec::new();
@@ -148,16 +170,28 @@ pub fn whatif(arguments: &WhatifArguments, terminal: &mut Terminal) -> Result<u8
         all.extend(add_case(&mut sheet, name, case, own)?.into_iter().map(|difference| (name, difference)));
     }
     conclude(&mut sheet, &all);
+    if runs.chunks(2).all(|pair| pair[0].line.figures == pair[1].line.figures) {
+        sheet.answer.push("Every figure is exactly the same: these short runs never use what was changed.".to_owned());
+    }
     let broken = batch::broken(&runs)?;
+    if broken.is_some() && sides.iter().any(elects_uncleanly) {
+        sheet.answer.insert(0, format!("With {UNCLEAN} a replica that lacks acknowledged records may become leader."));
+    }
     sheet.fail(broken.clone());
     sheet.publish(&out, terminal)?;
     Ok(broken.is_some().into())
 }
 
-/// Adds the table of a case: its main figure, and those that differ.
+fn elects_uncleanly(side: &Scenario) -> bool {
+    let configs = side.topics.iter().map(|topic| &topic.config).chain([&side.cluster.config]);
+    configs.filter_map(|config| config.get(UNCLEAN)).any(|value| value.eq_ignore_ascii_case("true"))
+}
+
+/// Adds the table of a case: its main figures, and those that differ.
 fn add_case(sheet: &mut Sheet, name: &str, case: Case, runs: &[[Ran; 2]]) -> Result<Vec<Difference>, Stop> {
     let pairs: Vec<Pair<'_>> = runs.iter().map(|[a, b]| [&a.line.figures, &b.line.figures]).collect();
-    let (main, costs) = if case == Case::Calm { ("p99", COSTS) } else { ("outage", &[][..]) };
+    let (main, costs) =
+        if case == Case::Calm { (["p50", "p99"], COSTS) } else { (["outage", "leader-changes"], &[][..]) };
     let kinds = figures::some(&[FIGURES, costs].concat()).into_iter();
     let mut differences: Vec<Difference> =
         kinds.filter_map(|kind| Difference::of(kind, &pairs, NOTICED, NOTICED)).collect();
@@ -168,9 +202,15 @@ fn add_case(sheet: &mut Sheet, name: &str, case: Case, runs: &[[Ran; 2]]) -> Res
     {
         difference.call = if difference.worse > 0 { Call::Worse } else { Call::Better };
     }
-    let mut table = pairs::table(&name.replace(' ', "-"), &format!("{name}, {} seeds", runs.len()), SIDES);
+    // A record that is refused is answered quickly, which is no gain.
+    if differences.iter().any(|it| it.kind.key == "errors" && it.call == Call::Worse) {
+        differences.retain(|it| it.call != Call::Better);
+    }
+    let seeds =
+        if let [[only, _]] = runs { format!("seed {}", only.child.seed) } else { format!("{} seeds", runs.len()) };
+    let mut table = pairs::table(&name.replace(' ', "-"), &format!("{name}, {seeds}"), SIDES);
     let mut most = 0;
-    for difference in differences.iter().filter(|it| it.call != Call::Same || it.kind.key == main) {
+    for difference in differences.iter().filter(|it| it.call != Call::Same || main.contains(&it.kind.key.as_str())) {
         let mut worst = Cell::default();
         if let Some([before, after]) = difference.worst.map(|index| &runs[index]) {
             let (_, command) = (before.keep()?, after.keep()?);
@@ -206,8 +246,10 @@ fn conclude(sheet: &mut Sheet, all: &[(&str, Difference)]) {
     if all.iter().any(|(_, it)| it.call == Call::Mixed) {
         sheet.answer.push("Figures with `no call` differ in some seeds only; more seeds may decide them.".to_owned());
     }
-    let outages: Vec<_> = all.iter().filter(|(_, it)| it.kind.key == "outage").collect();
-    let axis = Axis { name: "", values: outages.iter().map(|(name, _)| (*name).to_owned()).collect(), mark: None };
-    let series = [0, 1].map(|side| (SIDES[side], outages.iter().map(|(_, it)| Some(it.means[side])).collect()));
-    sheet.plots.push(("outage", axis.plot("Outage", Unit::Micros, &series)));
+    for (key, title) in [("outage", "Mean outage"), ("leader-changes", "Mean changes of leaders")] {
+        let cases: Vec<_> = all.iter().filter(|(name, it)| it.kind.key == key && *name != CASES[0].0).collect();
+        let axis = Axis { name: "", values: cases.iter().map(|(name, _)| (*name).to_owned()).collect(), mark: None };
+        let series = [0, 1].map(|side| (SIDES[side], cases.iter().map(|(_, it)| Some(it.means[side])).collect()));
+        sheet.plots.extend(cases.first().map(|(_, first)| (key, axis.bars(title, first.kind.unit, &series))));
+    }
 }

@@ -84,7 +84,8 @@ pub struct CompareArguments {
   simctl whatif mine.toml --set topics.orders.replicas=2      a value of a scenario
 
 The cases: no fault, a killed leader, a long pause, a slow disk, a rolling restart, a rack that
-is cut off. From 40 seeds on, the cases share the seeds. The exit code is 1 if a promise broke.")]
+is cut off, a leader that loses its followers and then its power, a power cut of all nodes.
+From 40 seeds on, the cases share the seeds. The exit code is 1 if a promise broke.")]
 pub struct WhatifArguments {
     #[command(flatten)]
     pub cluster: ClusterArguments,

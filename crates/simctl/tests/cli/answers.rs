@@ -82,10 +82,19 @@ fn whatif_shows_both_sides_of_a_shorter_session() {
 }
 
 #[test]
+fn whatif_shows_what_a_setting_loses() {
+    let said = desk().run("whatif small.toml --set topics.orders.config.\"min.insync.replicas\"=1 --seeds 1", 0, "");
+    assert!(
+        words(&said).split(". ").any(|it| it.contains("Worse, lone leader:") && it.contains("lost 0 -> ")),
+        "{said}"
+    );
+}
+
+#[test]
 fn survive_tells_hosts_from_racks_and_its_report_repeats() {
     let desk = desk();
-    let said = desk.run("survive small.toml", 0, "BEARS ANY ONE HOST");
-    assert!(words(&said).contains("=<b> STOP LOST orders 3 of 3 1 west go on holds"), "{said}");
+    let said = desk.run("survive small.toml", 0, "BEARS ANY ONE HOST, BUT NOT EVERY RACK");
+    assert!(words(&said).contains("=<b> STOP LOST orders 3 of 3, groups 1 west go on holds"), "{said}");
     let file = |name: &str| desk.read(&format!("{}/{name}", folder(&said)));
     let page = file("report.html");
     assert!(!page.contains("<b>") && file("a-rack.csv").contains("\n'=<b>,STOP"));
@@ -93,6 +102,13 @@ fn survive_tells_hosts_from_racks_and_its_report_repeats() {
     assert_eq!(page, file("report.html"));
     let said = desk.run("survive small.toml --set topics.orders.replicas=2", 0, "no broker of topic `orders` may fail");
     assert!(said.contains("ONE HOST CAN STOP IT") && said.contains("orders 2 of 3"), "{said}");
+    desk.run(r#"survive small.toml --set topics.orders.config."max.message.bytes"=50"#, 0, "ONE HOST CAN STOP IT");
+    let said = desk.run(
+        "survive small.toml --set offsets.topic.replication.factor=1 --set transaction.state.log.replication.factor=1",
+        0,
+        "",
+    );
+    assert!(words(&said).contains("b1 STOP holds groups, transactions"), "{said}");
 }
 
 #[test]

@@ -311,7 +311,9 @@ fn every_scenario_in_the_repository_is_good() {
         let file = line.split_whitespace().next().unwrap();
         let check = simctl(&["check", file]);
         assert_eq!(check.status.code(), Some(0), "{}", text(&check.stderr));
-        assert!(check.stderr.is_empty(), "{file} has warnings:\n{}", text(&check.stderr));
+        // A directed scenario may have a topic of which no broker may fail.
+        let said = text(&check.stderr);
+        assert_eq!(said.matches("warning[").count(), said.matches("warning[S109]").count(), "{file}:\n{said}");
     }
 }
 

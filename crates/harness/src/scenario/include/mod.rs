@@ -115,15 +115,29 @@ impl Includer<'_> {
 
     fn properties(&mut self, cluster: &mut Vec<Entry>) -> Result<(), Refused> {
         let Some((name, span)) = text(cluster, "properties") else { return Ok(()) };
-        let config =
-            self.read(name, &span, |files, source, problems| config(files.settings(source, problems), problems))?;
-        put_below(cluster, vec![entry("config", TomlValue::Table(config.unwrap_or_default()))], &span);
+        let entries = self.read(name, &span, |files, source, problems| {
+            let settings = files.settings(source, problems);
+            let controllers = entry("controllers", TomlValue::Integer(controllers(&settings)));
+            vec![controllers, entry("config", TomlValue::Table(config(settings, problems)))]
+        })?;
+        put_below(cluster, entries.unwrap_or_default(), &span);
         Ok(())
     }
 }
 
+/// How many controllers have hosts of their own, by the properties of a broker.
+fn controllers(settings: &[Setting]) -> i64 {
+    let value =
+        |wanted: &str| settings.iter().find(|(name, _)| name.value == wanted).map(|(_, value)| value.value.as_str());
+    let voters = value("controller.quorum.voters").or(value("controller.quorum.bootstrap.servers"));
+    if value("process.roles") == Some("broker") { voters.map_or(3, |list| list.split(',').count() as i64) } else { 0 }
+}
+
 /// What all nodes take of one node's properties. Values without effect, such as passwords, reach no report.
 fn config(settings: Vec<Setting>, problems: &mut Problems) -> Vec<Entry> {
+    if settings.is_empty() {
+        problems.warning(code::IN_VAIN, 0..0, "this file has no properties");
+    }
     let (mut entries, mut idle) = (Vec::new(), Vec::new());
     for (name, value) in settings.into_iter().filter(|(name, _)| name.value != "broker.rack") {
         match property::check(PropertyOf::Node, &name.value, &value.value) {

@@ -8,8 +8,8 @@ const ROWS_MAX: usize = 1_000_000;
 const RECORDS_MAX: f64 = 1e8;
 /// With this many errors the rest of a file is not read.
 const ERRORS_MAX: usize = 10;
-/// A first second from this on is a Unix time, and all times count from it.
-const UNIX: f64 = 1e9;
+/// No Unix time in seconds is as large, and every one in milliseconds is.
+const SECOND_MAX: f64 = 1e10;
 
 /// What is wrong with a row, and what to do.
 type Mistake = (String, &'static str);
@@ -22,7 +22,7 @@ struct Table {
     steps: Vec<RateStep>,
 }
 
-/// A row holds until the next one, and the last one as long as the one before it.
+/// Times count from the first row. A row holds until the next one, and the last one as long as the one before it.
 pub(super) fn read(text: &str, problems: &mut Problems) -> Vec<RateStep> {
     let first =
         text.split(['\n', '\r']).find(|line| !line.trim().is_empty() && !line.starts_with('#')).unwrap_or_default();
@@ -72,14 +72,16 @@ impl Table {
         let (Some(second), Some(records)) = (second?, records?) else {
             return Err(("this row lacks its second or its records".to_owned(), "rows are second,records,bytes"));
         };
-        let since = second - *self.origin.get_or_insert(if second >= UNIX { second } else { 0.0 });
-        let from = (since.min(UNIX) * 1e3).round() as u64 * 1_000_000;
+        let since = second - *self.origin.get_or_insert(second);
+        let from = (since.min(SECOND_MAX / 10.0) * 1e3).round() as u64 * 1_000_000;
         let record = bytes?.filter(|_| records > 0.0).map(|bytes| (bytes / records).round() as u64);
         if let Some(size @ (..16 | 0x10_0001..)) = record {
             return Err((
                 format!("a record would have {size} bytes, not 16B to 1MiB"),
                 "`bytes` are those of all records in a second",
             ));
+        } else if second > SECOND_MAX {
+            return Err((format!("{second} is no time in seconds"), "divide milliseconds by 1000"));
         } else if self.steps.last().is_some_and(|last| last.from >= from) {
             return Err((format!("second {second} is not later than that of the row before"), "sort the rows"));
         } else if records > RECORDS_MAX || self.steps.len() == ROWS_MAX {
@@ -122,7 +124,7 @@ fn head(cells: &[&str]) -> Result<[usize; 3], Mistake> {
         }
         _ => Err((
             "this head does not name the columns".to_owned(),
-            "`second,records,bytes` or `second,records`, in any order",
+            "`second,records,bytes` or `second,records`; a title needs a `#` before it",
         )),
     }
 }
@@ -161,6 +163,7 @@ mod tests {
             ("1,1,000,50000", "4 cells"),
             ("1,100,300", "3 bytes"),
             ("1", "lacks"),
+            ("1800000000000,5", "in seconds"),
         ] {
             let text = format!("second,records,bytes\r\n0,1,20\r\n{row}\r\n");
             assert!(outcome(&text).is_err_and(|(place, title)| place == row && title.contains(words)), "{row}");
