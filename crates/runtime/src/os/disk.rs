@@ -218,8 +218,8 @@ impl Job {
     fn run(self) -> DiskResult {
         match self {
             Self::File(file, job) => match job {
-                FileJob::Append(data) => file.file.metadata().and_then(|is| write(&file.file, is.len(), data)),
-                FileJob::WriteAt(at, data) => write(&file.file, at, data),
+                FileJob::Append(data) => write(&file.file, None, data),
+                FileJob::WriteAt(at, data) => write(&file.file, Some(at), data),
                 FileJob::ReadAt(at, len) => read(&file.file, at, len).map(DiskOutput::Read),
                 FileJob::Sync => file.file.sync_data().map(|()| DiskOutput::Done),
                 FileJob::SetLen(len) => file.cut(len).map(|()| DiskOutput::Done),
@@ -243,10 +243,10 @@ impl OsFile {
     }
 }
 
-/// Writes all of `data`. If that fails, the file keeps its length.
-fn write(file: &File, at: u64, data: Chunks) -> DiskResult {
-    let len = data.len() as u64;
+/// Writes all of `data` at a position, or else at the end. If that fails, the file keeps its length.
+fn write(file: &File, at: Option<u64>, data: Chunks) -> DiskResult {
     let before = file.metadata()?.len();
+    let (at, len) = (at.unwrap_or(before), data.len() as u64);
     match write_pieces(file, at, data) {
         Ok(()) => Ok(DiskOutput::Written { at, len }),
         Err(error) => {

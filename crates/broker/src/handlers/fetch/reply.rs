@@ -31,7 +31,8 @@ impl Fetching {
         });
         let given = share_out(self.max_bytes, sizes);
         let version = self.context.api_version;
-        let mut response = FetchResponse::default();
+        // Most responses have one topic, and a list that grows by itself takes room for four.
+        let mut response = FetchResponse { responses: Vec::with_capacity(1), ..FetchResponse::default() };
         if let Some(hold) = &mut self.session {
             hold.answered = true;
             response.session_id = hold.held.id;
