@@ -21,14 +21,20 @@ pub enum Work {
     Read,
     /// The timer of a partition has ended.
     Tick,
-    /// A client makes a record and notes its outcome.
+    /// A client makes a record.
     Produce,
-    /// A client builds a batch, sends it and takes its answer.
+    /// A client builds a batch, sends it and notes the outcomes of its records.
     Batch,
+    /// A client packs a batch.
+    Compress,
     /// A client takes the records of a partition.
     Consume,
-    /// A thread is woken, and goes to sleep again later.
+    /// A thread gets a core, and leaves it again later.
+    Switch,
+    /// That core was idle, and is woken.
     Wake,
+    /// The whole process has slept for so long that its caches are cold.
+    Cold,
     /// A task is polled.
     Poll,
     /// A write to a socket.
@@ -54,8 +60,11 @@ impl Work {
         ("tick", Self::Tick),
         ("produce", Self::Produce),
         ("batch", Self::Batch),
+        ("compress", Self::Compress),
         ("consume", Self::Consume),
+        ("switch", Self::Switch),
         ("wake", Self::Wake),
+        ("cold", Self::Cold),
         ("poll", Self::Poll),
         ("send", Self::Send),
         ("receive", Self::Receive),

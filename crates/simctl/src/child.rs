@@ -230,13 +230,13 @@ pub fn stir() {
     let mut freed = Vec::new();
     for index in 0..4_096_u64 {
         draw = draw.wrapping_mul(0x5851_f42d_4c95_7f2d).wrapping_add(index);
-        // The sizes are those that a broker allocates.
-        let size = 16_u64 << ((draw >> 33) % 9);
+        // An allocator keeps each class of sizes apart, so all classes up to 16 KiB get holes.
+        let size = (16 + (draw >> 28) % 16) << ((draw >> 33) % 10);
         let block = vec![1_u8; usize::try_from(size).unwrap_or(16)].into_boxed_slice();
-        if draw >> 63 == 0 { kept.push(block) } else { freed.push(block) }
+        if draw >> 63 == 0 { kept.push(block) } else { freed.push((draw, block)) }
     }
-    // The blocks are freed in another order than they were allocated, because free lists return the last one first.
-    freed.sort_by_key(|block| block.len());
-    drop(freed);
-    std::mem::forget(kept);
+    // Free lists return their blocks in the order in which they were freed, or in the opposite one.
+    freed.sort_by_key(|(draw, _)| *draw);
+    drop(std::hint::black_box(freed));
+    std::mem::forget(std::hint::black_box(kept));
 }

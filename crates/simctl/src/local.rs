@@ -4,7 +4,6 @@ use std::collections::BTreeMap;
 use std::io;
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
-use std::time::Duration;
 
 use harness::run::real::{self, Nodes, RealRun};
 use harness::run::{CONTROLLER_PORT, PORT, node_properties};
@@ -17,10 +16,6 @@ const LOOPBACK: &str = "127.0.0.1";
 
 /// The `--set` with which a simulated cluster shares one machine with its clients, as this one does.
 pub const ONE_MACHINE: &str = r#"hardware.hosts={ local = ["all"] }"#;
-
-/// The time between two runs. A virtual machine writes several times as fast to memory that was freed a moment ago,
-/// which a lasting load does not get.
-pub const REST: Duration = Duration::from_secs(4);
 
 /// A warning if the brokers of this build are slower than those that users run.
 pub fn slow_build() -> Option<String> {
@@ -57,6 +52,7 @@ impl Drop for Process {
 
 struct Cluster<'a> {
     plan: &'a Scenario,
+    warm: u64,
     /// The real port of each simulated address.
     ports: BTreeMap<Address, u16>,
     processes: BTreeMap<String, Process>,
@@ -66,16 +62,29 @@ struct Cluster<'a> {
     scratch: Scratch,
 }
 
-/// Plays a plan against real brokers whose data are below `dir`.
-pub fn play(plan: &Scenario, seed: u64, rest: Duration, dir: &Path) -> Result<RealRun, String> {
-    let mut cluster = Cluster::new(plan, dir).map_err(|error| error.to_string())?;
+/// Plays a plan against real brokers whose data are below `dir`. It first uses `warm` bytes of memory; see [`warm_memory`].
+pub fn play(plan: &Scenario, seed: u64, warm: u64, dir: &Path) -> Result<RealRun, String> {
+    let mut cluster = Cluster::new(plan, warm, dir).map_err(|error| error.to_string())?;
     let bootstrap: Vec<Address> = plan.cluster.broker_hosts().iter().map(|host| cluster.address(host, PORT)).collect();
-    runtime::os::run(dir, Some(seed), async |env| real::play(&env, plan, seed, rest, &bootstrap, &mut cluster).await)
+    runtime::os::run(dir, Some(seed), async |env| real::play(&env, plan, seed, &bootstrap, &mut cluster).await)
+}
+
+/// Fills the page cache from an empty file, and frees it again.
+///
+/// A broker that has run for a while writes to pages that were in use a moment ago. Some virtual machines give free
+/// pages back to their host, and then the first write to each takes five times as long.
+#[expect(clippy::disallowed_types, reason = "the real machine is what this prepares")]
+fn warm_memory(path: &Path, bytes: u64) -> io::Result<()> {
+    let free = machine::figure("/proc/meminfo", "MemFree:").unwrap_or(0) * 1_024;
+    let file = std::fs::File::create_new(path)?;
+    file.set_len(bytes.min(free))?;
+    io::copy(&mut io::BufReader::with_capacity(1 << 17, file), &mut io::sink())?;
+    std::fs::remove_file(path)
 }
 
 impl<'a> Cluster<'a> {
     #[expect(clippy::disallowed_types, reason = "the system chooses free ports")]
-    fn new(plan: &'a Scenario, dir: &Path) -> io::Result<Self> {
+    fn new(plan: &'a Scenario, warm: u64, dir: &Path) -> io::Result<Self> {
         let (mut ports, mut held) = (BTreeMap::new(), Vec::new());
         for host in plan.cluster.hosts() {
             for port in [PORT, CONTROLLER_PORT] {
@@ -84,7 +93,7 @@ impl<'a> Cluster<'a> {
                 held.push(listener);
             }
         }
-        Ok(Self { plan, ports, processes: BTreeMap::new(), of_killed_ns: 0, scratch: Scratch::within(dir)? })
+        Ok(Self { plan, warm, ports, processes: BTreeMap::new(), of_killed_ns: 0, scratch: Scratch::within(dir)? })
     }
 
     fn address(&self, host: &str, port: u16) -> Address {
@@ -114,6 +123,11 @@ impl Nodes for Cluster<'_> {
 
     fn kill(&mut self, host: &str) {
         self.of_killed_ns += self.processes.remove(host).map_or(0, |process| machine::cpu_ns_of(process.0.id()));
+    }
+
+    fn prepare(&mut self) -> Result<(), String> {
+        warm_memory(&self.scratch.0.join("hole"), self.warm)
+            .map_err(|error| format!("failed to fill the page cache: {error}"))
     }
 
     fn check(&mut self) -> Result<(), String> {

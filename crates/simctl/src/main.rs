@@ -51,6 +51,10 @@ use cli::{Cli, Command, ReportCommand};
 use exit::{BUG, USAGE};
 use terminal::Terminal;
 
+/// A run makes hundreds of small allocations for each request, which the C library's allocator does more slowly.
+#[global_allocator]
+static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
+
 const SERVE: server::Program =
     server::Program { name: "simctl serve", version: env!("CARGO_PKG_VERSION"), words: &["serve"] };
 

@@ -116,14 +116,6 @@ impl Sheet {
         }
     }
 
-    /// Puts a broken promise before all other answers.
-    pub fn fail(&mut self, why: Option<String>) {
-        if let Some(why) = why {
-            (self.verdict, self.tone) = ("FAIL".to_owned(), "bad");
-            self.answer.insert(0, why);
-        }
-    }
-
     fn text(&self) -> String {
         let wrapped = |head: &str, text: &str| wrap(head, &words_of(text), " ", WIDTH).join("\n") + "\n";
         let mut out = wrapped("", &self.title);

@@ -85,8 +85,9 @@ fn a_task_uses_one_core_and_a_process_that_stops_leaves_its_core_to_others() {
         let busy = || world.task_accounts().into_iter().find(|it| it.1 == a).map_or(0, |it| it.3.busy_ns);
         let assert_share = async |share: f64| {
             let before = busy();
-            world.sleep(Duration::from_secs(1)).await;
-            assert_near((busy() - before) as f64 / S as f64, share, 0.05);
+            // Two slices end in one instant, and the seed decides which thread waits. That evens out slowly.
+            world.sleep(Duration::from_secs(50)).await;
+            assert_near((busy() - before) as f64 / (50 * S) as f64, share, 0.01);
         };
         assert_share(2.0 / 3.0).await;
         world.pause(b);

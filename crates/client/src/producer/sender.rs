@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
+use protocol::batch::Codec;
 use protocol::messages::produce_request::{PartitionProduceData, TopicProduceData};
 use protocol::messages::{ProduceRequest, ProduceResponse};
 use protocol::{Monotonic, NodeId, Str, Uuid};
@@ -288,7 +289,12 @@ impl Sender {
         for mut sent in batches {
             if let Some(builder) = sent.batch.builder.take() {
                 match builder.build() {
-                    Ok(batch) => sent.batch.built = Some(batch),
+                    Ok(batch) => {
+                        if batch.header.codec() != Ok(Codec::None) {
+                            cluster.env().charge_for(Work::Compress, 0, batch.bytes.len());
+                        }
+                        sent.batch.built = Some(batch);
+                    }
                     Err(_) => {
                         failed.push(sent);
                         continue;

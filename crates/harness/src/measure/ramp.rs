@@ -45,17 +45,24 @@ impl RampRow {
     /// Adds the step that has just ended. `sends` has at least those that were pending in it.
     pub(crate) fn add<'a>(&mut self, time: Range<u64>, offered_per_s: f64, sends: impl Iterator<Item = &'a Send>) {
         let (mut acked, mut latency, mut lag) = (0, Samples::default(), Samples::default());
+        let mut last = time.start;
         for send in sends {
             acked += u64::from(matches!(send.outcome, SendOutcome::Ok(_)) && time.contains(&send.done_ns));
             if time.contains(&send.intended_ns) {
+                last = last.max(send.intended_ns);
                 let (end, censored) = ended(send, time.end);
                 latency.add(end - send.intended_ns, censored);
                 lag.add(send.sent_ns.saturating_sub(send.intended_ns), false);
             }
         }
         let (latency, lag) = (latency.summary(), lag.summary().p99_us);
-        let saturated = match self.steps.iter().find(|step| step.latency.samples > 0) {
-            _ if (acked + ON_THEIR_WAY) * 100 < latency.samples * 97 => Some("acked < 97 %"),
+        let (first, length) = (self.steps.iter().find(|step| step.latency.samples > 0), (time.end - time.start) as f64);
+        // Clients that are behind their schedule have not made the last records of the step yet.
+        let behind_ns =
+            first.map_or(0, |first| lag.saturating_sub(first.schedule_lag_p99_us) * 1_000).min(time.end - last);
+        let due = latency.samples + (offered_per_s * behind_ns as f64 / 1e9) as u64;
+        let saturated = match first {
+            _ if (acked + ON_THEIR_WAY) * 100 < due * 97 => Some("acked < 97 %"),
             Some(first) if latency.p99_us > 10 * first.latency.p99_us => Some("p99 > 10 x first"),
             Some(first) if lag > first.schedule_lag_p99_us + LATE_US => Some("sent 50ms late"),
             // The clients are so far behind that they have not begun with this step.
@@ -66,7 +73,7 @@ impl RampRow {
         if saturated.is_none() && !self.is_saturated && acked > 0 {
             self.capacity_per_s = offered_per_s;
         }
-        let acked_per_s = acked as f64 * 1e9 / (time.end - time.start) as f64;
+        let acked_per_s = acked as f64 * 1e9 / length;
         let (start_ns, end_ns) = (time.start, time.end);
         self.steps.push(StepRow {
             start_ns,

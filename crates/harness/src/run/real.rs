@@ -34,6 +34,8 @@ pub trait Nodes {
     /// Starts the process of a host unless it runs.
     fn start(&mut self, host: &str) -> Result<(), String>;
     fn kill(&mut self, host: &str);
+    /// The loads are about to begin.
+    fn prepare(&mut self) -> Result<(), String>;
     /// Fails if the run cannot go on, for example because a node has ended by itself.
     fn check(&mut self) -> Result<(), String>;
     /// The CPU time so far of all nodes and of the clients, in ns.
@@ -100,17 +102,15 @@ struct Player<'a> {
     run: RealRun,
 }
 
-/// Starts the nodes, creates the topics and plays all phases. The first one begins after `rest` at the earliest.
-/// The plan must have no [`obstacle`].
+/// Starts the nodes, creates the topics and plays all phases. The plan must have no [`obstacle`].
 pub async fn play(
     env: &Env,
     plan: &Scenario,
     seed: u64,
-    rest: Duration,
+
     bootstrap: &[Address],
     nodes: &mut dyn Nodes,
 ) -> Result<RealRun, String> {
-    let rested = env.mono() + rest;
     let recorder =
         &Recorder::new(start::load_infos(plan), setup::setup(plan).partitions().collect(), Topics::default());
     let (admin, pacer) =
@@ -120,7 +120,7 @@ pub async fn play(
     env.timeout(FORM, player.form(bootstrap)).await.map_err(|_| "the cluster did not form within 60s")??;
 
     recorder.reserve(RECORDS);
-    env.sleep_until(rested).await;
+    player.nodes.prepare()?;
 
     let (producers, of_phases, stream) =
         (&RunningProducers::default(), &player.pacer.curve, &|name: &str| world::stream(seed, name));

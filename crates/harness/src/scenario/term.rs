@@ -29,9 +29,20 @@ pub enum NodeTerm {
     Except(Box<Self>),
     /// The host of the event that the fault follows.
     There,
+    /// The hosts of a rack.
+    Rack(String),
 }
 
 impl NodeTerm {
+    /// The rack named in the term.
+    pub fn rack(&self) -> Option<&str> {
+        match self {
+            Self::Rack(rack) => Some(rack),
+            Self::Except(inner) => inner.rack(),
+            _ => None,
+        }
+    }
+
     /// The hosts named in the term.
     pub fn hosts(&self) -> Vec<&str> {
         match self {
@@ -82,6 +93,7 @@ impl fmt::Display for NodeTerm {
             Self::Majority => f.write_str("majority"),
             Self::Except(inner) => write!(f, "except({inner})"),
             Self::There => f.write_str("there"),
+            Self::Rack(rack) => write!(f, "rack({rack})"),
         }
     }
 }
@@ -122,6 +134,7 @@ const WORDS: &[&str] = &[
     "minority",
     "majority",
     "except(b1)",
+    "rack(east)",
 ];
 
 /// Reads a host term.
@@ -168,12 +181,11 @@ fn node_within(whole: &str, range: Range<usize>) -> Result<NodeTerm, Refusal> {
             }
             Ok(NodeTerm::Coordinator(group.to_owned()))
         }
-        "rack" => {
-            Err(Refusal::new(code::LATER, range, format!("the host term `{word}(…)` is not supported by this version")))
-        }
+        "rack" => Ok(NodeTerm::Rack(whole[trim(whole, inside()?)].to_owned())),
         _ if is_host(text) || is_client(text) => Ok(NodeTerm::Host(text.to_owned())),
         _ => {
-            let known = ["leader", "follower", "coordinator", "controller", "any", "minority", "majority", "except"];
+            let known =
+                ["leader", "follower", "coordinator", "controller", "any", "minority", "majority", "except", "rack"];
             let mut refusal = Refusal::new(code::BAD_TERM, range, format!("`{text}` names no host"));
             if let Some(best) = diagnostic::closest(word, &known) {
                 refusal = refusal.label(format!("did you mean `{best}`?"));
@@ -270,7 +282,7 @@ mod tests {
         assert_eq!(node("leader(orders)").unwrap_err().at, 7..13);
         assert_eq!(link("b1 -> {b2, x}").unwrap_err().at, 11..12);
         assert_eq!(link("b1").unwrap_err().code, code::BAD_TERM);
-        assert_eq!(node("rack(east)").unwrap_err().code, code::LATER);
+        assert_eq!(node("rack( east )").unwrap(), NodeTerm::Rack("east".to_owned()));
         assert!(node("b01").is_err());
     }
 

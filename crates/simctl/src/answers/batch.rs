@@ -9,6 +9,7 @@ use harness::scenario::{Reading, Rejection, Scenario};
 use crate::child::ChildRun;
 use crate::cli::BatchArguments;
 use crate::line::Line;
+use crate::sheet::Sheet;
 use crate::terminal::Terminal;
 use crate::{folder, interrupt, pool};
 
@@ -53,13 +54,16 @@ impl Ran {
     }
 }
 
-/// A sentence about the runs that broke a promise, if there are any.
-pub fn broken<'a>(runs: impl IntoIterator<Item = &'a Ran>) -> io::Result<Option<String>> {
-    let all: Vec<&Ran> = runs.into_iter().filter(|run| run.is_unsafe).collect();
-    let tell = |first: &&Ran| {
-        Ok(format!("A promise broke in {} of the runs, first {}: {}", all.len(), first.line.why, first.keep()?))
-    };
-    all.first().map(tell).transpose()
+/// Publishes the sheet of these runs, and returns the exit code. A broken promise replaces its verdict.
+pub fn publish(mut sheet: Sheet, runs: &[Ran], out: &Path, terminal: &mut Terminal) -> Result<u8, Stop> {
+    let broken: Vec<&Ran> = runs.iter().filter(|run| run.is_unsafe).collect();
+    if let Some(first) = broken.first() {
+        let (count, why, command) = (broken.len(), &first.line.why, first.keep()?);
+        (sheet.verdict, sheet.tone) = ("FAIL".to_owned(), "bad");
+        sheet.answer.insert(0, format!("A promise broke in {count} of the runs, first {why}: {command}"));
+    }
+    sheet.publish(out, terminal)?;
+    Ok(if broken.is_empty() { 0 } else { Verdict::Safety.exit_code() })
 }
 
 /// Refuses a command with too many runs, before they are planned.

@@ -26,6 +26,9 @@ const FIGURES: &[&str] = &[
     "client-cpu",
 ];
 
+/// About what a ramp of a few seconds writes, in bytes.
+const WARM: u64 = 4 << 30;
+
 pub fn bench(arguments: &BenchArguments, terminal: &mut Terminal) -> Result<u8, Stop> {
     let BenchArguments { file, target, repeat, batch, .. } = arguments;
     let mut sets = Vec::from_iter(arguments.profile.as_deref().map(profile_set));
@@ -41,7 +44,7 @@ pub fn bench(arguments: &BenchArguments, terminal: &mut Terminal) -> Result<u8, 
     let (mut real, mut ramp) = (Vec::new(), None);
     for seed in seeds(Target::Sim) {
         terminal.progress(&format!("  real brokers, run {seed} of {repeat}"));
-        let run = local::play(&scenario.derive(seed), seed, local::REST, &out).map_err(Stop::Unfit)?;
+        let run = local::play(&scenario.derive(seed), seed, WARM, &out).map_err(Stop::Unfit)?;
         let acked: u64 = run.measured.phases.iter().filter(|row| row.measured).map(|row| row.acked_within).sum();
         let cpu = ["cpu", "client-cpu"].into_iter().zip(run.cpu_ns).filter(|(_, nanos)| acked > 0 && *nanos > 0);
         let mut figures = figures::of(&run.windows, &run.measured, None);
@@ -73,10 +76,7 @@ pub fn bench(arguments: &BenchArguments, terminal: &mut Terminal) -> Result<u8, 
     }
     add_table(&mut sheet, &[("real", real), ("simulated", simulated)]);
     ramp.iter().for_each(|ramp| add_ramp(&mut sheet, ramp));
-    let broken = batch::broken(&runs)?;
-    sheet.fail(broken.clone());
-    sheet.publish(&out, terminal)?;
-    Ok(broken.is_some().into())
+    batch::publish(sheet, &runs, &out, terminal)
 }
 
 fn add_table(sheet: &mut Sheet, sides: &[(&str, Vec<Figures>)]) {

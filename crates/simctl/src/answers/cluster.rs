@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use harness::scenario::{PhaseRate, RateSource, RateStep, Reading, Scenario, quoted};
+use harness::scenario::{Allow, PhaseRate, RateSource, RateStep, Reading, Scenario, quoted};
 
 use super::batch::Stop;
 use crate::cli::ClusterArguments;
@@ -19,6 +19,24 @@ load.readers = { consume = "orders" }
 timeline.phases = [{ name = "steady", for = "10s" }]
 expect = {}
 "#;
+
+/// The promises that rest on committed records. With unclean elections their loss is a figure, and no failure.
+const WAIVED_BY_UNCLEAN: &[&str] = &[
+    "acked-durable",
+    "acks-one",
+    "one-value-per-offset",
+    "no-gap-no-step-back",
+    "high-watermark-safe",
+    "log-matching",
+    "leader-complete",
+    "reads-below-high-watermark",
+    "latest-never-back",
+    "commit-durable",
+    "at-least-once",
+    "compaction-keeps-last",
+    "txn-atomic",
+    "exactly-once",
+];
 
 /// The `--set` of `--profile`.
 pub fn profile_set(profile: &str) -> String {
@@ -107,10 +125,11 @@ pub fn staged(scenario: &Scenario, length_ms: u64, faults: &[String], more: &[St
         };
         load.habits.shape.rate = RateSource::Steps(step.into_iter().collect());
     }
-    plain.expect.allow.push(harness::scenario::Allow {
-        what: "quorum-loss".to_owned(),
-        why: "it is a part of the question".to_owned(),
-    });
+    let waived = WAIVED_BY_UNCLEAN.iter().filter(|_| elects_uncleanly(scenario));
+    let allowed = waived
+        .map(|check| (*check, "unclean elections are enabled"))
+        .chain([("quorum-loss", "it is a part of the question")]);
+    plain.expect.allow.extend(allowed.map(|(what, why)| Allow { what: what.to_owned(), why: why.to_owned() }));
     let warmup = if plain.groups().next().is_some() { 8 } else { 2 };
     let own = [
         format!(
@@ -120,4 +139,11 @@ pub fn staged(scenario: &Scenario, length_ms: u64, faults: &[String], more: &[St
         r#"expect={ slo = [], reach = [], keep = "committed" }"#.to_owned(),
     ];
     Ok(load::of_text(&plain.name, &plain.resolved(), &[&own, more].concat())?.scenario)
+}
+
+fn elects_uncleanly(scenario: &Scenario) -> bool {
+    let configs = scenario.topics.iter().map(|topic| &topic.config).chain([&scenario.cluster.config]);
+    configs
+        .filter_map(|config| config.get("unclean.leader.election.enable"))
+        .any(|value| value.eq_ignore_ascii_case("true"))
 }

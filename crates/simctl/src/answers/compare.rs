@@ -79,17 +79,15 @@ fn add_scenario(sheet: &mut Sheet, runs: &[[&Run; 2]], arguments: &CompareArgume
     let differences = figures::kinds().filter(|kind| kind.key != "offered").filter_map(|kind| {
         let allowed = allowed(Some(&kind.key)).or(allowed(None));
         // For a single pair a limit of the user's is all there is to go by.
-        let chance = if allowed.is_some() && pairs.len() == 1 { 0.0 } else { pairs::chance(&kind) };
+        let chance = if allowed.is_some() && pairs.len() == 1 { 0.0 } else { pairs::chance(&kind, &pairs) };
         Difference::of(kind, &pairs, allowed.unwrap_or(ALLOWED), chance)
     });
     let differences: Vec<_> = differences
         .filter(|it| arguments.verbose || it.call != Call::Same || !it.kind.key.starts_with("service-"))
         .collect();
 
-    let seeds =
-        if let [[only, _]] = runs { format!("seed {}", only.child.seed) } else { format!("{} seeds", runs.len()) };
     let file: String = name.chars().filter(|letter| letter.is_ascii_alphanumeric() || "-_".contains(*letter)).collect();
-    let mut table = pairs::table(&file, &format!("{name}, {seeds}"), SIDES);
+    let mut table = pairs::table(&file, &pairs::title(name, runs.len(), runs[0][0].child.seed), SIDES);
     for difference in &differences {
         let worst = difference.worst.map(|index| &runs[index][1].child);
         table.rows.push(
@@ -100,6 +98,12 @@ fn add_scenario(sheet: &mut Sheet, runs: &[[&Run; 2]], arguments: &CompareArgume
     for (call, word) in [(Call::Worse, "Worse"), (Call::Better, "Better")] {
         let phrases: Vec<String> = differences.iter().filter(|it| it.call == call).map(Difference::phrase).collect();
         sheet.answer.extend((!phrases.is_empty()).then(|| format!("{word} in {name}: {}.", phrases.join(", "))));
+    }
+    for (side, word) in SIDES.iter().enumerate() {
+        let has = |side: usize, key: &String| pairs.iter().any(|pair| pair[side].contains_key(key));
+        let keys = figures::kinds().map(|kind| kind.key);
+        let only: Vec<String> = keys.filter(|key| has(side, key) && !has(1 - side, key)).collect();
+        sheet.answer.extend((!only.is_empty()).then(|| format!("In {name} only {word} has: {}.", only.join(", "))));
     }
     let latencies: Vec<&Difference> = differences.iter().filter(|it| it.kind.key.starts_with('p')).collect();
     if sheet.plots.is_empty() && !latencies.is_empty() {

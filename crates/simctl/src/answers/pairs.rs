@@ -39,10 +39,15 @@ fn t(values: usize) -> f64 {
 
 /// The share by which chance often moves a figure of one seed. A tail depends on a few records, and events on whether a
 /// thread has just gone to sleep.
-pub fn chance(kind: &Kind) -> f64 {
+pub fn chance(kind: &Kind, pairs: &[Pair<'_>]) -> f64 {
+    let syncs_seldom =
+        |[a, _]: &Pair<'_>| a.get("syncs").zip(a.get("throughput")).is_some_and(|(each, rate)| each * rate < 50.0);
     match kind.key.as_str() {
         "p99" | "p99.9" | "e2e-p99" | "outage" | "capacity" => 0.1,
         "p90" | "events" | "cpu" | "client-cpu" => 0.05,
+        "sync-time" if pairs.iter().any(syncs_seldom) => 0.1,
+        // Retries after a fault draw their back-off.
+        key if !key.starts_with("service-") && pairs.iter().any(|[a, _]| a.contains_key("outage")) => 0.05,
         _ => 0.0,
     }
 }
@@ -111,6 +116,11 @@ impl Difference {
             command,
         ]
     }
+}
+
+/// The title of a table with so many seeds.
+pub fn title(name: &str, seeds: usize, first: u64) -> String {
+    if seeds == 1 { format!("{name}, seed {first}") } else { format!("{name}, {seeds} seeds") }
 }
 
 /// An empty table of differences between these sides.

@@ -1,11 +1,13 @@
 //! `simctl survive`: which failures of one host, of two and of a rack a cluster bears.
 
+use std::path::Path;
+
 use harness::run::timers;
 use harness::scenario::{Scenario, Work, quoted};
 
 use super::batch::{self, Ran, Stop};
 use super::cluster::{as_set, describe, staged};
-use crate::cli::SurviveArguments;
+use crate::cli::{BatchArguments, SurviveArguments};
 use crate::figures::Unit;
 use crate::folder::marked;
 use crate::sheet::{Cell, Sheet, Table};
@@ -18,6 +20,7 @@ const TRIED_MS: u64 = 10_000;
 
 const KINDS: [&str; 3] = ["One host", "Two hosts", "A rack"];
 
+#[derive(Default)]
 struct Failure {
     /// One of [`KINDS`].
     kind: &'static str,
@@ -96,6 +99,21 @@ fn coordinated(scenario: &Scenario) -> Vec<String> {
     sets
 }
 
+/// Refuses a cluster that does not serve as it is. Every row would blame a host for that.
+fn try_whole(scenario: &Scenario, batch: &BatchArguments, out: &Path, terminal: &mut Terminal) -> Result<(), Stop> {
+    let plan = plan(scenario, &Failure { file: "no-host".to_owned(), ..Failure::default() }, "kill")?;
+    let run = batch.run(&[batch.child(&out.join("no-host.toml"), &plan, 1)], terminal)?.remove(0);
+    let why = match run.line.unserved.first() {
+        Some(partition) => format!("{partition} takes no records"),
+        None if run.is_unsafe => run.line.why.clone(),
+        None => return Ok(()),
+    };
+    Err(Stop::Usage(format!(
+        "this cluster does not serve even if no host fails: {why}\n  check its properties; this run shows more: {}",
+        run.keep()?
+    )))
+}
+
 fn outage(run: &Ran) -> Option<f64> {
     run.line.figures.get("outage").copied()
 }
@@ -114,6 +132,7 @@ pub fn survive(arguments: &SurviveArguments, terminal: &mut Terminal) -> Result<
         &batch.out,
         &marked(&format!("survive-{}-{fault}", scenario.name), &[scenario.resolved()], None),
     )?;
+    try_whole(&scenario, batch, &out, terminal)?;
     let mut children = Vec::new();
     for failure in &failures {
         let (plan, file) = (plan(&scenario, failure, fault)?, out.join(format!("{}.toml", failure.file)));
@@ -145,10 +164,7 @@ pub fn survive(arguments: &SurviveArguments, terminal: &mut Terminal) -> Result<
         _ => ("ONE HOST CAN STOP IT", "bad"),
     };
     (sheet.verdict, sheet.tone) = (verdict.to_owned(), tone);
-    let broken = batch::broken(&runs)?;
-    sheet.fail(broken.clone());
-    sheet.publish(&out, terminal)?;
-    Ok(broken.is_some().into())
+    batch::publish(sheet, &runs, &out, terminal)
 }
 
 /// Adds the table and the sentence of one kind of failure. Returns whether the cluster bears all of them.

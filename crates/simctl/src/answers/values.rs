@@ -94,9 +94,8 @@ pub fn values(arguments: &SweepArguments, terminal: &mut Terminal) -> Result<u8,
     batch::limit(seeds.len() * values.len())?;
     let (mut children, mut notes, mut name) = (Vec::new(), Vec::new(), String::new());
     for value in values {
-        let mut sets = sets.clone();
-        sets[*index] = format!("{key}={value}");
-        sets = sets.iter().map(|set| as_set(set)).collect();
+        let mut sets: Vec<String> = sets.iter().map(|set| as_set(set)).collect();
+        sets[*index] = as_set(&format!("{key}={value}"));
         let reading = load(file, &sets)?;
         let scenario = if children.is_empty() { batch::warned(reading, terminal) } else { reading.scenario };
         notes.push(batch::conditions(&scenario));
@@ -118,10 +117,7 @@ pub fn values(arguments: &SweepArguments, terminal: &mut Terminal) -> Result<u8,
 
     let mut sheet = Sheet { title: format!("{name} over {key}"), notes, ..Sheet::default() };
     fill(&mut sheet, key, values, &runs.chunks(seeds.len()).collect::<Vec<_>>());
-    let broken = batch::broken(&runs)?;
-    sheet.fail(broken.clone());
-    sheet.publish(&out, terminal)?;
-    Ok(broken.is_some().into())
+    batch::publish(sheet, &runs, &out, terminal)
 }
 
 /// `runs` has those of each value.

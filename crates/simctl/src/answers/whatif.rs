@@ -33,7 +33,6 @@ const COSTS: &[&str] = &["syncs", "requests", "network-bytes", "cpu"];
 const NOTICED: f64 = 0.05;
 /// Cases share the seeds as far as each keeps this many.
 const SEEDS_ENOUGH: usize = 20;
-const UNCLEAN: &str = "unclean.leader.election.enable";
 
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Case {
@@ -43,18 +42,20 @@ enum Case {
     SlowDisk,
     Roll,
     Rack,
-    Alone,
+    /// The only in-sync replica ends by this fault.
+    Alone(&'static str),
     Dark,
 }
 
-const CASES: [(&str, Case); 8] = [
+const CASES: [(&str, Case); 9] = [
     ("no fault", Case::Calm),
     ("leader killed", Case::Kill),
     ("long pause", Case::Pause),
     ("slow disk", Case::SlowDisk),
     ("rolling restart", Case::Roll),
     ("rack cut off", Case::Rack),
-    ("lone leader", Case::Alone),
+    ("lone kill", Case::Alone("kill")),
+    ("lone power cut", Case::Alone("power_off")),
     ("power cut", Case::Dark),
 ];
 
@@ -78,9 +79,12 @@ impl Weather {
         let mut faults = Vec::new();
         let (fault, length) = match case {
             Case::Dark => (format!(r#"power_off = {:?}, restart_after = "2s""#, side.cluster.hosts()), long + 5_000),
-            Case::Alone => {
+            Case::Alone(end) => {
                 let alone = self.lag_ms * 3 / 2 + 3_000;
-                faults.push(line(at + alone, &format!(r#"power_off = "{leader}", restart_after = "{long}ms""#)));
+                // The wait for a killed leader is longer than that for the ISR, so that it is the outage.
+                let long = if end == "kill" { alone.max(long) } else { long };
+
+                faults.push(line(at + alone, &format!(r#"{end} = "{leader}", restart_after = "{long}ms""#)));
                 (
                     format!(r#"lost_message = "Fetch requests except({leader}) -> {leader}", for = "{}ms""#, alone + 1),
                     alone + long,
@@ -121,7 +125,7 @@ impl Weather {
             }
         };
         faults.insert(0, line(at, &fault));
-        let keep = if matches!(case, Case::Alone | Case::Dark) { "nothing" } else { "committed" };
+        let keep = if matches!(case, Case::Alone(_) | Case::Dark) { "nothing" } else { "committed" };
         staged(side, at + length + 5_000, &faults, &[format!("expect.keep={keep}")])
     }
 }
@@ -173,18 +177,7 @@ pub fn whatif(arguments: &WhatifArguments, terminal: &mut Terminal) -> Result<u8
     if runs.chunks(2).all(|pair| pair[0].line.figures == pair[1].line.figures) {
         sheet.answer.push("Every figure is exactly the same: these short runs never use what was changed.".to_owned());
     }
-    let broken = batch::broken(&runs)?;
-    if broken.is_some() && sides.iter().any(elects_uncleanly) {
-        sheet.answer.insert(0, format!("With {UNCLEAN} a replica that lacks acknowledged records may become leader."));
-    }
-    sheet.fail(broken.clone());
-    sheet.publish(&out, terminal)?;
-    Ok(broken.is_some().into())
-}
-
-fn elects_uncleanly(side: &Scenario) -> bool {
-    let configs = side.topics.iter().map(|topic| &topic.config).chain([&side.cluster.config]);
-    configs.filter_map(|config| config.get(UNCLEAN)).any(|value| value.eq_ignore_ascii_case("true"))
+    batch::publish(sheet, &runs, &out, terminal)
 }
 
 /// Adds the table of a case: its main figures, and those that differ.
@@ -206,9 +199,8 @@ fn add_case(sheet: &mut Sheet, name: &str, case: Case, runs: &[[Ran; 2]]) -> Res
     if differences.iter().any(|it| it.kind.key == "errors" && it.call == Call::Worse) {
         differences.retain(|it| it.call != Call::Better);
     }
-    let seeds =
-        if let [[only, _]] = runs { format!("seed {}", only.child.seed) } else { format!("{} seeds", runs.len()) };
-    let mut table = pairs::table(&name.replace(' ', "-"), &format!("{name}, {seeds}"), SIDES);
+    let mut table =
+        pairs::table(&name.replace(' ', "-"), &pairs::title(name, runs.len(), runs[0][0].child.seed), SIDES);
     let mut most = 0;
     for difference in differences.iter().filter(|it| it.call != Call::Same || main.contains(&it.kind.key.as_str())) {
         let mut worst = Cell::default();

@@ -11,6 +11,8 @@ use crate::machine::{self, Stopwatch};
 use crate::pool;
 
 const PAGE: usize = 4_096;
+/// A usual batch. It ends within a page, which the next sync writes again.
+const BATCH: usize = 16_000;
 const MIB: usize = 1 << 20;
 /// The most samples of one time.
 const SAMPLES: usize = 5_000;
@@ -78,7 +80,7 @@ pub fn measure(dir: &Path, seconds: f64) -> io::Result<Devices> {
         times(most, seconds, &mut |_| file.write_all(bytes).and_then(|()| file.sync_data()))
     };
     let syncs = synced("sync", &block[..PAGE], SAMPLES, 2.0 * seconds)?;
-    let together = side_by_side(&|thread| synced(&format!("sync-{thread}"), &block[..PAGE], SAMPLES, seconds))?;
+    let together = side_by_side(&|thread| synced(&format!("sync-{thread}"), &block[..BATCH], SAMPLES, seconds))?;
     let (writes, large) = (synced("large", &block, 32, seconds)?, dir.join("large"));
     let mut file = uncached(&large)?;
     let reads = times(writes.len(), seconds, &mut |_| file.read_exact(&mut block))?;
@@ -101,7 +103,7 @@ pub fn measure(dir: &Path, seconds: f64) -> io::Result<Devices> {
     let about = format!("{cpu}, Linux {}; {} syncs, {} wake-ups.", kernel.trim(), syncs.len(), wake_ups.len());
     let whole = |number: f64| (number.round() as u64).clamp(1, 1_000_000);
     let [read_mib_s, write_mib_s] = [reads, writes].map(|times| whole(per_second(&times) * (block.len() / MIB) as f64));
-    let queue = whole(together / per_second(&syncs)).min(THREADS as u64);
+    let queue = whole((together / per_second(&syncs)).floor()).min(THREADS as u64);
     Ok(Devices { about, queue, iops: whole(iops.max(together)), syncs, wake_ups, read_mib_s, write_mib_s })
 }
 
@@ -118,15 +120,6 @@ fn wake_ups(seconds: f64) -> io::Result<Vec<u64>> {
     let mut all = sleeper.join().expect("the thread only collects");
     all.sort_unstable();
     Ok(all)
-}
-
-/// The median time of a fixed computation.
-pub fn spin() -> f64 {
-    let mut work = |step| {
-        std::hint::black_box((0..1_000_000).fold(step, |state, more| scramble(state ^ more)));
-        Ok(())
-    };
-    times(51, 1.0, &mut work).map_or(1.0, |all| all[all.len() / 2] as f64)
 }
 
 /// A table of sorted times, without the part of each that the simulator adds by itself.

@@ -9,24 +9,29 @@ use runtime::Work;
 
 pub type Prices = [Price; Work::WORDS.len()];
 
-const GROUPS: usize = 14;
+const GROUPS: usize = 20;
 /// How strongly a factor is drawn to the mean of all, if the loads say little about it.
-const PULL: f64 = 0.02;
+const PULL: f64 = 0.01;
 /// The least factor, as a share of that mean.
 const LEAST: f64 = 0.1;
 
 /// The groups of a kind's price: for each time, for each record, for each KiB.
 const fn groups(work: Work) -> [usize; 3] {
     match work {
-        Work::Wake => [0; 3],
-        Work::Send | Work::Receive => [1, 1, 2],
-        Work::Check | Work::Append | Work::Copy | Work::Read | Work::File => [3, 4, 5],
-        Work::Produce => [6, 6, 7],
-        Work::Consume => [8, 8, 9],
-        Work::Batch => [10; 3],
-        Work::Sync => [11; 3],
-        Work::Decompress => [12; 3],
-        _ => [13; 3],
+        Work::Switch => [0; 3],
+        Work::Wake => [1; 3],
+        Work::Cold => [2; 3],
+        Work::Send | Work::Receive => [3, 3, 4],
+        Work::Check | Work::Append => [5, 6, 7],
+        Work::Copy | Work::Read => [8, 8, 7],
+        Work::File => [5, 9, 7],
+        Work::Produce => [10, 10, 11],
+        Work::Batch => [12, 10, 11],
+        Work::Consume => [13, 13, 14],
+        Work::Sync => [15, 15, 16],
+        Work::Compress => [17; 3],
+        Work::Decompress => [18; 3],
+        _ => [19; 3],
     }
 }
 

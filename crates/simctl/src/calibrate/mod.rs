@@ -11,7 +11,7 @@ mod loads;
 use harness::run::Options;
 use harness::scenario::{self, Scenario, show_price};
 use runtime::Work;
-use std::time::Duration;
+use std::path::Path;
 
 use crate::answers::batch::Stop;
 use crate::cli::CalibrateArguments;
@@ -23,8 +23,12 @@ use fit::{Prices, Sample};
 const HEAD: &str = "# A hardware profile, written by `simctl calibrate`";
 /// How often the work is counted. It depends a little on the prices, since slower brokers get larger batches.
 const ROUNDS: usize = 2;
-/// A machine whose speed changes by more than this share during the calibration is not steady.
-const DRIFT: f64 = 0.05;
+/// How often each load runs, if its time is that of a measurement and not of a quick trial.
+const PASSES: usize = 3;
+/// By which share the CPU times of a load's runs differ at most on a steady machine.
+const STEADY: f64 = 0.1;
+/// More than any load writes in a ns of its measured time, with its warm-up, in bytes.
+const WRITTEN: u64 = 2;
 
 pub fn calibrate(arguments: &CalibrateArguments, terminal: &mut Terminal) -> Result<u8, Stop> {
     let CalibrateArguments { out, dir, each } = arguments;
@@ -48,23 +52,16 @@ pub fn calibrate(arguments: &CalibrateArguments, terminal: &mut Terminal) -> Res
     let mut warnings = Vec::from_iter(local::slow_build());
     warnings.iter().for_each(|warning| terminal.error(&format!("warning: {warning}")));
 
-    let speed = devices::spin();
     terminal.progress("  the disk");
     let devices = devices::measure(&scratch.0, *each as f64 / 1e9)
         .map_err(|error| Stop::Unfit(format!("failed to measure: {error}")))?;
-    let (texts, mut used) = (loads::all(*each), Vec::new());
+    let texts = loads::all(*each);
     let usual = scenario::prices(&plan(&texts[0], "")?);
-    for (index, text) in texts.iter().enumerate() {
-        terminal.progress(&format!("  real brokers, load {} of {}", index + 1, texts.len()));
-        used.push(
-            local::play(&plan(text, "")?, 1, local::REST.min(Duration::from_nanos(3 * each)), &scratch.0)
-                .map_err(Stop::Unfit)?
-                .cpu_ns,
-        );
-    }
-    let drift = (devices::spin() / speed - 1.0).abs();
-    warnings
-        .extend((drift > DRIFT).then(|| format!("the machine's speed changed by {:.0} % meanwhile", drift * 100.0)));
+    let (used, spread) = play(&texts, *each, &scratch.0, terminal)?;
+    warnings.extend(
+        (spread > STEADY)
+            .then(|| format!("the machine is unsteady: the CPU time of one load varies by {:.0} %", spread * 100.0)),
+    );
 
     let (mut prices, mut errors) = (usual, Vec::new());
     for round in 1..=ROUNDS {
@@ -93,11 +90,33 @@ pub fn calibrate(arguments: &CalibrateArguments, terminal: &mut Terminal) -> Res
     Ok(0)
 }
 
+/// The median CPU time of the nodes and of the clients in each load, and the median share by which their runs differ.
+/// The loads take turns, so that a slow minute of the machine affects all of them alike.
+fn play(texts: &[String], each: u64, dir: &Path, terminal: &mut Terminal) -> Result<(Vec<[u64; 2]>, f64), Stop> {
+    let passes = if each < 500_000_000 { 1 } else { PASSES };
+    let mut runs = vec![[Vec::new(), Vec::new()]; texts.len()];
+    for turn in 0..passes * texts.len() {
+        terminal.progress(&format!("  real brokers, run {} of {}", turn + 1, passes * texts.len()));
+        let index = turn % texts.len();
+        let run = local::play(&plan(&texts[index], "")?, 1, WRITTEN * each, dir).map_err(Stop::Unfit)?;
+
+        runs[index].iter_mut().zip(run.cpu_ns).for_each(|(times, time)| times.push(time));
+    }
+    runs.iter_mut().flatten().for_each(|times| times.sort_unstable());
+    let mut spreads: Vec<f64> = runs
+        .iter()
+        .flatten()
+        .map(|times| (times[passes - 1] - times[0]) as f64 / times[passes / 2].max(1) as f64)
+        .collect();
+    spreads.sort_by(f64::total_cmp);
+    Ok((runs.into_iter().map(|sides| sides.map(|times| times[passes / 2])).collect(), spreads[spreads.len() / 2]))
+}
+
 fn profile(devices: &devices::Devices, prices: &Prices) -> String {
     let mut text =
         "\n# Links and network cards are not measured. They are those of this preset:\nprofile = \"nvme-plp\"\n\n"
             .to_owned();
-    text.push_str(&devices.lines(prices[Work::Wake as usize].each));
+    text.push_str(&devices.lines(prices[Work::Wake as usize].each + prices[Work::Switch as usize].each));
     text.extend(
         Work::WORDS.iter().zip(prices).map(|((word, _), price)| format!("cpu.{word} = \"{}\"\n", show_price(*price))),
     );

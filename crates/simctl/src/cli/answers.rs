@@ -176,6 +176,6 @@ pub struct CalibrateArguments {
     #[arg(long, value_name = "DIR", default_value = ".", value_parser = typed())]
     pub dir: PathBuf,
     /// How long each load runs
-    #[arg(long, value_name = "TIME", value_parser = time, default_value = "1500ms")]
+    #[arg(long, value_name = "TIME", value_parser = time, default_value = "600ms")]
     pub each: u64,
 }

@@ -85,7 +85,7 @@ fn whatif_shows_both_sides_of_a_shorter_session() {
 fn whatif_shows_what_a_setting_loses() {
     let said = desk().run("whatif small.toml --set topics.orders.config.\"min.insync.replicas\"=1 --seeds 1", 0, "");
     assert!(
-        words(&said).split(". ").any(|it| it.contains("Worse, lone leader:") && it.contains("lost 0 -> ")),
+        words(&said).split(". ").any(|it| it.contains("Worse, lone power cut:") && it.contains("lost 0 -> ")),
         "{said}"
     );
 }
@@ -102,13 +102,60 @@ fn survive_tells_hosts_from_racks_and_its_report_repeats() {
     assert_eq!(page, file("report.html"));
     let said = desk.run("survive small.toml --set topics.orders.replicas=2", 0, "no broker of topic `orders` may fail");
     assert!(said.contains("ONE HOST CAN STOP IT") && said.contains("orders 2 of 3"), "{said}");
-    desk.run(r#"survive small.toml --set topics.orders.config."max.message.bytes"=50"#, 0, "ONE HOST CAN STOP IT");
+
     let said = desk.run(
         "survive small.toml --set offsets.topic.replication.factor=1 --set transaction.state.log.replication.factor=1",
         0,
         "",
     );
     assert!(words(&said).contains("b1 STOP holds groups, transactions"), "{said}");
+}
+
+#[test]
+fn survive_refuses_a_cluster_that_does_not_serve_without_a_failure() {
+    for (set, what) in [
+        (r#"topics.orders.config."max.message.bytes"=50"#, "orders/0 takes no records"),
+        ("message.max.bytes=50", "orders/0 takes no records"),
+        ("offsets.topic.replication.factor=5", "all-owned"),
+    ] {
+        let said = desk().run(&format!("survive small.toml --set {set}"), 2, "even if no host fails");
+        assert!(said.contains(what), "{said}");
+    }
+}
+
+#[test]
+fn whatif_counts_what_an_allowed_unclean_election_loses() {
+    let desk = desk();
+    desk.write("server.properties", "replica.lag.time.max.ms=2000\nbroker.session.timeout.ms=6000\n");
+    let said =
+        desk.run("whatif --config server.properties --set unclean.leader.election.enable=true --seeds 2..3", 0, "");
+    assert!(words(&said).split(". ").any(|it| it.contains("Worse, lone kill:") && it.contains("lost 0 -> ")), "{said}");
+}
+
+#[test]
+fn a_fault_takes_the_hosts_of_a_rack() {
+    let desk = desk();
+    let kill = |rack: &str| format!(r#"run small.toml --seed 1 --set timeline.faults=[{{at="steady",kill="{rack}"}}]"#);
+    desk.run(&kill("rack(west)"), 0, "kill b3");
+    desk.run(&kill("except(rack(=<b>))"), 0, "kill b3");
+    desk.run(&kill("rack(=<b>)"), 2, "2 of 3 voters");
+    desk.run(&kill("rack(wesst)"), 2, "did you mean `west`");
+}
+
+#[test]
+fn a_ramp_ends_where_its_client_falls_behind() {
+    let desk = desk();
+    let sets = r#"--set hardware.cpu.produce=100us --set load.writers.rate=phase --set load.writers.record=16B"#;
+    let ramp = r#""8k/s .. 20k/s step 1500/s every 250ms", stop_when = "saturated""#;
+    desk.write(
+        "small.toml",
+        &desk
+            .read("small.toml")
+            .replace(r#"for = "2s""#, &format!(r#"for = "2s", rate = {ramp}"#))
+            .replace("measure =", r#"rate = "1k/s", measure ="#),
+    );
+    let said = desk.run(&format!("bench small.toml --target sim --repeat 1 {sets}"), 0, "");
+    assert!(words(&said).contains("capacity 9.5k/s"), "one record takes 100 µs\n{said}");
 }
 
 #[test]

@@ -311,9 +311,14 @@ fn every_scenario_in_the_repository_is_good() {
         let file = line.split_whitespace().next().unwrap();
         let check = simctl(&["check", file]);
         assert_eq!(check.status.code(), Some(0), "{}", text(&check.stderr));
-        // A directed scenario may have a topic of which no broker may fail.
+        // The canary needs a topic of which no broker may fail.
         let said = text(&check.stderr);
-        assert_eq!(said.matches("warning[").count(), said.matches("warning[S109]").count(), "{file}:\n{said}");
+        let is_as_meant = if file.ends_with("/canary.toml") {
+            said.matches("warning[").count() == 1 && said.contains("S109")
+        } else {
+            said.is_empty()
+        };
+        assert!(is_as_meant, "{file}:\n{said}");
     }
 }
 

@@ -15,6 +15,9 @@ use crate::inner::{Garbage, Inner};
 use crate::words::Kind;
 use crate::world::World;
 
+/// The most bytes of a sync for which its task pays. Another thread does a real sync, so a long one stops no task.
+const SYNC_CHARGED: u64 = 1 << 20;
+
 /// The handle in [`OpenFile::raw`].
 struct SimFile {
     world: World,
@@ -209,13 +212,26 @@ impl Inner {
     /// When an operation on a range of a file ends. Without a machine it takes `time`.
     fn end_of(&mut self, disk: &SimDisk, cost: Cost, time: u64, file: Option<u64>, range: std::ops::Range<u64>) -> u64 {
         let bytes = range.end - range.start;
-        self.hardware.charge(if matches!(cost, Cost::Sync) { Work::Sync } else { Work::File }, 0, bytes);
+        let file = file.map(|file| (disk.host.0, file));
+        let (work, runs, moved) = match cost {
+            Cost::Read => (Work::File, 0, bytes),
+            // Linux adds pages to a file in runs whose lengths are powers of two.
+            Cost::Write => {
+                (Work::File, (2 * (range.end.div_ceil(4_096) - range.start.div_ceil(4_096)) + 1).ilog2(), bytes)
+            }
+            Cost::Sync => (
+                Work::Sync,
+                0,
+                self.hardware.drive(disk.host).zip(file).map_or(0, |(drive, file)| drive.dirty(file).min(SYNC_CHARGED)),
+            ),
+        };
+        self.hardware.charge(work, runs.into(), moved);
         let spent = self.hardware.spent();
         let Some(drive) = self.hardware.drive(disk.host) else { return self.now + spent + time };
         let (all, sync) = self.hosts[disk.host.index()].devices[&disk.device].slower();
         drive.catch_up(self.now);
         drive.slow(all);
-        let ends = match (cost, file.map(|file| (disk.host.0, file))) {
+        let ends = match (cost, file) {
             (Cost::Sync, file) => drive.sync(file, sync),
             (Cost::Write, Some(file)) if bytes > 0 => drive.write(file, range.start, bytes) + time,
             (Cost::Read, Some(file)) => drive.read(file, range.start, bytes) + time,

@@ -99,6 +99,11 @@ impl Drive {
         self.transfer(self.now, if is_evicted { bytes } else { 0 }, self.profile.read_bytes_per_second)
     }
 
+    /// The bytes that a sync of this file would write.
+    pub fn dirty(&self, file: FileKey) -> u64 {
+        self.files.get(&file).map_or(0, |pages| pages.dirty)
+    }
+
     /// Returns when the sync of a file or of a directory ends. A fault makes it `slower` times as long.
     pub fn sync(&mut self, file: Option<FileKey>, slower: f64) -> u64 {
         let written = file.map_or(self.now, |file| self.write_back(self.now, file, u64::MAX));

@@ -17,6 +17,8 @@ use crate::inner::{Garbage, Inner};
 
 /// How long a thread may keep a core for which another one waits, in ns. This is Linux's order of magnitude.
 const SLICE: u64 = 1_500_000;
+/// After a sleep of so many ns a process is [`Work::Cold`].
+const COOLING: u64 = 500_000;
 
 impl Inner {
     fn cpu(&mut self, host: HostId) -> (&mut Cores, &mut Threads) {
@@ -77,11 +79,17 @@ impl Inner {
         }
         cores.idle -= 1;
         let after = cores.profile.wake_up.draw(&mut cores.rng);
-        self.give_core(host, after);
+        self.give_core(host, Some(after));
     }
 
-    fn give_core(&mut self, host: HostId, after: u64) {
-        let (time, since) = (self.hardware.count(host, Work::Wake, 0, 0), self.now + after);
+    /// `wake_up` is the time that the core takes to begin, if it was idle.
+    fn give_core(&mut self, host: HostId, wake_up: Option<u64>) {
+        let since = self.now + wake_up.unwrap_or(0);
+        let threads = self.cpu(host).1;
+        let is_cold = threads.running == 0 && since - threads.asleep_since >= COOLING;
+        let work = [(Work::Switch, true), (Work::Wake, wake_up.is_some()), (Work::Cold, is_cold)];
+        let time: u64 =
+            work.iter().filter(|(_, is_due)| *is_due).map(|(work, _)| self.hardware.count(host, *work, 0, 0)).sum();
         let (cores, threads) = self.cpu(host);
         cores.account.busy_ns += time;
         threads.running += 1;
@@ -101,7 +109,7 @@ impl Inner {
             let (cores, threads) = self.cpu(host);
             (threads.running, threads.asleep_since) = (threads.running - 1, now);
             match cores.waiting.pop_front() {
-                Some(next) => self.give_core(next, 0),
+                Some(next) => self.give_core(next, None),
                 None => cores.idle += 1,
             }
         }

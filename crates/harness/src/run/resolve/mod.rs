@@ -56,6 +56,7 @@ impl Resolver<'_> {
                 let count = voters.len() / 2 + 1;
                 self.draw(voters, count)
             }
+            NodeTerm::Rack(rack) => self.cluster.rack(rack),
             NodeTerm::There => self.there.map(str::to_owned).into_iter().collect(),
             NodeTerm::Except(inner) => {
                 let not = self.hosts(inner);

@@ -119,6 +119,7 @@ impl Lint<'_> {
             NodeTerm::Controller | NodeTerm::Minority | NodeTerm::Majority => {
                 cluster.controllers == 0 || to_controllers || of.apis.is_empty()
             }
+            NodeTerm::Rack(rack) if to_controllers => cluster.rack(rack).iter().any(|host| controllers.contains(host)),
             _ => cluster.controllers == 0 || !to_controllers,
         };
         let asked = if of.answers { from } else { to };

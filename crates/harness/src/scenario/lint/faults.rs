@@ -132,6 +132,12 @@ impl Lint<'_> {
             let place = self.inside(&span, topic);
             self.partition(topic, Some(partition), place);
         }
+        if let Some(rack) = term.rack().filter(|rack| self.scenario.cluster.rack(rack).is_empty()) {
+            let (place, known) = (self.inside(&span, rack), self.scenario.cluster.racks());
+            self.problems
+                .error(code::NO_SUCH_HOST, place, format!("`racks` of [cluster] has no rack `{rack}`"))
+                .suggest(rack, "racks", known.keys().map(String::as_str));
+        }
         if let Some(group) = term.group()
             && !self.scenario.groups().any(|known| known.name == group)
         {

@@ -22,6 +22,7 @@ impl Lint<'_> {
         let voters = self.scenario.cluster.controller_hosts();
         let votes = |term: &NodeTerm| match term {
             NodeTerm::Host(host) => voters.contains(host),
+            NodeTerm::Rack(rack) => self.scenario.cluster.rack(rack).iter().any(|host| voters.contains(host)),
             NodeTerm::Controller | NodeTerm::Minority | NodeTerm::Majority => true,
             NodeTerm::Leader(..)
             | NodeTerm::Follower(..)

@@ -59,10 +59,12 @@ impl Lint<'_> {
 
     fn voters_of<'v>(&self, term: &NodeTerm, voters: &'v [String]) -> Down<'v> {
         let combined = self.scenario.cluster.controllers == 0;
+        let named = |hosts: &[String], is_among: bool| {
+            Down::Named(voters.iter().filter(|voter| hosts.contains(voter) == is_among).map(String::as_str).collect())
+        };
         match term {
-            NodeTerm::Host(name) => {
-                Down::Named(voters.iter().filter(|voter| *voter == name).map(String::as_str).collect())
-            }
+            NodeTerm::Host(name) => named(std::slice::from_ref(name), true),
+            NodeTerm::Rack(rack) => named(&self.scenario.cluster.rack(rack), true),
             NodeTerm::Controller => Down::Some(1),
             NodeTerm::Leader(..)
             | NodeTerm::Follower(..)
@@ -72,9 +74,8 @@ impl Lint<'_> {
             NodeTerm::Minority => Down::Some(voters.len().saturating_sub(1) / 2),
             NodeTerm::Majority => Down::Some(voters.len() / 2 + 1),
             NodeTerm::Except(inner) => match &**inner {
-                NodeTerm::Host(name) if combined => {
-                    Down::Named(voters.iter().filter(|voter| *voter != name).map(String::as_str).collect())
-                }
+                NodeTerm::Host(name) if combined => named(std::slice::from_ref(name), false),
+                NodeTerm::Rack(rack) if combined => named(&self.scenario.cluster.rack(rack), false),
                 _ => Down::Some(if combined { voters.len() - 1 } else { 0 }),
             },
         }

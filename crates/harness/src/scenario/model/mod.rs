@@ -128,6 +128,11 @@ impl Cluster {
         racks
     }
 
+    /// The hosts of a rack.
+    pub fn rack(&self, name: &str) -> Vec<String> {
+        self.racks().remove(name).unwrap_or_default()
+    }
+
     /// Every host of the cluster.
     pub fn hosts(&self) -> Vec<String> {
         let mut hosts = self.broker_hosts();
