@@ -48,6 +48,8 @@ pub struct Shards {
     requests: Arc<AtomicU64>,
     sessions: Sessions,
     cleaner: Arc<Cleaner>,
+    /// How many shards have not opened their logs yet, if these need a recovery.
+    unrecovered: Arc<AtomicUsize>,
 }
 
 impl std::fmt::Debug for Shards {
@@ -90,7 +92,12 @@ impl Shards {
             });
             env.spawn_detached("shard", shard.run(inbox));
         }
-        Self { posts: posts.into(), checkpoints, requests: Arc::default(), sessions, cleaner }
+        let unrecovered = if storage.startup.clean.is_some() || storage.startup.partitions.is_empty() {
+            Arc::default()
+        } else {
+            unready
+        };
+        Self { posts: posts.into(), checkpoints, requests: Arc::default(), sessions, cleaner, unrecovered }
     }
 
     /// Passes every new image to all shards.
@@ -132,8 +139,13 @@ impl Shards {
         RequestId(self.requests.fetch_add(1, Ordering::Relaxed))
     }
 
+    /// Whether no log is as a crash has left it. A broker opens its logs only after it has registered.
+    pub fn has_recovered(&self) -> bool {
+        self.unrecovered.load(Ordering::Relaxed) == 0
+    }
+
     /// Stops in good order: the shards refuse requests, flush and close their logs, and write the checkpoints.
-    /// Afterwards the caller may call [`storage::LogDir::mark_clean`].
+    /// Afterwards the caller may call [`storage::LogDir::mark_clean`], if they [had recovered](Self::has_recovered).
     pub async fn stop(&self) {
         let mut stopped = Vec::new();
         for post in self.posts.iter() {

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use protocol::{BrokerEpoch, NodeId, Str};
+use protocol::{NodeId, Str};
 use runtime::{Env, Inbox, Observation, inbox};
 use storage::{LogDir, MetaProperties};
 use transport::server::Server;
@@ -200,17 +200,19 @@ impl Broker {
         for server in clients {
             server.stop(GRACE).await;
         }
-        let mut epoch = BrokerEpoch::NONE;
+        let mut clean_epoch = None;
         if let Some((lifecycle, shards)) = &self.broker {
+            let has_recovered = shards.has_recovered();
             shards.stop().await;
-            epoch = lifecycle.status().epoch;
+            clean_epoch = has_recovered.then(|| lifecycle.status().epoch);
         }
         self.see_others_off().await;
         self.quorum.shutdown().await;
         for server in controllers {
             server.stop(GRACE).await;
         }
-        if self.broker.is_some()
+        // The next process trusts the logs and their indexes if it finds the mark. So no log may have failed meanwhile.
+        if let Some(epoch) = clean_epoch.filter(|_| self.failed.waiting() == 0)
             && let Err(error) = self.dir.mark_clean(epoch).await
         {
             tracing::warn!(node = %self.node, %error, "the clean shutdown could not be marked: the next start recovers");
