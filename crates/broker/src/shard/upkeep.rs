@@ -64,7 +64,7 @@ impl Shard {
                 cleaned: hosted.cleaning.cleaned,
                 recovery_point: recovery_points.then(|| {
                     let start = hosted.log.log_start_offset();
-                    let implied = start <= hosted.log.first_segment();
+                    let implied = start <= hosted.log.first_segment_on_disk();
                     (hosted.log.recovery_point_to_checkpoint(), if implied { Offset::NONE } else { start })
                 }),
             })

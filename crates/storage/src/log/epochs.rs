@@ -11,6 +11,14 @@ use crate::io::OpKind;
 use crate::names::{EPOCH_FILE, join};
 
 impl Log {
+    /// Takes back [`Log::assign_epoch`] for epochs without records.
+    pub fn forget_empty_epochs(&mut self) {
+        if self.epochs.truncate_from_end(self.next_offset) {
+            self.epoch_file.led = None;
+            self.epoch_file.changed();
+        }
+    }
+
     /// Notes that `epoch` begins at the log's next offset, before any record of it is appended. A new leader calls this
     /// and may serve requests after [`LogEvent::EpochStored`] (KAFKA-7415).
     pub fn assign_epoch(&mut self, epoch: LeaderEpoch) -> Ticket {

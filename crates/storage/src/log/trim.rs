@@ -60,6 +60,11 @@ impl Log {
         self.progress_trims();
     }
 
+    /// The base offset of the first segment that the next process may find. Segments leave the disk later than the memory.
+    pub fn first_segment_on_disk(&self) -> Offset {
+        self.trims.going.front().copied().unwrap_or(self.first_segment())
+    }
+
     /// Whether the first segment lies below the log's start and is not the only one.
     fn is_below_start(&self) -> bool {
         self.segments[0].end <= self.log_start_offset && self.segments.len() > 1

@@ -151,6 +151,26 @@ fn segments_are_not_removed_before_they_are_durable() {
     }
 }
 
+/// A checkpoint leaves out a log start that this segment implies.
+#[test]
+fn no_segment_before_the_first_one_on_disk_comes_back() {
+    for steps in 0..60 {
+        let mut bench = Bench::new(LogConfig { segment_bytes: 400, ..LogConfig::default() });
+        for _ in 0..4 {
+            bench.append(1);
+        }
+        bench.driver.settle(&mut bench.random);
+        bench.driver.log.raise_log_start(Offset(2));
+        bench.driver.log.trim(NOW);
+        let is_done = !(0..steps).all(|_| bench.driver.deliver() || bench.driver.disk.step(&mut bench.random));
+        let first = bench.driver.log.first_segment_on_disk();
+        assert!(!is_done || first == Offset(2), "{first} after the removal");
+        bench.driver.disk.lose_power(&mut bench.random);
+        bench.reopen(&LogConfig::default(), OpenHow::UNKNOWN);
+        assert!(bench.driver.log.log_start_offset() >= first, "after {steps} steps");
+    }
+}
+
 #[test]
 fn large_indexes_are_read_completely() {
     let clean = OpenHow { clean: true, recovery_point: Offset(9000), ..OpenHow::UNKNOWN };

@@ -47,7 +47,13 @@ impl Driver {
                 }
                 self.log.append_as_leader(epoch, batches, now)
             }
-            Appending::Copied(epoch, bytes) => self.log.append_as_follower(bytes, epoch, now),
+            Appending::Copied(epoch, bytes) => {
+                // This node may have been elected while these batches waited for room.
+                if self.log.epochs().latest_epoch() > epoch {
+                    self.log.forget_empty_epochs();
+                }
+                self.log.append_as_follower(bytes, epoch, now)
+            }
         };
         match assigned {
             Ok(assigned) => {
