@@ -109,6 +109,7 @@ impl Group {
         if let Some(sync) = member.sync.take() {
             core.reply_now(sync, Response::Sync(sync_error(ErrorCode::FencedInstanceId)));
         }
+        let owes_rejoin = self.protocol.as_ref().is_some_and(|protocol| member.owes_rejoin(protocol));
         member.client_id = caller.client_id.detached();
         member.client_host = caller.host.clone();
         // The alarm of its session has the old id.
@@ -124,7 +125,7 @@ impl Group {
         self.hear(core, &id);
         let is_stable = self.phase == Phase::Stable
             || self.phase == Phase::Completing && probe::planted!(static_return_while_completing);
-        if is_stable && self.choose_protocol() == self.protocol {
+        if is_stable && !owes_rejoin && self.choose_protocol() == self.protocol {
             probe::sometimes!("static_member_replaced");
             // The new id must be in the log before the member hears of it, or a new coordinator would know the old one.
             if !probe::planted!(static_id_not_written) {

@@ -1,5 +1,6 @@
 //! One member of a classic group.
 
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 use protocol::messages::JoinGroupRequest;
@@ -8,6 +9,8 @@ use protocol::{Bytes, Monotonic, Str};
 
 use crate::event::Token;
 use crate::request::Caller;
+
+use super::embedded::{read_assignment, read_subscription};
 
 /// See the module's documentation.
 #[derive(Clone, Debug)]
@@ -90,6 +93,21 @@ impl Member {
     pub fn metadata(&self, protocol: &str) -> Bytes {
         let found = self.protocols.iter().find(|(name, _)| *name == *protocol);
         found.map(|(_, metadata)| metadata.clone()).unwrap_or_default()
+    }
+
+    /// Whether it was told to give up partitions, which get their next owner only when it joins again (KIP-429).
+    pub fn owes_rejoin(&self, protocol: &str) -> bool {
+        let owned = (protocol == "cooperative-sticky").then(|| read_subscription(&self.metadata(protocol))).flatten();
+        let Some((owned, assigned)) = owned.zip(read_assignment(&self.assignment)) else { return false };
+        let assigned: BTreeSet<_> = assigned
+            .assigned_partitions
+            .iter()
+            .flat_map(|it| it.partitions.iter().map(|partition| (&it.topic, partition)))
+            .collect();
+        owned
+            .owned_partitions
+            .iter()
+            .any(|it| it.partitions.iter().any(|partition| !assigned.contains(&(&it.topic, partition))))
     }
 
     /// The member's part of the group's record.

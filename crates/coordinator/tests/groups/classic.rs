@@ -310,3 +310,22 @@ fn a_full_group_takes_no_further_member() {
     let token = host.join(&Str::EMPTY, None);
     assert_eq!(host.joined(token).error_code, ErrorCode::GroupMaxSizeReached.code());
 }
+
+#[test]
+fn a_static_member_that_had_to_give_up_a_partition_returns_with_a_rebalance() {
+    let mut request = join_request(&Str::EMPTY, Some("one"));
+    request.protocols[0].name = "cooperative-sticky".into();
+    // Version 1: it subscribes to t0 and owns t0/0.
+    request.protocols[0].metadata =
+        Bytes::from_static(b"\0\x01\0\0\0\x01\0\x02t0\0\0\0\0\0\0\0\x01\0\x02t0\0\0\0\x01\0\0\0\0");
+    for (assignment, generation) in [("\0\0\0\0\0\x01\0\x02t0\0\0\0\x01\0\0\0\0\0\0\0\0", 1), ("", 2)] {
+        let mut host = Host::new(Config::default());
+        let join = host.send(Request::Join(caller(9), request.clone()));
+        host.pass(4 * SECOND);
+        let id = host.joined(join).member_id;
+        let sync = host.sync(&id, 1, &[(&id, assignment)]);
+        host.synced(sync);
+        let again = host.send(Request::Join(caller(9), request.clone()));
+        assert_eq!(host.joined(again).generation_id, generation);
+    }
+}

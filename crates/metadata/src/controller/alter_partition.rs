@@ -4,6 +4,7 @@
 
 use std::collections::BTreeSet;
 
+use protocol::messages::PartitionChangeRecord;
 use protocol::messages::alter_partition_request::{self, AlterPartitionRequest};
 use protocol::messages::alter_partition_response::{self, AlterPartitionResponse};
 use protocol::{BrokerEpoch, ErrorCode, NodeId, TopicIdPartition};
@@ -66,7 +67,14 @@ impl Work<'_> {
     ) -> Result<PartitionRegistration, ErrorCode> {
         let partition = self.state.partitions.get(&id).cloned().ok_or(ErrorCode::UnknownTopicOrPartition)?;
         let members = members(wish);
-        self.check(&partition, sender, wish, &members)?;
+        let checked = self.check(&partition, sender, wish, &members);
+        if checked == Err(ErrorCode::IneligibleReplica) {
+            // The leader stops waiting for that replica. An earlier copy of its request may still be on its way, and arrive
+            // when the replica is eligible again. This record raises the partition epoch, so that the copy is refused.
+            let (partition_id, topic_id, isr) = (id.partition, id.topic_id, Some(ids(&partition.isr)));
+            self.push(PartitionChangeRecord { partition_id, topic_id, isr, ..Default::default() }.into());
+        }
+        checked?;
         let acceptable = |node| self.state.is_active(node);
         let change = PartitionChange {
             target_isr: members.iter().map(|(member, _)| *member).collect(),

@@ -113,6 +113,8 @@ impl Leader {
         if self.next_isr_check <= now.mono {
             self.next_isr_check = now.mono + replica.config.lag_time_max / 2;
             self.maybe_shrink(replica, now, out);
+            // A replica outside the ISR may have held the high watermark, and be fenced or late by now.
+            self.maybe_increment_high_watermark(replica, now, out);
         }
     }
 

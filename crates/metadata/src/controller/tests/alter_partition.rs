@@ -58,7 +58,13 @@ fn every_check_has_its_code() {
         let request = cluster.wish(orders, &[2, 3], change);
         let before = cluster.partition(orders);
         assert_eq!(code(&cluster.alter(request)), expected);
-        assert_eq!(cluster.partition(orders) == before, expected != ErrorCode::None, "{expected:?}");
+        let (after, is_written) =
+            (cluster.partition(orders), matches!(expected, ErrorCode::None | ErrorCode::IneligibleReplica));
+        assert_eq!(
+            (after != before, after.isr != before.isr),
+            (is_written, expected == ErrorCode::None),
+            "{expected:?}"
+        );
     }
 }
 
@@ -123,4 +129,17 @@ fn a_repeated_partition_is_changed_once() {
     let answers = cluster.alter(request).topics[0].partitions.iter().map(|it| it.error_code).collect::<Vec<_>>();
     assert_eq!(answers, [0, ErrorCode::InvalidRequest.code()]);
     assert_eq!(cluster.state(orders), (1, vec![1, 2]));
+}
+
+#[test]
+fn a_late_copy_of_a_refused_request_changes_nothing() {
+    let mut cluster = Cluster::new(2);
+    let orders = cluster.topic_on("orders", &[1, 2]);
+    cluster.beat_with(2, |request| request.want_fence = true);
+    let request = cluster.wish(orders, &[1, 2], |_| ());
+    assert_eq!(code(&cluster.alter(request.clone())), ErrorCode::IneligibleReplica);
+    cluster.beat(2);
+    assert_eq!(code(&cluster.alter(request)), ErrorCode::InvalidUpdateVersion);
+    let request = cluster.wish(orders, &[1, 2], |_| ());
+    assert_eq!(code(&cluster.alter(request)), ErrorCode::None);
 }

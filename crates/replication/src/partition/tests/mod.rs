@@ -210,7 +210,8 @@ fn replicas_about_to_join_hold_the_high_watermark() {
     story.step(Event::Altered { leader_epoch: LeaderEpoch(1), partition_epoch: PartitionEpoch(2), answer: refused });
     story.produce().fetch(2, 1);
     assert_eq!(story.view().high_watermark, Offset(0), "3 is caught up though not in the ISR");
-    story.wait(LAG * 2).fetch(2, 1).produce().fetch(2, 2);
+    assert_eq!(story.wait(LAG * 2).view().high_watermark, Offset(1), "no further record is needed for that");
+    story.fetch(2, 1).produce().fetch(2, 2);
     assert_eq!(story.view().high_watermark, Offset(2), "3 lags");
 }
 
