@@ -18,6 +18,8 @@ use crate::metadata::{Metadata, address};
 
 /// The epoch of a full fetch without a session (KIP-227).
 const NO_SESSION: i32 = -1;
+/// How often a consumer looks for a leader with the epoch of its committed offset. A topic that was made again has none.
+const DOUBTS_MAX: u32 = 10;
 
 /// What the complete batches of an answer contain.
 struct Read {
@@ -119,6 +121,12 @@ impl Consumer {
         if !error.is_ok() {
             if assigned.follower.is_some() {
                 return self.rest(&partition);
+            }
+            // A former leader lacks a committed offset of a later epoch, which is no reason for a reset (KIP-320).
+            let known = self.cluster.metadata().leader(&partition.topic, partition.partition);
+            let is_resumed = assigned.high_watermark.is_none() && assigned.failures < DOUBTS_MAX;
+            if error == ErrorCode::OffsetOutOfRange && is_resumed && known.is_none_or(|(_, known)| known < epoch) {
+                return self.all_failed(&[partition]);
             }
             let leader = NodeId(answer.current_leader.leader_id);
             let leader_epoch = LeaderEpoch(answer.current_leader.leader_epoch);

@@ -282,6 +282,11 @@ impl GroupConsumer {
         })
     }
 
+    /// The leader epoch of the last batch that was read of a partition, or [`LeaderEpoch::NONE`].
+    pub fn leader_epoch(&self, partition: &TopicPartition) -> LeaderEpoch {
+        self.consumer.place(partition).map_or(LeaderEpoch::NONE, |(_, epoch)| epoch)
+    }
+
     /// The connections and the metadata of this member.
     pub fn cluster(&self) -> &Cluster {
         self.consumer.cluster()

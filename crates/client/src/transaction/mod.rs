@@ -14,7 +14,7 @@ use protocol::messages::{
     AddOffsetsToTxnRequest, AddPartitionsToTxnRequest, ApiVersionsRequest, EndTxnRequest, InitProducerIdRequest,
     TxnOffsetCommitRequest,
 };
-use protocol::{ErrorCode, Offset, Str, TopicPartition};
+use protocol::{ErrorCode, LeaderEpoch, Offset, Str, TopicPartition};
 use runtime::Env;
 
 use crate::cluster::{Cluster, Coordinated};
@@ -127,6 +127,17 @@ impl TransactionalProducer {
         &mut self,
         member: &Membership,
         offsets: &[(TopicPartition, Offset)],
+    ) -> Result<(), TransactionError> {
+        let places: Vec<_> =
+            offsets.iter().map(|(partition, offset)| (partition.clone(), *offset, LeaderEpoch::NONE)).collect();
+        self.send_offsets_with_epochs(member, &places).await
+    }
+
+    /// The same with the leader epoch of each offset, by which the next consumer recognizes a former leader.
+    pub async fn send_offsets_with_epochs(
+        &mut self,
+        member: &Membership,
+        offsets: &[(TopicPartition, Offset, LeaderEpoch)],
     ) -> Result<(), TransactionError> {
         self.check()?;
         if offsets.is_empty() {
@@ -248,7 +259,7 @@ impl TransactionalProducer {
     async fn commit_offsets(
         &mut self,
         member: &Membership,
-        offsets: &[(TopicPartition, Offset)],
+        offsets: &[(TopicPartition, Offset, LeaderEpoch)],
     ) -> Result<(), SendError> {
         let (id, (producer_id, producer_epoch)) = (self.coordinator.key.clone(), self.identity);
         if !self.has_epoch_per_transaction() {
@@ -262,11 +273,13 @@ impl TransactionalProducer {
             };
             self.coordinator.ask(request, |response| response.error_code).await?;
         }
-        let partition = |(partition, offset): &(TopicPartition, Offset)| TxnOffsetCommitRequestPartition {
-            partition_index: partition.partition,
-            committed_offset: offset.0,
-            ..Default::default()
-        };
+        let partition =
+            |(partition, offset, epoch): &(TopicPartition, Offset, LeaderEpoch)| TxnOffsetCommitRequestPartition {
+                partition_index: partition.partition,
+                committed_offset: offset.0,
+                committed_leader_epoch: epoch.0,
+                ..Default::default()
+            };
         let topics = offsets.chunk_by(|a, b| a.0.topic == b.0.topic).map(|of_topic| TxnOffsetCommitRequestTopic {
             name: of_topic[0].0.topic.clone(),
             partitions: of_topic.iter().map(partition).collect(),

@@ -187,7 +187,9 @@ fn service(run: &RunEnd) -> (u64, Option<Violation>) {
     let violation = sends().find(late).map(|send| {
         let became = match send.outcome {
             SendOutcome::Ok(_) => format!("acknowledged at {:.3}s", send.done_ns as f64 / 1e9),
-            outcome => format!("{outcome:?}"),
+            SendOutcome::Failed(code) => format!("refused with error {code}"),
+            SendOutcome::Unknown(code) => format!("given up with error {code}"),
+            SendOutcome::Unresolved => "never answered".to_owned(),
         };
         let mut violation =
             Violation::new("a record was not acknowledged in time although enough replicas were reachable")

@@ -16,7 +16,10 @@ impl Topics {
         let mut dirs = Vec::new();
         for (path, content) in &disk.files {
             let Some(dir) = path.strip_suffix("/partition.metadata") else { continue };
-            if let (Some(partition), Some(id)) = (partition_of_file(path), id_in(content)) {
+            // The metadata log is never made again, so another id in its file is damage.
+            if let (Some(partition), Some(id)) = (partition_of_file(path), id_in(content))
+                && partition.topic != "__cluster_metadata"
+            {
                 let called = self.checker_name(&partition.topic, id);
                 if called != partition.topic {
                     let to = format!(

@@ -42,7 +42,7 @@ pub struct Replica {
     /// For each idempotent producer: those of its last five batches whose appends were reported, with their offsets.
     /// Invariant: they lie below `end`.
     writers: BTreeMap<i64, VecDeque<(ProducerBatch, Offset)>>,
-    /// Everything below may have been compacted.
+    /// Everything below may have been compacted or deleted.
     cleaned: Offset,
     /// The end of the log.
     pub end: Offset,
@@ -114,7 +114,7 @@ impl Replica {
         writer.push_back((batch, base));
     }
 
-    /// The producers are derived from the log again, in which compaction has removed batches.
+    /// The producers are derived from the log again, from which batches have been removed.
     fn forget_cleaned(&mut self) {
         let cleaned = self.cleaned;
         if cleaned > Offset::ZERO {
@@ -255,7 +255,7 @@ impl Shadow {
                     replica.end = *to;
                 }
             }
-            Observation::LogCleaned { partition, end } => {
+            Observation::LogCleaned { partition, end } | Observation::LogStart { partition, to: end, .. } => {
                 let replica = self.at(partition, node);
                 replica.cleaned = replica.cleaned.max(*end);
             }

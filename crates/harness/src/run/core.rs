@@ -145,7 +145,7 @@ fn missing(
     let of_partition = partitions.iter().find_map(|partition| {
         let electable = watch.budget.electable(partition);
         let lost = !electable.is_empty() && !electable.iter().any(|id| core.contains(id));
-        if lost { watch.budget.eligible(partition, rng) } else { None }
+        if lost { watch.budget.eligible(partition, rng) } else { watch.budget.lacking(partition, core) }
     });
     of_partition.or_else(|| watch.budget.companions(core).first().copied())
 }

@@ -31,6 +31,9 @@ use crate::scenario::{Habits, Keys, Load, Scenario, Topic, Work};
 pub fn config(scenario: &Scenario, name: &str, bootstrap: Vec<Address>) -> ClientConfig {
     let mut config = client_config(scenario.cluster.timers, name, bootstrap);
     config.auto_offset_reset = AutoOffsetReset::Earliest;
+    // A pipeline has no key for its batches, and a log refuses one that is larger than a segment.
+    let segment = scenario.cluster.config.get("log.segment.bytes").and_then(|bytes| bytes.parse().ok());
+    config.batch_size = config.batch_size.min(segment.unwrap_or(usize::MAX));
     config
 }
 

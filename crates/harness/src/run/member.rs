@@ -134,7 +134,8 @@ impl Member {
         let mut ends = BTreeMap::new();
         ends.extend(self.uncopied.iter().map(|(partition, input, _)| (partition.clone(), input.offset.plus(1))));
         let (ends, sent_ns) = (Vec::from_iter(ends), env.mono().0);
-        let outcome = pipeline.copy(&inputs, &membership, &ends).await;
+        let offsets: Vec<_> = ends.iter().map(|(of, end)| (of.clone(), *end, member.leader_epoch(of))).collect();
+        let outcome = pipeline.copy(&inputs, &membership, &offsets).await;
         if !matches!(outcome, CommitOutcome::Refused(_)) {
             self.uncopied.clear();
         }

@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use client::{Admin, ClientConfig, CommitOutcome, Membership, TransactionError, TransactionalProducer};
 use futures_util::future::join;
-use protocol::{ErrorCode, Offset, Str, TopicPartition};
+use protocol::{ErrorCode, LeaderEpoch, Offset, Str, TopicPartition};
 use rand::RngExt;
 use rand_chacha::ChaCha8Rng;
 use runtime::Env;
@@ -113,7 +113,7 @@ impl Transactor {
         &mut self,
         inputs: &[(Input, u64)],
         member: &Membership,
-        offsets: &[(TopicPartition, Offset)],
+        offsets: &[(TopicPartition, Offset, LeaderEpoch)],
     ) -> CommitOutcome {
         let Some(mut open) = self.begin(inputs.iter().map(|(input, _)| *input).collect()) else { return ABORTED };
         for (_, read_ns) in inputs {
@@ -122,7 +122,7 @@ impl Transactor {
             }
         }
         // The producer keeps an error, and refuses the commit then.
-        let _kept = open.producer.send_offsets(member, offsets).await;
+        let _kept = open.producer.send_offsets_with_epochs(member, offsets).await;
         self.end(open).await
     }
 

@@ -1,6 +1,6 @@
 //! Decides which of two processes with one `node.id` is the node.
 //!
-//! The original is the node until its twin opens a partition's log or serves, which a broker does only after it has
+//! The original is the node until its twin opens or removes a log or serves, which a broker does only after it has
 //! registered. From then on the twin is the node, with its own disk, until the original is started again and does the
 //! same. Observations of the other process go into the trace, but to no checker.
 
@@ -66,7 +66,10 @@ impl Twins {
 
     /// Tells which process an observation comes from.
     pub fn voice(&mut self, host: &Arc<str>, node: NodeId, what: &Observation) -> Origin {
-        let registered = matches!(what, Observation::LogOpened { .. } | Observation::BrokerRunning { .. });
+        let registered = matches!(
+            what,
+            Observation::LogOpened { .. } | Observation::LogRemoved { .. } | Observation::BrokerRunning { .. }
+        );
         let Some((pair, which)) = self.pair(host) else {
             if registered {
                 self.starting.remove(&**host);

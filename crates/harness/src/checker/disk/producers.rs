@@ -95,9 +95,9 @@ impl Producers {
         self.expire && (self.compacted || sequence.is_none_or(|sequence| sequence < 0))
     }
 
-    /// Whether the last batch of a producer ends at this offset.
+    /// Whether the last batch of a producer ends at this offset or later. A process may end before it reports an append.
     pub fn ends(&self, id: i64, at: Offset) -> bool {
-        self.last.get(&id).is_some_and(|last| last.offset == at)
+        self.last.get(&id).is_some_and(|last| last.offset >= at || last.sequence < 0)
     }
 
     /// Compares what a broker knows after opening this log with the batches. If the log is `whole`, nothing of it has

@@ -33,32 +33,37 @@ struct Reign {
 struct Membership<'a> {
     /// When the group got another coordinator, in order.
     changes: &'a [u64],
-    /// By client: the last time that the group's log proves.
+    /// Whether commits go where heartbeats go. Those of a transaction have a connection of their own.
+    commits_prove: bool,
+    /// By client: the first time that the group's log proves under the latest coordinator of which it proves any.
     proven: BTreeMap<(u16, u16), u64>,
-    /// By client: the last heartbeat of a member. A commit proves something about earlier heartbeats only: with KIP-848
+    /// By client: the last heartbeat of a member. A commit only proves which coordinator hears them: with KIP-848
     /// it does not prolong the session.
     heard: BTreeMap<(u16, u16), u64>,
 }
 
 impl<'a> Membership<'a> {
-    const fn new(changes: &'a [u64]) -> Self {
-        Self { changes, proven: BTreeMap::new(), heard: BTreeMap::new() }
+    const fn new(changes: &'a [u64], commits_prove: bool) -> Self {
+        Self { changes, commits_prove, proven: BTreeMap::new(), heard: BTreeMap::new() }
     }
 
     /// The last time at which the client of this step was a member for certain.
     fn until(&mut self, step: &GroupStep) -> u64 {
         let client = (step.load, step.client);
         let proven = self.proven.entry(client).or_default();
-        *proven = (*proven).max(match &step.what {
+        let proof = match &step.what {
             GroupAct::Assigned { .. } => step.heard_ns,
-            GroupAct::Committed { sent_ns, outcome: CommitOutcome::Done, .. } => *sent_ns,
+            GroupAct::Committed { sent_ns, outcome: CommitOutcome::Done, .. } if self.commits_prove => *sent_ns,
             _ => 0,
-        });
+        };
+        if self.changes.iter().any(|at_ns| *proven < *at_ns && *at_ns <= proof) {
+            *proven = proof;
+        }
         // Later heartbeats may have been answered by the coordinator that was replaced then, or by one that was still
         // loading, which accepts those of any member, as in Kafka.
         let replaced = self.changes.iter().copied().find(|at_ns| at_ns > proven).unwrap_or(u64::MAX);
         let heard = self.heard.entry(client).or_default();
-        if step.heard_ns <= replaced {
+        if (*proven..=replaced).contains(&step.heard_ns) {
             *heard = (*heard).max(step.heard_ns);
         }
         *heard
@@ -73,9 +78,8 @@ struct Reigns {
 }
 
 impl Reigns {
-    fn of(steps: &[&GroupStep], session_ns: u64, end_ns: u64, changes: &[u64]) -> Self {
+    fn of(steps: &[&GroupStep], session_ns: u64, end_ns: u64, mut membership: Membership<'_>) -> Self {
         let mut reigns = Self::default();
-        let mut membership = Membership::new(changes);
         for step in steps {
             let owner = (step.load, step.client);
             // What an earlier process had ends before this one is heard.
@@ -197,7 +201,10 @@ impl Checker for OneOwner {
             let changes = self.groups.get(group).and_then(|partition| self.leaders.get(partition));
             let changes = changes.map_or(&[][..], Vec::as_slice);
             tally.judged += steps.iter().filter(|step| matches!(step.what, GroupAct::Assigned { .. })).count() as u64;
-            let reigns = Reigns::of(&steps, session_ns(run, &steps), run.groups_ended_ns, changes);
+            let transacts =
+                steps.first().is_some_and(|step| run.history.transactions.iter().any(|it| it.load == step.load));
+            let reigns =
+                Reigns::of(&steps, session_ns(run, &steps), run.groups_ended_ns, Membership::new(changes, !transacts));
             for (partition, one, two) in reigns.overlaps() {
                 tally.breach(|| {
                     let partition = run.history.partitions[partition as usize].clone();
@@ -238,7 +245,7 @@ impl Checker for AllOwned {
             return Judgement::NothingToJudge { why: "the cluster had not recovered".to_owned() };
         }
         for (group, steps) in by_group(history) {
-            let reigns = Reigns::of(&steps, session_ns(run, &steps), run.groups_ended_ns, &[]);
+            let reigns = Reigns::of(&steps, session_ns(run, &steps), run.groups_ended_ns, Membership::new(&[], true));
             let owned: BTreeSet<u32> = reigns.present.keys().map(|(partition, _)| *partition).collect();
             let loads = history.loads.iter().zip(&history.paused);
             let wanted: BTreeSet<&str> = loads

@@ -237,14 +237,13 @@ impl MetadataState {
         self.features.get("eligible.leader.replicas.version").is_some_and(|level| *level > 0)
     }
 
-    /// The number of in-sync replicas that a record of the topic needs, as the controller counts them with eligible
-    /// leader replicas.
+    /// The topic's `min.insync.replicas`. A leader with fewer commits nothing while another replica is out of sync.
     pub fn min_isr(&self, topic: &MetadataTopic) -> usize {
         let of = |kind: i8, resource: &str| {
             self.configs.get(&(kind, resource.to_owned(), "min.insync.replicas".to_owned()))?.parse::<usize>().ok()
         };
-        let replicas = topic.partitions.get(&0).map_or(usize::MAX, |first| first.replicas.len());
-        of(2, &topic.name).or_else(|| of(4, "")).unwrap_or(1).min(replicas)
+
+        of(2, &topic.name).or_else(|| of(4, "")).unwrap_or(1)
     }
 
     fn replace(&mut self, old: Option<u64>, new: Option<u64>) {

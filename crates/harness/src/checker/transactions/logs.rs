@@ -77,7 +77,9 @@ fn markers(facts: &Facts<'_>, disk: &HostDisk, log: &ReplicaLog, must_end: bool,
         }
         let written = producers.entry(i64::from_be_bytes(header[43..51].try_into().expect("eight bytes"))).or_default();
         let epoch = i16::from_be_bytes([header[51], header[52]]);
-        if epoch < std::mem::replace(&mut written.epoch, epoch) {
+        // A leader forgets both epochs when the producer expires.
+        let is_known = facts.run.setup.producers_expire_ms.is_none() || !written.open.is_empty();
+        if epoch < std::mem::replace(&mut written.epoch, epoch) && is_known {
             tallies
                 .of(Check::Markers)
                 .breach(|| at(Violation::new("the epoch of a producer goes back in a log"), batch.base));
@@ -88,7 +90,7 @@ fn markers(facts: &Facts<'_>, disk: &HostDisk, log: &ReplicaLog, must_end: bool,
         }
         let Some((commits, coordinator_epoch)) = records(bytes.to_vec()).first().and_then(marker) else { continue };
         tallies.of(Check::Markers).judged += 1;
-        if coordinator_epoch < std::mem::replace(&mut written.coordinator_epoch, coordinator_epoch) {
+        if coordinator_epoch < std::mem::replace(&mut written.coordinator_epoch, coordinator_epoch) && is_known {
             tallies
                 .of(Check::Markers)
                 .breach(|| at(Violation::new("a log took the marker of a former coordinator"), batch.base));

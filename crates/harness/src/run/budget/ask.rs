@@ -174,7 +174,9 @@ impl Budget {
         let worse = deafens
             || members().any(|id| {
                 // A replica on a disk that may have spoilt something can still have all records, and lose them now.
-                let newly = harmed.contains(id) && (!partition.damaged.contains_key(id) || self.is_rotten(*id));
+                // So can a damaged one that runs, since it may have caught up.
+                let may_be_whole = !partition.damaged.contains_key(id) || self.is_rotten(*id) || self.nodes[id].running;
+                let newly = harmed.contains(id) && may_be_whole;
                 // Without eligible leader replicas, a member that is not well cannot be relied on anyway.
                 let crashes = self.has_elr && impact.ended.contains(id) && self.nodes[id].lives();
                 newly

@@ -55,6 +55,13 @@ impl Budget {
         }
     }
 
+    /// A replica that a core also needs, because a late request has moved the partition since the core was drawn.
+    pub fn lacking(&self, partition: &TopicPartition, core: &BTreeSet<NodeId>) -> Option<NodeId> {
+        let known = self.partitions.get(partition)?;
+        let (inside, outside): (Vec<NodeId>, Vec<NodeId>) = known.replicas.iter().partition(|id| core.contains(id));
+        outside.first().copied().filter(|_| inside.len() < known.min_isr)
+    }
+
     /// The voters that a core also needs: while the disk of a voter is replaced, every other voter must remember what
     /// was committed.
     pub fn companions(&self, core: &BTreeSet<NodeId>) -> Vec<NodeId> {

@@ -316,3 +316,16 @@ fn a_killed_replica_is_not_eligible() {
     fixture.ended(3, ProcessEnd::Killed);
     assert!(refused_for_partition(&fixture.ask(&power_off(&[1]))));
 }
+
+#[test]
+fn a_damaged_replica_that_has_caught_up_can_be_damaged_again() {
+    let mut fixture = BudgetFixture::new(Keep::Committed);
+    let key = fixture.lose_power(3);
+    fixture.isr(1, 1, &[1]);
+    fixture.begin(&pause(&[1]));
+    fixture.restart(3, key);
+    fixture.register(3);
+    assert_eq!(fixture.ask(&power_off(&[3])), Ok(()));
+    fixture.expanding(1, 1, &[1], &[1, 3]);
+    assert!(refused_for_partition(&fixture.ask(&power_off(&[3]))));
+}
