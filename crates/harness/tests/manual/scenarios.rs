@@ -24,6 +24,7 @@ name = "example"
 about = "What stands around a part of a scenario."
 [cluster]
 brokers = 3
+racks = { east = ["b1"] }
 [topics.orders]
 partitions = 2
 replicas = 3

@@ -118,8 +118,7 @@ fn survive_refuses_a_cluster_that_does_not_serve_without_a_failure() {
         ("message.max.bytes=50", "orders/0 takes no records"),
         ("offsets.topic.replication.factor=5", "all-owned"),
     ] {
-        let said = desk().run(&format!("survive small.toml --set {set}"), 2, "even if no host fails");
-        assert!(said.contains(what), "{said}");
+        desk().run(&format!("survive small.toml --set {set}"), 2, &format!("even if no host fails: {what}"));
     }
 }
 
