@@ -166,7 +166,7 @@ pub struct BenchArguments {
   simctl calibrate                              then: [hardware] profile = \"file:hardware.toml\"
   simctl calibrate --dir /data --out big.toml   measure the disk of another folder
 
-It takes two minutes and 1 GB of the disk, and needs Linux, a release build and an idle machine.
+It takes three minutes and 1 GB of the disk, and needs Linux, a release build and an idle machine.
 The exit code is 6 if the machine cannot be measured.")]
 pub struct CalibrateArguments {
     /// The profile to write; only a file that this command wrote is replaced
