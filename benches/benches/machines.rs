@@ -58,6 +58,7 @@ fn quorum(criterion: &mut Criterion) {
                 Event::Flushed { generation: 0, end },
                 fetch(2),
                 fetch(3),
+                Event::Replayed { end, bytes: 0 },
                 next,
             ] {
                 quorum.step(now, event, &mut out);

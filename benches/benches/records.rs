@@ -40,6 +40,7 @@ fn filled(batch: &Batch) -> Log {
             post.post((token, result))
         });
         let (mut log, _) = opened.await.expect("an empty disk");
+        let _ = log.assign_epoch(LeaderEpoch(0));
         for _ in 0..APPENDS {
             log.append_as_leader(LeaderEpoch(0), vec![batch.clone()], NOW).expect("the disk has room");
             while !log.is_idle() {
