@@ -5,7 +5,7 @@
 
 mod golden;
 
-use std::sync::{Mutex, OnceLock, PoisonError};
+use std::sync::{Mutex, MutexGuard, OnceLock, PoisonError};
 
 use golden::{ToJson, Visitor, unhex};
 use peak_alloc::PeakAlloc;
@@ -17,10 +17,14 @@ use protocol::{ApiKey, Bytes, Chunks, Decoder, Message, Timestamp};
 #[global_allocator]
 static MEMORY: PeakAlloc = PeakAlloc;
 
+/// Keeps the other tests waiting: the allocator counts the memory of all threads, also what they prepare.
+fn alone() -> MutexGuard<'static, ()> {
+    static ALONE: Mutex<()> = Mutex::new(());
+    ALONE.lock().unwrap_or_else(PoisonError::into_inner)
+}
+
 /// The most memory that `work` uses at any time.
 fn memory_of(work: impl FnOnce()) -> usize {
-    static ALONE: Mutex<()> = Mutex::new(());
-    let _alone = ALONE.lock().unwrap_or_else(PoisonError::into_inner);
     MEMORY.reset_peak_usage();
     let before = MEMORY.current_usage();
     work();
@@ -48,6 +52,7 @@ fn decode(key: ApiKey, version: i16, body: Vec<u8>) -> Option<bool> {
 
 #[test]
 fn tiny_elements_cannot_exhaust_the_memory() {
+    let _alone = alone();
     const LEN: usize = 64 << 10;
     let (mut good, mut worst) = (0, 0);
     for key in ApiKey::ALL.iter().copied() {
@@ -98,6 +103,7 @@ fn judge(bytes: &[u8], rules: &Rules) -> bool {
 
 #[test]
 fn errors_list_only_the_first_invalid_records() {
+    let _alone = alone();
     // Each record is more than an hour ahead of the leader's clock.
     let record = [18, 0, 0x80, 0xf8, 0xe7, 0x05, 0, 1, 1, 0];
     let many: Chunks = Bytes::from(record.repeat(1_000_000)).into();
@@ -110,6 +116,7 @@ fn errors_list_only_the_first_invalid_records() {
 
 #[test]
 fn zstd_frames_cannot_demand_huge_windows() {
+    let _alone = alone();
     // A window of 4 TiB, and blocks of 128 KiB in four bytes each.
     let mut frame = vec![0x28, 0xb5, 0x2f, 0xfd, 0, 31 << 3 | 7];
     (0..4_000).for_each(|_| frame.extend([0x02, 0, 0x10, 0]));
@@ -207,6 +214,7 @@ proptest! {
 
     #[test]
     fn damaged_requests_cannot_exhaust_the_memory(which: Index, damage in damage()) {
+        let _alone = alone();
         let (key, version, body) = which.get(requests());
         let mut body = body.clone();
         hurt(&mut body, damage);
@@ -221,6 +229,7 @@ proptest! {
     fn damaged_batches_cannot_exhaust_the_memory(
         which: Index, damage in damage(), seal: bool, compression in compression()
     ) {
+        let _alone = alone();
         let mut bytes = which.get(batches()).clone();
         hurt(&mut bytes, damage);
         if seal && bytes.len() > 61 {
