@@ -145,6 +145,8 @@ pub struct Cleaning {
     /// The segments that are being read, as indexes of the plan's, and the file of the first.
     reading: Range<usize>,
     scan: Option<Scan>,
+    /// The offset after the last batch that `scan` has read.
+    read_end: Offset,
     /// The groups of segments that follow.
     groups: VecDeque<Range<usize>>,
     output: Option<Output>,
@@ -169,6 +171,7 @@ impl Cleaning {
             how,
             stage: Some(Stage::Indexing(indexing)),
             scan: None,
+            read_end: Offset::NONE,
             groups: VecDeque::new(),
             output: None,
             epoch: LeaderEpoch::NONE,
@@ -252,10 +255,11 @@ impl Cleaning {
                 Some(scan) => scan,
                 none => {
                     let file = self.disk.open(&path, OpenMode::ReadOnly).await.map_err(failed(0))?;
+                    self.read_end = source.sizes.base;
                     none.insert(Scan::in_pieces(&self.disk, &file, 0, source.sizes.log, self.how.slice_bytes))
                 }
             };
-            let at = scan.position();
+            let (at, unread) = (scan.position(), self.read_end..source.sizes.end);
             let stored = scan.next().await.map_err(failed(at))?;
             if scan.is_done() {
                 self.scan = None;
@@ -269,6 +273,15 @@ impl Cleaning {
             let stored = stored.map_err(|bad| damaged(bad.to_string()))?;
             // A damaged batch must not get a new checksum.
             stored.check_crc().map_err(|bad| damaged(bad.to_string()))?;
+            // No checksum covers the offsets, and they decide which record of a key is the last.
+            let BatchSpan { base, last, .. } = stored.span;
+            if !unread.contains(&base) || !unread.contains(&last) {
+                return Err(damaged(format!(
+                    "offsets {base} to {last} where {} to {} are due",
+                    unread.start, unread.end
+                )));
+            }
+            self.read_end = stored.span.end();
             self.bytes_read += u64::from(stored.span.size);
             let batch = AnyBatches::new(stored.bytes).next().expect("a whole batch");
             return batch.map(Some).map_err(|error| damaged(error.to_string()));

@@ -275,3 +275,21 @@ fn a_read_goes_on_behind_emptied_segments() {
     let counts: Vec<i32> = Batches::new(read.records).map(|batch| batch.expect("a whole batch").header.count).collect();
     assert!(counts.starts_with(&[0, 0]) && counts.iter().any(|count| *count > 0), "{counts:?}");
 }
+
+#[test]
+fn a_rotten_base_offset_stops_the_cleaning() {
+    for base in [1_i64, 1 << 40] {
+        let random = &mut Random::new(1);
+        let driver = filled(random);
+        let path = format!("{DIR}/{:020}.log", 0);
+        let mut bytes = driver.disk.get(&path).expect("the first segment");
+        let second = 12 + usize::from(u16::from_be_bytes([bytes[10], bytes[11]]));
+        bytes[second..second + 8].copy_from_slice(&base.to_be_bytes());
+        driver.disk.put(&path, &bytes);
+        let dirty = driver.log.dirty(Some(Offset::ZERO), driver.log.log_end_offset(), NOW, &CleaningRules::default());
+        let mut cleaning = Cleaning::new(driver.disk.disk(), driver.log.plan_cleaning(&dirty), how());
+        let error =
+            driver.disk.block_on(random, cleaning.step()).err().expect("the second batch is in the first slice");
+        assert!(error.to_string().contains("where 2 to"), "{base}: {error}");
+    }
+}

@@ -96,8 +96,9 @@ impl Follower {
             return;
         };
         if first.base < replica.log_end_offset {
-            let is_empty = replica.log_start_offset == replica.log_end_offset;
-            if is_empty && first.last >= replica.log_end_offset && !probe::planted!(start_inside_batch) {
+            // Records below the leader's start are deleted, and the leader has no epochs to tell where they diverge.
+            let is_obsolete = replica.log_start_offset.max(fetched.log_start_offset) >= replica.log_end_offset;
+            if is_obsolete && first.last >= replica.log_end_offset && !probe::planted!(start_inside_batch) {
                 // The start of the leader's log lies inside this batch. The copy contains the whole batch, so it begins
                 // with its base offset.
                 replica.restart(first.base, out);

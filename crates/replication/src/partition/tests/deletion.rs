@@ -107,3 +107,21 @@ fn followers_reveal_their_ends_only_for_debugging() {
     let end = OffsetAnswer { offset: Offset(4), timestamp: Timestamp::NONE, leader_epoch: LeaderEpoch(1) };
     assert_eq!(ask(false), Ok(ListOffsetsPlan::Answer(end)));
 }
+
+#[test]
+fn a_follower_restarts_at_a_batch_that_contains_the_leaders_log_start() {
+    let first_effect = |log_start_offset: i64| {
+        let mut story = Story::new(2, 1, 4, 4);
+        story.step(Event::Fetched(Fetched {
+            offset: Offset(4),
+            leader_epoch: LeaderEpoch(1),
+            high_watermark: Offset(7),
+            log_start_offset: Offset(log_start_offset),
+            diverging: None,
+            batches: vec![BatchFacts { base: Offset(2), last: Offset(6), leader_epoch: LeaderEpoch(1) }],
+        }));
+        story.took().remove(0)
+    };
+    assert_eq!(first_effect(4), Effect::Restart { at: Offset(2) });
+    assert_ne!(first_effect(3), Effect::Restart { at: Offset(2) }, "offset 3 is not deleted");
+}
