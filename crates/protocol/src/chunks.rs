@@ -63,6 +63,7 @@ impl Chunks {
     }
 
     /// Adds a piece at the end.
+    #[inline]
     pub fn push(&mut self, chunk: Chunk) {
         if !chunk.is_empty() {
             self.len += chunk.len();
@@ -217,9 +218,15 @@ impl Chunks {
 
     /// Copies the first bytes into `out` and returns their number. It is less than the length of `out` if there are no
     /// more bytes, or if they are in a file.
+    #[inline]
     pub fn copy_to(&self, out: &mut [u8]) -> usize {
         let mut filled = 0;
         for chunk in self.list.iter() {
+            if let Some(rest) = chunk.get(..out.len()).filter(|_| filled == 0) {
+                // Usually the first piece is enough, and the caller's length is a constant.
+                out.copy_from_slice(rest);
+                return out.len();
+            }
             let n = chunk.len().min(out.len() - filled);
             out[filled..filled + n].copy_from_slice(&chunk[..n]);
             filled += n;

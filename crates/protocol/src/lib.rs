@@ -17,6 +17,7 @@ mod message;
 pub mod messages;
 mod metadata_record;
 mod pieces;
+mod spare;
 mod str;
 pub mod time;
 pub mod versioned;

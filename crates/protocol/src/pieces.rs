@@ -4,6 +4,8 @@ use std::collections::VecDeque;
 
 use bytes::Bytes;
 
+use crate::spare;
+
 /// Pieces in order, none of them empty. The first two have fields of their own: most ropes have no more, because a batch
 /// in a log is a prefix of its own and the shared rest. They then need no list on the heap.
 #[derive(Clone, Default)]
@@ -12,8 +14,16 @@ pub(crate) struct Pieces {
     first: Option<Bytes>,
     /// Invariant: `None` only if there are no others.
     second: Option<Bytes>,
-    #[expect(clippy::box_collection, reason = "few ropes have any, and ropes are moved and dropped a lot")]
-    others: Option<Box<VecDeque<Bytes>>>,
+    others: Option<spare::List>,
+}
+
+impl Drop for Pieces {
+    #[inline]
+    fn drop(&mut self) {
+        if let Some(list) = self.others.take() {
+            spare::keep_list(list);
+        }
+    }
 }
 
 impl Pieces {
@@ -42,7 +52,7 @@ impl Pieces {
     }
 
     fn push_other(&mut self, piece: Bytes) {
-        self.others.get_or_insert_default().push_back(piece);
+        self.others.get_or_insert_with(spare::list).push_back(piece);
     }
 
     #[inline]
@@ -69,18 +79,20 @@ impl Pieces {
         }
     }
 
-    pub fn append(&mut self, other: Self) {
+    pub fn append(&mut self, mut other: Self) {
         if self.is_empty() {
             *self = other;
         } else {
-            other.into_iter().for_each(|piece| self.push_back(piece));
+            while let Some(piece) = other.pop_front() {
+                self.push_back(piece);
+            }
         }
     }
 
     pub fn reserve(&mut self, pieces: usize) {
         let others = (self.len() + pieces).saturating_sub(2);
         if others > 0 {
-            let list = self.others.get_or_insert_default();
+            let list = self.others.get_or_insert_with(spare::list);
             list.reserve_exact(others - list.len());
         }
     }

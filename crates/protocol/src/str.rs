@@ -1,6 +1,7 @@
 //! Immutable text that shares the buffer it was read from.
 
 use std::borrow::Borrow;
+use std::cmp::Ordering;
 use std::fmt;
 use std::ops::Deref;
 
@@ -8,7 +9,7 @@ use bytes::Bytes;
 
 /// Text from the wire. Clones are cheap, and the text shares the frame that it came in. Keep long-lived copies with
 /// [`Str::detached`], because one topic name would otherwise keep a whole frame in memory.
-#[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Default)]
+#[derive(Clone, PartialEq, Eq, Hash, Default)]
 pub struct Str {
     /// Invariant: valid UTF-8.
     bytes: Bytes,
@@ -46,6 +47,25 @@ impl Str {
     /// The bytes of the text, shared.
     pub fn as_bytes(&self) -> &Bytes {
         &self.bytes
+    }
+}
+
+// The order of the bytes. The keys of a map are mostly clones of one name, or differ in their first letter.
+impl Ord for Str {
+    #[inline]
+    fn cmp(&self, other: &Self) -> Ordering {
+        let (ours, theirs): (&[u8], &[u8]) = (&self.bytes, &other.bytes);
+        if std::ptr::eq(ours, theirs) {
+            return Ordering::Equal;
+        }
+        ours.first().cmp(&theirs.first()).then_with(|| ours.cmp(theirs))
+    }
+}
+
+impl PartialOrd for Str {
+    #[inline]
+    fn partial_cmp(&self, other: &Self) -> Option<Ordering> {
+        Some(self.cmp(other))
     }
 }
 

@@ -16,7 +16,8 @@ mod session;
 
 pub use fetcher::{Answer, FetchOrder, FetchPart, Fetcher, FetcherConfig, FetcherEffect, FetcherEvent};
 pub use gather::{
-    FetchEnd, FetchGather, FetchGatherEffect, FetchGatherEvent, PartRead, ProduceGather, ProduceOutcome, share_out,
+    FetchEnd, FetchGather, FetchGatherEffect, FetchGatherEvent, PartRead, ProduceGather, ProduceOutcome, ResponseRoom,
+    share_out,
 };
 pub use partition::{
     AlterAnswer, AlterPartition, BatchFacts, BrokerState, Brokers, Diverging, Effect, Effects, Event, FetchFrom,

@@ -21,7 +21,7 @@ pub struct Closed;
 
 /// Makes an inbox for at most `capacity` messages, and the [`Post`] that sends to it.
 pub fn inbox<T>(capacity: usize) -> (Post<T>, Inbox<T>) {
-    let state = Mutex::new(State { queue: VecDeque::new(), receiver: None, senders_waiting: Vec::new(), open: true });
+    let state = Mutex::new(State { queue: Queue::default(), receiver: None, senders_waiting: Vec::new(), open: true });
     let shared = Arc::new(Shared { posts: AtomicUsize::new(1), state });
     (Post { shared: Arc::clone(&shared), capacity }, Inbox { shared })
 }
@@ -33,15 +33,51 @@ struct Shared<T> {
 }
 
 struct State<T> {
-    queue: VecDeque<(Cause, T)>,
+    queue: Queue<(Cause, T)>,
     receiver: Option<Waker>,
     senders_waiting: Vec<Waker>,
     open: bool,
 }
 
+/// Messages in order. Many inboxes serve one request and never hold two, so the first has a field of its own.
+struct Queue<M> {
+    /// Invariant: it is older than all `others`.
+    first: Option<M>,
+    others: VecDeque<M>,
+}
+
+impl<M> Default for Queue<M> {
+    fn default() -> Self {
+        Self { first: None, others: VecDeque::new() }
+    }
+}
+
+impl<M> Queue<M> {
+    fn len(&self) -> usize {
+        usize::from(self.first.is_some()) + self.others.len()
+    }
+
+    fn is_empty(&self) -> bool {
+        self.first.is_none() && self.others.is_empty()
+    }
+
+    #[inline]
+    fn push_back(&mut self, message: M) {
+        if self.is_empty() { self.first = Some(message) } else { self.others.push_back(message) }
+    }
+
+    #[inline]
+    fn pop_front(&mut self) -> Option<M> {
+        if self.first.is_some() { self.first.take() } else { self.others.pop_front() }
+    }
+}
+
 /// Takes the first message, and wakes the senders that waited for its room.
 #[inline]
 fn take<T>(mut state: MutexGuard<'_, State<T>>) -> Option<T> {
+    if state.queue.is_empty() {
+        return None;
+    }
     let (cause, message) = state.queue.pop_front()?;
     if !state.senders_waiting.is_empty() {
         let senders = std::mem::take(&mut state.senders_waiting);

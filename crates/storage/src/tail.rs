@@ -85,7 +85,12 @@ impl Tail {
     /// the tail.
     fn find(&self, offset: Offset) -> Option<usize> {
         let first = self.batches.front()?;
-        (first.span.base <= offset).then(|| self.batches.partition_point(|batch| batch.span.last < offset))
+        // Most readers are at the last batch or behind it.
+        let behind = self.batches.iter().rev().take(2).position(|batch| batch.span.last < offset);
+        (first.span.base <= offset).then(|| match behind {
+            Some(behind) => self.batches.len() - behind,
+            None => self.batches.partition_point(|batch| batch.span.last < offset),
+        })
     }
 
     /// Reads batches; `None` if they must be read from disk.

@@ -53,7 +53,8 @@ impl FrameDecoder {
     /// costs more memory than its bytes.
     pub fn push(&mut self, piece: Bytes) {
         self.received.push(piece);
-        if self.received.pieces() > PIECES_MAX.max(self.received.len() / PIECE_BYTES_MIN) {
+        let pieces = self.received.pieces();
+        if pieces > PIECES_MAX && pieces > self.received.len() / PIECE_BYTES_MIN {
             self.received = std::mem::take(&mut self.received).into_contiguous().into();
         }
     }

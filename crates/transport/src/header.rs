@@ -8,7 +8,7 @@
 use std::collections::VecDeque;
 
 use bytes::{BufMut, Bytes, BytesMut};
-use protocol::{ApiKey, Chunks, Str};
+use protocol::{ApiKey, Chunks, Encoder, Str};
 
 use crate::frame::{SIZE_LEN, size_of};
 
@@ -94,14 +94,15 @@ fn begin_frame(
     write_header: impl FnOnce(&mut BytesMut),
 ) -> usize {
     let is_copied = first.len() <= COPIED_MAX;
-    let mut head = BytesMut::with_capacity(SIZE_LEN + header_len + if is_copied { first.len() } else { 0 });
-    head.put_slice(&size_of(header_len + body_len));
-    write_header(&mut head);
-    if is_copied {
-        head.put_slice(&first);
-        out.push_back(head.freeze());
-    } else {
-        out.extend([head.freeze(), first]);
+    out.push_back(Encoder::piece_of_frame(|head| {
+        head.extend_from_slice(&size_of(header_len + body_len));
+        write_header(head);
+        if is_copied {
+            head.extend_from_slice(&first);
+        }
+    }));
+    if !is_copied {
+        out.push_back(first);
     }
     SIZE_LEN + header_len + body_len
 }

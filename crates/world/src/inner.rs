@@ -120,20 +120,21 @@ impl Inner {
         self.current
     }
 
-    /// Adds an observation to the trace. Returns the event for subscribers, if there are any.
-    pub fn stamp(&mut self, host: Option<HostId>, cause: Cause, what: Observation) -> Option<Event> {
+    /// Adds an observation to the trace. Returns its number and its time if there are subscribers.
+    pub fn stamp(&mut self, host: Option<HostId>, cause: Cause, what: &Observation) -> Option<(u64, Time)> {
         use std::hash::Hash;
         self.counters.observations += 1;
         let id = self.trace.event(self.now, host.map_or(NO_HOST, |host| host.0), Kind::Observed as u8, 0);
-        self.trace.was(cause, &what);
+        self.trace.was(cause, what);
         what.hash(&mut self.trace);
-        self.observed.then(|| Event { id, at: Time(self.now), host, cause, what })
+        self.observed.then_some((id, Time(self.now)))
     }
 
     /// Adds an observation to the trace. Subscribers see it after the lock is released.
     pub fn observe(&mut self, host: Option<HostId>, cause: Cause, what: Observation) {
-        let event = self.stamp(host, cause, what);
-        self.out.events.extend(event);
+        if let Some((id, at)) = self.stamp(host, cause, &what) {
+            self.out.events.push(Event { id, at, host, cause, what });
+        }
     }
 
     pub fn wake(&mut self, waker: Option<Waker>) {

@@ -99,6 +99,15 @@ impl World {
         self.with(|inner| inner.host(host).devices.get(device).map(Device::durable).unwrap_or_default())
     }
 
+    /// The files that a power loss would now take with both their names, because `lost_rename` is at work and their
+    /// renames are not durable.
+    pub fn endangered_files(&self, host: HostId, device: &str) -> Vec<String> {
+        self.with(|inner| {
+            let device = inner.host(host).devices.get(device).filter(|it| it.troubles.lost_names().is_some());
+            device.into_iter().flat_map(|it| it.names.renaming()).map(str::to_owned).collect()
+        })
+    }
+
     /// The bytes of a disk that faults have spoilt and that have not been written again: rotten bits, misdirected
     /// sectors, and what a power loss took although a sync had called it durable.
     pub fn damage(&self, host: HostId, device: &str) -> Vec<Damage> {

@@ -289,8 +289,9 @@ impl World {
 
     /// Reports that something happened to the world, or to `host` from outside.
     pub fn observe(&self, host: Option<HostId>, what: Observation) {
-        if let Some(event) = &self.with(|inner| inner.stamp(host, cause::current(), what)) {
-            self.publish(std::slice::from_ref(event));
+        let cause = cause::current();
+        if let Some((id, at)) = self.with(|inner| inner.stamp(host, cause, &what)) {
+            self.publish(&[Event { id, at, host, cause, what }]);
         }
     }
 

@@ -224,6 +224,8 @@ numbers! {
     max_incremental_fetch_session_cache_slots = "max.incremental.fetch.session.cache.slots", 1_000;
     /// The number of shards that own the partitions (Wavetank's own property).
     shards = "wavetank.shards", 1;
+    /// How many of its newest bytes each log keeps in memory (Wavetank's own property).
+    log_tail_bytes = "wavetank.log.tail.bytes", 1_048_576;
     /// The feature level with which a new cluster begins (in Kafka: `kafka-storage format --feature`). 1 keeps eligible
     /// leader replicas (KIP-966), 0 does not. An existing cluster has its own level.
     elr_version = "wavetank.eligible.leader.replicas.version", 1;

@@ -15,6 +15,7 @@ use protocol::messages::{ProduceRequest, ProduceResponse};
 use protocol::{Chunks, ErrorCode, NodeId, Offset, Str, Timestamp, TopicPartition, Uuid};
 use replication::{ProduceGather, ProduceOutcome};
 use runtime::{Alarm, Inbox, Observation, Work, inbox};
+use smallvec::SmallVec;
 use transport::server::{Answer, Reply, RequestContext, RequestFrame};
 
 use super::lookup::{Named, current_leader, find};
@@ -52,9 +53,9 @@ struct Producing {
     broker: HandlerContext,
     context: RequestContext,
     acks: i16,
-    partitions: Vec<ProducedPartition>,
+    partitions: SmallVec<[ProducedPartition; 1]>,
     /// For each question to a shard, the index of its partition in `partitions`.
-    sent: Vec<usize>,
+    sent: SmallVec<[usize; 4]>,
 }
 
 struct ProducedPartition {
@@ -73,7 +74,7 @@ struct ProducedPartition {
 
 impl Producing {
     fn new(broker: HandlerContext, context: RequestContext, acks: i16) -> Self {
-        Self { broker, context, acks, partitions: Vec::new(), sent: Vec::new() }
+        Self { broker, context, acks, partitions: SmallVec::new(), sent: SmallVec::new() }
     }
 
     /// Checks all batches, and adds the valid ones to the questions for the shards.
@@ -84,7 +85,9 @@ impl Producing {
         let mut transactional = false;
         let (has_id, joins) = (request.transactional_id.is_some(), self.context.api_version >= 12);
         let transaction = request.transactional_id.and_then(|id| question(&self.broker, &image, id, joins));
-        let mut batches = Vec::new();
+        let count: usize = request.topic_data.iter().map(|topic| topic.partition_data.len()).sum();
+        let mut batches = SmallVec::<[_; 1]>::with_capacity(count);
+        self.partitions.reserve_exact(count);
         for topic in request.topic_data {
             for data in topic.partition_data {
                 let found = find(&image, by_id, &topic.name, topic.topic_id, data.index);
@@ -103,9 +106,9 @@ impl Producing {
                     transactional |= batch.header.attributes.is_transactional();
                 }
                 // If the request names a partition twice, the last batch counts.
-                let index =
-                    *indexes.entry((topic.topic_id, topic.name.clone(), data.index)).or_insert(self.partitions.len());
-                if index == self.partitions.len() {
+                let (key, next) = (|| (topic.topic_id, topic.name.clone(), data.index), self.partitions.len());
+                let index = if count == 1 { next } else { *indexes.entry(key()).or_insert(next) };
+                if index == next {
                     self.partitions.push(part);
                     batches.push(batch);
                 } else {
@@ -233,7 +236,7 @@ impl Producing {
         let image = self.broker.image.load();
         self.observe(&image);
         let version = self.context.api_version;
-        let mut response = ProduceResponse::default();
+        let mut response = ProduceResponse { responses: Vec::with_capacity(1), ..ProduceResponse::default() };
         let mut endpoints = BTreeMap::new();
         for part in &self.partitions {
             let mut answer = part.answer();
@@ -262,7 +265,9 @@ impl Producing {
                 }),
             }
         }
-        response.node_endpoints = endpoints.into_values().collect();
+        if !endpoints.is_empty() {
+            response.node_endpoints = endpoints.into_values().collect();
+        }
         self.context.reply(&response)
     }
 

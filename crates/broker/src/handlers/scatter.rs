@@ -2,13 +2,14 @@
 
 use protocol::{ErrorCode, Str};
 use runtime::{Inbox, Post, inbox};
+use smallvec::SmallVec;
 use transport::server::{Answer, Reply, RequestContext};
 
 use super::lookup::Named;
 use crate::shard::{ShardMessage, Shards};
 
 /// Questions about partitions, sorted by the shards that own them.
-pub(super) struct Questions<Q>(Vec<Vec<Q>>);
+pub(super) struct Questions<Q>(SmallVec<[Vec<Q>; 2]>);
 
 impl<Q> Questions<Q> {
     pub(super) fn new(shards: &Shards) -> Self {
@@ -18,13 +19,18 @@ impl<Q> Questions<Q> {
     /// Adds a question about a partition, and returns the shard that will answer it.
     pub(super) fn add(&mut self, shards: &Shards, partition: &Named, question: Q) -> usize {
         let shard = shards.owner(&partition.name, partition.id.partition);
-        self.0[shard].push(question);
+        // Most requests have one or two for a shard, and a list that grows by itself takes room for four.
+        let questions = &mut self.0[shard];
+        if questions.capacity() == 0 {
+            questions.reserve_exact(2);
+        }
+        questions.push(question);
         shard
     }
 
     /// The questions for each shard that has some, in the order of the shards.
-    pub(super) fn by_shard(&self) -> impl Iterator<Item = (usize, &Vec<Q>)> {
-        self.0.iter().enumerate().filter(|(_, questions)| !questions.is_empty())
+    pub(super) fn by_shard(&mut self) -> impl Iterator<Item = (usize, &mut Vec<Q>)> {
+        self.0.iter_mut().enumerate().filter(|(_, questions)| !questions.is_empty())
     }
 
     pub(super) fn count(&self) -> usize {

@@ -56,26 +56,26 @@ impl Shard {
         }
         let mut left = fetch.max_bytes;
         let mut given = false;
-        for part in std::mem::take(&mut fetch.parts) {
+        for part in &std::mem::take(&mut fetch.parts) {
             let taken = self.fetch_part(&fetch, part, left, !given);
             given |= taken > 0;
             left = left.saturating_sub(taken);
         }
     }
 
-    pub fn fetch_part(&mut self, fetch: &Fetch, part: FetchPart, left: usize, min_one: bool) -> usize {
+    pub fn fetch_part(&mut self, fetch: &Fetch, part: &FetchPart, left: usize, min_one: bool) -> usize {
         match self.slots.get_mut(&part.partition) {
             _ if self.stopping.is_some() => {}
             Some(Slot::Opening { waiting, .. }) => {
-                waiting.push(Waiting::Fetch(Fetch { parts: vec![part], ..fetch.clone() }));
+                waiting.push(Waiting::Fetch(Fetch { parts: vec![*part], ..fetch.clone() }));
                 return 0;
             }
             Some(Slot::Open(hosted, waiting)) if hosted.is_about_to_lead() => {
-                waiting.push(Waiting::Fetch(Fetch { parts: vec![part], ..fetch.clone() }));
+                waiting.push(Waiting::Fetch(Fetch { parts: vec![*part], ..fetch.clone() }));
                 return 0;
             }
             Some(Slot::Open(hosted, _)) => {
-                let (taken, watch) = hosted.fetch(&mut self.ctx, fetch, &part, left, min_one);
+                let (taken, watch) = hosted.fetch(&mut self.ctx, fetch, part, left, min_one);
                 if let Some(token) = watch {
                     self.ctx.watches.push((fetch.request, part.partition, token));
                 }
@@ -102,6 +102,9 @@ impl Shard {
 
     /// Adds new watches to the list of the request that they belong to.
     pub fn list_watches(&mut self) {
+        if self.ctx.watches.is_empty() {
+            return;
+        }
         for (request, partition, token) in self.ctx.watches.drain(..) {
             self.watching.entry(request).or_default().push((partition, token));
         }
@@ -109,7 +112,8 @@ impl Shard {
 
     pub fn unwatch(&mut self, request: RequestId) {
         self.list_watches();
-        for (partition, token) in self.watching.remove(&request).unwrap_or_default() {
+        let Some(watches) = self.watching.remove(&request) else { return };
+        for (partition, token) in watches {
             if let Some(Slot::Open(hosted, _)) = self.slots.get_mut(&partition) {
                 hosted.unwatch(&mut self.ctx, token);
             }

@@ -43,10 +43,14 @@ impl<L> std::fmt::Debug for Settings<L> {
 /// The interface to a broker's shards. Clones are cheap and refer to the same shards.
 #[derive(Clone)]
 pub struct Shards {
+    shared: Arc<Shared>,
+    sessions: Sessions,
+}
+
+struct Shared {
     posts: Arc<[Post<ShardMessage>]>,
     checkpoints: Post<checkpoint::Report>,
-    requests: Arc<AtomicU64>,
-    sessions: Sessions,
+    requests: AtomicU64,
     cleaner: Arc<Cleaner>,
     /// How many shards have not opened their logs yet, if these need a recovery.
     unrecovered: Arc<AtomicUsize>,
@@ -54,7 +58,7 @@ pub struct Shards {
 
 impl std::fmt::Debug for Shards {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        write!(f, "Shards({})", self.posts.len())
+        write!(f, "Shards({})", self.shared.posts.len())
     }
 }
 
@@ -97,12 +101,13 @@ impl Shards {
         } else {
             unready
         };
-        Self { posts: posts.into(), checkpoints, requests: Arc::default(), sessions, cleaner, unrecovered }
+        let shared = Shared { posts: posts.into(), checkpoints, requests: AtomicU64::new(0), cleaner, unrecovered };
+        Self { shared: Arc::new(shared), sessions }
     }
 
     /// Passes every new image to all shards.
     pub fn subscriber(&self) -> Subscriber {
-        let posts = Arc::clone(&self.posts);
+        let posts = Arc::clone(&self.shared.posts);
         Box::new(move |changed| {
             for post in posts.iter() {
                 post.post(ShardMessage::Image(changed.clone()));
@@ -111,23 +116,23 @@ impl Shards {
     }
 
     pub fn count(&self) -> usize {
-        self.posts.len()
+        self.shared.posts.len()
     }
 
     /// The shard that owns a partition. It depends on the topic's name: a topic that is created again under the same
     /// name goes to the shard that still has to remove the old one.
     pub fn owner(&self, topic: &str, partition: i32) -> usize {
-        owner(topic, partition, self.posts.len())
+        if self.shared.posts.len() == 1 { 0 } else { owner(topic, partition, self.shared.posts.len()) }
     }
 
     /// Sends a message to the shard with this index.
     pub fn post(&self, index: usize, message: ShardMessage) {
-        self.posts[index].post(message);
+        self.shared.posts[index].post(message);
     }
 
     /// What the cleaner of compacted logs has done.
     pub fn cleaner(&self) -> CleanerVitals {
-        self.cleaner.vitals()
+        self.shared.cleaner.vitals()
     }
 
     pub const fn sessions(&self) -> &Sessions {
@@ -136,19 +141,19 @@ impl Shards {
 
     /// A new number for a request.
     pub fn request_id(&self) -> RequestId {
-        RequestId(self.requests.fetch_add(1, Ordering::Relaxed))
+        RequestId(self.shared.requests.fetch_add(1, Ordering::Relaxed))
     }
 
     /// Whether no log is as a crash has left it. A broker opens its logs only after it has registered.
     pub fn has_recovered(&self) -> bool {
-        self.unrecovered.load(Ordering::Relaxed) == 0
+        self.shared.unrecovered.load(Ordering::Relaxed) == 0
     }
 
     /// Stops in good order: the shards refuse requests, flush and close their logs, and write the checkpoints.
     /// Afterwards the caller may call [`storage::LogDir::mark_clean`], if they [had recovered](Self::has_recovered).
     pub async fn stop(&self) {
         let mut stopped = Vec::new();
-        for post in self.posts.iter() {
+        for post in self.shared.posts.iter() {
             let (sender, receiver) = oneshot::channel();
             post.post(ShardMessage::Stop(sender));
             stopped.push(receiver);
@@ -157,7 +162,7 @@ impl Shards {
             drop(receiver.await);
         }
         let (sender, receiver) = oneshot::channel();
-        self.checkpoints.post(checkpoint::Report::Stop(sender));
+        self.shared.checkpoints.post(checkpoint::Report::Stop(sender));
         drop(receiver.await);
     }
 }

@@ -53,7 +53,7 @@ pub fn log_config(image: &Image, config: &Config, topic: &Str) -> LogConfig {
         },
         compacted: values.text("cleanup.policy").is_some_and(|policies| policies.contains("compact")),
         flush_messages: (flush != i64::MAX).then_some(flush.unsigned_abs()),
-        ..defaults
+        tail_bytes: usize::try_from(numbers.log_tail_bytes).unwrap_or(usize::MAX),
     }
 }
 

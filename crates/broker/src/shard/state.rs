@@ -9,13 +9,14 @@ use protocol::{Monotonic, NodeId, TopicIdPartition, TopicPartition};
 use rand_chacha::ChaCha8Rng;
 use replication::{Brokers, Event, Token};
 use runtime::{Env, Post};
+use smallvec::SmallVec;
 use tokio::sync::oneshot;
 use transport::client::Channel;
 
 use super::checkpoint::{FatalCallback, Report};
 use super::cleaning::cleaner::Cleaner;
 use super::context::{Context, Lifecycle};
-use super::copying::source::Source;
+use super::copying::source::{Source, SourceAnswer};
 use super::message::ShardMessage;
 use super::opening::Storage;
 use super::partition::state::HostedPartition;
@@ -70,8 +71,10 @@ pub struct Shard {
     pub openings: u64,
     pub timers: BTreeSet<(Monotonic, TopicIdPartition)>,
     /// The watches of each waiting fetch.
-    pub watching: BTreeMap<RequestId, Vec<(TopicIdPartition, Token)>>,
+    pub watching: BTreeMap<RequestId, SmallVec<[(TopicIdPartition, Token); 2]>>,
     pub sources: BTreeMap<NodeId, Source>,
+    /// A buffer for the answers in one response of a source; empty between messages.
+    pub fetched: Vec<(TopicIdPartition, SourceAnswer)>,
     pub generations: u64,
     /// The connections over which coordinators of transactions send markers.
     pub marker_channels: BTreeMap<NodeId, Channel>,
@@ -155,6 +158,7 @@ impl Shard {
             timers: BTreeSet::new(),
             watching: BTreeMap::new(),
             sources: BTreeMap::new(),
+            fetched: Vec::new(),
             generations: 0,
             marker_channels: BTreeMap::new(),
             coordinator_channels: BTreeMap::new(),

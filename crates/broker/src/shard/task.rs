@@ -1,7 +1,6 @@
 //! The task of a shard: takes messages in batches, passes them to the partitions, and then looks after the partitions
 //! that changed.
 
-use std::collections::VecDeque;
 use std::sync::atomic::Ordering;
 
 use coordinator::{Coordinator, transactions};
@@ -169,8 +168,8 @@ impl Shard {
     /// Runs after each batch of messages: updates timers and fetch positions, repeats requests that waited, and sends
     /// new requests.
     fn look_after(&mut self) {
-        loop {
-            let mut again = VecDeque::new();
+        while !self.ctx.touched.is_empty() {
+            let mut again = Vec::new();
             self.follow_touched();
             let touched = self.ctx.touched.len();
             for index in 0..touched {
@@ -192,22 +191,23 @@ impl Shard {
                     hosted.timer = timer;
                 }
                 if !waiting.is_empty() && !hosted.is_about_to_lead() {
-                    again.extend(std::mem::take(waiting));
+                    again.append(waiting);
                 }
             }
             self.ctx.touched.drain(..touched);
             self.list_watches();
-            if again.is_empty() && self.ctx.touched.is_empty() {
-                break;
+            if !again.is_empty() {
+                self.again(again);
             }
-            self.again(again.into());
         }
         self.act();
-        self.send_markers();
-        self.ask_coordinators();
-        self.move_groups();
-        let starts = std::mem::take(&mut self.ctx.starts);
-        if !starts.is_empty() {
+        if !(self.ctx.markers.is_empty() && self.ctx.verifications.is_empty() && self.ctx.moves.is_empty()) {
+            self.send_markers();
+            self.ask_coordinators();
+            self.move_groups();
+        }
+        if !self.ctx.starts.is_empty() {
+            let starts = std::mem::take(&mut self.ctx.starts);
             self.checkpoints.post(Report::Starts { starts, shard: self.ctx.post.clone() });
         }
         self.maybe_ready();

@@ -8,6 +8,7 @@ use protocol::messages::fetch_response::PartitionData;
 use protocol::messages::{FetchRequest, FetchResponse};
 use protocol::{ErrorCode, LeaderEpoch, NodeId, Offset, TopicPartition, Uuid};
 use runtime::Address;
+use smallvec::SmallVec;
 use transport::client::RpcError;
 
 use super::isolation::Aborted;
@@ -29,6 +30,29 @@ struct Read {
     problem: Option<String>,
 }
 
+/// A partition as a response names it: by the name of its topic, or by the id.
+type Key<'a> = (&'a str, Uuid, i32);
+
+/// The partitions of a response, sorted. If it has one twice, the first counts.
+struct Answers<'a>(SmallVec<[(Key<'a>, &'a PartitionData); 4]>);
+
+impl<'a> Answers<'a> {
+    fn new(response: &'a FetchResponse) -> Self {
+        let mut list = SmallVec::new();
+        for topic in &response.responses {
+            let id = if topic.topic.is_empty() { topic.topic_id } else { Uuid::ZERO };
+            list.extend(topic.partitions.iter().map(|part| ((topic.topic.as_str(), id, part.partition_index), part)));
+        }
+        list.sort_by_key(|(key, _): &(Key<'a>, _)| *key);
+        Self(list)
+    }
+
+    fn get(&self, key: Key<'_>) -> Option<&'a PartitionData> {
+        let (found, part) = self.0.get(self.0.partition_point(|(known, _)| *known < key))?;
+        (*found == key).then_some(*part)
+    }
+}
+
 impl Consumer {
     pub(super) fn fetch(&mut self, node: NodeId, partitions: Vec<TopicPartition>, metadata: &Metadata) {
         let Some(channel) = self.cluster.channel(node) else {
@@ -43,6 +67,7 @@ impl Consumer {
             session_epoch: NO_SESSION,
             isolation_level: config.isolation_level.code(),
             rack_id: config.client_rack.clone(),
+            topics: Vec::with_capacity(1),
             ..FetchRequest::default()
         };
         let partition_max_bytes = config.max_partition_fetch_bytes;
@@ -63,12 +88,16 @@ impl Consumer {
             };
             match request.topics.last_mut() {
                 Some(last) if last.topic == partition.topic => last.partitions.push(asked),
-                _ => request.topics.push(FetchTopic {
-                    topic: partition.topic.clone(),
-                    topic_id: metadata.topics.get(partition.topic.as_str()).map_or(Uuid::ZERO, |topic| topic.id),
-                    partitions: vec![asked],
-                    ..FetchTopic::default()
-                }),
+                _ => {
+                    let mut of_topic = Vec::with_capacity(partitions.len().min(8));
+                    of_topic.push(asked);
+                    request.topics.push(FetchTopic {
+                        topic: partition.topic.clone(),
+                        topic_id: metadata.topics.get(partition.topic.as_str()).map_or(Uuid::ZERO, |topic| topic.id),
+                        partitions: of_topic,
+                        ..FetchTopic::default()
+                    });
+                }
             }
         }
         let asked = self.began(node, partitions);
@@ -85,19 +114,12 @@ impl Consumer {
         let endpoints: BTreeMap<NodeId, Address> =
             response.node_endpoints.iter().map(|node| (NodeId(node.node_id), address(&node.host, node.port))).collect();
         let metadata = self.cluster.metadata();
-        let mut answers = BTreeMap::new();
-        for topic in response.responses.iter().rev() {
-            let id = if topic.topic.is_empty() { topic.topic_id } else { Uuid::ZERO };
-            answers.extend(
-                topic.partitions.iter().rev().map(|part| ((topic.topic.as_str(), id, part.partition_index), part)),
-            );
-        }
+        let answers = Answers::new(&response);
         for partition in asked {
             let id = metadata.topics.get(partition.topic.as_str()).map_or(Uuid::ZERO, |topic| topic.id);
             // Since version 13, responses have the ids of topics instead of their names.
-            let by_id = answers.get(&("", id, partition.partition));
-            let answer = by_id.or_else(|| answers.get(&(partition.topic.as_str(), Uuid::ZERO, partition.partition)));
-            match answer.copied() {
+            let by_id = answers.get(("", id, partition.partition));
+            match by_id.or_else(|| answers.get((partition.topic.as_str(), Uuid::ZERO, partition.partition))) {
                 Some(answer) => self.judge(partition, id, answer, &endpoints),
                 None => {
                     self.refresh.wanted = true;
@@ -154,7 +176,7 @@ impl Consumer {
             assigned.position = Position::At { offset: to, epoch };
             return self.tell(ConsumerEvent::Truncated { partition, from, to, epoch });
         }
-        let Some(bytes) = answer.records.clone() else { return };
+        let Some(bytes) = answer.records.as_ref().filter(|bytes| !bytes.is_empty()).cloned() else { return };
         self.counters.bytes += bytes.len() as u64;
         let aborted = Aborted::new(answer.aborted_transactions.as_deref().unwrap_or_default());
         let read = read(bytes, from, epoch, aborted, self.cluster.config().check_crcs);

@@ -145,6 +145,8 @@ pub struct Consumer {
     /// Nodes with a request in flight.
     busy: BTreeSet<NodeId>,
     next_request: u64,
+    /// A buffer for the partitions of the next requests, in order: whether they have a position, and their node.
+    wanted: Vec<((bool, NodeId), Vec<TopicPartition>)>,
     ready: VecDeque<ConsumerEvent>,
     refresh: Refresh,
     random: ChaCha8Rng,
@@ -172,6 +174,7 @@ impl Consumer {
             partitions,
             busy: BTreeSet::new(),
             next_request: 0,
+            wanted: Vec::new(),
             ready: VecDeque::new(),
             refresh: Refresh::wanted(),
             random,
@@ -291,8 +294,7 @@ impl Consumer {
         let now = self.now();
         let metadata = self.cluster.metadata();
         let mut wake_at = Monotonic::NEVER;
-        let mut fetches: BTreeMap<NodeId, Vec<TopicPartition>> = BTreeMap::new();
-        let mut lists: BTreeMap<NodeId, Vec<TopicPartition>> = BTreeMap::new();
+        let mut wanted = std::mem::take(&mut self.wanted);
         for (partition, assigned) in &mut self.partitions {
             if assigned.asked.is_some() || assigned.buffered > 0 || assigned.position == Position::Nowhere {
                 continue;
@@ -310,17 +312,21 @@ impl Consumer {
             if self.busy.contains(&node) {
                 continue;
             }
-            let kind = if matches!(assigned.position, Position::At { .. }) { &mut fetches } else { &mut lists };
-            kind.entry(node).or_default().push(partition.clone());
+            let key = (matches!(assigned.position, Position::At { .. }), node);
+            let place = wanted.binary_search_by_key(&key, |(key, _)| *key).unwrap_or_else(|place| {
+                wanted.insert(place, (key, Vec::new()));
+                place
+            });
+            wanted[place].1.push(partition.clone());
         }
-        for (node, partitions) in lists {
-            self.list(node, partitions, &metadata);
-        }
-        for (node, partitions) in fetches {
-            if !self.busy.contains(&node) {
+        for ((has_position, node), partitions) in wanted.drain(..) {
+            if !has_position {
+                self.list(node, partitions, &metadata);
+            } else if !self.busy.contains(&node) {
                 self.fetch(node, partitions, &metadata);
             }
         }
+        self.wanted = wanted;
         wake_at.min(self.ask(now))
     }
 

@@ -178,7 +178,7 @@ impl Accumulator {
                 numbered: None,
                 builder: Some(if self.transactional.is_some() { builder.transactional() } else { builder }),
                 built: None,
-                completions: Vec::new(),
+                completions: Vec::with_capacity(1),
                 since: now.mono,
                 size: 61,
                 attempts: 0,

@@ -39,11 +39,11 @@ impl Sender {
                 // A request by name may have reached a newer topic of that name.
                 let by_name = response.responses.iter().any(|topic| topic.topic_id.is_zero());
                 for mut sent in batches {
-                    let answer = answer(&response, &sent).cloned();
+                    let answer = answer(&response, &sent);
                     if by_name {
                         sent.topic_id = Uuid::ZERO;
                     }
-                    self.judge(sent, answer.as_ref(), &endpoints);
+                    self.judge(sent, answer, &endpoints);
                 }
             }
             Err(error) => {

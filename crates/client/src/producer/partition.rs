@@ -149,6 +149,9 @@ impl PartitionQueue {
             self.full.extend(self.open.take());
         }
         let count = self.full.iter().take_while(|batch| expired(batch)).count();
+        if count == 0 {
+            return Vec::new();
+        }
         let ended: Vec<_> = self.full.drain(..count).collect();
         ended.iter().for_each(|batch| self.settle(batch, false));
         ended

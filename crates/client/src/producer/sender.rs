@@ -63,15 +63,14 @@ pub(super) struct Sent {
 }
 
 /// Batches chosen for one node.
-#[derive(Default)]
 struct Load {
+    node: NodeId,
     batches: Vec<Sent>,
     bytes: usize,
 }
 
 /// The result of one look at all partitions.
 struct Look {
-    loads: BTreeMap<NodeId, Load>,
     /// Batches that will not be sent any more.
     ended: Vec<PendingBatch>,
     /// Whether more batches may be due after these.
@@ -97,6 +96,10 @@ pub(super) struct Sender {
     rules: SendRules,
     /// The partition at which the next look begins, so that each of them gets its turn.
     cursor: usize,
+    /// What the last look has chosen, by rising node; empty between two looks.
+    loads: Vec<Load>,
+    /// A buffer for the partitions of one look.
+    slots: Vec<usize>,
 }
 
 impl Sender {
@@ -129,6 +132,8 @@ impl Sender {
             identity: Identity::default(),
             rules,
             cursor: 0,
+            loads: Vec::new(),
+            slots: Vec::new(),
         }
     }
 
@@ -175,9 +180,14 @@ impl Sender {
     fn drain(&mut self) -> Monotonic {
         let now = self.now();
         let again = loop {
-            let Look { loads, ended, more, again } = self.look(now);
+            let Look { ended, more, again } = self.look(now);
             self.give_up_all(ended, &SendError::TimedOut);
-            let sent = loads.into_iter().fold(false, |sent, (node, load)| self.send(node, load.batches, now) || sent);
+            let mut loads = std::mem::take(&mut self.loads);
+            let mut sent = false;
+            for load in loads.drain(..) {
+                sent |= self.send(load.node, load.batches, now);
+            }
+            self.loads = loads;
             if !(more && sent) {
                 break again;
             }
@@ -191,7 +201,7 @@ impl Sender {
     fn look(&mut self, now: Monotonic) -> Look {
         let cluster = self.cluster.clone();
         let (config, metadata, rules) = (cluster.config(), cluster.metadata(), self.rules);
-        let mut look = Look { loads: BTreeMap::new(), ended: Vec::new(), more: false, again: Monotonic::NEVER };
+        let mut look = Look { ended: Vec::new(), more: false, again: Monotonic::NEVER };
         let mut unsent = Vec::new();
         let shared = Arc::clone(&self.shared);
         with(&shared, |accumulator| {
@@ -201,14 +211,16 @@ impl Sender {
             if let Some(oldest) = accumulator.oldest_waiting() {
                 look.again = oldest + config.delivery_timeout;
             }
-            let slots: Vec<usize> = accumulator.active.iter().copied().collect();
+            let slots = &mut self.slots;
+            slots.clear();
+            slots.extend(&accumulator.active);
             let from = slots.partition_point(|slot| *slot < self.cursor);
             self.cursor = slots.get(from).map_or(0, |slot| slot + 1);
             for slot in slots[from..].iter().chain(&slots[..from]).copied() {
                 let queue = &mut accumulator.partitions[slot];
                 let before = look.ended.len();
-                look.ended.extend(queue.expire(now, config.delivery_timeout));
-                look.ended.extend(queue.begin_anew());
+                look.ended.append(&mut queue.expire(now, config.delivery_timeout));
+                look.ended.append(&mut queue.begin_anew());
                 // After a gap in a transaction, its other records are in vain.
                 if accumulator.transactional.is_some() && (accumulator.failure.is_some() || look.ended.len() > before) {
                     look.ended.extend(queue.expire(Monotonic::NEVER, Duration::ZERO));
@@ -244,7 +256,11 @@ impl Sender {
                 if rules.idempotent && id.is_none() {
                     continue;
                 }
-                let load = look.loads.entry(leader).or_default();
+                let place = self.loads.binary_search_by_key(&leader, |load| load.node).unwrap_or_else(|place| {
+                    self.loads.insert(place, Load { node: leader, batches: Vec::with_capacity(1), bytes: 0 });
+                    place
+                });
+                let load = &mut self.loads[place];
                 if load.bytes > 0 && load.bytes + size > config.max_request_size {
                     look.more = true;
                     continue;
@@ -280,13 +296,14 @@ impl Sender {
             transactional_id: config.transactional_id.clone(),
             acks: config.acks.code(),
             timeout_ms: config.request_timeout.as_millis() as i32,
+            topic_data: Vec::with_capacity(1),
             ..ProduceRequest::default()
         };
         let mut failed = Vec::new();
-        let mut kept = Vec::new();
         let (mut bytes, mut again) = (0, 0);
         batches.sort_by(|a, b| (&a.topic, a.partition).cmp(&(&b.topic, b.partition)));
-        for mut sent in batches {
+        let mut index = 0;
+        while let Some(sent) = batches.get_mut(index) {
             if let Some(builder) = sent.batch.builder.take() {
                 match builder.build() {
                     Ok(batch) => {
@@ -296,7 +313,7 @@ impl Sender {
                         sent.batch.built = Some(batch);
                     }
                     Err(_) => {
-                        failed.push(sent);
+                        failed.push(batches.remove(index));
                         continue;
                     }
                 }
@@ -321,8 +338,9 @@ impl Sender {
                     ..TopicProduceData::default()
                 }),
             }
-            kept.push(sent);
+            index += 1;
         }
+        let kept = batches;
         for sent in failed {
             self.finish(sent, &Outcome::Failed { error: SendError::TooLarge });
         }

@@ -4,7 +4,6 @@
 //! client: gzip with any header, snappy in xerial blocks or raw, any standard lz4 frame of independent blocks, any zstd
 //! frame. zstd data are compressed at the fastest level, the only one that the encoder has.
 
-use std::collections::VecDeque;
 use std::io::{self, BufRead, BufReader, Read, Write};
 
 use bytes::Bytes;
@@ -12,26 +11,29 @@ use bytes::Bytes;
 use super::codec::Codec;
 use super::error::BatchError;
 use crate::chunks::Chunks;
+use crate::pieces::IntoPieces;
 
 /// A rope read from its start.
 pub(super) struct Rope {
-    pieces: VecDeque<Bytes>,
+    piece: Bytes,
     at: usize,
+    rest: IntoPieces,
 }
 
 impl Rope {
     pub(super) fn new(bytes: Chunks) -> Self {
-        Self { pieces: bytes.into_list(), at: 0 }
+        Self { piece: Bytes::new(), at: 0, rest: bytes.into_iter() }
     }
 }
 
 impl BufRead for Rope {
     fn fill_buf(&mut self) -> io::Result<&[u8]> {
-        while self.pieces.front().is_some_and(|front| front.len() == self.at) {
-            self.pieces.pop_front();
-            self.at = 0;
+        while self.at == self.piece.len()
+            && let Some(next) = self.rest.next()
+        {
+            (self.piece, self.at) = (next, 0);
         }
-        Ok(self.pieces.front().map_or(&[], |front| &front[self.at..]))
+        Ok(&self.piece[self.at..])
     }
 
     fn consume(&mut self, n: usize) {

@@ -242,6 +242,9 @@ impl Iterator for AnyBatches {
     type Item = Result<AnyBatch, BatchError>;
 
     fn next(&mut self) -> Option<Self::Item> {
+        if self.0.tail().is_empty() {
+            return None;
+        }
         let mut head = [0; OldHeader::SIZE];
         let there = self.0.tail().copy_to(&mut head);
         match OldHeader::parse(&head[..there]) {

@@ -114,17 +114,18 @@ pub fn checksum(batch: &Chunks) -> u32 {
     batch.copy_to(&mut head);
     let is_old = head[MAGIC_END - 1] < 2;
     let mut skip = if is_old { OLD_CRC_FROM } else { CRC_FROM };
-    let (mut crc32c, mut crc32) = (0, flate2::Crc::new());
-    for piece in batch.iter() {
+    let covered = batch.iter().filter_map(|piece| {
         let from = skip.min(piece.len());
         skip -= from;
-        if is_old {
-            crc32.update(&piece[from..]);
-        } else {
-            crc32c = crc32c::crc32c_append(crc32c, &piece[from..]);
-        }
+        (from < piece.len()).then(|| &piece[from..])
+    });
+    if is_old {
+        let mut crc = flate2::Crc::new();
+        covered.for_each(|bytes| crc.update(bytes));
+        crc.sum()
+    } else {
+        covered.fold(0, crc32c::crc32c_append)
     }
-    if is_old { crc32.sum() } else { crc32c }
 }
 
 /// The batches of a rope, in order. The iterator ends with an error at the first damage, or without one where the bytes

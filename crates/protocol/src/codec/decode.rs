@@ -170,8 +170,13 @@ impl Decoder {
                 self.next_piece();
             }
             let take = missing.min(self.front.len() - self.at);
-            out.push(self.front.slice(self.at..self.at + take));
-            self.at += take;
+            if take == self.front.len() {
+                self.passed += take;
+                out.push(std::mem::take(&mut self.front));
+            } else {
+                out.push(self.front.slice(self.at..self.at + take));
+                self.at += take;
+            }
             missing -= take;
         }
         out
@@ -239,11 +244,17 @@ impl Decoder {
     }
 
     /// An unsigned variable-length integer.
+    #[inline]
     pub fn uvarint(&mut self) -> Read<u32> {
         if let Some(byte @ ..0x80) = self.front.get(self.at) {
             self.at += 1;
             return Ok(u32::from(*byte));
         }
+        self.long_uvarint()
+    }
+
+    #[inline(never)]
+    fn long_uvarint(&mut self) -> Read<u32> {
         match varint::read_u32(&self.front[self.at..]) {
             Ok((value, size)) => {
                 self.at += size;
@@ -332,6 +343,9 @@ impl Decoder {
         if length > i16::MAX as usize {
             return Err(self.error(DecodeProblem::Length(length as i64)));
         }
+        if length == 0 {
+            return Ok(Some(Str::EMPTY));
+        }
         let bytes = self.piece(length)?;
         Str::from_utf8(bytes).map(Some).map_err(|_| self.error(DecodeProblem::Utf8))
     }
@@ -401,9 +415,10 @@ impl Decoder {
     }
 
     /// How many tagged fields follow.
+    #[inline]
     pub fn tag_count(&mut self) -> Read<u32> {
         let count = self.uvarint()?;
-        if u64::from(count) * 2 > self.remaining() as u64 {
+        if count > 0 && u64::from(count) * 2 > self.remaining() as u64 {
             return Err(self.short(u64::from(count) * 2));
         }
         Ok(count)

@@ -10,13 +10,11 @@ use super::tagged::RawTaggedField;
 use super::varint;
 use crate::chunks::Chunks;
 use crate::ids::Uuid;
+use crate::spare;
 use crate::str::Str;
 
 /// Byte arrays of at least this size are shared instead of copied.
 const SHARED_FROM: usize = 512;
-
-/// Most tagged fields are no larger than this.
-const TAGGED_BYTES: usize = 32;
 
 /// The largest length of a string.
 const STRING_BYTES_MAX: usize = i16::MAX as usize;
@@ -31,6 +29,8 @@ pub struct Encoder {
     cuts: bool,
     /// The code that replaces every error code. Values that the version cannot express are then left out or emptied.
     refusal: Option<i16>,
+    /// Whether `buffer` is the rest of a block that the next frame goes on with.
+    shares_block: bool,
 }
 
 type Written = Result<(), EncodeError>;
@@ -41,10 +41,10 @@ impl Encoder {
         Self::default()
     }
 
-    /// An encoder for a frame. Its buffer is large enough that most frames are written without moving bytes. Frames are
-    /// short-lived, and few are smaller.
+    /// An encoder for a frame. Frames are small and short-lived, so many of them share one block of memory.
+    #[inline]
     pub fn for_frame() -> Self {
-        Self { buffer: BytesMut::with_capacity(256), ..Self::default() }
+        Self { buffer: spare::buffer(), shares_block: true, ..Self::default() }
     }
 
     /// An encoder for a response whose message for people may be too long, because it repeats the request: the message
@@ -71,8 +71,23 @@ impl Encoder {
 
     /// The bytes that were written.
     pub fn finish(mut self) -> Chunks {
-        self.out.push(self.buffer.freeze());
+        if self.shares_block {
+            self.out.push(self.buffer.split().freeze());
+            spare::keep_buffer(self.buffer);
+        } else {
+            self.out.push(self.buffer.freeze());
+        }
         self.out
+    }
+
+    /// The bytes that `write` puts into the block of memory that frames share.
+    #[inline]
+    pub fn piece_of_frame(write: impl FnOnce(&mut BytesMut)) -> Bytes {
+        let mut buffer = spare::buffer();
+        write(&mut buffer);
+        let piece = buffer.split().freeze();
+        spare::keep_buffer(buffer);
+        piece
     }
 
     /// Adds bytes without copying them.
@@ -160,6 +175,7 @@ impl Encoder {
     }
 
     /// An unsigned variable-length integer.
+    #[inline]
     pub fn uvarint(&mut self, value: u32) {
         match i8::try_from(value) {
             Ok(small) => self.i8(small),
@@ -178,6 +194,7 @@ impl Encoder {
     }
 
     /// A length, a count, or null.
+    #[inline]
     fn length(&mut self, flexible: bool, short_form: bool, length: Option<usize>) -> Written {
         let limit = if short_form { STRING_BYTES_MAX } else { i32::MAX as usize - 1 };
         if let Some(length) = length.filter(|length| *length > limit) {
@@ -306,20 +323,33 @@ impl Encoder {
 
     /// One tagged field, preceded by the size of what `write` writes.
     pub fn tagged(&mut self, tag: u32, write: impl FnOnce(&mut Self) -> Written) -> Written {
-        let buffer = BytesMut::with_capacity(TAGGED_BYTES);
-        let mut inner = Self { field: self.field, cuts: self.cuts, refusal: self.refusal, buffer, out: Chunks::new() };
-        write(&mut inner)?;
-        if !inner.out.is_empty() || inner.buffer.len() >= SHARED_FROM {
-            return self.raw(tag, inner.finish());
-        }
         self.uvarint(tag);
-        self.uvarint(inner.buffer.len() as u32);
-        self.buffer.extend_from_slice(&inner.buffer);
+        // Most fields are so small that their size is one byte, which is filled in afterwards.
+        self.i8(0);
+        let (at, outer) = (self.len(), self.field);
+        write(self)?;
+        self.field = outer;
+        let size = self.len() - at;
+        match self.buffer.len().checked_sub(size + 1) {
+            Some(place) if size < 0x80 => self.buffer[place] = size as u8,
+            _ => {
+                self.out.push(self.buffer.split().freeze());
+                let mut field = std::mem::take(&mut self.out);
+                self.out = field.split_to(at - 1);
+                field.advance(1);
+                self.sized(field)?;
+            }
+        }
         Ok(())
     }
 
     fn raw(&mut self, tag: u32, data: Chunks) -> Written {
         self.uvarint(tag);
+        self.sized(data)
+    }
+
+    /// The bytes of a tagged field, preceded by their size.
+    fn sized(&mut self, data: Chunks) -> Written {
         if data.len() > i32::MAX as usize {
             return Err(EncodeError::TooLong { field: self.field, length: data.len() });
         }
@@ -343,7 +373,13 @@ impl Encoder {
     }
 
     /// Writes unknown tagged fields.
+    #[inline]
     pub fn unknown_tags(&mut self, fields: &[RawTaggedField]) -> Written {
+        if fields.is_empty() { Ok(()) } else { self.raw_fields(fields) }
+    }
+
+    #[cold]
+    fn raw_fields(&mut self, fields: &[RawTaggedField]) -> Written {
         if !fields.is_sorted_by(|a, b| a.tag < b.tag) {
             return Err(EncodeError::TagOrder { field: self.field });
         }

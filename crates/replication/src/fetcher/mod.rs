@@ -431,10 +431,11 @@ impl<K: Copy + Ord + std::fmt::Debug> Fetcher<K> {
             return;
         }
         // The map keeps its memory for the next Fetch.
+        let mut parts = Vec::with_capacity(self.listed.len());
         let listed = std::iter::from_fn(|| self.listed.pop_first());
         let position = |partition: &K| self.partitions[partition].wanted().expect("it is listed");
-        let parts = listed.map(|(_, partition)| FetchPart { partition, position: position(&partition) });
-        let order = self.session.order(parts.collect(), std::mem::take(&mut self.forgotten));
+        parts.extend(listed.map(|(_, partition)| FetchPart { partition, position: position(&partition) }));
+        let order = self.session.order(parts, &mut self.forgotten);
         self.in_flight = true;
         out.push(FetcherEffect::Send(order));
     }

@@ -42,13 +42,15 @@ impl<K: Copy + Ord> Session<K> {
         self.full
     }
 
-    pub(super) fn order(&mut self, parts: Vec<FetchPart<K>>, forgotten: BTreeSet<K>) -> FetchOrder<K> {
+    pub(super) fn order(&mut self, parts: Vec<FetchPart<K>>, forgotten: &mut BTreeSet<K>) -> FetchOrder<K> {
+        // The set keeps its memory for the next Fetch.
+        let forgotten: Vec<K> = std::iter::from_fn(|| forgotten.pop_first()).collect();
         for partition in &forgotten {
             self.has.remove(partition);
         }
         self.has.extend(parts.iter().map(|part| (part.partition, part.position)));
         self.full = self.epoch == INITIAL_EPOCH;
-        FetchOrder { session: self.id, epoch: self.epoch, parts, forgotten: forgotten.into_iter().collect() }
+        FetchOrder { session: self.id, epoch: self.epoch, parts, forgotten }
     }
 
     /// Handles a response with session `id`. Returns whether this session continues; otherwise the leader has no

@@ -9,6 +9,7 @@
 //! A partition sets its watch in the same step as its first read, so that no change in between is missed.
 
 use protocol::{Monotonic, Now};
+use smallvec::{SmallVec, smallvec};
 
 /// Whether the read of a partition lets the request wait.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -66,7 +67,7 @@ pub struct FetchGather {
     min_bytes: usize,
     deadline: Monotonic,
     phase: Phase,
-    parts: Vec<ReadState>,
+    parts: SmallVec<[ReadState; 2]>,
     /// Invariant: the number of `parts` that have not been read in this phase.
     unread: usize,
     at_once: bool,
@@ -97,7 +98,7 @@ impl FetchGather {
             min_bytes,
             deadline,
             phase: if parts > 0 { Phase::FirstReads } else { Phase::Parked },
-            parts: vec![ReadState::default(); parts],
+            parts: smallvec![ReadState::default(); parts],
             unread: parts,
             at_once: false,
             changed: false,
@@ -172,30 +173,43 @@ impl FetchGather {
     }
 }
 
-/// How many of its bytes each partition may return, in the order of the request. `parts` are (bytes read, size of the
-/// first batch, the partition's limit).
-///
-/// Each partition returns at most its limit and the rest of `max_bytes`. The first partition with data returns at least
-/// its whole first batch, even beyond the limits. A later one whose first batch does not fit returns nothing. Data
-/// behind the first batch may be cut at any byte.
+/// The bytes that are left for the partitions of a response.
+#[derive(Clone, Copy, Debug)]
+pub struct ResponseRoom {
+    left: usize,
+    given_any: bool,
+}
+
+impl ResponseRoom {
+    /// The room of a response with at most `max_bytes` of records.
+    pub const fn new(max_bytes: usize) -> Self {
+        Self { left: max_bytes, given_any: false }
+    }
+
+    /// How many of the `bytes` that were read the next partition may return.
+    ///
+    /// Each partition returns at most its `limit` and what is left. The first partition with data returns at least its
+    /// whole first batch, even beyond the limits. A later one whose first batch does not fit returns nothing. Data behind
+    /// the first batch may be cut at any byte.
+    pub fn give(&mut self, bytes: usize, first_batch: usize, limit: usize) -> usize {
+        let fits = bytes.min(limit).min(self.left);
+        let given = match (bytes, self.given_any) {
+            (0, _) => 0,
+            (_, false) => fits.max(first_batch.min(bytes)),
+            (_, true) if fits >= first_batch => fits,
+            (_, true) => 0,
+        };
+        self.given_any |= given > 0;
+        self.left = self.left.saturating_sub(given);
+        given
+    }
+}
+
+/// [`ResponseRoom::give`] for all partitions, in the order of the request. `parts` are (bytes read, size of the first
+/// batch, the partition's limit).
 pub fn share_out(max_bytes: usize, parts: impl IntoIterator<Item = (usize, usize, usize)>) -> Vec<usize> {
-    let mut left = max_bytes;
-    let mut given_any = false;
-    parts
-        .into_iter()
-        .map(|(bytes, first_batch, limit)| {
-            let fits = bytes.min(limit).min(left);
-            let given = match (bytes, given_any) {
-                (0, _) => 0,
-                (_, false) => fits.max(first_batch.min(bytes)),
-                (_, true) if fits >= first_batch => fits,
-                (_, true) => 0,
-            };
-            given_any |= given > 0;
-            left = left.saturating_sub(given);
-            given
-        })
-        .collect()
+    let mut room = ResponseRoom::new(max_bytes);
+    parts.into_iter().map(|(bytes, first_batch, limit)| room.give(bytes, first_batch, limit)).collect()
 }
 
 #[cfg(test)]

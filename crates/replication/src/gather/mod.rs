@@ -3,5 +3,5 @@
 mod fetch;
 mod produce;
 
-pub use fetch::{FetchEnd, FetchGather, FetchGatherEffect, FetchGatherEvent, PartRead, share_out};
+pub use fetch::{FetchEnd, FetchGather, FetchGatherEffect, FetchGatherEvent, PartRead, ResponseRoom, share_out};
 pub use produce::{ProduceGather, ProduceOutcome};

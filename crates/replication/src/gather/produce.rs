@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use protocol::{ErrorCode, Monotonic, Now, Offset};
+use smallvec::{SmallVec, smallvec};
 
 /// The outcome for one partition.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -21,7 +22,7 @@ pub struct ProduceOutcome {
 pub struct ProduceGather {
     time_out: Duration,
     deadline: Option<Monotonic>,
-    parts: Vec<AppendState>,
+    parts: SmallVec<[AppendState; 1]>,
     /// Invariant: the number of parts that are not `Done`.
     open: usize,
     /// Invariant: the number of parts that are `Sent`.
@@ -41,7 +42,7 @@ impl ProduceGather {
     /// Waits for `parts` partitions. As in Kafka, the time-out begins when all of them have refused or appended,
     /// because there is nothing to report before.
     pub fn new(parts: usize, time_out: Duration) -> Self {
-        Self { time_out, deadline: None, parts: vec![AppendState::Sent; parts], open: parts, sent: parts }
+        Self { time_out, deadline: None, parts: smallvec![AppendState::Sent; parts], open: parts, sent: parts }
     }
 
     /// The partition has appended the batch and waits for replication.

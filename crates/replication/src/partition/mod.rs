@@ -300,7 +300,8 @@ impl Partition {
             let append = replica.appends.pop_front().expect("there is a first one");
             replica.acknowledge(append, out);
         }
-        for repeat in replica.repeats.extract_if(.., |repeat| repeat.next <= end).collect::<Vec<_>>() {
+        while let Some(index) = replica.repeats.iter().position(|repeat| repeat.next <= end) {
+            let repeat = replica.repeats.remove(index);
             replica.acknowledge(repeat, out);
         }
         replica.fire_reached(WatchKind::LogEnd, end, out);

@@ -3,8 +3,12 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use protocol::Offset;
+use smallvec::SmallVec;
 
 use super::event::{Token, WatchKind};
+
+/// The requests whose watches have ended. There is seldom more than one.
+type Tokens = SmallVec<[Token; 2]>;
 
 /// The watches of a partition.
 #[derive(Clone, Default, Debug)]
@@ -29,17 +33,17 @@ impl Watches {
 
     /// Removes and returns the requests that wait for `kind` to reach an offset of at most `reached`, lowest offset
     /// first.
-    pub(super) fn take_reached(&mut self, kind: WatchKind, reached: Offset) -> Vec<Token> {
+    pub(super) fn take_reached(&mut self, kind: WatchKind, reached: Offset) -> Tokens {
         self.take_range(kind, Offset(i64::MIN), reached)
     }
 
     /// Removes and returns the requests that wait for `kind` to reach an offset above `offset`.
-    pub(super) fn take_above(&mut self, kind: WatchKind, offset: Offset) -> Vec<Token> {
+    pub(super) fn take_above(&mut self, kind: WatchKind, offset: Offset) -> Tokens {
         self.take_range(kind, offset.plus(1), Offset(i64::MAX))
     }
 
     /// Removes and returns all requests that wait for `kind`.
-    pub(super) fn take_kind(&mut self, kind: WatchKind) -> Vec<Token> {
+    pub(super) fn take_kind(&mut self, kind: WatchKind) -> Tokens {
         self.take_range(kind, Offset(i64::MIN), Offset(i64::MAX))
     }
 
@@ -56,12 +60,12 @@ impl Watches {
         }
     }
 
-    fn take_range(&mut self, kind: WatchKind, from: Offset, to: Offset) -> Vec<Token> {
+    fn take_range(&mut self, kind: WatchKind, from: Offset, to: Offset) -> Tokens {
         if self.ordered.first().is_none_or(|first| (first.0, first.1) > (kind, to)) {
-            return Vec::new();
+            return Tokens::new();
         }
         let range = (kind, from, Token(0))..=(kind, to, Token(u64::MAX));
-        let found: Vec<Token> = self.ordered.range(range).map(|(_, _, token)| *token).collect();
+        let found: Tokens = self.ordered.range(range).map(|(_, _, token)| *token).collect();
         found.iter().for_each(|token| self.remove(*token));
         found
     }

@@ -112,12 +112,25 @@ impl<K: Clone + Ord> SessionCache<K> {
 
     /// The partitions that the Fetch must read, in order.
     pub fn due(&self, id: SessionId) -> Vec<Due<K>> {
-        self.find(id).map(Session::due).unwrap_or_default()
+        self.list(id, false)
     }
 
     /// All partitions in order, including quiet ones.
     pub fn all(&self, id: SessionId) -> Vec<Due<K>> {
-        self.find(id).map(Session::all).unwrap_or_default()
+        self.list(id, true)
+    }
+
+    /// Calls `each` with the partitions of [`due`](Self::due), or with those of [`all`](Self::all).
+    pub fn visit(&self, id: SessionId, all: bool, each: impl FnMut(Due<K>)) {
+        if let Some(session) = self.find(id) {
+            session.visit(all, each);
+        }
+    }
+
+    fn list(&self, id: SessionId, all: bool) -> Vec<Due<K>> {
+        let mut list = Vec::new();
+        self.visit(id, all, |due| list.push(due));
+        list
     }
 
     /// The number of partitions in a session; 0 if it does not exist.

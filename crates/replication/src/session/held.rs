@@ -111,12 +111,13 @@ impl<K: Clone + Ord> Session<K> {
         self.entries.contains_key(&rank)
     }
 
-    pub(super) fn due(&self) -> Vec<Due<K>> {
-        self.due.iter().map(|rank| self.entries[rank].due(*rank)).collect()
-    }
-
-    pub(super) fn all(&self) -> Vec<Due<K>> {
-        self.entries.iter().map(|(rank, entry)| entry.due(*rank)).collect()
+    /// Calls `each` with the partitions that are due, or with `all`, in order.
+    pub(super) fn visit(&self, all: bool, mut each: impl FnMut(Due<K>)) {
+        if all {
+            self.entries.iter().for_each(|(rank, entry)| each(entry.due(*rank)));
+        } else {
+            self.due.iter().for_each(|rank| each(self.entries[rank].due(*rank)));
+        }
     }
 
     pub(super) fn watched(&mut self, rank: u64, ends: (Offset, Offset), may_rest: bool) {

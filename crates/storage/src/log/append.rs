@@ -6,6 +6,7 @@ use ::log::{ActiveSegment, BadBatch, BatchSpan, Incoming, Roll, RollLimits, Walk
 use protocol::batch::Batch;
 use protocol::{Chunks, LeaderEpoch, Offset, Timestamp};
 use runtime::{DiskOutput, DiskResult};
+use smallvec::SmallVec;
 
 use super::Log;
 use super::state::Pending;
@@ -15,6 +16,9 @@ use crate::error::{AppendError, DiskError};
 use crate::event::{Assigned, LogEvent};
 use crate::io::OpKind;
 use crate::segment::{FileOp, Segment, Slot};
+
+/// The batches of one append with their bytes. Most appends have one.
+type Batches = SmallVec<[(BatchSpan, Chunks); 1]>;
 
 impl Log {
     /// Appends valid batches of clients or of the quorum's leader. Each gets the next offsets and `epoch`. Only the
@@ -28,13 +32,23 @@ impl Log {
         batches: Vec<Batch>,
         now: Timestamp,
     ) -> Result<Assigned, AppendError> {
+        self.append_produced(epoch, &batches, now)
+    }
+
+    /// Like [`Log::append_as_leader`], for batches that the caller keeps.
+    pub fn append_produced(
+        &mut self,
+        epoch: LeaderEpoch,
+        batches: &[Batch],
+        now: Timestamp,
+    ) -> Result<Assigned, AppendError> {
         self.available()?;
         let latest = self.epochs.latest_epoch();
         if epoch != latest {
             return Err(AppendError::Epoch { epoch, latest });
         }
         let mut next = self.next_offset;
-        let mut assigned = Vec::with_capacity(batches.len());
+        let mut assigned = Batches::with_capacity(batches.len());
         for batch in batches {
             let batch = batch.assign(next, epoch);
             assert!(
@@ -49,7 +63,7 @@ impl Log {
         if bytes > segment_bytes {
             return Err(AppendError::TooLarge { bytes, segment_bytes });
         }
-        Ok(self.append(assigned, now))
+        Ok(self.append(&mut assigned, now))
     }
 
     /// Appends batches from a leader, which keep their offsets and epochs and may be larger than a segment should be.
@@ -63,7 +77,7 @@ impl Log {
     ) -> Result<Assigned, AppendError> {
         self.available()?;
         let mut walk = Walk::new(self.next_offset, self.epochs.latest_epoch());
-        let mut batches = Vec::new();
+        let mut batches = Batches::new();
         while !records.is_empty() {
             let bad = |bad| AppendError::Bad { index: batches.len(), bad };
             let span = match peek(&records, records.len() as u64) {
@@ -85,17 +99,17 @@ impl Log {
             }
         }
         self.write_epochs();
-        Ok(self.append(batches, now))
+        Ok(self.append(&mut batches, now))
     }
 
-    fn append(&mut self, batches: Vec<(BatchSpan, Chunks)>, now: Timestamp) -> Assigned {
+    fn append(&mut self, batches: &mut [(BatchSpan, Chunks)], now: Timestamp) -> Assigned {
         let base = self.next_offset;
         let (Some((first, _)), Some((last, _))) = (batches.first(), batches.last()) else {
             return Assigned { ticket: None, base, end: base };
         };
         let end = last.end();
         let newest = batches.iter().map(|(span, _)| span.max_timestamp).max().unwrap_or(Timestamp::NONE);
-        let incoming = Incoming { bytes: bytes_of(&batches), last: last.last, newest };
+        let incoming = Incoming { bytes: bytes_of(batches), last: last.last, newest };
         if self.must_roll(&incoming, now) {
             // The copy of a compacted log may have a gap that is larger than the range of a segment.
             let leaps = last.last.0 - base.0 > i64::from(i32::MAX);
@@ -112,6 +126,7 @@ impl Log {
         let mut spans = Vec::with_capacity(batches.len());
         let mut data = Chunks::new();
         for (span, batch) in batches {
+            let (span, batch) = (*span, std::mem::take(batch));
             segment.note(&span, segment.size, interval);
             self.tail.push(span, id, segment.size, batch.clone());
             segment.size += u64::from(span.size);

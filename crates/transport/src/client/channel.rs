@@ -111,13 +111,13 @@ impl Channel {
     /// Sends a request and calls `done` with its outcome. A task of this channel makes that call, or this function
     /// itself if the request cannot be sent at all.
     pub fn submit<R: Request>(&self, request: R, done: impl FnOnce(Result<R::Response, RpcError>) + Send + 'static) {
-        self.job(Box::new(move |connection| match connection {
+        self.job(move |connection| match connection {
             Ok(connection) => match connection.try_submit(&request, done) {
                 Ok(()) => None,
                 Err((error, done)) => Some(Box::new(move || done(Err(error)))),
             },
             Err(error) => Some(Box::new(move || done(Err(error)))),
-        }));
+        });
     }
 
     /// Sends a request without a response (Produce with acks=0). `done` is called when the request has been passed to a
@@ -127,20 +127,20 @@ impl Channel {
         request: R,
         done: impl FnOnce(Result<Monotonic, RpcError>) + Send + 'static,
     ) {
-        self.job(Box::new(move |connection| {
+        self.job(move |connection| {
             let sent =
                 connection.and_then(|connection| connection.send_unanswered(&request).map(|()| connection.opened()));
             Some(Box::new(move || done(sent)))
-        }));
+        });
     }
 
     /// The present connection, or a new one if there is none.
     pub async fn connection(&self) -> Result<Connection, RpcError> {
         let (sender, receiver) = oneshot::channel();
-        self.job(Box::new(move |connection| {
+        self.job(move |connection| {
             let connection = connection.cloned();
             Some(Box::new(move || drop(sender.send(connection))))
-        }));
+        });
         receiver.await.unwrap_or(Err(RpcError::NotSent(Reason::Closed)))
     }
 
@@ -175,7 +175,7 @@ impl Channel {
         with(&self.0.0, |state| state.connection.as_ref().is_some_and(|connection| !connection.closed()))
     }
 
-    fn job(&self, job: Job) {
+    fn job(&self, job: impl FnOnce(Result<&Connection, RpcError>) -> Option<Callback> + Send + 'static) {
         // Jobs get the connection while the lock is held, so that they keep their order.
         let (callback, task) = with(&self.0.0, |state| {
             if let Some(connection) = &state.connection
@@ -184,7 +184,7 @@ impl Channel {
                 return (job(Ok(connection)), None);
             }
             state.connection = None;
-            state.waiting.push_back(job);
+            state.waiting.push_back(Box::new(job));
             (None, state.task.take())
         });
         if let Some(callback) = callback {

@@ -105,7 +105,9 @@ impl Driver {
             match self.reader.0.poll_read(cx, &mut self.pieces, READ_MAX)? {
                 Poll::Ready(0) => return Err(Reason::Eof),
                 Poll::Ready(_) => {
-                    self.pieces.drain(..).for_each(|piece| self.frames.push(piece));
+                    while let Some(piece) = self.pieces.pop_front() {
+                        self.frames.push(piece);
+                    }
                     while let Some(frame) = self.frames.next_frame()? {
                         self.answer(frame)?;
                     }
@@ -127,7 +129,7 @@ impl Driver {
         let bytes = header.begin(&mut self.out, len, first);
         self.writer.0.announce(Frame { api: api_key, is_answer: false, bytes });
         self.queued += bytes as u64;
-        self.out.extend(pieces);
+        pieces.for_each(|piece| self.out.push_back(piece));
         if answered {
             done.sent = true;
             let deadline = self.env.mono() + timeout;

@@ -151,7 +151,7 @@ impl ConnectionTask {
                     Poll::Ready(0) => return Poll::Ready(Ok(())),
                     Poll::Ready(_) => {
                         self.active = self.shared.env.mono();
-                        for piece in self.pieces.drain(..) {
+                        while let Some(piece) = self.pieces.pop_front() {
                             if let Some(opening) = &mut self.opening {
                                 opening.keep(&piece);
                             }
@@ -204,9 +204,11 @@ impl ConnectionTask {
         let first = pieces.next().unwrap_or_default();
         let bytes = begin_response(last, api, slot.correlation_id, len, first);
         self.writer.0.announce(Frame { api: slot.api_key, is_answer: true, bytes });
-        last.extend(pieces);
+        pieces.for_each(|piece| last.push_back(piece));
         self.out_bytes += bytes;
-        self.out_files.extend(files);
+        if !files.is_empty() {
+            self.out_files.extend(files);
+        }
         self.unwritten += 1;
         let took = self.shared.env.mono().since(slot.arrival);
         self.shared.counters.response(slot.api_key, bytes, took);

@@ -302,6 +302,12 @@ impl Names {
         self.pending.len()
     }
 
+    /// The new names of the renames that are not durable.
+    pub fn renaming(&self) -> impl Iterator<Item = &str> {
+        let renames = self.pending.values().filter(|change| change.paths.iter().any(|renamed| !renamed.added));
+        renames.flat_map(|change| &change.paths).filter(|renamed| renamed.added).map(|renamed| renamed.path.as_str())
+    }
+
     /// Notes that a lying sync has called the changes durable that it covers. Returns whether there were any.
     pub fn complete_lying_sync(&mut self, ticket: u64) -> bool {
         let mut claimed = false;

@@ -37,7 +37,7 @@ impl Inner {
             }
             room = QUANTUM;
         }
-        let marks = pipe.take_marks(&mut room);
+        let marks = if pipe.marks.is_empty() { Vec::new() } else { pipe.take_marks(&mut room) };
         let first_new = pipe.flights.len();
         let flight = |bytes| Flight { bytes, depart: 0, arrive: 0, lost: false, resets: false };
         if marks.iter().any(|mark| mark.blow == Blow::Lost) {
@@ -71,7 +71,8 @@ impl Inner {
         let slowed = link.slowed_by(bytes_sent, latency);
         let arrive = depart.saturating_add(latency).saturating_add(by).max(pipe.last_arrive);
         pipe.last_arrive = arrive;
-        for flight in pipe.flights.range_mut(first_new..) {
+        for index in first_new..pipe.flights.len() {
+            let flight = &mut pipe.flights[index];
             (flight.depart, flight.arrive, flight.lost) = (depart, arrive, loss.is_some());
         }
         for fault in slowed.into_iter().chain(late.into_iter().chain(loss).map(|(fault, _)| fault)) {

@@ -146,7 +146,7 @@ impl Pipe {
         {
             if first.len() <= room {
                 room -= first.len();
-                into.extend(self.received.pop_front());
+                into.push_back(self.received.pop_front().expect("there is a first piece"));
             } else {
                 into.push_back(first.split_to(room));
                 room = 0;

@@ -1,21 +1,36 @@
 //! What a fetch request holds in other parts of the broker. It is released when the request ends, for whatever reason.
 
-use std::collections::BTreeSet;
-
 use replication::Held;
+use smallvec::SmallVec;
 
 use crate::handlers::HandlerContext;
 use crate::shard::requests::RequestId;
 use crate::shard::{Sessions, ShardMessage, Shards};
 
+/// Some shards, in rising order.
+#[derive(Default)]
+pub(super) struct ShardSet(SmallVec<[usize; 2]>);
+
+impl ShardSet {
+    pub(super) fn insert(&mut self, shard: usize) {
+        if let Err(at) = self.0.binary_search(&shard) {
+            self.0.insert(at, shard);
+        }
+    }
+
+    pub(super) fn clear(&mut self) {
+        self.0.clear();
+    }
+}
+
 /// The watches of a request.
 pub(super) struct Watches {
     all: Shards,
     pub request: RequestId,
-    pub shards: BTreeSet<usize>,
+    pub shards: ShardSet,
     /// The number of first reads without an answer. The shards that were asked for them may still place a watch.
     pub unread: usize,
-    pub asked: BTreeSet<usize>,
+    pub asked: ShardSet,
 }
 
 impl Watches {
@@ -23,9 +38,9 @@ impl Watches {
         Self {
             request: broker.shards.request_id(),
             all: broker.shards.clone(),
-            shards: BTreeSet::new(),
+            shards: ShardSet::default(),
             unread: 0,
-            asked: BTreeSet::new(),
+            asked: ShardSet::default(),
         }
     }
 }
@@ -33,9 +48,9 @@ impl Watches {
 impl Drop for Watches {
     fn drop(&mut self) {
         if self.unread > 0 {
-            self.shards.append(&mut self.asked);
+            self.asked.0.iter().for_each(|shard| self.shards.insert(*shard));
         }
-        for shard in &self.shards {
+        for shard in &self.shards.0 {
             self.all.post(*shard, ShardMessage::Unwatch(self.request));
         }
     }

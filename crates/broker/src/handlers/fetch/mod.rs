@@ -19,6 +19,7 @@ use replication::{
     SessionRequest,
 };
 use runtime::{Alarm, Inbox, Post, inbox};
+use smallvec::SmallVec;
 use transport::server::{Answer, Reply, RequestContext, RequestFrame};
 
 use super::lookup::find;
@@ -31,18 +32,17 @@ use hold::{SessionHold, Watches};
 pub fn call(broker: &HandlerContext, context: &RequestContext, frame: &RequestFrame) -> Answer {
     let Some(request) = read::<FetchRequest>(context, frame) else { return Answer::CLOSE };
     let mut fetching = Fetching::new(broker.clone(), context.clone(), &request);
-    if let Err(error) = fetching.begin(request) {
+    if let Err(error) = fetching.begin(&request) {
         return context.answer(&reply::refused(error, 0));
     }
     if fetching.is_done() {
         return fetching.reply().into();
     }
-    let gather = FetchGather::new(fetching.sent.len(), fetching.min_bytes, fetching.deadline());
     let (reply, inbox) = inbox(usize::MAX);
     fetching.park(&reply);
     fetching.post(&reply, true);
     Answer::later(async move {
-        if fetching.gather(gather, inbox, reply).await.is_none() {
+        if fetching.gather(inbox, reply).await.is_none() {
             return Reply::Close;
         }
         fetching.reply()
@@ -54,9 +54,9 @@ struct Fetching {
     broker: HandlerContext,
     context: RequestContext,
     session: Option<SessionHold>,
-    partitions: Vec<FetchedPartition>,
+    partitions: SmallVec<[FetchedPartition; 2]>,
     /// For each question to a shard, the index of its partition in `partitions`.
-    sent: Vec<usize>,
+    sent: SmallVec<[usize; 4]>,
     /// The questions for each shard.
     questions: Questions<FetchPart>,
     max_wait: Duration,
@@ -109,8 +109,8 @@ impl Fetching {
             questions: Questions::new(&broker.shards),
             broker,
             context,
-            partitions: Vec::new(),
-            sent: Vec::new(),
+            partitions: SmallVec::new(),
+            sent: SmallVec::new(),
             max_wait: Duration::from_millis(u64::try_from(request.max_wait_ms).unwrap_or(0)),
             max_bytes,
             is_below_zero: request.max_bytes < 0,
@@ -136,9 +136,8 @@ impl Fetching {
     }
 
     /// Determines which partitions have to be read.
-    fn begin(&mut self, request: FetchRequest) -> Result<(), ErrorCode> {
+    fn begin(&mut self, request: &FetchRequest) -> Result<(), ErrorCode> {
         let by_id = self.context.api_version >= 13;
-        let image = self.broker.image.load();
         let key = |topic_id: Uuid, topic: &Str, partition: i32| {
             let topic = if by_id { Str::default() } else { topic.clone() };
             SessionKey { topic_id, topic, partition }
@@ -147,7 +146,7 @@ impl Fetching {
             topic.partitions.iter().map(move |part| (key(topic.topic_id, &topic.topic, part.partition), asked(part)))
         });
         if request.session_id == 0 && request.session_epoch == FINAL_EPOCH {
-            listed.for_each(|(key, asked)| self.add(&image, key, &asked, None));
+            self.add_all(listed);
             return Ok(());
         }
         let forgotten = request.forgotten_topics_data.iter().flat_map(|topic| {
@@ -166,9 +165,7 @@ impl Fetching {
         let begun = sessions.begin(self.context.arrival, &mut session);
         match begun {
             Begun::Refused(error) => return Err(error),
-            Begun::Sessionless => {
-                session.listed.into_iter().for_each(|(key, asked)| self.add(&image, key, &asked, None))
-            }
+            Begun::Sessionless => self.add_all(session.listed.into_iter()),
             Begun::Full(held) | Begun::Incremental(held) => {
                 let is_new = matches!(begun, Begun::Full(_));
                 self.session = Some(SessionHold::new(sessions, held, is_new));
@@ -178,18 +175,26 @@ impl Fetching {
         Ok(())
     }
 
+    /// Adds the partitions of a request without a session.
+    fn add_all(&mut self, listed: impl Iterator<Item = (SessionKey, PartitionFetch)>) {
+        let image = self.broker.image.load();
+        listed.for_each(|(key, asked)| self.add(&image, key, &asked, None));
+    }
+
     /// Adds the partitions of the session that have to be read.
     fn add_due(&mut self) {
         let Some(hold) = &self.session else { return };
         let (id, all) = (hold.held.id, self.min_bytes > 1);
-        let due = hold.sessions.cache(|cache| if all { cache.all(id) } else { cache.due(id) });
+        let mut due = SmallVec::<[_; 2]>::new();
+        hold.sessions.cache(|cache| cache.visit(id, all, |part| due.push(part)));
         if due.is_empty() {
             return;
         }
         let image = self.broker.image.load();
         self.partitions.reserve_exact(due.len());
-        for part in due {
-            self.add(&image, part.key, &part.asked, Some(SessionEntry { session: id, rank: part.rank }));
+        for part in &mut due {
+            let key = SessionKey { topic: std::mem::take(&mut part.key.topic), ..part.key };
+            self.add(&image, key, &part.asked, Some(SessionEntry { session: id, rank: part.rank }));
         }
     }
 
@@ -253,9 +258,14 @@ impl Fetching {
     fn post(&mut self, reply: &Post<FetchReply>, arrives: bool) {
         let (may_wait, watches) = (self.may_wait(), !self.waits_for_session());
         for (shard, parts) in self.questions.by_shard() {
+            if arrives && may_wait && watches {
+                self.watches.asked.insert(shard);
+                self.watches.unread += parts.len();
+            }
             let fetch = Fetch {
                 request: self.watches.request,
-                parts: parts.clone(),
+                // Only a request with watches repeats the same questions.
+                parts: if arrives && watches { parts.clone() } else { std::mem::take(parts) },
                 max_bytes: self.max_bytes,
                 min_bytes: self.min_bytes,
                 near: Arc::clone(&self.near),
@@ -264,10 +274,6 @@ impl Fetching {
                 reply: reply.clone(),
             };
             self.broker.shards.post(shard, ShardMessage::Fetch(fetch));
-            if arrives && may_wait && watches {
-                self.watches.asked.insert(shard);
-                self.watches.unread += parts.len();
-            }
         }
         if !arrives {
             // A repeated read ends the watches.
@@ -276,12 +282,8 @@ impl Fetching {
     }
 
     /// Waits until the response is due. Returns `None` if the shards have ended.
-    async fn gather(
-        &mut self,
-        mut gather: FetchGather,
-        mut inbox: Inbox<FetchReply>,
-        reply: Post<FetchReply>,
-    ) -> Option<()> {
+    async fn gather(&mut self, mut inbox: Inbox<FetchReply>, reply: Post<FetchReply>) -> Option<()> {
+        let mut gather = FetchGather::new(self.sent.len(), self.min_bytes, self.deadline());
         let mut alarm = Alarm::new(&self.broker.env);
         loop {
             let next = match gather.deadline() {

@@ -7,10 +7,11 @@ use protocol::messages::fetch_response::{
     AbortedTransaction, EpochEndOffset, FetchableTopicResponse, LeaderIdAndEpoch, NodeEndpoint, PartitionData,
 };
 use protocol::{Chunks, ErrorCode, NodeId, Offset};
-use replication::{PartitionAnswer, SessionId, share_out};
-use transport::server::Reply;
+use replication::{PartitionAnswer, ResponseRoom, SessionId};
+use transport::server::{Reply, RequestContext};
 
 use super::{FetchedPartition, Fetching};
+use crate::handlers::HandlerContext;
 use crate::handlers::lookup::current_leader;
 
 /// The response to a fetch that is refused as a whole.
@@ -25,20 +26,19 @@ impl Fetching {
         {
             return self.context.reply(&refused(error, hold.held.id));
         }
-        let sizes = self.partitions.iter().map(|part| match &part.read {
-            Some(read) => (read.records.len(), first_batch_size(&read.records), part.max_bytes),
-            None => (0, 0, 0),
-        });
-        let given = share_out(self.max_bytes, sizes);
-        let version = self.context.api_version;
-        // Most responses have one topic, and a list that grows by itself takes room for four.
-        let mut response = FetchResponse { responses: Vec::with_capacity(1), ..FetchResponse::default() };
+        let (mut room, version) = (ResponseRoom::new(self.max_bytes), self.context.api_version);
+        let mut response = FetchResponse::default();
         if let Some(hold) = &mut self.session {
             hold.answered = true;
             response.session_id = hold.held.id;
         }
         let mut endpoints = BTreeMap::new();
-        for (part, given) in std::mem::take(&mut self.partitions).iter_mut().zip(given) {
+        let mut left = self.partitions.len();
+        for part in &mut self.partitions {
+            left -= 1;
+            let records = part.read.as_ref().map(|read| &read.records).filter(|records| !records.is_empty());
+            let given =
+                records.map_or(0, |records| room.give(records.len(), first_batch_size(records), part.max_bytes));
             let mut answer = part.answer(given, version);
             // The session records what the client is told of every partition. Only an incremental response omits
             // partitions without news.
@@ -49,28 +49,35 @@ impl Fetching {
                 continue;
             }
             if version >= 16 {
-                self.say_leader(part, &mut answer, &mut endpoints);
+                part.say_leader(&self.broker, &self.context, &mut answer, &mut endpoints);
             }
             let key = &mut part.key;
             let same = |known: &&mut FetchableTopicResponse| known.topic == key.topic && known.topic_id == key.topic_id;
-            match response.responses.last_mut().filter(same) {
-                Some(known) => known.partitions.push(answer),
-                None => response.responses.push(FetchableTopicResponse {
+            if response.responses.last_mut().filter(same).is_none() {
+                // Most responses have one topic with few partitions, and a list that grows by itself takes room for four.
+                response.responses.reserve_exact(usize::from(response.responses.is_empty()));
+                response.responses.push(FetchableTopicResponse {
                     topic: std::mem::take(&mut key.topic),
                     topic_id: key.topic_id,
-                    partitions: vec![answer],
+                    partitions: Vec::with_capacity(1 + left.min(2)),
                     ..Default::default()
-                }),
+                });
             }
+            response.responses.last_mut().expect("just made sure").partitions.push(answer);
         }
-        response.node_endpoints = endpoints.into_values().collect();
+        if !endpoints.is_empty() {
+            response.node_endpoints = endpoints.into_values().collect();
+        }
         self.context.reply(&response)
     }
+}
 
+impl FetchedPartition {
     /// Names the leader if the client asked the wrong broker (KIP-951).
     fn say_leader(
         &self,
-        part: &FetchedPartition,
+        broker: &HandlerContext,
+        context: &RequestContext,
         answer: &mut PartitionData,
         endpoints: &mut BTreeMap<NodeId, NodeEndpoint>,
     ) {
@@ -78,8 +85,8 @@ impl Fetching {
         if !matches!(code, ErrorCode::NotLeaderOrFollower | ErrorCode::FencedLeaderEpoch) {
             return;
         }
-        let image = self.broker.image.load();
-        let Some(leader) = part.id.and_then(|id| current_leader(&image, &self.context, id)) else { return };
+        let image = broker.image.load();
+        let Some(leader) = self.id.and_then(|id| current_leader(&image, context, id)) else { return };
         answer.current_leader =
             LeaderIdAndEpoch { leader_id: leader.id.0, leader_epoch: leader.epoch.0, ..Default::default() };
         if let Some((endpoint, rack)) = leader.endpoint {
@@ -93,9 +100,7 @@ impl Fetching {
             endpoints.insert(leader.id, endpoint);
         }
     }
-}
 
-impl FetchedPartition {
     fn answer(&mut self, given: usize, version: i16) -> PartitionData {
         let error = self.read.as_ref().map_or(self.error, |read| read.error);
         let error = match error {

@@ -54,14 +54,15 @@ impl Shard {
                 return source.step(self.ctx.now, FetcherEvent::Failed);
             }
         };
-        let (session, mut answers) = (response.session_id, Vec::new());
-        let mut parts = source.parts(response);
+        let (session, mut parts) = (response.session_id, std::mem::take(&mut self.fetched));
+        source.parts(response, &mut parts);
+        let mut answers = Vec::with_capacity(parts.len());
         let address = |id: &TopicIdPartition| match self.slots.get(id) {
             Some(Slot::Open(hosted, _)) => std::ptr::from_ref(&**hosted).addr(),
             _ => 0,
         };
         probe::disorder(&mut parts, |(id, _)| *id, |(id, _)| address(id));
-        for (partition, part) in parts {
+        for (partition, part) in parts.drain(..) {
             let mut answer = part.summary();
             if let (SourceAnswer::Fetched { fetched, records }, Some(Slot::Open(hosted, _))) =
                 (part, self.slots.get_mut(&partition))
@@ -71,6 +72,7 @@ impl Shard {
             }
             answers.push((partition, answer));
         }
+        self.fetched = parts;
         // The fetchers get the new positions first. Otherwise a partition whose log is busy would be fetched again from
         // its old one.
         self.follow_touched();

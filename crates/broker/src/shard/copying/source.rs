@@ -95,7 +95,8 @@ impl Source {
     /// Sends the requests that the fetcher has ordered.
     pub fn act(&mut self, context: &SourceContext<'_>, now: Now) {
         while !self.effects.is_empty() {
-            for effect in std::mem::take(&mut self.effects) {
+            let mut effects = std::mem::take(&mut self.effects);
+            for effect in effects.drain(..) {
                 let Some((channel, version)) = self.channel(context) else {
                     // The address is unknown: this counts as a failed request.
                     match effect {
@@ -117,6 +118,9 @@ impl Source {
                 }
                 context.env.after(point);
             }
+            // The list keeps its memory for the next request.
+            effects.append(&mut self.effects);
+            self.effects = effects;
         }
     }
 
@@ -145,7 +149,7 @@ impl Source {
         order: &FetchOrder<TopicIdPartition>,
     ) {
         let numbers = &context.config.numbers;
-        let mut topics: Vec<FetchTopic> = Vec::new();
+        let mut topics: Vec<FetchTopic> = Vec::with_capacity(order.parts.len().min(1));
         for FetchPart { partition, position } in &order.parts {
             if topics.last().is_none_or(|topic| topic.topic_id != partition.topic_id) {
                 topics.push(FetchTopic {
@@ -241,11 +245,10 @@ impl Source {
         Some(Ok((start, end)))
     }
 
-    /// Splits a response into the answers for the single partitions.
-    pub fn parts(&self, response: FetchResponse) -> Vec<(TopicIdPartition, SourceAnswer)> {
-        let mut parts = Vec::with_capacity(response.responses.iter().map(|topic| topic.partitions.len()).sum());
-        for topic in response.responses {
-            for data in topic.partitions {
+    /// Splits a response into the answers for the single partitions, and adds them to `parts`.
+    pub fn parts(&self, mut response: FetchResponse, parts: &mut Vec<(TopicIdPartition, SourceAnswer)>) {
+        for topic in &mut response.responses {
+            for data in &mut topic.partitions {
                 let partition = TopicIdPartition { topic_id: topic.topic_id, partition: data.partition_index };
                 let answer = match self.fetcher.asked(partition) {
                     Some(asked) => part(asked, data),
@@ -254,7 +257,6 @@ impl Source {
                 parts.push((partition, answer));
             }
         }
-        parts
     }
 }
 
@@ -286,7 +288,7 @@ fn forgotten(context: &SourceContext<'_>, partitions: &[TopicIdPartition]) -> Ve
     topics
 }
 
-fn part(asked: FetchPosition, data: fetch_response::PartitionData) -> SourceAnswer {
+fn part(asked: FetchPosition, data: &mut fetch_response::PartitionData) -> SourceAnswer {
     if data.error_code != 0 {
         return SourceAnswer::Error(ErrorCode::from_code(data.error_code));
     }
@@ -294,7 +296,7 @@ fn part(asked: FetchPosition, data: fetch_response::PartitionData) -> SourceAnsw
         epoch: LeaderEpoch(data.diverging_epoch.epoch),
         end: Offset(data.diverging_epoch.end_offset),
     });
-    let records = data.records.unwrap_or_default();
+    let records = data.records.take().unwrap_or_default();
     let mut batches = Vec::new();
     for batch in AnyBatches::new(records.clone()) {
         // Only the headers are read here. The log checks the CRCs before it appends the batches.

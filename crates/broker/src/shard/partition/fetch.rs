@@ -2,7 +2,7 @@
 
 use log::AbortedTransaction;
 use protocol::{Chunks, ErrorCode, NodeId, Offset};
-use replication::{Event, FetchEnd, FetchPlan, FollowerFetch, PartRead, ReadLimit, WatchKind};
+use replication::{Event, FetchEnd, FetchFrom, FetchPlan, FollowerFetch, PartRead, ReadLimit, WatchKind};
 use runtime::{Observation, Work};
 use storage::{ReadData, Reading};
 
@@ -72,7 +72,8 @@ impl HostedPartition {
                 (limit, kind)
             }
         };
-        let offset = part.from.offset;
+        let FetchFrom { offset, current_leader_epoch: asked, .. } = part.from;
+        assert!(asked.is_none() || asked == self.view.leader_epoch, "{}: a read for epoch {asked}", self.name);
         if !fetch.near.is_empty()
             && let Some(preferred) = self.machine.preferred_replica(&fetch.near, offset)
         {
@@ -138,7 +139,7 @@ impl HostedPartition {
 
     /// Tells the machine how far a follower has come, when its fetch arrives.
     fn count_follower(&mut self, ctx: &mut Context, fetch: &Fetch, part: &FetchPart) {
-        let replication::FetchFrom { replica, broker_epoch, offset, .. } = part.from;
+        let FetchFrom { replica, broker_epoch, offset, .. } = part.from;
         if fetch.arrives && !replica.is_none() {
             let follower = FollowerFetch { replica, broker_epoch, offset, log_start_offset: part.log_start_offset };
             self.run(ctx, Event::FollowerFetch(follower));

@@ -37,9 +37,10 @@ impl HostedPartition {
                     }
                 }
                 self.unflushed(ctx.now.mono);
-                let transactional: Vec<_> = batches.into_iter().filter(is_transactional).collect();
-                if !transactional.is_empty() {
-                    self.later(Event::Transactional { batches: transactional });
+                if batches.iter().any(is_transactional) {
+                    self.later(Event::Transactional {
+                        batches: batches.into_iter().filter(is_transactional).collect(),
+                    });
                 }
                 self.later(Event::Appended { end });
             }
@@ -78,8 +79,8 @@ impl HostedPartition {
                 // A log that was emptied may start at a lower offset than before.
                 self.store_start(ctx);
                 if !self.is_cutting() {
-                    for (effect, incoming) in std::mem::take(&mut self.behind_cut) {
-                        self.carry_out(ctx, effect, incoming);
+                    for (effect, mut incoming) in std::mem::take(&mut self.behind_cut) {
+                        self.carry_out(ctx, effect, &mut incoming);
                     }
                 }
                 self.assign_again();

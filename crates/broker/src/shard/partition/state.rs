@@ -39,7 +39,7 @@ pub struct HostedPartition {
     /// An epoch that the log could not store because the disk was full.
     pub unassigned: Option<LeaderEpoch>,
     /// Events for the machine, each with the records that it brings.
-    pub events: VecDeque<(Event, Option<Incoming>)>,
+    pub events: VecDeque<(Event, Option<Box<Incoming>>)>,
     /// The time under which the shard's timer queue has this partition.
     pub timer: Option<Monotonic>,
     /// The leader from which the fetchers copy.

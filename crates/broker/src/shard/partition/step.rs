@@ -18,19 +18,19 @@ use crate::shard::message::ShardMessage;
 impl HostedPartition {
     /// Gives an event to the machine, and then all events that result from it.
     pub fn run(&mut self, ctx: &mut Context, event: Event) {
-        self.take(ctx, event, None);
+        self.take(ctx, event, &mut None);
     }
 
     /// Like [`run`](Self::run), for an event that brings the records of an append.
     pub fn run_with(&mut self, ctx: &mut Context, event: Event, records: Incoming) {
-        self.take(ctx, event, Some(records));
+        self.take(ctx, event, &mut Some(records));
     }
 
-    fn take(&mut self, ctx: &mut Context, event: Event, incoming: Option<Incoming>) {
+    fn take(&mut self, ctx: &mut Context, event: Event, incoming: &mut Option<Incoming>) {
         if self.events.is_empty() {
             self.step(ctx, event, incoming);
         } else {
-            self.events.push_back((event, incoming));
+            self.events.push_back((event, incoming.take().map(Box::new)));
         }
         self.settle(ctx);
     }
@@ -48,7 +48,7 @@ impl HostedPartition {
         }
         loop {
             if let Some((event, incoming)) = self.events.pop_front() {
-                self.step(ctx, event, incoming);
+                self.step(ctx, event, &mut incoming.map(|records| *records));
             } else if let Some(event) = self.log.next_event() {
                 self.log_event(ctx, event);
             } else {
@@ -57,7 +57,8 @@ impl HostedPartition {
         }
     }
 
-    pub fn step(&mut self, ctx: &mut Context, event: Event, mut incoming: Option<Incoming>) {
+    /// `incoming` are the records of the append that the event leads to, if it does.
+    fn step(&mut self, ctx: &mut Context, event: Event, incoming: &mut Option<Incoming>) {
         let mut effects = std::mem::take(&mut ctx.effects);
         if matches!(event, Event::Appended { .. }) {
             self.recall_fetches(ctx, &mut effects);
@@ -96,16 +97,17 @@ impl HostedPartition {
             // A follower that joined the ISR with an older registration has to be examined again.
             self.standing.iter().for_each(|standing| ctx.sessions.changed(standing.place, false));
         }
-        for effect in effects.drain(..) {
-            let incoming = if matches!(effect, Effect::Append { .. }) { incoming.take() } else { None };
-            self.carry_out(ctx, effect, incoming);
+        if !effects.is_empty() {
+            for effect in effects.drain(..) {
+                self.carry_out(ctx, effect, incoming);
+            }
         }
         ctx.effects = effects;
     }
 
-    pub fn carry_out(&mut self, ctx: &mut Context, effect: Effect, incoming: Option<Incoming>) {
+    pub fn carry_out(&mut self, ctx: &mut Context, effect: Effect, incoming: &mut Option<Incoming>) {
         if matches!(effect, Effect::Append { .. }) && self.is_cutting() {
-            self.behind_cut.push_back((effect, incoming));
+            self.behind_cut.push_back((effect, incoming.take()));
             return;
         }
         let point = point(&effect);
@@ -114,14 +116,14 @@ impl HostedPartition {
         ctx.env.after(point);
     }
 
-    fn carry_out_now(&mut self, ctx: &mut Context, effect: Effect, incoming: Option<Incoming>) {
+    fn carry_out_now(&mut self, ctx: &mut Context, effect: Effect, incoming: &mut Option<Incoming>) {
         match effect {
             Effect::Append { base, next, stamp, .. } => {
                 let records = usize::try_from(next.0 - base.0).unwrap_or(0);
-                let assigned = match (incoming, stamp) {
+                let assigned = match (incoming.take(), stamp) {
                     (Some(Incoming::Produced(batch)), Some(epoch)) => {
                         ctx.env.charge_for(Work::Append, records, batch.bytes.len());
-                        self.log.append_as_leader(epoch, vec![batch], ctx.now.wall)
+                        self.log.append_produced(epoch, &[batch], ctx.now.wall)
                     }
                     (Some(Incoming::Copied(bytes)), None) => {
                         ctx.env.charge_for(Work::Copy, records, bytes.len());
