@@ -81,6 +81,12 @@ pub fn partition_of_mut(what: &mut Observation) -> Option<&mut TopicPartition> {
     partition_in!(what)
 }
 
+/// Whether each batch of records causes such an event.
+pub(crate) const fn is_of_records(what: &Observation) -> bool {
+    use Observation::{Acknowledged, Appended, HighWatermark, Served};
+    matches!(what, Appended { .. } | HighWatermark { .. } | Acknowledged { .. } | Served { .. })
+}
+
 /// Whether an event belongs into a story about partitions. These are the rare events that change what a replica may
 /// do, not the traffic itself.
 pub fn is_milestone(what: &Observation) -> bool {

@@ -371,4 +371,6 @@ pub struct ReadBack {
     pub partitions: BTreeMap<TopicPartition, PartitionRead>,
     /// The partitions of topics with transactions, read before with `read_committed`. They end at the last stable offset.
     pub committed: BTreeMap<TopicPartition, PartitionRead>,
+    /// When the reading began.
+    pub began_ns: Option<u64>,
 }

@@ -29,7 +29,13 @@ pub trait Checker: Send {
         let _ = disk;
     }
 
-    /// Takes an event. This is called for every event of the run, in order of time.
+    /// Whether [`Self::observe`] needs the events that each batch of records causes: `Appended`, `HighWatermark`,
+    /// `Acknowledged` and `Served`. They are most of a run's events.
+    fn follows_records(&self) -> bool {
+        false
+    }
+
+    /// Takes an event. This is called for the events of the run, in order of time.
     fn observe(&mut self, event: &Stamped) {
         let _ = event;
     }

@@ -87,7 +87,11 @@ impl Replica {
 
     /// The number of batches that begin before `offset`.
     fn before(&self, offset: Offset) -> usize {
-        self.batches.partition_point(|(base, _)| *base < offset)
+        // Most questions are about the last batches.
+        match self.batches.iter().rev().take(3).position(|(base, _)| *base < offset) {
+            Some(behind) => self.batches.len() - behind,
+            None => self.batches.partition_point(|(base, _)| *base < offset),
+        }
     }
 
     /// What the replica holds at `base`, the first offset of a batch.

@@ -11,9 +11,10 @@ use world::World;
 use crate::checker::Setup;
 use crate::hosts::host_of;
 use crate::report::Bound;
+use crate::run::gauges::PartitionState;
 use crate::run::record::Recorder;
 use crate::run::timeline;
-use crate::run::timers::SECOND;
+use crate::run::timers::{self, SECOND};
 use crate::run::watch::Watch;
 use crate::scenario::{Scenario, Work};
 
@@ -58,18 +59,29 @@ pub(super) async fn replace_disks(
     }
 }
 
-/// Waits until the time for the recovery is over and every send has an outcome, or had the time for one.
-pub(super) async fn settle(
+/// Waits until `due`, or until the cluster has been whole for a broker's session. For so long a broker that has ended
+/// may look well.
+pub(super) async fn await_whole(
     world: &World,
     scenario: &Scenario,
+    watch: &Arc<Mutex<Watch>>,
     driver: &mut timeline::Driver<'_>,
-    recorder: &Recorder,
-    healed_ns: u64,
-    bound: &Bound,
+    due: u64,
 ) {
-    if scenario.needs_cluster() {
-        driver.wait_until(healed_ns + bound.total_ns).await;
+    let session_ns = timers::number(scenario, "broker.session.timeout.ms").unsigned_abs() * 1_000_000;
+    let mut since = world.now().0;
+    while world.now().0 < due.min(since + session_ns) {
+        driver.wait_until(due.min(world.now().0 + SECOND / 10)).await;
+        let watch = lock(watch);
+        let is_whole = |state: &PartitionState| !state.leader.is_none() && state.isr.len() == state.replicas.len();
+        if !(watch.partitions.values().all(is_whole) && watch.unfenced.values().all(|unfenced| *unfenced)) {
+            since = world.now().0;
+        }
     }
+}
+
+/// Waits until every send has an outcome, or had the time for one.
+pub(super) async fn settle(world: &World, scenario: &Scenario, recorder: &Recorder, healed_ns: u64) {
     let patience = scenario
         .loads
         .iter()

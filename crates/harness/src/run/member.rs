@@ -39,6 +39,9 @@ pub struct Member {
     reads_as: BTreeMap<TopicPartition, u16>,
     /// In a pipeline: the records that are not copied yet, each with the time at which it was read.
     uncopied: Vec<(TopicPartition, Input, u64)>,
+    /// In a pipeline: the positions that were out of range. A broker that has forgotten the start of its log resets a
+    /// consumer to records that are copied already.
+    reset_at: BTreeMap<TopicPartition, Offset>,
 }
 
 impl Member {
@@ -62,7 +65,8 @@ impl Member {
             auto_commit_interval: Duration::from_nanos(group.commit),
             ..config
         };
-        Self { load, client, topic, partitions, config, reads_as: BTreeMap::new(), uncopied: Vec::new() }
+        let (reads_as, reset_at) = (BTreeMap::new(), BTreeMap::new());
+        Self { load, client, topic, partitions, config, reads_as, uncopied: Vec::new(), reset_at }
     }
 
     /// Reads until the process ends. While the load pauses or the client rests, it is not in the group.
@@ -172,7 +176,10 @@ impl Member {
             GroupEvent::Assigned { partitions, epoch, asked } => {
                 let listed: Vec<(u32, Option<Offset>)> =
                     partitions.iter().filter_map(|(partition, offset)| Some((index(partition)?, *offset))).collect();
-                partitions.into_iter().for_each(|(partition, _)| self.begin(partition, recorder));
+                for (partition, _) in partitions {
+                    self.reset_at.remove(&partition);
+                    self.begin(partition, recorder);
+                }
                 (GroupAct::Assigned { partitions: listed, asked_ns: asked.0 }, epoch)
             }
             GroupEvent::Revoked { partitions } => (GroupAct::Revoked(indexes(&partitions)), 0),
@@ -208,10 +215,11 @@ impl Member {
                 else {
                     return;
                 };
-                let index = recorder.index_of(*index, topic_id);
+                let (first, index) = (*index, recorder.index_of(*index, topic_id));
+                let copied_below = self.reset_at.get(&partition).filter(|_| index == first).copied();
                 for record in records {
                     recorder.read(self.load, *client, index, record.offset, &written(&record), now.0);
-                    if !self.config.enable_auto_commit {
+                    if !self.config.enable_auto_commit && copied_below <= Some(record.offset) {
                         let input = Input {
                             partition: index,
                             offset: record.offset,
@@ -221,9 +229,12 @@ impl Member {
                     }
                 }
             }
-            ConsumerEvent::OutOfRange { partition, .. } | ConsumerEvent::Truncated { partition, .. } => {
+            ConsumerEvent::OutOfRange { partition, position } => {
+                let below = self.reset_at.entry(partition.clone()).or_insert(position);
+                *below = position.max(*below);
                 self.begin(partition, recorder);
             }
+            ConsumerEvent::Truncated { partition, .. } => self.begin(partition, recorder),
             ConsumerEvent::Positioned { .. } | ConsumerEvent::Failed { .. } | ConsumerEvent::Corrupt { .. } => {}
         }
     }

@@ -252,11 +252,16 @@ impl<'a> Stage<'a> {
         let (core, core_row) = core.unzip();
         driver.heal_all().await;
         let bound = timers::progress_bound(scenario, recorder.written(world.now().0));
-        if core.is_some() {
+        if core.is_some() || scenario.needs_cluster() && scenario.faults.iter().any(|fault| fault.within_budget) {
             ending::replace_disks(world, watch, driver, setup, &bound).await;
         }
         let healed_ns = world.now().0;
-        ending::settle(world, scenario, driver, recorder, healed_ns, &bound).await;
+        if scenario.needs_cluster() && scenario.early_end {
+            ending::await_whole(world, scenario, watch, driver, healed_ns + bound.total_ns).await;
+        } else if scenario.needs_cluster() {
+            driver.wait_until(healed_ns + bound.total_ns).await;
+        }
+        ending::settle(world, scenario, recorder, healed_ns).await;
         let mut read_back = ReadBack::default();
         if scenario.needs_cluster()
             && let Some(env) = driver.cluster().env(READER).cloned()
@@ -264,7 +269,9 @@ impl<'a> Stage<'a> {
             let partitions: Vec<TopicPartition> = setup.partitions().collect();
             let patience = Duration::from_secs(60);
             let bootstrap = brokers::bootstrap(scenario);
+            let began_ns = Some(world.now().0);
             read_back = read_back::read_back(scenario, &env, bootstrap, recorder, &partitions, patience).await;
+            read_back.began_ns = began_ns;
         }
         // The disks are looked at right after this, before a coordinator notices that the members are gone.
         let (groups, groups_ended_ns) = groups::end(world, scenario, driver, recorder).await;

@@ -13,7 +13,7 @@ use runtime::cause::Cause;
 use runtime::observation::{ProcessEnd, QuorumRole};
 
 use crate::checker::{Checker, Crashes, Damage, HostDisk, Loss, Setup};
-use crate::event::{Stamped, is_milestone};
+use crate::event::{Stamped, is_milestone, is_of_records};
 use crate::hosts::twin_of;
 use crate::report::{Crash, trace_line};
 use crate::run::budget::Budget;
@@ -52,6 +52,8 @@ pub struct Watch {
     pub hosts: BTreeMap<u32, (Arc<str>, NodeId)>,
     world_name: Arc<str>,
     checkers: Vec<Box<dyn Checker>>,
+    /// The indexes of those that follow records.
+    following: Vec<usize>,
     /// Names of topics. Checkers get all events with these names; the runner uses the present topic of each name.
     topics: Topics,
     /// Which faults are still allowed.
@@ -114,6 +116,7 @@ impl Watch {
             next_id: 0,
             hosts: BTreeMap::new(),
             world_name: Arc::from("world"),
+            following: (0..checkers.len()).filter(|index| checkers[*index].follows_records()).collect(),
             checkers,
             topics: Topics::default(),
             budget,
@@ -174,6 +177,7 @@ impl Watch {
 
     /// Takes the checkers out, so that they can judge.
     pub fn take_checkers(&mut self) -> Vec<Box<dyn Checker>> {
+        self.following.clear();
         std::mem::take(&mut self.checkers)
     }
 
@@ -221,6 +225,9 @@ impl Watch {
     }
 
     fn judge(&mut self, event: &Stamped) {
+        if is_of_records(&event.what) {
+            return self.following.iter().for_each(|index| self.checkers[*index].observe(event));
+        }
         self.fallen.observe(event);
         self.checkers.iter_mut().for_each(|checker| checker.observe(event));
     }

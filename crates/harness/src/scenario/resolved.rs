@@ -82,6 +82,9 @@ impl Scenario {
         if self.core_first {
             writeln!(out, "core_first = true")?;
         }
+        if self.early_end {
+            writeln!(out, "early_end = true")?;
+        }
 
         if let Some(chaos) = &self.chaos {
             writeln!(out, "\n[chaos]")?;

@@ -6,7 +6,7 @@
 //! names), so checkers need not know ids. [`name_of`] gives the name that clients, controllers and directories use.
 //! The runner uses those names, too, and asks [`Topics::present`] which topic has the name at present.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, MutexGuard};
 
 use protocol::{Offset, Str, TopicPartition, Uuid};
@@ -23,7 +23,11 @@ const AGAIN: char = '~';
 
 /// The name that clients use for a topic.
 pub fn name_of(topic: &str) -> &str {
-    topic.split(AGAIN).next().expect("a split has a first part")
+    // Most names do not end with a number, and need no search.
+    if !topic.ends_with(|last: char| last.is_ascii_digit()) {
+        return topic;
+    }
+    topic.split_once(AGAIN).map_or(topic, |(name, _)| name)
 }
 
 /// Whether no topic had this topic's name before.
@@ -51,6 +55,8 @@ struct TopicNames {
     now: BTreeMap<Str, (Offset, Option<Uuid>)>,
     /// The names of a host's replicas that differ from the name that clients use.
     replicas: BTreeMap<(Arc<str>, TopicPartition), Str>,
+    /// One copy of each name. The maps of the checkers find a clone of their key without reading its text.
+    shared: BTreeSet<Str>,
     /// Whether a name has ever passed to another topic. Until then there is nothing to rename.
     moved: bool,
 }
@@ -139,6 +145,12 @@ impl Topics {
     /// now on belongs to another topic, or to none.
     pub fn rename(&self, event: &mut Stamped) -> Option<Str> {
         let mut state = self.lock();
+        if let Some(partition) = partition_of_mut(&mut event.what) {
+            match state.shared.get(&partition.topic) {
+                Some(name) => partition.topic = name.clone(),
+                None => drop(state.shared.insert(partition.topic.clone())),
+            }
+        }
         match &mut event.what {
             Observation::PartitionCommitted { partition, topic_id, offset, .. } => {
                 let name = partition.topic.clone();

@@ -85,6 +85,7 @@ impl<'a> Search<'a> {
     /// Reduces what makes a story long: faults, brokers, loads and time.
     fn outline(&mut self) -> io::Result<()> {
         self.apply(&time::earlier_end)?;
+        self.apply(&time::shorter_recovery)?;
         self.apply(&|case| cluster::less_load(case, 50))?;
         self.fewer_faults()?;
         self.apply(&time::earlier_end)?;
@@ -185,7 +186,8 @@ fn attempt(child: &ChildRun, before: &Case, text: &str, seed: u64) -> io::Result
     let outcome = child.run()?;
     let mut costs = vec![outcome.cpu_s()];
     let mut line = outcome.line.filter(|line| fails_like(line, before));
-    let is_guarded = plan.cluster == before.plan.cluster && plan.faults.iter().all(|fault| fault.within_budget);
+    let is_guarded = (&plan.cluster, plan.early_end) == (&before.plan.cluster, before.plan.early_end)
+        && plan.faults.iter().all(|fault| fault.within_budget);
     if line.is_some() && child.plant.is_some() && !is_guarded {
         let control = ChildRun { plant: None, ..child }.run()?;
         costs.push(control.cpu_s());

@@ -63,6 +63,11 @@ pub fn earlier_end(case: &Case) -> Vec<Scenario> {
     shorter.iter().chain([&case.plan]).map(in_one_step).chain(shorter.clone()).collect()
 }
 
+/// The run ends as soon as the cluster has recovered.
+pub fn shorter_recovery(case: &Case) -> Vec<Scenario> {
+    vec![case.with(|plan| plan.early_end = true)]
+}
+
 /// Less time passes before the first fault, between two faults, or after the last one. Long times come first.
 pub fn closer(case: &Case) -> Vec<Scenario> {
     let end = length(&case.plan);

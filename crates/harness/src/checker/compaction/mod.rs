@@ -224,6 +224,10 @@ impl Checker for KeepsLast {
         "cleanings and last records of keys"
     }
 
+    fn follows_records(&self) -> bool {
+        true
+    }
+
     fn observe(&mut self, event: &Stamped) {
         lock(&self.0).observe(event);
     }

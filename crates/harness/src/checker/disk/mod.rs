@@ -43,12 +43,16 @@ mod tests;
 struct KnownLog {
     /// What was on the disk before the process started: start and end. `None` once the broker has opened the log.
     found: Option<(Offset, Offset)>,
+    /// Why the log ends there, if more bytes follow.
+    stray: Option<String>,
     /// What that disk says about producers.
     producers: Producers,
     /// The log start in the checkpoint of that disk.
     start: Option<Offset>,
     /// The broker reported everything below as durable, and has not cut it since.
     durable: Option<Offset>,
+    /// Where a cut that is under way will end the log. A flush that began before it may still report more.
+    cutting: Option<Offset>,
     /// Whether a fault has damaged the log. `found` ends before the damage.
     damaged: bool,
     /// In a compacted log: where the last batch of each producer ends.
@@ -93,6 +97,8 @@ impl RecoverySound {
     fn opened(&mut self, event: &Stamped, partition: &TopicPartition, start: Option<Offset>, end: Offset) {
         let known = self.known(event.node, partition);
         let (durable, damaged, checkpointed) = (known.durable.take(), known.damaged, known.start.take());
+        let stray = known.stray.take();
+        known.cutting = None;
         let Some((first, found)) = known.found.take() else { return };
         self.tally.judged += 1;
         // A broker drops a log that ends before it begins, and begins a new one at the log start.
@@ -114,6 +120,7 @@ impl RecoverySound {
                 Violation::new("a recovered log is not the longest valid prefix of what its disk held")
                     .with("log", format!("{partition} on {}", event.host))
                     .with("on disk", format!("offsets {} to {}", grouped(first.0), grouped(found.0)))
+                    .with("behind them", stray.unwrap_or_else(|| "nothing".to_owned()))
                     .with("recovered", format!("up to {}", grouped(end.0)))
                     .at(event)
             });
@@ -202,9 +209,11 @@ impl RecoverySound {
         }
     }
 
-    fn equal(&mut self, a: (&str, &ReplicaLog), b: (&str, &ReplicaLog)) {
+    fn equal(&mut self, a: (&str, &ReplicaLog), b: (&str, &ReplicaLog), run: &RunEnd) {
         let cleaned = self.cleaned.get(&a.1.partition).copied().unwrap_or(Offset::ZERO);
-        let Some(difference) = reader::difference(a.1, b.1, cleaned) else { return };
+        // A leader has no epochs below its log start, so a segment may keep other records there.
+        let start = run.read_back.partitions.get(&a.1.partition).map_or(Offset::ZERO, |read| read.start);
+        let Some(difference) = reader::difference(a.1, b.1, cleaned.max(start)) else { return };
         self.tally.breach(|| {
             Violation::new("two replicas differ before a batch that both hold")
                 .with("log", format!("{} on {} and {}", a.1.partition, a.0, b.0))
@@ -255,6 +264,7 @@ impl Checker for RecoverySound {
             let start = starts.get(&named(&log.partition)).copied();
             let known = self.known(disk.node, &log.partition);
             (known.found, known.start, known.producers) = (Some((log.first, end)), start, log.producers);
+            known.stray = log.stray;
         }
         for damage in untold(disk) {
             let Some(partition) = hosts::partition_of_file(&damage.path) else { continue };
@@ -276,6 +286,10 @@ impl Checker for RecoverySound {
             }
         }
         lock(&self.epochs).before_start(disk, &sound_logs(disk, &self.setup));
+    }
+
+    fn follows_records(&self) -> bool {
+        true
     }
 
     fn observe(&mut self, event: &Stamped) {
@@ -300,14 +314,15 @@ impl Checker for RecoverySound {
                 }
             }
             Observation::LogFlushed { partition, end } => {
-                let durable = &mut self.known(event.node, partition).durable;
-                *durable = (*durable).max(Some(*end));
+                let known = self.known(event.node, partition);
+                known.durable = known.durable.max(Some(known.cutting.map_or(*end, |to| to.min(*end))));
             }
             // From the request on, a crash may find the log cut or not.
             Observation::Truncating { partition, to } | Observation::Truncated { partition, to, .. } => {
                 let known = self.known(event.node, partition);
                 known.durable = known.durable.map(|durable| durable.min(*to));
                 known.written.retain(|_, last| *last < *to);
+                known.cutting = matches!(event.what, Observation::Truncating { .. }).then_some(*to);
             }
             Observation::DiskFault { path, error: false, .. } => self.spoil(event.node, path),
             Observation::LogCleaned { partition, end } => {
@@ -337,7 +352,7 @@ impl Checker for RecoverySound {
         }
         for list in replicas.values() {
             for pair in list.windows(2) {
-                self.equal(pair[0], pair[1]);
+                self.equal(pair[0], pair[1], run);
             }
         }
         self.tally.verdict("no disk was read")

@@ -183,7 +183,8 @@ pub fn logs(files: &BTreeMap<String, Chunks>, setup: &Setup) -> Vec<ReplicaLog> 
 
 fn read(mut log: ReplicaLog, segments: &[(i64, &Chunks)], files: &BTreeMap<String, Chunks>) -> ReplicaLog {
     let dir = log.dir.clone();
-    let snapshots = files.range(format!("{dir}/")..).take_while(|(path, _)| path.starts_with(&format!("{dir}/")));
+    let prefix = format!("{dir}/");
+    let snapshots = files.range(prefix.clone()..).take_while(|(path, _)| path.starts_with(&prefix));
     let mut snapshots = snapshots
         .filter_map(|(path, content)| {
             Some((Offset(path[dir.len() + 1..].strip_suffix(".snapshot")?.parse().ok()?), content))
@@ -257,15 +258,7 @@ fn segment<'a>(
 /// The bytes of the header at the beginning of `rest`, if it is plausible.
 fn header(rest: &Chunks) -> Option<[u8; 61]> {
     let mut header = [0u8; 61];
-    let mut filled = 0;
-    for piece in rest.iter() {
-        let n = piece.len().min(header.len() - filled);
-        header[filled..filled + n].copy_from_slice(&piece[..n]);
-        filled += n;
-        if filled == header.len() {
-            break;
-        }
-    }
+    let filled = rest.copy_to(&mut header);
     (filled == header.len() && header[16] == 2).then_some(header)
 }
 
@@ -282,12 +275,16 @@ fn batch(rest: &mut Chunks) -> Option<(DiskBatch, Numbered)> {
     let header = header(rest)?;
     let number = |at: usize| i32::from_be_bytes([header[at], header[at + 1], header[at + 2], header[at + 3]]);
     let size = usize::try_from(number(8)).ok()?.checked_add(12).filter(|size| (61..=rest.len()).contains(size))?;
-    let bytes = rest.slice(0, size);
-    let (mut crc, mut skip) = (0, 21);
-    for piece in bytes.iter() {
-        let from = skip.min(piece.len());
-        skip -= from;
-        crc = crc32c::crc32c_append(crc, &piece[from..]);
+    let (mut crc, mut at) = (0, 0);
+    for piece in rest.iter() {
+        let covered = 21usize.saturating_sub(at)..piece.len().min(size - at);
+        if !covered.is_empty() {
+            crc = crc32c::crc32c_append(crc, &piece[covered]);
+        }
+        at += piece.len();
+        if at >= size {
+            break;
+        }
     }
     let base = i64::from_be_bytes(header[..8].try_into().expect("eight bytes"));
     let last = base.checked_add(number(23).into())?;
@@ -366,12 +363,12 @@ fn index_entries(base: i64, bytes: &[u8], batches: &[DiskBatch], wrong: &mut Vec
 
 /// The difference between two logs before the last batch that both hold (log matching): equal offset and epoch mean
 /// that the bytes there and before are equal. Offsets that only one of the logs holds are not compared, nor those below
-/// `cleaned`.
-pub fn difference(a: &ReplicaLog, b: &ReplicaLog, cleaned: Offset) -> Option<String> {
+/// `from`.
+pub fn difference(a: &ReplicaLog, b: &ReplicaLog, from: Offset) -> Option<String> {
     let held: BTreeMap<(Offset, LeaderEpoch), &DiskBatch> =
         b.batches.iter().map(|batch| ((batch.base, batch.epoch), batch)).collect();
     let shared = a.batches.iter().rposition(|batch| held.contains_key(&(batch.base, batch.epoch)))?;
-    let first = a.first.max(b.first).max(cleaned);
+    let first = a.first.max(b.first).max(from);
     for batch in a.batches[..=shared].iter().filter(|batch| batch.base >= first) {
         match held.get(&(batch.base, batch.epoch)) {
             Some(other) if *other == batch => {}

@@ -6,6 +6,9 @@
 //!
 //! A coordinator that was replaced and does not know it yet still answers heartbeats. The new one may have removed the
 //! member meanwhile, as in Kafka. Only what a coordinator writes into the group's log proves that it was the present one.
+//!
+//! With KIP-848 a heartbeat says which partitions its member has. One that the member gave up may arrive behind later ones,
+//! and release a partition that the member has got since, as in Kafka.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -27,6 +30,29 @@ struct Reign {
     until_ns: u64,
     owner: (u16, u16),
     epoch: i32,
+    /// When the owner last waited so long for an answer that it may have given up a heartbeat, before this reign.
+    silent_ns: Option<u64>,
+}
+
+/// When members went without answers.
+#[derive(Default)]
+struct Silences {
+    /// By client: the first step of its present member.
+    since: BTreeMap<(u16, u16), u64>,
+    last: BTreeMap<(u16, u16), u64>,
+}
+
+impl Silences {
+    /// Takes a step, and returns the last time at which its client had heard nothing for `timeout_ns`.
+    fn take(&mut self, step: &GroupStep, timeout_ns: u64) -> Option<u64> {
+        let client = (step.load, step.client);
+        if matches!(step.what, GroupAct::Started | GroupAct::Left | GroupAct::Failed(_)) {
+            self.since.remove(&client);
+        } else if step.heard_ns.max(*self.since.entry(client).or_insert(step.at_ns)) + timeout_ns <= step.at_ns {
+            self.last.insert(client, step.at_ns);
+        }
+        self.last.get(&client).copied()
+    }
 }
 
 /// When each client was a member for certain.
@@ -79,9 +105,11 @@ struct Reigns {
 
 impl Reigns {
     fn of(steps: &[&GroupStep], session_ns: u64, end_ns: u64, mut membership: Membership<'_>) -> Self {
-        let mut reigns = Self::default();
+        let (mut reigns, mut silences) = (Self::default(), Silences::default());
         for step in steps {
             let owner = (step.load, step.client);
+            // A request's time-out is at least a third of a session.
+            let silent_ns = silences.take(step, session_ns / 3);
             // What an earlier process had ends before this one is heard.
             let until_ns = step.at_ns.min(membership.until(step) + session_ns);
             match &step.what {
@@ -95,7 +123,8 @@ impl Reigns {
                     for (partition, _) in partitions {
                         // It may have come back to the same member.
                         reigns.end(*partition, owner, until_ns);
-                        let reign = Reign { from_ns: step.at_ns, until_ns: u64::MAX, owner, epoch: step.epoch };
+                        let reign =
+                            Reign { from_ns: step.at_ns, until_ns: u64::MAX, owner, epoch: step.epoch, silent_ns };
                         reigns.present.insert((*partition, owner), reign);
                     }
                 }
@@ -203,9 +232,14 @@ impl Checker for OneOwner {
             tally.judged += steps.iter().filter(|step| matches!(step.what, GroupAct::Assigned { .. })).count() as u64;
             let transacts =
                 steps.first().is_some_and(|step| run.history.transactions.iter().any(|it| it.load == step.load));
-            let reigns =
-                Reigns::of(&steps, session_ns(run, &steps), run.groups_ended_ns, Membership::new(changes, !transacts));
+            let session_ns = session_ns(run, &steps);
+            let reigns = Reigns::of(&steps, session_ns, run.groups_ended_ns, Membership::new(changes, !transacts));
             for (partition, one, two) in reigns.overlaps() {
+                let is_modern =
+                    run.history.loads[usize::from(one.owner.0)].group.as_ref().is_some_and(|it| it.is_modern);
+                if is_modern && one.silent_ns.is_some_and(|at_ns| two.from_ns < at_ns + 2 * session_ns) {
+                    continue;
+                }
                 tally.breach(|| {
                     let partition = run.history.partitions[partition as usize].clone();
                     let mut violation = Violation::new("two members of a group owned one partition")

@@ -71,7 +71,7 @@ pub struct QuorumShadow {
 impl QuorumShadow {
     /// Takes an event. Returns whether it was about a metadata log.
     pub fn observe(&mut self, event: &Stamped) -> bool {
-        if event.what == Observation::DiskReplaced {
+        if matches!(event.what, Observation::DiskReplaced) {
             self.nodes.remove(&event.node);
             return true;
         }

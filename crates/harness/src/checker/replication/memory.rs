@@ -41,6 +41,8 @@ pub(super) struct PartitionMemory {
     pub(super) first_seen: BTreeMap<(Offset, LeaderEpoch), (NodeId, Offset, u32, u64)>,
     /// The last ISR that the controller committed, with the leader epoch and the partition epoch.
     pub(super) controller_isr: Option<(LeaderEpoch, i32, Vec<NodeId>)>,
+    /// The highest partition epoch that a leader has heard of. A controller may be stopped between a commit and its report.
+    pub(super) heard_epoch: i32,
     /// All ISRs that the controller committed, with their times.
     pub(super) isrs: Vec<(u64, Vec<NodeId>)>,
     /// The leader of each epoch, and the highest high watermark that it reported.
@@ -184,6 +186,10 @@ impl Memory {
                     self.starts.served_outside_isr.push((partition.clone(), *from..*to));
                 }
             }
+            Observation::Isr { partition, partition_epoch, .. } => {
+                let known = self.partition(partition);
+                known.heard_epoch = known.heard_epoch.max(partition_epoch.0);
+            }
             Observation::OutOfOrder { partition, batch, next } => {
                 self.refused_for_its_number(event, partition, *batch, *next);
             }
@@ -239,12 +245,9 @@ impl Memory {
 
     /// Takes the leader's batches below its high watermark as committed.
     pub(super) fn commit(&mut self, event: &Stamped, partition: &TopicPartition, epoch: LeaderEpoch, to: Offset) {
-        let from = self.partition(partition).committed_end.0;
+        let known = known::of(&mut self.partitions, partition);
         let Some(replica) = self.shadow.replica(partition, event.node) else { return };
-        let batches: Vec<(Offset, HeldBatch)> = replica.batches(from, to).collect();
-        let known = self.partition(partition);
-        let cleaned = known.cleaned.0;
-        for (base, mark) in batches.into_iter().filter(|(base, _)| *base >= cleaned) {
+        for (base, mark) in replica.batches(known.committed_end.max(known.cleaned).0, to) {
             known.committed.insert(base, mark);
         }
         known.committed_end = known.committed_end.max(Offset0(to));

@@ -120,6 +120,10 @@ impl Checker for PromiseChecker {
         }
     }
 
+    fn follows_records(&self) -> bool {
+        self.feeds()
+    }
+
     fn observe(&mut self, event: &Stamped) {
         if self.feeds() {
             self.memory().observe(event);

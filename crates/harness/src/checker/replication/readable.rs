@@ -59,6 +59,7 @@ impl Memory {
     }
 
     /// Checks that every record that a consumer has read is in the log at the end, unless the log starts behind it.
+    /// Reads during the read-back do not count: a request that was given up may still arrive behind it.
     /// (C-OFF judges whether it is the same record.)
     pub(super) fn judge_vanished(&mut self, run: &RunEnd) {
         let history = &run.history;
@@ -68,7 +69,8 @@ impl Memory {
             .map(|partition| run.read_back.partitions.get(partition))
             .map(|read| read.filter(|read| read.incomplete.is_none()).map(|read| read.end))
             .collect();
-        for read in &history.reads {
+        let read_back_ns = run.read_back.began_ns.unwrap_or(u64::MAX);
+        for read in history.reads.iter().filter(|read| read.at_ns <= read_back_ns) {
             let Some(end) = ends[read.partition as usize] else { continue };
             self.readable.judged += 1;
             let partition = history.partition_of(read);

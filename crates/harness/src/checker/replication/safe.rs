@@ -22,14 +22,13 @@ impl Memory {
     ) {
         self.safe.judged += 1;
         // A replica may be elected if it is in the leader's ISR or in the controller's ISR of the same epoch.
-        let mut members = claimed.to_vec();
-        let controller = self.partitions.get(partition).and_then(|known| known.controller_isr.as_ref());
-        if let Some((committed_epoch, _, isr)) = controller
-            && *committed_epoch == epoch
-        {
-            members.extend(isr.iter().filter(|node| !claimed.contains(node)));
-        }
-        let behind = members.iter().find_map(|node| {
+        let known = self.partitions.get(partition);
+        let controller = known.and_then(|known| known.controller_isr.as_ref());
+        let heard = known.map_or(0, |known| known.heard_epoch);
+        let present = controller.filter(|(of_leader, of_partition, _)| *of_leader == epoch && *of_partition >= heard);
+        let others = present.iter().flat_map(|(.., isr)| isr).filter(|node| !claimed.contains(node));
+        let members = claimed.iter().chain(others);
+        let behind = members.clone().find_map(|node| {
             let replica = self.shadow.replica(partition, *node);
             let end = replica.map_or(Offset::ZERO, |replica| replica.end);
             // A replica that was removed, or learns earlier that the topic is deleted, may have removed a log that
@@ -49,7 +48,8 @@ impl Memory {
                     .with("member", format!("node {node}, whose log ends at {}", grouped(end.0)))
                     .at(event)
             });
-        } else if members.len() < min_isr as usize {
+        } else if members.clone().count() < min_isr as usize {
+            let members: Vec<NodeId> = members.copied().collect();
             self.safe.breach(|| {
                 Violation::new("the high watermark advanced with fewer in-sync replicas than min.insync.replicas")
                     .with("advance", format!("{partition} to {} in epoch {epoch}", grouped(to.0)))

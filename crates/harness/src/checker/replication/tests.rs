@@ -110,6 +110,10 @@ fn a_lost_record_that_was_read_is_found() {
     let claim = "a record that a consumer has read is gone";
     assert_eq!(read(Keep::Committed).claim("C-READ-HW").as_deref(), Some(claim));
     assert!(held(read(Keep::Nothing), "C-READ-HW"));
+    let mut late = read(Keep::Committed);
+    late.run.read_back.began_ns = Some(8);
+    late.run.history.reads[0].at_ns = 7;
+    assert!(held(late, "C-READ-HW"), "it was written and read behind the read-back");
     let mut all = read(Keep::Committed);
     all.read_back(&[0, 1]);
     assert!(held(all, "C-READ-HW"));

@@ -2,7 +2,7 @@
 
 use runtime::{Observation, lock};
 
-use crate::hosts::node_id;
+use crate::hosts::{DEVICE, node_id, partition_of_file};
 use crate::measure::FaultSpan;
 use crate::report::SkippedRow;
 use crate::run::budget::{BudgetRefusal, Impact};
@@ -11,7 +11,7 @@ use crate::run::resolve::{Resolver, Sides};
 use crate::run::timeline::driver::Driver;
 use crate::run::timeline::state::Todo;
 use crate::run::triggers::Cue;
-use crate::scenario::{Action, FaultLine, Target};
+use crate::scenario::{Action, FaultLine, ProcessAction, Target};
 
 impl Driver<'_> {
     /// Begins a fault, with the event that it follows if it follows one.
@@ -124,11 +124,13 @@ impl Driver<'_> {
         let now = self.now();
         let (reason, why) = if let Some(host) = down {
             ("nobody", format!("{host} is down already"))
+        } else if impact.harms_data().next().is_some() && self.is_placing_replicas() {
+            ("budget", "a topic is being created, and its replicas were placed on sound disks".to_owned())
         } else {
             let refusal = if counted >= limit {
                 Some(BudgetRefusal::Concurrent { active: counted })
             } else {
-                self.with_watch(|watch| watch.budget.ask(now, impact)).err()
+                self.with_watch(|watch| watch.budget.ask(now, impact)).err().or_else(|| self.loses_segment(line, hosts))
             };
             match refusal {
                 None => return true,
@@ -137,6 +139,18 @@ impl Driver<'_> {
         };
         self.skip(line, what.to_owned(), reason, why);
         false
+    }
+
+    /// Refuses a power failure that takes a compacted segment while it is renamed. No broker can tell that gap from
+    /// one that compaction has left, so the replica would stay in sync.
+    fn loses_segment(&self, line: &FaultLine, hosts: &[String]) -> Option<BudgetRefusal> {
+        let cuts_power = matches!(line.action, Action::Process(ProcessAction::PowerOff { .. }));
+        hosts.iter().filter(|_| cuts_power).find_map(|host| {
+            let files = self.world.endangered_files(self.cluster.id(host)?, DEVICE);
+            let partition =
+                files.iter().filter(|path| path.ends_with(".log")).find_map(|path| partition_of_file(path))?;
+            Some(BudgetRefusal::Partition { partition, damaged: vec![node_id(host)] })
+        })
     }
 
     pub(super) fn skip(&mut self, line: &FaultLine, what: String, reason: &str, why: String) {

@@ -120,6 +120,12 @@ impl Driver<'_> {
         }
     }
 
+    /// Whether a request to create a topic is under way. The budget does not know its partitions yet.
+    pub(super) fn is_placing_replicas(&self) -> bool {
+        let creates = |job: &&Job| matches!(job.order, JobKind::Create | JobKind::CreateNew(..) | JobKind::Recreate);
+        self.topics.jobs.iter().filter(creates).any(|job| job.begun.is_some())
+    }
+
     /// Topics with unfinished jobs.
     pub fn busy_topics(&self) -> BTreeSet<String> {
         self.topics.jobs.iter().map(|job| job.topic.clone()).collect()

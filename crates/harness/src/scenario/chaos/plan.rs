@@ -7,7 +7,7 @@ use crate::scenario::chaos::swarm;
 use crate::scenario::chaos::targets::Targets;
 use crate::scenario::chaos::{events, service};
 use crate::scenario::diagnostic::Spanned;
-use crate::scenario::fault::{Action, At, FaultLine, Heal, Trigger};
+use crate::scenario::fault::{Action, At, FaultLine, Heal, Trigger, TriggerEvent};
 use crate::scenario::model::Scenario;
 use crate::scenario::model::chaos::{Chaos, ChaosWord};
 use crate::scenario::units::Distribution;
@@ -81,7 +81,8 @@ fn strike(plan: &mut Plan, chaos: &Chaos, seed: u64) {
         storm(&mut lines, plan, &weights, &dice);
     }
     plan.scenario.max_concurrent = Some(chaos.max_concurrent);
-    plan.scenario.core_first = true;
+    // Freezing nodes gives most partitions a new leader epoch, which also ends whatever was stuck in the old one.
+    plan.scenario.core_first = !(chaos.swarm && dice("out/core").one_in(3));
     plan.scenario.faults.extend(lines.drawn);
     if chaos.heal_at_end
         && let Some(next) = plan.scenario.phases.get(index + 1)
@@ -108,7 +109,7 @@ fn storm(lines: &mut Lines<'_>, plan: &Plan, weights: &[u64], dice: &dyn Fn(&str
     let targets = Targets::new(&plan.scenario);
     // Half of the seeds let no single fault follow an event.
     let on_event = if chaos.swarm && dice("out/event").one_in(2) { 0 } else { chaos.on_event };
-    let (share_of_chains, kinds) = chains::mixture(chaos, &mut of_chains);
+    let (share_of_chains, kinds) = chains::mixture(chaos, &targets, &mut of_chains);
     let mut at = 0u64;
     while lines.drawn.len() < FAULTS_MAX {
         let interval = match chaos.every {
@@ -157,7 +158,18 @@ impl Lines<'_> {
     }
 
     fn add_steps(&mut self, at: u64, steps: Vec<Step>) {
-        steps.into_iter().for_each(|step| self.add(at + step.after, step.on, step.fault));
+        let mut last_of_messages = None;
+        for Step { after, mut on, fault } in steps {
+            if let Some(TriggerEvent::Struck(label)) = on.as_mut().map(|on| &mut on.event.value) {
+                let Some(known) = &last_of_messages else { continue };
+                label.clone_from(known);
+            }
+            let (before, is_of_messages) = (self.drawn.len(), on.is_none() && !fault.action.before_link().is_empty());
+            self.add(at + after, on, fault);
+            if is_of_messages {
+                last_of_messages = self.drawn.get(before).map(|line| line.label.clone());
+            }
+        }
     }
 
     /// Adds a fault if it lies in the window and the menu has its word. A fault that belongs to another one is added even

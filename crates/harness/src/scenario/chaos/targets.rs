@@ -69,6 +69,11 @@ impl Targets {
         Some(dice.pick(hosts).clone())
     }
 
+    /// Whether a load writes transactions.
+    pub const fn transacts(&self) -> bool {
+        !self.transactors.is_empty()
+    }
+
     /// The host of a transactional producer, and all brokers, since any of them may coordinate it.
     pub fn transactor(&self, dice: &mut Dice) -> Option<(NodeTerm, Vec<NodeTerm>)> {
         let brokers = self.hosts[..self.brokers as usize].iter().cloned().map(NodeTerm::Host);

@@ -178,6 +178,13 @@ fn a_new_word_changes_no_other_draw() {
 }
 
 #[test]
+fn a_third_of_the_seeds_heal_in_one_step() {
+    let scenario = with_every_word();
+    let in_one_step = (0..300).filter(|seed| !scenario.derive(*seed).core_first).count();
+    assert!((70..130).contains(&in_one_step), "{in_one_step}");
+}
+
+#[test]
 fn drawn_faults_begin_within_the_window() {
     let scenario = with_every_word();
     for seed in 0..100 {
@@ -185,7 +192,6 @@ fn drawn_faults_begin_within_the_window() {
         let labels: BTreeSet<&str> = plan.faults.iter().map(|fault| fault.label.as_str()).collect();
         assert_eq!(labels.len(), plan.faults.len());
         assert_eq!(plan.max_concurrent, Some(2));
-        assert!(plan.core_first);
         for fault in &plan.faults {
             match (&fault.action, &fault.at.value) {
                 (Action::Heal(_), At::Phase(phase, 0)) => assert_eq!(phase, "after"),

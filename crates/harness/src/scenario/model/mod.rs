@@ -50,6 +50,8 @@ pub struct Scenario {
     /// `core_first` of `[timeline]`: after the last phase a random core of sufficient nodes is healed while the
     /// others are frozen, and the core must make progress. Only then are the others healed.
     pub core_first: bool,
+    /// `early_end` of `[timeline]`: the run does not wait out the time for its recovery once the cluster is whole.
+    pub early_end: bool,
     /// `[chaos]`: faults that a seed draws. A plan has none.
     pub chaos: Option<Chaos>,
     /// `[swarm]`: other values that a seed draws, in order of the file. A plan has none.

@@ -68,7 +68,7 @@ pub(super) fn read(root: &[Entry], problems: &mut Problems, source: &Source) -> 
     let expect = top.require("expect", expect, cx.problems);
     top.finish(cx.problems);
 
-    let Timeline { phases, faults, max_concurrent, core_first } = timeline.unwrap_or_default();
+    let Timeline { phases, faults, max_concurrent, core_first, early_end } = timeline.unwrap_or_default();
     // A file of rates may be far longer than the scenario, whose text is in every report.
     let length = phases.iter().fold(0_u64, |sum, phase| sum.saturating_add(phase.length));
     for load in &mut loads {
@@ -89,6 +89,7 @@ pub(super) fn read(root: &[Entry], problems: &mut Problems, source: &Source) -> 
         faults,
         max_concurrent,
         core_first,
+        early_end,
         chaos,
         swarm,
         expect: expect?,

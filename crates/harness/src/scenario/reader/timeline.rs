@@ -18,6 +18,7 @@ pub(super) struct Timeline {
     pub faults: Vec<fault::FaultLine>,
     pub max_concurrent: Option<u32>,
     pub core_first: bool,
+    pub early_end: bool,
 }
 
 /// The words of [`Keep`].
@@ -38,6 +39,7 @@ pub(super) fn timeline(entry: &Entry, entries: &[Entry], cx: &mut Context<'_>) -
     let mut faults: Vec<_> = list.iter().filter_map(|node| fault::read(node, cx.problems, cx.source)).collect();
     let max_concurrent = fields.integer("max_concurrent", 1..=99, cx.problems);
     let core_first = fields.boolean("core_first", cx.problems);
+    let early_end = fields.boolean("early_end", cx.problems);
     fields.finish(cx.problems);
     number_labels(&mut faults);
     Timeline {
@@ -45,6 +47,7 @@ pub(super) fn timeline(entry: &Entry, entries: &[Entry], cx: &mut Context<'_>) -
         faults,
         max_concurrent: max_concurrent.and_then(|found| u32::try_from(found.value).ok()),
         core_first: core_first.is_some_and(|found| found.value),
+        early_end: early_end.is_some_and(|found| found.value),
     }
 }
 

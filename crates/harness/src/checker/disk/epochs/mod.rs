@@ -415,6 +415,10 @@ impl Checker for EpochSound {
         "epochs and files"
     }
 
+    fn follows_records(&self) -> bool {
+        true
+    }
+
     fn observe(&mut self, event: &Stamped) {
         lock(&self.0).observe(event);
     }
