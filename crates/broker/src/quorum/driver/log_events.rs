@@ -86,6 +86,10 @@ impl Driver {
                     return;
                 }
             }
+            // After a failure of the log no further message may come.
+            if self.ended.is_some() {
+                return;
+            }
             // Only an emptied log may wait for room on the disk. It needs a call to try again.
             let received = match self.resetting {
                 Some(_) => self.env.timeout(RETRY, self.inbox.recv()).await,
