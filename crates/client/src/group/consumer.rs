@@ -21,6 +21,9 @@ const JOINS: i32 = 0;
 const LEAVES: i32 = -1;
 /// The epoch with which a static member leaves that may come back.
 const LEAVES_FOR_A_WHILE: i32 = -2;
+/// A heartbeat that was given up may arrive at any later time, and the coordinator names a new assignment only once: in its
+/// answer to that one. So from then on one heartbeat of so many has every field, which makes the coordinator repeat it.
+const FULL_EVERY: u8 = 8;
 
 /// What the coordinator and a member told each other.
 #[derive(Default)]
@@ -29,6 +32,8 @@ pub(super) struct Said {
     owned: Option<BTreeSet<TopicPartition>>,
     /// What the coordinator wants the member to have, until all its topics are known by name.
     assigned: Option<Vec<(Uuid, Vec<i32>)>>,
+    /// Once a heartbeat was given up: the heartbeats since the last one with every field, that one included.
+    in_doubt: Option<u8>,
 }
 
 /// A new id for a member, which it keeps as long as its process lives (KIP-1082).
@@ -95,7 +100,8 @@ impl GroupConsumer {
     /// A heartbeat with everything that the coordinator does not know yet.
     fn heartbeat(&mut self, held: &BTreeSet<TopicPartition>, has_news: bool) -> ConsumerGroupHeartbeatRequest {
         let joins = self.phase == Phase::Away;
-        let is_full = joins || self.said.owned.is_none();
+        let is_full = joins || self.said.owned.is_none() || self.said.in_doubt >= Some(FULL_EVERY);
+        self.said.in_doubt = self.said.in_doubt.map(|count| if is_full { 1 } else { count + 1 });
         let metadata = self.cluster().metadata();
         let owned = by_topic(held).into_iter().map(|(topic, partitions)| TopicPartitions {
             topic_id: metadata.topics.get(&topic).map_or(Uuid::ZERO, |topic| topic.id),
@@ -125,7 +131,7 @@ impl GroupConsumer {
             return;
         }
         let Ok(response) = result else {
-            self.said.owned = None;
+            (self.said.owned, self.said.in_doubt) = (None, Some(0));
             return self.unanswered();
         };
         let error = E::from_code(response.error_code);
