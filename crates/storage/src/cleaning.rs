@@ -246,15 +246,12 @@ impl Cleaning {
             let Some(source) = self.plan.sources.get(self.reading.start).filter(|_| !self.reading.is_empty()) else {
                 return Ok(None);
             };
-            let path = FileName::new(source.sizes.base, Kind::Log).path(&self.plan.dir);
-            let failed = |at: u64| {
-                let path = path.clone();
-                move |error| DiskError::new("read", path, Some(at), error)
-            };
+            let path = || FileName::new(source.sizes.base, Kind::Log).path(&self.plan.dir);
+            let failed = |at: u64| move |error| DiskError::new("read", path(), Some(at), error);
             let scan = match &mut self.scan {
                 Some(scan) => scan,
                 none => {
-                    let file = self.disk.open(&path, OpenMode::ReadOnly).await.map_err(failed(0))?;
+                    let file = self.disk.open(&path(), OpenMode::ReadOnly).await.map_err(failed(0))?;
                     self.read_end = source.sizes.base;
                     none.insert(Scan::in_pieces(&self.disk, &file, 0, source.sizes.log, self.how.slice_bytes))
                 }

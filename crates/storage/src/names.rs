@@ -1,5 +1,7 @@
 //! Names of files and directories, in Kafka's form.
 
+use std::fmt::Write;
+
 use protocol::{Offset, TopicPartition, Uuid};
 
 /// The file of leader epochs.
@@ -66,7 +68,10 @@ impl FileName {
 
     /// The path in the directory `dir`.
     pub(crate) fn path(self, dir: &str) -> String {
-        join(dir, &self.to_string())
+        let mut path = String::with_capacity(dir.len() + 48);
+        path.extend([dir, if dir.is_empty() { "" } else { "/" }]);
+        write!(path, "{self}").expect("a string takes everything");
+        path
     }
 }
 
@@ -74,7 +79,9 @@ impl std::fmt::Display for FileName {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         let kind = KINDS.iter().find(|(kind, _)| *kind == self.kind).expect("all kinds are listed").1;
         let mark = MARKS.iter().find(|(mark, _)| *mark == self.mark).map_or("", |(_, suffix)| suffix);
-        write!(f, "{:020}{kind}{mark}", self.base.0)
+        // A formatter would write each zero by itself.
+        let zeros = 19 - self.base.0.checked_ilog10().unwrap_or(0) as usize;
+        write!(f, "{}{}{kind}{mark}", &"0000000000000000000"[..zeros], self.base.0)
     }
 }
 

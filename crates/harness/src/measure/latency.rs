@@ -21,7 +21,7 @@ pub struct Latency {
     pub p95_us: u64,
 }
 
-/// Collects latencies from 1 µs to an hour with a precision of 3 digits.
+/// Collects latencies from 1 µs on with a precision of 3 digits.
 pub(crate) struct LatencyHistogram {
     histogram: Histogram<u64>,
     censored: u64,
@@ -31,7 +31,8 @@ pub(crate) struct LatencyHistogram {
 
 impl Default for LatencyHistogram {
     fn default() -> Self {
-        let histogram = Histogram::new_with_bounds(1, 3_600_000_000, 3).expect("the bounds are good");
+        // It grows with its largest value.
+        let histogram = Histogram::new(3).expect("the precision is good");
         Self { histogram, censored: 0, max_us: 0 }
     }
 }
@@ -40,7 +41,7 @@ impl LatencyHistogram {
     /// Adds a latency, rounded up to whole µs.
     pub(crate) fn add(&mut self, nanos: u64, censored: bool) {
         let micros = nanos.div_ceil(1_000);
-        self.histogram.saturating_record(micros.max(1));
+        self.histogram.record(micros.max(1)).expect("it grows");
         self.max_us = self.max_us.max(micros);
         self.censored += u64::from(censored);
     }
@@ -65,8 +66,8 @@ impl LatencyHistogram {
     }
 }
 
-/// The latencies of one bin. They are few enough to be kept one by one, while an empty histogram of this range takes
-/// 200 kB.
+/// The latencies of one bin. They are few enough to be kept one by one, while a histogram up to a second takes
+/// 100 kB.
 #[derive(Default)]
 pub(crate) struct Samples {
     micros: Vec<u64>,
