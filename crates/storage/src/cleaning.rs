@@ -207,7 +207,11 @@ impl Cleaning {
                 while self.bytes_read < slice {
                     match self.next().await? {
                         Some(batch) => {
-                            let fate = filter.take(&batch, self.reading.is_empty());
+                            // A replica that copies the log learns from this batch where the epoch begins. As a leader it
+                            // could not tell others otherwise that their records there are of an older epoch.
+                            let begins_epoch = matches!(&batch, AnyBatch::Now(batch)
+                                if batch.header.leader_epoch > self.epoch.max(LeaderEpoch(0)));
+                            let fate = filter.take(&batch, begins_epoch || self.reading.is_empty());
                             match fate.map_err(|error| self.damaged(&error))? {
                                 Fate::Gone => {}
                                 Fate::Stays => self.put(&batch),

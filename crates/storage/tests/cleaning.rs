@@ -293,3 +293,26 @@ fn a_rotten_base_offset_stops_the_cleaning() {
         assert!(error.to_string().contains("where 2 to"), "{base}: {error}");
     }
 }
+
+#[test]
+fn the_first_batch_of_each_epoch_stays() {
+    let random = &mut Random::new(1);
+    let mut driver = Driver::open(&MemDisk::default(), random, &config(), OpenHow::UNKNOWN);
+    for number in 0..40 {
+        let epoch = LeaderEpoch(i32::from(number / 7));
+        if number % 7 == 0 {
+            driver.log.assign_epoch(epoch);
+        }
+        driver.log.append_as_leader(epoch, vec![batch(number)], NOW).expect("the log takes appends");
+        driver.settle(random);
+    }
+    let flush = driver.log.flush();
+    driver.wait(random, flush);
+    clean(&mut driver, random);
+    let mut starts = BTreeMap::new();
+    for batch in Batches::new(Chunks::from(driver.read_all(random, Offset::ZERO, 1 << 20))) {
+        let header = batch.expect("a whole batch").header;
+        starts.entry(header.leader_epoch.0).or_insert(header.base_offset.0);
+    }
+    assert_eq!((1..6).map(|epoch| starts[&epoch]).collect::<Vec<_>>(), [14, 28, 42, 56, 70]);
+}

@@ -165,12 +165,13 @@ impl Filter {
         self
     }
 
-    /// Decides about the next batch. `is_last` is whether it is the last one of its segment.
-    pub fn take(&mut self, batch: &AnyBatch, is_last: bool) -> Result<Fate, BatchError> {
+    /// Decides about the next batch. `is_border` is whether it ends its segment or begins a leader epoch. The header of
+    /// such a batch stays.
+    pub fn take(&mut self, batch: &AnyBatch, is_border: bool) -> Result<Fate, BatchError> {
         match batch {
-            AnyBatch::Now(batch) if batch.header.is_control() => self.marker(batch, is_last),
-            AnyBatch::Now(batch) => self.data(batch, is_last),
-            AnyBatch::Old(batch) => self.old(batch, is_last),
+            AnyBatch::Now(batch) if batch.header.is_control() => self.marker(batch, is_border),
+            AnyBatch::Now(batch) => self.data(batch, is_border),
+            AnyBatch::Old(batch) => self.old(batch, is_border),
         }
     }
 
@@ -194,7 +195,7 @@ impl Filter {
     }
 
     /// What becomes of a batch without records.
-    fn empty(&self, batch: &Batch, is_last: bool) -> Fate {
+    fn empty(&self, batch: &Batch, is_border: bool) -> Fate {
         let header = &batch.header;
         let last = self.producers.get(&header.producer_id).filter(|_| header.has_producer());
         let is_last_of_producer = last.is_some_and(|last| match last {
@@ -205,24 +206,24 @@ impl Filter {
         // producer has written.
         let is_last_of_producer = is_last_of_producer && !probe::planted!(drop_last_seq_batch);
         match header.count {
-            _ if !is_last && !is_last_of_producer => Fate::Gone,
+            _ if !is_border && !is_last_of_producer => Fate::Gone,
             0 => Fate::Stays,
             _ => Fate::Replaced(batch.emptied()),
         }
     }
 
-    fn marker(&mut self, batch: &Batch, is_last: bool) -> Result<Fate, BatchError> {
+    fn marker(&mut self, batch: &Batch, is_border: bool) -> Result<Fate, BatchError> {
         match self.transactions.marker(batch) {
-            _ if probe::planted!(marker_by_key) => return Ok(self.empty(batch, is_last)),
+            _ if probe::planted!(marker_by_key) => return Ok(self.empty(batch, is_border)),
             MarkerUse::Needed(aborted) => {
                 self.aborted.extend(aborted);
                 return Ok(Fate::Stays);
             }
-            MarkerUse::Done if batch.header.count == 0 => return Ok(self.empty(batch, is_last)),
+            MarkerUse::Done if batch.header.count == 0 => return Ok(self.empty(batch, is_border)),
             MarkerUse::Done => {}
         }
         match batch.header.delete_horizon() {
-            Some(horizon) if horizon <= self.now && !self.keeps_markers => Ok(self.empty(batch, is_last)),
+            Some(horizon) if horizon <= self.now && !self.keeps_markers => Ok(self.empty(batch, is_border)),
             Some(_) => Ok(Fate::Stays),
             None => {
                 let plain = batch.plain()?;
@@ -233,11 +234,11 @@ impl Filter {
         }
     }
 
-    fn data(&mut self, batch: &Batch, is_last: bool) -> Result<Fate, BatchError> {
+    fn data(&mut self, batch: &Batch, is_border: bool) -> Result<Fate, BatchError> {
         let header = &batch.header;
         if self.transactions.data(batch) {
             self.filtered.records += u64::from(header.count.unsigned_abs());
-            return Ok(self.empty(batch, is_last));
+            return Ok(self.empty(batch, is_border));
         }
         let plain = batch.plain()?;
         let mut places = std::mem::take(&mut self.places);
@@ -255,7 +256,7 @@ impl Filter {
         let is_new = header.delete_horizon().is_none() && header.last_offset() < self.end;
         let horizon = Some(self.horizon).filter(|_| tombstones && is_new);
         let fate = if kept == 0 {
-            self.empty(batch, is_last)
+            self.empty(batch, is_border)
         } else if kept == u64::from(header.count.unsigned_abs()) && horizon.is_none() {
             Fate::Stays
         } else {
@@ -286,14 +287,14 @@ impl Filter {
     }
 
     /// Converts a batch of magic 0 or 1 to the present format, as Kafka does when it cleans a log.
-    fn old(&mut self, batch: &OldBatch, is_last: bool) -> Result<Fate, BatchError> {
+    fn old(&mut self, batch: &OldBatch, is_border: bool) -> Result<Fate, BatchError> {
         let header = &batch.header;
         let mut kept = batch.records()?;
         kept.retain(|record| self.stays(record.offset, record.key.as_deref(), true));
         self.filtered.kept += kept.len() as u64;
         let Some(first) = kept.first().map(|first| first.offset) else {
             let empty = BatchBuilder::new(Codec::None).at(header.last_offset, LeaderEpoch::NONE).build()?;
-            return Ok(if is_last { Fate::Replaced(empty) } else { Fate::Gone });
+            return Ok(if is_border { Fate::Replaced(empty) } else { Fate::Gone });
         };
         let mut builder = BatchBuilder::new(header.attributes.codec()?)
             .at(first, LeaderEpoch::NONE)
