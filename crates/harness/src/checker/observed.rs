@@ -11,7 +11,7 @@ use crate::checker::run_end::RunEnd;
 use crate::checker::tally::Tally;
 use crate::event::grouped;
 use crate::history::{SendOutcome, Value};
-use crate::topics::named;
+use crate::topics::{name_of, named};
 
 /// Where a value was seen at an offset.
 #[derive(Clone, Copy)]
@@ -111,8 +111,15 @@ impl Checker for NoGapNoStepBack {
         let keyed = Keyed::new(run);
         let mut positions: BTreeMap<(u16, u16, u32), (Offset, Value)> = BTreeMap::new();
         let mut tally = Tally::default();
+        // A consumer has one position for all topics of a name. A broker with old metadata may still serve a deleted one.
+        let mut last_of_name: BTreeMap<(u16, u16, &str, i32), u32> = BTreeMap::new();
         for read in &run.history.reads {
             let reader = (read.load, read.client, read.partition);
+            let TopicPartition { topic, partition } = run.history.partition_of(read);
+            let last = last_of_name.insert((read.load, read.client, name_of(topic), *partition), read.partition);
+            if last != Some(read.partition) {
+                positions.remove(&reader);
+            }
             let Some((before, value)) = positions.insert(reader, (read.offset, read.value)) else { continue };
             tally.judged += 1;
             if read.offset == before.plus(1) {

@@ -88,7 +88,10 @@ impl Memory {
             let Some(deletions) = deletions.get(partition) else { return };
             self.log_start.judged += 1;
             let back = deletions.iter().find(|(deletion, answered)| {
-                *answered < asked_ns && offset < deletion.below && !self.may_forget(partition, *answered, at_ns)
+                *answered < asked_ns
+                    && offset < deletion.below
+                    && !self.may_forget(partition, *answered, at_ns)
+                    && !self.has_led_unaware(deletion, *answered)
             });
             if let Some((deletion, answered)) = back {
                 self.log_start.breach(|| {
@@ -137,6 +140,19 @@ impl Memory {
             let within = since_ns..=to.min(until_ns);
             let stopped = |id: &NodeId| self.starts.unclean.iter().any(|(node, at)| node == id && within.contains(at));
             since_ns <= to && *from <= until_ns && (is_new || isr.iter().all(stopped))
+        })
+    }
+
+    /// Whether a replica that was outside the ISR during a deletion has led later, and has never heard of it. Its first
+    /// fetch brings it into the ISR, and only the answer has the log start.
+    fn has_led_unaware(&self, deletion: &Deletion, answered_ns: u64) -> bool {
+        let Some(known) = self.partitions.get(&deletion.partition) else { return false };
+        let (before, after) = known.isrs.split_at(known.isrs.partition_point(|(at_ns, _)| *at_ns <= answered_ns));
+        let start = |node: &NodeId| self.starts.known.get(node).and_then(|starts| starts.get(&deletion.partition));
+        known.led.values().any(|(node, _)| {
+            before.last().is_some_and(|(_, isr)| !isr.contains(node))
+                && after.iter().any(|(_, isr)| isr.contains(node))
+                && start(node).is_none_or(|start| *start < deletion.below)
         })
     }
 

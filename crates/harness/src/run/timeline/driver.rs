@@ -106,7 +106,7 @@ impl<'a> Driver<'a> {
 
     /// Reports how far the run has come, and ends processes that cannot go on.
     pub fn tell_progress(&mut self) {
-        self.cluster.bury();
+        self.bury();
         let now = self.now();
         (self.progress)(now);
     }

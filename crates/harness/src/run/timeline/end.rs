@@ -35,7 +35,7 @@ impl Driver<'_> {
 
     /// Starts the hosts that have stopped because of a fault.
     pub(super) fn restart(&mut self, index: usize) {
-        self.cluster.bury();
+        self.bury();
         self.start_again(&self.faults[index].hosts.clone());
     }
 

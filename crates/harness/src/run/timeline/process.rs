@@ -30,6 +30,16 @@ impl Driver<'_> {
         Some(on)
     }
 
+    /// Ends the processes that cannot go on, and starts those again that a former twin has made give up.
+    pub(super) fn bury(&mut self) {
+        let mut running = std::mem::take(&mut self.processes.outlived);
+        running.retain(|host| self.cluster.is_up(host));
+        self.cluster.bury();
+        let (running, ended): (Vec<_>, Vec<_>) = running.into_iter().partition(|host| self.cluster.is_up(host));
+        self.processes.outlived = running;
+        self.start_again(&ended);
+    }
+
     /// Takes the ids of the world's faults for fault `index`.
     pub(super) fn applied(&mut self, index: usize, ids: &[FaultId]) {
         let mut ids = ids.iter();
@@ -160,6 +170,9 @@ impl Driver<'_> {
             }
             if let Some(id) = self.cluster.id(&twin_of(&twin.host)) {
                 self.world.stop(id, Stop::Kill);
+            }
+            if self.cluster.is_up(&twin.host) {
+                self.processes.outlived.push(twin.host.clone());
             }
             // The original may have given up, so it is started again.
             self.active[index].down.push(twin.host);

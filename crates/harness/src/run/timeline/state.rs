@@ -43,6 +43,8 @@ pub(super) struct ProcessFaults {
     pub(super) rolls: Vec<Roll>,
     pub(super) armed: Vec<Armed>,
     pub(super) twins: Vec<Twin>,
+    /// The hosts whose process has outlived its twin. It gives up if it learns that the twin had taken its id.
+    pub(super) outlived: Vec<String>,
 }
 
 impl ProcessFaults {
