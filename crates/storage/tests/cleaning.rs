@@ -288,8 +288,7 @@ fn a_rotten_base_offset_stops_the_cleaning() {
         driver.disk.put(&path, &bytes);
         let dirty = driver.log.dirty(Some(Offset::ZERO), driver.log.log_end_offset(), NOW, &CleaningRules::default());
         let mut cleaning = Cleaning::new(driver.disk.disk(), driver.log.plan_cleaning(&dirty), how());
-        let error =
-            driver.disk.block_on(random, cleaning.step()).err().expect("the second batch is in the first slice");
+        let error = driver.disk.block_on(random, cleaning.step()).expect_err("the second batch is in the first slice");
         assert!(error.to_string().contains("where 2 to"), "{base}: {error}");
     }
 }
