@@ -166,7 +166,7 @@ impl RecoverySound {
         }
     }
 
-    fn whole(&mut self, disk: &HostDisk, log: &ReplicaLog) {
+    fn whole(&mut self, disk: &HostDisk, log: &ReplicaLog, run: &RunEnd) {
         self.tally.judged += 1;
         let host = &disk.host;
         let written = self.known.get(&(disk.node, log.partition.clone())).map(|known| &known.written);
@@ -186,7 +186,9 @@ impl RecoverySound {
             });
         }
         // The coordinator of groups numbers each batch from 0.
-        if let Some(wrong) = log.producers.wrong.as_ref().filter(|_| log.partition.topic != "__consumer_offsets") {
+        if let Some(wrong) = log.producers.wrong.as_ref().filter(|_| log.partition.topic != "__consumer_offsets")
+            && log.producers.wrong_after.is_none_or(|after| after >= log_start(run, &log.partition))
+        {
             self.tally.breach(|| {
                 Violation::new("a log holds a batch of a producer that does not follow the one before")
                     .with("log", format!("{} on {host}", log.partition))
@@ -211,8 +213,7 @@ impl RecoverySound {
 
     fn equal(&mut self, a: (&str, &ReplicaLog), b: (&str, &ReplicaLog), run: &RunEnd) {
         let cleaned = self.cleaned.get(&a.1.partition).copied().unwrap_or(Offset::ZERO);
-        // A leader has no epochs below its log start, so a segment may keep other records there.
-        let start = run.read_back.partitions.get(&a.1.partition).map_or(Offset::ZERO, |read| read.start);
+        let start = log_start(run, &a.1.partition);
         let Some(difference) = reader::difference(a.1, b.1, cleaned.max(start)) else { return };
         self.tally.breach(|| {
             Violation::new("two replicas differ before a batch that both hold")
@@ -220,6 +221,11 @@ impl RecoverySound {
                 .with("differ", difference)
         });
     }
+}
+
+/// Where a partition begins at the end. A leader has no epochs below that, so a follower's segment may keep other records there.
+fn log_start(run: &RunEnd, partition: &TopicPartition) -> Offset {
+    run.read_back.partitions.get(partition).map_or(Offset::ZERO, |read| read.start)
 }
 
 /// The partitions with a damaged file. What a failed sync dropped does not count: the broker knew of the error and
@@ -345,7 +351,7 @@ impl Checker for RecoverySound {
         let mut replicas: BTreeMap<&TopicPartition, Vec<(&str, &ReplicaLog)>> = BTreeMap::new();
         for (disk, logs) in &logs {
             for log in logs {
-                self.whole(disk, log);
+                self.whole(disk, log, run);
                 replicas.entry(&log.partition).or_default().push((&disk.host, log));
             }
             lock(&self.epochs).at_end(disk, logs);

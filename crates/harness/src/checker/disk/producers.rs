@@ -47,6 +47,8 @@ pub struct Producers {
     expire: bool,
     /// The first batch that does not follow its producer's batch before.
     pub wrong: Option<String>,
+    /// Where the batch before that one ends.
+    pub wrong_after: Option<Offset>,
 }
 
 impl Producers {
@@ -82,6 +84,7 @@ impl Producers {
         let follows =
             first == due || before.sequence < 0 || self.compacted && (epoch > before.epoch || is_ahead(due, first));
         if self.wrong.is_none() && !self.expire && (epoch < before.epoch || !follows) {
+            self.wrong_after = Some(before.offset).filter(|offset| *offset != Offset::NONE);
             self.wrong = Some(format!(
                 "at offset {base} number {first} in epoch {epoch} of producer {id}, after {} in epoch {}",
                 before.sequence, before.epoch
