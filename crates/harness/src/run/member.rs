@@ -139,14 +139,15 @@ impl Member {
         ends.extend(self.uncopied.iter().map(|(partition, input, _)| (partition.clone(), input.offset.plus(1))));
         let (ends, sent_ns) = (Vec::from_iter(ends), env.mono().0);
         let offsets: Vec<_> = ends.iter().map(|(of, end)| (of.clone(), *end, member.leader_epoch(of))).collect();
+        // Others may see the commit long before its outcome arrives here, and the topic may be deleted in between.
+        let noted = ends.iter().map(|(partition, offset)| (self.partitions[partition], *offset));
+        let noted = noted.filter(|(index, _)| !recorder.is_gone(*index)).collect();
         let outcome = pipeline.copy(&inputs, &membership, &offsets).await;
         if !matches!(outcome, CommitOutcome::Refused(_)) {
             self.uncopied.clear();
         }
-        let offsets = ends.iter().map(|(partition, offset)| (self.partitions[partition], *offset));
-        let offsets = offsets.filter(|(index, _)| !recorder.is_gone(*index)).collect();
         self.note(
-            GroupAct::Committed { offsets, sent_ns, outcome },
+            GroupAct::Committed { offsets: noted, sent_ns, outcome },
             membership.epoch,
             member.heard(),
             env.mono(),
