@@ -139,21 +139,28 @@ impl Member {
         ends.extend(self.uncopied.iter().map(|(partition, input, _)| (partition.clone(), input.offset.plus(1))));
         let (ends, sent_ns) = (Vec::from_iter(ends), env.mono().0);
         let offsets: Vec<_> = ends.iter().map(|(of, end)| (of.clone(), *end, member.leader_epoch(of))).collect();
-        // Others may see the commit long before its outcome arrives here, and the topic may be deleted in between.
-        let noted = ends.iter().map(|(partition, offset)| (self.partitions[partition], *offset));
-        let noted = noted.filter(|(index, _)| !recorder.is_gone(*index)).collect();
         let outcome = pipeline.copy(&inputs, &membership, &offsets).await;
         if !matches!(outcome, CommitOutcome::Refused(_)) {
             self.uncopied.clear();
         }
-        self.note(
-            GroupAct::Committed { offsets: noted, sent_ns, outcome },
-            membership.epoch,
-            member.heard(),
-            env.mono(),
-            recorder,
-        );
+        let act = self.committed(&ends, sent_ns, outcome, recorder);
+        self.note(act, membership.epoch, member.heard(), env.mono(), recorder);
         Some(outcome)
+    }
+
+    /// A commit for the history. Others may see it long before its outcome arrives here, so it counts although its
+    /// topic was deleted in between.
+    fn committed(
+        &self,
+        offsets: &[(TopicPartition, Offset)],
+        sent_ns: u64,
+        outcome: CommitOutcome,
+        recorder: &Recorder,
+    ) -> GroupAct {
+        let offsets =
+            offsets.iter().filter_map(|(partition, offset)| Some((*self.partitions.get(partition)?, *offset)));
+        let offsets = offsets.filter(|(index, _)| !recorder.was_gone(*index, sent_ns)).collect();
+        GroupAct::Committed { offsets, sent_ns, outcome }
     }
 
     /// Writes an event into the history. Returns whether more can come.
@@ -186,10 +193,7 @@ impl Member {
             GroupEvent::Revoked { partitions } => (GroupAct::Revoked(indexes(&partitions)), 0),
             GroupEvent::Lost { partitions } => (GroupAct::Lost(indexes(&partitions)), 0),
             GroupEvent::Committed(commit) => {
-                let offsets =
-                    commit.offsets.iter().filter_map(|(partition, offset)| Some((index(partition)?, *offset)));
-                let offsets = offsets.collect();
-                (GroupAct::Committed { offsets, sent_ns: commit.sent.0, outcome: commit.outcome }, commit.epoch)
+                (self.committed(&commit.offsets, commit.sent.0, commit.outcome, recorder), commit.epoch)
             }
             GroupEvent::Left => (GroupAct::Left, 0),
             GroupEvent::Failed { error } => (GroupAct::Failed(error.code()), 0),

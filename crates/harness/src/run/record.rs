@@ -29,6 +29,8 @@ struct RecorderState {
     topics: Topics,
     /// By partition index: the topic is deleted, or is about to be. Its records no longer count as lag.
     gone: Vec<bool>,
+    /// Since when, by the index of the partition.
+    gone_since: BTreeMap<u32, u64>,
     /// Sends without an outcome.
     pending: u64,
     /// By partition index: the offset after the last acknowledged one.
@@ -100,6 +102,7 @@ impl Recorder {
             history: History { loads, partitions, ..History::default() },
             topics,
             gone: vec![false; width],
+            gone_since: BTreeMap::new(),
             acked_end: vec![0; width],
             positions: vec![vec![0; width]; count],
             reads_as,
@@ -171,10 +174,11 @@ impl Recorder {
     }
 
     /// A topic is about to be deleted. From now on its name may belong to another one.
-    pub fn forget(&self, topic: &str) {
+    pub fn forget(&self, topic: &str, at_ns: u64) {
         self.with(|state| {
-            for (partition, gone) in state.history.partitions.iter().zip(&mut state.gone) {
-                *gone |= name_of(&partition.topic) == topic;
+            for (index, _) in (0..).zip(&state.history.partitions).filter(|(_, it)| name_of(&it.topic) == topic) {
+                state.gone[index as usize] = true;
+                state.gone_since.entry(index).or_insert(at_ns);
             }
         });
     }
@@ -341,6 +345,11 @@ impl Recorder {
     /// Whether the name of a partition's topic may belong to another topic since the beginning.
     pub fn is_gone(&self, partition: u32) -> bool {
         self.with(|state| state.gone[partition as usize])
+    }
+
+    /// The same at an earlier time.
+    pub fn was_gone(&self, partition: u32, at_ns: u64) -> bool {
+        self.with(|state| state.gone_since.get(&partition).is_some_and(|since| *since <= at_ns))
     }
 
     /// The same for the topic of a send. An answer without a topic id does not say then where the record is.

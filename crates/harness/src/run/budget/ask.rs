@@ -151,8 +151,7 @@ impl Budget {
         // whichever replica that is.
         // A replica that is about to join does not count: the controller may refuse it.
         let is_member = |id: &NodeId| partition.isr.contains(id) || partition.elr.contains(id);
-        let remains =
-            |id: &NodeId| is_member(id) && !is_damaged(id) && !impact.ended.contains(id) && self.nodes[id].lives();
+        let remains = |id: &NodeId| is_member(id) && !is_damaged(id) && !impact.may_end(*id) && self.nodes[id].lives();
         let last = self.has_elr && !members().any(remains);
         let damaged: Vec<NodeId> =
             members().filter(|id| is_damaged(id) && (last || !(only_eligible(id) && shows(id)))).copied().collect();
@@ -178,7 +177,7 @@ impl Budget {
                 let may_be_whole = !partition.damaged.contains_key(id) || self.is_rotten(*id) || self.nodes[id].running;
                 let newly = harmed.contains(id) && may_be_whole;
                 // Without eligible leader replicas, a member that is not well cannot be relied on anyway.
-                let crashes = self.has_elr && impact.ended.contains(id) && self.nodes[id].lives();
+                let crashes = self.has_elr && impact.may_end(*id) && self.nodes[id].lives();
                 newly
                     || (!is_damaged(id) && crashes)
                     || (!is_damaged(id)
@@ -196,9 +195,10 @@ impl Budget {
             });
         let eligible = partition.joining.is_empty()
             && damaged.iter().all(shows)
-            && partition.elr.iter().any(|id| {
-                !is_damaged(id) && partition.stays(*id) && !impact.ended.contains(id) && self.nodes[id].lives()
-            });
+            && partition
+                .elr
+                .iter()
+                .any(|id| !is_damaged(id) && partition.stays(*id) && !impact.may_end(*id) && self.nodes[id].lives());
         if worse && !anchored && !eligible {
             Err(BudgetRefusal::Partition { partition: name.clone(), damaged })
         } else {

@@ -126,10 +126,11 @@ impl Budget {
             Some(known) => known,
             None => {
                 let min_isr = self.min_isr.get(&*name.topic).copied().unwrap_or(1);
-                // A fault that keeps losing data also damages a new partition.
-                let losing = self.nodes.iter().filter(|(id, node)| replicas.contains(id) && !node.losing.is_empty());
+                // A fault that keeps losing data also damages a new partition, and a rotten disk will be replaced.
+                let is_unsafe = |node: &BudgetNode| !node.losing.is_empty() || !node.rot.is_empty();
+                let losing = self.nodes.iter().filter(|(id, node)| replicas.contains(id) && is_unsafe(node));
                 let damage = |node: &BudgetNode| Damage {
-                    by: node.losing.clone(),
+                    by: &node.losing | &node.rot,
                     starts: node.starts,
                     owes: Offset::ZERO,
                     shows: false,

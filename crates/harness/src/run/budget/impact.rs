@@ -171,6 +171,11 @@ impl Impact {
         self.harm.iter().filter(|(_, harm)| *harm != Harm::Lies).map(|(id, _)| *id)
     }
 
+    /// Whether the process of a node ends, or may end later.
+    pub(super) fn may_end(&self, node: NodeId) -> bool {
+        self.ended.contains(&node) || self.later.contains(&node)
+    }
+
     /// All hosts on both sides are disturbed.
     fn worse_link(&mut self, sides: Option<&(Vec<String>, Vec<String>)>) {
         let Some((from, to)) = sides else { return };

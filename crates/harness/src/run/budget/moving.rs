@@ -35,6 +35,15 @@ impl Budget {
         })
     }
 
+    /// Whether each new partition of a topic gets a replica on a sound disk, wherever the controller places it. It gets
+    /// as many replicas as the others have.
+    pub fn may_grow(&self, topic: &str) -> bool {
+        let unsound = self.nodes.iter().filter(|(id, node)| node.broker && !self.is_sound(**id)).count();
+        let mut partitions = self.partitions.iter().filter(|(name, _)| name.topic == topic);
+        self.keep == Keep::Nothing
+            || partitions.all(|(_, known)| known.replicas.iter().filter(|id| known.stays(**id)).count() > unsound)
+    }
+
     /// Whether a move of the partition may begin that will be cancelled. If so, the budget relies only on replicas that
     /// stay in both cases from now on.
     pub fn may_return(&mut self, partition: &TopicPartition) -> bool {

@@ -59,7 +59,9 @@ impl BudgetNode {
     /// Whether its process has registered and goes on, reachable or not.
     pub(super) fn lives(&self) -> bool {
         let registered = self.epoch.is_some() && self.epoch != self.before;
-        self.running && registered && self.ending.is_empty() && self.losing.is_empty() && self.rot.is_empty()
+        self.running
+            && registered
+            && [&self.ending, &self.later, &self.losing, &self.rot].iter().all(|by| by.is_empty())
     }
 
     pub(super) fn reachable(&self) -> bool {
@@ -299,6 +301,11 @@ impl Budget {
     /// Whether this voter may have forgotten what it promised.
     pub fn is_forgetful(&self, node: NodeId) -> bool {
         self.forgetful.contains_key(&node)
+    }
+
+    /// Whether a process runs on every node, and the controller has unfenced that of each broker.
+    pub fn do_all_serve(&self) -> bool {
+        self.nodes.values().all(BudgetNode::reachable)
     }
 
     /// Nodes whose disk must be replaced.

@@ -125,7 +125,7 @@ impl Driver<'_> {
         let (reason, why) = if let Some(host) = down {
             ("nobody", format!("{host} is down already"))
         } else if impact.harms_data().next().is_some() && self.is_placing_replicas() {
-            ("budget", "a topic is being created, and its replicas were placed on sound disks".to_owned())
+            ("budget", "partitions are being created, and they rely on the disks that are sound now".to_owned())
         } else {
             let refusal = if counted >= limit {
                 Some(BudgetRefusal::Concurrent { active: counted })

@@ -120,9 +120,14 @@ impl Driver<'_> {
         }
     }
 
-    /// Whether a request to create a topic is under way. The budget does not know its partitions yet.
+    /// Whether a request to create a topic or partitions is under way. The budget does not know them yet.
     pub(super) fn is_placing_replicas(&self) -> bool {
-        let creates = |job: &&Job| matches!(job.order, JobKind::Create | JobKind::CreateNew(..) | JobKind::Recreate);
+        let creates = |job: &&Job| {
+            matches!(
+                job.order,
+                JobKind::Create | JobKind::CreateNew(..) | JobKind::Recreate | JobKind::AddPartitions(_)
+            )
+        };
         self.topics.jobs.iter().filter(creates).any(|job| job.begun.is_some())
     }
 
@@ -184,6 +189,11 @@ impl Driver<'_> {
             JobKind::Elect => vec![TopicRequest::Elect(partitions())],
             JobKind::Upgrade(level) => vec![TopicRequest::Upgrade(*level)],
             JobKind::AddPartitions(more) => {
+                let is_guarded = job.index.is_some_and(|index| self.active[index].within_budget);
+                if is_guarded && !self.with_watch(|watch| watch.budget.may_grow(&job.topic)) {
+                    end(Err("a new partition might have no replica on a sound disk".to_owned()));
+                    return ended;
+                }
                 let present =
                     self.with_watch(|watch| watch.partitions.keys().filter(|it| it.topic == *job.topic).count());
                 vec![TopicRequest::Grow(i32::try_from(present + *more as usize).unwrap_or(i32::MAX))]
@@ -204,7 +214,7 @@ impl Driver<'_> {
             }
         };
         if asks.iter().any(|ask| matches!(ask, TopicRequest::Delete(_))) {
-            self.recorder.forget(&job.topic);
+            self.recorder.forget(&job.topic, self.now());
         }
         let (topic, done) = (Str::from(job.topic.as_str()), Arc::clone(&ended));
         let recorder = self.recorder.clone();

@@ -318,6 +318,30 @@ fn a_killed_replica_is_not_eligible() {
 }
 
 #[test]
+fn a_replica_that_may_give_up_is_no_anchor() {
+    let read_error = Impact { later: [NodeId(3)].into(), ..pause(&[3]) };
+    let mut fixture = with_one_eligible();
+    fixture.begin(&read_error);
+    assert!(refused_for_partition(&fixture.ask(&power_off(&[1]))));
+    let mut fixture = with_one_eligible();
+    fixture.lose_power(1);
+    assert!(refused_for_partition(&fixture.ask(&read_error)));
+}
+
+#[test]
+fn a_topic_grows_only_if_each_placement_has_a_sound_disk() {
+    let mut fixture = BudgetFixture::new(Keep::Committed);
+    fixture.replicas = vec![1];
+    fixture.isr(1, 1, &[1]);
+    assert!(fixture.budget.may_grow("t"));
+    fixture.begin(&harm(2, Harm::Rot));
+    assert!(!fixture.budget.may_grow("t"));
+    fixture.replicas = vec![1, 3];
+    fixture.isr(1, 1, &[1, 3]);
+    assert!(fixture.budget.may_grow("t"));
+}
+
+#[test]
 fn a_damaged_replica_that_has_caught_up_can_be_damaged_again() {
     let mut fixture = BudgetFixture::new(Keep::Committed);
     let key = fixture.lose_power(3);
