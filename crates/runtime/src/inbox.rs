@@ -75,9 +75,6 @@ impl<M> Queue<M> {
 /// Takes the first message, and wakes the senders that waited for its room.
 #[inline]
 fn take<T>(mut state: MutexGuard<'_, State<T>>) -> Option<T> {
-    if state.queue.is_empty() {
-        return None;
-    }
     let (cause, message) = state.queue.pop_front()?;
     if !state.senders_waiting.is_empty() {
         let senders = std::mem::take(&mut state.senders_waiting);

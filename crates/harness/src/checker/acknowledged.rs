@@ -155,12 +155,16 @@ fn may_have_expired(run: &RunEnd, send: &Send, offset: Offset) -> bool {
         SendOutcome::Unknown(_) | SendOutcome::Unresolved => named(&other.partition) == named_so,
     };
     kept.bytes.is_some_and(|bytes| {
-        let sends = run.history.sends.iter().filter(behind);
-        let (count, sum) = sends.fold((0, 0), |(count, sum), other| (count + 1, sum + u64::from(other.size) + AROUND));
+        let (mut count, mut sum, mut largest) = (0, 0, 0);
+        for other in &run.history.sends {
+            largest = u64::from(other.size).max(largest);
+            if behind(&other) {
+                (count, sum) = (count + 1, sum + u64::from(other.size) + AROUND);
+            }
+        }
         // The other offsets have markers, or copies of records whose producer is not idempotent.
         let end = run.read_back.partitions.get(&send.partition).map_or(offset, |read| read.end);
         let others = (end.0 - offset.0 - 1 - count).max(0).cast_unsigned();
-        let largest = run.history.sends.iter().map(|other| u64::from(other.size)).max().unwrap_or(0);
         sum + others * (largest + AROUND) >= bytes
     })
 }

@@ -300,10 +300,9 @@ impl Partition {
             let append = replica.appends.pop_front().expect("there is a first one");
             replica.acknowledge(append, out);
         }
-        while let Some(index) = replica.repeats.iter().position(|repeat| repeat.next <= end) {
-            let repeat = replica.repeats.remove(index);
-            replica.acknowledge(repeat, out);
-        }
+        let mut repeats = std::mem::take(&mut replica.repeats);
+        repeats.extract_if(.., |repeat| repeat.next <= end).for_each(|repeat| replica.acknowledge(repeat, out));
+        replica.repeats = repeats;
         replica.fire_reached(WatchKind::LogEnd, end, out);
         self.log_moved(now, out);
     }
