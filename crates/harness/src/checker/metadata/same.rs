@@ -115,12 +115,7 @@ impl Checker for SameMetadata {
             if state.in_transaction() {
                 continue;
             }
-            for claim in claims.remove(&batch.last).into_iter().flatten() {
-                tally.judged += 1;
-                if claim.digest != state.digest() {
-                    tally.breach(|| differs(claim));
-                }
-            }
+            // Snapshots come first: a node that loads a wrong one has wrong metadata at the same offset.
             for (host, snapshot) in snapshots.remove(&batch.last).into_iter().flatten() {
                 tally.judged += 1;
                 if let Err(why) = holds(&snapshot, &state) {
@@ -133,6 +128,12 @@ impl Checker for SameMetadata {
                             None => violation,
                         }
                     });
+                }
+            }
+            for claim in claims.remove(&batch.last).into_iter().flatten() {
+                tally.judged += 1;
+                if claim.digest != state.digest() {
+                    tally.breach(|| differs(claim));
                 }
             }
         }
