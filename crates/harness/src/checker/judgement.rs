@@ -23,8 +23,8 @@ pub trait Checker: Send {
         let _ = disk;
     }
 
-    /// A node is about to delete the beginning of its metadata log. `disk` is what its disk holds of that log at this
-    /// moment.
+    /// A node is about to delete the beginning of its metadata log, or has a new snapshot, which lets it delete older
+    /// ones. `disk` is what its disk holds of that log at this moment.
     fn before_trim(&mut self, disk: &HostDisk) {
         let _ = disk;
     }
@@ -38,6 +38,12 @@ pub trait Checker: Send {
     /// Takes an event. This is called for the events of the run, in order of time.
     fn observe(&mut self, event: &Stamped) {
         let _ = event;
+    }
+
+    /// The first breach that the events so far have shown. [`Self::finish`] reports it too, whatever follows. A checker
+    /// that needs the end of the run has none.
+    fn breach(&self) -> Option<Violation> {
+        None
     }
 
     /// Judges the whole run. This is called once.

@@ -122,13 +122,25 @@ pub fn all(setup: &Setup) -> Vec<Box<dyn Checker>> {
 }
 
 pub fn judge(checkers: &mut [Box<dyn Checker>], run: &RunEnd) -> Vec<Finding> {
+    findings(checkers, |checker| checker.finish(run))
+}
+
+/// Judges a run that was stopped before its end: only the breaches that its events have shown count.
+pub(crate) fn judge_stopped(checkers: &mut [Box<dyn Checker>]) -> Vec<Finding> {
+    findings(checkers, |checker| match checker.breach() {
+        Some(violation) => Judgement::Violated(Box::new(violation)),
+        None => Judgement::NothingToJudge { why: "the run stopped at its first failure".to_owned() },
+    })
+}
+
+fn findings(checkers: &mut [Box<dyn Checker>], judge: impl Fn(&mut dyn Checker) -> Judgement) -> Vec<Finding> {
     checkers
         .iter_mut()
         .map(|checker| Finding {
             id: checker.id(),
             slug: checker.slug(),
             unit: checker.unit(),
-            judgement: checker.finish(run),
+            judgement: judge(checker.as_mut()),
         })
         .collect()
 }

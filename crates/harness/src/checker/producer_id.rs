@@ -43,6 +43,10 @@ impl Checker for ProducerIdUnique {
         });
     }
 
+    fn breach(&self) -> Option<Violation> {
+        self.tally.first()
+    }
+
     fn finish(&mut self, _run: &RunEnd) -> Judgement {
         self.tally.verdict("no client asked for a producer id")
     }

@@ -18,6 +18,11 @@ impl Tally {
         }
     }
 
+    /// The first breach so far.
+    pub fn first(&self) -> Option<Violation> {
+        self.first.clone().map(|first| Violation { count: self.broken, ..first })
+    }
+
     /// The judgement. `nothing` says why there may have been nothing to judge.
     pub fn verdict(&mut self, nothing: &str) -> Judgement {
         match self.first.take() {

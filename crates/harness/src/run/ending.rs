@@ -14,7 +14,7 @@ use crate::report::Bound;
 use crate::run::gauges::PartitionState;
 use crate::run::record::Recorder;
 use crate::run::timeline;
-use crate::run::timers::{self, SECOND};
+use crate::run::timers::SECOND;
 use crate::run::watch::Watch;
 use crate::scenario::{Scenario, Work};
 
@@ -59,25 +59,29 @@ pub(super) async fn replace_disks(
     }
 }
 
-/// Waits until `due`, or until the cluster has been whole for a broker's session. For so long a broker that has ended
-/// may look well.
+/// Waits until `due`, or until the present process of every broker serves and all replicas are in sync. Returns whether
+/// they are.
 pub(super) async fn await_whole(
     world: &World,
-    scenario: &Scenario,
     watch: &Arc<Mutex<Watch>>,
     driver: &mut timeline::Driver<'_>,
     due: u64,
-) {
-    let session_ns = timers::number(scenario, "broker.session.timeout.ms").unsigned_abs() * 1_000_000;
-    let mut since = world.now().0;
-    while world.now().0 < due.min(since + session_ns) {
-        driver.wait_until(due.min(world.now().0 + SECOND / 10)).await;
+) -> bool {
+    let is_whole = || {
         let watch = lock(watch);
-        let is_whole = |state: &PartitionState| !state.leader.is_none() && state.isr.len() == state.replicas.len();
-        if !(watch.partitions.values().all(is_whole) && watch.unfenced.values().all(|unfenced| *unfenced)) {
-            since = world.now().0;
+        let is_in_sync = |state: &PartitionState| !state.leader.is_none() && state.isr.len() == state.replicas.len();
+        watch.partitions.values().all(is_in_sync) && watch.budget.do_all_serve()
+    };
+    let mut was_whole = false;
+    while world.now().0 < due {
+        // The second look leaves the brokers time to hear of the last change.
+        match (was_whole, is_whole()) {
+            (true, true) => return true,
+            (_, is_whole) => was_whole = is_whole,
         }
+        driver.wait_until(due.min(world.now().0 + SECOND / 5)).await;
     }
+    is_whole()
 }
 
 /// Waits until every send has an outcome, or had the time for one.

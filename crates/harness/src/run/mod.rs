@@ -15,6 +15,7 @@ mod echo;
 mod ending;
 mod ends;
 mod evidence;
+mod fail_fast;
 mod fresh;
 mod gauges;
 mod goals;

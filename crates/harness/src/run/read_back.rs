@@ -37,7 +37,9 @@ async fn ends(
 }
 
 /// After this time without a record, the position of the consumer tells whether it has read everything.
-const QUIET: Duration = Duration::from_secs(1);
+const QUIET: Duration = Duration::from_millis(100);
+/// The time between two looks at open transactions.
+const TICK: Duration = Duration::from_millis(500);
 
 /// Reads every partition from its start to its end with a new consumer, for at most `patience`. Before that, open transactions
 /// get the time to end, and their topics are read with `read_committed`.
@@ -63,7 +65,7 @@ pub async fn read_back(
             && (recorder.is_transacting()
                 || ends(&stable, &transacted, due).await != ends(&admin, &transacted, due).await)
         {
-            env.sleep(QUIET / 2).await;
+            env.sleep(TICK).await;
         }
         for (index, mut bookmark) in recorder.bookmarks() {
             let Ok(found) = admin.group_offset(&bookmark.group, &bookmark.partition).await else { break };

@@ -18,6 +18,7 @@ use crate::run::brokers::{self, Brokers};
 use crate::run::budget::{self, Budget};
 use crate::run::cluster::{EchoServers, Program, READER, SimulatedCluster};
 use crate::run::evidence::{Detail, Evidence};
+use crate::run::fail_fast::FailFast;
 use crate::run::load::RunningProducers;
 use crate::run::outcome::{Options, Recorded};
 use crate::run::overload::{self, Busy};
@@ -79,7 +80,9 @@ pub(super) async fn carry_out(
     lock(&stage.watch).traffic = Tape::new(detail.most, detail.until_ns);
     let formed = stage.form().await;
     let played = stage.play(formed).await;
-    let ended = stage.end().await;
+    let fail_fast = stage.fail_fast.clone();
+    let ended = if played.stopped { None } else { fail_fast.unless_failed(stage.end()).await };
+    let ended = ended.unwrap_or_else(|| stage.stop());
     Ok(stage.collect(played, ended))
 }
 
@@ -92,6 +95,7 @@ struct Stage<'a> {
     driver: Driver<'a>,
     recorder: Recorder,
     watch: Arc<Mutex<Watch>>,
+    fail_fast: FailFast,
 }
 
 /// How the forming of the cluster ended.
@@ -111,11 +115,16 @@ struct Played {
     busy: (Busy, Busy),
     /// Whether there was a fault.
     struck: bool,
+    /// Whether `fail_fast` has stopped the phases.
+    stopped: bool,
     without_coordinator: Vec<String>,
 }
 
 /// How everything was healed and read back.
+#[derive(Default)]
 struct Ended {
+    /// Whether `fail_fast` has stopped the run, so that nothing was read back.
+    stopped: bool,
     core: Option<CoreEnd>,
     core_row: Option<CoreRow>,
     healed_ns: u64,
@@ -145,15 +154,19 @@ impl<'a> Stage<'a> {
             options.trace.clone(),
         )));
         let watched = || lock(&watch);
+        let fail_fast = FailFast::new(scenario, &watched());
         world.on_event(Box::new({
-            let (watch, world) = (Arc::clone(&watch), world.clone());
+            let (watch, world, fail_fast) = (Arc::clone(&watch), world.clone(), fail_fast.clone());
             move |event| {
                 let mut watch = lock(&watch);
-                if let (Observation::QuorumTrimmed { .. }, Some(host)) = (&event.what, event.host) {
+                if let (Observation::QuorumTrimmed { .. } | Observation::QuorumSnapshot { .. }, Some(host)) =
+                    (&event.what, event.host)
+                {
                     let files = world.files_where(host, DEVICE, |path| path.starts_with("__cluster_metadata-0/"));
                     watch.before_trim(host.0, files, world.damage(host, DEVICE));
                 }
                 watch.event(event);
+                fail_fast.examine(&watch);
             }
         }));
         let partitions = if scenario.needs_cluster() {
@@ -177,7 +190,7 @@ impl<'a> Stage<'a> {
         }
         let driver = Driver::new(world, scenario, Arc::clone(&watch), recorder.clone(), hosts, progress);
         let producers = RunningProducers::default();
-        Ok(Self { world: world.clone(), scenario, setup, producers, driver, recorder, watch })
+        Ok(Self { world: world.clone(), scenario, setup, producers, driver, recorder, watch, fail_fast })
     }
 
     /// Waits until the cluster serves, and then for the next whole second, at which the phases begin.
@@ -194,6 +207,7 @@ impl<'a> Stage<'a> {
     /// Starts the loads and lets all phases pass. A cluster that has not formed gets neither.
     async fn play(&mut self, formed: Formed) -> Played {
         let Formed { mut busy, origin, result } = formed;
+        let mut stopped = false;
         match result {
             Ok(()) => {
                 busy = Busy::now(&self.world, self.scenario);
@@ -211,7 +225,10 @@ impl<'a> Stage<'a> {
                     stream: &|name| world.rng(name),
                 }
                 .start(hosts);
-                self.driver.phases().await;
+                stopped = self.fail_fast.unless_failed(self.driver.phases()).await.is_none();
+                if let Some(phase) = self.driver.windows.last_mut().filter(|_| stopped) {
+                    phase.end_ns = world.now().0;
+                }
             }
             Err(message) => {
                 let crash = Crash { at_ns: origin, host: "cluster".to_owned(), message };
@@ -223,7 +240,7 @@ impl<'a> Stage<'a> {
         let busy = (busy, self.driver.busy_before.take().unwrap_or_else(|| Busy::now(&self.world, self.scenario)));
         self.recorder.end();
         self.driver.usage.happened = lock(&self.watch).goals.happened.clone().into_iter().collect();
-        Played { loads_ended_ns, busy, struck, without_coordinator: self.without_coordinator() }
+        Played { loads_ended_ns, busy, struck, stopped, without_coordinator: self.without_coordinator() }
     }
 
     /// The partitions of groups and transactions that can take no records now.
@@ -256,8 +273,12 @@ impl<'a> Stage<'a> {
             ending::replace_disks(world, watch, driver, setup, &bound).await;
         }
         let healed_ns = world.now().0;
+        let mut patience = Duration::from_secs(60);
         if scenario.needs_cluster() && scenario.early_end {
-            ending::await_whole(world, scenario, watch, driver, healed_ns + bound.total_ns).await;
+            if !ending::await_whole(world, watch, driver, healed_ns + bound.total_ns).await {
+                // A partition that has not recovered in all that time will not be read.
+                patience = Duration::from_secs(2);
+            }
         } else if scenario.needs_cluster() {
             driver.wait_until(healed_ns + bound.total_ns).await;
         }
@@ -267,7 +288,6 @@ impl<'a> Stage<'a> {
             && let Some(env) = driver.cluster().env(READER).cloned()
         {
             let partitions: Vec<TopicPartition> = setup.partitions().collect();
-            let patience = Duration::from_secs(60);
             let bootstrap = brokers::bootstrap(scenario);
             let began_ns = Some(world.now().0);
             read_back = read_back::read_back(scenario, &env, bootstrap, recorder, &partitions, patience).await;
@@ -277,14 +297,20 @@ impl<'a> Stage<'a> {
         let (groups, groups_ended_ns) = groups::end(world, scenario, driver, recorder).await;
         let watch = lock(watch);
         let stuck = stuck::at_the_end(scenario, setup, &watch, &driver.up(), &read_back);
-        Ended { core, core_row, healed_ns, bound, read_back, stuck, groups, groups_ended_ns }
+        Ended { stopped: false, core, core_row, healed_ns, bound, read_back, stuck, groups, groups_ended_ns }
+    }
+
+    /// Ends the run as it is.
+    fn stop(&self) -> Ended {
+        let now = self.world.now().0;
+        Ended { stopped: true, healed_ns: now, groups_ended_ns: now, ..Ended::default() }
     }
 
     /// Gathers what was recorded, and lets the checkers judge it.
     fn collect(mut self, played: Played, ended: Ended) -> Collected {
         let (world, scenario, driver) = (&self.world, self.scenario, &mut self.driver);
-        let Played { loads_ended_ns, busy, struck, without_coordinator } = played;
-        let Ended { core, core_row, healed_ns, bound, read_back, mut stuck, groups, groups_ended_ns } = ended;
+        let Played { loads_ended_ns, busy, struck, without_coordinator, .. } = played;
+        let Ended { stopped, core, core_row, healed_ns, bound, read_back, mut stuck, groups, groups_ended_ns } = ended;
         let disks = if scenario.needs_cluster() { driver.cluster().disks() } else { Vec::new() };
         let requests = driver.cluster().responses();
         let faults = driver.take_faults();
@@ -316,10 +342,15 @@ impl<'a> Stage<'a> {
             ended_ns: world.now().0,
         };
         watch.topics().rename_run_end(&mut end);
-        let mut findings = judge_promises(&mut watch, &self.setup, &end);
+        let mut findings = match &mut watch.take_checkers() {
+            // Without a cluster there is nothing to judge.
+            _ if self.setup.nodes.is_empty() => Vec::new(),
+            checkers if stopped => checker::judge_stopped(checkers),
+            checkers => checker::judge(checkers, &end),
+        };
         // Without groups their checks have nothing to judge. The report leaves them out unless the scenario names them.
         let asked = |slug: &str| self.scenario.expect.safety.iter().any(|wanted| wanted == slug);
-        findings.retain(|it| !end.groups.is_empty() || !it.id.starts_with("C-GRP-") || asked(it.slug));
+        findings.retain(|it| scenario.groups().next().is_some() || !it.id.starts_with("C-GRP-") || asked(it.slug));
         findings.retain(|it| !end.setup.transacted.is_empty() || !checker::is_of_transactions(it.id) || asked(it.slug));
         end.history.name();
         let reached = watch.goals.reached().map(|(reach, reached)| ReachRow {
@@ -374,10 +405,4 @@ fn budget(scenario: &Scenario, setup: &Setup) -> Budget {
     let settle_ns =
         ms("broker.session.timeout.ms") + ms("request.timeout.ms") + ms("controller.quorum.request.timeout.ms");
     Budget::new(&budget::Config { setup: setup.clone(), settle_ns })
-}
-
-/// Lets the checkers judge. Without a cluster there is nothing to judge.
-fn judge_promises(watch: &mut Watch, setup: &Setup, end: &RunEnd) -> Vec<Finding> {
-    let mut checkers = watch.take_checkers();
-    if setup.nodes.is_empty() { Vec::new() } else { checker::judge(&mut checkers, end) }
 }

@@ -175,6 +175,10 @@ impl Watch {
         self.checkers.iter_mut().for_each(|checker| checker.before_trim(&disk));
     }
 
+    pub fn checkers(&self) -> &[Box<dyn Checker>] {
+        &self.checkers
+    }
+
     /// Takes the checkers out, so that they can judge.
     pub fn take_checkers(&mut self) -> Vec<Box<dyn Checker>> {
         self.following.clear();

@@ -85,6 +85,9 @@ impl Scenario {
         if self.early_end {
             writeln!(out, "early_end = true")?;
         }
+        if self.fail_fast {
+            writeln!(out, "fail_fast = true")?;
+        }
 
         if let Some(chaos) = &self.chaos {
             writeln!(out, "\n[chaos]")?;

@@ -39,6 +39,12 @@ impl Case {
         self.line.struck.iter().find(|struck| struck.label == fault.label)
     }
 
+    /// Whether it takes longer than `other` and than `short_ns`, although it has as many faults and brokers.
+    pub fn is_slower(&self, other: &Self, short_ns: u64) -> bool {
+        let size = |case: &Self| (case.plan.faults.len(), case.plan.cluster.brokers);
+        size(self) == size(other) && self.line.virtual_ns > (other.line.virtual_ns + SECOND / 20).max(short_ns)
+    }
+
     /// The figures that shrinking reduces, with their names.
     pub fn sizes(&self) -> [(&'static str, String); 8] {
         let plan = &self.plan;

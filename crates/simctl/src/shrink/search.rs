@@ -29,6 +29,8 @@ pub struct Search<'a> {
     pub spent_s: f64,
     /// No run starts once `spent_s` has reached this.
     limit_s: f64,
+    /// The simulated time that a case may take to count as small: a fifth of that of the first one.
+    short_ns: u64,
     /// What all runs have in common.
     child: &'a ChildRun,
     at_once: usize,
@@ -42,8 +44,8 @@ pub struct Search<'a> {
 
 impl<'a> Search<'a> {
     pub fn new(best: Case, child: &'a ChildRun, at_once: usize, tell: &'a mut dyn FnMut(&Case)) -> Self {
-        let spent_s = best.line.cpu_s;
-        Self { best, runs: 1, spent_s, limit_s: 0.0, child, at_once, seeds: 1, tried: BTreeSet::new(), tell }
+        let (spent_s, short_ns) = (best.line.cpu_s, best.line.virtual_ns / 5);
+        Self { best, runs: 1, spent_s, limit_s: 0.0, short_ns, child, at_once, seeds: 1, tried: BTreeSet::new(), tell }
     }
 
     /// Searches until nothing smaller fails, or this much CPU time is spent.
@@ -67,13 +69,19 @@ impl<'a> Search<'a> {
         }
         (self.seeds, self.limit_s) = (2, budget_s);
         self.details()?;
-        self.outline()
+        self.outline()?;
+        // Other time-outs and fewer clients may have made room for less time.
+        while self.seeds < 48 && !self.is_small() {
+            self.seeds *= 4;
+            self.outline()?;
+        }
+        Ok(())
     }
 
     /// Whether a person can follow the case, so that more seeds are not worth their time.
     fn is_small(&self) -> bool {
         let plan = &self.best.plan;
-        plan.faults.len() <= 3 && plan.cluster.brokers <= 3 && super::case::length(plan) <= 8 * super::case::SECOND
+        plan.faults.len() <= 3 && plan.cluster.brokers <= 3 && self.best.line.virtual_ns <= self.short_ns
     }
 
     /// Whether the cluster may change. In a smaller one the same faults may break a promise without any bug, unless the
@@ -85,6 +93,7 @@ impl<'a> Search<'a> {
     /// Reduces what makes a story long: faults, brokers, loads and time.
     fn outline(&mut self) -> io::Result<()> {
         self.apply(&time::earlier_end)?;
+        self.apply(&time::failing_fast)?;
         self.apply(&time::shorter_recovery)?;
         self.apply(&|case| cluster::less_load(case, 50))?;
         self.fewer_faults()?;
@@ -157,7 +166,7 @@ impl<'a> Search<'a> {
             let seeds = (0..self.seeds).map(|more| self.best.line.seed.wrapping_add(more) % u64::MAX);
             jobs.extend(seeds.filter(|seed| !self.tried.contains(&key(index, *seed))).map(|seed| (index, text, seed)));
         }
-        let (child, before) = (self.child, self.best.clone());
+        let (child, before, short_ns) = (self.child, self.best.clone(), self.short_ns);
         let mut found = None;
         let work = |job: usize| attempt(child, &before, jobs[job].1, jobs[job].2);
         pool::in_order(jobs.len(), self.at_once, &work, &mut |job, (costs, case)| {
@@ -165,7 +174,7 @@ impl<'a> Search<'a> {
             self.tried.insert(key(index, seed));
             self.runs += costs.len();
             self.spent_s += costs.iter().sum::<f64>();
-            if let Some(case) = case {
+            if let Some(case) = case.filter(|case| !case.is_slower(&before, short_ns)) {
                 (self.best, found) = (case, Some(index));
             }
             found.is_none() && !self.is_out_of_time()

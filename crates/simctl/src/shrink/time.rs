@@ -68,6 +68,11 @@ pub fn shorter_recovery(case: &Case) -> Vec<Scenario> {
     vec![case.with(|plan| plan.early_end = true)]
 }
 
+/// The run stops at its first failure.
+pub fn failing_fast(case: &Case) -> Vec<Scenario> {
+    vec![case.with(|plan| plan.fail_fast = true)]
+}
+
 /// Less time passes before the first fault, between two faults, or after the last one. Long times come first.
 pub fn closer(case: &Case) -> Vec<Scenario> {
     let end = length(&case.plan);
@@ -77,9 +82,10 @@ pub fn closer(case: &Case) -> Vec<Scenario> {
     let mut gaps = Vec::new();
     for pair in times.windows(2) {
         let room = pair[1].saturating_sub(pair[0]);
-        let cuts = [room.saturating_sub(SECOND), room / 2, room / 4].map(|cut| cut / STEP * STEP);
+        let cuts = [room.saturating_sub(3 * STEP), room.saturating_sub(SECOND), room / 2, room / 4]
+            .map(|cut| cut / STEP * STEP);
         let until = pair[1] / STEP * STEP;
-        gaps.extend(cuts.into_iter().filter(|cut| *cut >= SECOND / 2).map(|cut| until - cut..until));
+        gaps.extend(cuts.into_iter().filter(|cut| *cut >= 3 * STEP).map(|cut| until - cut..until));
     }
     gaps.sort_by_key(|gap| std::cmp::Reverse(gap.end - gap.start));
     gaps.into_iter().map(|gap| without(case, gap)).collect()

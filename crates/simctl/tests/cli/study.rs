@@ -88,3 +88,28 @@ fn a_shrunk_cluster_is_smaller_and_needs_the_planted_bug() {
     assert!(!small.contains("clients = ") && !small.contains("\"7s\""), "{small}");
     desk.run(small.lines().find_map(|line| line.strip_prefix("# Fails in: simctl")).unwrap(), 1, "high-watermark-safe");
 }
+
+#[test]
+fn fail_fast_stops_at_the_first_wrong_step_and_leaves_a_sound_run_alone() {
+    let desk = Desk::new();
+    let result = |more: &str, code: i32| {
+        desk.run(&format!("run canary --seed 1 --out . {more}"), code, "");
+        desk.json("latest/result.json")
+    };
+    let fast = "--set timeline.fail_fast=true";
+    assert_eq!(result(fast, 0)["trace_hash"], result("", 0)["trace_hash"]);
+
+    let step = |result: &serde_json::Value| {
+        let checks = result["checks"].as_array().unwrap().iter();
+        checks.filter(|check| check["slug"] == "high-watermark-safe").find_map(|check| check["at_ns"].as_u64()).unwrap()
+    };
+    let whole = result("--plant hw_under_min_isr", 1);
+    let stopped = result(&format!("--plant hw_under_min_isr {fast}"), 1);
+    assert_eq!(step(&stopped), step(&whole));
+    assert_eq!(stopped["virtual_ns"], step(&whole));
+    assert!(desk.read("latest/summary.txt").contains("1 promise broken"));
+
+    let allowed = "--set expect.allow=[{what='high-watermark-safe',why='test'}]";
+    let later = result(&format!("--plant hw_under_min_isr {fast} {allowed}"), 1);
+    assert!(later["virtual_ns"].as_u64().unwrap() > step(&whole));
+}

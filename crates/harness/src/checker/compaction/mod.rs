@@ -232,6 +232,10 @@ impl Checker for KeepsLast {
         lock(&self.0).observe(event);
     }
 
+    fn breach(&self) -> Option<Violation> {
+        lock(&self.0).keeps_last.first()
+    }
+
     fn finish(&mut self, run: &RunEnd) -> Judgement {
         let mut memory = lock(&self.0);
         memory.judge(run);

@@ -260,8 +260,9 @@ impl Checker for RecoverySound {
     }
 
     fn before_start(&mut self, disk: &HostDisk) {
-        for (key, known) in &mut self.known {
-            known.damaged &= key.0 != disk.node;
+        // The process before may have ended before it opened a log, and a power failure may have taken that since.
+        for (_, known) in self.known.iter_mut().filter(|((node, _), _)| *node == disk.node) {
+            (known.damaged, known.found) = (false, None);
         }
         let starts = reader::checkpointed(&disk.files, "log-start-offset-checkpoint");
         for log in reader::logs(&disk.files, &self.setup) {
@@ -343,6 +344,10 @@ impl Checker for RecoverySound {
             Observation::ProcessEnded { .. } => drop(self.down.insert(event.node)),
             _ => {}
         }
+    }
+
+    fn breach(&self) -> Option<Violation> {
+        self.tally.first()
     }
 
     fn finish(&mut self, run: &RunEnd) -> Judgement {

@@ -95,6 +95,10 @@ impl Checker for RebalanceEnds {
         }
     }
 
+    fn breach(&self) -> Option<Violation> {
+        self.tally.first()
+    }
+
     fn finish(&mut self, run: &RunEnd) -> Judgement {
         for (_, since) in std::mem::take(&mut self.open).into_values() {
             self.left(&since, run.groups_ended_ns);

@@ -273,6 +273,10 @@ impl Checker for IsrSound {
         }
     }
 
+    fn breach(&self) -> Option<Violation> {
+        self.tally.first()
+    }
+
     fn finish(&mut self, run: &RunEnd) -> Judgement {
         if !run.disks.is_empty()
             && let Ok((batches, all)) = self.log.clone().of(run, self.high_watermark.0)

@@ -119,6 +119,10 @@ impl Checker for LogsEqual {
         }
     }
 
+    fn breach(&self) -> Option<Violation> {
+        self.tally.first()
+    }
+
     fn finish(&mut self, _run: &RunEnd) -> Judgement {
         self.tally.verdict("no node wrote a metadata log")
     }

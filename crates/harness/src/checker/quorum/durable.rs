@@ -108,6 +108,10 @@ impl Checker for Durable {
         }
     }
 
+    fn breach(&self) -> Option<Violation> {
+        self.tally.first()
+    }
+
     fn finish(&mut self, run: &RunEnd) -> Judgement {
         self.read_disks(run);
         self.tally.verdict("the quorum committed nothing")

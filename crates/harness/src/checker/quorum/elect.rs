@@ -149,6 +149,10 @@ impl Checker for OneLeader {
         }
     }
 
+    fn breach(&self) -> Option<Violation> {
+        self.tally.first()
+    }
+
     fn finish(&mut self, _run: &RunEnd) -> Judgement {
         self.tally.verdict("no quorum elected a leader")
     }

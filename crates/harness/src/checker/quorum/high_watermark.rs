@@ -80,6 +80,10 @@ impl Checker for TrueHighWatermark {
         }
     }
 
+    fn breach(&self) -> Option<Violation> {
+        self.tally.first()
+    }
+
     fn finish(&mut self, _run: &RunEnd) -> Judgement {
         self.tally.verdict("no quorum leader committed anything")
     }

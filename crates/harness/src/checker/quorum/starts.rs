@@ -82,6 +82,10 @@ impl Checker for SnapshotAtStart {
         }
     }
 
+    fn breach(&self) -> Option<Violation> {
+        self.tally.first()
+    }
+
     fn finish(&mut self, run: &RunEnd) -> Judgement {
         for disk in run.disks.iter().filter(|disk| disk.damage.is_empty()) {
             let Some(first) = disk::first_segment(disk).filter(|first| *first > Offset::ZERO) else { continue };

@@ -19,9 +19,10 @@ mod starts;
 
 use std::sync::{Arc, Mutex};
 
-use crate::checker::judgement::{Checker, Judgement};
+use crate::checker::judgement::{Checker, Judgement, Violation};
 use crate::checker::run_end::{HostDisk, RunEnd};
 use crate::checker::setup::Setup;
+use crate::checker::tally::Tally;
 use crate::event::Stamped;
 use memory::Memory;
 use runtime::lock;
@@ -46,6 +47,22 @@ enum Promise {
     Latest,
     LogStart,
     NoDuplicate,
+}
+
+impl Promise {
+    /// Its tally, and why there may have been nothing to judge.
+    fn tally(self, memory: &mut Memory) -> (&mut Tally, &'static str) {
+        match self {
+            Self::HighWatermarkSafe => (&mut memory.safe, "no leader's high watermark advanced"),
+            Self::LogMatching => (&mut memory.matching, "no batch was on two replicas"),
+            Self::LeaderComplete => (&mut memory.complete, "no leader was elected after a record was committed"),
+            Self::AcksOne => (&mut memory.acks_one, "nothing was acknowledged with acks=1"),
+            Self::Readable => (&mut memory.readable, "no consumer got a record"),
+            Self::Latest => (&mut memory.latest, "no high watermark moved and no client asked for an end"),
+            Self::LogStart => (&mut memory.log_start, "no log was opened"),
+            Self::NoDuplicate => (&mut memory.no_duplicate, "no record was read that may be there only once"),
+        }
+    }
 }
 
 const PROMISES: [Promise; 8] = [
@@ -130,6 +147,10 @@ impl Checker for PromiseChecker {
         }
     }
 
+    fn breach(&self) -> Option<Violation> {
+        self.promise.tally(&mut self.memory()).0.first()
+    }
+
     fn finish(&mut self, run: &RunEnd) -> Judgement {
         let mut memory = self.memory();
         match self.promise {
@@ -143,16 +164,7 @@ impl Checker for PromiseChecker {
             Promise::NoDuplicate => memory.judge_duplicates(run),
             _ => {}
         }
-        let (tally, nothing) = match self.promise {
-            Promise::HighWatermarkSafe => (&mut memory.safe, "no leader's high watermark advanced"),
-            Promise::LogMatching => (&mut memory.matching, "no batch was on two replicas"),
-            Promise::LeaderComplete => (&mut memory.complete, "no leader was elected after a record was committed"),
-            Promise::AcksOne => (&mut memory.acks_one, "nothing was acknowledged with acks=1"),
-            Promise::Readable => (&mut memory.readable, "no consumer got a record"),
-            Promise::Latest => (&mut memory.latest, "no high watermark moved and no client asked for an end"),
-            Promise::LogStart => (&mut memory.log_start, "no log was opened"),
-            Promise::NoDuplicate => (&mut memory.no_duplicate, "no record was read that may be there only once"),
-        };
+        let (tally, nothing) = self.promise.tally(&mut memory);
         tally.verdict(nothing)
     }
 }

@@ -52,6 +52,8 @@ pub struct Scenario {
     pub core_first: bool,
     /// `early_end` of `[timeline]`: the run does not wait out the time for its recovery once the cluster is whole.
     pub early_end: bool,
+    /// `fail_fast` of `[timeline]`: the run stops at the first crash, or at the first event that breaks a promise.
+    pub fail_fast: bool,
     /// `[chaos]`: faults that a seed draws. A plan has none.
     pub chaos: Option<Chaos>,
     /// `[swarm]`: other values that a seed draws, in order of the file. A plan has none.

@@ -68,7 +68,7 @@ pub(super) fn read(root: &[Entry], problems: &mut Problems, source: &Source) -> 
     let expect = top.require("expect", expect, cx.problems);
     top.finish(cx.problems);
 
-    let Timeline { phases, faults, max_concurrent, core_first, early_end } = timeline.unwrap_or_default();
+    let Timeline { phases, faults, max_concurrent, core_first, early_end, fail_fast } = timeline.unwrap_or_default();
     // A file of rates may be far longer than the scenario, whose text is in every report.
     let length = phases.iter().fold(0_u64, |sum, phase| sum.saturating_add(phase.length));
     for load in &mut loads {
@@ -90,6 +90,7 @@ pub(super) fn read(root: &[Entry], problems: &mut Problems, source: &Source) -> 
         max_concurrent,
         core_first,
         early_end,
+        fail_fast,
         chaos,
         swarm,
         expect: expect?,

@@ -19,6 +19,7 @@ pub(super) struct Timeline {
     pub max_concurrent: Option<u32>,
     pub core_first: bool,
     pub early_end: bool,
+    pub fail_fast: bool,
 }
 
 /// The words of [`Keep`].
@@ -40,6 +41,7 @@ pub(super) fn timeline(entry: &Entry, entries: &[Entry], cx: &mut Context<'_>) -
     let max_concurrent = fields.integer("max_concurrent", 1..=99, cx.problems);
     let core_first = fields.boolean("core_first", cx.problems);
     let early_end = fields.boolean("early_end", cx.problems);
+    let fail_fast = fields.boolean("fail_fast", cx.problems);
     fields.finish(cx.problems);
     number_labels(&mut faults);
     Timeline {
@@ -48,6 +50,7 @@ pub(super) fn timeline(entry: &Entry, entries: &[Entry], cx: &mut Context<'_>) -
         max_concurrent: max_concurrent.and_then(|found| u32::try_from(found.value).ok()),
         core_first: core_first.is_some_and(|found| found.value),
         early_end: early_end.is_some_and(|found| found.value),
+        fail_fast: fail_fast.is_some_and(|found| found.value),
     }
 }
 

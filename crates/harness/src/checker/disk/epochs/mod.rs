@@ -423,6 +423,10 @@ impl Checker for EpochSound {
         lock(&self.0).observe(event);
     }
 
+    fn breach(&self) -> Option<Violation> {
+        lock(&self.0).tally.first()
+    }
+
     fn finish(&mut self, _run: &RunEnd) -> Judgement {
         lock(&self.0).tally.verdict("no log had a leader epoch")
     }
