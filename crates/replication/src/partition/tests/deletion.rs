@@ -44,14 +44,17 @@ fn deletions_wait_for_all_live_replicas() {
 }
 
 #[test]
-fn deletions_do_not_wait_for_fenced_brokers() {
-    let mut story = committed();
-    story.delete(7, None);
-    story.fetch_from(2, 4);
-    let fenced = BrokerState { fenced: true, ..broker(3) };
-    let brokers = BTreeMap::from([(NodeId(1), broker(1)), (NodeId(2), broker(2)), (NodeId(3), fenced)]);
-    story.step(Event::Brokers(Arc::new(brokers)));
-    assert_eq!(story.took(), [fired(7, Fired::Reached)]);
+fn deletions_wait_for_a_fenced_broker_only_while_it_is_in_sync() {
+    for (leader, leader_epoch, isr, end) in [(1, 1, [1, 2], Fired::Reached), (3, 2, [3, 2], Fired::NotLeader)] {
+        let mut story = committed();
+        story.delete(7, None);
+        story.fetch_from(2, 4);
+        let fenced = BrokerState { fenced: true, ..broker(3) };
+        let brokers = BTreeMap::from([(NodeId(1), broker(1)), (NodeId(2), broker(2)), (NodeId(3), fenced)]);
+        story.step(Event::Brokers(Arc::new(brokers)));
+        assert_eq!(story.took(), []);
+        assert!(story.metadata(leader, leader_epoch, 9, &isr).took().contains(&fired(7, end)));
+    }
 }
 
 #[test]
