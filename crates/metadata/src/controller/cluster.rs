@@ -187,6 +187,8 @@ impl Work<'_> {
         };
         let (now, known_to) = (self.now.mono, Offset(request.current_metadata_offset));
         let session = self.active.sessions.entry(id).or_insert(Session::new(epoch, now));
+        // A broker asks to stay fenced while it starts. Such a heartbeat may arrive on an abandoned connection, behind later ones.
+        let want_fence = request.want_fence && known_to >= session.metadata_offset;
         *session = Session { contact: now, metadata_offset: known_to, ..*session };
         let shutdown_offset = session.shutdown_offset;
         let caught_up = known_to >= broker.registered_at;
@@ -206,7 +208,7 @@ impl Work<'_> {
                 Next::ControlledShutdown
             }
         } else {
-            match (request.want_fence, request.want_shut_down) {
+            match (want_fence, request.want_shut_down) {
                 (true, true) => Next::ShutdownNow,
                 (true, false) => Next::Fenced,
                 (false, true) if self.leads_any(id) => Next::ControlledShutdown,

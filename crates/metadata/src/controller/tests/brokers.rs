@@ -202,6 +202,16 @@ fn fenced_brokers_can_stop_at_once() {
 }
 
 #[test]
+fn a_heartbeat_that_was_overtaken_fences_nobody() {
+    let mut cluster = Cluster::new(2);
+    let orders = cluster.topic_on("orders", &[1, 2]);
+    cluster.beat_with(1, |_| {});
+    let late = cluster.beat_with(1, |request| (request.want_fence, request.current_metadata_offset) = (true, 1));
+    assert!(!late.is_fenced);
+    assert_eq!(cluster.state(orders), (1, vec![1, 2]));
+}
+
+#[test]
 fn an_unfenced_broker_may_ask_to_be_fenced() {
     let mut cluster = Cluster::new(2);
     let orders = cluster.topic_on("orders", &[1, 2]);
