@@ -11,8 +11,9 @@
 //! and release a partition that the member has got since, as in Kafka.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::ops::Range;
 
-use protocol::TopicPartition;
+use protocol::{NodeId, TopicPartition};
 use runtime::Observation;
 use runtime::observation::ReplicaRole;
 
@@ -55,10 +56,41 @@ impl Silences {
     }
 }
 
+/// Who has led a partition of the groups' records.
+#[derive(Default)]
+struct Coordinators {
+    /// When it got a leader, in order.
+    changes: Vec<u64>,
+    /// The nodes that believe that they lead it.
+    leading: BTreeSet<NodeId>,
+    /// The times in which there was more than one, in order.
+    rivalries: Vec<Range<u64>>,
+}
+
+impl Coordinators {
+    fn take(&mut self, event: &Stamped, leads: bool) {
+        let were_two = self.leading.len() > 1;
+        if leads {
+            self.changes.push(event.at_ns);
+            self.leading.insert(event.node);
+        } else {
+            self.leading.remove(&event.node);
+        }
+        match (self.leading.len() > 1, self.rivalries.last_mut().filter(|_| were_two)) {
+            (true, None) => self.rivalries.push(event.at_ns..u64::MAX),
+            (false, Some(rivalry)) => rivalry.end = event.at_ns,
+            _ => {}
+        }
+    }
+
+    fn were_two(&self, at_ns: u64) -> bool {
+        self.rivalries.iter().any(|rivalry| rivalry.contains(&at_ns))
+    }
+}
+
 /// When each client was a member for certain.
 struct Membership<'a> {
-    /// When the group got another coordinator, in order.
-    changes: &'a [u64],
+    coordinators: &'a Coordinators,
     /// Whether commits go where heartbeats go. Those of a transaction have a connection of their own.
     commits_prove: bool,
     /// By client: the first time that the group's log proves under the latest coordinator of which it proves any.
@@ -69,8 +101,8 @@ struct Membership<'a> {
 }
 
 impl<'a> Membership<'a> {
-    const fn new(changes: &'a [u64], commits_prove: bool) -> Self {
-        Self { changes, commits_prove, proven: BTreeMap::new(), heard: BTreeMap::new() }
+    const fn new(coordinators: &'a Coordinators, commits_prove: bool) -> Self {
+        Self { coordinators, commits_prove, proven: BTreeMap::new(), heard: BTreeMap::new() }
     }
 
     /// The last time at which the client of this step was a member for certain.
@@ -82,14 +114,17 @@ impl<'a> Membership<'a> {
             GroupAct::Committed { sent_ns, outcome: CommitOutcome::Done, .. } if self.commits_prove => *sent_ns,
             _ => 0,
         };
-        if self.changes.iter().any(|at_ns| *proven < *at_ns && *at_ns <= proof) {
+        let changes = &self.coordinators.changes;
+        if changes.iter().any(|at_ns| *proven < *at_ns && *at_ns <= proof) {
             *proven = proof;
         }
         // Later heartbeats may have been answered by the coordinator that was replaced then, or by one that was still
         // loading, which accepts those of any member, as in Kafka.
-        let replaced = self.changes.iter().copied().find(|at_ns| at_ns > proven).unwrap_or(u64::MAX);
+        let replaced = changes.iter().copied().find(|at_ns| at_ns > proven).unwrap_or(u64::MAX);
         let heard = self.heard.entry(client).or_default();
-        if (*proven..=replaced).contains(&step.heard_ns) {
+        // A member may also return to a former coordinator after it has reached the present one.
+        let is_doubtful = proof != step.heard_ns && self.coordinators.were_two(step.heard_ns);
+        if (*proven..=replaced).contains(&step.heard_ns) && !is_doubtful {
             *heard = (*heard).max(step.heard_ns);
         }
         *heard
@@ -191,8 +226,7 @@ fn seconds(nanos: u64) -> String {
 /// C-GRP-EXCL: two members never own one partition at the same time.
 #[derive(Default)]
 pub struct OneOwner {
-    /// When each partition of the groups' records got a leader.
-    leaders: BTreeMap<TopicPartition, Vec<u64>>,
+    coordinators: BTreeMap<TopicPartition, Coordinators>,
     /// The partition with the records of each group.
     groups: BTreeMap<String, TopicPartition>,
 }
@@ -212,11 +246,10 @@ impl Checker for OneOwner {
 
     fn observe(&mut self, event: &Stamped) {
         match &event.what {
-            Observation::ReplicaRole { partition, role: ReplicaRole::Leader, .. }
-                if partition.topic == OFFSETS_TOPIC =>
-            {
-                self.leaders.entry(partition.clone()).or_default().push(event.at_ns);
+            Observation::ReplicaRole { partition, role, .. } if partition.topic == OFFSETS_TOPIC => {
+                self.coordinators.entry(partition.clone()).or_default().take(event, *role == ReplicaRole::Leader);
             }
+            Observation::ProcessEnded { .. } => self.coordinators.values_mut().for_each(|it| it.take(event, false)),
             Observation::GroupState { partition, group, .. } if !self.groups.contains_key(&**group) => {
                 self.groups.insert(group.to_string(), partition.clone());
             }
@@ -225,15 +258,15 @@ impl Checker for OneOwner {
     }
 
     fn finish(&mut self, run: &RunEnd) -> Judgement {
-        let mut tally = Tally::default();
+        let (mut tally, none) = (Tally::default(), Coordinators::default());
         for (group, steps) in by_group(&run.history) {
-            let changes = self.groups.get(group).and_then(|partition| self.leaders.get(partition));
-            let changes = changes.map_or(&[][..], Vec::as_slice);
+            let coordinators = self.groups.get(group).and_then(|partition| self.coordinators.get(partition));
+            let coordinators = coordinators.unwrap_or(&none);
             tally.judged += steps.iter().filter(|step| matches!(step.what, GroupAct::Assigned { .. })).count() as u64;
             let transacts =
                 steps.first().is_some_and(|step| run.history.transactions.iter().any(|it| it.load == step.load));
             let session_ns = session_ns(run, &steps);
-            let reigns = Reigns::of(&steps, session_ns, run.groups_ended_ns, Membership::new(changes, !transacts));
+            let reigns = Reigns::of(&steps, session_ns, run.groups_ended_ns, Membership::new(coordinators, !transacts));
             for (partition, one, two) in reigns.overlaps() {
                 let is_modern =
                     run.history.loads[usize::from(one.owner.0)].group.as_ref().is_some_and(|it| it.is_modern);
@@ -279,7 +312,12 @@ impl Checker for AllOwned {
             return Judgement::NothingToJudge { why: "the cluster had not recovered".to_owned() };
         }
         for (group, steps) in by_group(history) {
-            let reigns = Reigns::of(&steps, session_ns(run, &steps), run.groups_ended_ns, Membership::new(&[], true));
+            let reigns = Reigns::of(
+                &steps,
+                session_ns(run, &steps),
+                run.groups_ended_ns,
+                Membership::new(&Coordinators::default(), true),
+            );
             let owned: BTreeSet<u32> = reigns.present.keys().map(|(partition, _)| *partition).collect();
             let loads = history.loads.iter().zip(&history.paused);
             let wanted: BTreeSet<&str> = loads

@@ -37,6 +37,8 @@ pub(super) struct PartitionMemory {
     pub(super) acknowledged_end: Offset0,
     /// The highest high watermark that any leader ever had, regardless of later losses.
     pub(super) readable_end: Offset0,
+    /// The last epoch whose leader was replaced by a twin. The former process may lead on, and its events reach no check.
+    pub(super) unwatched: Option<LeaderEpoch>,
     /// For a base offset and epoch: the first node with the batch, the batch's last offset and CRC, and the time.
     pub(super) first_seen: BTreeMap<(Offset, LeaderEpoch), (NodeId, Offset, u32, u64)>,
     /// The last ISR that the controller committed, with the leader epoch and the partition epoch.
@@ -136,7 +138,13 @@ impl Memory {
             {
                 self.joiners_have_all(event, partition, *leader_epoch, maximal, committed);
             }
-            Observation::DiskReplaced => self.starts.forget(event.node),
+            Observation::DiskReplaced => {
+                self.starts.forget(event.node);
+                for known in self.partitions.values_mut() {
+                    let led = known.led.last_key_value().filter(|(_, (leader, _))| *leader == event.node);
+                    known.unwatched = led.map(|(epoch, _)| *epoch).or(known.unwatched);
+                }
+            }
             Observation::TopicDeleted { topic, .. } => drop(self.deleted.insert(topic.clone())),
             Observation::LogRemoved { partition } => self.starts.removed(event.node, partition),
             Observation::ProcessEnded { how, .. } => {

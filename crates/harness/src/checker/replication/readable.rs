@@ -38,7 +38,9 @@ impl Memory {
             });
         }
         // What the replica found on its disk when it started is not judged.
-        if to > readable_end && !replica.unreconciled {
+        let unwatched = known.and_then(|known| known.unwatched);
+        let is_watched = || replica.batches(readable_end, to).all(|(_, batch)| Some(batch.epoch) != unwatched);
+        if to > readable_end && !replica.unreconciled && is_watched() {
             return self.readable.breach(|| {
                 Violation::new("a consumer got records that no leader has committed")
                     .with("fetch", fetch())
