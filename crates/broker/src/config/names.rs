@@ -60,7 +60,8 @@ pub fn acted_of_topic() -> impl Iterator<Item = &'static str> {
 
 /// Checks the value of a node's property by itself.
 pub fn check_of_node(name: &str, value: &str) -> Result<(), String> {
-    let errors = Config::from_properties([(name, value)]).err().unwrap_or_default();
+    // Some time-outs must exceed this wait, whose real value is not known here.
+    let errors = Config::from_properties([("replica.fetch.wait.max.ms", "0"), (name, value)]).err().unwrap_or_default();
     let problem = errors.into_iter().find_map(|error| match error {
         ConfigError::Invalid { name: of, problem, .. } if of == name => Some(problem),
         _ => None,
@@ -103,6 +104,7 @@ mod tests {
         assert_eq!(check_of_node("log.retention.ms", "-1"), Ok(()));
         assert_eq!(check_of_node("log.message.timestamp.type", "LogAppendTime"), Ok(()));
         assert_eq!(check_of_node("num.partitions", "two"), Err("not a whole number".to_owned()));
+        assert_eq!(check_of_node("replica.socket.timeout.ms", "300"), Ok(()), "less than the default wait of a fetch");
         assert!(check_of_node("compression.type", "lzma").is_err());
         assert_eq!(check_of_topic("retention.ms", "-1"), Ok(()));
         assert!(check_of_topic("min.insync.replicas", "0").is_err());
