@@ -61,10 +61,15 @@ pub async fn read_back(
     if !transacted.is_empty() {
         let stable = Admin::new(env, ClientConfig { isolation_level: IsolationLevel::ReadCommitted, ..config });
         let due = env.mono() + timers::transaction_bound(scenario);
-        while env.mono() < due
-            && (recorder.is_transacting()
-                || ends(&stable, &transacted, due).await != ends(&admin, &transacted, due).await)
-        {
+        let mut called = env.mono();
+        while env.mono() < due {
+            if recorder.is_transacting() {
+                called = env.mono();
+            } else if scenario.early_end && called + timers::transaction_expiry(scenario) <= env.mono()
+                || ends(&stable, &transacted, due).await == ends(&admin, &transacted, due).await
+            {
+                break;
+            }
             env.sleep(TICK).await;
         }
         for (index, mut bookmark) in recorder.bookmarks() {

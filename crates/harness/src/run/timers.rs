@@ -138,6 +138,15 @@ pub fn transaction_bound(scenario: &Scenario) -> std::time::Duration {
     client.default_api_timeout + std::time::Duration::from_nanos(timeout.saturating_add(2 * check))
 }
 
+/// How long a transaction may stay open after its producer's last call.
+pub(super) fn transaction_expiry(scenario: &Scenario) -> std::time::Duration {
+    let client = client_config(scenario.cluster.timers, "", Vec::new());
+    let timeout = |given: u64| if given == 0 { nanos(client.transaction_timeout) } else { given };
+    let longest = scenario.transacting().map(|load| timeout(load.habits.transaction_timeout)).max().unwrap_or(0);
+    let check = ms(scenario, "transaction.abort.timed.out.transaction.cleanup.interval.ms");
+    client.request_timeout + std::time::Duration::from_nanos(longest.saturating_add(2 * check))
+}
+
 /// The time-outs of a client.
 pub fn client_config(timers: Timers, name: &str, bootstrap: Vec<Address>) -> ClientConfig {
     match timers {

@@ -20,6 +20,9 @@ use crate::{interrupt, pool};
 /// Makes plans that are smaller than that of a case, the most promising one first.
 type Step<'a> = &'a dyn Fn(&Case) -> Vec<Scenario>;
 
+/// Whether a case takes the place of the one before it.
+type IsBetter<'a> = &'a dyn Fn(&Case, &Case) -> bool;
+
 pub struct Search<'a> {
     /// The smallest case so far.
     pub best: Case,
@@ -103,7 +106,15 @@ impl<'a> Search<'a> {
             self.apply(&|case| cluster::fewer_brokers(case, 3))?;
         }
         self.apply(&cluster::fewer_loads)?;
-        self.apply(&faults::pinned)
+        self.apply(&faults::pinned)?;
+        // Other times make the file longer, so the other steps get their chance first.
+        if self.seeds > 3 && self.may_change_cluster() {
+            let short_ns = self.short_ns;
+            let step =
+                |case: &Case| if case.line.virtual_ns > short_ns { time::twice_as_fast(case) } else { Vec::new() };
+            self.apply_if(&step, &|case, before| case.line.virtual_ns < before.line.virtual_ns / 20 * 19)?;
+        }
+        Ok(())
     }
 
     /// Reduces the rest. It comes later, because it makes the failure rarer.
@@ -144,9 +155,14 @@ impl<'a> Search<'a> {
 
     /// Goes through the plans of a step once. After one that fails, it goes on at the same place among the new plans.
     fn apply(&mut self, step: Step<'_>) -> io::Result<()> {
+        let short_ns = self.short_ns;
+        self.apply_if(step, &|case, before| !case.is_slower(before, short_ns))
+    }
+
+    fn apply_if(&mut self, step: Step<'_>, is_better: IsBetter<'_>) -> io::Result<()> {
         let mut from = 0;
         while !self.is_out_of_time()
-            && let Some(index) = self.first_that_fails(step(&self.best).get(from..).unwrap_or_default())?
+            && let Some(index) = self.first_that_fails(step(&self.best).get(from..).unwrap_or_default(), is_better)?
         {
             from += index;
             (self.tell)(&self.best);
@@ -155,7 +171,7 @@ impl<'a> Search<'a> {
     }
 
     /// Makes the first plan that fails the best one, and returns its index.
-    fn first_that_fails(&mut self, plans: &[Scenario]) -> io::Result<Option<usize>> {
+    fn first_that_fails(&mut self, plans: &[Scenario], is_better: IsBetter<'_>) -> io::Result<Option<usize>> {
         let present = self.best.plan.resolved();
         let texts: Vec<String> = plans.iter().map(Scenario::resolved).collect();
         let key = |index: usize, seed: u64| format!("{} {seed}", digest(&texts[index]));
@@ -166,7 +182,7 @@ impl<'a> Search<'a> {
             let seeds = (0..self.seeds).map(|more| self.best.line.seed.wrapping_add(more) % u64::MAX);
             jobs.extend(seeds.filter(|seed| !self.tried.contains(&key(index, *seed))).map(|seed| (index, text, seed)));
         }
-        let (child, before, short_ns) = (self.child, self.best.clone(), self.short_ns);
+        let (child, before) = (self.child, self.best.clone());
         let mut found = None;
         let work = |job: usize| attempt(child, &before, jobs[job].1, jobs[job].2);
         pool::in_order(jobs.len(), self.at_once, &work, &mut |job, (costs, case)| {
@@ -174,7 +190,7 @@ impl<'a> Search<'a> {
             self.tried.insert(key(index, seed));
             self.runs += costs.len();
             self.spent_s += costs.iter().sum::<f64>();
-            if let Some(case) = case.filter(|case| !case.is_slower(&before, short_ns)) {
+            if let Some(case) = case.filter(|case| is_better(case, &before)) {
                 (self.best, found) = (case, Some(index));
             }
             found.is_none() && !self.is_out_of_time()

@@ -2,7 +2,8 @@
 
 use std::ops::Range;
 
-use harness::scenario::{At, Scenario, Timers};
+use harness::run::timers::FAST;
+use harness::scenario::{At, Scenario, Timers, Work};
 
 use super::case::{Case, SECOND, due, length};
 
@@ -98,4 +99,55 @@ pub fn faster(case: &Case) -> Vec<Scenario> {
         plan.cluster.timers = Timers::Fast;
         plan.cluster.config.retain(|name, _| !is_time_out(name));
     })]
+}
+
+/// Everything happens twice as fast: first what runs by timer, then also the time-outs, or these alone.
+pub fn twice_as_fast(case: &Case) -> Vec<Scenario> {
+    let (mut work, mut time_outs) = (case.plan.clone(), case.plan.clone());
+    halve_work(&mut work);
+    halve_time_outs(&mut time_outs);
+    let mut both = work.clone();
+    halve_time_outs(&mut both);
+    vec![work, both, time_outs]
+}
+
+/// Halves the phases, the faults, the habits of clients and the properties that are times, and doubles the rates.
+fn halve_work(plan: &mut Scenario) {
+    let halve = |time: &mut u64| {
+        if *time > 2 * STEP {
+            *time = (*time / 2).next_multiple_of(STEP / 100);
+        }
+    };
+    plan.phases.iter_mut().for_each(|phase| halve(&mut phase.length));
+    for fault in &mut plan.faults {
+        let (At::Absolute(at) | At::Phase(_, at)) = &mut fault.at.value;
+        *at /= 2;
+        [&mut fault.lasts, &mut fault.restart_after].into_iter().flatten().for_each(halve);
+    }
+    for load in &mut plan.loads {
+        let habits = &mut load.habits;
+        [&mut habits.silence, &mut habits.lifetime, &mut habits.transaction_timeout].into_iter().for_each(halve);
+        match &mut load.work {
+            // Rates are in thousandths.
+            Work::Produce(produce) if produce.pace.rate < 100_000 => produce.pace.rate *= 2,
+            Work::Consume { group: Some(group), .. } => halve(&mut group.commit),
+            _ => {}
+        }
+    }
+    let is_time = |name: &str| name.ends_with(".ms") && FAST.iter().all(|(time_out, _)| *time_out != name);
+    for (name, value) in plan.topics.iter_mut().flat_map(|topic| &mut topic.config).chain(&mut plan.cluster.config) {
+        if let Some(ms @ 100..=60_000) = value.parse::<i64>().ok().filter(|_| is_time(name)) {
+            *value = (ms / 2).to_string();
+        }
+    }
+}
+
+/// Halves the time-outs from which the time for a recovery follows, down to a quarter of those of `fast`.
+fn halve_time_outs(plan: &mut Scenario) {
+    let is_of_recovery = |name: &str| ["broker.", "controller.", "replica."].iter().any(|it| name.starts_with(it));
+    let is_fast = plan.cluster.timers == Timers::Fast;
+    for (name, fast) in FAST.iter().filter(|(name, ms)| is_fast && is_of_recovery(name) && *ms >= 100) {
+        let present = plan.cluster.config.get(*name).and_then(|text| text.parse().ok()).unwrap_or(*fast);
+        plan.cluster.config.insert((*name).to_owned(), (present / 2).max(fast / 4).to_string());
+    }
 }
