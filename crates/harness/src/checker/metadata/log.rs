@@ -27,9 +27,16 @@ pub struct Batch {
 #[derive(Clone, Debug)]
 pub struct Snapshot {
     pub end: Offset,
+    pub epoch: i32,
     pub path: String,
+    pub content: Chunks,
+}
+
+impl Snapshot {
     /// The records, or why they cannot be read.
-    pub records: Result<Vec<MetadataRecord>, String>,
+    pub fn records(&self) -> Result<Vec<MetadataRecord>, String> {
+        snapshot(self.content.clone().into_contiguous(), self.epoch)
+    }
 }
 
 /// The files of the metadata log whose names have this suffix, with the part before it.
@@ -69,20 +76,11 @@ pub fn read(disk: &HostDisk, from: Offset) -> Result<Vec<Batch>, String> {
 /// The snapshots that are complete and undamaged. The snapshot with the voters of a new quorum, which ends at 0, is
 /// left out.
 pub fn snapshots(disk: &HostDisk) -> impl Iterator<Item = Snapshot> {
-    snapshot_files(disk).map(|(end, epoch, path, content)| Snapshot {
-        end,
-        path: path.clone(),
-        records: snapshot(content.clone().into_contiguous(), epoch),
-    })
-}
-
-/// The files of [`snapshots`], each with its end and its epoch.
-pub fn snapshot_files(disk: &HostDisk) -> impl Iterator<Item = (Offset, i32, &String, &Chunks)> {
     files(disk, ".checkpoint").filter_map(|(name, path, content)| {
         let (end, epoch) = name.split_once('-')?;
         let end = Offset(end.parse().ok().filter(|end| *end > 0)?);
         let spoilt = disk.damage.iter().any(|damage| damage.path == *path);
-        (!spoilt).then_some((end, epoch.parse().ok()?, path, content))
+        (!spoilt).then_some(Snapshot { end, epoch: epoch.parse().ok()?, path: path.clone(), content: content.clone() })
     })
 }
 

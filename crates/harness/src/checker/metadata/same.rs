@@ -57,7 +57,7 @@ impl Checker for SameMetadata {
 
     /// Archives the log: everything below the newest snapshot is committed.
     fn before_trim(&mut self, disk: &HostDisk) {
-        let covered = log::snapshot_files(disk).map(|(end, ..)| end).max().unwrap_or(Offset::ZERO);
+        let covered = log::snapshots(disk).map(|snapshot| snapshot.end).max().unwrap_or(Offset::ZERO);
         self.log.archive().take(disk, covered);
     }
 
@@ -155,7 +155,7 @@ impl Checker for SameMetadata {
 /// Checks that a snapshot's records build this state.
 fn holds(snapshot: &Snapshot, state: &MetadataState) -> Result<(), String> {
     let mut built = MetadataState::default();
-    snapshot.records.as_ref()?.iter().try_for_each(|record| built.apply(record))?;
+    snapshot.records()?.iter().try_for_each(|record| built.apply(record))?;
     if built.digest() == state.digest() {
         return Ok(());
     }
