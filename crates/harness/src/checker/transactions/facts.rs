@@ -75,6 +75,8 @@ impl Violation {
 pub struct Seen<'a> {
     /// A record that a consumer got.
     pub shown: Option<Place<'a>>,
+    /// When it got it. `None` if only the final read-back did.
+    pub shown_ns: Option<u64>,
     /// An acknowledged record that the final read-back passed over, although neither retention nor compaction took it.
     pub hidden: Option<Place<'a>>,
 }
@@ -95,13 +97,14 @@ impl<'a> Facts<'a> {
         let (seen, of_sends) = (vec![Seen::default(); history.transactions.len()], history.transaction_of_sends());
         let mut facts = Self { run, keyed: Keyed::new(run), seen, acknowledged: BTreeMap::new(), of_sends };
         let live = history.reads.iter().filter(|read| history.reading_committed.contains(&read.load));
-        let live = live.map(|read| (history.partition_of(read), read.offset, read.value));
+        let live = live.map(|read| (history.partition_of(read), read.offset, read.value, Some(read.at_ns)));
         let views = run.read_back.committed.iter();
-        let last = views
-            .flat_map(|(partition, view)| view.records.iter().map(move |(offset, value)| (partition, *offset, *value)));
-        for (partition, offset, value) in live.chain(last) {
-            if let Some((index, _)) = facts.writer(value) {
-                facts.seen[index].shown.get_or_insert((partition, offset));
+        let last = views.flat_map(|(partition, view)| {
+            view.records.iter().map(move |(offset, value)| (partition, *offset, *value, None))
+        });
+        for (partition, offset, value, shown_ns) in live.chain(last) {
+            if let Some((index, _)) = facts.writer(value).filter(|(index, _)| facts.seen[*index].shown.is_none()) {
+                facts.seen[index] = Seen { shown: Some((partition, offset)), shown_ns, hidden: None };
             }
         }
         for send in history.sends.iter().filter(|send| send.acks == -1 && run.setup.is_transacted(&send.partition)) {

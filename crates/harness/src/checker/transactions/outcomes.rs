@@ -33,14 +33,20 @@ pub fn judge(facts: &Facts<'_>, tallies: &mut Tallies) {
 }
 
 fn records(transaction: &Transaction, seen: Seen<'_>) -> Option<Violation> {
+    // The wrong step is the read: a transaction may abort.
+    let when_shown = |violation: Violation| Some(Violation { at_ns: seen.shown_ns, ..violation });
     match (seen.shown, seen.hidden) {
+        (Some(shown), Some(hidden)) if shown == hidden => when_shown(
+            Violation::new("a record of a transaction was visible, and is hidden in the end")
+                .with_place("record", shown),
+        ),
         (Some(shown), Some(hidden)) => Some(
             Violation::new("a transaction is torn: only a part of it is visible")
                 .with_place("visible", shown)
                 .with_place("hidden", hidden),
         ),
         (Some(shown), None) if transaction.asked_ns.is_none() => {
-            Some(Violation::new("an aborted transaction is visible").with_place("visible", shown))
+            when_shown(Violation::new("an aborted transaction is visible").with_place("visible", shown))
         }
         (None, Some(hidden)) if transaction.committed_ns.is_some() => {
             Some(Violation::new("a committed transaction is lost").with_place("hidden", hidden))

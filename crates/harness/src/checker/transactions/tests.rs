@@ -55,6 +55,13 @@ fn a_transaction_is_visible_as_a_whole_and_as_its_producer_was_told() {
 }
 
 #[test]
+fn a_record_that_was_read_and_is_hidden_in_the_end_is_not_called_torn() {
+    let mut fixture = fixture(&[0, 1]);
+    fixture.read(2, 2);
+    assert!(claim("C-TXN-ATOM", fixture, |it| it.committed_ns = None).contains("was visible, and is hidden"));
+}
+
+#[test]
 fn only_a_shared_epoch_makes_a_breach_the_protocols() {
     assert_eq!(claim("C-TXN-V1", fixture(&[0, 1, 2]), |_| {}), "");
     assert_eq!(claim("C-TXN-ATOM", fixture(&[0, 1, 2]), |it| it.shares_epoch = true), "");
