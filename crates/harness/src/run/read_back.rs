@@ -61,11 +61,11 @@ pub async fn read_back(
     if !transacted.is_empty() {
         let stable = Admin::new(env, ClientConfig { isolation_level: IsolationLevel::ReadCommitted, ..config });
         let due = env.mono() + timers::transaction_bound(scenario);
-        let mut called = env.mono();
+        let (mut called, expiry) = (env.mono(), timers::transaction_expiry(scenario));
         while env.mono() < due {
             if recorder.is_transacting() {
                 called = env.mono();
-            } else if scenario.early_end && called + timers::transaction_expiry(scenario) <= env.mono()
+            } else if scenario.early_end && called + expiry <= env.mono()
                 || ends(&stable, &transacted, due).await == ends(&admin, &transacted, due).await
             {
                 break;

@@ -3,48 +3,14 @@
 //! `timers = "fast"` scales Kafka's time-outs together and keeps their order. [`bound`] is the longest unavailability
 //! that the configuration explains; the report shows it with its terms.
 
-use std::collections::BTreeMap;
-
 use broker::config::Numbers;
 use client::{ClientConfig, GroupProtocol};
 use runtime::Address;
 
 use crate::report::{Bound, Conditions};
 use crate::scenario::hardware::{machine_of, world_config};
+pub use crate::scenario::node::{FAST, properties};
 use crate::scenario::{Scenario, Timers};
-
-/// Kafka's time-outs, scaled down together: property and ms.
-pub const FAST: &[(&str, i64)] = &[
-    ("broker.heartbeat.interval.ms", 300),
-    ("broker.session.timeout.ms", 1_500),
-    ("controller.quorum.fetch.timeout.ms", 600),
-    ("controller.quorum.election.timeout.ms", 300),
-    ("controller.quorum.election.backoff.max.ms", 300),
-    ("controller.quorum.request.timeout.ms", 600),
-    ("controller.quorum.append.linger.ms", 5),
-    ("controller.socket.timeout.ms", 600),
-    ("request.timeout.ms", 600),
-    ("replica.fetch.wait.max.ms", 100),
-    ("replica.fetch.backoff.ms", 100),
-    ("replica.socket.timeout.ms", 600),
-    ("replica.lag.time.max.ms", 2_500),
-    ("group.initial.rebalance.delay.ms", 200),
-    ("group.min.session.timeout.ms", 400),
-    ("group.consumer.session.timeout.ms", 3_000),
-    ("group.consumer.min.session.timeout.ms", 3_000),
-    ("group.consumer.heartbeat.interval.ms", 330),
-    ("group.consumer.min.heartbeat.interval.ms", 330),
-    ("group.consumer.assignment.interval.ms", 70),
-    ("offsets.commit.timeout.ms", 400),
-    ("transaction.abort.timed.out.transaction.cleanup.interval.ms", 700),
-];
-
-/// The number of partitions of `__consumer_offsets` unless the scenario sets it. Kafka has 50, and a coordinator for each.
-const OFFSETS_PARTITIONS: u32 = 3;
-/// The same for `__transaction_state`.
-const TRANSACTION_PARTITIONS: u32 = 2;
-/// Kafka's number of replicas of `__consumer_offsets`. A smaller cluster has fewer.
-const OFFSETS_REPLICAS: u32 = 3;
 
 /// Time-outs of clients in ms.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -63,35 +29,6 @@ pub fn client_timers(timers: Timers) -> ClientTimers {
         Timers::Fast => ClientTimers { connect: 500, request: 1_000, backoff: 50, backoff_max: 500 },
         Timers::Kafka => ClientTimers { connect: 10_000, request: 30_000, backoff: 100, backoff_max: 1_000 },
     }
-}
-
-/// Every property of a host that differs from its default: time-outs, then `config`, then `config_HOST`.
-pub fn properties(scenario: &Scenario, host: &str) -> BTreeMap<String, String> {
-    let mut properties = BTreeMap::new();
-    if scenario.cluster.timers == Timers::Fast {
-        properties.extend(FAST.iter().map(|(name, ms)| ((*name).to_owned(), ms.to_string())));
-    }
-    let replicas = scenario.cluster.brokers.min(OFFSETS_REPLICAS);
-    let transacts = scenario.transacting().next().is_some();
-    if transacts {
-        for (name, value) in
-            [("num.partitions", TRANSACTION_PARTITIONS), ("replication.factor", replicas), ("min.isr", replicas.min(2))]
-        {
-            properties.insert(format!("transaction.state.log.{name}"), value.to_string());
-        }
-    }
-    if scenario.loads.iter().any(|load| !load.habits.rack.is_empty()) {
-        let selector = "org.apache.kafka.common.replica.RackAwareReplicaSelector";
-        properties.insert("replica.selector.class".to_owned(), selector.to_owned());
-        properties.insert("broker.rack".to_owned(), host.to_owned());
-    }
-    if transacts || scenario.groups().next().is_some() {
-        properties.insert("offsets.topic.num.partitions".to_owned(), OFFSETS_PARTITIONS.to_string());
-        properties.insert("offsets.topic.replication.factor".to_owned(), replicas.to_string());
-    }
-    properties.extend(scenario.cluster.config.clone());
-    properties.extend(scenario.cluster.host_config.get(host).cloned().unwrap_or_default());
-    properties
 }
 
 /// A number of the configuration that all hosts share.
@@ -134,8 +71,7 @@ pub fn transaction_bound(scenario: &Scenario) -> std::time::Duration {
         .transacting()
         .map(|load| load.habits.transaction_timeout)
         .fold(nanos(client.transaction_timeout), u64::max);
-    let check = ms(scenario, "transaction.abort.timed.out.transaction.cleanup.interval.ms");
-    client.default_api_timeout + std::time::Duration::from_nanos(timeout.saturating_add(2 * check))
+    client.default_api_timeout + until_aborted(scenario, timeout)
 }
 
 /// How long a transaction may stay open after its producer's last call.
@@ -143,8 +79,13 @@ pub(super) fn transaction_expiry(scenario: &Scenario) -> std::time::Duration {
     let client = client_config(scenario.cluster.timers, "", Vec::new());
     let timeout = |given: u64| if given == 0 { nanos(client.transaction_timeout) } else { given };
     let longest = scenario.transacting().map(|load| timeout(load.habits.transaction_timeout)).max().unwrap_or(0);
+    client.request_timeout + until_aborted(scenario, longest)
+}
+
+/// How long a coordinator takes at most to abort a transaction with this time-out.
+fn until_aborted(scenario: &Scenario, timeout_ns: u64) -> std::time::Duration {
     let check = ms(scenario, "transaction.abort.timed.out.transaction.cleanup.interval.ms");
-    client.request_timeout + std::time::Duration::from_nanos(longest.saturating_add(2 * check))
+    std::time::Duration::from_nanos(timeout_ns.saturating_add(2 * check))
 }
 
 /// The time-outs of a client.

@@ -17,6 +17,7 @@ pub(crate) mod hardware;
 mod include;
 mod lint;
 mod model;
+pub(crate) mod node;
 mod presets;
 mod property;
 pub(crate) mod reach;

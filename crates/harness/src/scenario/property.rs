@@ -4,7 +4,7 @@
 use broker::config::names::{self, Standing};
 
 /// Properties that the harness sets.
-const OURS: &[&str] = &[
+pub(super) const OURS: &[&str] = &[
     "advertised.listeners",
     "broker.id",
     "cluster.id",

@@ -91,6 +91,15 @@ fn a_resolved_scenario_reads_back() {
 }
 
 #[test]
+fn the_properties_of_a_host_are_checked_together() {
+    let with = |config: &str| spoilt("\"min.insync.replicas\" = 2", config);
+    assert_eq!(with("\"replica.socket.timeout.ms\" = 300").1, [] as [&str; 0], "fast timers wait for 100 ms");
+    let (said, codes) = with("\"replica.fetch.wait.max.ms\" = 900");
+    assert_eq!(codes, [code::OUT_OF_RANGE], "{said}");
+    assert!(said.contains("`replica.socket.timeout.ms` is 600 on b1") && said.contains("test.toml:9:"), "{said}");
+}
+
+#[test]
 fn ten_mistakes_are_reported_together() {
     let text = GOOD
         .replacen("tags   =", "tag    =", 1)

@@ -7,6 +7,7 @@ mod faults;
 mod identity;
 mod objectives;
 mod pacing;
+mod properties;
 mod quorum;
 mod seeded;
 mod slo;
@@ -20,6 +21,10 @@ use context::Lint;
 /// Reports everything that makes no sense for at least one seed.
 pub(super) fn lint(scenario: &Scenario, problems: &mut Problems, source: &Source) {
     once(scenario, problems, source);
+    // `[swarm]` may draw other properties. A run checks those of its seed.
+    if scenario.swarm.is_empty() {
+        Lint { scenario, problems, source, starts: Vec::new() }.properties();
+    }
     seeded::check_chaos(scenario, problems);
     seeded::check_swarm(scenario, problems);
     if scenario.swarm.is_empty() || problems.has_errors() {
