@@ -69,8 +69,7 @@ pub(super) async fn await_whole(
 ) -> bool {
     let is_whole = || {
         let watch = lock(watch);
-        let is_in_sync = |state: &PartitionState| !state.leader.is_none() && state.isr.len() == state.replicas.len();
-        watch.partitions.values().all(is_in_sync) && watch.budget.do_all_serve()
+        watch.partitions.values().all(PartitionState::is_whole) && watch.budget.do_all_serve()
     };
     let mut was_whole = false;
     while world.now().0 < due {

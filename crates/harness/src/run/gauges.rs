@@ -68,3 +68,10 @@ pub struct PartitionState {
     /// The preferred leader comes first.
     pub replicas: Vec<NodeId>,
 }
+
+impl PartitionState {
+    /// Whether it has a leader, and all replicas are in sync.
+    pub fn is_whole(&self) -> bool {
+        !self.leader.is_none() && self.isr.len() == self.replicas.len()
+    }
+}

@@ -27,10 +27,8 @@ pub struct Recorder(Arc<Mutex<RecorderState>>);
 struct RecorderState {
     history: History,
     topics: Topics,
-    /// By partition index: the topic is deleted, or is about to be. Its records no longer count as lag.
-    gone: Vec<bool>,
-    /// Since when, by the index of the partition.
-    gone_since: BTreeMap<u32, u64>,
+    /// By partition index: since when the topic is deleted, or is about to be. Its records no longer count as lag.
+    gone: Vec<Option<u64>>,
     /// Sends without an outcome.
     pending: u64,
     /// By partition index: the offset after the last acknowledged one.
@@ -79,7 +77,7 @@ impl RecorderState {
         let called = TopicPartition { topic, partition: first.partition };
         if !self.history.partitions.contains(&called) {
             self.history.partitions.push(called.clone());
-            self.gone.push(false);
+            self.gone.push(None);
             self.acked_end.push(0);
             self.positions.iter_mut().for_each(|positions| positions.push(0));
         }
@@ -101,8 +99,7 @@ impl Recorder {
         Self(Arc::new(Mutex::new(RecorderState {
             history: History { loads, partitions, ..History::default() },
             topics,
-            gone: vec![false; width],
-            gone_since: BTreeMap::new(),
+            gone: vec![None; width],
             acked_end: vec![0; width],
             positions: vec![vec![0; width]; count],
             reads_as,
@@ -176,9 +173,9 @@ impl Recorder {
     /// A topic is about to be deleted. From now on its name may belong to another one.
     pub fn forget(&self, topic: &str, at_ns: u64) {
         self.with(|state| {
-            for (index, _) in (0..).zip(&state.history.partitions).filter(|(_, it)| name_of(&it.topic) == topic) {
-                state.gone[index as usize] = true;
-                state.gone_since.entry(index).or_insert(at_ns);
+            let partitions = state.gone.iter_mut().zip(&state.history.partitions);
+            for (gone, _) in partitions.filter(|(_, it)| name_of(&it.topic) == topic) {
+                gone.get_or_insert(at_ns);
             }
         });
     }
@@ -232,7 +229,7 @@ impl Recorder {
             all_heard
                 && groups.all(|(index, load)| {
                     let own = (0u32..).zip(partitions).zip(&state.gone);
-                    let mut own = own.filter(|((_, it), gone)| !**gone && it.topic == load.topic.as_str());
+                    let mut own = own.filter(|((_, it), gone)| gone.is_none() && it.topic == load.topic.as_str());
                     own.all(|((partition, _), _)| {
                         let first = (state.reads_as[index], partition, 0, 0);
                         let last = (state.reads_as[index], partition, u16::MAX, u16::MAX);
@@ -344,19 +341,19 @@ impl Recorder {
 
     /// Whether the name of a partition's topic may belong to another topic since the beginning.
     pub fn is_gone(&self, partition: u32) -> bool {
-        self.with(|state| state.gone[partition as usize])
+        self.with(|state| state.gone[partition as usize].is_some())
     }
 
     /// The same at an earlier time.
     pub fn was_gone(&self, partition: u32, at_ns: u64) -> bool {
-        self.with(|state| state.gone_since.get(&partition).is_some_and(|since| *since <= at_ns))
+        self.with(|state| state.gone[partition as usize].is_some_and(|since| since <= at_ns))
     }
 
-    /// The same for the topic of a send. An answer without a topic id does not say then where the record is.
+    /// Whether the topic of a send is gone. An answer without a topic id does not say then where the record is.
     pub fn is_topic_gone(&self, send: u64) -> bool {
         self.with(|state| {
             let History { sends, partitions, .. } = &state.history;
-            partitions.iter().zip(&state.gone).any(|(it, gone)| *gone && *it == sends[send as usize].partition)
+            partitions.iter().zip(&state.gone).any(|(it, gone)| gone.is_some() && *it == sends[send as usize].partition)
         })
     }
 
@@ -364,7 +361,7 @@ impl Recorder {
     pub fn latest(&self, answers: impl IntoIterator<Item = Latest>) {
         self.with(|state| {
             // An answer names the topic but not its id.
-            let certain = answers.into_iter().filter(|latest| !state.gone[latest.partition as usize]);
+            let certain = answers.into_iter().filter(|latest| state.gone[latest.partition as usize].is_none());
             state.history.latest.extend(certain);
         });
     }
@@ -385,7 +382,7 @@ impl Recorder {
             for (partition, below) in below {
                 // An answer names the topic but not its id.
                 let index = history.partitions.iter().position(|known| known == partition);
-                let certain = index.is_some_and(|index| !gone[index]);
+                let certain = index.is_some_and(|index| gone[index].is_none());
                 let asked = history.deletions.iter_mut().rev().find(|it| it.partition == *partition);
                 if let Some(asked) = asked.filter(|asked| certain && asked.below == *below) {
                     asked.answered_ns = Some(at_ns);
@@ -460,7 +457,7 @@ impl Recorder {
                 }
                 let partitions = state.history.partitions.iter().zip(&state.gone);
                 for (((partition, gone), end), position) in partitions.zip(&state.acked_end).zip(positions) {
-                    if !gone && name_of(&partition.topic) == load.topic.as_str() {
+                    if gone.is_none() && name_of(&partition.topic) == load.topic.as_str() {
                         lag += u64::try_from(end - position).unwrap_or(0);
                     }
                 }
@@ -482,7 +479,7 @@ impl Recorder {
     /// Takes the history out.
     pub fn take(&self) -> History {
         self.with(|state| {
-            let (paused, gone) = (state.paused.clone(), state.gone.clone());
+            let (paused, gone) = (state.paused.clone(), state.gone.iter().map(Option::is_some).collect());
             History { paused, gone, ..std::mem::take(&mut state.history) }
         })
     }

@@ -472,10 +472,5 @@ impl Watch {
 
 /// Whether every partition has a leader and a full ISR.
 pub fn is_whole(watch: &Watch, setup: &Setup) -> bool {
-    setup.partitions().all(|partition| {
-        watch
-            .partitions
-            .get(&partition)
-            .is_some_and(|state| !state.leader.is_none() && state.isr.len() == state.replicas.len())
-    })
+    setup.partitions().all(|partition| watch.partitions.get(&partition).is_some_and(PartitionState::is_whole))
 }

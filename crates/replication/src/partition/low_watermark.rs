@@ -1,8 +1,8 @@
 //! Deletion of records (DeleteRecords), and the replica that a consumer should read from (KIP-392).
 //!
-//! The *low watermark* is the smallest log start of the replicas on live brokers: records below it are deleted
-//! everywhere. A leader raises its own start at once. Followers learn of it with their fetches, and report theirs with
-//! the next one.
+//! The *low watermark* is the smallest log start of the replicas that are on live brokers or in the ISR: records below
+//! it are deleted everywhere. A leader raises its own start at once. Followers learn of it with their fetches, and
+//! report theirs with the next one.
 
 use protocol::{ErrorCode, NodeId, Offset};
 
@@ -56,8 +56,8 @@ impl Leader {
 }
 
 impl Partition {
-    /// The offset below which no replica on a live broker has records; [`Offset::NONE`] if this replica does not lead,
-    /// or if the log start of a live replica is unknown.
+    /// The offset below which no replica on a live broker or in the ISR has records; [`Offset::NONE`] if this replica
+    /// does not lead, or if the log start of one of them is unknown.
     pub fn low_watermark(&self) -> Offset {
         match &self.role {
             RoleState::Leader(leader) => leader.low_watermark(&self.replica),
