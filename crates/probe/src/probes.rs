@@ -1,7 +1,7 @@
 //! All branches that a sweep should reach, in one table, and the counters behind [`sometimes!`](crate::sometimes).
 //!
 //! [`Probe`] is a row of [`PROBES`]. A name that is not in the table does not compile, and a row that no `sometimes!`
-//! names fails the test `simctl/tests/tidy.rs`. A sweep lists the branches that it never reached ([`never_reached`]),
+//! names fails a test of the crate `tidy`. A sweep lists the branches that it never reached ([`never_reached`]),
 //! because a passing run proves nothing about code that it did not execute.
 
 use std::collections::BTreeMap;

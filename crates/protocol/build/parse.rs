@@ -141,7 +141,7 @@ pub struct Message {
 /// Reads one file.
 pub fn file(path: &Path) -> Result<Vec<Message>, String> {
     let shown = path.strip_prefix(path.ancestors().nth(3).unwrap_or(path)).unwrap_or(path).display().to_string();
-    text(&shown, &crate::read(path)?)
+    text(&shown, &super::read(path)?)
 }
 
 struct Line<'a> {

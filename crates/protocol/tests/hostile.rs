@@ -3,6 +3,7 @@
 //! The tests damage real requests and batches at random. A longer run:
 //! `PROPTEST_CASES=2000000 cargo test -p wavetank-protocol --test hostile`.
 
+#[path = "all/golden/mod.rs"]
 mod golden;
 
 use std::sync::{Mutex, MutexGuard, OnceLock, PoisonError};

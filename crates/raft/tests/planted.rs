@@ -1,6 +1,7 @@
 //! The random runs find historical bugs that are planted. This test has a binary of its own, because a planted bug
 //! applies to the whole process.
 
+#[path = "all/cluster/mod.rs"]
 mod cluster;
 
 use std::time::Duration;

@@ -1,6 +1,7 @@
 //! The simulation finds the planted bug `hw_uses_committed_isr`. This test has a binary of its own, because a planted
 //! bug applies to the whole process.
 
+#[path = "all/simulation/mod.rs"]
 mod simulation;
 
 use proptest::test_runner::{Config, RngAlgorithm, TestError, TestRng, TestRunner};

@@ -1,6 +1,7 @@
 //! The simulation finds the planted bug `trunc_to_hw`. This test has a binary of its own, because a planted bug applies
 //! to the whole process.
 
+#[path = "all/simulation/mod.rs"]
 mod simulation;
 
 use proptest::test_runner::{Config, RngAlgorithm, TestError, TestRng, TestRunner};

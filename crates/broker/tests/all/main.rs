@@ -1,0 +1,13 @@
+//! The crate's tests as one program, which builds and links much faster than one for each file.
+
+mod admin;
+mod cluster;
+mod golden_wire;
+mod listeners;
+mod metadata_plane;
+mod one_shard;
+mod quick;
+mod records;
+mod restarts;
+mod sessions;
+mod three_on_the_os;

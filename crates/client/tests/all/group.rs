@@ -1,0 +1,172 @@
+//! What a member of a group does after each error of its coordinator, in both protocols.
+
+use std::time::Duration;
+
+use crate::fake::{Fake, against, config};
+use client::{AutoOffsetReset, ClientConfig, ConsumerEvent, GroupConsumer, GroupEvent, GroupProtocol};
+use protocol::{ApiKey, ErrorCode};
+use runtime::Env;
+
+/// What a member went through until it had committed everything.
+#[derive(Debug, Default, PartialEq, Eq)]
+struct Life {
+    /// Every record in the order of reading.
+    read: Vec<i64>,
+    /// How often the group removed the member.
+    lost: usize,
+    /// Why the group refused it for good.
+    failed: Option<ErrorCode>,
+}
+
+/// Reads two records, one after the other, while each of these requests is refused once. The second record is written
+/// when the first is committed.
+async fn live(env: Env, fake: Fake, protocol: GroupProtocol, refusals: &[(ApiKey, ErrorCode)]) -> Life {
+    fake.with(|state| {
+        let (topic, _) = state.topics["t"];
+        (state.group.topic, state.group.partitions) = (topic, vec![0]);
+        for (key, error) in refusals {
+            state.group.refusals.entry(*key).or_default().push_back(*error);
+        }
+    });
+    fake.log("t", 0, |log| log.write(&["a"]));
+    let config = ClientConfig {
+        group_id: "g".into(),
+        group_protocol: protocol,
+        auto_offset_reset: AutoOffsetReset::Earliest,
+        ..config(1)
+    };
+    let mut member = GroupConsumer::new(&env, config, ["t".into()]);
+    let mut life = Life::default();
+    let committed = |fake: &Fake| fake.with(|state| state.group.committed.get(&0).copied().unwrap_or(0));
+    let deadline = env.mono() + Duration::from_secs(60);
+    while committed(&fake) < 2 {
+        let event = env.timeout_at(deadline, member.next()).await;
+        match event.unwrap_or_else(|_| panic!("the member goes on after {refusals:?}: {life:?}")) {
+            GroupEvent::Read(ConsumerEvent::Records { records, .. }) => {
+                life.read.extend(records.iter().map(|record| record.offset.0));
+            }
+            GroupEvent::Lost { .. } => life.lost += 1,
+            GroupEvent::Failed { error } => {
+                life.failed = Some(error);
+                return life;
+            }
+            _ => {}
+        }
+        if committed(&fake) == 1 && fake.log("t", 0, |log| log.end()) == 1 {
+            fake.log("t", 0, |log| log.write(&["b"]));
+        }
+    }
+    life
+}
+
+/// The life of a member after one refusal.
+fn after(protocol: GroupProtocol, key: ApiKey, error: ErrorCode) -> Life {
+    against(1, move |env, fake| async move { live(env, fake, protocol, &[(key, error)]).await })
+}
+
+#[test]
+fn a_classic_member_goes_on_after_errors_that_pass() {
+    use ErrorCode as E;
+    let passing = [
+        (ApiKey::FindCoordinator, E::CoordinatorNotAvailable),
+        (ApiKey::JoinGroup, E::CoordinatorLoadInProgress),
+        (ApiKey::JoinGroup, E::CoordinatorNotAvailable),
+        (ApiKey::JoinGroup, E::NotCoordinator),
+        (ApiKey::JoinGroup, E::RebalanceInProgress),
+        (ApiKey::SyncGroup, E::CoordinatorLoadInProgress),
+        (ApiKey::SyncGroup, E::NotCoordinator),
+        (ApiKey::SyncGroup, E::RebalanceInProgress),
+        (ApiKey::Heartbeat, E::CoordinatorLoadInProgress),
+        (ApiKey::Heartbeat, E::NotCoordinator),
+        (ApiKey::Heartbeat, E::RebalanceInProgress),
+        (ApiKey::OffsetFetch, E::CoordinatorLoadInProgress),
+        (ApiKey::OffsetFetch, E::NotCoordinator),
+        (ApiKey::OffsetFetch, E::UnstableOffsetCommit),
+        (ApiKey::OffsetCommit, E::CoordinatorLoadInProgress),
+        (ApiKey::OffsetCommit, E::NotCoordinator),
+        (ApiKey::OffsetCommit, E::RequestTimedOut),
+    ];
+    for (key, error) in passing {
+        let life = after(GroupProtocol::Classic, key, error);
+        assert_eq!(life, Life { read: vec![0, 1], ..Life::default() }, "{key:?} with {error:?}");
+    }
+}
+
+#[test]
+fn a_classic_member_that_was_removed_joins_again_and_goes_on_at_the_committed_offset() {
+    use ErrorCode as E;
+    let removals = [
+        (ApiKey::JoinGroup, E::UnknownMemberId, 0),
+        (ApiKey::SyncGroup, E::UnknownMemberId, 0),
+        (ApiKey::SyncGroup, E::IllegalGeneration, 0),
+        (ApiKey::Heartbeat, E::UnknownMemberId, 1),
+        (ApiKey::Heartbeat, E::IllegalGeneration, 1),
+        (ApiKey::OffsetCommit, E::UnknownMemberId, 1),
+        (ApiKey::OffsetCommit, E::IllegalGeneration, 1),
+    ];
+    for (key, error, lost) in removals {
+        let life = after(GroupProtocol::Classic, key, error);
+        assert_eq!((life.lost, life.failed), (lost, None), "{key:?} with {error:?}");
+        // Nothing was committed when it was removed, so the first record comes twice if it had been read.
+        let again = if lost > 0 { vec![0, 0, 1] } else { vec![0, 1] };
+        assert_eq!(life.read, again, "{key:?} with {error:?}");
+    }
+}
+
+#[test]
+fn a_member_ends_with_an_error_that_stays() {
+    use ErrorCode as E;
+    let classic = [
+        (ApiKey::FindCoordinator, E::GroupAuthorizationFailed),
+        (ApiKey::JoinGroup, E::GroupAuthorizationFailed),
+        (ApiKey::JoinGroup, E::InconsistentGroupProtocol),
+        (ApiKey::JoinGroup, E::InvalidSessionTimeout),
+        (ApiKey::JoinGroup, E::GroupMaxSizeReached),
+        (ApiKey::JoinGroup, E::FencedInstanceId),
+        (ApiKey::SyncGroup, E::GroupAuthorizationFailed),
+        (ApiKey::SyncGroup, E::FencedInstanceId),
+        (ApiKey::Heartbeat, E::GroupAuthorizationFailed),
+        (ApiKey::Heartbeat, E::FencedInstanceId),
+        (ApiKey::OffsetCommit, E::FencedInstanceId),
+    ];
+    let modern = [
+        (ApiKey::ConsumerGroupHeartbeat, E::GroupAuthorizationFailed),
+        (ApiKey::ConsumerGroupHeartbeat, E::UnsupportedAssignor),
+        (ApiKey::ConsumerGroupHeartbeat, E::UnreleasedInstanceId),
+        (ApiKey::ConsumerGroupHeartbeat, E::GroupMaxSizeReached),
+    ];
+    let classic = classic.map(|it| (GroupProtocol::Classic, it));
+    for (protocol, (key, error)) in classic.into_iter().chain(modern.map(|it| (GroupProtocol::Consumer, it))) {
+        assert_eq!(after(protocol, key, error).failed, Some(error), "{key:?}");
+    }
+}
+
+#[test]
+fn a_member_that_the_coordinator_assigns_goes_on_after_errors_that_pass() {
+    use ErrorCode as E;
+    let passing = [
+        (ApiKey::ConsumerGroupHeartbeat, E::CoordinatorLoadInProgress),
+        (ApiKey::ConsumerGroupHeartbeat, E::NotCoordinator),
+        (ApiKey::OffsetFetch, E::StaleMemberEpoch),
+        (ApiKey::OffsetCommit, E::StaleMemberEpoch),
+        (ApiKey::OffsetCommit, E::NotCoordinator),
+    ];
+    for (key, error) in passing {
+        let life = after(GroupProtocol::Consumer, key, error);
+        assert_eq!(life, Life { read: vec![0, 1], ..Life::default() }, "{key:?} with {error:?}");
+    }
+}
+
+#[test]
+fn a_member_whose_epoch_is_fenced_joins_again() {
+    for error in [ErrorCode::FencedMemberEpoch, ErrorCode::UnknownMemberId] {
+        // The first two heartbeats join and confirm the partition.
+        let life = against(1, move |env, fake| async move {
+            let key = ApiKey::ConsumerGroupHeartbeat;
+            let refusals = [(key, ErrorCode::None), (key, ErrorCode::None), (key, error)];
+            live(env, fake, GroupProtocol::Consumer, &refusals).await
+        });
+        assert_eq!((life.lost, life.failed), (1, None), "{error:?}");
+        assert_eq!(life.read, [0, 0, 1], "{error:?}: it goes on at the committed offset");
+    }
+}

@@ -1,0 +1,8 @@
+//! The crate's tests as one program, which builds and links much faster than one for each file.
+
+mod consumer;
+mod fake;
+mod group;
+mod idempotent;
+mod murmur2;
+mod producer;

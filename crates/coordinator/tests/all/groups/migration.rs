@@ -1,0 +1,266 @@
+//! Groups that change their protocol while they have members, and classic members of consumer groups.
+
+use std::time::Duration;
+
+use coordinator::config::Migration;
+use coordinator::{Config, Request, Response};
+use protocol::messages::consumer_protocol_assignment::TopicPartition;
+use protocol::messages::join_group_request::JoinGroupRequestProtocol;
+use protocol::messages::leave_group_request::MemberIdentity;
+use protocol::messages::{
+    ConsumerGroupHeartbeatRequest, ConsumerProtocolAssignment, ConsumerProtocolSubscription, JoinGroupRequest, Message,
+    consumer_protocol_subscription,
+};
+use protocol::{Bytes, Decoder, Encoder, ErrorCode, Str};
+
+use crate::groups::classic::join_request;
+use crate::groups::client::Client;
+use crate::groups::host::{Host, caller, commit, commit_errors};
+
+const SECOND: Duration = Duration::from_secs(1);
+
+/// The bytes of a message behind its version.
+fn embedded(message: &impl Message, version: i16) -> Bytes {
+    let mut out = Encoder::new();
+    out.i16(version);
+    message.encode(&mut out, version).expect("a small message");
+    out.finish().into_contiguous()
+}
+
+/// The bytes in which a leader assigns partitions of `t0`.
+pub fn assigned(partitions: &[i32]) -> Bytes {
+    let topic = TopicPartition { topic: "t0".into(), partitions: partitions.to_vec(), ..Default::default() };
+    embedded(&ConsumerProtocolAssignment { assigned_partitions: vec![topic], ..Default::default() }, 3)
+}
+
+/// A classic consumer of `t0` that gives partitions up only when it must (KIP-429).
+pub struct Classic {
+    pub id: Str,
+    pub instance: Option<Str>,
+    pub generation: i32,
+    pub owned: Vec<i32>,
+}
+
+impl Classic {
+    fn new() -> Self {
+        Self { id: Str::EMPTY, instance: None, generation: -1, owned: Vec::new() }
+    }
+
+    pub fn request(&self) -> JoinGroupRequest {
+        let owned = consumer_protocol_subscription::TopicPartition {
+            topic: "t0".into(),
+            partitions: self.owned.clone(),
+            ..Default::default()
+        };
+        let subscription = ConsumerProtocolSubscription {
+            topics: vec!["t0".into()],
+            owned_partitions: vec![owned],
+            generation_id: self.generation,
+            ..Default::default()
+        };
+        let metadata = embedded(&subscription, 3);
+        let protocol = JoinGroupRequestProtocol { name: "range".into(), metadata, ..Default::default() };
+        let instance = self.instance.as_deref();
+        JoinGroupRequest { protocols: vec![protocol], ..join_request(&self.id, instance) }
+    }
+
+    /// Joins a consumer group and asks for its assignment.
+    fn join(&mut self, host: &mut Host) {
+        for _ in 0..2 {
+            let Response::Join(response) = host.ask(Request::Join(caller(9), self.request())) else {
+                panic!("no response to a join")
+            };
+            self.id = response.member_id;
+            if response.error_code != ErrorCode::MemberIdRequired.code() {
+                assert_eq!((response.error_code, response.members.len()), (0, 0));
+                self.generation = response.generation_id;
+                break;
+            }
+        }
+        self.sync(host);
+    }
+
+    fn sync(&mut self, host: &mut Host) {
+        let sync = host.sync(&self.id, self.generation, &[]);
+        let Response::Sync(response) = host.answer(sync) else { panic!("no response to a sync") };
+        assert_eq!(response.error_code, 0);
+        self.take(&response.assignment);
+    }
+
+    fn take(&mut self, assignment: &Bytes) {
+        let mut input = Decoder::from(assignment.clone());
+        let version = input.i16().expect("a version");
+        let assignment = ConsumerProtocolAssignment::decode(&mut input, version).expect("an assignment");
+        self.owned = assignment.assigned_partitions.into_iter().flat_map(|topic| topic.partitions).collect();
+    }
+
+    /// A heartbeat, and what follows from its answer.
+    fn round(&mut self, host: &mut Host) -> ErrorCode {
+        let error = host.beat(&self.id, self.generation);
+        if error == ErrorCode::RebalanceInProgress {
+            self.join(host);
+        }
+        error
+    }
+}
+
+/// A stable classic group with one member, which owns all of `t0`.
+fn classic_group(host: &mut Host) -> Classic {
+    let mut member = Classic::new();
+    let Response::Join(response) = host.ask(Request::Join(caller(9), member.request())) else { panic!("no response") };
+    member.id = response.member_id;
+    let join = host.send(Request::Join(caller(9), member.request()));
+    host.pass(4 * SECOND);
+    member.generation = host.joined(join).generation_id;
+    let sync = host.sync_with(&member.id, member.generation, assigned(&[0, 1, 2, 3]));
+    let Response::Sync(response) = host.answer(sync) else { panic!("no response to a sync") };
+    member.take(&response.assignment);
+    assert_eq!(member.owned, [0, 1, 2, 3]);
+    member
+}
+
+/// The group after a consumer of the new protocol has joined and both have two partitions.
+fn mixed(host: &mut Host) -> (Classic, Client) {
+    let (mut old, mut new) = (classic_group(host), Client::new("new", &["t0"]));
+    assert_eq!(host.round(&mut new), ErrorCode::None);
+    for _ in 0..5 {
+        host.pass(SECOND);
+        old.round(host);
+        host.round(&mut new);
+    }
+    assert_eq!((old.owned.len(), new.owned.len()), (2, 2));
+    assert!(new.owned.iter().all(|partition| !old.owned.contains(&partition.partition)));
+    assert_eq!(host.group_state(), "Stable");
+    (old, new)
+}
+
+#[test]
+fn a_classic_group_takes_a_new_consumer_and_goes_on() {
+    let mut host = Host::new(Config::default());
+    let (mut old, mut new) = mixed(&mut host);
+    // Both commit, each in its epoch.
+    assert_eq!(commit_errors(host.ask(commit("g", &old.id, old.generation, old.owned[0], 5))), [0]);
+    let stale = commit("g", &old.id, old.generation + 1, old.owned[0], 5);
+    assert_eq!(commit_errors(host.ask(stale)), [ErrorCode::IllegalGeneration.code()]);
+    host.fail_over();
+    assert_eq!((old.round(&mut host), host.round(&mut new)), (ErrorCode::None, ErrorCode::None));
+    // Another classic member joins at any time.
+    let mut third = Classic::new();
+    third.join(&mut host);
+    for _ in 0..5 {
+        host.pass(SECOND);
+        old.round(&mut host);
+        host.round(&mut new);
+        third.round(&mut host);
+    }
+    let mut owned: Vec<i32> = new.owned.iter().map(|it| it.partition).chain(old.owned).chain(third.owned).collect();
+    owned.sort_unstable();
+    assert_eq!(owned, [0, 1, 2, 3]);
+}
+
+#[test]
+fn a_group_becomes_classic_when_its_last_new_consumer_leaves() {
+    let mut host = Host::new(Config::default());
+    let (old, new) = mixed(&mut host);
+    host.heartbeat(ConsumerGroupHeartbeatRequest { member_epoch: -1, ..new.request() });
+    let Response::Describe(group) = host.ask(Request::Describe("g".into())) else { panic!("no description") };
+    assert_eq!((group.error_code, &*group.group_state), (0, "PreparingRebalance"));
+    let join = host.send(Request::Join(caller(9), old.request()));
+    let response = host.joined(join);
+    assert_eq!((response.error_code, response.members.len()), (0, 1));
+    host.fail_over();
+    assert_eq!(host.group_state(), "");
+}
+
+#[test]
+fn a_static_member_may_change_its_protocol_both_ways() {
+    let mut host = Host::new(Config::default());
+    let mut new = Client::fixed("new", "one", &["t0"]);
+    host.settle(&mut [&mut new]);
+    // The old consumer takes the place of the last new one: the group is classic and its assignment holds.
+    let mut old = Classic { instance: Some("one".into()), ..Classic::new() };
+    old.join(&mut host);
+    assert_eq!((old.generation, old.owned.len()), (new.epoch, 4));
+    assert_eq!(host.beat(&old.id, old.generation), ErrorCode::None);
+    let mut again = Client::fixed("again", "one", &["t0"]);
+    host.pass(SECOND);
+    host.settle(&mut [&mut again]);
+    assert_eq!(again.owned.len(), 4);
+    assert_eq!(host.beat(&old.id, old.generation), ErrorCode::UnknownMemberId);
+}
+
+#[test]
+fn the_policy_decides_who_may_change_a_group() {
+    let with = |migration| {
+        let mut config = Config::default();
+        config.consumer.migration = migration;
+        Host::new(config)
+    };
+    let mut host = with(Migration::Downgrade);
+    let mut old = classic_group(&mut host);
+    assert_eq!(host.round(&mut Client::new("new", &["t0"])), ErrorCode::GroupIdNotFound);
+    assert_eq!(old.round(&mut host), ErrorCode::None, "nothing has happened to the group");
+
+    let mut host = with(Migration::Upgrade);
+    let (mut old, new) = mixed(&mut host);
+    host.heartbeat(ConsumerGroupHeartbeatRequest { member_epoch: -1, ..new.request() });
+    assert_eq!(host.group_state(), "Assigning", "it stays a consumer group");
+    let mut third = Classic::new();
+    host.pass(SECOND);
+    third.join(&mut host);
+    for _ in 0..4 {
+        host.pass(SECOND);
+        old.round(&mut host);
+        third.round(&mut host);
+    }
+    assert_eq!((old.owned.len(), third.owned.len()), (2, 2));
+
+    let mut host = with(Migration::Disabled);
+    host.settle(&mut [&mut Client::new("new", &["t0"])]);
+    let Response::Join(response) = host.ask(Request::Join(caller(9), Classic::new().request())) else {
+        panic!("no response to a join")
+    };
+    assert_eq!(response.error_code, ErrorCode::InconsistentGroupProtocol.code());
+}
+
+#[test]
+fn a_group_with_a_foreign_assignment_stays_classic() {
+    let mut host = Host::new(Config::default());
+    host.pair();
+    assert_eq!(
+        host.round(&mut Client::new("new", &["t0"])),
+        ErrorCode::GroupIdNotFound,
+        "its assignment is not Kafka's"
+    );
+}
+
+#[test]
+fn classic_members_of_a_consumer_group_keep_its_times() {
+    let mut host = Host::new(Config::default());
+    let (mut old, mut new) = mixed(&mut host);
+    // A classic member that hears of a rebalance and does not join again in time.
+    let mut third = Client::new("third", &["t0"]);
+    host.round(&mut third);
+    for _ in 0..14 {
+        host.pass(5 * SECOND);
+        host.beat(&old.id, old.generation);
+        host.round(&mut new);
+        host.round(&mut third);
+    }
+    assert_eq!(old.round(&mut host), ErrorCode::UnknownMemberId);
+    assert_eq!(new.owned.len() + third.owned.len(), 4);
+}
+
+#[test]
+fn an_administrator_removes_members_of_both_protocols() {
+    let mut host = Host::new(Config::default());
+    let (old, new) = mixed(&mut host);
+    let member = |id: &Str| MemberIdentity { member_id: id.clone(), ..Default::default() };
+    let members = vec![member(&old.id), member(&new.id), member(&"x".into())];
+    let Response::Leave(Ok(left)) = host.ask(Request::Leave { group: "g".into(), members }) else {
+        panic!("no list of members")
+    };
+    let errors: Vec<_> = left.iter().map(|member| member.error_code).collect();
+    assert_eq!(errors, [0, 0, ErrorCode::UnknownMemberId.code()]);
+    assert_eq!(host.group_state(), "Empty");
+}

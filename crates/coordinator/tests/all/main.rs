@@ -1,0 +1,4 @@
+//! The crate's tests as one program, which builds and links much faster than one for each file.
+
+mod groups;
+mod transactions;

@@ -1,0 +1,8 @@
+//! The crate's tests as one program, which builds and links much faster than one for each file.
+
+mod chaos_plan;
+mod faults;
+mod manual;
+mod quorum;
+mod quorum_cluster;
+mod three_brokers;

@@ -1,0 +1,8 @@
+//! The crate's tests as one program, which builds and links much faster than one for each file.
+
+mod common;
+mod disk_faults;
+mod hostile;
+mod kafka_disks;
+mod program;
+mod settings;

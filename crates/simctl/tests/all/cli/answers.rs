@@ -1,0 +1,209 @@
+//! `compare`, `whatif`, `survive`, sweeps over values, `bench` and `calibrate`, and the files that scenarios name.
+
+use crate::cli::support::Desk;
+
+fn desk() -> Desk {
+    let desk = Desk::new();
+    let text = r#"schema = 2
+name = "small"
+about = "Three brokers under a light load."
+cluster = { brokers = 3, timers = "fast", racks = { "=<b>" = ["b1", "b2"], west = ["b3"] } }
+topics.orders = { partitions = 3, replicas = 3, config = { "min.insync.replicas" = 2 } }
+load.writers = { produce = "orders", rate = "100/s" }
+timeline.phases = [{ name = "warmup", for = "1s", measure = false }, { name = "steady", for = "2s" }]
+expect = {}
+"#;
+    desk.write("small.toml", text);
+    desk
+}
+
+/// The folder of the report that a command has named.
+fn folder(said: &str) -> &str {
+    said.lines().find_map(|line| line.strip_prefix("page   ")?.strip_suffix("/report.html")).expect("a page")
+}
+
+fn words(text: &str) -> String {
+    text.split_whitespace().collect::<Vec<_>>().join(" ")
+}
+
+#[test]
+fn compare_finds_nothing_in_a_repetition_and_names_a_sync_and_a_longer_service() {
+    let desk = desk();
+    for (out, set) in [
+        ("a", ""),
+        ("again", ""),
+        ("sync", "--set cluster.config.\"log.flush.interval.messages\"=1"),
+        ("slow", "--set hardware.cpu.scale=102%"),
+    ] {
+        desk.run(
+            &format!("sweep small.toml --seeds 2 --keep --out {out} {set}"),
+            0,
+            "never compared with real brokers",
+        );
+    }
+    for side in ["", "/small/1"] {
+        desk.run(&format!("compare a{side} again{side} --gate --allow 0%"), 0, "the difference is exactly 0");
+        assert!(
+            desk.read("results/runs/compare/small.csv").lines().skip(1).all(|row| row.split(',').nth(3) == Some("0"))
+        );
+        let said = desk.run(&format!("compare a{side} sync{side} --gate"), 3, "two runs differ at event");
+        assert!(said.lines().any(|line| line.starts_with("  syncs ") && line.contains("WORSE")), "{said}");
+        let said = desk.run(&format!("compare a{side} slow{side} --gate --no-event"), 3, "WORSE");
+        assert!(said.lines().any(|line| line.starts_with("  service-append") && line.contains("+2.0%")), "{said}");
+    }
+    desk.run("compare a slow --gate --no-event --allow 50%", 0, "SAME");
+    desk.run("compare a/small/1 slow/small/1 --no-event", 0, "B  [hardware] cpu.scale = \"102%\"");
+    desk.run("compare a again/small/1 --gate", 4, "Runs of A that B lacks: 1");
+    desk.run("compare a/small/1 a/small/2", 2, "no seed in common");
+    desk.run("compare a slow --allow p98=3%", 2, "there is no figure `p98`");
+}
+
+#[test]
+fn whatif_shows_both_sides_of_a_shorter_session() {
+    let desk = desk();
+    desk.write("server.properties", "node.id=7\r\nmin.insync.replicas=2\r\nssl.key.password=hidden\r\n");
+    let said = desk.run(
+        "whatif --config server.properties --set broker.session.timeout.ms=3000 --seeds 1",
+        0,
+        "BETTER AND WORSE",
+    );
+    let answer = |head: &str| {
+        words(&said).split(". ").find(|it| it.contains(head)).unwrap_or_else(|| panic!("{said}")).to_owned()
+    };
+    assert!(
+        answer("Better, leader killed:").contains("outage") && answer("Worse, long pause:").contains("fencings 0 -> 1"),
+        "{said}"
+    );
+    let plan = format!("{}/long-pause-1-after.toml", folder(&said));
+    assert!(said.contains(&plan) && !desk.read(&plan).contains("hidden"));
+    desk.run(&format!("run {plan} --seed 1 --set expect.reach=[\"fenced\"]"), 0, "PASS");
+    desk.run("whatif --set broker.sesion.timeout.ms=3000", 2, "did you mean `broker.session.timeout.ms`?");
+    desk.run("whatif --config server.properties --set min.insync.replicas=2", 2, "this changes nothing");
+}
+
+#[test]
+fn whatif_shows_what_a_setting_loses() {
+    let said = desk().run("whatif small.toml --set topics.orders.config.\"min.insync.replicas\"=1 --seeds 1", 0, "");
+    assert!(
+        words(&said).split(". ").any(|it| it.contains("Worse, lone power cut:") && it.contains("lost 0 -> ")),
+        "{said}"
+    );
+}
+
+#[test]
+fn survive_tells_hosts_from_racks_and_its_report_repeats() {
+    let desk = desk();
+    let said = desk.run("survive small.toml", 0, "BEARS ANY ONE HOST, BUT NOT EVERY RACK");
+    assert!(words(&said).contains("=<b> STOP LOST orders 3 of 3, groups 1 west go on holds"), "{said}");
+    let file = |name: &str| desk.read(&format!("{}/{name}", folder(&said)));
+    let page = file("report.html");
+    assert!(!page.contains("<b>") && file("a-rack.csv").contains("\n'=<b>,STOP"));
+    desk.run("survive small.toml --jobs 1", 0, "");
+    assert_eq!(page, file("report.html"));
+    let said = desk.run("survive small.toml --set topics.orders.replicas=2", 0, "no broker of topic `orders` may fail");
+    assert!(said.contains("ONE HOST CAN STOP IT") && said.contains("orders 2 of 3"), "{said}");
+
+    let said = desk.run(
+        "survive small.toml --set offsets.topic.replication.factor=1 --set transaction.state.log.replication.factor=1",
+        0,
+        "",
+    );
+    assert!(words(&said).contains("b1 STOP holds groups, transactions"), "{said}");
+}
+
+#[test]
+fn survive_refuses_a_cluster_that_does_not_serve_without_a_failure() {
+    for (set, what) in [
+        (r#"topics.orders.config."max.message.bytes"=50"#, "orders/0 takes no records"),
+        ("message.max.bytes=50", "orders/0 takes no records"),
+        ("offsets.topic.replication.factor=5", "all-owned"),
+    ] {
+        desk().run(&format!("survive small.toml --set {set}"), 2, &format!("even if no host fails: {what}"));
+    }
+}
+
+#[test]
+fn whatif_counts_what_an_allowed_unclean_election_loses() {
+    let desk = desk();
+    desk.write("server.properties", "replica.lag.time.max.ms=2000\nbroker.session.timeout.ms=6000\n");
+    let said =
+        desk.run("whatif --config server.properties --set unclean.leader.election.enable=true --seeds 2..3", 0, "");
+    assert!(words(&said).split(". ").any(|it| it.contains("Worse, lone kill:") && it.contains("lost 0 -> ")), "{said}");
+}
+
+#[test]
+fn a_fault_takes_the_hosts_of_a_rack() {
+    let desk = desk();
+    let kill = |rack: &str| format!(r#"run small.toml --seed 1 --set timeline.faults=[{{at="steady",kill="{rack}"}}]"#);
+    desk.run(&kill("rack(west)"), 0, "kill b3");
+    desk.run(&kill("except(rack(=<b>))"), 0, "kill b3");
+    desk.run(&kill("rack(=<b>)"), 2, "2 of 3 voters");
+    desk.run(&kill("rack(wesst)"), 2, "did you mean `west`");
+}
+
+#[test]
+fn a_ramp_ends_where_its_client_falls_behind() {
+    let desk = desk();
+    let sets = r#"--set hardware.cpu.produce=100us --set load.writers.rate=phase --set load.writers.record=16B"#;
+    let ramp = r#""8k/s .. 20k/s step 1500/s every 250ms", stop_when = "saturated""#;
+    desk.write(
+        "small.toml",
+        &desk
+            .read("small.toml")
+            .replace(r#"for = "2s""#, &format!(r#"for = "2s", rate = {ramp}"#))
+            .replace("measure =", r#"rate = "1k/s", measure ="#),
+    );
+    let said = desk.run(&format!("bench small.toml --target sim --repeat 1 {sets}"), 0, "");
+    assert!(words(&said).contains("capacity 9.5k/s"), "one record takes 100 µs\n{said}");
+}
+
+#[test]
+fn a_sweep_over_values_marks_the_knee() {
+    let desk = desk();
+    let said = desk.run(
+        "sweep small.toml --set hardware.cpu.append=2ms/record --set load.writers.rate=100/s,200/s,2k/s",
+        0,
+        "KNEE AT 200/s",
+    );
+    assert!(desk.read(&format!("{}/latency.svg", folder(&said))).contains("knee: 200/s"));
+    desk.run("sweep small.toml --seeds 1 --set topics.orders.config.\"cleanup.policy\"=compact,delete", 0, "1 passed");
+    desk.run("sweep small.toml --set load.writers.rate=1/s,fast", 2, "`fast` is no rate");
+    desk.run("sweep small.toml", 2, "--seeds");
+}
+
+#[test]
+fn named_files_are_part_of_the_resolved_scenario_and_show_their_own_mistakes() {
+    let desk = desk();
+    for (set, good, resolved, bad) in [
+        ("hardware.profile=file:", "profile = \"hdd\"\ncpu.cores = 3\n", "cpu.cores = 3", "cpu.cors = 1"),
+        ("load.writers.rate=file:", "0,10,1000\n1,20,2000\n", "1s: 20/s of 100B", "2,many"),
+        (
+            "cluster.properties=",
+            "# ours\nlog.segment.bytes=2000000\n",
+            "\"log.segment.bytes\" = 2000000",
+            "num.partitions=few",
+        ),
+    ] {
+        desk.write("named", good);
+        desk.run(&format!("explain small.toml --set {set}named"), 0, resolved);
+        desk.write("named", &format!("{good}{bad}\n"));
+        desk.run(&format!("check small.toml --set {set}named"), 2, "named:3:");
+        desk.run(&format!("check small.toml --set {set}missing"), 2, "there is no such file");
+    }
+}
+
+#[test]
+#[cfg(target_os = "linux")]
+fn a_calibrated_profile_is_compared_with_real_brokers() {
+    let desk = desk();
+    desk.run("calibrate --out small.toml", 2, "is no calibrated profile");
+    desk.run("calibrate --each 100ms", 0, "cpu.append = ");
+    let said =
+        desk.run("bench small.toml --target both --profile hardware.toml --repeat 1", 0, "hardware hardware.toml");
+    let table = desk.read(&format!("{}/bench.csv", folder(&said)));
+    let row = table.lines().find(|row| row.starts_with("p50,")).expect("both have acknowledged records");
+    assert!(row.split(',').all(|cell| !cell.is_empty()), "{table}");
+    let mut left = ["", folder(&said)].into_iter().flat_map(|folder| std::fs::read_dir(desk.path(folder)).unwrap());
+    assert!(left.all(|entry| !entry.unwrap().file_name().to_string_lossy().contains("scratch")));
+    desk.run("bench clock-jump --target local", 2, "real brokers take only `kill`");
+}

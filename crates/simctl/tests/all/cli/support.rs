@@ -1,0 +1,43 @@
+//! An empty folder in which a test runs the program.
+
+#![expect(clippy::disallowed_methods, reason = "tests read and write the program's files")]
+
+use std::path::PathBuf;
+
+use crate::cli::{elsewhere, text};
+
+/// The bug that the scenario `canary` finds.
+pub const PLANT: &str = "last_replica_standing";
+
+pub struct Desk(tempfile::TempDir);
+
+impl Desk {
+    pub fn new() -> Self {
+        Self(tempfile::tempdir().unwrap())
+    }
+
+    /// Runs a command, which must end with this code and print these words. Returns its standard output.
+    #[track_caller]
+    pub fn run(&self, command: &str, code: i32, words: &str) -> String {
+        let output = elsewhere(self.0.path(), &command.split_whitespace().collect::<Vec<_>>());
+        let all = text(&output.stdout) + &text(&output.stderr);
+        assert_eq!((output.status.code(), all.contains(words)), (Some(code), true), "{command}\n{all}");
+        text(&output.stdout)
+    }
+
+    pub fn path(&self, name: &str) -> PathBuf {
+        self.0.path().join(name)
+    }
+
+    pub fn read(&self, name: &str) -> String {
+        std::fs::read_to_string(self.path(name)).unwrap_or_else(|error| panic!("{name}: {error}"))
+    }
+
+    pub fn json(&self, name: &str) -> serde_json::Value {
+        serde_json::from_str(&self.read(name)).unwrap()
+    }
+
+    pub fn write(&self, name: &str, text: &str) {
+        std::fs::write(self.path(name), text).unwrap();
+    }
+}

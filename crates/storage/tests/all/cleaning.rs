@@ -1,0 +1,315 @@
+//! A log is compacted while it is used. A crash between any two disk operations leaves the old log, the cleaned one, or a
+//! part of each that lacks no record.
+
+use std::collections::BTreeMap;
+
+use crate::support::disk::MemDisk;
+use crate::support::driver::{DIR, Driver};
+use crate::support::{NOW, Random};
+use log::cleaning::CleaningRules;
+use protocol::batch::{Batch, BatchBuilder, Batches, Codec};
+use protocol::{Bytes, Chunks, LeaderEpoch, Offset, Timestamp};
+use storage::{Cleaning, CleaningHow, CleaningStep, CleaningSummary, LogConfig, LogError, LogEvent, OpenHow, Reading};
+
+const ALL: Offset = Offset(i64::MAX);
+
+fn config() -> LogConfig {
+    LogConfig {
+        segment_bytes: 700,
+        index_interval_bytes: 150,
+        compacted: true,
+        tail_bytes: 300,
+        ..LogConfig::default()
+    }
+}
+
+fn how() -> CleaningHow {
+    CleaningHow {
+        now: NOW,
+        delete_retention_ms: 1000,
+        slice_bytes: 300,
+        memory_bytes: 1 << 20,
+        load: 0.9,
+        secret: [5; 16],
+    }
+}
+
+/// A batch of two records with some of the keys `a` to `f`.
+fn batch(number: u8) -> Batch {
+    let mut builder = BatchBuilder::new(Codec::None).producer(i64::from(number % 3), 0, i32::from(number / 3) * 2);
+    for key in [number * 5 % 6, number % 4] {
+        let value = (!number.is_multiple_of(7)).then(|| Bytes::from(vec![number; 30]));
+        builder.append(Timestamp(NOW.0 - 500 + i64::from(number)), Some(vec![b'a' + key].into()), value, &[]);
+    }
+    builder.build().expect("a small batch")
+}
+
+/// A durable log of 40 batches in some ten segments.
+fn filled(random: &mut Random) -> Driver {
+    let mut driver = Driver::open(&MemDisk::default(), random, &config(), OpenHow::UNKNOWN);
+    driver.log.assign_epoch(LeaderEpoch(1));
+    for number in 0..40 {
+        driver.log.append_as_leader(LeaderEpoch(1), vec![batch(number)], NOW).expect("the log takes appends");
+        driver.settle(random);
+    }
+    let flush = driver.log.flush();
+    driver.wait(random, flush);
+    driver
+}
+
+/// Cleans the log, whose part below `cleaned` is clean. `None` if the disk has done `ops` operations before the end.
+fn clean_until(driver: &mut Driver, random: &mut Random, cleaned: i64, ops: u64) -> Option<CleaningSummary> {
+    let stable = driver.log.log_end_offset();
+    let dirty = driver.log.dirty(Some(Offset(cleaned)), stable, NOW, &CleaningRules::default());
+    let mut cleaning = Cleaning::new(driver.disk.disk(), driver.log.plan_cleaning(&dirty), how());
+    loop {
+        match driver.disk.clone().block_until(random, cleaning.step(), ops)?.expect("a sound disk") {
+            CleaningStep::Worked(_) => {}
+            CleaningStep::Segment(segment) => {
+                let ticket = driver.log.replace(segment);
+                while !driver
+                    .events
+                    .iter()
+                    .any(|event| matches!(event, LogEvent::Replaced { ticket: it } if *it == ticket))
+                {
+                    driver.drain();
+                    if !driver.deliver() && driver.disk.ops() >= ops {
+                        return None;
+                    }
+                    driver.disk.step(random);
+                }
+            }
+            CleaningStep::Done(summary) => return Some(summary),
+        }
+    }
+}
+
+fn clean(driver: &mut Driver, random: &mut Random) -> CleaningSummary {
+    clean_until(driver, random, 0, u64::MAX).expect("no limit")
+}
+
+/// The key and the value of each record, by offset.
+type Records = BTreeMap<i64, (Bytes, Option<Bytes>)>;
+
+fn records(driver: &mut Driver, random: &mut Random) -> Records {
+    let bytes = driver.read_all(random, driver.log.log_start_offset(), 400);
+    let batches = Batches::new(Chunks::from(bytes)).map(|batch| batch.expect("a whole batch"));
+    let records = batches.flat_map(|batch| batch.records().expect("records"));
+    let records = records.map(|record| record.expect("a record"));
+    records.map(|record| (record.offset.0, (record.key.expect("a key"), record.value))).collect()
+}
+
+/// What a cleaning of these records below `end` leaves.
+fn cleaned(all: &Records, end: i64) -> Records {
+    let last: BTreeMap<_, _> = all.range(..end).map(|(offset, (key, _))| (key.clone(), *offset)).collect();
+    all.iter()
+        .filter(|(offset, (key, _))| **offset >= end || last[key] == **offset)
+        .map(|(at, it)| (*at, it.clone()))
+        .collect()
+}
+
+fn marked(disk: &MemDisk) -> Vec<String> {
+    let marks = [".cleaned", ".swap", ".deleted"];
+    disk.names().into_iter().filter(|name| marks.iter().any(|mark| name.ends_with(mark))).collect()
+}
+
+#[test]
+fn a_cleaned_log_has_fewer_and_larger_segments() {
+    let mut random = Random::new(1);
+    let mut driver = filled(&mut random);
+    let (before, segments) = (records(&mut driver, &mut random), driver.log.segment_bases().count());
+    let summary = clean(&mut driver, &mut random);
+    let active = driver.log.segment_bases().last().expect("a segment");
+    assert_eq!((summary.from, summary.to), (Offset(0), active));
+    assert!(summary.bytes_written < summary.bytes_read / 2, "{summary:?}");
+    let after = cleaned(&before, active.0);
+    assert_eq!(records(&mut driver, &mut random), after);
+    assert_eq!(driver.log.segment_bases().count(), segments, "segments are joined by their sizes before the cleaning");
+    clean(&mut driver, &mut random);
+    assert_eq!(records(&mut driver, &mut random), after);
+    assert!(driver.log.segment_bases().count() < segments / 2);
+    let files = driver.take_events().into_iter().filter_map(|event| match event {
+        LogEvent::Trimmed { files } => Some(files),
+        _ => None,
+    });
+    let files: Vec<String> = files.flatten().collect();
+    assert!(marked(&driver.disk).iter().all(|name| files.contains(name)), "{files:?}");
+
+    let producers: Vec<_> = driver.log.producers().iter().map(|(id, state)| (id, state.last_sequence())).collect();
+    let close = driver.log.close();
+    driver.wait(&mut random, close);
+    for clean in [true, false] {
+        let how = OpenHow { clean, recovery_point: Offset(if clean { 80 } else { 0 }), ..OpenHow::UNKNOWN };
+        let mut driver = Driver::open(&driver.disk, &mut random, &config(), how);
+        assert_eq!((&driver.recovery.indexes_rebuilt, &driver.recovery.dropped), (&Vec::new(), &Vec::new()), "{clean}");
+        assert_eq!(records(&mut driver, &mut random), after);
+        assert!(driver.log.producers().iter().map(|(id, state)| (id, state.last_sequence())).eq(producers.clone()));
+    }
+}
+
+#[test]
+fn a_crash_at_any_operation_loses_no_record() {
+    for joins in [false, true] {
+        crash_at_each_operation(joins);
+    }
+}
+
+/// `joins` is whether the cleaning joins segments that an earlier one has made small.
+fn crash_at_each_operation(joins: bool) {
+    let (mut crashes, mut step) = (0, 0);
+    loop {
+        step += 1;
+        let mut random = Random::new(step);
+        let mut driver = filled(&mut random);
+        if joins {
+            clean(&mut driver, &mut random);
+        }
+        let (before, end) = (records(&mut driver, &mut random), driver.log.segment_bases().last().expect("one").0);
+        let after = cleaned(&before, end);
+        let ops = driver.disk.ops() + step;
+        let ended = clean_until(&mut driver, &mut random, 0, ops).is_some();
+        let disk = driver.disk.clone();
+        drop(driver);
+        if step % 3 == 0 {
+            disk.kill(&mut random)
+        } else {
+            disk.lose_power(&mut random)
+        }
+        let point = if step % 2 == 0 { 80 } else { 0 };
+        let how = OpenHow { recovery_point: Offset(point), ..OpenHow::UNKNOWN };
+        let mut driver = Driver::open(&disk, &mut random, &config(), how);
+        let left = records(&mut driver, &mut random);
+        assert!(after.iter().all(|(offset, record)| left.get(offset) == Some(record)), "step {step}: a record is gone");
+        assert!(left.iter().all(|(offset, record)| before.get(offset) == Some(record)), "step {step}");
+        assert_eq!((driver.log.log_end_offset(), marked(&disk)), (Offset(80), Vec::new()), "step {step}");
+        clean(&mut driver, &mut random);
+        assert_eq!(records(&mut driver, &mut random), after, "step {step}: it is cleaned again");
+        if ended {
+            break;
+        }
+        crashes += 1;
+    }
+    assert!(crashes > if joins { 40 } else { 100 }, "{crashes} crashes");
+}
+
+#[test]
+fn a_read_of_a_replaced_segment_goes_on() {
+    let mut random = Random::new(2);
+    let mut driver = filled(&mut random);
+    let segments: Vec<_> = driver.log.segment_bases().collect();
+    let whole = driver.read(&mut random, segments[1], ALL, 1 << 20, true).expect("a segment");
+    let Ok(Reading::Pending(ticket)) = driver.log.read(segments[1], ALL, 1 << 20, true) else { panic!("in memory") };
+    clean(&mut driver, &mut random);
+    let LogEvent::Read { data, .. } = driver.wait(&mut random, ticket) else { panic!("no data") };
+    assert_eq!(data, whole, "the old segment was open");
+    assert!(
+        driver.read(&mut random, segments[1], ALL, 1 << 20, true).expect("a segment").records.len()
+            != whole.records.len()
+    );
+}
+
+#[test]
+fn a_log_that_changes_meanwhile_takes_no_cleaned_segment() {
+    for cut in [true, false] {
+        let mut random = Random::new(3);
+        let mut driver = filled(&mut random);
+        let dirty = driver.log.dirty(None, Offset(80), NOW, &CleaningRules::default());
+        let mut cleaning = Cleaning::new(driver.disk.disk(), driver.log.plan_cleaning(&dirty), how());
+        let segment = loop {
+            match driver.disk.clone().block_on(&mut random, cleaning.step()).expect("a sound disk") {
+                CleaningStep::Segment(segment) => break segment,
+                CleaningStep::Worked(_) => {}
+                CleaningStep::Done(_) => panic!("no segment"),
+            }
+        };
+        let files = segment.files();
+        if cut {
+            driver.log.truncate(Offset(60));
+        } else {
+            driver.log.raise_log_start(Offset(30));
+            driver.log.trim(NOW);
+        }
+        driver.settle(&mut random);
+        let before = records(&mut driver, &mut random);
+        let ticket = driver.log.replace(segment);
+        let event = driver.wait(&mut random, ticket);
+        assert!(matches!(event, LogEvent::Failed { error: LogError::Truncated, .. }), "{event:?}");
+        assert_eq!(records(&mut driver, &mut random), before);
+        assert!(files.iter().all(|file| file.starts_with(DIR) && driver.disk.names().contains(file)), "{files:?}");
+    }
+}
+
+/// Another process of Kafka's has removed the last batches of two segments, and all of a third.
+#[test]
+fn gaps_that_kafka_left_are_closed() {
+    let (disk, mut random) = (MemDisk::default(), Random::new(4));
+    let put = |base: i64, batches: &[(i64, u8)]| {
+        let bytes =
+            batches.iter().flat_map(|(at, number)| batch(*number).assign(Offset(*at), LeaderEpoch(1)).bytes.to_vec());
+        disk.put(&format!("{DIR}/{base:020}.log"), &bytes.collect::<Vec<_>>());
+    };
+    put(0, &[(0, 1), (4, 2)]);
+    put(10, &[]);
+    put(20, &[(21, 3)]);
+    put(40, &[(40, 4)]);
+    let clean_stop = OpenHow { clean: true, recovery_point: Offset(42), ..OpenHow::UNKNOWN };
+    let config = LogConfig { segment_bytes: 200, ..config() };
+    let mut driver = Driver::open(&disk, &mut random, &config, clean_stop);
+    let before = records(&mut driver, &mut random);
+    assert_eq!(clean(&mut driver, &mut random).to, Offset(40));
+    // Without a trace of Kafka's cleaner, a gap would end the log here.
+    let mut driver = Driver::open(&disk, &mut random, &config, OpenHow::UNKNOWN);
+    assert_eq!((driver.log.log_end_offset(), &driver.recovery.dropped), (Offset(42), &Vec::new()));
+    assert_eq!(records(&mut driver, &mut random), cleaned(&before, 40));
+}
+
+#[test]
+fn a_read_goes_on_behind_emptied_segments() {
+    let mut random = Random::new(1);
+    let mut driver = filled(&mut random);
+    clean(&mut driver, &mut random);
+    let reading = driver.log.read_to_send(Offset(0), ALL, 1 << 20, true).expect("an offset of the log");
+    let read = driver.finish(&mut random, reading).expect("a sound disk");
+    let counts: Vec<i32> = Batches::new(read.records).map(|batch| batch.expect("a whole batch").header.count).collect();
+    assert!(counts.starts_with(&[0, 0]) && counts.iter().any(|count| *count > 0), "{counts:?}");
+}
+
+#[test]
+fn a_rotten_base_offset_stops_the_cleaning() {
+    for base in [1_i64, 1 << 40] {
+        let random = &mut Random::new(1);
+        let driver = filled(random);
+        let path = format!("{DIR}/{:020}.log", 0);
+        let mut bytes = driver.disk.get(&path).expect("the first segment");
+        let second = 12 + usize::from(u16::from_be_bytes([bytes[10], bytes[11]]));
+        bytes[second..second + 8].copy_from_slice(&base.to_be_bytes());
+        driver.disk.put(&path, &bytes);
+        let dirty = driver.log.dirty(Some(Offset::ZERO), driver.log.log_end_offset(), NOW, &CleaningRules::default());
+        let mut cleaning = Cleaning::new(driver.disk.disk(), driver.log.plan_cleaning(&dirty), how());
+        let error = driver.disk.block_on(random, cleaning.step()).expect_err("the second batch is in the first slice");
+        assert!(error.to_string().contains("where 2 to"), "{base}: {error}");
+    }
+}
+
+#[test]
+fn the_first_batch_of_each_epoch_stays() {
+    let random = &mut Random::new(1);
+    let mut driver = Driver::open(&MemDisk::default(), random, &config(), OpenHow::UNKNOWN);
+    for number in 0..40 {
+        let epoch = LeaderEpoch(i32::from(number / 7));
+        if number % 7 == 0 {
+            driver.log.assign_epoch(epoch);
+        }
+        driver.log.append_as_leader(epoch, vec![batch(number)], NOW).expect("the log takes appends");
+        driver.settle(random);
+    }
+    let flush = driver.log.flush();
+    driver.wait(random, flush);
+    clean(&mut driver, random);
+    let mut starts = BTreeMap::new();
+    for batch in Batches::new(Chunks::from(driver.read_all(random, Offset::ZERO, 1 << 20))) {
+        let header = batch.expect("a whole batch").header;
+        starts.entry(header.leader_epoch.0).or_insert(header.base_offset.0);
+    }
+    assert_eq!((1..6).map(|epoch| starts[&epoch]).collect::<Vec<_>>(), [14, 28, 42, 56, 70]);
+}

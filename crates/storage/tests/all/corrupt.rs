@@ -1,0 +1,170 @@
+//! A log opens on any damaged disk or says why it does not. Its reads then return whole batches or an error.
+
+use crate::support::Random;
+use crate::support::batch;
+use crate::support::disk::MemDisk;
+use crate::support::driver::{DIR, Driver};
+use protocol::{LeaderEpoch, Offset};
+use storage::{LogConfig, OpenHow};
+
+use crate::support;
+
+/// A closed log of a few segments.
+fn log(disk: &MemDisk, random: &mut Random, config: &LogConfig) {
+    let mut driver = Driver::open(disk, random, config, OpenHow::UNKNOWN);
+    for epoch in 0..3 {
+        driver.log.assign_epoch(LeaderEpoch(epoch));
+        for _ in 0..8 {
+            let base = driver.log.next_offset().0;
+            let appended = batch(base, epoch, 1 + random.below(3) as usize, random.below(90) as usize, random.next());
+            driver.log.append_as_leader(LeaderEpoch(epoch), vec![appended], support::NOW).expect("an open log");
+            driver.settle(random);
+        }
+    }
+    driver.log.close();
+    driver.settle(random);
+}
+
+/// Changes bits in some files, or zeroes or cuts them.
+fn spoil(disk: &MemDisk, random: &mut Random) {
+    for _ in 0..1 + random.below(4) {
+        let names = disk.names();
+        let name = random.pick(&names).clone();
+        let mut bytes = disk.get(&name).expect("it was just listed");
+        if bytes.is_empty() {
+            continue;
+        }
+        let at = random.below(bytes.len() as u64) as usize;
+        match random.below(4) {
+            0 | 1 => bytes[at] ^= 1 << random.below(8),
+            2 => {
+                let end = (at + random.below(64) as usize).min(bytes.len());
+                bytes[at..end].fill(0);
+            }
+            _ => bytes.truncate(at),
+        }
+        disk.put(&name, &bytes);
+    }
+}
+
+/// A log was cut and began a new segment, and the process ended before the index of the former segment was written. The
+/// last entry of this index pointed behind the segment's end, where no batch contradicts it, and the log did not open
+/// any more.
+#[test]
+fn index_entries_behind_the_end_are_ignored() {
+    let (disk, mut random) = (MemDisk::default(), Random::new(1));
+    let first = [batch(0, 0, 2, 10, 1), batch(2, 0, 2, 10, 2)].map(|batch| batch.bytes.to_vec()).concat();
+    let mut index = [0, 0, 0, 3].to_vec();
+    index.extend((first.len() as u32 + 40).to_be_bytes());
+    disk.put(&format!("{DIR}/00000000000000000000.log"), &first);
+    disk.put(&format!("{DIR}/00000000000000000000.index"), &index);
+    disk.put(&format!("{DIR}/00000000000000000004.log"), &[]);
+    for clean in [false, true] {
+        let how = OpenHow { clean, recovery_point: Offset(4), ..OpenHow::UNKNOWN };
+        let driver = Driver::open(&disk, &mut random, &LogConfig::default(), how);
+        assert_eq!((driver.log.first_segment(), driver.log.log_end_offset()), (Offset(0), Offset(4)));
+        disk.put(&format!("{DIR}/00000000000000000000.index"), &index);
+    }
+}
+
+/// A log of four batches with two records each, one of them with another base offset, opened after a crash.
+fn with_base_offset(spoilt: usize, change: impl Fn(i64) -> i64, high_watermark: i64) -> Driver {
+    let (disk, mut random) = (MemDisk::default(), Random::new(1));
+    let mut bytes = [0, 2, 4, 6].map(|base| batch(base, 0, 2, 10, base as u64).bytes.to_vec());
+    let base = change(2 * spoilt as i64).to_be_bytes();
+    bytes[spoilt][..8].copy_from_slice(&base);
+    disk.put(&format!("{DIR}/00000000000000000000.log"), &bytes[..2].concat());
+    disk.put(&format!("{DIR}/00000000000000000004.log"), &bytes[2..].concat());
+    let how = OpenHow { high_watermark: Offset(high_watermark), ..OpenHow::UNKNOWN };
+    let mut driver = Driver::open(&disk, &mut random, &LogConfig::default(), how);
+    let mut whole = [0, 2, 4, 6].map(|base| batch(base, 0, 2, 10, base as u64).bytes.to_vec()).concat();
+    if driver.log.log_end_offset() <= Offset(8) {
+        whole.truncate(driver.log.size() as usize);
+        assert_eq!(driver.read_all(&mut random, Offset(0), 1 << 20), whole, "batch {spoilt}");
+    }
+    driver
+}
+
+/// With such a batch in its metadata log, a voter reported 16,777,217 as the end of its log and cut it to the end of
+/// its leader's log (`scenarios/swarm.toml`, seed 1747).
+#[test]
+fn damaged_base_offsets_are_restored_between_neighbours() {
+    for change in [|base| base + (1 << 24), |base: i64| (base - 1).max(0), |base| base ^ 8, |base| base | 1 << 40] {
+        for spoilt in 0..3 {
+            let driver = with_base_offset(spoilt, change, 0);
+            let rotten = change(2 * spoilt as i64) != 2 * spoilt as i64;
+            assert_eq!(driver.log.log_end_offset(), Offset(8), "batch {spoilt}");
+            let restored = if rotten { vec![Offset(2 * spoilt as i64)] } else { Vec::new() };
+            assert_eq!((&driver.recovery.restored, driver.recovery.cut), (&restored, None), "batch {spoilt}");
+        }
+    }
+}
+
+/// No batch follows that could tell the offset. A gap belongs to the log only if it was committed.
+#[test]
+fn gaps_before_the_last_batch_must_be_committed() {
+    let leaps = |high_watermark| with_base_offset(3, |base| base + 100, high_watermark).log.log_end_offset();
+    assert_eq!((leaps(0), leaps(6), leaps(107)), (Offset(6), Offset(6), Offset(6)));
+    assert_eq!(leaps(108), Offset(108), "a follower copied it from a compacted log");
+}
+
+#[test]
+fn damaged_disks_never_cause_a_panic() {
+    let (mut opened, mut refused, mut unreadable) = (0, 0, 0);
+    for seed in 0..1_500 {
+        let mut random = Random::new(seed);
+        let config = LogConfig {
+            segment_bytes: *random.pick(&[400, 900]),
+            index_interval_bytes: *random.pick(&[0, 100]),
+            segment_index_bytes: 4096,
+            flush_messages: None,
+            tail_bytes: 0,
+            ..LogConfig::default()
+        };
+        let disk = MemDisk::default();
+        log(&disk, &mut random, &config);
+        spoil(&disk, &mut random);
+        let how = OpenHow {
+            clean: random.chance(2),
+            recovery_point: Offset(*random.pick(&[0, 10, 30, 1_000])),
+            log_start: Offset(*random.pick(&[0, 0, 7, 1_000])),
+            high_watermark: Offset(*random.pick(&[0, 10, 30])),
+            ..OpenHow::UNKNOWN
+        };
+        let mut driver = match Driver::try_open(&disk, &mut random, &config, how) {
+            Ok(driver) => driver,
+            Err(error) => {
+                assert!(error.to_string().contains(DIR), "{error}");
+                refused += 1;
+                continue;
+            }
+        };
+        opened += 1;
+        let mut at = driver.log.log_start_offset();
+        while at < driver.log.log_end_offset() {
+            match driver.read(&mut random, at, Offset(i64::MAX), 300, true) {
+                Ok(data) if data.end > at => at = data.end,
+                Ok(_) => break,
+                Err(_) => {
+                    unreadable += 1;
+                    break;
+                }
+            }
+        }
+        if random.chance(2) {
+            let to = driver.log.log_end_offset().0 - random.below(20) as i64;
+            driver.log.truncate(Offset(to.max(0)));
+            driver.settle(&mut random);
+        }
+        if driver.log.available().is_ok() {
+            let (base, epoch) = (driver.log.next_offset().0, LeaderEpoch(9));
+            driver.log.assign_epoch(epoch);
+            driver.log.append_as_leader(epoch, vec![batch(base, 9, 1, 20, seed)], support::NOW).expect("an open log");
+            driver.settle(&mut random);
+        }
+    }
+    assert!(
+        opened > 1_400 && refused > 0 && unreadable > 50,
+        "{opened} opened, {refused} refused, {unreadable} unreadable"
+    );
+}

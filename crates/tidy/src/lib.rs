@@ -1,0 +1,11 @@
+//! Checks the project's own files for mistakes that the compiler does not find.
+#![cfg(test)]
+
+mod circles;
+mod comments;
+mod dependencies;
+mod imports;
+mod order;
+mod sources;
+mod tables;
+mod waiting;

@@ -1,0 +1,120 @@
+//! Faults that are aimed at messages: the right frame is late or lost, and no other.
+
+use std::io::ErrorKind;
+use std::time::Duration;
+
+use crate::support::{MS, Pair, US, read};
+use bytes::Bytes;
+use protocol::ApiKey;
+use runtime::{Address, Chunks, Connection, Frame};
+use world::{Link, MessageKind, Messages, NetworkFault, World};
+
+use crate::support;
+
+/// The length of each frame of these tests.
+const LEN: usize = 10;
+
+/// Announces frames and writes them all at once. Each consists of its own number.
+async fn send(connection: &mut Connection, frames: &[(ApiKey, bool)]) {
+    let mut bytes = Chunks::new();
+    for (number, (api, is_answer)) in frames.iter().enumerate() {
+        connection.writer.0.announce(Frame { api: *api, is_answer: *is_answer, bytes: LEN });
+        bytes.push(Bytes::from(vec![number as u8; LEN]));
+    }
+    connection.writer.write_chunks(bytes).await.expect("the connection lives");
+}
+
+/// When each of the next frames arrives, after now.
+async fn arrivals(world: &World, connection: &mut Connection, count: usize) -> Vec<u64> {
+    let (start, mut at) = (world.now(), Vec::new());
+    for _ in 0..count {
+        let frame = read(connection, LEN).await.expect("it arrives");
+        assert_eq!(frame, vec![at.len() as u8; LEN], "once and in order");
+        at.push(world.now().since(start).as_nanos() as u64);
+    }
+    at
+}
+
+fn requests(link: Link, api: ApiKey, nth: Option<u64>) -> Messages {
+    Messages { link, answers: false, kinds: vec![MessageKind { api: Some(api), port: None }], nth }
+}
+
+const FETCH: (ApiKey, bool) = (ApiKey::Fetch, false);
+const PRODUCE: (ApiKey, bool) = (ApiKey::Produce, false);
+
+#[test]
+fn a_late_message_holds_up_what_follows_it() {
+    World::run(1, |world| async move {
+        let mut pair = Pair::new(&world).await;
+        let of = requests(Link::one_way(pair.a, pair.b), ApiKey::Fetch, Some(2));
+        let fault = world.apply(NetworkFault::LateMessage { of, by: Duration::from_millis(500) });
+        send(&mut pair.near, &[PRODUCE, FETCH, PRODUCE, FETCH, PRODUCE]).await;
+        let (soon, late) = (100 * US, 500 * MS + 100 * US);
+        assert_eq!(arrivals(&world, &mut pair.far, 5).await, [soon, soon, soon, late, late]);
+        assert_eq!(world.fault(fault).hits, 1);
+        send(&mut pair.near, &[FETCH, FETCH]).await;
+        assert_eq!(arrivals(&world, &mut pair.far, 2).await, [soon, soon], "only the second is meant");
+        world.heal(fault);
+    });
+}
+
+#[test]
+fn each_of_the_messages_is_late_until_the_fault_ends() {
+    World::run(1, |world| async move {
+        let mut pair = Pair::new(&world).await;
+        let of = requests(Link::one_way(pair.a, pair.b), ApiKey::Fetch, None);
+        let fault = world.apply(NetworkFault::LateMessage { of, by: Duration::from_millis(20) });
+        for _ in 0..3 {
+            send(&mut pair.near, &[FETCH]).await;
+            assert_eq!(arrivals(&world, &mut pair.far, 1).await, [20 * MS + 100 * US]);
+        }
+        world.heal(fault);
+        send(&mut pair.near, &[FETCH]).await;
+        assert_eq!(arrivals(&world, &mut pair.far, 1).await, [100 * US]);
+        assert_eq!(world.fault(fault).hits, 3);
+    });
+}
+
+#[test]
+fn a_lost_message_takes_its_connection_along() {
+    World::run(1, |world| async move {
+        let mut pair = Pair::new(&world).await;
+        let of = requests(Link::one_way(pair.a, pair.b), ApiKey::Fetch, Some(1));
+        let fault = world.apply(NetworkFault::LostMessage(of));
+        send(&mut pair.near, &[PRODUCE, FETCH, PRODUCE]).await;
+        assert_eq!(read(&mut pair.far, LEN).await.expect("what was sent before arrives"), [0; LEN]);
+        assert_eq!(read(&mut pair.far, 1).await.expect_err("and nothing else").kind(), ErrorKind::ConnectionReset);
+        assert_eq!(read(&mut pair.near, 1).await.expect_err("a reset").kind(), ErrorKind::ConnectionReset);
+        assert_eq!(world.fault(fault).hits, 1);
+        let mut again = pair.client.connect(Address::new("b", 9092)).await.expect("b listens");
+        send(&mut again, &[FETCH]).await;
+        assert!(again.writer.write_chunks(support::zeros(1)).await.is_ok(), "the next connection lives");
+    });
+}
+
+#[test]
+fn other_messages_are_left_alone() {
+    World::run(1, |world| async move {
+        let mut pair = Pair::new(&world).await;
+        let (a, b) = (pair.a, pair.b);
+        let kind = |api, port| vec![MessageKind { api, port }];
+        let fetch = |link, answers, port| Messages { link, answers, kinds: kind(Some(ApiKey::Fetch), port), nth: None };
+        let faults = [
+            ("answers", fetch(Link::one_way(a, b), true, None)),
+            ("the other direction", fetch(Link::one_way(b, a), false, None)),
+            ("another listener", fetch(Link::between(a, b), false, Some(9093))),
+            ("another API", requests(Link::between(a, b), ApiKey::Vote, None)),
+        ];
+        let ids = faults.map(|(what, of)| (what, world.apply(NetworkFault::LostMessage(of))));
+        send(&mut pair.near, &[FETCH, PRODUCE]).await;
+        assert_eq!(arrivals(&world, &mut pair.far, 2).await, [100 * US, 100 * US]);
+        send(&mut pair.far, &[(ApiKey::Fetch, true)]).await;
+        assert_eq!(arrivals(&world, &mut pair.near, 1).await, [100 * US]);
+        ids.iter().for_each(|(what, id)| assert_eq!(world.fault(*id).hits, 0, "{what}"));
+        let all = Messages { link: Link::between(a, b), answers: false, kinds: kind(None, Some(9092)), nth: None };
+        let fault = world.apply(NetworkFault::LostMessage(all));
+        send(&mut pair.near, &[PRODUCE]).await;
+        assert!(read(&mut pair.far, 1).await.is_err());
+        assert_eq!(world.fault(fault).hits, 1);
+    });
+}

@@ -1,0 +1,174 @@
+//! The laws of queues hold for the cores, drives and network cards of machines.
+
+use std::sync::Arc;
+use std::sync::atomic::AtomicU64;
+use std::sync::atomic::Ordering::Relaxed;
+use std::time::Duration;
+
+use crate::support::{MS, S, US, read, zeros};
+use runtime::{Address, Env, OpenMode};
+use world::{Account, CpuProfile, DiskFault, Drive, DriveProfile, MachineProfile, Quantiles, Stop, World, below};
+
+const MIB: u64 = 1 << 20;
+
+fn start(world: &World, host: &str, machine: &str, profile: MachineProfile) -> Env {
+    let host = world.add_host(host);
+    world.place(host, machine, profile);
+    world.start(host)
+}
+
+fn cores(cores: u32) -> MachineProfile {
+    let cpu = CpuProfile { cores, prices: Default::default(), wake_up: Quantiles::fixed(0), timer: 0 };
+    MachineProfile { cpu: Some(cpu), ..MachineProfile::default() }
+}
+
+fn account(world: &World, machine: &str, resource: &str) -> Account {
+    world.accounts().into_iter().find(|it| it.0 == machine && it.1 == resource).expect("the machine has it").2
+}
+
+#[track_caller]
+fn assert_near(value: f64, law: f64, tolerance: f64) {
+    assert!((value / law - 1.0).abs() <= tolerance, "{value} for {law}");
+}
+
+#[test]
+fn tasks_wait_for_cores_as_the_laws_of_queues_say() {
+    const JOBS: u64 = 200_000;
+    const SERVICE: f64 = 100_000.0;
+    // The mean waits of M/M/1, M/D/1 and M/M/2 at half load, in service times.
+    for (servers, is_random, wait) in [(1, true, 1.0), (1, false, 0.5), (2, true, 1.0 / 3.0)] {
+        World::run(1, async |world| {
+            let (env, mut rng) = (start(&world, "a", "a", cores(servers)), world.rng("jobs"));
+            let mut exponential = |mean: f64| (-mean * ((below(&mut rng, S) + 1) as f64 / S as f64).ln()) as u64;
+            let (waiting, mut seen) = (Arc::new(AtomicU64::new(0)), 0);
+            for _ in 0..JOBS {
+                world.sleep(Duration::from_nanos(exponential(2.0 * SERVICE / f64::from(servers)))).await;
+                // Poisson arrivals see the mean length of the queue.
+                seen += waiting.fetch_add(1, Relaxed);
+                let (own, waiting, time) =
+                    (env.clone(), Arc::clone(&waiting), if is_random { exponential(SERVICE) } else { SERVICE as u64 });
+                env.spawn_detached("job", async move {
+                    waiting.fetch_sub(1, Relaxed);
+                    own.charge(time);
+                });
+            }
+            let (cpu, time) = (account(&world, "a", "cpu"), world.now().0 as f64);
+            let waited = cpu.waited_ns as f64 / JOBS as f64;
+            assert_near(cpu.busy_ns as f64 / time / f64::from(servers), 0.5, 0.01);
+            assert_near(waited, wait * SERVICE, 0.04);
+            // Little's law.
+            assert_near(seen as f64 / JOBS as f64, JOBS as f64 / time * waited, 0.02);
+        });
+    }
+}
+
+/// Works for 1 ms at a time without a pause.
+async fn spin(env: Env) {
+    std::future::poll_fn(|cx| {
+        env.charge(MS);
+        cx.waker().wake_by_ref();
+        std::task::Poll::Pending
+    })
+    .await
+}
+
+#[test]
+fn a_task_uses_one_core_and_a_process_that_stops_leaves_its_core_to_others() {
+    World::run(1, async |world| {
+        let [a, b, c] = ["a", "b", "c"].map(|name| {
+            let env = start(&world, name, "shared", cores(2));
+            env.spawn_detached("spin", spin(env.clone()));
+            world.host(name).unwrap()
+        });
+        let busy = || world.task_accounts().into_iter().find(|it| it.1 == a).map_or(0, |it| it.3.busy_ns);
+        let assert_share = async |share: f64| {
+            let before = busy();
+            // Two slices end in one instant, and the seed decides which thread waits. That evens out slowly.
+            world.sleep(Duration::from_secs(50)).await;
+            assert_near((busy() - before) as f64 / (50 * S) as f64, share, 0.01);
+        };
+        assert_share(2.0 / 3.0).await;
+        world.pause(b);
+        assert_share(1.0).await;
+        world.resume(b);
+        assert_share(2.0 / 3.0).await;
+        [b, c].into_iter().for_each(|host| world.stop(host, Stop::Kill));
+        assert_share(1.0).await;
+    });
+}
+
+#[test]
+fn a_drive_writes_every_byte_once_and_its_cache_hides_it_for_a_while() {
+    World::run(1, async |world| {
+        let drive = DriveProfile {
+            read_bytes_per_second: 50 * MIB,
+            write_bytes_per_second: 100 * MIB,
+            iops: 1_000,
+            queue: 1,
+            sync: Quantiles::fixed(2 * MS),
+            dirty: 20 * MIB,
+            write_back: 30 * S,
+            cache: 50 * MIB,
+        };
+        let disk =
+            start(&world, "a", "a", MachineProfile { drive: Some(drive), ..MachineProfile::default() }).disk("data");
+        let (file, block) = (disk.open("log", OpenMode::Create).await.unwrap(), zeros(MIB as usize));
+        let mut last = 0;
+        let mut took_ms = || (world.now().0 - std::mem::replace(&mut last, world.now().0) + 500 * US) / MS;
+        for (blocks, ms) in [(20, 0), (100, 1_000)] {
+            for _ in 0..blocks {
+                disk.append(&file, block.clone()).await.unwrap();
+            }
+            assert!(took_ms().abs_diff(ms) <= ms / 100, "writers wait only beyond the dirty limit");
+        }
+        disk.sync(&file).await.unwrap();
+        assert!(took_ms() >= 190, "a sync waits for the dirty pages");
+        assert_eq!((world.now().0 / MS, account(&world, "a", "disk").bytes), (1_202, 120 * MIB));
+
+        for (at, ms) in [(100 * MIB, 0), (0, 20)] {
+            disk.read_at(&file, at, MIB).await.unwrap();
+            assert_eq!(took_ms(), ms, "old bytes have left the cache");
+        }
+        let (one, other) = futures_util::future::join(disk.sync(&file), disk.sync_dir("")).await;
+        assert_eq!((one.and(other).is_ok(), took_ms()), (true, 4), "syncs share the queue");
+        for (fsync, x, ms) in [(None, 10, 40), (Some(world::DiskProfile::default().sync * 10), 1, 22)] {
+            let slow =
+                DiskFault::Slow { disk: Drive::all_of(world.host("a").unwrap()), read: None, write: None, fsync, x };
+            let fault = world.apply(slow);
+            let (one, other) = futures_util::future::join(disk.sync(&file), disk.sync_dir("")).await;
+            assert_eq!((one.and(other).is_ok(), took_ms()), (true, ms), "only a slower drive has a longer queue");
+            world.heal(fault);
+        }
+
+        disk.append(&file, block).await.unwrap();
+        for (seconds, mib) in [(20, 121), (11, 122)] {
+            world.sleep(Duration::from_secs(seconds)).await;
+            assert_eq!(account(&world, "a", "disk").bytes, mib * MIB, "old dirty pages are written back");
+        }
+    });
+}
+
+#[test]
+fn senders_share_the_card_of_their_receiver_and_no_byte_is_lost() {
+    World::run(1, async |world| {
+        let card = MachineProfile { card: Some(10 * MIB), ..MachineProfile::default() };
+        let [a, b, c] = ["a", "b", "c"].map(|name| start(&world, name, name, card.clone()));
+        let (mut listener, mut readers) = (c.listen(Address::new("", 1)).await.unwrap(), Vec::new());
+        for env in [a, b] {
+            let mut near = env.connect(Address::new("c", 1)).await.unwrap();
+            let mut far = listener.accept().await.unwrap();
+            env.spawn_detached(
+                "writer",
+                async move { near.writer.write_chunks(zeros(5 * MIB as usize)).await.unwrap() },
+            );
+            readers.push(c.spawn("reader", async move { read(&mut far, usize::MAX).await.unwrap().len() as u64 }));
+        }
+        for reader in readers {
+            assert_eq!(reader.join().await, Some(5 * MIB));
+            assert_near(world.now().0 as f64, S as f64, 0.02);
+        }
+        let bytes = [("a", "nic-out"), ("b", "nic-out"), ("c", "nic-in")]
+            .map(|(machine, way)| account(&world, machine, way).bytes);
+        assert_eq!(bytes, [5 * MIB, 5 * MIB, 10 * MIB]);
+    });
+}
