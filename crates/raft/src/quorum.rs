@@ -43,6 +43,8 @@ pub struct Quorum {
     pub(crate) stopped: bool,
     /// The number of changes of state so far.
     pub(crate) transitions: u64,
+    /// Whether it repeats refused pre-votes and avoids split votes; see [`Config::pre_vote_backoff`].
+    pub(crate) shortens_elections: bool,
 }
 
 /// When the image writes its next snapshot.

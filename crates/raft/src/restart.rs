@@ -41,10 +41,19 @@ impl Quorum {
             shutdown: None,
             stopped: false,
             transitions: 0,
+            shortens_elections: true,
         };
         quorum.start(now, out);
         quorum.drive(now, out);
         quorum
+    }
+
+    /// The same node with the elections of Apache Kafka: it asks each voter once in a round of pre-votes, and lets no
+    /// other voter go first.
+    #[must_use]
+    pub const fn like_kafka(mut self) -> Self {
+        self.shortens_elections = false;
+        self
     }
 
     /// Chooses the first state, which is never Leader: the last records of a former leader may be lost, and the same

@@ -4,6 +4,7 @@
 //! `_ms`, fields for sizes in `_bytes`, as in Kafka. A property that no node acts on is an error and is never silently
 //! dropped.
 
+mod conduct;
 mod endpoints;
 mod error;
 pub mod names;
@@ -26,6 +27,7 @@ use self::error::invalid;
 use self::numbers::number;
 use self::texts::Texts;
 
+pub use self::conduct::Conduct;
 pub use self::endpoints::{ListenerConfig, Voter};
 pub use self::error::ConfigError;
 pub use self::numbers::Numbers;
@@ -135,6 +137,7 @@ impl Config {
         "group.consumer.assignors",
         "group.consumer.migration.policy",
         "wavetank.record.validation",
+        Conduct::PROPERTY,
     ];
 
     /// Whether a node acts on this property.
@@ -207,6 +210,9 @@ impl Config {
             }
         }
         let mut read = Texts { texts, errors };
+        if read.conduct().is_kafka() && !given.contains_key("wavetank.connection.requests.max") {
+            numbers.connection_requests_max = 1;
+        }
         let node_id = read.number("node.id").map(NodeId);
         let (is_broker, is_controller) = read.roles();
         let listeners = read.listeners("listeners");
@@ -251,6 +257,11 @@ impl Config {
             read.errors.push(ConfigError::Missing("controller.quorum.voters"));
         }
         if read.errors.is_empty() { Ok(config) } else { Err(read.errors) }
+    }
+
+    /// `wavetank.conduct`.
+    pub fn conduct(&self) -> Conduct {
+        self.given.get(Conduct::PROPERTY).and_then(|word| Conduct::named(word)).unwrap_or_default()
     }
 
     /// The feature levels of a new cluster that was not formatted by a tool.

@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use protocol::{NodeId, Str};
 use runtime::Address;
 
+use super::conduct::Conduct;
 use super::endpoints::{ListenerConfig, Voter};
 use super::error::{ConfigError, invalid};
 
@@ -110,6 +111,14 @@ impl<'a> Texts<'a> {
                 RecordValidation::Records
             }
         }
+    }
+
+    pub fn conduct(&mut self) -> Conduct {
+        let Some(word) = self.text(Conduct::PROPERTY) else { return Conduct::default() };
+        Conduct::named(word).unwrap_or_else(|| {
+            self.reject(Conduct::PROPERTY, word, "`wavetank` or `kafka`");
+            Conduct::default()
+        })
     }
 
     pub fn listeners(&mut self, name: &str) -> Vec<ListenerConfig> {

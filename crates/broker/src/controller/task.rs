@@ -82,9 +82,10 @@ pub fn start_with(env: &Env, config: &Config, cluster_id: Str, found: Found) -> 
     if let Some(formatted) = found.formatted {
         machine.bootstrap = bootstrap::opening(formatted, config.numbers.min_insync_replicas);
     }
+    let machine = Controller::new(machine, env.rng("controller"));
     let driver = Driver {
         env: env.clone(),
-        machine: Controller::new(machine, env.rng("controller")),
+        machine: if config.conduct().is_kafka() { machine.like_kafka() } else { machine },
         quorum: None,
         askers: BTreeMap::new(),
         next_id: 0,

@@ -10,8 +10,8 @@
 //! | PendingControlledShutdown | ShuttingDown: see below |
 //!
 //! A registration is repeated after each heartbeat interval until `initial.broker.registration.timeout.ms` is over. A
-//! controlled shutdown ends when the controller agrees, after five minutes, or when no controller has answered for the
-//! time of a session.
+//! controlled shutdown ends when the controller agrees, after five minutes, or (not with Kafka's conduct) when no
+//! controller has answered for the time of a session.
 //!
 //! The task sends one heartbeat at a time, and gives it up after an interval. If the controller no longer knows the
 //! registration (STALE_BROKER_EPOCH), another process has registered with the same id. The broker then goes on sending
@@ -85,7 +85,8 @@ pub struct Life {
     image: ImageCell,
     interval: Duration,
     registration_timeout: Duration,
-    session: Duration,
+    /// How long a controlled shutdown goes on without a response.
+    patience: Duration,
     /// The time of the last heartbeat response.
     answered_at: Monotonic,
     registration: BrokerRegistrationRequest,
@@ -151,7 +152,11 @@ impl Life {
             image: start.image.clone(),
             interval: Config::ms(config.numbers.broker_heartbeat_interval_ms.max(1)),
             registration_timeout: Config::ms(config.numbers.initial_broker_registration_timeout_ms),
-            session: Config::ms(config.numbers.broker_session_timeout_ms),
+            patience: if config.conduct().is_kafka() {
+                SHUTDOWN_MAX
+            } else {
+                Config::ms(config.numbers.broker_session_timeout_ms)
+            },
             answered_at: Monotonic::default(),
             registration,
             producer_ids,
@@ -270,7 +275,7 @@ impl Life {
     fn shutdown_is_hopeless(&self) -> bool {
         let now = self.env.mono();
         self.shutdown.as_ref().is_some_and(|Shutdown { since, .. }| {
-            now >= *since + SHUTDOWN_MAX || now >= self.answered_at.max(*since) + self.session
+            now >= *since + SHUTDOWN_MAX || now >= self.answered_at.max(*since) + self.patience
         })
     }
 

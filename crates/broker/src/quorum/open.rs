@@ -21,7 +21,7 @@ use super::survey::{Unknown, check_snapshot, survey};
 use super::voters::{Electorate, History, Voters};
 use super::wire::{Identity, METADATA_TOPIC};
 use super::{records, snapshots};
-use crate::config::Config;
+use crate::config::{Conduct, Config};
 
 /// Why a quorum cannot be opened.
 #[derive(Debug, thiserror::Error)]
@@ -73,6 +73,7 @@ pub enum OpenError {
 pub struct Opened {
     env: Env,
     config: raft::Config,
+    conduct: Conduct,
     identity: Arc<Identity>,
     request_timeout: Duration,
     restored: Restored,
@@ -182,6 +183,7 @@ pub async fn open(
     let handle = Handle { post: post.clone(), status: Arc::new(Mutex::new(status)), identity: Arc::clone(&identity) };
     Ok(Opened {
         env: env.clone(),
+        conduct: config.conduct(),
         config: raft_config(config, own.directory, &identity.voters),
         identity,
         request_timeout: Config::ms(config.numbers.controller_quorum_request_timeout_ms),
@@ -234,6 +236,7 @@ impl Opened {
         let random = env.rng("quorum");
         let patience = self.config.fetch_timeout;
         let machine = Quorum::new(self.config, self.restored, random, env.now(), &mut out);
+        let machine = if self.conduct.is_kafka() { machine.like_kafka() } else { machine };
         let peers = Peers::new(&env, (*self.identity).clone(), self.post.clone(), self.request_timeout, backoff);
         let driver = Driver::new(Start {
             env: env.clone(),

@@ -33,7 +33,8 @@ pub struct Broker {
     env: Env,
     node: NodeId,
     cluster_id: Str,
-    is_controller: bool,
+    /// Whether its stop waits for other brokers that are stopping. Kafka's controllers do not.
+    waits_for_others: bool,
     /// `controlled.shutdown.enable`.
     hands_over: bool,
     /// `broker.session.timeout.ms`.
@@ -126,7 +127,7 @@ impl Broker {
             env,
             node,
             cluster_id: common.cluster_id,
-            is_controller: config.is_controller,
+            waits_for_others: config.is_controller && !config.conduct().is_kafka(),
             hands_over: config.controlled_shutdown_enable,
             session: Config::ms(config.numbers.broker_session_timeout_ms),
             image: common.image,
@@ -224,7 +225,7 @@ impl Broker {
     /// cluster is often stopped all at once, and its last brokers can hand over their leadership only while a majority
     /// of the controllers runs.
     async fn see_others_off(&self) {
-        if !self.is_controller {
+        if !self.waits_for_others {
             return;
         }
         let until = self.env.mono() + self.session;

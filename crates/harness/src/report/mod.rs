@@ -12,6 +12,7 @@ mod result;
 mod story;
 mod terminal;
 mod usage;
+mod whose;
 
 pub use circumstances::{AcksRow, Conditions, OutageRow, OverloadRow};
 pub use command::{command_options, options_mark, shell_word};
@@ -24,6 +25,7 @@ pub use result::{
 pub use story::check_rows;
 pub use terminal::{Style, closing, failure_text, story_time, summary, summary_with, table};
 pub use usage::{ResourceRow, Usage, WorkRow};
+pub use whose::Whose;
 
 #[cfg(test)]
 mod tests;

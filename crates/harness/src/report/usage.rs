@@ -5,6 +5,7 @@ use std::fmt;
 use serde::Serialize;
 
 use crate::report::format::duration;
+use crate::report::whose::Whose;
 use crate::scenario::Scenario;
 use crate::scenario::hardware::machine_of;
 
@@ -16,6 +17,8 @@ pub struct Usage {
     pub machine: Option<String>,
     /// How far absolute figures can be trusted.
     pub trust: String,
+    /// Whose conduct and CPU prices the figures have; `None` without a cluster.
+    pub whose: Option<Whose>,
     pub requests: u64,
     pub network_bytes: u64,
     pub disk_operations: u64,
@@ -47,7 +50,12 @@ impl Usage {
             None => "this profile was never compared with real brokers: absolute figures are estimates".to_owned(),
             Some(how) => format!("compared with real brokers: {how}"),
         };
-        Self { machine: (!costs.are_none()).then(|| parts.join(", ")), trust, ..Self::default() }
+        Self {
+            machine: (!costs.are_none()).then(|| parts.join(", ")),
+            trust,
+            whose: Whose::of(scenario),
+            ..Self::default()
+        }
     }
 }
 

@@ -64,6 +64,9 @@ pub fn config_of(load: &Load, mut config: ClientConfig) -> ClientConfig {
         config.fetch_max_wait = Duration::from_nanos(habits.fetch_wait).max(Duration::from_millis(1));
         config.request_timeout = config.request_timeout.max(config.fetch_max_wait * 2);
     }
+    if habits.shape.request_timeout > 0 {
+        config.request_timeout = Duration::from_nanos(habits.shape.request_timeout).max(Duration::from_millis(1));
+    }
     if habits.transaction_timeout > 0 {
         config.transaction_timeout = Duration::from_nanos(habits.transaction_timeout).max(Duration::from_millis(1));
     }

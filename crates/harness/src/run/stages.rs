@@ -402,7 +402,9 @@ impl<'a> Stage<'a> {
 /// change of an ISR a request's time-out; either is committed within the time-out of the quorum's requests.
 fn budget(scenario: &Scenario, setup: &Setup) -> Budget {
     let ms = |name: &str| u64::try_from(timers::number(scenario, name)).unwrap_or(0) * 1_000_000;
-    let settle_ns =
-        ms("broker.session.timeout.ms") + ms("request.timeout.ms") + ms("controller.quorum.request.timeout.ms");
+    let settle_ns = ms("broker.session.timeout.ms")
+        + timers::fencing_delay(scenario)
+        + ms("request.timeout.ms")
+        + ms("controller.quorum.request.timeout.ms");
     Budget::new(&budget::Config { setup: setup.clone(), settle_ns })
 }

@@ -40,6 +40,17 @@ pub fn number(scenario: &Scenario, name: &str) -> i64 {
         .unwrap_or(0)
 }
 
+/// The longest `request.timeout.ms` of any client, in ns.
+pub(super) fn request_timeout(scenario: &Scenario) -> u64 {
+    let of_loads = scenario.loads.iter().map(|load| load.habits.shape.request_timeout);
+    of_loads.fold(client_timers(scenario.cluster.timers).request * 1_000_000, u64::max)
+}
+
+/// How long after the end of its session a broker may be fenced, in ns: Kafka checks eight times in a session.
+pub(super) fn fencing_delay(scenario: &Scenario) -> u64 {
+    if scenario.cluster.conduct().is_kafka() { ms(scenario, "broker.session.timeout.ms") / 8 } else { 0 }
+}
+
 /// How long a member of a group may be silent before it is removed, in ns.
 pub fn group_session(scenario: &Scenario, protocol: GroupProtocol) -> u64 {
     match protocol {
@@ -53,7 +64,7 @@ pub fn group_session(scenario: &Scenario, protocol: GroupProtocol) -> u64 {
 pub fn group_bound(scenario: &Scenario) -> u64 {
     let client = client_config(scenario.cluster.timers, "", Vec::new());
     let sessions = scenario.groups().map(|group| group_session(scenario, group.protocol));
-    nanos(client.max_poll_interval + client.request_timeout * 2) + 2 * sessions.max().unwrap_or(0)
+    nanos(client.max_poll_interval) + 2 * request_timeout(scenario) + 2 * sessions.max().unwrap_or(0)
 }
 
 /// The longest time that a group may wait for its members in one state of a rebalance. Static members that are away may
@@ -79,7 +90,7 @@ pub(super) fn transaction_expiry(scenario: &Scenario) -> std::time::Duration {
     let client = client_config(scenario.cluster.timers, "", Vec::new());
     let timeout = |given: u64| if given == 0 { nanos(client.transaction_timeout) } else { given };
     let longest = scenario.transacting().map(|load| timeout(load.habits.transaction_timeout)).max().unwrap_or(0);
-    client.request_timeout + until_aborted(scenario, longest)
+    std::time::Duration::from_nanos(request_timeout(scenario)) + until_aborted(scenario, longest)
 }
 
 /// How long a coordinator takes at most to abort a transaction with this time-out.
@@ -135,11 +146,17 @@ pub fn bound(scenario: &Scenario, controller_lost: bool) -> Bound {
         term("2 rounds of (2 election + fetch time-outs)", ROUNDS * (2 * election + fetch));
     }
     term("broker session", ms(scenario, "broker.session.timeout.ms"));
+    if scenario.cluster.conduct().is_kafka() {
+        term("check of sessions", fencing_delay(scenario));
+        if controller_lost {
+            term("split vote", 2 * election);
+        }
+    }
     term("append linger", ms(scenario, "controller.quorum.append.linger.ms"));
     // The metadata fetches of brokers wait at the controller. The answer to the next one carries the high watermark.
     let latency = scenario.hardware.link.latency.unwrap_or(100_000) + scenario.hardware.link.jitter.unwrap_or(0);
     term("metadata fetch", ms(scenario, "controller.quorum.retry.backoff.ms") + 4 * latency);
-    term("client request time-out", clients.request * 1_000_000);
+    term("client request time-out", request_timeout(scenario));
     term("client back-off", clients.backoff_max * 1_000_000);
     term("replica fetch back-off", ms(scenario, "replica.fetch.backoff.ms"));
     Bound { total_ns: terms.iter().map(|(_, nanos)| nanos).sum(), terms }

@@ -19,6 +19,7 @@ impl Habit {
     /// Whether loads of this kind have the key.
     pub(super) const fn is_of(self, load: &Load) -> bool {
         match load.work {
+            Work::Produce(_) | Work::Consume { .. } if matches!(self, Self::RequestTimeout) => true,
             Work::Produce(_) => !matches!(self, Self::Isolation | Self::Rack | Self::Fetch | Self::FetchWait),
             Work::Consume { .. } if load.habits.transacts() => {
                 matches!(

@@ -28,6 +28,7 @@ mod term;
 mod toml_text;
 pub mod units;
 
+pub use broker::config::Conduct;
 pub use chaos::Plan;
 pub use diagnostic::{Problem, Problems, Severity, Source, Spanned, closest, code};
 pub use fault::{

@@ -2,6 +2,8 @@
 
 use std::fmt::Write;
 
+use broker::config::Conduct;
+
 use crate::scenario::fault::{Action, At, FaultLine, Heal, Target, Trigger};
 use crate::scenario::formula::{show_distribution, show_factor, show_phase_rate, show_price, show_steps};
 use crate::scenario::habits;
@@ -29,7 +31,11 @@ impl Scenario {
         writeln!(out, "brokers = {}", self.cluster.brokers)?;
         writeln!(out, "controllers = {}", self.cluster.controllers)?;
         writeln!(out, "timers = \"{}\"", self.cluster.timers.word())?;
-        writeln!(out, "config = {}", properties(&self.cluster.config))?;
+        let mut config = self.cluster.config.clone();
+        if config.remove(Conduct::PROPERTY).is_some() {
+            writeln!(out, "conduct = \"{}\"", self.cluster.conduct().word())?;
+        }
+        writeln!(out, "config = {}", properties(&config))?;
         for (host, config) in &self.cluster.host_config {
             writeln!(out, "config_{host} = {}", properties(config))?;
         }

@@ -10,7 +10,7 @@
 //!
 //! Sessions are soft state, which only heartbeats create. A session ends exactly `session_timeout` after the last
 //! heartbeat. In Kafka the session of a cleanly stopped broker must expire before another incarnation can register;
-//! here SHUTDOWN_NOW ends it.
+//! here SHUTDOWN_NOW ends it, unless the controller is [like Kafka's](super::Controller::like_kafka).
 
 use std::collections::BTreeSet;
 
@@ -223,7 +223,7 @@ impl Work<'_> {
             Next::ControlledShutdown if shutdown_offset.is_none() => self.begin_controlled_shutdown(id),
             _ => {}
         }
-        if next == Next::ShutdownNow {
+        if next == Next::ShutdownNow && !self.is_like_kafka {
             // Unlike Kafka, this ends the session, so that the next start of the broker need not wait for it.
             self.active.sessions.remove(&id);
         }

@@ -64,6 +64,9 @@ pub const PRODUCER_IDS_BLOCK: i32 = 1000;
 /// The most records in one batch.
 const BATCH_RECORDS_MAX: usize = 10_000;
 
+/// The pause of a periodic task that may have more to do.
+const MORE_WORK_PAUSE: Duration = Duration::from_millis(10);
+
 /// The controller of one node. See the module's documentation.
 #[derive(Debug)]
 pub struct Controller {
@@ -74,6 +77,8 @@ pub struct Controller {
     active: Option<Active>,
     rng: ChaCha8Rng,
     next_ticket: u64,
+    /// Whether sessions end as in Apache Kafka; see [`Controller::like_kafka`].
+    is_like_kafka: bool,
 }
 
 /// The state that only a leading controller has.
@@ -87,6 +92,8 @@ struct Active {
     appends: VecDeque<(AppendId, Offset)>,
     /// The sessions by broker. Only heartbeats create them.
     sessions: BTreeMap<NodeId, Session>,
+    /// When sessions are checked next. `None` if each ends at its exact deadline.
+    next_check: Option<Monotonic>,
     next_idle: Monotonic,
     next_balance: Monotonic,
     next_unclean: Monotonic,
@@ -95,7 +102,16 @@ struct Active {
 impl Controller {
     /// A controller with an empty log, which does not lead.
     pub fn new(config: Config, rng: ChaCha8Rng) -> Self {
-        Self { config, state: State::new(), active: None, rng, next_ticket: 0 }
+        Self { config, state: State::new(), active: None, rng, next_ticket: 0, is_like_kafka: false }
+    }
+
+    /// The same controller with the sessions of Apache Kafka: it looks for expired ones eight times in a session, and
+    /// neither a controlled shutdown nor [`Config::lone_broker`] ends one early.
+    #[must_use]
+    pub const fn like_kafka(mut self) -> Self {
+        self.is_like_kafka = true;
+        self.config.lone_broker = None;
+        self
     }
 
     /// Replays a committed record that this controller did not write while leading. The record is final, whether or not
@@ -168,6 +184,7 @@ impl Controller {
             batch: Vec::new(),
             appends: VecDeque::new(),
             sessions: unfenced.map(|(id, broker)| (*id, Session::new(broker.epoch, now.mono))).collect(),
+            next_check: self.is_like_kafka.then(|| now.mono + session::check_interval(self.config.session_timeout)),
             next_idle: later(self.config.idle_interval),
             next_balance: later(self.config.leader_imbalance_check_interval),
             next_unclean: later(Some(self.config.unclean_election_interval)),
@@ -199,13 +216,15 @@ impl Controller {
             active: self.active.as_mut()?,
             rng: &mut self.rng,
             next_ticket: &mut self.next_ticket,
+            is_like_kafka: self.is_like_kafka,
         })
     }
 
     /// When [`Event::Tick`] is due.
     pub fn deadline(&self) -> Option<Monotonic> {
         let active = self.active.as_ref()?;
-        let session = session::next_expiry(&self.state, &active.sessions, self.config.session_timeout);
+        let expiry = || session::next_expiry(&self.state, &active.sessions, self.config.session_timeout);
+        let session = active.next_check.or_else(expiry);
         let next = active.next_idle.min(active.next_balance).min(active.next_unclean);
         Some(session.map_or(next, |session| session.min(next))).filter(|at| *at != Monotonic::NEVER)
     }
@@ -273,6 +292,7 @@ struct Work<'a> {
     active: &'a mut Active,
     rng: &'a mut ChaCha8Rng,
     next_ticket: &'a mut u64,
+    is_like_kafka: bool,
 }
 
 impl Work<'_> {
@@ -347,8 +367,19 @@ impl Work<'_> {
 
     fn tick(&mut self, out: &mut Effects) {
         let now = self.now.mono;
-        while self.fence_one_expired() {
-            self.finish(None, out);
+        match self.active.next_check {
+            None => {
+                while self.fence_one_expired() {
+                    self.finish(None, out);
+                }
+            }
+            Some(due) if now >= due => {
+                let more = self.fence_one_expired();
+                self.finish(None, out);
+                let interval = session::check_interval(self.config.session_timeout);
+                self.active.next_check = Some(now + if more { MORE_WORK_PAUSE } else { interval });
+            }
+            Some(_) => {}
         }
         if let Some(interval) = self.config.idle_interval
             && now >= self.active.next_idle
@@ -362,7 +393,7 @@ impl Work<'_> {
         {
             let more = self.elect_preferred_leaders();
             self.finish(None, out);
-            self.active.next_balance = now + if more { Duration::from_millis(10) } else { interval };
+            self.active.next_balance = now + if more { MORE_WORK_PAUSE } else { interval };
         }
         if now >= self.active.next_unclean {
             self.elect_missing_leaders();

@@ -27,6 +27,11 @@ impl Session {
     }
 }
 
+/// The time between two of Kafka's checks for expired sessions.
+pub(super) fn check_interval(timeout: Duration) -> Duration {
+    (timeout / 8).max(Duration::from_millis(1))
+}
+
 /// When the first session of an unfenced broker ends.
 pub(super) fn next_expiry(state: &State, sessions: &BTreeMap<NodeId, Session>, timeout: Duration) -> Option<Monotonic> {
     let unfenced = state.brokers.iter().filter(|(_, broker)| !broker.fenced);

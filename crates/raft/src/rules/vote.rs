@@ -9,9 +9,10 @@ use crate::role::{Prospective, Role, Tally, Unattached};
 
 impl Quorum {
     /// Asks every voter that can be sent a request, unless it has responded. A voter that refused a pre-vote is asked
-    /// again, because it may change its answer.
+    /// again, because it may change its answer; Kafka's voters ask only once.
     pub(crate) fn ask_for_votes(&mut self, now: Now, tally: &Tally, pre_vote: bool, out: &mut Effects) {
-        let is_done = |node| if pre_vote { tally.granted.contains(&node) } else { tally.answered(node) };
+        let asks_again = pre_vote && self.shortens_elections;
+        let is_done = |node| if asks_again { tally.granted.contains(&node) } else { tally.answered(node) };
         let others: Vec<_> = self.config.others().filter(|voter| !is_done(voter.id)).collect();
         for addressee in others {
             if self.peers.is_ready(addressee.id, now.mono) {
@@ -32,7 +33,7 @@ impl Quorum {
         match &mut self.role {
             Role::Prospective(role) => {
                 role.tally.revise(node, response.granted);
-                if !response.granted {
+                if !response.granted && self.shortens_elections {
                     self.peers.back_off(node, now.mono, self.config.pre_vote_backoff());
                 }
                 self.count_pre_votes(now, out);
@@ -54,7 +55,7 @@ impl Quorum {
             _ => {}
         }
         match (verdict, request.pre_vote) {
-            (Ok(true), true) => self.give_way(now, request),
+            (Ok(true), true) if self.shortens_elections => self.give_way(now, request),
             (Ok(true), false) => self.give_vote(now, request, out),
             _ => {}
         }

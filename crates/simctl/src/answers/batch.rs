@@ -93,7 +93,9 @@ pub fn warned(reading: Reading, terminal: &mut Terminal) -> Scenario {
 /// What the figures of a scenario depend on.
 pub fn conditions(scenario: &Scenario) -> String {
     let (timers, hardware) = (scenario.cluster.timers.word(), scenario.hardware.costs.title());
-    format!("time-outs {timers}, hardware {hardware}; {}", Usage::of(scenario).trust)
+    let usage = Usage::of(scenario);
+    let whose = usage.whose.map_or(String::new(), |whose| format!("conduct: {}; ", whose.sentence));
+    format!("{whose}time-outs {timers}, hardware {hardware}; {}", usage.trust)
 }
 
 impl BatchArguments {

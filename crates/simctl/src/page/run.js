@@ -124,6 +124,7 @@ function runPage() {
     note([`simctl ${build.version} (${build.commit})`, result.plant && `planted bug ${result.plant}`, conditions.timers && `time-outs ${conditions.timers}`,
       `hardware ${result.hardware}: link ${duration(conditions.link_latency_ns)}, sync ${duration(conditions.disk_fsync_ns)}, ${result.usage.machine ?? "CPU no time"}`,
       result.usage.machine && result.usage.trust,
+      result.usage.whose && `conduct: ${result.usage.whose.sentence}`,
       `${duration(result.virtual_ns)} simulated`, plural(result.events, "event")].filter(Boolean).join(" · ")),
     command(data.command));
   const [parts, show] = timeline();

@@ -4,13 +4,16 @@ use crate::report::format::{count, duration, words_of, wrap};
 use crate::report::result::RunResult;
 use crate::report::terminal::page::{Style, WIDTH, push, seconds};
 
-/// Time-outs and hardware as sentences, and the values of `--set`.
+/// Conduct, time-outs and hardware as sentences, and the values of `--set`.
 pub(super) fn conditions(out: &mut String, result: &RunResult, style: Style) {
     let mut line = |name: &str, text: &str| {
         for line in wrap(&format!("  {name:<10} "), &words_of(text), " ", WIDTH) {
             push(out, &style.dim(&line));
         }
     };
+    if let Some(whose) = &result.usage.whose {
+        line("conduct", &whose.sentence);
+    }
     if let Some(time_outs) = result.conditions.time_outs() {
         line("time-outs", &time_outs);
     }

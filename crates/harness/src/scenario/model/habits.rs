@@ -97,6 +97,7 @@ impl Habits {
             Habit::Offsets => &mut self.offsets,
             Habit::Version => &mut self.version,
             Habit::TransactionTimeout => &mut self.transaction_timeout,
+            Habit::RequestTimeout => &mut self.shape.request_timeout,
             Habit::Compression | Habit::Isolation | Habit::Rack => return None,
         })
     }
@@ -122,4 +123,5 @@ pub enum Habit {
     Offsets,
     Version,
     TransactionTimeout,
+    RequestTimeout,
 }

@@ -11,6 +11,7 @@ pub mod swarm;
 
 use std::collections::BTreeMap;
 
+use broker::config::Conduct;
 use client::GroupProtocol;
 
 use crate::checker::Keep;
@@ -106,6 +107,16 @@ pub struct Cluster {
 }
 
 impl Cluster {
+    /// `conduct`, if the scenario names one. It stands in `config`, as the property that tells it to the nodes.
+    pub fn named_conduct(&self) -> Option<Conduct> {
+        self.config.get(Conduct::PROPERTY).and_then(|word| Conduct::named(word))
+    }
+
+    /// Whose behaviour nodes and clients have.
+    pub fn conduct(&self) -> Conduct {
+        self.named_conduct().unwrap_or_default()
+    }
+
     /// b1..bn.
     pub fn broker_hosts(&self) -> Vec<String> {
         (1..=self.brokers).map(|n| format!("b{n}")).collect()

@@ -17,6 +17,8 @@ pub struct Shape {
     pub bursts: Option<(u64, u64)>,
     /// `keys = "zipf(N, S)"`: the exponent in hundredths. The load's keys are not uniform then.
     pub zipf: Option<u64>,
+    /// `request_timeout`, which loads that consume have too; 0 means that of the timers.
+    pub(crate) request_timeout: u64,
 }
 
 /// Where the rate of a load comes from.

@@ -122,6 +122,7 @@ pub const PLACES: &[(&[&str], Key)] = &[
     (&["load", "*", "offsets"], Key::Habit(Habit::Offsets)),
     (&["load", "*", "version"], Key::Habit(Habit::Version)),
     (&["load", "*", "transaction_timeout"], Key::Habit(Habit::TransactionTimeout)),
+    (&["load", "*", "request_timeout"], Key::Habit(Habit::RequestTimeout)),
 ];
 
 /// How the values of a key are written.
@@ -175,9 +176,12 @@ impl Key {
             Self::Habit(habit) => match habit {
                 Habit::Partitions | Habit::Burst | Habit::Transaction => Kind::Count(1..=10_000),
                 Habit::Version => Kind::Count(1..=2),
-                Habit::TimeSpread | Habit::FetchWait | Habit::Silence | Habit::Lifetime | Habit::TransactionTimeout => {
-                    Kind::Duration
-                }
+                Habit::TimeSpread
+                | Habit::FetchWait
+                | Habit::Silence
+                | Habit::Lifetime
+                | Habit::TransactionTimeout
+                | Habit::RequestTimeout => Kind::Duration,
                 Habit::Aborts | Habit::Abandons | Habit::Twins | Habit::Offsets => Kind::Share,
                 Habit::Fetch => Kind::Size(1..=1 << 30),
                 Habit::Compression => Kind::Word(&["none", "gzip", "snappy", "lz4", "zstd"]),

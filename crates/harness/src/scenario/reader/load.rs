@@ -1,5 +1,6 @@
 //! Reads `[load.NAME]`.
 
+use broker::config::Conduct;
 use client::GroupProtocol;
 
 use crate::scenario::diagnostic::{Spanned, code};
@@ -20,7 +21,7 @@ const KINDS: [&str; 4] = ["produce", "consume", "transact", "echo"];
 /// The time between two transactions of a pipeline if nothing is said, as in Kafka Streams.
 const TRANSACTION_EVERY: u64 = 100_000_000;
 
-pub(super) fn load(entry: &Entry, cx: &mut Context<'_>) -> Option<Load> {
+pub(super) fn load(entry: &Entry, conduct: Conduct, cx: &mut Context<'_>) -> Option<Load> {
     let entries = table(&entry.node, &entry.key, cx.problems)?;
     let title = format!("[load.{}]", entry.key);
     let mut fields = Fields::new(title.clone(), entry.key_span.clone(), entries);
@@ -41,7 +42,7 @@ pub(super) fn load(entry: &Entry, cx: &mut Context<'_>) -> Option<Load> {
     let clients = fields.integer("clients", 1..=1_000, cx.problems);
     let mut habits = Habits::default();
     let work = match kind {
-        Some("produce") => produce(&mut fields, &mut habits.shape, cx).map(Work::Produce),
+        Some("produce") => produce(&mut fields, &mut habits.shape, conduct, cx).map(Work::Produce),
         Some("consume") => {
             let topic = fields.text("consume", cx.problems);
             consume(&mut fields, topic, None, cx)
@@ -137,7 +138,7 @@ fn pace(fields: &mut Fields<'_>, shape: &mut Shape, cx: &mut Context<'_>) -> Pac
     Pace { rate: rate.unwrap_or(1_000), arrivals: arrivals.map_or(Arrivals::Uniform, |found| found.value), record }
 }
 
-fn produce(fields: &mut Fields<'_>, shape: &mut Shape, cx: &mut Context<'_>) -> Option<Produce> {
+fn produce(fields: &mut Fields<'_>, shape: &mut Shape, conduct: Conduct, cx: &mut Context<'_>) -> Option<Produce> {
     let topic = fields.text("produce", cx.problems);
     let pace = pace(fields, shape, cx);
     let keys = fields.read("keys", cx.problems, cx.source, |text| keys(text, shape));
@@ -172,6 +173,11 @@ fn produce(fields: &mut Fields<'_>, shape: &mut Shape, cx: &mut Context<'_>) -> 
     }
     // Like Kafka's producers, a load is idempotent by default if its other values allow it.
     let idempotent = not_idempotent.is_none() && idempotent.is_none_or(|found| found.value);
+    let (usual_timeout, usual_in_flight) = match conduct {
+        Conduct::Kafka => (120_000_000_000, IDEMPOTENT_IN_FLIGHT),
+        // The most requests that keep the order of records.
+        _ => (20_000_000_000, if idempotent { IDEMPOTENT_IN_FLIGHT } else { 1 }),
+    };
     let topic = topic?;
     Some(Produce {
         topic: Spanned::new(topic.value.to_owned(), topic.span),
@@ -182,9 +188,8 @@ fn produce(fields: &mut Fields<'_>, shape: &mut Shape, cx: &mut Context<'_>) -> 
         batch: batch.map_or(16 << 10, |found| found.value),
         linger: linger.map_or(5_000_000, |found| found.value),
         idempotent,
-        timeout: timeout.map_or(20_000_000_000, |found| found.value),
-        // The most that keep the order of records.
-        in_flight: in_flight.unwrap_or(if idempotent { IDEMPOTENT_IN_FLIGHT } else { 1 }),
+        timeout: timeout.map_or(usual_timeout, |found| found.value),
+        in_flight: in_flight.unwrap_or(usual_in_flight),
     })
 }
 

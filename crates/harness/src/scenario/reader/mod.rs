@@ -9,6 +9,8 @@ mod timeline;
 
 use std::collections::BTreeMap;
 
+use broker::config::Conduct;
+
 use crate::scenario::config::{properties, read_properties};
 use crate::scenario::diagnostic::{Problems, Source, Spanned, code};
 use crate::scenario::document::{Entry, Fields, table};
@@ -49,8 +51,9 @@ pub(super) fn read(root: &[Entry], problems: &mut Problems, source: &Source) -> 
         Some((_, entries)) => entries.iter().filter_map(|entry| topic(entry, &mut cx)).collect(),
         None => Vec::new(),
     };
+    let conduct = cluster.as_ref().map(Cluster::conduct).unwrap_or_default();
     let mut loads: Vec<Load> = match top.table("load", cx.problems) {
-        Some((_, entries)) => entries.iter().filter_map(|entry| load(entry, &mut cx)).collect(),
+        Some((_, entries)) => entries.iter().filter_map(|entry| load(entry, conduct, &mut cx)).collect(),
         None => Vec::new(),
     };
     let timeline = top.table("timeline", cx.problems).map(|(entry, entries)| timeline(entry, entries, &mut cx));
@@ -105,7 +108,16 @@ fn cluster(entry: &Entry, entries: &[Entry], default: Timers, cx: &mut Context<'
     let brokers = fields.require("brokers", brokers, cx.problems);
     let controllers = fields.integer("controllers", 0..=9, cx.problems);
     let timers = fields.word("timers", Timers::WORDS, &[], cx.problems);
-    let config = properties(&mut fields, PropertyOf::Node, cx.problems);
+    let conduct = fields.word("conduct", Conduct::WORDS, &[], cx.problems);
+    let mut config = properties(&mut fields, PropertyOf::Node, cx.problems);
+    if let Some(conduct) = conduct
+        && let Some(other) = config.insert(Conduct::PROPERTY.to_owned(), conduct.value.word().to_owned())
+        && Conduct::named(&other) != Some(conduct.value)
+    {
+        cx.problems
+            .error(code::NOT_TOGETHER, conduct.span, format!("the property `{}` is `{other}`", Conduct::PROPERTY))
+            .label("this key sets the same: keep one of them");
+    }
     // What the file has is in `config` by now.
     fields.text("properties", cx.problems);
     let mut host_config = BTreeMap::new();
