@@ -89,6 +89,7 @@ impl Release {
                 ApiKey::DeleteAcls,
                 ApiKey::DescribeConfigs,
                 ApiKey::AlterConfigs,
+                ApiKey::AlterReplicaLogDirs,
                 ApiKey::DescribeLogDirs,
                 ApiKey::SaslAuthenticate,
                 ApiKey::CreatePartitions,
@@ -187,7 +188,7 @@ mod tests {
         let not_built = [
             vec![DescribeClientQuotas, AlterClientQuotas, DescribeUserScramCredentials, AlterUserScramCredentials],
             vec![CreateDelegationToken, RenewDelegationToken, ExpireDelegationToken, DescribeDelegationToken],
-            vec![AlterReplicaLogDirs, AssignReplicasToDirs],
+            vec![AssignReplicasToDirs],
             vec![GetTelemetrySubscriptions, PushTelemetry],
         ]
         .concat();

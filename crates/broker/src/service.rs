@@ -117,6 +117,9 @@ impl Service for BrokerService {
             ApiKey::DeleteRecords => {
                 decoded(&context, &frame, |request| handlers::delete_records::call(broker, &context, request))
             }
+            ApiKey::AlterReplicaLogDirs => {
+                decoded(&context, &frame, |request| handlers::alter_replica_log_dirs::call(broker, &context, request))
+            }
             ApiKey::DescribeLogDirs => {
                 decoded(&context, &frame, |request| handlers::describe_log_dirs::call(broker, &context, request))
             }

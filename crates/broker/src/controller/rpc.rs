@@ -1,10 +1,9 @@
 //! The requests that the controller answers on its listener.
 //!
-//! A response is sent once its records are committed. Some requests name a time-out. After it the response is
-//! REQUEST_TIMED_OUT, and the requested change may still happen.
+//! A response is sent once its records are committed. Some requests name a timeout. As in Kafka it covers only the
+//! wait before the controller takes the request, not the commit: with 0 or less nothing is done.
 
 use std::pin::Pin;
-use std::time::Duration;
 
 use metadata::controller::{Request, Response};
 use protocol::messages::describe_cluster_response::DescribeClusterBroker;
@@ -67,8 +66,7 @@ impl Rpc {
         })
     }
 
-    /// Sends the request at once. The future waits for the response as long as the request allows; it returns `None` if
-    /// the process ends.
+    /// Sends the request at once. The future waits for the response; it returns `None` if the process ends.
     fn ask(&self, request: Request) -> Pin<Box<dyn Future<Output = Option<Response>> + Send>> {
         match request {
             Request::UpdateFeatures(update) if features::concerns_quorum(&update) => {
@@ -79,21 +77,14 @@ impl Rpc {
     }
 
     fn ask_controller(&self, request: Request) -> impl Future<Output = Option<Response>> + Send + 'static {
-        let patience = request.patience_ms();
-        let late = patience.map(|_| request.refused(ErrorCode::RequestTimedOut));
-        // A request with the time-out 0 has no effect.
-        let answer = patience.is_none_or(|ms| ms > 0).then(|| self.controller.ask(request));
-        let env = self.env.clone();
+        let answer = match request.patience_ms() {
+            Some(..=0) => Err(request.refused(ErrorCode::RequestTimedOut)),
+            _ => Ok(self.controller.ask(request)),
+        };
         async move {
-            match (answer, patience) {
-                (None, _) => late,
-                (Some(answer), None) => answer.await.ok(),
-                (Some(answer), Some(ms)) => {
-                    match env.timeout(Duration::from_millis(ms.unsigned_abs().into()), answer).await {
-                        Ok(answer) => answer.ok(),
-                        Err(_) => late,
-                    }
-                }
+            match answer {
+                Ok(answer) => answer.await.ok(),
+                Err(late) => Some(late),
             }
         }
     }

@@ -1,5 +1,5 @@
 //! DeleteRecords: deletes all records below an offset. The response is sent when no live replica has them any more, or
-//! when the time of the request is over; records that were deleted until then stay deleted.
+//! when the time to wait for followers is over; records that were deleted until then stay deleted.
 
 use std::collections::BTreeMap;
 use std::time::Duration;

@@ -16,26 +16,35 @@ use crate::shard::requests::describe::LogSize;
 
 /// Starts a DescribeLogDirs request. Every shard reports its partitions.
 pub fn call(broker: &HandlerContext, context: &RequestContext, request: DescribeLogDirsRequest) -> Answer {
+    let (sizes, dir) = (log_sizes(broker), path(broker));
+    let disk = broker.env.disk(&broker.config.log_dir);
+    let context = context.clone();
+    Answer::later(async move {
+        let Some(sizes) = sizes.await else { return Reply::Close };
+        context.reply(&respond(dir.into(), disk.space().await.ok(), &request, sizes))
+    })
+}
+
+/// The absolute path of the log directory.
+pub(super) fn path(broker: &HandlerContext) -> String {
+    broker.env.disk(&broker.config.log_dir).0.root().unwrap_or_else(|| broker.config.log_dir.clone())
+}
+
+/// Asks all shards for their logs. The future gives `None` if a shard has ended.
+pub(super) fn log_sizes(broker: &HandlerContext) -> impl Future<Output = Option<Vec<LogSize>>> + Send + use<> {
     // The inbox needs no bound: each shard sends one answer.
     let (reply, mut inbox) = inbox(usize::MAX);
     let shards = broker.shards.count();
     for shard in 0..shards {
         broker.shards.post(shard, ShardMessage::LogSizes(reply.clone()));
     }
-    drop(reply);
-    let disk = broker.env.disk(&broker.config.log_dir);
-    let dir = disk.0.root().unwrap_or_else(|| broker.config.log_dir.clone());
-    let context = context.clone();
-    Answer::later(async move {
+    async move {
         let mut sizes = Vec::new();
         for _ in 0..shards {
-            match inbox.recv().await {
-                Some(more) => sizes.extend(more),
-                None => return Reply::Close,
-            }
+            sizes.extend(inbox.recv().await?);
         }
-        context.reply(&respond(dir.into(), disk.space().await.ok(), &request, sizes))
-    })
+        Some(sizes)
+    }
 }
 
 fn respond(

@@ -4,6 +4,7 @@
 //! their order. The future in its answer only waits. Handlers that need nothing but the image answer at once.
 
 pub mod absent;
+pub(crate) mod alter_replica_log_dirs;
 pub mod api_versions;
 pub mod configs;
 pub mod delete_records;

@@ -39,10 +39,12 @@ impl HostedPartition {
         }
     }
 
-    /// The time of the request is over. Records that were deleted here stay deleted.
+    /// The time of the request is over. Records that were deleted here stay deleted. The timeout covers only the wait
+    /// for followers: a deletion that waits for nothing but this broker's checkpoint gets its answer from there.
     pub fn end_deletions(&mut self, ctx: &mut Context, request: RequestId) {
         let of = |waiter: &Waiter| matches!(waiter, Waiter::Deletion(wait) if wait.request == request);
-        let tokens: Vec<Token> = self.waiters.iter().filter(|(_, it)| of(it)).map(|(token, _)| *token).collect();
+        let mut tokens: Vec<Token> = self.waiters.iter().filter(|(_, it)| of(it)).map(|(token, _)| *token).collect();
+        tokens.retain(|token| !self.start.waiting.iter().any(|(_, waiting)| waiting == token));
         for token in tokens {
             if let Some(Waiter::Deletion(wait)) = self.waiters.remove(&token) {
                 wait.answer(Err((ErrorCode::RequestTimedOut, self.machine.low_watermark())));

@@ -88,17 +88,38 @@ impl HostedPartition {
         } else {
             self.run_with(ctx, Event::Produce { token, acks, records }, Incoming::Produced(batch));
         }
-        if let Some(Waiter::Produce(wait)) = self.waiters.get(&token)
-            && wait.acks == -1
+        match acks {
+            -1 if self.view.isr.len() > 1 => self.report_append(token),
+            // The timeout of the request is for followers, and must not end a wait for the leader's own write.
+            -1 => {
+                self.unreported.push_back((end, token));
+                self.report_written();
+            }
+            _ => {}
+        }
+    }
+
+    /// Reports the appends that had no follower to wait for, and that are written but not acknowledged all the same.
+    pub fn report_written(&mut self) {
+        while let Some((end, token)) = self.unreported.front().copied()
+            && (end <= self.view.log_end_offset || !self.waiters.contains_key(&token))
         {
+            self.unreported.pop_front();
+            self.report_append(token);
+        }
+    }
+
+    /// Tells a request that still waits where its batch is. This starts its timeout.
+    fn report_append(&self, token: Token) {
+        if let Some(Waiter::Produce(wait)) = self.waiters.get(&token) {
             wait.reply.post(ProduceReply {
                 part: wait.part,
                 error: None,
-                base,
-                end,
-                log_start_offset: log_start,
-                leader_epoch,
-                repeated,
+                base: wait.base,
+                end: wait.end,
+                log_start_offset: self.view.log_start_offset,
+                leader_epoch: wait.leader_epoch,
+                repeated: wait.repeated,
             });
         }
     }

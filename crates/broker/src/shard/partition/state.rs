@@ -29,6 +29,8 @@ pub struct HostedPartition {
     /// The time at which `flush.ms` ends for the first unflushed record.
     pub flush_at: Option<Monotonic>,
     pub waiters: BTreeMap<Token, Waiter>,
+    /// Waiters of Produce whose timeout has not begun, each with the end of its batch.
+    pub unreported: VecDeque<(Offset, Token)>,
     pub tickets: BTreeMap<Ticket, Purpose>,
     /// Fetch sessions that wait for a change of this partition.
     pub standing: Vec<Standing>,
@@ -96,6 +98,7 @@ impl HostedPartition {
             upkeep,
             flush_at: None,
             waiters: BTreeMap::new(),
+            unreported: VecDeque::new(),
             tickets: BTreeMap::new(),
             standing: Vec::new(),
             append_error: None,

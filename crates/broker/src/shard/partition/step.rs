@@ -52,7 +52,7 @@ impl HostedPartition {
             } else if let Some(event) = self.log.next_event() {
                 self.log_event(ctx, event);
             } else {
-                return;
+                return self.report_written();
             }
         }
     }

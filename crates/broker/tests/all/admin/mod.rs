@@ -3,6 +3,8 @@
 mod cluster;
 mod coordinators;
 mod groups;
+mod log_dirs;
+mod timeouts;
 mod transactions;
 mod transactions_under_faults;
 mod versions;

@@ -23,9 +23,9 @@ use protocol::messages::offset_for_leader_epoch_request::{OffsetForLeaderPartiti
 use protocol::messages::produce_request::{PartitionProduceData, TopicProduceData};
 use protocol::messages::update_features_request::FeatureUpdateKey;
 use protocol::messages::{
-    AlterConfigsRequest, AlterPartitionReassignmentsRequest, ApiVersionsRequest, CreateAclsRequest,
-    CreatePartitionsRequest, CreateTopicsRequest, DeleteAclsRequest, DeleteRecordsRequest, DeleteTopicsRequest,
-    DescribeAclsRequest, DescribeClusterRequest, DescribeConfigsRequest, DescribeLogDirsRequest,
+    AlterConfigsRequest, AlterPartitionReassignmentsRequest, AlterReplicaLogDirsRequest, ApiVersionsRequest,
+    CreateAclsRequest, CreatePartitionsRequest, CreateTopicsRequest, DeleteAclsRequest, DeleteRecordsRequest,
+    DeleteTopicsRequest, DescribeAclsRequest, DescribeClusterRequest, DescribeConfigsRequest, DescribeLogDirsRequest,
     DescribeProducersRequest, DescribeQuorumRequest, DescribeTopicPartitionsRequest, ElectLeadersRequest, FetchRequest,
     FindCoordinatorRequest, IncrementalAlterConfigsRequest, InitProducerIdRequest, ListConfigResourcesRequest,
     ListOffsetsRequest, ListPartitionReassignmentsRequest, MetadataRequest, OffsetForLeaderEpochRequest,
@@ -247,6 +247,7 @@ fn every_api_is_answered_in_every_version() {
                 AlterConfigsRequest { resources: vec![resource], ..Default::default() }
             })
             .await;
+        asker.each(&[1], |_| AlterReplicaLogDirsRequest::default()).await;
         asker.each(&[1], |_| DescribeLogDirsRequest { topics: None, ..Default::default() }).await;
         asker
             .each(&[1, 2], |_| {

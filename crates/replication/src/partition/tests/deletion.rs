@@ -53,7 +53,7 @@ fn deletions_wait_for_a_fenced_broker_only_while_it_is_in_sync() {
         let brokers = BTreeMap::from([(NodeId(1), broker(1)), (NodeId(2), broker(2)), (NodeId(3), fenced)]);
         story.step(Event::Brokers(Arc::new(brokers)));
         assert_eq!(story.took(), []);
-        assert!(story.metadata(leader, leader_epoch, 9, &isr).took().contains(&fired(7, end)));
+        assert_eq!(story.metadata(leader, leader_epoch, 9, &isr).took(), [fired(7, end)]);
     }
 }
 
