@@ -138,7 +138,7 @@ async fn serve(
 fn introduction(program: &Program, config: &Config, broker: &Broker) -> String {
     let Program { name, version, .. } = program;
     let (node, cluster, data) = (config.node_id, broker.cluster_id(), &config.log_dir);
-    let client = config.advertised_listeners.iter().find(|listener| listener.name != config.controller_listener_name);
+    let client = config.advertised_listeners.iter().find(|listener| !config.is_for_controllers(&listener.name));
     match client.filter(|_| config.is_broker) {
         Some(client) => format!(
             "{name} {version}: node {node} of cluster {cluster}, data in {data}\n\

@@ -69,7 +69,7 @@ pub fn advertised(arguments: &Arguments) -> Result<Option<Address>, String> {
     let mut listeners =
         text("advertised.listeners").unwrap_or_default().split(',').filter_map(|it| it.split_once("://"));
     Ok(listeners
-        .find(|(name, _)| !name.trim().eq_ignore_ascii_case(controllers))
+        .find(|(name, _)| !controllers.split(',').any(|it| it.trim().eq_ignore_ascii_case(name.trim())))
         .and_then(|(_, rest)| Address::parse(rest.trim())))
 }
 
@@ -289,7 +289,8 @@ impl Settling {
         values.entry("log.dirs".to_owned()).or_insert_with(|| DATA.to_owned());
         let roles = values.get("process.roles").map_or("broker,controller", String::as_str).to_owned();
         let has = |role: &str| roles.split(',').any(|it| it.trim() == role);
-        let controllers = values.get("controller.listener.names").map_or(CONTROLLER, String::as_str).to_owned();
+        let controllers = values.get("controller.listener.names").and_then(|names| names.split(',').next());
+        let controllers = controllers.map_or(CONTROLLER, str::trim).to_owned();
         if has("broker") {
             let (host, port) = LISTEN;
             values.entry("listeners".to_owned()).or_insert_with(|| format!("PLAINTEXT://{host}:{port}"));
@@ -367,10 +368,7 @@ impl Settling {
 
     /// Checks that the listeners can be served as they are advertised.
     fn listeners(&mut self, config: &mut Config) {
-        let clients: Vec<String> = (config.listeners.iter())
-            .filter(|listener| listener.name != config.controller_listener_name)
-            .map(|listener| listener.name.clone())
-            .collect();
+        let clients: Vec<String> = config.client_listeners().map(|listener| listener.name.clone()).collect();
         if config.is_broker && clients.is_empty() {
             let problem = self.problems.error(self.at("listeners"), "no listener for clients");
             problem.label("a broker needs one: `PLAINTEXT://host:port`");
@@ -390,7 +388,7 @@ impl Settling {
             let mapped = map.split(',').filter_map(|pair| pair.split_once(':')).find(|(it, _)| it.trim() == name);
             let protocol = match mapped {
                 Some((_, protocol)) => protocol.trim(),
-                None if name == config.controller_listener_name => "PLAINTEXT",
+                None if config.is_for_controllers(name) => "PLAINTEXT",
                 None => name,
             };
             match protocol {
@@ -413,7 +411,7 @@ impl Settling {
             problem.label("others come with a later version");
         }
         for listener in &mut config.advertised_listeners {
-            if listener.name == config.controller_listener_name {
+            if !clients.contains(&listener.name) {
                 continue;
             }
             if matches!(&*listener.address.host, "" | "::") {

@@ -25,13 +25,14 @@ use runtime::Address;
 
 use self::error::invalid;
 use self::numbers::number;
-use self::texts::Texts;
+use self::texts::{Texts, words};
 
 pub use self::conduct::Conduct;
 pub use self::endpoints::{ListenerConfig, Voter};
 pub use self::error::ConfigError;
 pub use self::numbers::Numbers;
 pub use self::texts::RecordValidation;
+pub(crate) use self::texts::assignor;
 
 /// The configuration of a node.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -52,7 +53,7 @@ pub struct Config {
     /// `inter.broker.listener.name`: the listener on which brokers fetch from each other. Empty if the node is only a
     /// controller.
     pub broker_listener_name: String,
-    /// `controller.listener.names`.
+    /// The first of `controller.listener.names`: the listener on which controllers are reached.
     pub controller_listener_name: String,
     /// `controller.quorum.voters`. If the metadata log names the voters, those count instead.
     pub voters: Vec<Voter>,
@@ -217,7 +218,8 @@ impl Config {
         let (is_broker, is_controller) = read.roles();
         let listeners = read.listeners("listeners");
         let advertised = read.advertised(&listeners);
-        let controllers = read.text("controller.listener.names").unwrap_or("CONTROLLER").to_owned();
+        let controllers: Vec<&str> = words(read.text("controller.listener.names").unwrap_or("CONTROLLER")).collect();
+        read.assignors();
         let config = Self {
             node_id: node_id.unwrap_or(NodeId::NONE),
             cluster_id: read.cluster_id(),
@@ -230,7 +232,7 @@ impl Config {
             },
             advertised_listeners: advertised,
             listeners,
-            controller_listener_name: controllers,
+            controller_listener_name: controllers[0].to_owned(),
             voters: read.voters(),
             bootstrap_servers: read.bootstrap_servers(),
             log_dir: read.text("log.dirs").unwrap_or("data").to_owned(),
@@ -280,17 +282,29 @@ impl Config {
         given.and_then(|value| value.parse().ok()).unwrap_or(f64::MAX)
     }
 
+    /// The value of one of [`Numbers`], unless it has its default only because nobody set it.
+    pub(crate) fn chosen(&self, name: &str) -> Option<i64> {
+        let value = self.numbers.get(name);
+        value.filter(|_| self.given.contains_key(name) || value != Numbers::default().get(name))
+    }
+
     /// Milliseconds as a duration. A negative number stands for no limit, and becomes 136 years.
     pub fn ms(milliseconds: i64) -> Duration {
         u64::try_from(milliseconds).map_or(Duration::from_secs(u32::MAX.into()), Duration::from_millis)
     }
 
-    /// The listeners of a broker: all except the controller listener.
+    /// The listeners of a broker: all except those of `controller.listener.names`.
     pub fn client_listeners(&self) -> impl Iterator<Item = &ListenerConfig> {
-        self.listeners.iter().filter(|listener| listener.name != self.controller_listener_name)
+        self.listeners.iter().filter(|listener| !self.is_for_controllers(&listener.name))
     }
 
-    /// The controller listener, if this node is a controller.
+    /// Whether a listener is one of `controller.listener.names`.
+    pub fn is_for_controllers(&self, listener: &str) -> bool {
+        let is_named = |names: &String| words(names).any(|name| name.eq_ignore_ascii_case(listener));
+        listener == self.controller_listener_name || self.given.get("controller.listener.names").is_some_and(is_named)
+    }
+
+    /// The first controller listener, if this node is a controller.
     pub fn controller_listener(&self) -> Option<&ListenerConfig> {
         self.listeners.iter().find(|listener| listener.name == self.controller_listener_name)
     }

@@ -57,9 +57,9 @@ numbers! {
     log_flush_interval_messages = "log.flush.interval.messages", i64::MAX;
     /// The time between two searches for expired records.
     log_retention_check_interval_ms = "log.retention.check.interval.ms", 300_000;
-    /// The time until the first such search.
+    /// The time until the first such search, and until the first checkpoint of recovery points.
     log_initial_task_delay_ms = "log.initial.task.delay.ms", 30_000;
-    /// The time until files that are out of use are deleted.
+    /// The time until segments and directories of partitions that are out of use are deleted.
     log_segment_delete_delay_ms = "log.segment.delete.delay.ms", 60_000;
     /// The largest size of a batch, including its header.
     message_max_bytes = "message.max.bytes", 1_048_588;
@@ -216,7 +216,7 @@ numbers! {
     /// How many requests of one connection are processed at the same time (Wavetank's own property; in Kafka it is
     /// one).
     connection_requests_max = "wavetank.connection.requests.max", 100;
-    /// The largest number of bytes in a response to a consumer's fetch.
+    /// The largest number of bytes in a fetch response, for consumers and followers.
     fetch_max_bytes = "fetch.max.bytes", 57_671_680;
     /// The largest number of partitions in a response to DescribeTopicPartitions.
     max_request_partition_size_limit = "max.request.partition.size.limit", 2_000;

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use coordinator::config::Assignor;
 use protocol::{NodeId, Str};
 use runtime::Address;
 
@@ -21,6 +22,20 @@ pub enum RecordValidation {
 
 /// Former names of properties, each with the present one. They remain valid.
 pub const FORMER_NAMES: &[(&str, &str)] = &[("record.validation", "wavetank.record.validation")];
+
+/// The words of a list. There is at least one, which may be empty.
+pub fn words(list: &str) -> impl Iterator<Item = &str> {
+    list.split(',').map(str::trim)
+}
+
+/// An entry of `group.consumer.assignors`: the name of an assignor, or that of its class in Kafka.
+pub fn assignor(word: &str) -> Option<Assignor> {
+    match word.strip_prefix("org.apache.kafka.coordinator.group.assignor.") {
+        Some("UniformAssignor") => Some(Assignor::Uniform),
+        Some("RangeAssignor") => Some(Assignor::Range),
+        _ => Assignor::named(word),
+    }
+}
 
 /// The given properties, and the problems found in them.
 pub struct Texts<'a> {
@@ -76,7 +91,7 @@ impl<'a> Texts<'a> {
     pub fn roles(&mut self) -> (bool, bool) {
         let text = self.text("process.roles").unwrap_or("broker,controller");
         let (mut broker, mut controller) = (false, false);
-        for role in text.split(',').map(str::trim) {
+        for role in words(text) {
             match role {
                 "broker" => broker = true,
                 "controller" => controller = true,
@@ -102,6 +117,13 @@ impl<'a> Texts<'a> {
         }
     }
 
+    pub fn assignors(&mut self) {
+        const NAME: &str = "group.consumer.assignors";
+        if let Some(unknown) = self.text(NAME).and_then(|text| words(text).find(|word| assignor(word).is_none())) {
+            self.reject(NAME, unknown, "Java classes do not run here: the assignors are `uniform` and `range`");
+        }
+    }
+
     pub fn validation(&mut self) -> RecordValidation {
         match self.text_or_former("wavetank.record.validation") {
             None | Some((_, "records")) => RecordValidation::Records,
@@ -124,7 +146,7 @@ impl<'a> Texts<'a> {
     pub fn listeners(&mut self, name: &str) -> Vec<ListenerConfig> {
         let Some(text) = self.text(name) else { return Vec::new() };
         let mut listeners = Vec::new();
-        for part in text.split(',').map(str::trim) {
+        for part in words(text) {
             match part.split_once("://").and_then(|(name, rest)| Some((name, Address::parse(rest)?))) {
                 Some((own, _)) if listeners.iter().any(|it: &ListenerConfig| it.name == own) => {
                     self.reject(name, part, "each listener needs a name of its own");
@@ -147,9 +169,9 @@ impl<'a> Texts<'a> {
     }
 
     /// `inter.broker.listener.name`; by default PLAINTEXT, as in Kafka, or the only listener.
-    pub fn broker_listener(&mut self, advertised: &[ListenerConfig], controllers: &str) -> String {
+    pub fn broker_listener(&mut self, advertised: &[ListenerConfig], controllers: &[&str]) -> String {
         let names: Vec<&str> =
-            advertised.iter().map(|it| it.name.as_str()).filter(|name| *name != controllers).collect();
+            advertised.iter().map(|it| it.name.as_str()).filter(|name| !controllers.contains(name)).collect();
         let property = "inter.broker.listener.name";
         match (self.text(property).filter(|name| !name.is_empty()), &*names) {
             (Some(name), _) if !names.contains(&name) => {
@@ -171,7 +193,7 @@ impl<'a> Texts<'a> {
     pub fn bootstrap_servers(&mut self) -> Vec<Address> {
         const NAME: &str = "controller.quorum.bootstrap.servers";
         let text = self.text(NAME).unwrap_or_default();
-        let parts = text.split(',').map(str::trim).filter(|part| !part.is_empty());
+        let parts = words(text).filter(|part| !part.is_empty());
         let (good, bad): (Vec<_>, Vec<_>) = parts.map(|part| Address::parse(part).ok_or(part)).partition(Result::is_ok);
         bad.into_iter().filter_map(Result::err).for_each(|part| self.reject(NAME, part, "the form is host:port"));
         good.into_iter().filter_map(Result::ok).collect()
@@ -182,7 +204,7 @@ impl<'a> Texts<'a> {
             return Vec::new();
         };
         let mut voters = Vec::new();
-        for part in text.split(',').map(str::trim) {
+        for part in words(text) {
             let voter = part
                 .split_once('@')
                 .and_then(|(id, rest)| Some(Voter { id: NodeId(id.parse().ok()?), address: Address::parse(rest)? }));

@@ -38,13 +38,20 @@ impl<'a> BrokerValues<'a> {
         self.config.given.get(name).map(String::as_str)
     }
 
+    /// The value that was set while the cluster ran.
+    fn dynamic(&self, name: &str) -> Option<&'a str> {
+        [self.own, self.cluster].into_iter().find_map(|configs| Some(configs?.get(name)?.as_str()))
+    }
+
     /// The value that is in force.
     pub fn value(&self, name: &str) -> Option<&'a str> {
-        let dynamic = |configs: Option<&'a Configs>| configs?.get(name).map(|value| value.as_str());
-        dynamic(self.own)
-            .or_else(|| dynamic(self.cluster))
-            .or_else(|| self.given(name))
-            .or_else(|| broker_config(name)?.default)
+        self.dynamic(name).or_else(|| self.given(name)).or_else(|| broker_config(name)?.default)
+    }
+
+    /// The value in force of one of [`Numbers`](super::Numbers).
+    pub(crate) fn number(&self, name: &str) -> i64 {
+        let dynamic = self.dynamic(name).and_then(|value| value.trim().parse().ok());
+        dynamic.or_else(|| self.config.numbers.get(name)).expect("the property is one of `Numbers`")
     }
 
     /// All places where a key is set, under all its names; the value in force comes first. Entries before the first one

@@ -140,11 +140,12 @@ pub fn start(start: Start<'_>, on_fatal: OnFatal) -> Handle {
     let node = start.config.node_id;
     env.spawn_detached("alter-partition", alter_partition::run(node, shared.clone(), channel(), alter_inbox));
     let numbers = &start.config.numbers;
+    let own = |name| start.config.chosen(name);
     let creating = forwarding::Creating::default();
     let auto = forwarding::AutoTopics {
-        // A default from this broker's own file counts. Kafka's default (1) means that the controller decides.
-        num_partitions: i32::try_from(numbers.num_partitions).ok().filter(|count| *count > 1).unwrap_or(-1),
-        replication_factor: i16::try_from(numbers.default_replication_factor).ok().filter(|it| *it > 1).unwrap_or(-1),
+        // A default from this broker's own file counts. Without one the controller decides.
+        num_partitions: own("num.partitions").and_then(|count| count.try_into().ok()).unwrap_or(-1),
+        replication_factor: own("default.replication.factor").and_then(|count| count.try_into().ok()).unwrap_or(-1),
         timeout: Config::ms(numbers.request_timeout_ms),
     };
     env.spawn_detached("forwarding", forwarding::run(env.clone(), channel(), creating.clone(), auto, forward_inbox));

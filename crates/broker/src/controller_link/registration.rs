@@ -123,7 +123,7 @@ impl Life {
             cluster_id: start.cluster_id.clone(),
             incarnation_id: Uuid(incarnation),
             listeners: listeners
-                .filter(|listener| listener.name != config.controller_listener_name)
+                .filter(|listener| !config.is_for_controllers(&listener.name))
                 .map(|listener| Listener {
                     name: Str::from(listener.name.as_str()),
                     host: Str::from(&*listener.address.host),

@@ -14,7 +14,7 @@ use super::checkpoint::Report;
 use super::coordinator::settings::{OFFSETS_TOPIC, TRANSACTIONS_TOPIC};
 use super::copying::source::address;
 use super::message::{Opened, owner};
-use super::opening::{Opening, remove};
+use super::opening::{Opening, delete_after, remove};
 use super::partition::state::HostedPartition;
 use super::rules;
 use super::state::{Shard, Slot};
@@ -212,12 +212,8 @@ impl Shard {
         }
         if self.index == 0 {
             for dir in storage.startup.to_delete.clone() {
-                let log_dir = storage.dir.clone();
-                self.ctx.env.spawn_detached("remove-deleted", async move {
-                    if let Err(error) = log_dir.remove(&dir).await {
-                        tracing::warn!(%dir, %error, "a deleted directory was not removed");
-                    }
-                });
+                let deletion = delete_after(self.ctx.env.clone(), storage.dir.clone(), dir, self.delete_delay());
+                self.ctx.env.spawn_detached("remove-deleted", deletion);
             }
         }
     }
@@ -295,7 +291,8 @@ impl Shard {
         self.spent.insert(name.clone());
         let mut id = [0; 16];
         self.random.fill_bytes(&mut id);
-        remove(&self.ctx.env, &self.storage, name, Uuid(id), stray, forgotten, self.ctx.post.clone());
+        let delay = (!stray).then(|| self.delete_delay());
+        remove(&self.ctx.env, &self.storage, name, Uuid(id), delay, forgotten, self.ctx.post.clone());
     }
 
     pub fn removed(&mut self, name: &TopicPartition, error: Option<storage::DiskError>) {

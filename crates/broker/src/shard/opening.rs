@@ -88,32 +88,35 @@ fn known((id, state): (i64, &::log::ProducerState)) -> ProducerEnd {
     ProducerEnd { id, epoch: state.epoch, last_sequence: state.last_sequence() }
 }
 
-/// Takes the directory of a partition out of service and deletes it. A stray log is only renamed, as in Kafka, since
-/// its `partition.metadata` may be damaged. The task begins once the checkpoints have `forgotten` the log, and sends
-/// [`ShardMessage::Removed`] to the shard.
+/// Takes the directory of a partition out of service and deletes it after `delay`. Without a delay the log is a stray,
+/// which is only renamed, as in Kafka, since its `partition.metadata` may be damaged. The task begins once the
+/// checkpoints have `forgotten` the log, and sends [`ShardMessage::Removed`] to the shard.
 pub fn remove(
     env: &Env,
     storage: &Storage,
     name: TopicPartition,
     id: Uuid,
-    stray: bool,
+    delay: Option<Duration>,
     forgotten: oneshot::Receiver<()>,
     post: Post<ShardMessage>,
 ) {
-    let dir = storage.dir.clone();
+    let (dir, clock) = (storage.dir.clone(), env.clone());
     env.spawn_detached("remove-log", async move {
         let _ = forgotten.await;
-        let renamed = rename(&dir, &name, id, stray).await;
+        let renamed = rename(&dir, &name, id, delay.is_none()).await;
         post.post(ShardMessage::Removed { name: name.clone(), error: renamed.as_ref().err().cloned() });
-        // The files are deleted at once. Kafka waits `log.segment.delete.delay.ms` for readers; here readers keep the
-        // files open.
-        if let Ok(renamed) = renamed
-            && !stray
-            && let Err(error) = dir.remove(&renamed).await
-        {
-            tracing::warn!(partition = %name, %error, "a directory that is out of service was not removed");
+        if let (Ok(renamed), Some(delay)) = (renamed, delay) {
+            delete_after(clock, dir, renamed, delay).await;
         }
     });
+}
+
+/// Deletes a directory that is out of service. Until then an operator can save a topic that was deleted by mistake.
+pub async fn delete_after(env: Env, log_dir: LogDir, dir: String, delay: Duration) {
+    env.sleep(delay).await;
+    if let Err(error) = log_dir.remove(&dir).await {
+        tracing::warn!(%dir, %error, "a directory that is out of service was not removed");
+    }
 }
 
 async fn rename(dir: &LogDir, name: &TopicPartition, id: Uuid, stray: bool) -> Result<String, DiskError> {

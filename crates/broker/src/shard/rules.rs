@@ -75,9 +75,12 @@ pub fn log_upkeep(image: &Image, config: &Config, topic: &Str) -> LogUpkeep {
     let values = Values::new(image, config, topic);
     let flush = values.number("flush.ms", i64::MAX);
     let delay = values.number("file.delete.delay.ms", config.numbers.log_segment_delete_delay_ms);
+    // The scheduler looks at the logs once in each of its intervals, so a flush waits for a whole number of them.
+    let scheduler = config.given.get("log.flush.scheduler.interval.ms").and_then(|value| value.parse::<u64>().ok());
+    let flush_ms = flush.max(1).unsigned_abs().next_multiple_of(scheduler.unwrap_or(1).max(1));
     LogUpkeep {
         delete_delay: Config::ms(delay),
-        flush_interval: (flush != i64::MAX).then(|| Config::ms(flush).max(Duration::from_millis(1))),
+        flush_interval: i64::try_from(flush_ms).ok().filter(|ms| *ms != i64::MAX).map(Config::ms),
     }
 }
 
@@ -118,9 +121,14 @@ pub fn is_only_compacted(image: &Image, config: &Config, topic: &Str) -> bool {
 
 /// `producer.id.expiration.ms`: how long a producer is remembered after its last batch.
 pub fn producer_expiration(image: &Image, config: &Config) -> Duration {
-    let value = BrokerValues::new(image, config).value("producer.id.expiration.ms");
-    let ms = value.and_then(|value| value.trim().parse().ok());
-    Config::ms(ms.unwrap_or(config.numbers.producer_id_expiration_ms))
+    Config::ms(BrokerValues::new(image, config).number("producer.id.expiration.ms"))
+}
+
+/// After how long without a response a follower closes its connection to a leader: after `request.timeout.ms`, or after
+/// `replica.socket.timeout.ms` if that is set and shorter. A fetch always has the time to wait for records.
+pub(crate) fn fetch_timeout(config: &Config) -> Duration {
+    let request = config.numbers.request_timeout_ms.max(config.numbers.replica_fetch_wait_max_ms * 2);
+    Config::ms(config.chosen("replica.socket.timeout.ms").map_or(request, |socket| socket.min(request)))
 }
 
 /// `replica.fetch.backoff.ms`.

@@ -20,7 +20,7 @@ const BATCH: usize = 256;
 impl Shard {
     pub async fn run(mut self, mut inbox: Inbox<ShardMessage>) {
         self.next_high_watermarks = self.ctx.now.mono + self.high_watermark_interval();
-        self.next_recovery_points = self.ctx.now.mono + self.recovery_point_interval();
+        self.next_recovery_points = self.ctx.now.mono + self.first_recovery_points();
         self.next_expiry = self.ctx.now.mono + self.expiry_interval();
         self.next_retention = self.ctx.now.mono + self.first_retention();
         let mut alarm = Alarm::new(&self.ctx.env);

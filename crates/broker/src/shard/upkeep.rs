@@ -1,13 +1,16 @@
 //! Periodic work of a shard: retention, expiry of producers, checkpoints.
 
+use std::sync::Arc;
 use std::time::Duration;
 
+use metadata::Image;
 use protocol::Offset;
 
 use super::checkpoint::{Ends, Report};
 use super::rules;
 use super::state::{Shard, Slot};
 use crate::config::Config;
+use crate::config::values::BrokerValues;
 
 impl Shard {
     /// Forgets producers that have written nothing for `producer.id.expiration.ms`.
@@ -46,6 +49,18 @@ impl Shard {
     /// The time until the first retention (`log.initial.task.delay.ms`), which is shorter.
     pub fn first_retention(&self) -> Duration {
         Config::ms(self.ctx.config.numbers.log_initial_task_delay_ms)
+    }
+
+    /// The time until the first checkpoint of recovery points: `log.initial.task.delay.ms` if that is set.
+    pub fn first_recovery_points(&self) -> Duration {
+        self.ctx.config.chosen("log.initial.task.delay.ms").map_or_else(|| self.recovery_point_interval(), Config::ms)
+    }
+
+    /// `log.segment.delete.delay.ms`: how long the directory of a deleted partition stays.
+    pub fn delete_delay(&self) -> Duration {
+        let config = &self.ctx.config;
+        let in_force = |image: &Arc<Image>| BrokerValues::new(image, config).number("log.segment.delete.delay.ms");
+        Config::ms(self.image.as_ref().map_or(config.numbers.log_segment_delete_delay_ms, in_force))
     }
 
     /// Reports the offsets of all logs to the checkpoints.

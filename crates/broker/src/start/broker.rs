@@ -11,7 +11,7 @@ use transport::server::Server;
 use super::builder::Builder;
 use super::error::StartError;
 use super::identity::Identity;
-use super::listeners::{Signal, says_when_unfenced};
+use super::listeners::{Quotas, Signal, says_when_unfenced};
 use super::subscribers::{names_directories, names_idle_features, unless_superseded};
 use crate::config::Config;
 use crate::handlers::configs::names_idle_values;
@@ -42,7 +42,7 @@ pub struct Broker {
     image: ImageCell,
     dir: LogDir,
     serves: Vec<Server>,
-    controller_listener: String,
+    config: Arc<Config>,
     quorum: quorum::Handle,
     broker: Option<(controller_link::Handle, Shards)>,
     /// One signal for each listener of clients, given when it is open.
@@ -83,14 +83,15 @@ impl Broker {
             config: Arc::clone(&config),
         };
         let (fatal, failed) = inbox(usize::MAX);
-        let parts = Builder { env: &env, config: &config, fatal };
+        let parts = Builder { env: &env, config: &config, fatal, quotas: Quotas::new(&config) };
 
         let broker = if config.is_broker {
             Some(parts.broker(&release, identity, dir.clone(), startup, quorum.clone(), cell.clone()))
         } else {
             None
         };
-        let mut subscribers = vec![names_idle_features(node, Arc::clone(&release)), names_idle_values(node)];
+        let mut subscribers =
+            vec![names_idle_features(node, Arc::clone(&release)), names_idle_values(node), parts.quotas.subscriber()];
         let mut clients = Vec::new();
         if let Some((lifecycle, shards)) = &broker {
             let (says, unfenced) = says_when_unfenced(node, lifecycle.incarnation());
@@ -101,7 +102,7 @@ impl Broker {
         }
         let (committed, leads) = image::start(&env, node, cell, subscribers);
         leads.ask(quorum.clone());
-        let (mut host, mut controllers) = (None, None);
+        let (mut host, mut controllers) = (None, Vec::new());
         if config.is_controller {
             let found = controller::Found {
                 incarnation: broker.as_ref().map(|(lifecycle, _)| lifecycle.incarnation()),
@@ -109,12 +110,12 @@ impl Broker {
                 formatted: opened.take_formatted(),
             };
             let (callback, unopened) = parts.controller(&common, quorum.clone(), found)?;
-            (host, controllers) = (Some(callback), Some(unopened));
+            (host, controllers) = (Some(callback), unopened);
         }
         parts.watch(opened.run(host, committed));
 
         let mut serves = Vec::new();
-        if let Some(unopened) = controllers {
+        for unopened in controllers {
             serves.push(unopened.open(&env).await?);
         }
         let mut open = Vec::new();
@@ -133,7 +134,7 @@ impl Broker {
             image: common.image,
             dir,
             serves,
-            controller_listener: config.controller_listener_name.clone(),
+            config,
             quorum,
             broker,
             open,
@@ -197,7 +198,7 @@ impl Broker {
         // otherwise.
         let (controllers, clients): (Vec<_>, Vec<_>) = std::mem::take(&mut self.serves)
             .into_iter()
-            .partition(|server| *server.listener() == *self.controller_listener);
+            .partition(|server| self.config.is_for_controllers(server.listener()));
         for server in clients {
             server.stop(GRACE).await;
         }

@@ -9,7 +9,7 @@ use transport::server::Service;
 
 use super::error::StartError;
 use super::identity::Identity;
-use super::listeners::{Unopened, controllers_quota, quotas};
+use super::listeners::{Quotas, Unopened};
 use crate::config::Config;
 use crate::handlers::HandlerContext;
 use crate::image::ImageCell;
@@ -24,6 +24,7 @@ pub struct Builder<'a> {
     pub config: &'a Arc<Config>,
     /// Receives the reasons for which the node cannot continue.
     pub fatal: Post<String>,
+    pub quotas: Quotas,
 }
 
 impl Builder<'_> {
@@ -68,10 +69,10 @@ impl Builder<'_> {
         common: &Common,
         quorum: quorum::Handle,
         found: controller::Found,
-    ) -> Result<(quorum::HostCallback, Unopened), StartError> {
+    ) -> Result<(quorum::HostCallback, Vec<Unopened>), StartError> {
         let (controller, host) = controller::start_with(self.env, self.config, common.cluster_id.clone(), found);
         controller.attach(quorum.clone());
-        let listener = self.config.controller_listener().ok_or(StartError::NoListener { role: "controller" })?;
+        self.config.controller_listener().ok_or(StartError::NoListener { role: "controller" })?;
         let rpc = controller::rpc::Rpc {
             env: self.env.clone(),
             controller,
@@ -79,9 +80,11 @@ impl Builder<'_> {
             cluster_id: common.cluster_id.clone(),
             voters: self.config.voters.clone(),
         };
-        let service = Arc::new(ControllerService { common: common.clone(), controller: rpc, quorum });
-        let quota = controllers_quota(self.config);
-        Ok((host, Unopened::new(self.config, listener, &common.release.controller_apis, quota, service)))
+        let service: Arc<dyn Service> = Arc::new(ControllerService { common: common.clone(), controller: rpc, quorum });
+        let apis = &common.release.controller_apis;
+        let listeners = self.config.listeners.iter().filter(|it| self.config.is_for_controllers(&it.name));
+        let unopened = |it| Unopened::new(self.config, it, apis, self.quotas.of(it), Arc::clone(&service));
+        Ok((host, listeners.map(unopened).collect()))
     }
 
     pub fn clients(
@@ -95,8 +98,8 @@ impl Builder<'_> {
         let (env, config) = (self.env.clone(), Arc::clone(self.config));
         let broker = HandlerContext { env, config, image, shards, transactions };
         let service: Arc<dyn Service> = Arc::new(BrokerService { common: common.clone(), broker, link: lifecycle });
-        let (quota, apis) = (quotas(self.config), &common.release.broker_apis);
-        let unopened = |it| Unopened::new(self.config, it, apis, quota(it), Arc::clone(&service));
+        let apis = &common.release.broker_apis;
+        let unopened = |it| Unopened::new(self.config, it, apis, self.quotas.of(it), Arc::clone(&service));
         let listeners: Vec<_> = self.config.client_listeners().map(unopened).collect();
         if listeners.is_empty() { Err(StartError::NoListener { role: "broker" }) } else { Ok(listeners) }
     }

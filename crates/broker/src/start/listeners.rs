@@ -12,6 +12,7 @@ use tokio::sync::oneshot;
 use transport::server::{Quota, Server, ServerConfig, Service, serve, serve_later};
 
 use super::error::StartError;
+use crate::config::values::BrokerValues;
 use crate::config::{Config, ListenerConfig};
 use crate::image::{ImageChanged, Subscriber};
 use crate::release::ServedApi;
@@ -97,25 +98,55 @@ async fn listen(env: &Env, address: Address) -> Result<Listener, StartError> {
     }
 }
 
-/// The limits for the connections of a broker, by listener. `max.connections` does not apply to a listener that only
-/// brokers use, as in Kafka: clients must not be able to lock brokers out.
-pub fn quotas(config: &Config) -> impl Fn(&ListenerConfig) -> Arc<Quota> {
-    let max = count(config.numbers.max_connections);
-    let several = config.client_listeners().count() > 1;
-    let clients = Arc::new(quota(config, max, if several { 4 } else { 5 }));
-    let brokers = if several { Arc::new(quota(config, usize::MAX, 1)) } else { Arc::clone(&clients) };
-    move |listener| Arc::clone(if listener.name == config.broker_listener_name { &brokers } else { &clients })
+/// The limits for the connections of a node. Clones share them.
+#[derive(Clone)]
+pub struct Quotas {
+    config: Arc<Config>,
+    clients: Arc<Quota>,
+    /// Of a listener that only brokers use. `max.connections` does not apply to it, as in Kafka: clients must not be
+    /// able to lock brokers out.
+    brokers: Option<Arc<Quota>>,
+    controllers: Arc<Quota>,
 }
 
-/// The limit for the connections of a controller.
-pub fn controllers_quota(config: &Config) -> Arc<Quota> {
-    Arc::new(quota(config, count(config.numbers.max_connections), 1))
-}
+impl Quotas {
+    pub fn new(config: &Arc<Config>) -> Self {
+        let quota = || Arc::new(Quota::new(0, 0));
+        let brokers = (config.client_listeners().count() > 1).then(quota);
+        let quotas = Self { config: Arc::clone(config), clients: quota(), brokers, controllers: quota() };
+        quotas.limit(config.numbers.max_connections, config.numbers.max_connections_per_ip);
+        quotas
+    }
 
-/// At most `max` connections, and at most `eighths` eighths of the process's file descriptors. Two eighths are left for
-/// files: a node that cannot open its files regards its log directory as failed.
-fn quota(config: &Config, max: usize, eighths: usize) -> Quota {
-    Quota::new(max.min(config.descriptors_max / 8 * eighths), count(config.numbers.max_connections_per_ip))
+    pub fn of(&self, listener: &ListenerConfig) -> Arc<Quota> {
+        Arc::clone(match &self.brokers {
+            _ if self.config.is_for_controllers(&listener.name) => &self.controllers,
+            Some(brokers) if listener.name == self.config.broker_listener_name => brokers,
+            _ => &self.clients,
+        })
+    }
+
+    /// Follows changes of `max.connections` and `max.connections.per.ip` while the node runs.
+    pub fn subscriber(&self) -> Subscriber {
+        let quotas = self.clone();
+        Box::new(move |changed| {
+            let values = BrokerValues::new(&changed.image, &quotas.config);
+            quotas.limit(values.number("max.connections"), values.number("max.connections.per.ip"));
+        })
+    }
+
+    /// Each quota also has at most some eighths of the process's file descriptors. Two eighths are left for files: a
+    /// node that cannot open its files regards its log directory as failed.
+    fn limit(&self, max: i64, max_per_ip: i64) {
+        let set = |quota: &Quota, max: i64, eighths: usize| {
+            quota.set_limits(count(max).min(self.config.descriptors_max / 8 * eighths), count(max_per_ip));
+        };
+        set(&self.clients, max, if self.brokers.is_some() { 4 } else { 5 });
+        set(&self.controllers, max, 1);
+        if let Some(brokers) = &self.brokers {
+            set(brokers, i64::MAX, 1);
+        }
+    }
 }
 
 fn count(number: i64) -> usize {

@@ -8,13 +8,13 @@ use runtime::lock;
 /// Limits the connections of all listeners that share it.
 #[derive(Debug)]
 pub struct Quota {
-    max: usize,
-    max_per_host: usize,
     open: Mutex<Open>,
 }
 
 #[derive(Default, Debug)]
 struct Open {
+    max: usize,
+    max_per_host: usize,
     all: usize,
     by_host: BTreeMap<Arc<str>, usize>,
 }
@@ -33,7 +33,12 @@ pub enum TooMany {
 impl Quota {
     /// Allows `max` connections, and of these `max_per_host` from one host.
     pub fn new(max: usize, max_per_host: usize) -> Self {
-        Self { max, max_per_host, open: Mutex::default() }
+        Self { open: Mutex::new(Open { max, max_per_host, ..Open::default() }) }
+    }
+
+    /// Changes the limits for new connections. Open ones stay.
+    pub fn set_limits(&self, max: usize, max_per_host: usize) {
+        self.with(|open| (open.max, open.max_per_host) = (max, max_per_host));
     }
 
     fn with<R>(&self, f: impl FnOnce(&mut Open) -> R) -> R {
@@ -44,11 +49,11 @@ impl Quota {
     pub(super) fn take(self: &Arc<Self>, host: &Arc<str>) -> Result<Taken, TooMany> {
         self.with(|open| {
             let of_host = open.by_host.get(host).copied().unwrap_or(0);
-            if open.all >= self.max {
-                return Err(TooMany::Connections(self.max));
+            if open.all >= open.max {
+                return Err(TooMany::Connections(open.max));
             }
-            if of_host >= self.max_per_host {
-                return Err(TooMany::OfOneHost(self.max_per_host));
+            if of_host >= open.max_per_host {
+                return Err(TooMany::OfOneHost(open.max_per_host));
             }
             open.all += 1;
             open.by_host.insert(Arc::clone(host), of_host + 1);

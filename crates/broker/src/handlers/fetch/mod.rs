@@ -95,8 +95,7 @@ impl Fetching {
         };
         // The replica id -2 is for debugging, and such a request reads like a consumer.
         let replica = if replica >= 0 { NodeId(replica) } else { NodeId::NONE };
-        let limit = if replica.is_none() { broker.config.numbers.fetch_max_bytes } else { i64::MAX };
-        let max_bytes = size(i64::from(request.max_bytes).min(limit));
+        let max_bytes = size(i64::from(request.max_bytes).min(broker.config.numbers.fetch_max_bytes));
         let near = if replica.is_none() && context.api_version >= 11 {
             near(&broker, &request.rack_id)
         } else {

@@ -2,13 +2,13 @@
 
 use std::time::Duration;
 
-use coordinator::config::{Assignor, Bounded, ClassicConfig, ConsumerConfig, Migration};
+use coordinator::config::{Bounded, ClassicConfig, ConsumerConfig, Migration};
 use metadata::Image;
 use metadata::feature::GROUP_VERSION;
 use protocol::Str;
 
-use crate::config::Config;
 use crate::config::values::BrokerValues;
+use crate::config::{Config, assignor};
 use crate::shard::rules;
 
 /// The topic with the records of all groups.
@@ -25,7 +25,7 @@ pub fn transaction_settings(image: &Image, config: &Config) -> coordinator::tran
         timeout_check: Config::ms(numbers.transaction_abort_interval_ms),
         id_expiration: Config::ms(numbers.transactional_id_expiration_ms),
         expiration_check: Config::ms(numbers.transaction_expiry_interval_ms),
-        hold: Config::ms(numbers.add_partitions_to_txn_retry_backoff_max_ms),
+        hold: Config::ms(numbers.add_partitions_to_txn_retry_backoff_max_ms.min(numbers.request_timeout_ms)),
         append_timeout: Config::ms(numbers.request_timeout_ms),
         batch_max: rules::max_batch(image, config, &Str::from_static(TRANSACTIONS_TOPIC)),
         ..coordinator::transactions::Config::default()
@@ -67,12 +67,12 @@ pub fn settings(image: &Image, config: &Config) -> coordinator::Config {
                 numbers.group_consumer_max_heartbeat_interval_ms,
             ),
             assignment_interval: bounded(
-                numbers.group_consumer_assignment_interval_ms,
+                values.number("group.consumer.assignment.interval.ms"),
                 numbers.group_consumer_min_assignment_interval_ms,
                 numbers.group_consumer_max_assignment_interval_ms,
             ),
             size_max: size(numbers.group_consumer_max_size),
-            assignors: words("group.consumer.assignors").filter_map(Assignor::named).collect(),
+            assignors: words("group.consumer.assignors").filter_map(assignor).collect(),
             migration: values
                 .value("group.consumer.migration.policy")
                 .and_then(Migration::named)

@@ -128,7 +128,7 @@ impl Source {
         if self.channel.is_none() {
             let (address, version) = (address(context.image, context.config, self.node)?, context.image.version());
             let mut options = ClientOptions {
-                request_timeout: Config::ms(context.config.numbers.replica_socket_timeout_ms),
+                request_timeout: rules::fetch_timeout(context.config),
                 ..ClientOptions::new(format!("replica-{}", context.node))
             };
             let newest =

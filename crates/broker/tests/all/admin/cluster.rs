@@ -45,6 +45,7 @@ pub fn config(id: i32) -> Config {
         ("replica.fetch.backoff.ms", "100"),
         ("message.max.bytes", "1000000"),
         ("producer.id.expiration.check.interval.ms", "5000"),
+        ("log.segment.delete.delay.ms", "0"),
         ("wavetank.shards", "2"),
     ];
     Config::from_properties(own.into_iter().chain(QUICK)).expect("a good configuration")
