@@ -2,9 +2,11 @@
 //!
 //! [`Problem`] is one problem, with its place and advice; [`render`] shows several in the style of rustc; [`most_like`]
 //! finds the word that the user may have meant; [`decode`] turns the bytes of a file into text. The callers parse the
-//! texts. They collect all problems in lists, so that one run shows all of them.
+//! texts. They collect all problems in lists, so that one run shows all of them. Nothing that is rendered shows a
+//! [`secret`].
 
 mod decode;
+pub mod secret;
 
 pub use decode::{Decoded, decode, look_alike, toml_hint};
 
@@ -12,6 +14,8 @@ use std::ops::Range;
 
 use annotate_snippets::renderer::DecorStyle;
 use annotate_snippets::{AnnotationKind, Group, Level, Origin, Renderer, Snippet};
+
+use secret::Secrets;
 
 /// How severe a problem is.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
@@ -82,6 +86,15 @@ impl<C> Problem<C> {
         self.notes.push(note.into());
         self
     }
+
+    /// Hides a value wherever the messages quote it, or a part of it.
+    pub fn hide(&mut self, value: &str) {
+        self.messages().for_each(|message| *message = secret::hide_quoted(message, value));
+    }
+
+    fn messages(&mut self) -> impl Iterator<Item = &mut String> {
+        [&mut self.title].into_iter().chain(&mut self.label).chain(&mut self.notes)
+    }
 }
 
 /// A code that can be shown in the heading of a problem.
@@ -112,7 +125,7 @@ pub struct Text<'a> {
 }
 
 /// Renders problems in the given order, with an empty line after each, 100 columns wide. `styled` adds terminal
-/// colours.
+/// colours. Secrets are hidden, in the lines of the sources and in the messages.
 pub fn render<'a, C: Code + 'a>(
     problems: impl IntoIterator<Item = &'a Problem<C>>,
     sources: &[Text<'_>],
@@ -120,21 +133,51 @@ pub fn render<'a, C: Code + 'a>(
 ) -> String {
     let renderer = if styled { Renderer::styled() } else { Renderer::plain() };
     let renderer = renderer.decor_style(DecorStyle::Ascii).term_width(100);
+    let secrets: Vec<Secrets<'_>> = sources.iter().map(|source| Secrets::of(source.text)).collect();
+    let texts: Vec<String> = secrets.iter().map(Secrets::hidden).collect();
+    let hidden: Vec<Text<'_>> = sources.iter().zip(&texts).map(|(source, text)| Text { text, ..*source }).collect();
     let mut out = String::new();
     for problem in problems {
-        out.push_str(&renderer.render(&[shown(problem, sources)]));
+        let safe = without_secrets(problem, &secrets);
+        let mut rendered = renderer.render(&[shown(&safe, &hidden)]);
+        // The position is that in the user's file, also behind a secret of another length.
+        if let (Some(real), Some(moved)) = (&problem.place, &safe.place) {
+            rendered = rendered.replacen(&position(&hidden, moved), &position(sources, real), 1);
+        }
+        out.push_str(&rendered);
         out.push('\n');
     }
     out
 }
 
-fn shown<'a, C: Code>(problem: &'a Problem<C>, sources: &[Text<'a>]) -> Group<'a> {
+/// The problem at its place in the text that hides these secrets, and without them in its messages.
+fn without_secrets<C: Code>(problem: &Problem<C>, secrets: &[Secrets<'_>]) -> Problem<Option<&'static str>> {
+    let mut safe = Problem::new(problem.code.id(), problem.severity, problem.place.clone(), problem.title.clone());
+    safe.label.clone_from(&problem.label);
+    safe.notes.clone_from(&problem.notes);
+    if let Some(Place { source, span: Some(span) }) = &problem.place {
+        secrets[*source].within(span).for_each(|secret| safe.hide(secret));
+        safe.place = Some(Place::at(*source, secrets[*source].moved(span)));
+    }
+    safe.messages().for_each(|message| *message = secret::map_quoted(message, secret::hide));
+    safe
+}
+
+/// `path:line:column`.
+fn position(sources: &[Text<'_>], place: &Place) -> String {
+    let Text { path, text } = sources[place.source];
+    let before = &text[..whole_characters(text, place.start()..place.start()).start];
+    let column = before.chars().rev().take_while(|letter| *letter != '\n').count() + 1;
+    format!("{path}:{}:{column}", before.matches('\n').count() + 1)
+}
+
+fn shown<'a>(problem: &'a Problem<Option<&'static str>>, sources: &[Text<'a>]) -> Group<'a> {
     let level = match problem.severity {
         Severity::Error => Level::ERROR,
         Severity::Warning => Level::WARNING,
     };
     let mut title = level.primary_title(&problem.title);
-    if let Some(id) = problem.code.id() {
+    if let Some(id) = problem.code {
         title = title.id(id);
     }
     let mut group = Group::with_title(title);
@@ -188,6 +231,20 @@ pub fn most_like<'a>(
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn carets_stay_at_their_place_beside_a_secret() {
+        let text = "c = { password = \"a long made-up one\", wrong = 1 }\n";
+        let shown = |word: &str| {
+            let at = text.find(word).expect(word);
+            let problem =
+                Problem::new((), Severity::Error, Some(Place::at(0, at..at + word.len())), format!("`{word}`"));
+            render([&problem], &[Text { path: "x.toml", text }], false)
+        };
+        let line = "  |\n1 | c = { password = \"[hidden]\", wrong = 1 }\n  |";
+        assert_eq!(shown("wrong"), format!("error: `wrong`\n --> x.toml:1:40\n{line}{:30}^^^^^\n", ""));
+        assert_eq!(shown("made"), format!("error: `[hidden]`\n --> x.toml:1:26\n{line}{:18}^^^^^^^^^^\n", ""));
+    }
 
     #[test]
     fn problems_beside_wide_characters_are_shown() {

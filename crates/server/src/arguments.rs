@@ -2,10 +2,11 @@
 
 use std::path::PathBuf;
 
-use clap::Args;
+use clap::{Args, Parser};
+use problem::secret::{HIDDEN, hide_setting, is_secret};
 use runtime::Address;
 
-use crate::paths;
+use crate::{check, paths};
 
 /// The program that is running.
 #[derive(Clone, Copy, Debug)]
@@ -46,7 +47,7 @@ pub struct Arguments {
     #[arg(long, value_name = "FILE", value_parser = paths::typed())]
     pub config: Option<PathBuf>,
     /// A Kafka property; wins over the file and over the defaults
-    #[arg(long = "set", value_name = "NAME=VALUE")]
+    #[arg(long = "set", value_name = "NAME=VALUE", value_parser = setting)]
     pub sets: Vec<String>,
     /// Where clients connect [default: 127.0.0.1:9092]; the short form of `listeners`
     #[arg(long, value_name = "HOST:PORT", value_parser = host_and_port, conflicts_with = "config")]
@@ -77,6 +78,27 @@ pub enum LogFormat {
     Text,
     /// One JSON object for each line.
     Json,
+}
+
+/// Parses the command line of this process. The error quotes no secret.
+pub fn parse_arguments<P: Parser>() -> Result<P, clap::Error> {
+    P::try_parse().map_err(|error| {
+        let mut follows_name = false;
+        let hidden = std::env::args_os().map(|word| {
+            let word = word.to_string_lossy();
+            // The value may have become a word of its own: `--set ssl.key.password = x`.
+            let is_value = follows_name && !word.starts_with("--");
+            follows_name = is_value || word.split('=').take(2).any(|name| !name.contains('/') && is_secret(name));
+            if is_value { HIDDEN.to_owned() } else { hide_setting(&word) }
+        });
+        P::try_parse_from(hidden).err().unwrap_or(error)
+    })
+}
+
+/// A node uses no secret, so it keeps none, and passes none to the nodes that it starts.
+fn setting(text: &str) -> Result<String, String> {
+    let is_used = text.split_once('=').is_some_and(|(name, _)| check::is_used(name.trim()));
+    Ok(if is_used { text.to_owned() } else { hide_setting(text) })
 }
 
 fn host_and_port(text: &str) -> Result<Address, String> {

@@ -12,6 +12,7 @@ use problem::look_alike;
 
 use crate::problems::{Problems, closest};
 use crate::properties::java::spelt;
+use crate::properties::placeholders::is_of_providers;
 use crate::properties::{DIRECTORIES, Property};
 
 /// Properties of Kafka that the reader of the settings processes. The node itself does not know them.
@@ -30,6 +31,17 @@ pub enum Fate {
     Told,
     /// It is left out.
     Dropped,
+}
+
+/// Whether the value of a property makes a difference to a node.
+pub fn is_used(name: &str) -> bool {
+    Config::acts_on(name) || OURS.contains(&name)
+}
+
+/// Whether a node must not start if the value of this property is not known: it may make a difference, or an error.
+pub fn is_needed(property: &Property) -> bool {
+    let name = property.name.as_str();
+    is_used(name) || GUARDS.contains(&name) || broker_config(name).is_some_and(|it| it.check(&property.value).is_err())
 }
 
 /// Checks one of the properties that were `given`.
@@ -54,7 +66,10 @@ pub fn check_property(property: &Property, given: &BTreeMap<String, Property>, p
         problem.label("leave it out, or `false`: topics keep all their records in `log.dirs`");
         return Fate::Dropped;
     }
-    if Config::acts_on(name) || OURS.contains(&name) {
+    if is_of_providers(name) {
+        return Fate::Told;
+    }
+    if is_used(name) {
         if !DIRECTORIES.contains(&name) {
             doubt(property, problems);
         }
@@ -82,9 +97,6 @@ fn doubt(property: &Property, problems: &mut Problems) {
         let title =
             format!("property `{}` is `{}`: a single backslash is dropped, as in Java", property.name, property.value);
         problems.warning(value_at, title).label(format!("if it is meant: {}", spelt(&backslashes.meant)));
-    } else if property.value.split_once("${").is_some_and(|(_, rest)| rest.contains('}')) {
-        let title = format!("property `{}` cannot be `{}`", property.name, property.value);
-        problems.error(value_at, title).label("nothing replaces `${…}` here: write the value itself");
     }
 }
 
@@ -127,5 +139,6 @@ fn unknown(property: &Property, given: &BTreeMap<String, Property>, problems: &m
 fn names_plug_in(property: &Property) -> bool {
     let is_class = broker_config(&property.name).is_some_and(|config| config.kind == ConfigType::Class);
     let others = property.value.split(',').any(|class| class.contains('.') && !class.contains("org.apache.kafka."));
-    others && (is_class || property.name == "metric.reporters" || property.name == "config.providers")
+    let is_provider = is_of_providers(&property.name) && property.name.ends_with(".class");
+    others && (is_class || is_provider || property.name == "metric.reporters")
 }

@@ -22,5 +22,6 @@ mod program;
 pub mod properties;
 pub mod settings;
 
-pub use arguments::{Arguments, LogFormat, Program};
+pub use arguments::{Arguments, LogFormat, Program, parse_arguments};
+pub use problem::secret;
 pub use program::serve;

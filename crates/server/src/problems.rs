@@ -1,13 +1,21 @@
 //! The problems of a configuration, each with its place and a suggestion.
 
-use problem::{Place, Problem, Severity, Text};
+use std::fmt;
+
+use problem::{Place, Problem, Severity, Text, secret};
 
 /// A text that contains properties.
-#[derive(Clone, PartialEq, Eq, Debug)]
+#[derive(Clone, PartialEq, Eq)]
 pub struct Source {
     /// The path of the file, or `the command line`.
     pub path: String,
     pub text: String,
+}
+
+impl fmt::Debug for Source {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Source").field("path", &self.path).field("text", &secret::hide(&self.text)).finish()
+    }
 }
 
 /// All problems of a configuration.

@@ -9,14 +9,16 @@ use std::path::PathBuf;
 
 use broker::{Config, ConfigError};
 use metadata::configs::inherited_from_file;
-use problem::{Decoded, Place, decode};
+use problem::secret::{HIDDEN, is_secret};
+use problem::{Decoded, Place, Severity, decode};
 use runtime::{Address, os};
 
 use crate::arguments::Arguments;
-use crate::check::{Fate, check_property};
+use crate::check::{Fate, check_property, is_needed};
 use crate::paths;
 use crate::problems::{Problems, Source};
 use crate::properties::java::spelt;
+use crate::properties::placeholders::Providers;
 use crate::properties::{self, DIRECTORIES, Property};
 
 /// The distance between the port for clients and the port of the controller, if the latter is not configured.
@@ -27,6 +29,9 @@ pub const LISTEN: (&str, u16) = ("127.0.0.1", 9092);
 const CONTROLLER: &str = "CONTROLLER";
 /// The default directory for data.
 pub const DATA: &str = "data";
+
+/// Properties that have a second name, which counts only without the first: (second, first).
+const SECOND_NAMES: [(&str, &str); 2] = [("broker.id", "node.id"), ("log.dir", "log.dirs")];
 
 /// The settings of a node.
 #[derive(Clone, Debug)]
@@ -63,7 +68,8 @@ pub fn read(arguments: &Arguments) -> Result<Read, String> {
 /// The address that clients are told by `advertised.listeners`: the first one that is not for controllers. Fails if the
 /// file cannot be read. [`read`] reports other errors in it.
 pub fn advertised(arguments: &Arguments) -> Result<Option<Address>, String> {
-    let (given, _) = gather(file(arguments)?, &command_line(arguments), &mut Problems::default());
+    let (mut given, _) = gather(file(arguments)?, &command_line(arguments), &mut Problems::default());
+    resolve(&mut given, &mut Problems::default());
     let text = |name: &str| given.get(name).map(|property| property.value.as_str());
     let controllers = text("controller.listener.names").unwrap_or(CONTROLLER);
     let mut listeners =
@@ -104,11 +110,38 @@ pub fn settle(file: Option<Source>, command_line: &str) -> Read {
 
 fn settle_file(file: Option<File>, command_line: &str) -> Read {
     let mut problems = Problems::default();
-    let (given, sources) = gather(file, command_line, &mut problems);
+    let (mut given, sources) = gather(file, command_line, &mut problems);
+    let resolved = resolve(&mut given, &mut problems);
     let mut settling = Settling { given, told: Vec::new(), problems };
     let settings = settling.settle();
     let settings = settings.filter(|_| !settling.problems.has_errors());
+    // What a placeholder stands for may be a secret.
+    for property in resolved {
+        let about = settling.problems.list.iter_mut().filter(|it| it.place.as_ref() == Some(&property.value_at));
+        about.for_each(|problem| problem.hide(&property.value));
+    }
     Read { sources, problems: settling.problems, settings }
+}
+
+/// Replaces placeholders, and returns the properties that had some. A property whose value is not found is removed.
+fn resolve(given: &mut BTreeMap<String, Property>, problems: &mut Problems) -> Vec<Property> {
+    let providers = Providers::of(given.values());
+    let replaced = SECOND_NAMES.map(|(second, first)| given.contains_key(first).then_some(second));
+    let mut resolved = Vec::new();
+    given.retain(|name, property| match providers.resolve(property) {
+        Ok(had_any) => {
+            resolved.extend(had_any.then(|| property.clone()));
+            true
+        }
+        Err(mut problem) => {
+            if !is_needed(property) || replaced.contains(&Some(name)) {
+                problem.severity = Severity::Warning;
+            }
+            problems.list.push(*problem);
+            false
+        }
+    });
+    resolved
 }
 
 /// Reads the properties that count in the end, and the texts that may contain them.
@@ -152,7 +185,7 @@ fn typed(text: &str, source: usize, problems: &mut Problems) -> Vec<Property> {
         match line.split_once('=') {
             Some((name, value)) => list.push(Property {
                 name: name.trim().to_owned(),
-                value: value.trim().to_owned(),
+                value: if is_secret(name) { HIDDEN } else { value.trim() }.to_owned(),
                 name_at: place(0, name.len()),
                 value_at: place(name.len() + 1, line.len()),
                 backslashes: None,
@@ -185,8 +218,9 @@ impl Settling {
             }
         }
         self.listener_names();
-        self.rename("broker.id", "node.id");
-        self.rename("log.dir", "log.dirs");
+        for (second, first) in SECOND_NAMES {
+            self.rename(second, first);
+        }
         self.directories();
 
         let mut values: BTreeMap<String, String> = BTreeMap::new();

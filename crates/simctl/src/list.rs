@@ -81,7 +81,7 @@ pub fn list(arguments: &ListArguments, terminal: &mut Terminal) -> io::Result<u8
 fn show(name: &Path, terminal: &mut Terminal) -> io::Result<u8> {
     match load(name, &[]) {
         Ok(reading) => {
-            terminal.say(reading.source.text.trim_end())?;
+            terminal.say(server::secret::hide(&reading.source.text).trim_end())?;
             Ok(0)
         }
         Err(rejection) => {

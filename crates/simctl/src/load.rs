@@ -4,6 +4,7 @@ use std::io::ErrorKind;
 use std::path::Path;
 
 use harness::scenario::{self, Files, Problems, Reading, Rejection, Scenario, Setting, Source, Spanned, code};
+use server::properties::placeholders::{Providers, is_of_providers};
 
 use crate::shipped;
 
@@ -67,12 +68,16 @@ impl Files for Beside<'_> {
 
     fn settings(&self, source: &Source, problems: &mut Problems) -> Vec<Setting> {
         let mut found = server::problems::Problems::default();
-        let properties = server::properties::read(&source.path, &source.text, 0, &mut found).into_iter();
-        for it in found.list {
-            let own = problems.whole(code::SYNTAX, it.title);
+        let mut properties = server::properties::read(&source.path, &source.text, 0, &mut found);
+        let providers = Providers::of(&properties);
+        properties.retain(|it| !is_of_providers(&it.name));
+        let unresolved = properties.iter_mut().filter_map(|it| Some((code::UNRESOLVED, *providers.resolve(it).err()?)));
+        for (code, it) in found.list.into_iter().map(|it| (code::SYNTAX, it)).chain(unresolved) {
+            let own = problems.whole(code, it.title);
             (own.severity, own.place, own.label, own.notes) = (it.severity, it.place, it.label, it.notes);
         }
         properties
+            .into_iter()
             .map(|it| {
                 (
                     Spanned::new(it.name, it.name_at.span.unwrap_or_default()),

@@ -45,8 +45,6 @@ mod why;
 
 use std::process::ExitCode;
 
-use clap::Parser;
-
 use cli::{Cli, Command, ReportCommand};
 use exit::{BUG, USAGE};
 use terminal::Terminal;
@@ -59,7 +57,7 @@ const SERVE: server::Program =
     server::Program { name: "simctl serve", version: env!("CARGO_PKG_VERSION"), words: &["serve"] };
 
 fn main() -> ExitCode {
-    let cli = match Cli::try_parse() {
+    let cli = match server::parse_arguments::<Cli>() {
         Ok(cli) => cli,
         Err(error) => {
             // Asking for help or the version is not an error.

@@ -5,6 +5,7 @@
 use std::fmt::{self, Write};
 
 use harness::report::{Build, RunResult, command_options};
+use server::secret::hide_setting;
 
 /// What every token begins with.
 pub const PREFIX: &str = "wt1:";
@@ -64,7 +65,7 @@ impl Token {
             return Err(format!("the token's trace, `{trace}`, does not have eight digits"));
         }
         let values = |name: &'static str| options.iter().filter_map(move |it| it.strip_prefix(name)).map(str::to_owned);
-        let token = Self {
+        let mut token = Self {
             path: path.clone(),
             seed: seed.parse().map_err(|_| format!("the token's seed, `{seed}`, is no number"))?,
             plan: plan.clone(),
@@ -76,6 +77,7 @@ impl Token {
         if digest(&token.options()) != *mark {
             return Err("the options differ from those of the run: the token's end was cut or changed".to_owned());
         }
+        token.sets.iter_mut().for_each(|set| *set = hide_setting(set));
         Ok(token)
     }
 }

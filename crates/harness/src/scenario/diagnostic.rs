@@ -3,9 +3,10 @@
 //! [`Problems`] collects everything that is found, so that one run shows all of it. A [`Problem`] has the code of its
 //! kind (`S012`), a span in the [`Source`], and help. It is rendered in the style of rustc.
 
+use std::fmt;
 use std::ops::Range;
 
-use problem::{Place, Text};
+use problem::{Place, Text, secret};
 
 pub use problem::Severity;
 
@@ -20,6 +21,8 @@ pub mod code {
     /// The file is not TOML.
     pub const SYNTAX: &str = "S002";
     pub const GUESSED_LETTERS: &str = "S003";
+    /// A placeholder in a node's configuration file has no value.
+    pub const UNRESOLVED: &str = "S004";
     pub const MISSING_KEY: &str = "S010";
     pub const WRONG_TYPE: &str = "S011";
     pub const UNKNOWN_KEY: &str = "S012";
@@ -71,13 +74,22 @@ impl<T> Spanned<T> {
 }
 
 /// The text of the file, followed by the lines of `--set`.
-#[derive(Clone, PartialEq, Eq, Debug)]
+#[derive(Clone, PartialEq, Eq)]
 pub struct Source {
     /// The path as given by the user.
     pub path: String,
     pub text: String,
     /// Where the lines of the command line begin in `text`.
     pub sets_from: usize,
+}
+
+impl fmt::Debug for Source {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Source")
+            .field("path", &self.path)
+            .field("text", &secret::hide(&self.text))
+            .finish_non_exhaustive()
+    }
 }
 
 impl Source {

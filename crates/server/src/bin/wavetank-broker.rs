@@ -16,5 +16,6 @@ struct Cli {
 }
 
 fn main() -> ExitCode {
-    server::serve(&PROGRAM, &Cli::parse().arguments)
+    let cli: Cli = server::parse_arguments().unwrap_or_else(|error| error.exit());
+    server::serve(&PROGRAM, &cli.arguments)
 }

@@ -7,6 +7,7 @@
 //! empty value, which is never intended.
 
 use problem::Place;
+use problem::secret::is_secret;
 use storage::unescaped;
 
 use super::property::{Backslashes, DIRECTORIES, Property, property};
@@ -43,7 +44,10 @@ pub fn read(text: &str, source: usize, problems: &mut Problems) -> Vec<Property>
         let (written, odd) = (&text[begin..value_at.end], oddities(&text[begin..value_at.end]));
         if let Some((at, _)) = odd.iter().find(|(_, odd)| *odd == Oddity::Malformed) {
             let place = Place::at(source, begin + at..begin + at + 2);
-            let meant = spelt(&meant(&written[value_at.start - begin..]));
+            let meant = match is_secret(&text[begin..name_end]) {
+                true => "write it twice".to_owned(),
+                false => spelt(&meant(&written[value_at.start - begin..])),
+            };
             let problem = problems.error(Some(place), "a `\\u` without four hexadecimal digits behind it");
             problem.label(format!("if the backslash is meant: {meant}"));
             continue;

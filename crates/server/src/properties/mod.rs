@@ -1,18 +1,37 @@
 //! Reads properties from a file, with their places.
 //!
 //! There are two formats: [Java's properties](java), which Kafka reads, and [TOML](table) with the same names as dotted
-//! keys.
+//! keys. Values may have [`placeholders`].
 
 pub mod java;
+pub mod placeholders;
 mod property;
 pub mod table;
+
+use broker::config::names::{self, Standing};
+use problem::secret::{HIDDEN, Secrets, is_secret};
 
 use crate::problems::Problems;
 
 pub use property::{Backslashes, DIRECTORIES, Property};
 
-/// Reads a file in the format of its extension: `.toml` is TOML, and everything else is Java's format.
+/// Reads a file in the format of its extension: `.toml` is TOML, and everything else is Java's format. Nothing here
+/// uses a secret, so [`HIDDEN`] takes the place of each, and cannot reach a message or a report later.
 pub fn read(path: &str, text: &str, source: usize, problems: &mut Problems) -> Vec<Property> {
     let toml = path.rsplit_once('.').is_some_and(|(_, extension)| extension.eq_ignore_ascii_case("toml"));
-    if toml { table::read(text, source, problems) } else { java::read(text, source, problems) }
+    let mut properties = if toml { table::read(text, source, problems) } else { java::read(text, source, problems) };
+    let secrets = Secrets::of(text);
+    for property in &mut properties {
+        // If a secret of several lines lacks a backslash, its rest is read as a property.
+        let is_in_secret = property.name_at.span.as_ref().is_some_and(|span| secrets.within(span).next().is_some());
+        let is_rest = is_in_secret && names::of_node(&property.name) == Standing::Unknown;
+        if is_rest {
+            property.name = HIDDEN.to_owned();
+        }
+        if is_rest || is_secret(&property.name) {
+            property.value = HIDDEN.to_owned();
+            property.backslashes = None;
+        }
+    }
+    properties
 }

@@ -4,5 +4,7 @@ mod common;
 mod disk_faults;
 mod hostile;
 mod kafka_disks;
+mod placeholders;
 mod program;
+mod secrets;
 mod settings;

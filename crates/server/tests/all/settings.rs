@@ -4,19 +4,19 @@ use runtime::{Address, os};
 use server::problems::Source;
 use server::settings::{Read, settle};
 
-fn file(path: &str, text: &str) -> Option<Source> {
+pub fn file(path: &str, text: &str) -> Option<Source> {
     Some(Source { path: path.to_owned(), text: text.to_owned() })
 }
 
 /// The messages for a file and a command line.
-fn said(path: &str, text: &str, command_line: &str) -> String {
+pub fn said(path: &str, text: &str, command_line: &str) -> String {
     let read = settle(file(path, text), command_line);
     let said = read.problems.render(&read.sources, false);
     assert_eq!(read.settings.is_none(), read.problems.has_errors(), "{said}");
     said
 }
 
-fn good(file: Option<Source>, command_line: &str) -> broker::Config {
+pub fn good(file: Option<Source>, command_line: &str) -> broker::Config {
     let Read { sources, problems, settings } = settle(file, command_line);
     settings.unwrap_or_else(|| panic!("{}", problems.render(&sources, false))).config
 }

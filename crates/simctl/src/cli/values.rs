@@ -76,9 +76,10 @@ pub fn trace_prefix(text: &str) -> Result<String, String> {
     Ok(digits)
 }
 
+/// A simulated cluster uses no secret, so one is dropped here, before reports, tokens and child processes get it.
 pub fn set(text: &str) -> Result<String, String> {
     match text.split_once('=') {
-        Some((key, _)) if !key.trim().is_empty() => Ok(text.to_owned()),
+        Some((key, _)) if !key.trim().is_empty() => Ok(server::secret::hide_setting(text)),
         _ => Err("the form is KEY=VALUE, like load.writers.rate=4k/s".to_owned()),
     }
 }

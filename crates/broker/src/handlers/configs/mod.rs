@@ -40,11 +40,11 @@ pub(crate) fn names_idle_values(node: NodeId) -> Subscriber {
     let resources = [ConfigResource::cluster(), ConfigResource::broker(node)];
     Box::new(move |changed| {
         for change in changed.delta.changes.iter().map(|it| &it.change) {
-            if let Change::Config { resource, name, value: Some(value) } = change
+            if let Change::Config { resource, name, value: Some(_) } = change
                 && resources.contains(resource)
                 && !counts_at_once(name)
             {
-                tracing::warn!(%node, %name, %value, "a value was set that this version does not act on while it runs");
+                tracing::warn!(%node, %name, "a value was set that this version does not act on while it runs");
             }
         }
     })

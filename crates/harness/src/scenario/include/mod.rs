@@ -4,6 +4,7 @@
 //! that names it. The resolved scenario has all of them, and needs no file.
 
 mod files;
+mod placeholders;
 mod rates;
 
 use std::ops::Range;
@@ -115,10 +116,15 @@ impl Includer<'_> {
 
     fn properties(&mut self, cluster: &mut Vec<Entry>) -> Result<(), Refused> {
         let Some((name, span)) = text(cluster, "properties") else { return Ok(()) };
-        let entries = self.read(name, &span, |files, source, problems| {
-            let settings = files.settings(source, problems);
+        let name = name.clone();
+        let replaced: Vec<String> = table(cluster, "config").into_iter().flatten().map(|it| it.key.clone()).collect();
+        let entries = self.read(&name, &span, |files, source, problems| {
+            let mut settings = files.settings(source, problems);
+            placeholders::drop_unresolved(&mut settings, &replaced, problems);
             let controllers = entry("controllers", TomlValue::Integer(controllers(&settings)));
-            vec![controllers, entry("config", TomlValue::Table(config(settings, problems)))]
+            let config = entry("config", TomlValue::Table(config(settings.clone(), problems)));
+            placeholders::hide_resolved(&settings, source, problems);
+            vec![controllers, config]
         })?;
         put_below(cluster, entries.unwrap_or_default(), &span);
         Ok(())

@@ -1,0 +1,196 @@
+//! Resolves `${provider:[path:]key}` in values, as Kafka's config providers for variables, files and directories do.
+//!
+//! `config.providers` lists the names of the providers, `config.providers.NAME.class` says what each one is, and
+//! `config.providers.NAME.param.*` what it may read. What a placeholder stands for is not searched for further ones.
+
+use std::collections::BTreeMap;
+use std::path::{Component, Path, PathBuf};
+
+use problem::{Problem, Severity, decode};
+use regex::Regex;
+
+use super::java;
+use super::property::{DIRECTORIES, Property};
+use crate::problems::Problems;
+
+const PROVIDERS: &str = "config.providers";
+const PACKAGE: &str = "org.apache.kafka.common.config.provider.";
+/// The largest file that a placeholder may name.
+const BYTES_MAX: u64 = 1 << 20;
+
+/// Whether a property configures the providers.
+pub fn is_of_providers(name: &str) -> bool {
+    name.strip_prefix(PROVIDERS).is_some_and(|rest| rest.is_empty() || rest.starts_with('.'))
+}
+
+/// Why a placeholder has no value, and what to do about it.
+struct Unresolved {
+    cause: String,
+    advice: String,
+}
+
+fn unresolved(cause: impl Into<String>, advice: impl Into<String>) -> Unresolved {
+    Unresolved { cause: cause.into(), advice: advice.into() }
+}
+
+/// The providers of a configuration.
+pub struct Providers {
+    /// The properties that configure them, by name.
+    settings: BTreeMap<String, String>,
+}
+
+impl Providers {
+    /// The providers that these properties configure.
+    pub fn of<'a>(properties: impl IntoIterator<Item = &'a Property>) -> Self {
+        let own = properties.into_iter().filter(|it| is_of_providers(&it.name));
+        Self { settings: own.map(|it| (it.name.clone(), it.value.clone())).collect() }
+    }
+
+    /// Replaces the placeholders in a value, and says whether it had any. The error is about the first one that has no
+    /// value; the property is then unchanged.
+    pub fn resolve(&self, property: &mut Property) -> Result<bool, Box<Problem>> {
+        let mut resolved = String::new();
+        let mut rest = property.value.as_str();
+        while let Some((before, behind)) = rest.split_once("${")
+            && let Some((inner, behind)) = behind.split_once('}')
+            // A directory may have any name; `paths::doubt` judges it.
+            && (inner.contains(':') || !DIRECTORIES.contains(&property.name.as_str()))
+        {
+            let value = self.value(inner).map_err(|Unresolved { cause, advice }| {
+                let title = format!("property `{}` cannot be `${{{inner}}}`: {cause}", property.name);
+                let mut problem = Problem::new((), Severity::Error, Some(property.value_at.clone()), title);
+                problem.label(advice).note("or replace the placeholder by its value, here or with --set");
+                Box::new(problem)
+            })?;
+            resolved.extend([before, &value]);
+            rest = behind;
+        }
+        let had_any = rest.len() < property.value.len();
+        if had_any {
+            property.value = (resolved + rest).trim().to_owned();
+            property.backslashes = None;
+        }
+        Ok(had_any)
+    }
+
+    fn setting(&self, name: &str) -> Option<&str> {
+        self.settings.get(name).map(String::as_str)
+    }
+
+    /// The value of what stands between the braces.
+    fn value(&self, placeholder: &str) -> Result<String, Unresolved> {
+        let Some((name, rest)) = placeholder.split_once(':') else {
+            let advice = format!("a variable is `${{env:{placeholder}}}`, with `{PROVIDERS}=env`");
+            return Err(unresolved("it names no config provider", advice));
+        };
+        let (path, key) = rest.split_once(':').unwrap_or(("", rest));
+        let class_property = format!("{PROVIDERS}.{name}.class");
+        let likely = match name {
+            _ if path.is_empty() => "EnvVar",
+            "dir" | "directory" => "Directory",
+            _ => "File",
+        };
+        let class_line = format!("`{class_property}={PACKAGE}{likely}ConfigProvider`");
+        if !self.setting(PROVIDERS).unwrap_or_default().split(',').any(|listed| listed.trim() == name) {
+            let advice = format!("list it there, and set {class_line}");
+            return Err(unresolved(format!("`{PROVIDERS}` does not list `{name}`"), advice));
+        }
+        let Some(class) = self.setting(&class_property) else {
+            return Err(unresolved(format!("the provider `{name}` has no class"), format!("set {class_line}")));
+        };
+        match class.strip_prefix(PACKAGE) {
+            Some("EnvVarConfigProvider") => self.variable(name, path, key),
+            Some("FileConfigProvider") => in_file(&self.allowed(name, path)?, key),
+            Some("DirectoryConfigProvider") => in_directory(&self.allowed(name, path)?, key),
+            _ => Err(unresolved(
+                format!("its provider is the Java class `{class}`, which does not run here"),
+                "Kafka's EnvVarConfigProvider, FileConfigProvider and DirectoryConfigProvider are built in",
+            )),
+        }
+    }
+
+    #[expect(clippy::disallowed_methods, reason = "the configuration names this input")]
+    fn variable(&self, provider: &str, path: &str, key: &str) -> Result<String, Unresolved> {
+        if !path.is_empty() {
+            let advice = format!("the form is `${{{provider}:NAME}}`");
+            return Err(unresolved("a placeholder for a variable has no path and no default", advice));
+        }
+        let allowlist = format!("{PROVIDERS}.{provider}.param.allowlist.pattern");
+        if let Some(pattern) = self.setting(&allowlist) {
+            // Alone first: a parenthesis too many must not close the group around it.
+            let whole = Regex::new(pattern).and_then(|_| Regex::new(&format!(r"\A(?:{pattern})\z")));
+            let whole = whole.map_err(|_| {
+                let cause = format!("the provider's `{allowlist}` cannot be read as a regular expression");
+                unresolved(cause, "look-around and back-references are not supported")
+            })?;
+            if !whole.is_match(key) {
+                let advice = format!("`{allowlist}` must match the whole name");
+                return Err(unresolved(format!("the provider may not read the variable `{key}`"), advice));
+            }
+        }
+        std::env::var(key).map_err(|error| {
+            let how = if error == std::env::VarError::NotPresent { "not set" } else { "not UTF-8" };
+            unresolved(format!("the placeholder's variable `{key}` is {how}"), "set it in this program's environment")
+        })
+    }
+
+    /// The path, if the provider may read it.
+    fn allowed(&self, provider: &str, path: &str) -> Result<PathBuf, Unresolved> {
+        if path.is_empty() {
+            return Err(unresolved("the placeholder has no path", format!("the form is `${{{provider}:PATH:KEY}}`")));
+        }
+        let list = format!("{PROVIDERS}.{provider}.param.allowed.paths");
+        let Some(allowed) = self.setting(&list).filter(|paths| !paths.is_empty()) else { return Ok(path.into()) };
+        let allowed: Vec<PathBuf> = allowed.split(',').map(|it| normalized(it.trim())).collect();
+        if let Some(wrong) = allowed.iter().find(|it| !it.is_absolute() || !it.exists()) {
+            let cause = format!("the provider's `{list}` has `{}`", wrong.display());
+            return Err(unresolved(cause, "each of these paths must be absolute and exist"));
+        }
+        let path = normalized(path);
+        if !allowed.iter().any(|it| path.starts_with(it)) {
+            let cause = format!("the provider may not read `{}`", path.display());
+            return Err(unresolved(cause, format!("add it to `{list}`")));
+        }
+        Ok(path)
+    }
+}
+
+/// The path without `.` and `..`. Links are not followed.
+fn normalized(path: &str) -> PathBuf {
+    let mut out = PathBuf::new();
+    for part in Path::new(path).components() {
+        if part != Component::ParentDir || !out.pop() {
+            out.push(part);
+        }
+    }
+    out
+}
+
+fn in_file(path: &Path, key: &str) -> Result<String, Unresolved> {
+    // The problems of that file would show its lines.
+    let properties = java::read(&text_of(path)?, 0, &mut Problems::default());
+    properties.into_iter().find(|it| it.name == key).map(|it| it.value).ok_or_else(|| {
+        let cause = format!("the placeholder's file `{}` has no key `{key}`", path.display());
+        unresolved(cause, "add a line with this key to it")
+    })
+}
+
+fn in_directory(path: &Path, key: &str) -> Result<String, Unresolved> {
+    if Path::new(key).file_name().is_none_or(|name| name != key) {
+        return Err(unresolved(format!("the placeholder's key `{key}` is no name of a file"), "name a file in it"));
+    }
+    text_of(&path.join(key))
+}
+
+#[expect(clippy::disallowed_methods, reason = "the configuration is read before there is a process that has a seam")]
+fn text_of(path: &Path) -> Result<String, Unresolved> {
+    let bytes = match path.metadata() {
+        Ok(known) if !known.is_file() => Err("it is no regular file".to_owned()),
+        Ok(known) if known.len() > BYTES_MAX => Err("it is larger than 1 MiB".to_owned()),
+        _ => std::fs::read(path).map_err(|error| error.to_string()),
+    };
+    bytes.and_then(|bytes| Ok(decode(&bytes)?.text)).map_err(|why| {
+        let cause = format!("the placeholder's file `{}` cannot be read: {why}", path.display());
+        unresolved(cause, "make it readable; a relative path begins in the working directory")
+    })
+}
