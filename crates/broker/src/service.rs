@@ -75,7 +75,18 @@ pub struct BrokerService {
     pub link: controller_link::Handle,
 }
 
+/// Whether a client's name is one that the nodes of a cluster give themselves.
+fn is_node(client_id: &str) -> bool {
+    let mut rests =
+        ["replica-", "broker-", "raft-client-"].into_iter().filter_map(|start| client_id.strip_prefix(start));
+    rests.any(|rest| rest.starts_with(|first: char| first.is_ascii_digit()))
+}
+
 impl Service for BrokerService {
+    fn is_node(&self, client_id: &str) -> bool {
+        is_node(client_id)
+    }
+
     fn call(&self, context: RequestContext, frame: RequestFrame) -> Answer {
         if let Some(answer) = self.common.call(&self.common.release.broker_apis, &context, &frame) {
             return answer;
@@ -260,6 +271,10 @@ pub struct ControllerService {
 }
 
 impl Service for ControllerService {
+    fn is_node(&self, client_id: &str) -> bool {
+        is_node(client_id)
+    }
+
     fn call(&self, context: RequestContext, frame: RequestFrame) -> Answer {
         if let Some(answer) = self.common.call(&self.common.release.controller_apis, &context, &frame) {
             return answer;

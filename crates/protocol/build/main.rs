@@ -1,6 +1,6 @@
 //! Generates Rust from `schemas/`: `messages.rs` (structs and codecs), `api_keys.rs`, `error_codes.rs`,
-//! `metadata_record.rs`, and `json.rs` and `random.rs`, which only the tests include. `build/parse.rs` has the grammar
-//! of the schemas, `build/emit.rs` the form of the generated code.
+//! `any_request.rs`, `metadata_record.rs`, and `json.rs` and `random.rs`, which only the tests include.
+//! `build/parse.rs` has the grammar of the schemas, `build/emit.rs` the form of the generated code.
 
 #![expect(
     clippy::disallowed_methods,
@@ -148,6 +148,7 @@ fn generate() -> Result<(), String> {
     write(&out.join("json.rs"), &json::converters(&messages))?;
     write(&out.join("random.rs"), &random::generators(&messages))?;
     write(&out.join("api_keys.rs"), &tables::api_keys(&api_versions)?)?;
+    write(&out.join("any_request.rs"), &tables::any_request(APIS))?;
     write(&out.join("error_codes.rs"), &tables::error_codes(&errors)?)
 }
 

@@ -98,6 +98,18 @@ pub fn api_keys(table: &Csv) -> Result<String, String> {
     ))
 }
 
+/// A function that reads a request of any of `apis` and drops it.
+pub fn any_request(apis: &[&str]) -> String {
+    let mut arms = String::new();
+    for api in apis {
+        let _ = writeln!(arms, "        ApiKey::{api} => messages::{api}Request::decode(input, version).map(drop),");
+    }
+    format!(
+        "fn read_any(api: ApiKey, version: i16, input: &mut Decoder) -> Result<(), DecodeError> {{\n    \
+         match api {{\n{arms}        _ => Ok(()),\n    }}\n}}\n"
+    )
+}
+
 /// `enum ErrorCode`.
 pub fn error_codes(table: &Csv) -> Result<String, String> {
     let (mut variants, mut from, mut facts, mut all) = (String::new(), String::new(), String::new(), String::new());

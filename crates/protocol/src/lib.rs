@@ -21,6 +21,7 @@ mod spare;
 mod str;
 pub mod time;
 pub mod versioned;
+mod weight;
 
 pub use api::ApiKey;
 pub use bytes::Bytes;
@@ -32,3 +33,4 @@ pub use messages::{Message, Request};
 pub use metadata_record::MetadataRecord;
 pub use str::Str;
 pub use time::{Monotonic, Now, Timestamp};
+pub use weight::Weight;

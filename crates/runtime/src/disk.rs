@@ -136,15 +136,20 @@ pub trait RawDisk: Send + Sync {
         None
     }
 
+    /// Whether the disk keeps the very pieces that are written and read, as a simulated one does. To hold such a piece
+    /// then costs nothing; otherwise it keeps the whole buffer alive from which it was cut.
+    fn shares_pieces(&self) -> bool {
+        true
+    }
+
     /// The fewest bytes for which sending from the file costs less than reading them; `None` if [`RawDisk::part`]
     /// always gives `None`.
     fn part_bytes_min(&self) -> Option<u64> {
         None
     }
 
-    /// A part of a file that this machine's connections can send without reading it. `None` if that would wait for the
-    /// device, or is not possible. Once the file is cut, the part cannot be sent any more, so that no other bytes go
-    /// out in its place.
+    /// A part of a file that this machine's connections can send without reading it. `None` if that is not
+    /// possible. Once the file is cut, the part cannot be sent any more, so that no other bytes go out in its place.
     fn part(&self, _file: &OpenFile, _at: u64, _len: usize) -> Option<FilePart> {
         None
     }

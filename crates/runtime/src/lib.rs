@@ -25,6 +25,7 @@ pub mod os;
 mod sync;
 mod task;
 mod timer;
+mod turn;
 mod work;
 
 pub use alarm::{Alarm, Elapsed};
@@ -39,4 +40,5 @@ pub use protocol::{Chunk, Chunks};
 pub use sync::lock;
 pub use task::{Task, TaskHandle};
 pub use timer::Sleep;
+pub use turn::Turn;
 pub use work::Work;

@@ -59,6 +59,10 @@ pub trait RawReader: Send {
     /// Moves the bytes that have arrived, at most `max`, to the end of `into`, and returns their number. 0 means the
     /// end of the stream.
     fn poll_read(&mut self, cx: &mut Context<'_>, into: &mut VecDeque<Bytes>, max: usize) -> Poll<io::Result<usize>>;
+
+    /// Says that the next `bytes` are the rest of one frame, and of no use without each other. The reader may then give
+    /// them memory of their own, and hold some back until more have come.
+    fn expect(&mut self, _bytes: usize) {}
 }
 
 /// A frame of Kafka's protocol that is about to be written.

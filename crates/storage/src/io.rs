@@ -59,6 +59,11 @@ impl Io {
         self.disk.submit(op, move |result| completions(token, result));
     }
 
+    /// See [`runtime::RawDisk::shares_pieces`].
+    pub(crate) fn shares_pieces(&self) -> bool {
+        self.disk.0.shares_pieces()
+    }
+
     /// The smallest [`Io::part`] that is worth its cost; `None` if the disk has none.
     pub(crate) fn part_bytes_min(&self) -> Option<u64> {
         self.disk.0.part_bytes_min()

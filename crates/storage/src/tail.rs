@@ -8,13 +8,19 @@ use protocol::{Chunks, Offset};
 use crate::event::ReadData;
 use crate::segment::SegmentId;
 
+/// A smaller batch is copied, because it would keep alive the much larger buffers of the frame that it came in.
+const SHARED_FROM: usize = 128 << 10;
+/// What a larger one may keep alive beside its bytes: the rest of a buffer at either end.
+const NEIGHBOURS: usize = 512 << 10;
+
 #[derive(Debug)]
 struct TailBatch {
     span: BatchSpan,
     segment: SegmentId,
     position: u64,
-    /// Shared with the frame that the batch arrived in and, in the simulated world, with the page cache.
     data: Chunks,
+    /// The memory that it keeps alive.
+    memory: usize,
 }
 
 /// A limited number of bytes of consecutive batches, up to the last assigned one.
@@ -24,6 +30,10 @@ pub(crate) struct Tail {
     /// Invariant: the sum of the batches' sizes.
     bytes: usize,
     bytes_max: usize,
+    /// Invariant: the sum of the batches' memory.
+    memory: usize,
+    /// Whether the disk keeps the pieces of the batches anyway.
+    is_shared: bool,
 }
 
 /// The bounds of a read.
@@ -54,31 +64,52 @@ impl Bounds {
 }
 
 impl Tail {
-    pub(crate) const fn new(bytes_max: usize) -> Self {
-        Self { batches: VecDeque::new(), bytes: 0, bytes_max }
+    pub(crate) const fn new(bytes_max: usize, is_shared: bool) -> Self {
+        Self { batches: VecDeque::new(), bytes: 0, bytes_max, memory: 0, is_shared }
     }
 
     pub(crate) fn push(&mut self, span: BatchSpan, segment: SegmentId, position: u64, data: Chunks) {
+        let (data, neighbours) = match data.len() {
+            _ if self.is_shared => (data, 0),
+            ..SHARED_FROM => (data.to_vec().into(), 0),
+            _ => (data, NEIGHBOURS),
+        };
+        let memory = size_of::<TailBatch>() + data.len() + neighbours;
         self.bytes += data.len();
-        self.batches.push_back(TailBatch { span, segment, position, data });
+        self.memory += memory;
+        self.batches.push_back(TailBatch { span, segment, position, data, memory });
         while self.bytes > self.bytes_max && self.batches.len() > 1 {
-            let oldest = self.batches.pop_front().expect("more than one");
-            self.bytes -= oldest.data.len();
+            self.remove(VecDeque::pop_front);
         }
+    }
+
+    /// The memory that the tail keeps alive.
+    pub(crate) fn memory(&self) -> usize {
+        self.memory + (self.batches.capacity() - self.batches.len()) * size_of::<TailBatch>()
+    }
+
+    pub(crate) fn clear(&mut self) {
+        *self = Self::new(self.bytes_max, self.is_shared);
     }
 
     /// Removes the batches above `end`, because the log now ends there.
     pub(crate) fn truncate(&mut self, end: Offset) {
         while self.batches.back().is_some_and(|newest| newest.span.end() > end) {
-            self.bytes -= self.batches.pop_back().map_or(0, |newest| newest.data.len());
+            self.remove(VecDeque::pop_back);
         }
     }
 
     /// Removes the batches below `start`, whose segments have been cleaned: their positions are others now.
     pub(crate) fn forget_below(&mut self, start: Offset) {
         while self.batches.front().is_some_and(|oldest| oldest.span.base < start) {
-            self.bytes -= self.batches.pop_front().map_or(0, |oldest| oldest.data.len());
+            self.remove(VecDeque::pop_front);
         }
+    }
+
+    fn remove(&mut self, pop: impl FnOnce(&mut VecDeque<TailBatch>) -> Option<TailBatch>) {
+        let batch = pop(&mut self.batches).expect("the caller has seen it");
+        self.bytes -= batch.data.len();
+        self.memory -= batch.memory;
     }
 
     /// The index of the batch that contains `offset`, or of the first one after it; `None` if the batch may lie before

@@ -62,16 +62,31 @@ impl FrameDecoder {
     /// The next whole frame, without its size. After an error the stream cannot be read on, and the connection must be
     /// closed.
     pub fn next_frame(&mut self) -> Result<Option<Chunks>, FrameError> {
-        if self.size.is_none() && self.received.len() >= SIZE_LEN {
-            self.size = Some(check_size(i32::from_be_bytes(take(&mut self.received)), self.max)?);
-        }
-        match self.size {
+        match self.next_size()? {
             Some(size) if self.received.len() >= size => {
                 self.size = None;
                 Ok(Some(self.received.split_to(size)))
             }
             _ => Ok(None),
         }
+    }
+
+    /// The size of the next frame, as soon as it has arrived.
+    pub(crate) fn next_size(&mut self) -> Result<Option<usize>, FrameError> {
+        if self.size.is_none() && self.received.len() >= SIZE_LEN {
+            self.size = Some(check_size(i32::from_be_bytes(take(&mut self.received)), self.max)?);
+        }
+        Ok(self.size)
+    }
+
+    /// What has arrived behind that size.
+    pub(crate) const fn received(&self) -> &Chunks {
+        &self.received
+    }
+
+    /// How many bytes of the next frame have not arrived; 0 while its size is unknown.
+    pub(crate) fn missing(&self) -> usize {
+        self.size.map_or(0, |size| size.saturating_sub(self.received.len()))
     }
 
     /// The number of received bytes that are not part of a returned frame.

@@ -48,7 +48,9 @@ impl RequestHeader {
         let first = frame.iter().next().unwrap_or(&nothing);
         match parse(first) {
             // In rare cases the header lies across several pieces, or the frame is too short.
-            Err(HeaderError::Truncated) if first.len() < frame.len() => parse(&frame.clone().into_contiguous()),
+            Err(HeaderError::Truncated) if first.len() < frame.len() => {
+                parse(&frame.slice(0, frame.len().min(HEADER_BYTES_MAX)).into_contiguous())
+            }
             result => result,
         }
     }
@@ -106,6 +108,9 @@ fn begin_frame(
     }
     SIZE_LEN + header_len + body_len
 }
+
+/// No more is copied to find the end of a header. The longest client id takes half of it.
+const HEADER_BYTES_MAX: usize = 64 << 10;
 
 /// The length of API key, version and correlation id.
 const FIXED_LEN: usize = 8;

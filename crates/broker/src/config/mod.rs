@@ -7,6 +7,7 @@
 mod conduct;
 mod endpoints;
 mod error;
+mod memory;
 pub mod names;
 mod numbers;
 mod texts;
@@ -30,6 +31,7 @@ use self::texts::{Texts, words};
 pub use self::conduct::Conduct;
 pub use self::endpoints::{ListenerConfig, Voter};
 pub use self::error::ConfigError;
+pub(crate) use self::memory::MemoryLimits;
 pub use self::numbers::Numbers;
 pub use self::texts::RecordValidation;
 pub(crate) use self::texts::assignor;
@@ -137,6 +139,9 @@ impl Config {
         "group.coordinator.rebalance.protocols",
         "group.consumer.assignors",
         "group.consumer.migration.policy",
+        "queued.max.request.bytes",
+        "wavetank.queued.max.response.bytes",
+        "wavetank.log.tail.total.bytes",
         "wavetank.record.validation",
         Conduct::PROPERTY,
     ];
@@ -210,6 +215,7 @@ impl Config {
                 errors.push(invalid(name, &least.to_string(), "must be at least `replica.fetch.wait.max.ms`"));
             }
         }
+        errors.extend(MemoryLimits::problems(&texts));
         let mut read = Texts { texts, errors };
         if read.conduct().is_kafka() && !given.contains_key("wavetank.connection.requests.max") {
             numbers.connection_requests_max = 1;

@@ -20,6 +20,9 @@ use crate::controller::principal::write_principal;
 /// Kafka stops trying after a minute as well.
 const GIVE_UP: Duration = Duration::from_secs(60);
 
+/// The most topics that wait to be created because clients asked for them. Clients ask again for the others.
+const CREATING_MAX: usize = 10_000;
+
 /// Why a forwarded request has no response.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum ForwardError {
@@ -92,7 +95,7 @@ impl Creating {
     /// Marks `names` as being created, and returns those that were not marked before.
     pub fn begin(&self, names: Vec<Str>) -> Vec<Str> {
         let mut creating = lock(&self.0);
-        names.into_iter().filter(|name| creating.insert(name.detached())).collect()
+        names.into_iter().filter(|name| creating.len() < CREATING_MAX && creating.insert(name.detached())).collect()
     }
 
     fn end(&self, names: &[Str]) {

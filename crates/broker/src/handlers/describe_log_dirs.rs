@@ -1,6 +1,6 @@
 //! DescribeLogDirs: the log directory of this broker, the sizes of its partitions, and the size of the volume.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use protocol::Str;
 use protocol::messages::describe_log_dirs_response::{
@@ -54,14 +54,11 @@ fn respond(
     sizes: Vec<LogSize>,
 ) -> DescribeLogDirsResponse {
     let bytes = |bytes: Option<u64>| bytes.map_or(-1, |bytes| i64::try_from(bytes).unwrap_or(i64::MAX));
-    let wanted = |size: &LogSize| {
-        request.topics.as_ref().is_none_or(|topics| {
-            let asked = |topic: &&protocol::messages::describe_log_dirs_request::DescribableLogDirTopic| {
-                topic.topic == size.name.topic && topic.partitions.contains(&size.name.partition)
-            };
-            topics.iter().any(|topic| asked(&topic))
-        })
-    };
+    let asked: Option<BTreeSet<(&Str, i32)>> = request.topics.as_ref().map(|topics| {
+        topics.iter().flat_map(|topic| topic.partitions.iter().map(move |index| (&topic.topic, *index))).collect()
+    });
+    let wanted =
+        |size: &LogSize| asked.as_ref().is_none_or(|asked| asked.contains(&(&size.name.topic, size.name.partition)));
     let mut topics: BTreeMap<Str, BTreeMap<i32, DescribeLogDirsPartition>> = BTreeMap::new();
     for size in sizes.into_iter().filter(wanted) {
         let partition = DescribeLogDirsPartition {

@@ -1,6 +1,8 @@
 //! DescribeProducers: the producers that have written to a partition, as one replica knows them (KIP-664). Any replica
 //! answers.
 
+use std::collections::BTreeSet;
+
 use protocol::messages::describe_producers_response::{PartitionResponse, TopicResponse};
 use protocol::messages::{DescribeProducersRequest, DescribeProducersResponse};
 use protocol::{ErrorCode, Uuid};
@@ -12,6 +14,9 @@ use super::metadata::is_topic_name;
 use super::scatter::{Questions, ShardGone};
 use crate::shard::ShardMessage;
 
+/// How often a request may name a partition again. Each time all its producers are listed.
+const REPEATS_MAX: usize = 16;
+
 /// Starts a DescribeProducers request.
 pub fn call(broker: &HandlerContext, context: &RequestContext, request: &DescribeProducersRequest) -> Answer {
     let image = broker.image.load();
@@ -19,6 +24,7 @@ pub fn call(broker: &HandlerContext, context: &RequestContext, request: &Describ
     // For each question, the indexes of its topic and its partition in the response.
     let mut indexes = Vec::new();
     let mut questions = Questions::new(&broker.shards);
+    let mut seen = BTreeSet::new();
     for topic in &request.topics {
         let mut partitions = Vec::new();
         for index in &topic.partition_indexes {
@@ -30,6 +36,9 @@ pub fn call(broker: &HandlerContext, context: &RequestContext, request: &Describ
             };
             match found {
                 Err(error) => answer.error_code = error.code(),
+                Ok(named) if !seen.insert(named.id) && indexes.len() >= seen.len() + REPEATS_MAX => {
+                    answer.error_code = ErrorCode::InvalidRequest.code();
+                }
                 Ok(named) => {
                     questions.add(&broker.shards, &named, (indexes.len(), named.id));
                     indexes.push((response.topics.len(), partitions.len()));

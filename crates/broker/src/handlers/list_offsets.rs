@@ -6,18 +6,22 @@ use protocol::messages::list_offsets_response::{ListOffsetsPartitionResponse, Li
 use protocol::messages::{ListOffsetsRequest, ListOffsetsResponse};
 use protocol::{ErrorCode, LeaderEpoch, Timestamp, Uuid};
 use replication::{ListOffsets, OffsetAnswer, ReadLimit};
+use runtime::Post;
 use transport::server::{Answer, Reply, RequestContext, RequestFrame};
 
-use super::lookup::find;
-use super::scatter::{PartitionOutcome, Questions, respond_when_complete};
+use super::lookup::{Named, find};
+use super::scatter::{PartitionOutcome, Questions, ShardGone, respond_when_complete};
 use super::{HandlerContext, READ_COMMITTED, read};
-use crate::shard::ShardMessage;
-use crate::shard::requests::offsets::ListOffset;
+use crate::shard::requests::offsets::{ListOffset, OffsetReply};
+use crate::shard::{ShardMessage, Shards};
 
 /// `ReplicaId` of consumers.
 const CONSUMER: i32 = -1;
 /// `ReplicaId` of debugging tools: any replica answers, up to the end of its log.
 const DEBUGGING: i32 = -2;
+
+/// How many partitions of a request are searched by time at once.
+const LOOK_UPS: usize = 8;
 
 /// Starts a ListOffsets request.
 pub fn call(broker: &HandlerContext, context: &RequestContext, frame: &RequestFrame) -> Answer {
@@ -33,6 +37,7 @@ pub fn call(broker: &HandlerContext, context: &RequestContext, frame: &RequestFr
     let mut partitions: Vec<PartitionOutcome<OffsetAnswer>> = Vec::new();
     let mut indexes = BTreeMap::new();
     let mut questions = Questions::new(&broker.shards);
+    let mut by_time = Vec::new();
     for topic in &request.topics {
         for asked in &topic.partitions {
             let index = *indexes.entry((topic.name.clone(), asked.partition_index)).or_insert(partitions.len());
@@ -54,7 +59,11 @@ pub fn call(broker: &HandlerContext, context: &RequestContext, frame: &RequestFr
                         leader_only,
                         what,
                     };
-                    questions.add(&broker.shards, &named, question);
+                    if matches!(what, ListOffsets::AtTimestamp(_) | ListOffsets::MaxTimestamp) {
+                        by_time.push((named, question));
+                    } else {
+                        questions.add(&broker.shards, &named, question);
+                    }
                 }
             }
             partitions.push(PartitionOutcome { topic: topic.name.clone(), partition: asked.partition_index, outcome });
@@ -62,8 +71,40 @@ pub fn call(broker: &HandlerContext, context: &RequestContext, frame: &RequestFr
     }
     // A partition that the request names twice gets an error, and its shard is not asked.
     questions.retain(|question| partitions[question.part].outcome.is_none());
-    let answers = questions.ask(&broker.shards, |parts, reply| ShardMessage::ListOffsets { parts, reply });
-    respond_when_complete(context, partitions, answers, respond)
+    by_time.retain(|(_, question)| partitions[question.part].outcome.is_none());
+    let answers = questions.ask(&broker.shards, message);
+    if by_time.is_empty() {
+        return respond_when_complete(context, partitions, answers, respond);
+    }
+    let (shards, context) = (broker.shards.clone(), context.clone());
+    Answer::later(async move {
+        let answered = async {
+            look_up(&shards, &by_time, &mut partitions).await?;
+            answers.fill(&mut partitions).await
+        };
+        answered.await.map_or(Reply::Close, |()| respond(&context, &partitions))
+    })
+}
+
+fn message(parts: Vec<ListOffset>, reply: Post<OffsetReply>) -> ShardMessage {
+    ShardMessage::ListOffsets { parts, reply }
+}
+
+/// Searches logs by time, a few at once: each search reads records.
+async fn look_up(
+    shards: &Shards,
+    by_time: &[(Named, ListOffset)],
+    partitions: &mut [PartitionOutcome<OffsetAnswer>],
+) -> Result<(), ShardGone> {
+    for some in by_time.chunks(LOOK_UPS) {
+        let _permit = shards.may_look_up(some.len()).await;
+        let mut questions = Questions::new(shards);
+        for (named, question) in some {
+            questions.add(shards, named, *question);
+        }
+        questions.ask(shards, message).fill(partitions).await?;
+    }
+    Ok(())
 }
 
 /// What a timestamp in the request stands for. Later versions added special values.

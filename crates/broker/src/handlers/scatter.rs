@@ -89,6 +89,16 @@ impl<A> Answers<A> {
     }
 }
 
+impl<T> Answers<Result<T, ErrorCode>> {
+    /// Waits for all answers, and gives each to its partition.
+    pub(super) async fn fill(mut self, partitions: &mut [PartitionOutcome<T>]) -> Result<(), ShardGone> {
+        while let Some((index, outcome)) = self.next().await? {
+            partitions[index].outcome = Some(outcome);
+        }
+        Ok(())
+    }
+}
+
 /// A shard ended before it answered.
 pub(super) struct ShardGone;
 
@@ -103,7 +113,7 @@ pub(super) struct PartitionOutcome<T, E = ErrorCode> {
 pub(super) fn respond_when_complete<T: Send + 'static>(
     context: &RequestContext,
     mut partitions: Vec<PartitionOutcome<T>>,
-    mut answers: Answers<Result<T, ErrorCode>>,
+    answers: Answers<Result<T, ErrorCode>>,
     respond: fn(&RequestContext, &[PartitionOutcome<T>]) -> Reply,
 ) -> Answer {
     if answers.is_complete() {
@@ -111,12 +121,6 @@ pub(super) fn respond_when_complete<T: Send + 'static>(
     }
     let context = context.clone();
     Answer::later(async move {
-        loop {
-            match answers.next().await {
-                Ok(Some((index, outcome))) => partitions[index].outcome = Some(outcome),
-                Ok(None) => return respond(&context, &partitions),
-                Err(ShardGone) => return Reply::Close,
-            }
-        }
+        answers.fill(&mut partitions).await.map_or(Reply::Close, |()| respond(&context, &partitions))
     })
 }

@@ -4,6 +4,7 @@ use protocol::{Chunks, ErrorCode, LeaderEpoch, NodeId, Offset, TopicIdPartition}
 use replication::{FetchEnd, PartRead};
 use runtime::Post;
 
+use super::backlog::{LARGE_BATCH, PARTS_AT_ONCE, Reading};
 use super::requests::RequestId;
 use super::requests::deletions::{Deletion, DeletionReply};
 use super::requests::fetch::{Fetch, FetchPart, FetchReply, PartData};
@@ -13,8 +14,30 @@ use super::state::{Shard, Slot, Waiting};
 
 impl Shard {
     pub fn produce(&mut self, produce: Produce) {
-        for part in produce.parts {
-            self.produce_part(produce.acks, part, &produce.reply);
+        for (index, part) in produce.parts.into_iter().enumerate() {
+            let is_large = part.batch.as_ref().is_ok_and(|batch| batch.bytes.len() >= LARGE_BATCH);
+            let is_due = index < PARTS_AT_ONCE && !is_large || self.slice.takes_part(&self.ctx.env);
+            if is_due && !self.backlog.has_appends(part.partition) {
+                self.produce_part(produce.acks, part, &produce.reply);
+            } else {
+                self.backlog.push_append((produce.acks, part, produce.reply.clone()));
+            }
+        }
+    }
+
+    /// Goes on with the requests of the backlog, for one slice.
+    pub fn work_off(&mut self) {
+        while !self.backlog.is_empty() {
+            if let Some((acks, part, reply)) = self.backlog.pop_append() {
+                self.produce_part(acks, part, &reply);
+            }
+            if let Some(mut reading) = self.backlog.readings.pop_front() {
+                self.read_next(&mut reading);
+                self.backlog.readings.extend(Some(reading).filter(|reading| reading.parts.len() > 0));
+            }
+            if !self.slice.takes_part(&self.ctx.env) {
+                return;
+            }
         }
     }
 
@@ -54,13 +77,21 @@ impl Shard {
         if !fetch.arrives {
             self.unwatch(fetch.request);
         }
-        let mut left = fetch.max_bytes;
-        let mut given = false;
-        for part in &std::mem::take(&mut fetch.parts) {
-            let taken = self.fetch_part(&fetch, part, left, !given);
-            given |= taken > 0;
-            left = left.saturating_sub(taken);
+        let parts = std::mem::take(&mut fetch.parts).into_iter();
+        let mut reading = Reading { left: fetch.max_bytes, given: false, parts, fetch };
+        for index in 0..reading.parts.len() {
+            if index >= PARTS_AT_ONCE && !self.slice.takes_part(&self.ctx.env) {
+                return self.backlog.readings.push_back(reading);
+            }
+            self.read_next(&mut reading);
         }
+    }
+
+    fn read_next(&mut self, reading: &mut Reading) {
+        let Some(part) = reading.parts.next() else { return };
+        let taken = self.fetch_part(&reading.fetch, &part, reading.left, !reading.given);
+        reading.given |= taken > 0;
+        reading.left = reading.left.saturating_sub(taken);
     }
 
     pub fn fetch_part(&mut self, fetch: &Fetch, part: &FetchPart, left: usize, min_one: bool) -> usize {

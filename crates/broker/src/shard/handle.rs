@@ -5,7 +5,7 @@ use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
 
 use protocol::NodeId;
 use runtime::{Env, Post, inbox};
-use tokio::sync::oneshot;
+use tokio::sync::{Semaphore, SemaphorePermit, oneshot};
 
 use super::checkpoint::{self, FatalCallback};
 use super::cleaning::cleaner::Cleaner;
@@ -19,6 +19,9 @@ use super::vitals::CleanerVitals;
 use crate::config::Config;
 use crate::controller_link;
 use crate::image::Subscriber;
+
+/// The most look-ups by time that are under way. Each has up to a megabyte of its log in memory.
+const LOOK_UPS_MAX: usize = 16;
 
 /// What the shards are started with.
 pub struct Settings<L = controller_link::Handle> {
@@ -51,6 +54,7 @@ struct Shared {
     posts: Arc<[Post<ShardMessage>]>,
     checkpoints: Post<checkpoint::Report>,
     requests: AtomicU64,
+    look_ups: Semaphore,
     cleaner: Arc<Cleaner>,
     /// How many shards have not opened their logs yet, if these need a recovery.
     unrecovered: Arc<AtomicUsize>,
@@ -101,7 +105,8 @@ impl Shards {
         } else {
             unready
         };
-        let shared = Shared { posts: posts.into(), checkpoints, requests: AtomicU64::new(0), cleaner, unrecovered };
+        let (requests, look_ups) = (AtomicU64::new(0), Semaphore::new(LOOK_UPS_MAX));
+        let shared = Shared { posts: posts.into(), checkpoints, requests, look_ups, cleaner, unrecovered };
         Self { shared: Arc::new(shared), sessions }
     }
 
@@ -137,6 +142,12 @@ impl Shards {
 
     pub const fn sessions(&self) -> &Sessions {
         &self.sessions
+    }
+
+    /// Waits until `count` look-ups by time may begin. They count as under way until the permit is dropped.
+    pub(crate) async fn may_look_up(&self, count: usize) -> SemaphorePermit<'_> {
+        let count = count.min(LOOK_UPS_MAX) as u32;
+        self.shared.look_ups.acquire_many(count).await.expect("the semaphore is never closed")
     }
 
     /// A new number for a request.

@@ -10,6 +10,8 @@
 //! | `task` | the loop of a shard |
 //! | `assignment` | partitions that the metadata assigns to this broker or takes from it |
 //! | `dispatch`, `describe` | requests on the way to their partition |
+//! | `backlog` | the rest of requests that are too large to be served at once |
+//! | `tails` | the memory that the newest batches of all logs take |
 //! | `upkeep` | what is due from time to time: retention, checkpoints |
 //! | `copying/` | what is copied from other brokers |
 //! | `partition/` | one partition: its machine, its log, and the requests that wait for them |
@@ -22,6 +24,7 @@
 //! Deliberately absent: locks on the state of a partition, a task for each partition, and any wait for a disk.
 
 mod assignment;
+mod backlog;
 mod checkpoint;
 mod cleaning;
 mod context;
@@ -37,6 +40,7 @@ pub mod requests;
 pub mod rules;
 mod sessions;
 mod state;
+mod tails;
 mod task;
 mod upkeep;
 pub mod vitals;

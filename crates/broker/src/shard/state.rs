@@ -13,6 +13,7 @@ use smallvec::SmallVec;
 use tokio::sync::oneshot;
 use transport::client::Channel;
 
+use super::backlog::{Backlog, Slice};
 use super::checkpoint::{FatalCallback, Report};
 use super::cleaning::cleaner::Cleaner;
 use super::context::{Context, Lifecycle};
@@ -25,8 +26,9 @@ use super::requests::fetch::Fetch;
 use super::requests::offsets::{ListOffset, OffsetReply};
 use super::requests::produce::{ProducePart, ProduceReply};
 use super::sessions::Sessions;
+use super::tails::Tails;
 use super::vitals::Traffic;
-use crate::config::Config;
+use crate::config::{Config, MemoryLimits};
 
 /// What a shard is started with.
 pub struct Start {
@@ -72,6 +74,9 @@ pub struct Shard {
     pub timers: BTreeSet<(Monotonic, TopicIdPartition)>,
     /// The watches of each waiting fetch.
     pub watching: BTreeMap<RequestId, SmallVec<[(TopicIdPartition, Token); 2]>>,
+    pub slice: Slice,
+    pub backlog: Backlog,
+    pub tails: Tails,
     pub sources: BTreeMap<NodeId, Source>,
     /// A buffer for the answers in one response of a source; empty between messages.
     pub fetched: Vec<(TopicIdPartition, SourceAnswer)>,
@@ -120,6 +125,9 @@ impl Shard {
         let now = start.env.now();
         Self {
             random: start.env.rng(&format!("shard-{}", start.index)),
+            slice: Slice::begin(&start.env),
+            backlog: Backlog::default(),
+            tails: Tails::new(MemoryLimits::of(&start.config.given).tails / start.count),
             ctx: Context {
                 env: start.env,
                 node: start.node,

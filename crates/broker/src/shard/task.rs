@@ -6,9 +6,10 @@ use std::sync::atomic::Ordering;
 use coordinator::{Coordinator, transactions};
 use protocol::Monotonic;
 use replication::Event;
-use runtime::{Alarm, Inbox, Observation, Work};
+use runtime::{Alarm, Elapsed, Inbox, Observation, Turn, Work};
 use tokio::sync::oneshot;
 
+use super::backlog::Slice;
 use super::checkpoint::Report;
 use super::message::ShardMessage;
 use super::partition::waiting::UnverifiedCommit;
@@ -24,9 +25,22 @@ impl Shard {
         self.next_expiry = self.ctx.now.mono + self.expiry_interval();
         self.next_retention = self.ctx.now.mono + self.first_retention();
         let mut alarm = Alarm::new(&self.ctx.env);
+        let mut turn = Turn::begin(&self.ctx.env);
         loop {
-            let first = alarm.timeout_at(self.deadline(), inbox.recv()).await;
+            let is_busy = inbox.waiting() > 0 || !self.backlog.is_empty();
+            if is_busy {
+                turn.proceed(&self.ctx.env).await;
+            }
+            let first = if self.backlog.is_empty() {
+                alarm.timeout_at(self.deadline(), inbox.recv()).await
+            } else {
+                inbox.try_recv().map(Some).ok_or(Elapsed)
+            };
             self.ctx.now = self.ctx.env.now();
+            self.slice = Slice::begin(&self.ctx.env);
+            if !is_busy {
+                turn = self.slice.turn;
+            }
             match first {
                 Ok(None) => return,
                 Ok(Some(message)) => {
@@ -37,6 +51,11 @@ impl Shard {
                     }
                 }
                 Err(_) => {}
+            }
+            if !self.backlog.is_empty() {
+                let env = &self.ctx.env;
+                self.slice = if inbox.waiting() == 0 { Slice::begin(env) } else { Slice::short(env) };
+                self.work_off();
             }
             self.tick();
             self.look_after();
@@ -58,7 +77,10 @@ impl Shard {
         match message {
             ShardMessage::Produce(produce) => self.produce(produce),
             ShardMessage::Fetch(fetch) => self.fetch(fetch),
-            ShardMessage::Unwatch(request) => self.unwatch(request),
+            ShardMessage::Unwatch(request) => {
+                self.backlog.cancel(request);
+                self.unwatch(request);
+            }
             ShardMessage::ListOffsets { parts, reply } => {
                 parts.iter().for_each(|part| self.list_offset(*part, &reply));
             }
@@ -176,6 +198,7 @@ impl Shard {
                 let id = self.ctx.touched[index];
                 let Some(Slot::Open(hosted, waiting)) = self.slots.get_mut(&id) else { continue };
                 hosted.touched = false;
+                self.tails.note(id, hosted.log.tail_memory());
                 if let Some(image) = &self.image {
                     hosted.coordinate(&mut self.ctx, image);
                 }
@@ -198,6 +221,11 @@ impl Shard {
             self.list_watches();
             if !again.is_empty() {
                 self.again(again);
+            }
+        }
+        while let Some(id) = self.tails.next_to_drop() {
+            if let Some(Slot::Open(hosted, _)) = self.slots.get_mut(&id) {
+                hosted.log.drop_tail();
             }
         }
         self.act();

@@ -9,11 +9,11 @@ use futures_util::future::Shared;
 use protocol::{NodeId, Uuid};
 use runtime::{Address, Env, Listener, Post};
 use tokio::sync::oneshot;
-use transport::server::{Quota, Server, ServerConfig, Service, serve, serve_later};
+use transport::server::{Budget, Quota, Server, ServerConfig, Service, serve, serve_later};
 
 use super::error::StartError;
 use crate::config::values::BrokerValues;
-use crate::config::{Config, ListenerConfig};
+use crate::config::{Config, ListenerConfig, MemoryLimits};
 use crate::image::{ImageChanged, Subscriber};
 use crate::release::ServedApi;
 use crate::service::ranges;
@@ -111,9 +111,13 @@ pub struct Quotas {
 
 impl Quotas {
     pub fn new(config: &Arc<Config>) -> Self {
-        let quota = || Arc::new(Quota::new(0, 0));
-        let brokers = (config.client_listeners().count() > 1).then(quota);
-        let quotas = Self { config: Arc::clone(config), clients: quota(), brokers, controllers: quota() };
+        let MemoryLimits { requests, responses, .. } = MemoryLimits::of(&config.given);
+        let quota = |budget: &Arc<Budget>| Arc::new(Quota::new(0, 0).with_budget(Arc::clone(budget)));
+        let budget = Arc::new(Budget::new(requests, responses));
+        let brokers = (config.client_listeners().count() > 1).then(|| quota(&budget));
+        // A forwarded request holds memory of its broker while it waits for the controller, which therefore has its own.
+        let controllers = quota(&Arc::new(Budget::new(requests / 8, responses / 8)));
+        let quotas = Self { config: Arc::clone(config), clients: quota(&budget), brokers, controllers };
         quotas.limit(config.numbers.max_connections, config.numbers.max_connections_per_ip);
         quotas
     }

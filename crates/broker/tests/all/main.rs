@@ -4,6 +4,7 @@ mod admin;
 mod cluster;
 mod golden_wire;
 mod listeners;
+mod memory;
 mod metadata_plane;
 mod one_shard;
 mod quick;

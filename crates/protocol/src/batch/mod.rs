@@ -10,6 +10,7 @@
 //! them.
 
 mod builder;
+mod checksum;
 mod codec;
 mod compress;
 mod control;
@@ -23,6 +24,7 @@ mod view;
 mod walk;
 
 pub use builder::BatchBuilder;
+pub use checksum::{Checksum, checksum};
 pub use codec::Codec;
 pub use compress::{compress, decompress};
 pub use control::{ControlRecord, ControlType};
@@ -32,5 +34,5 @@ pub use old::{AnyBatch, AnyBatches, OldBatch, OldHeader};
 pub use plain::{PlainBatch, PlainRecord};
 pub use records::{Record, RecordHeader, Records};
 pub use validate::{Invalid, Rules, single, validate};
-pub use view::{Batch, Batches, checksum};
+pub use view::{Batch, Batches};
 pub use walk::{RecordFacts, walk};

@@ -11,12 +11,13 @@
 
 use bytes::Bytes;
 
+use super::checksum::checksum;
 use super::codec::Codec;
 use super::compress::decompress;
 use super::error::BatchError;
 use super::header::{Attributes, LENGTH_END, OLD_CRC_FROM, TimestampType};
 use super::records::Record;
-use super::view::{Batch, Batches, checksum};
+use super::view::{Batch, Batches};
 use crate::chunks::Chunks;
 use crate::codec::{DecodeError, Decoder};
 use crate::ids::{LeaderEpoch, Offset};

@@ -2,9 +2,10 @@
 
 use bytes::Bytes;
 
+use super::checksum::checksum;
 use super::error::BatchError;
 use super::header::{
-    Attributes, BatchHeader, CRC_FROM, HEADER_SIZE, LENGTH_END, MAGIC_END, OLD_CRC_FROM, SMALLEST_LENGTH, TimestampType,
+    Attributes, BatchHeader, CRC_FROM, HEADER_SIZE, LENGTH_END, MAGIC_END, SMALLEST_LENGTH, TimestampType,
 };
 use crate::chunks::Chunks;
 use crate::ids::{LeaderEpoch, Offset};
@@ -105,26 +106,6 @@ impl Batch {
         let mut bytes = Chunks::from(Bytes::copy_from_slice(&header.to_bytes()));
         bytes.append(body);
         Self { header, bytes }
-    }
-}
-
-/// The checksum of a whole batch of any format. The magic tells which checksum it is and which bytes it covers.
-pub fn checksum(batch: &Chunks) -> u32 {
-    let mut head = [2; MAGIC_END];
-    batch.copy_to(&mut head);
-    let is_old = head[MAGIC_END - 1] < 2;
-    let mut skip = if is_old { OLD_CRC_FROM } else { CRC_FROM };
-    let covered = batch.iter().filter_map(|piece| {
-        let from = skip.min(piece.len());
-        skip -= from;
-        (from < piece.len()).then(|| &piece[from..])
-    });
-    if is_old {
-        let mut crc = flate2::Crc::new();
-        covered.for_each(|bytes| crc.update(bytes));
-        crc.sum()
-    } else {
-        covered.fold(0, crc32c::crc32c_append)
     }
 }
 

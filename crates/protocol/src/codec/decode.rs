@@ -26,9 +26,20 @@ pub struct Decoder {
     passed: usize,
     /// How many bytes of memory array elements may still take.
     memory: usize,
+    pub(crate) tally: Tally,
     message: &'static str,
     version: i16,
     field: &'static str,
+}
+
+/// What was read so far.
+#[derive(Debug)]
+pub(crate) struct Tally {
+    /// The elements of all arrays that were begun.
+    pub entries: usize,
+    /// More entries are an error.
+    pub entries_max: usize,
+    pub record_bytes: usize,
 }
 
 type Read<T> = Result<T, DecodeError>;
@@ -43,6 +54,7 @@ impl Decoder {
             rest: input,
             passed: 0,
             memory,
+            tally: Tally { entries: 0, entries_max: usize::MAX, record_bytes: 0 },
             message: "bytes",
             version: 0,
             field: "start",
@@ -365,6 +377,7 @@ impl Decoder {
     /// Record batches, or null.
     pub fn nullable_records(&mut self, flexible: bool, nullable: bool) -> Read<Option<Chunks>> {
         let Some(length) = self.length(flexible, false)? else { return self.or_null(None, nullable) };
+        self.tally.record_bytes += length;
         Ok(Some(self.rope(length)))
     }
 
@@ -393,9 +406,10 @@ impl Decoder {
 
     #[inline]
     fn afford<T>(&mut self, count: usize) -> Read<()> {
+        self.tally.entries += count;
         match self.memory.checked_sub(count.saturating_mul(size_of::<T>())) {
-            Some(left) => self.memory = left,
-            None => return Err(self.error(DecodeProblem::Memory)),
+            Some(left) if self.tally.entries <= self.tally.entries_max => self.memory = left,
+            _ => return Err(self.error(DecodeProblem::Memory)),
         }
         Ok(())
     }

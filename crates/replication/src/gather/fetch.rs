@@ -70,6 +70,8 @@ pub struct FetchGather {
     parts: SmallVec<[ReadState; 2]>,
     /// Invariant: the number of `parts` that have not been read in this phase.
     unread: usize,
+    /// Invariant: the sum of the readable bytes of `parts`.
+    readable: usize,
     at_once: bool,
     changed: bool,
 }
@@ -100,6 +102,7 @@ impl FetchGather {
             phase: if parts > 0 { Phase::FirstReads } else { Phase::Parked },
             parts: smallvec![ReadState::default(); parts],
             unread: parts,
+            readable: 0,
             at_once: false,
             changed: false,
         }
@@ -112,12 +115,14 @@ impl FetchGather {
                 if !std::mem::replace(&mut part.read, true) {
                     self.unread -= 1;
                 }
+                self.readable += read.readable.saturating_sub(part.readable);
                 part.readable = part.readable.max(read.readable);
                 self.at_once |= read.end == FetchEnd::AtOnce;
             }
             FetchGatherEvent::Moved { part, readable } => {
                 let part = &mut self.parts[part];
                 self.changed |= part.read && readable > part.readable;
+                self.readable = self.readable - part.readable + readable;
                 part.readable = readable;
             }
             FetchGatherEvent::Changed => {
@@ -156,6 +161,7 @@ impl FetchGather {
         self.parts.clear();
         self.parts.resize(parts, ReadState::default());
         self.unread = parts;
+        self.readable = 0;
     }
 
     /// When [`FetchGatherEvent::Tick`] is due; `None` if the request no longer waits.
@@ -163,8 +169,8 @@ impl FetchGather {
         (self.phase == Phase::Parked).then_some(self.deadline)
     }
 
-    fn has_enough(&self) -> bool {
-        self.parts.iter().map(|part| part.readable).sum::<usize>() >= self.min_bytes
+    const fn has_enough(&self) -> bool {
+        self.readable >= self.min_bytes
     }
 
     fn answer(&mut self) -> Option<FetchGatherEffect> {

@@ -12,6 +12,10 @@ use super::shard::Shard;
 const SHARDS: usize = 8;
 /// The number of ids in each shard.
 const IDS: i32 = i32::MAX / SHARDS as i32;
+/// The most partitions in all sessions together. Followers may add as many again, so consumers cannot keep them out.
+const PARTITIONS_MAX: usize = 100_000;
+/// The most partitions in one session.
+const SESSION_PARTITIONS_MAX: usize = 50_000;
 
 /// The fetch sessions of a broker. `K` names a partition in the same way as the client.
 #[derive(Clone, Debug)]
@@ -71,6 +75,7 @@ impl<K: Clone + Ord> SessionCache<K> {
         if session.uses_topic_ids != request.uses_topic_ids {
             return Begun::Refused(ErrorCode::FetchSessionTopicIdError);
         }
+        let before = session.len();
         session.update(std::mem::take(&mut request.listed), std::mem::take(&mut request.forgotten));
         if session.len() == 0 {
             self.close(request.id);
@@ -79,15 +84,33 @@ impl<K: Clone + Ord> SessionCache<K> {
         session.epoch = next_epoch(session.epoch);
         session.broker_epoch = request.broker_epoch;
         let held = Held { id: request.id, next_epoch: session.epoch };
+        let (size, is_follower) = (session.len(), session.is_follower);
         self.shard(request.id).touch(request.id, now);
+        if size > before && (size > SESSION_PARTITIONS_MAX || !self.has_room(now, is_follower, 0)) {
+            self.close(request.id);
+            return Begun::Refused(ErrorCode::FetchSessionIdNotFound);
+        }
         Begun::Incremental(held)
+    }
+
+    /// Whether the sessions may have `more` partitions than they have, if necessary without those that are not used.
+    fn has_room(&mut self, now: Monotonic, is_follower: bool, more: usize) -> bool {
+        let max = if is_follower { 2 * PARTITIONS_MAX } else { PARTITIONS_MAX };
+        while self.shards.iter().map(|shard| shard.partitions).sum::<usize>() + more > max {
+            if !self.shards.iter_mut().any(|shard| shard.evict_unused(now)) {
+                return false;
+            }
+        }
+        true
     }
 
     fn open(&mut self, now: Monotonic, request: &mut SessionRequest<K>, draw: &mut impl FnMut() -> u32) -> Begun {
         let index = (self.opened % SHARDS as u64) as usize;
         self.opened += 1;
+        let size = request.listed.len();
+        let has_room = size <= SESSION_PARTITIONS_MAX && self.has_room(now, request.is_follower, size);
         let shard = &mut self.shards[index];
-        if !shard.make_room(now, request.is_follower, request.listed.len()) {
+        if !has_room || !shard.make_room(now, request.is_follower, size) {
             probe::sometimes!("fetch_session_refused");
             return Begun::Sessionless;
         }

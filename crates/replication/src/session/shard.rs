@@ -19,6 +19,8 @@ type Rank = (bool, usize, SessionId);
 pub(super) struct Shard<K> {
     slots: usize,
     pub sessions: BTreeMap<SessionId, Session<K>>,
+    /// Invariant: the sum of the sessions' sizes.
+    pub partitions: usize,
     /// Invariant: contains every session.
     last_used: BTreeSet<(Monotonic, SessionId)>,
     /// Sessions that any session of a higher rank may evict: those that were old enough at their last use.
@@ -32,6 +34,7 @@ impl<K: Clone + Ord> Shard<K> {
         Self {
             slots,
             sessions: BTreeMap::new(),
+            partitions: 0,
             last_used: BTreeSet::new(),
             evictable_by_all: BTreeSet::new(),
             evictable_by_follower: BTreeSet::new(),
@@ -40,14 +43,7 @@ impl<K: Clone + Ord> Shard<K> {
 
     /// Makes room for a new session, and returns whether there is any.
     pub(super) fn make_room(&mut self, now: Monotonic, is_follower: bool, size: usize) -> bool {
-        if self.sessions.len() < self.slots {
-            return true;
-        }
-        if let Some((at, id)) = self.last_used.first().copied()
-            && now.since(at) > EVICTION
-        {
-            probe::sometimes!("fetch_session_evicted");
-            self.remove(id);
+        if self.sessions.len() < self.slots || self.evict_unused(now) {
             return true;
         }
         let evictable = if is_follower { &self.evictable_by_follower } else { &self.evictable_by_all };
@@ -60,6 +56,16 @@ impl<K: Clone + Ord> Shard<K> {
             }
             _ => false,
         }
+    }
+
+    /// Evicts a session that has not been used for a long time, and returns whether there was one.
+    pub(super) fn evict_unused(&mut self, now: Monotonic) -> bool {
+        let unused = self.last_used.first().copied().filter(|(at, _)| now.since(*at) > EVICTION);
+        if let Some((_, id)) = unused {
+            probe::sometimes!("fetch_session_evicted");
+            self.remove(id);
+        }
+        unused.is_some()
     }
 
     pub(super) fn insert(&mut self, id: SessionId, session: Session<K>) {
@@ -76,6 +82,7 @@ impl<K: Clone + Ord> Shard<K> {
         self.last_used.insert((now, id));
         let before = (session.is_follower, session.size, id);
         session.last_used = now;
+        self.partitions = self.partitions - session.size + session.len();
         session.size = session.len();
         let rank = (session.is_follower, session.size, id);
         if rank != before {
@@ -93,6 +100,7 @@ impl<K: Clone + Ord> Shard<K> {
 
     pub(super) fn remove(&mut self, id: SessionId) -> Option<Session<K>> {
         let session = self.sessions.remove(&id)?;
+        self.partitions -= session.size;
         self.last_used.remove(&(session.last_used, id));
         let rank = (session.is_follower, session.size, id);
         self.evictable_by_all.remove(&rank);
@@ -103,6 +111,7 @@ impl<K: Clone + Ord> Shard<K> {
     pub(super) fn check_invariants(&self) {
         assert!(self.sessions.len() <= self.slots, "more sessions than slots");
         assert_eq!(self.last_used.len(), self.sessions.len(), "sessions are not those that were used");
+        assert_eq!(self.partitions, self.sessions.values().map(|session| session.size).sum::<usize>());
         for (at, id) in &self.last_used {
             assert_eq!(self.sessions[id].last_used, *at, "session {id} was used at another time");
         }

@@ -475,3 +475,19 @@ proptest! {
         }
     }
 }
+
+#[test]
+fn sessions_have_a_limited_number_of_partitions_together() {
+    let mut leader = Leader::new(1000);
+    let many: Vec<u32> = (0..50_001).collect();
+    assert_eq!(leader.begin(at(0), request(0, 0, &many)), Begun::Sessionless);
+    let small = leader.open(at(0), &[1]);
+    leader.open(at(0), &many[1..]);
+    leader.open(at(0), &many[2..]);
+    assert_eq!(leader.begin(at(1), request(0, 0, &[1])), Begun::Sessionless);
+    assert!(matches!(leader.begin(at(1), request(small, 1, &[1])), Begun::Incremental(_)), "it does not grow");
+    assert_eq!(leader.begin(at(1), request(small, 2, &[2])), Begun::Refused(ErrorCode::FetchSessionIdNotFound));
+    let follower = SessionRequest { is_follower: true, ..request(0, 0, &[1, 2]) };
+    assert!(matches!(leader.begin(at(1), follower), Begun::Full(_)));
+    assert!(matches!(leader.begin(at(121), request(0, 0, &[1])), Begun::Full(_)), "an unused one makes room");
+}

@@ -75,6 +75,10 @@ impl RawDisk for OsDisk {
         std::path::absolute(&*self.root).ok()?.into_os_string().into_string().ok()
     }
 
+    fn shares_pieces(&self) -> bool {
+        false
+    }
+
     #[cfg(target_os = "linux")]
     fn part_bytes_min(&self) -> Option<u64> {
         Some(PART_BYTES_MIN)
@@ -84,15 +88,14 @@ impl RawDisk for OsDisk {
     fn part(&self, file: &OpenFile, at: u64, len: usize) -> Option<FilePart> {
         let file = os_file(file);
         let cuts = *file.cuts();
-        let shared = Shared { file, cuts };
-        shared.is_cached(at, len).then(|| FilePart { file: Arc::new(shared), at, len })
+        Some(FilePart { file: Arc::new(Shared { file, cuts }), at, len })
     }
 }
 
 #[cfg(target_os = "linux")]
 impl Shared {
     /// Looks at one byte in each stretch of [`PAGES_TOGETHER`].
-    fn is_cached(&self, at: u64, len: usize) -> bool {
+    pub(super) fn is_cached(&self, at: u64, len: usize) -> bool {
         use rustix::io::{ReadWriteFlags, preadv2};
 
         let is_there = |at| {
@@ -101,6 +104,16 @@ impl Shared {
         };
         let last = at + len as u64 - 1;
         is_there(last) && (at..last).step_by(PAGES_TOGETHER).all(is_there)
+    }
+
+    /// Brings bytes into the page cache, and waits for the device. An error occurs again when they are sent.
+    pub(super) fn load(&self, at: u64, len: usize) {
+        let mut buffer = vec![0; PAGES_TOGETHER];
+        for at in (at..at + len as u64).step_by(PAGES_TOGETHER) {
+            if rustix::io::pread(&self.file.file, &mut buffer[..], at).is_err() {
+                return;
+            }
+        }
     }
 
     /// Sends bytes from `at` on to a socket that does not block, and returns their number.

@@ -1,26 +1,35 @@
-//! TCP of the operating system. Pieces leave by vectored writes and arrive in blocks that are used again.
+//! TCP of the operating system. Pieces leave by vectored writes, and large frames arrive in blocks that are used again.
 
 use std::collections::VecDeque;
 use std::future::Future;
 use std::io::{self, ErrorKind, IoSlice};
+use std::mem::MaybeUninit;
 use std::net::{Ipv4Addr, Ipv6Addr, SocketAddr};
 use std::pin::{Pin, pin};
 use std::sync::Arc;
 use std::task::{Context, Poll, Waker, ready};
 
-use bytes::{Buf, BufMut, Bytes};
+use bytes::{Buf, BufMut, Bytes, BytesMut};
 use protocol::FilePart;
 use socket2::SockRef;
-use tokio::io::{AsyncReadExt, AsyncWrite, Interest};
+use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, Interest, ReadBuf};
 use tokio::net::TcpSocket;
 use tokio::net::tcp::{OwnedReadHalf, OwnedWriteHalf};
+use tokio::task::JoinHandle;
 
-use super::blocks::Blocks;
+use super::blocks::{BLOCK, Blocks};
 use super::disk::Shared;
 use crate::net::{Address, Connection, RawListener, RawReader, RawWriter, ReadHalf, WriteHalf};
 
 /// The most pieces in one vectored write.
 const PIECES_MAX: usize = 64;
+/// The most bytes that are read at once without knowing to which frames they belong.
+const COPIED_MAX: usize = 32 * 1024;
+/// A shorter rest of a frame is read together with what follows it.
+const EXPECTED_MIN: usize = 8 * 1024;
+/// The most bytes of a file that are sent with one call.
+#[cfg(target_os = "linux")]
+const SENT_MAX: usize = 1 << 20;
 /// The most connections that may wait to be accepted.
 const BACKLOG: u32 = 1024;
 
@@ -129,9 +138,11 @@ fn connection(
     stream.set_nodelay(true)?;
     let (reader, writer) = stream.into_split();
     let held = Arc::new(());
+    let blocks = Arc::clone(blocks);
+    let reader = OsReader { half: reader, blocks, expected: 0, filling: None, _held: Arc::clone(&held) };
     Ok(Connection {
-        reader: ReadHalf(Box::new(OsReader { half: reader, blocks: Arc::clone(blocks), _held: Arc::clone(&held) })),
-        writer: WriteHalf(Box::new(OsWriter { half: Some(writer), reader: held })),
+        reader: ReadHalf(Box::new(reader)),
+        writer: WriteHalf(Box::new(OsWriter { half: Some(writer), reader: held, loading: None })),
         local: seam_address(local),
         peer: seam_address(peer),
     })
@@ -142,24 +153,64 @@ fn seam_address(address: SocketAddr) -> Address {
     Address::new(address.ip().to_canonical().to_string(), address.port())
 }
 
+/// Connections share no buffer: a piece that is kept would keep the bytes of other connections alive. Nor does an idle
+/// connection hold one.
 struct OsReader {
     half: OwnedReadHalf,
     blocks: Arc<Blocks>,
+    /// See [`RawReader::expect`].
+    expected: usize,
+    /// A buffer for expected bytes, and how many it is for.
+    filling: Option<(BytesMut, usize)>,
     /// Shared with the writer, which learns from the count whether the reader still exists.
     _held: Arc<()>,
+}
+
+impl OsReader {
+    /// Reads what has arrived, into memory of just that size.
+    fn poll_any(&mut self, cx: &mut Context<'_>, max: usize) -> Poll<io::Result<Bytes>> {
+        let mut room = [MaybeUninit::uninit(); COPIED_MAX];
+        let mut room = ReadBuf::uninit(&mut room[..max.min(COPIED_MAX)]);
+        ready!(Pin::new(&mut self.half).poll_read(cx, &mut room))?;
+        Poll::Ready(Ok(Bytes::copy_from_slice(room.filled())))
+    }
+
+    /// Fills a buffer with expected bytes. It has fewer only at the end of the stream.
+    fn poll_expected(&mut self, cx: &mut Context<'_>, max: usize) -> Poll<io::Result<Bytes>> {
+        let (buffer, len) = self.filling.get_or_insert_with(|| match self.expected.min(max) {
+            BLOCK.. => (self.blocks.take(), BLOCK),
+            len => (BytesMut::with_capacity(len), len),
+        });
+        while buffer.len() < *len {
+            let missing = *len - buffer.len();
+            if ready!(pin!(self.half.read_buf(&mut (&mut *buffer).limit(missing))).poll(cx))? == 0 {
+                break;
+            }
+        }
+        let (mut buffer, len) = self.filling.take().expect("it was just filled");
+        let piece = buffer.split().freeze();
+        if len == BLOCK {
+            self.blocks.give(buffer);
+        }
+        Poll::Ready(Ok(piece))
+    }
 }
 
 impl RawReader for OsReader {
     fn poll_read(&mut self, cx: &mut Context<'_>, into: &mut VecDeque<Bytes>, max: usize) -> Poll<io::Result<usize>> {
         assert!(max > 0, "a read of nothing cannot tell the end of the stream");
-        let mut block = self.blocks.take();
-        let read = pin!(self.half.read_buf(&mut (&mut block).limit(max))).poll(cx);
-        let piece = block.split().freeze();
-        self.blocks.give(block);
-        if !piece.is_empty() {
+        let is_expected = self.filling.is_some() || self.expected >= EXPECTED_MIN;
+        let piece = ready!(if is_expected { self.poll_expected(cx, max) } else { self.poll_any(cx, max) })?;
+        let len = piece.len();
+        self.expected = self.expected.saturating_sub(len);
+        if len > 0 {
             into.push_back(piece);
         }
-        read
+        Poll::Ready(Ok(len))
+    }
+
+    fn expect(&mut self, bytes: usize) {
+        self.expected = bytes;
     }
 }
 
@@ -168,6 +219,9 @@ struct OsWriter {
     half: Option<OwnedWriteHalf>,
     /// Shared with the reader.
     reader: Arc<()>,
+    /// Brings the next bytes of a file into the page cache, on a thread that may block.
+    #[cfg_attr(not(target_os = "linux"), expect(dead_code, reason = "only Linux sends from files"))]
+    loading: Option<JoinHandle<()>>,
 }
 
 impl Drop for OsWriter {
@@ -224,10 +278,23 @@ impl RawWriter for OsWriter {
         let half = self.half.as_ref().expect("taken only when dropped");
         while part.len > 0 {
             ready!(half.as_ref().poll_write_ready(cx))?;
-            match half.as_ref().try_io(Interest::WRITABLE, || shared.send(half.as_ref(), part.at, part.len)) {
+            let (at, len) = (part.at, part.len.min(SENT_MAX));
+            if self.loading.is_none() && !shared.is_cached(at, len) {
+                let shared = Arc::clone(&shared);
+                self.loading = Some(tokio::task::spawn_blocking(move || shared.load(at, len)));
+            }
+            if let Some(loading) = &mut self.loading {
+                ready!(Pin::new(loading).poll(cx))?;
+                self.loading = None;
+            }
+            match half.as_ref().try_io(Interest::WRITABLE, || shared.send(half.as_ref(), at, len)) {
                 Ok(sent) => {
                     part.at += sent as u64;
                     part.len -= sent;
+                    if sent == SENT_MAX && part.len > 0 {
+                        // A fast reader of a large part must not keep the thread.
+                        ready!(pin!(tokio::task::yield_now()).poll(cx));
+                    }
                 }
                 Err(error) if matches!(error.kind(), ErrorKind::WouldBlock | ErrorKind::Interrupted) => {}
                 Err(error) => return Poll::Ready(Err(error)),

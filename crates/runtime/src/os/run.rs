@@ -13,6 +13,10 @@ use crate::env::Env;
 /// The most threads for calls that may block: syncs, reads that miss the page cache, name look-ups.
 const BLOCKING_THREADS_MAX: usize = 32;
 
+/// After how many polls of tasks a busy thread looks at sockets and timers. Each poll may take a whole
+/// [`Turn`](crate::Turn).
+const POLLS_BETWEEN_EVENTS: u32 = 15;
+
 /// How long [`run`] waits at its end for calls that still block.
 const SHUTDOWN_WAIT: Duration = Duration::from_secs(5);
 
@@ -42,15 +46,31 @@ where
 /// Runs any future; the compiler makes this once.
 fn run_boxed(main: Pin<Box<dyn Future<Output = ()> + '_>>) {
     take_all_descriptors();
+    spare_address_space();
     let runtime = Builder::new_multi_thread()
         .enable_all()
         .max_blocking_threads(BLOCKING_THREADS_MAX)
+        .event_interval(POLLS_BETWEEN_EVENTS)
         .thread_name("wavetank")
         .build()
         .expect("threads and descriptors for a runtime");
     runtime.block_on(main);
     runtime.shutdown_timeout(SHUTDOWN_WAIT);
 }
+
+/// glibc reserves 64 MiB of addresses for each thread, up to eight times for each core, even if the program has another
+/// allocator. Under a limit of the address space (`ulimit -v`) that would leave no room, so the threads share one heap.
+#[cfg(all(target_os = "linux", target_env = "gnu"))]
+#[expect(unsafe_code, reason = "the C library has no other way to set this once the program runs")]
+fn spare_address_space() {
+    if rustix::process::getrlimit(rustix::process::Resource::As).current.is_some() {
+        // SAFETY: the call takes two numbers, and changes a setting of the allocator under the allocator's own lock.
+        unsafe { libc::mallopt(libc::M_ARENA_MAX, 1) };
+    }
+}
+
+#[cfg(not(all(target_os = "linux", target_env = "gnu")))]
+fn spare_address_space() {}
 
 /// Raises the soft limit of open files to the hard one, as Java does, because every connection and every segment needs
 /// a descriptor.

@@ -26,6 +26,7 @@ pub(crate) mod history;
 mod producers;
 mod read;
 mod replace;
+mod send;
 mod state;
 mod time;
 mod trim;
@@ -127,7 +128,7 @@ impl Log {
         let segment_ids = loaded.segments.iter().map(|segment| segment.id.0 + 1).max().expect("there is a segment");
         let log = Self {
             dir: Dir::from(dir),
-            tail: Tail::new(config.tail_bytes),
+            tail: Tail::new(config.tail_bytes, io.shares_pieces()),
             config,
             io,
             segments: loaded.segments,

@@ -1,10 +1,10 @@
 //! Reads, from memory at the log's end and otherwise from disk in a few steps. Records that are only sent on can stay
-//! in their file. Then only the header of the first batch and the one after the last batch are read.
+//! in their file: see `send`.
 
 use std::io;
 use std::ops::Range;
 
-use ::log::BadBatch;
+use ::log::{BadBatch, BatchSpan};
 use protocol::batch::HEADER_SIZE;
 use protocol::{Chunks, Offset};
 use runtime::{DiskOutput, DiskResult};
@@ -15,17 +15,21 @@ use crate::batches::{Stored, peek, stated_base};
 use crate::error::{DiskError, LogError};
 use crate::event::{LogEvent, ReadData, Reading, Ticket};
 use crate::io::OpKind;
-use crate::segment::{FileOp, Slot};
+use crate::segment::FileOp;
 use crate::tail::Bounds;
 
 /// The smallest number of bytes that is read at once.
 const READ_BYTES_MIN: u64 = 16 << 10;
+/// The most bytes that are read at once to find the first batch. Only a missing index leaves more to search.
+const SEARCH_BYTES_MAX: u64 = 4 << 20;
+/// The most bytes of a read that are only sent on, yet cannot stay in their file.
+const COPIED_MAX: u64 = 1 << 20;
 
 enum Looked {
     /// At least this many more bytes are needed.
     More(u64),
     /// The first batch is found, and the rest can stay in the file.
-    First,
+    First(BatchSpan),
     Done,
     /// There is no batch at an expected position.
     Lost,
@@ -44,7 +48,8 @@ impl Log {
         self.read_as(FileUse::No, from, upper, bytes, min_one)
     }
 
-    /// Like [`Log::read`], for records that are only sent on. Most of them may be a part of the segment's file.
+    /// Like [`Log::read`], for records that are only sent on. Most of them may be a part of the segment's file,
+    /// and they may end before the bounds.
     pub fn read_to_send(
         &mut self,
         from: Offset,
@@ -64,6 +69,16 @@ impl Log {
         }
         let read = self.tail.read(&Bounds { from, upper, bytes, min_one: true })?;
         (!read.records.is_empty()).then_some(read)
+    }
+
+    /// The memory that the newest batches take.
+    pub fn tail_memory(&self) -> usize {
+        self.tail.memory()
+    }
+
+    /// Frees that memory. Readers then get these batches from the disk.
+    pub fn drop_tail(&mut self) {
+        self.tail.clear();
     }
 
     fn read_as(
@@ -86,8 +101,14 @@ impl Log {
         if from >= upper {
             return Ok(Reading::Ready(bounds.nothing()));
         }
-        if let Some(data) = self.tail.read(&bounds) {
+        // A large batch that exceeds the reader's limit is better sent from its file: no memory is reserved for it.
+        let in_memory_max = self.io.part_bytes_min().filter(|_| part == FileUse::Maybe).map(|least| least.max(bytes));
+        let fits = |data: &ReadData| in_memory_max.is_none_or(|max| data.records.len() as u64 <= max);
+        if let Some(data) = self.tail.read(&bounds).filter(fits) {
             return Ok(Reading::Ready(data));
+        }
+        if part == FileUse::Maybe && bytes == 0 && !min_one {
+            return Ok(Reading::Ready(bounds.nothing()));
         }
         let index = self.segments.partition_point(|segment| segment.base <= from) - 1;
         let ticket = self.ticket();
@@ -95,7 +116,10 @@ impl Log {
         Ok(Reading::Pending(ticket))
     }
 
-    fn start_read(&mut self, ticket: Ticket, part: FileUse, bounds: Bounds, index: usize) {
+    fn start_read(&mut self, ticket: Ticket, part: FileUse, mut bounds: Bounds, index: usize) {
+        if part == FileUse::Copy {
+            bounds.bytes = bounds.bytes.min(COPIED_MAX);
+        }
         let segment = &self.segments[index];
         let (position, bound) = segment.lookup(bounds.from);
         let read = Read {
@@ -108,19 +132,21 @@ impl Log {
             passed: false,
             has_records: false,
             part,
+            found: 0..0,
+            checking: None,
         };
         self.reads.0.insert(ticket, read);
         let search = bound - position;
         self.read_more(
             ticket,
             match part {
-                FileUse::No => search.saturating_add(bounds.bytes).max(READ_BYTES_MIN),
+                FileUse::No => search.min(SEARCH_BYTES_MAX).saturating_add(bounds.bytes).max(READ_BYTES_MIN),
                 _ => search.clamp(HEADER_SIZE as u64, READ_BYTES_MIN),
             },
         );
     }
 
-    fn read_more(&mut self, ticket: Ticket, bytes: u64) {
+    pub(super) fn read_more(&mut self, ticket: Ticket, bytes: u64) {
         let read = &self.reads.0[&ticket];
         let (id, at) = (read.segment, read.position);
         let len = self.segment(id).map_or(0, |segment| bytes.min(segment.size - at));
@@ -130,15 +156,12 @@ impl Log {
     pub(super) fn read_completed(&mut self, ticket: Ticket, result: DiskResult) {
         let Some(read) = self.reads.0.get_mut(&ticket) else { return };
         let (id, at) = (read.segment, read.position);
-        let segment = self.segments.iter_mut().chain(&mut self.retired).find(|segment| segment.id == id);
-        let path = segment.as_ref().map_or_else(|| self.dir.to_string(), |segment| segment.path(&self.dir));
         let chunks = match result {
             Ok(DiskOutput::Read(chunks)) => chunks,
             Ok(other) => unreachable!("a disk answered ReadAt with {other:?}"),
             Err(error) => {
                 probe::sometimes!("log_read_failed");
-                self.reads.0.remove(&ticket);
-                return self.fail(ticket, DiskError::new("read", path, Some(at), error).into());
+                return self.read_failed(ticket, at, error);
             }
         };
         if let FileUse::Until(to) = read.part {
@@ -147,25 +170,26 @@ impl Log {
         let exhausted = chunks.is_empty();
         read.position += chunks.len() as u64;
         read.rest.append(chunks);
+        if let FileUse::Checking(to) = read.part {
+            return self.check_until(ticket, to, exhausted);
+        }
+        let segment = self.segments.iter_mut().chain(&mut self.retired).find(|segment| segment.id == id);
         let mut none = 0..0;
         let (unchecked, size) = segment.map_or((&mut none, at), |segment| (&mut segment.unchecked, segment.size));
-        let why = match look(read, unchecked, size) {
-            Looked::More(bytes) if !exhausted => return self.read_more(ticket, bytes.max(READ_BYTES_MIN)),
-            Looked::More(_) => return self.read_exhausted(ticket),
-            Looked::First => return self.find_part(ticket),
+        let looked = look(read, unchecked, size);
+        let at = read.position - read.rest.len() as u64;
+        match looked {
+            Looked::More(bytes) if !exhausted => self.read_more(ticket, bytes.max(READ_BYTES_MIN)),
+            Looked::More(_) => self.read_exhausted(ticket),
+            Looked::First(first) => self.find_part(ticket, &first),
             Looked::Done => {
                 let read = self.reads.0.remove(&ticket).expect("looked at above");
-                return self.events.push_back(LogEvent::Read { ticket, data: read.data });
+                self.read_done(ticket, read);
             }
-            Looked::Lost if read.from_index => return self.distrust(ticket),
-            Looked::Lost => "no batch begins here".to_owned(),
-            Looked::Spoilt(bad) => bad.to_string(),
-        };
-        probe::sometimes!("log_read_spoilt");
-        let read = self.reads.0.remove(&ticket).expect("looked at above");
-        let at = read.position - read.rest.len() as u64;
-        let why = io::Error::new(io::ErrorKind::InvalidData, why);
-        self.fail(ticket, DiskError::new("read", path, Some(at), why).into());
+            Looked::Lost if read.from_index => self.distrust(ticket),
+            Looked::Lost => self.read_spoilt(ticket, at, "no batch begins here".to_owned()),
+            Looked::Spoilt(bad) => self.read_spoilt(ticket, at, bad.to_string()),
+        }
     }
 
     /// Handles the end of a segment. If compaction removed its last batches, the read continues in the next segment, or
@@ -188,11 +212,10 @@ impl Log {
                 self.reads.0.insert(ticket, Read { segment, position: 0, from_index: false, ..read });
                 self.read_more(ticket, bytes);
             }
-            _ => {
-                let nothing = read.data.records.is_empty() && read.rest.is_empty();
-                let data = if nothing { read.bounds.passed() } else { read.data };
-                self.events.push_back(LogEvent::Read { ticket, data });
+            _ if read.data.records.is_empty() && read.rest.is_empty() => {
+                self.events.push_back(LogEvent::Read { ticket, data: read.bounds.passed() });
             }
+            _ => self.read_done(ticket, read),
         }
     }
 
@@ -204,14 +227,14 @@ impl Log {
             Some(index) => {
                 self.segments[index].index.clear();
                 self.segments[index].index_saved = false;
-                self.start_read(ticket, FileUse::No, read.bounds, index);
+                self.start_read(ticket, read.part, read.bounds, index);
             }
-            None => self.read_again(ticket, FileUse::No, read.bounds),
+            None => self.read_again(ticket, read.part, read.bounds),
         }
     }
 
     /// Begins a read again whose segment was replaced meanwhile.
-    fn read_again(&mut self, ticket: Ticket, part: FileUse, bounds: Bounds) {
+    pub(super) fn read_again(&mut self, ticket: Ticket, part: FileUse, bounds: Bounds) {
         match self.segments.partition_point(|segment| segment.base <= bounds.from) {
             0 => {
                 let (asked, start, end) = (bounds.from, self.log_start_offset, self.log_end_offset);
@@ -221,61 +244,37 @@ impl Log {
         }
     }
 
-    /// Finds the end of the part that can stay in the file: the end of the segment, or a batch with an index entry.
-    fn find_part(&mut self, ticket: Ticket) {
-        let read = &self.reads.0[&ticket];
-        let (id, Bounds { upper, bytes, .. }) = (read.segment, read.bounds);
-        let begins = read.position - read.rest.len() as u64;
-        let mut all = self.segments.iter().chain(&self.retired);
-        let segment = all.find(|segment| segment.id == id).expect("the segment of a read");
-        let most = begins.saturating_add(bytes);
-        let (to, end) = if segment.end <= upper && segment.size <= most {
-            (segment.size, Some(segment.end))
-        } else {
-            (segment.index.last_below(upper, most).unwrap_or(0), None)
-        };
-        let least = self.io.part_bytes_min().expect("asked when the read began");
-        // A part of the file that was not checked yet must be read here once.
-        let is_checked =
-            segment.unchecked.is_empty() || segment.unchecked.start >= to || segment.unchecked.end <= begins;
-        if to < read.position + least || !is_checked {
-            return self.read_bytes(ticket);
-        }
-        self.reads.0.get_mut(&ticket).expect("a read under way").part = FileUse::Until(to);
-        match end {
-            Some(end) => self.send_until(ticket, to, Some(end)),
-            None => self.on_file(id, FileOp::ReadAt { at: to, len: HEADER_SIZE as u64 }, OpKind::Read(ticket)),
-        }
-    }
-
-    /// Responds with the bytes that were read and with the part of the file up to `to`, which ends at the offset `end`.
-    fn send_until(&mut self, ticket: Ticket, to: u64, end: Option<Offset>) {
-        let read = &self.reads.0[&ticket];
-        let (id, at, bounds) = (read.segment, read.position, read.bounds);
-        let mut all = self.segments.iter().chain(&self.retired);
-        let segment = all.find(|segment| segment.id == id).expect("the segment of a read");
-        let part = match &segment.slot {
-            Slot::Open(file) => self.io.part(file, at, to - at),
-            _ => None,
-        };
-        match (part, end) {
-            (Some(part), Some(end)) if end > read.data.start && end <= bounds.upper => {
-                let Read { mut data, rest, .. } = self.reads.0.remove(&ticket).expect("a read under way");
-                data.end = end;
-                data.records = rest;
-                data.records.push_file(part);
-                self.events.push_back(LogEvent::Read { ticket, data });
-            }
-            _ => self.read_bytes(ticket),
-        }
-    }
-
     /// Continues the read with copies of the bytes, from the first batch on.
-    fn read_bytes(&mut self, ticket: Ticket) {
+    pub(super) fn read_bytes(&mut self, ticket: Ticket) {
         let read = self.reads.0.get_mut(&ticket).expect("a read under way");
-        read.part = FileUse::No;
+        read.part = FileUse::Copy;
+        read.bounds.bytes = read.bounds.bytes.min(COPIED_MAX);
         let bytes = read.bounds.bytes.saturating_sub(read.rest.len() as u64);
         self.read_more(ticket, bytes.max(READ_BYTES_MIN));
+    }
+
+    /// Ends a read whose records are in memory.
+    fn read_done(&mut self, ticket: Ticket, read: Read) {
+        let Read { mut data, part, rest, .. } = read;
+        // A response may wait long for its reader, and must not keep much more memory alive than it has bytes.
+        let is_wasteful = (data.records.len() as u64) < READ_BYTES_MIN * 4 || rest.len() > data.records.len() / 4;
+        if part == FileUse::Copy && is_wasteful && !self.io.shares_pieces() {
+            data.records = data.records.to_vec().into();
+        }
+        self.events.push_back(LogEvent::Read { ticket, data });
+    }
+
+    /// Ends a read that has found no valid batch at the position `at`.
+    pub(super) fn read_spoilt(&mut self, ticket: Ticket, at: u64, why: String) {
+        probe::sometimes!("log_read_spoilt");
+        self.read_failed(ticket, at, io::Error::new(io::ErrorKind::InvalidData, why));
+    }
+
+    fn read_failed(&mut self, ticket: Ticket, at: u64, error: io::Error) {
+        let read = self.reads.0.remove(&ticket).expect("a read under way");
+        let segment = self.segments.iter().chain(&self.retired).find(|segment| segment.id == read.segment);
+        let path = segment.map_or_else(|| self.dir.to_string(), |segment| segment.path(&self.dir));
+        self.fail(ticket, DiskError::new("read", path, Some(at), error).into());
     }
 }
 
@@ -299,10 +298,12 @@ fn look(read: &mut Read, unchecked: &mut Range<u64>, size: u64) -> Looked {
             return Looked::Lost;
         }
         if span.end() <= read.bounds.from {
-            if u64::from(span.size) > here {
-                return Looked::More(u64::from(span.size) - here);
+            let missing = u64::from(span.size).saturating_sub(here);
+            if missing > 0 && read.part == FileUse::No {
+                return Looked::More(missing);
             }
-            read.rest.advance(span.size as usize);
+            read.position += missing;
+            read.rest.advance((u64::from(span.size) - missing) as usize);
             read.passed = true;
             continue;
         }
@@ -314,7 +315,7 @@ fn look(read: &mut Read, unchecked: &mut Range<u64>, size: u64) -> Looked {
         }
         if read.part == FileUse::Maybe {
             read.data.start = span.base;
-            return Looked::First;
+            return Looked::First(span);
         }
         if u64::from(span.size) > here {
             return Looked::More(u64::from(span.size) - here);

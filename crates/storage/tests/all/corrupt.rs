@@ -2,7 +2,7 @@
 
 use crate::support::Random;
 use crate::support::batch;
-use crate::support::disk::MemDisk;
+use crate::support::disk::{MemDisk, sent};
 use crate::support::driver::{DIR, Driver};
 use protocol::{LeaderEpoch, Offset};
 use storage::{LogConfig, OpenHow};
@@ -65,6 +65,29 @@ fn index_entries_behind_the_end_are_ignored() {
         assert_eq!((driver.log.first_segment(), driver.log.log_end_offset()), (Offset(0), Offset(4)));
         disk.put(&format!("{DIR}/00000000000000000000.index"), &index);
     }
+}
+
+/// Batches of an earlier process are checked in steps, and then sent from their file.
+#[test]
+fn unchecked_batches_are_sent_from_the_file_up_to_the_damage() {
+    let (disk, mut random) = (MemDisk::default(), Random::new(1));
+    let mut batches = [0, 1, 2, 3].map(|base| batch(base, 0, 1, 200_000, base as u64).bytes.to_vec());
+    batches[2][150_000] ^= 1;
+    disk.put(&format!("{DIR}/00000000000000000000.log"), &batches.concat());
+    disk.put(&format!("{DIR}/00000000000000000004.log"), &[]);
+    let how = OpenHow { clean: true, recovery_point: Offset(4), ..OpenHow::UNKNOWN };
+    let mut driver = Driver::open(&disk, &mut random, &LogConfig::default(), how);
+    let mut read = |from, bytes| {
+        let reading = driver.log.read_to_send(Offset(from), Offset(4), bytes, true).expect("an offset of the log");
+        driver.finish(&mut random, reading)
+    };
+    for (from, bytes, end) in [(1, 1 << 20, 2), (0, 1, 1), (0, 1 << 20, 2), (3, 1 << 20, 4), (0, 1 << 20, 2)] {
+        let data = read(from, bytes).expect("sound batches");
+        assert_eq!((data.start, data.end), (Offset(from), Offset(end)));
+        assert!(data.records.clone().into_runs().0.map(|piece| piece.len()).sum::<usize>() < 100, "in memory");
+        assert!(sent(data.records) == batches[from as usize..end as usize].concat());
+    }
+    assert!(matches!(read(2, 1 << 20), Err(storage::LogError::Disk(error)) if error.is_damage()));
 }
 
 /// A log of four batches with two records each, one of them with another base offset, opened after a crash.

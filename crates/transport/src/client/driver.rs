@@ -111,6 +111,7 @@ impl Driver {
                     while let Some(frame) = self.frames.next_frame()? {
                         self.answer(frame)?;
                     }
+                    self.reader.0.expect(self.frames.missing());
                 }
 
                 Poll::Pending => return self.poll_timer(cx).map(|()| Poll::Pending),

@@ -2,17 +2,26 @@
 
 use std::future::Future;
 use std::pin::Pin;
+use std::sync::Arc;
 
 use protocol::{
     ApiKey, Chunks, DecodeError, Decoder, EncodeError, Encoder, ErrorCode, Message, Monotonic, Request, Str,
 };
 use runtime::Address;
 
+use super::budget::{Budget, Reservation};
+
 /// Answers the requests of a server's connections.
 pub trait Service: Send + Sync + 'static {
     /// Starts the work of a request at once and in order, and says where its answer comes from. Only keys and versions
     /// in [`ServerConfig::apis`](super::ServerConfig::apis) reach a service. The call must not block.
     fn call(&self, context: RequestContext, request: RequestFrame) -> Answer;
+
+    /// Whether this is the name that another node of the cluster gives itself. Its requests do not wait for the memory
+    /// that clients hold.
+    fn is_node(&self, _client_id: &str) -> bool {
+        false
+    }
 }
 
 /// A connection's number, unique within its server.
@@ -102,13 +111,20 @@ pub struct RequestFrame {
     frame: Chunks,
     /// The position of the body. Invariant: at most the frame's length.
     body_at: usize,
+    budget: Arc<Budget>,
 }
 
 impl RequestFrame {
     /// A frame whose first `body_at` bytes are its header.
-    pub(crate) fn new(frame: Chunks, body_at: usize) -> Self {
+    pub(crate) fn new(frame: Chunks, body_at: usize, budget: Arc<Budget>) -> Self {
         assert!(body_at <= frame.len(), "a header of {body_at} bytes in a frame of {}", frame.len());
-        Self { frame, body_at }
+        Self { frame, body_at, budget }
+    }
+
+    /// A reservation of nothing yet, for what the response needs while it is made. Once it is made, the connection
+    /// counts it.
+    pub fn reservation(&self) -> Reservation {
+        self.budget.reservation()
     }
 
     /// Header and body, which is what an Envelope request carries.

@@ -5,22 +5,21 @@ use std::future::{Future, poll_fn};
 use std::io;
 use std::pin::Pin;
 use std::sync::Arc;
-use std::task::{Context, Poll};
+use std::task::{Context, Poll, ready};
 
 use bytes::{BufMut, Bytes, BytesMut};
-use protocol::{ApiKey, Chunks, ErrorCode, FileRun, Monotonic};
-use runtime::{Address, Frame, ReadHalf, Sleep, Work, WriteHalf};
+use protocol::{ApiKey, Chunks, ErrorCode, Monotonic};
+use runtime::{Address, Sleep, Turn, Work};
 use tokio::sync::oneshot;
 
 use super::answer::{Answer, ConnectionId, Reply, RequestContext, RequestFrame};
+use super::budget::{ALLOWANCE, Lease, ORDINARY_MAX, PATIENCE, Reservation};
+use super::intake::{Intake, Next, Request, Share};
+use super::output::Output;
 use super::shared::Shared;
-use super::stranger::{Opening, why_not_served};
-use crate::frame::{FrameDecoder, FrameError};
-use crate::header::{HeaderError, RequestHeader, begin_response};
+use crate::header::RequestHeader;
 
-/// The most bytes in one read.
-const READ_MAX: usize = 256 * 1024;
-/// While this much is waiting to be written, further answers stay in their futures.
+/// While this much is waiting to be written, no request is taken, and further answers stay in their futures.
 const WRITE_MAX: usize = 1 << 20;
 
 /// Serves a connection until it ends.
@@ -34,28 +33,37 @@ pub(super) async fn run(
     let peer = connection.peer.clone();
     let mut task = ConnectionTask {
         id,
-        reader: connection.reader,
-        writer: connection.writer,
+        intake: Intake::new(connection.reader, shared.config.frame_bytes_max),
+        output: Output::new(connection.writer),
         peer: connection.peer,
-        opening: Some(Opening::default()),
-        frames: FrameDecoder::new(shared.config.frame_bytes_max),
-        pieces: VecDeque::new(),
         slots: VecDeque::new(),
-        bytes_in_flight: 0,
-        unwritten: 0,
-        out: VecDeque::new(),
-        out_files: VecDeque::new(),
-        out_bytes: 0,
+        ready_bytes: 0,
+        listings: 0,
+        responses: shared.config.quota.budget.reservation(),
+        has_unforeseen: false,
         stopped: Some(stopped),
         reading: true,
         active: now,
         idle: shared.env.sleep_until(now + shared.config.idle_max),
+        stall: None,
+        received: 0,
         shared: Arc::clone(shared),
     };
     match poll_fn(|cx| task.poll(cx)).await {
         Ok(()) => {}
         Err(End::Io(error)) => tracing::debug!(connection = %id, %peer, %error, "connection lost"),
         Err(End::Idle) => tracing::debug!(connection = %id, %peer, "connection idle"),
+        Err(End::Memory(why)) => task.refuse(why),
+    }
+    // The node still has the bytes of the requests that it works on. A peer that sends and disconnects again and again
+    // must not get around the budget.
+    let mut slots = std::mem::take(&mut task.slots);
+    drop(task);
+    slots.retain(|slot| !slot.waits_for_peers() && slot.share.leases().any(Lease::is_scarce));
+    for slot in slots {
+        if let Answer::Later(reply) = slot.answer {
+            reply.await;
+        }
     }
 }
 
@@ -63,7 +71,12 @@ pub(super) async fn run(
 enum End {
     Io(io::Error),
     Idle,
+    /// It holds memory that others need.
+    Memory(&'static str),
 }
+
+const STALLED: &str = "its request is unfinished or waits, and others need the memory (queued.max.request.bytes)";
+const UNREAD: &str = "it does not read its responses, and others need the memory (wavetank.queued.max.response.bytes)";
 
 impl From<io::Error> for End {
     fn from(error: io::Error) -> Self {
@@ -71,52 +84,67 @@ impl From<io::Error> for End {
     }
 }
 
-/// Why the server closes a connection because of what the peer sent.
-#[derive(Debug, thiserror::Error)]
-enum Refusal {
-    #[error(transparent)]
-    Frame(#[from] FrameError),
-    #[error(transparent)]
-    Header(#[from] HeaderError),
-    #[error("{0:?} version {1} is not served{2}")]
-    Version(ApiKey, i16, &'static str),
-    #[error("{0}")]
-    Stranger(&'static str),
-}
-
-/// A request whose response has not been put into `out`.
+/// A request whose response has not been put into the output.
 struct Slot {
     api_key: ApiKey,
     api_version: i16,
     correlation_id: i32,
-    /// The size of the request, which counts as bytes in flight.
-    bytes: usize,
+    share: Share,
+    /// Whether the response is no larger than what was reserved for it.
+    is_foreseen: bool,
     arrival: Monotonic,
     answer: Answer,
+}
+
+impl Slot {
+    /// Whether clients decide how long the request waits.
+    const fn waits_for_peers(&self) -> bool {
+        matches!(self.api_key, ApiKey::Fetch | ApiKey::JoinGroup | ApiKey::SyncGroup)
+    }
+
+    /// Whether the request collects an answer whose size depends on the node's state, not on the request.
+    const fn is_listing(&self) -> bool {
+        use ApiKey::*;
+        matches!(
+            self.api_key,
+            DescribeLogDirs
+                | DescribeProducers
+                | ListGroups
+                | DescribeGroups
+                | ConsumerGroupDescribe
+                | OffsetFetch
+                | ListTransactions
+                | DescribeTransactions
+                | ListPartitionReassignments
+                | ElectLeaders
+        )
+    }
+
+    /// The size of the response, if it was known at once.
+    const fn ready_bytes(&self) -> usize {
+        match &self.answer {
+            Answer::Now(Reply::Response(body)) => body.len(),
+            _ => 0,
+        }
+    }
 }
 
 struct ConnectionTask {
     shared: Arc<Shared>,
     id: ConnectionId,
     peer: Address,
-    reader: ReadHalf,
-    writer: WriteHalf,
-    /// The first bytes of the connection, until a whole request has arrived.
-    opening: Option<Opening>,
-    frames: FrameDecoder,
-    /// Bytes that were read and are not in `frames` yet.
-    pieces: VecDeque<Bytes>,
+    intake: Intake,
+    output: Output,
     /// Requests without a response, in their order.
     slots: VecDeque<Slot>,
-    /// The sum of the bytes of `slots`.
-    bytes_in_flight: usize,
-    /// The number of responses in `out` and `out_files`.
-    unwritten: usize,
-    out: VecDeque<Bytes>,
-    /// What is written after `out`: parts of files, each with the pieces that follow it.
-    out_files: VecDeque<FileRun>,
-    /// The bytes that were put into `out` and `out_files` since both were last empty.
-    out_bytes: usize,
+    /// The sum of [`Slot::ready_bytes`].
+    ready_bytes: usize,
+    /// The number of slots that are listings.
+    listings: usize,
+    /// The memory of the responses in `slots` and `output`.
+    responses: Reservation,
+    /// Whether a response that was not foreseen has come since `responses` was set.
+    has_unforeseen: bool,
     /// Completes when the server stops.
     stopped: Option<oneshot::Receiver<()>>,
     /// Whether further requests are read. If not, the connection ends as soon as all answers are written.
@@ -124,6 +152,10 @@ struct ConnectionTask {
     /// When bytes last went over the connection.
     active: Monotonic,
     idle: Sleep,
+    /// Since when the connection holds shared memory and waits for its peer, and the time until the next look at that.
+    stall: Option<(Monotonic, Sleep)>,
+    /// The bytes that were read since then. A few do not end a stall.
+    received: usize,
 }
 
 impl ConnectionTask {
@@ -134,28 +166,27 @@ impl ConnectionTask {
             self.stopped = None;
             self.reading = false;
         }
+        let turn = Turn::begin(&self.shared.env);
         // Each step can make another one possible, so the task rests only after a round in which no step did anything.
         loop {
             let mut progress = self.collect_answers(cx);
-            if self.out_bytes > 0 && self.poll_write(cx)? {
-                progress = true;
-            }
-            if !self.reading && self.slots.is_empty() && self.out_bytes == 0 {
-                self.writer.shutdown();
+            progress |= self.write(cx)?;
+            if !self.reading && self.slots.is_empty() && self.output.is_empty() {
+                self.output.shutdown();
                 return Poll::Ready(Ok(()));
             }
-            progress |= self.take_requests();
-            if !progress && self.may_take() {
-                match self.reader.0.poll_read(cx, &mut self.pieces, READ_MAX)? {
+            ready!(turn.poll_proceed(&self.shared.env, cx));
+            let (taken, wants_bytes) = self.take_requests(cx, turn);
+            progress |= taken;
+            if !progress && wants_bytes {
+                match self.intake.poll_read(cx)? {
                     // The peer has closed the connection and will not read the remaining answers.
                     Poll::Ready(0) => return Poll::Ready(Ok(())),
-                    Poll::Ready(_) => {
+                    Poll::Ready(bytes) => {
                         self.active = self.shared.env.mono();
-                        while let Some(piece) = self.pieces.pop_front() {
-                            if let Some(opening) = &mut self.opening {
-                                opening.keep(&piece);
-                            }
-                            self.frames.push(piece);
+                        self.received += bytes;
+                        if self.received >= ALLOWANCE {
+                            self.stall = None;
                         }
                         progress = true;
                     }
@@ -163,17 +194,19 @@ impl ConnectionTask {
                 }
             }
             if !progress {
+                self.check_stall(cx)?;
                 return self.poll_idle(cx).map(Err);
             }
         }
     }
 
-    /// Moves the answers that are ready into `out`, in order. Returns whether there were any.
+    /// Moves the answers that are ready into the output, in order. Returns whether there were any.
     fn collect_answers(&mut self, cx: &mut Context<'_>) -> bool {
         let mut progress = false;
-        while self.out_bytes < WRITE_MAX
+        while self.output.unwritten.bytes < WRITE_MAX
             && let Some(slot) = self.slots.front_mut()
         {
+            self.ready_bytes -= slot.ready_bytes();
             let reply = match &mut slot.answer {
                 Answer::Now(reply) => std::mem::replace(reply, Reply::NoResponse),
                 Answer::Later(reply) => match reply.as_mut().poll(cx) {
@@ -182,7 +215,7 @@ impl ConnectionTask {
                 },
             };
             let slot = self.slots.pop_front().expect("the front was there");
-            self.bytes_in_flight -= slot.bytes;
+            self.listings -= usize::from(slot.is_listing());
             progress = true;
             match reply {
                 Reply::Response(body) => self.write_later(&slot, body),
@@ -190,103 +223,78 @@ impl ConnectionTask {
                 Reply::Close => {
                     self.reading = false;
                     self.slots.clear();
-                    self.bytes_in_flight = 0;
+                    self.ready_bytes = 0;
                 }
             }
+            self.intake.answered(slot.share);
         }
         progress
     }
 
     fn write_later(&mut self, slot: &Slot, body: Chunks) {
-        let last = self.out_files.back_mut().map_or(&mut self.out, |(_, pieces)| pieces);
-        let (api, len) = ((slot.api_key, slot.api_version), body.len());
-        let (mut pieces, files) = body.into_runs();
-        let first = pieces.next().unwrap_or_default();
-        let bytes = begin_response(last, api, slot.correlation_id, len, first);
-        self.writer.0.announce(Frame { api: slot.api_key, is_answer: true, bytes });
-        pieces.for_each(|piece| last.push_back(piece));
-        self.out_bytes += bytes;
-        if !files.is_empty() {
-            self.out_files.extend(files);
-        }
-        self.unwritten += 1;
+        self.has_unforeseen |= !slot.is_foreseen;
+        let bytes = self.output.push((slot.api_key, slot.api_version), slot.correlation_id, body);
         let took = self.shared.env.mono().since(slot.arrival);
         self.shared.counters.response(slot.api_key, bytes, took);
         self.shared.env.charge_for(Work::Response, 0, bytes);
     }
 
-    /// Writes what is waiting, and returns whether all of it is written.
-    fn poll_write(&mut self, cx: &mut Context<'_>) -> io::Result<bool> {
-        loop {
-            let pieces = self.out.len();
-            let mut done = self.writer.0.poll_write(cx, &mut self.out)?.is_ready();
-            let mut moved = done || self.out.len() < pieces;
-            if done && let Some((part, _)) = self.out_files.front_mut() {
-                let left = part.len;
-                done = self.writer.0.poll_send(cx, part)?.is_ready();
-                moved |= part.len < left;
-            }
-            if moved {
-                self.active = self.shared.env.mono();
-            }
-            if !done {
-                return Ok(false);
-            }
-            let Some((_, pieces)) = self.out_files.pop_front() else { break };
-            self.out = pieces;
+    /// Writes what is waiting and counts what stays. Returns whether that has emptied the output.
+    fn write(&mut self, cx: &mut Context<'_>) -> Result<bool, End> {
+        let had_output = !self.output.is_empty();
+        if had_output && self.output.write(cx)? {
+            self.active = self.shared.env.mono();
+            self.stall = None;
         }
-        self.unwritten = 0;
-        self.out_bytes = 0;
-        Ok(true)
+        self.responses.set(self.ready_bytes + self.output.unwritten.in_memory);
+        if std::mem::take(&mut self.has_unforeseen) && self.responses.is_excessive() {
+            return Err(End::Memory(UNREAD));
+        }
+        Ok(had_output && self.output.is_empty())
     }
 
     /// Whether a further request may be read. After a Fetch none is read until that Fetch is answered (in Kafka this
-    /// holds for every request): the records of a Fetch wait in memory, and a peer that sends requests and reads no
-    /// responses would fill it.
+    /// holds for every request), and likewise after two listings: what they collect waits in memory, and a peer that
+    /// sends requests and reads no responses would fill it.
     fn may_take(&self) -> bool {
+        let (config, unwritten) = (&self.shared.config, self.output.unwritten);
+        let response_bytes = self.ready_bytes + unwritten.bytes;
         self.reading
             && self.slots.back().is_none_or(|slot| slot.api_key != ApiKey::Fetch)
-            && self.slots.len() + self.unwritten < self.shared.config.requests_in_flight_max
-            && self.bytes_in_flight < self.shared.config.bytes_in_flight_max
+            && self.listings < 2
+            && self.slots.len() + unwritten.responses < config.requests_in_flight_max
+            && self.intake.bytes_in_flight() < config.bytes_in_flight_max
+            && (response_bytes < ALLOWANCE || response_bytes < WRITE_MAX && !self.responses.is_scarce())
     }
 
-    /// Passes complete requests to the service, and returns whether there were any.
-    fn take_requests(&mut self) -> bool {
+    /// Passes complete requests to the service. Returns whether there were any, and whether the next one lacks bytes.
+    fn take_requests(&mut self, cx: &mut Context<'_>, turn: Turn) -> (bool, bool) {
         let mut progress = false;
         while self.may_take() {
-            let taken = match self.opening.as_ref().and_then(Opening::stranger) {
-                Some(what) => Err(Refusal::Stranger(what)),
-                None => match self.frames.next_frame() {
-                    Ok(None) => break,
-                    Ok(Some(frame)) => self.take_request(frame),
-                    Err(error) => Err(error.into()),
-                },
-            };
+            match self.intake.poll_next(cx, &self.shared) {
+                Ok(Next::Request(request)) => self.take_request(request),
+                Ok(Next::Incomplete) => return (progress, true),
+                Ok(Next::Waits) => break,
+                Err(refusal) => self.refuse(refusal),
+            }
             progress = true;
-            if let Err(refusal) = taken {
-                self.refuse(&refusal);
+            if turn.is_over(&self.shared.env) {
+                break;
             }
         }
-        progress
+        (progress, false)
     }
 
-    fn take_request(&mut self, frame: Chunks) -> Result<(), Refusal> {
-        self.opening = None;
-        let (header, body_at) = RequestHeader::parse(&frame)?;
-        let RequestHeader { api_key, api_version, correlation_id, client_id } = header;
-        let config = &self.shared.config;
-        let bytes = frame.len();
-        let arrival = self.shared.env.mono();
-        let mut slot = Slot { api_key, api_version, correlation_id, bytes, arrival, answer: Answer::NO_RESPONSE };
-        if !config.apis.contains(api_key, api_version) {
-            let (ApiKey::ApiVersions, Some(range)) = (api_key, config.apis.get(api_key)) else {
-                return Err(Refusal::Version(api_key, api_version, why_not_served(api_key, api_version, &config.apis)));
-            };
-            slot.api_version = 0;
-            slot.answer = Reply::Response(unsupported_version(range).into()).into();
-        } else {
-            self.shared.counters.request(api_key, bytes);
-            self.shared.env.charge_for(Work::Request, 0, bytes);
+    fn take_request(&mut self, request: Request) {
+        let Request { header, frame, body_at, share } = request;
+        let Shared { env, config, service, counters, .. } = &*self.shared;
+        let is_large = share.bytes.max(share.cost) > ORDINARY_MAX;
+        let is_foreseen = header.api_key == ApiKey::Fetch && (!is_large || self.shared.is_node(&header));
+        let RequestHeader { api_key, mut api_version, correlation_id, client_id } = header;
+        let arrival = env.mono();
+        let answer = if config.apis.contains(api_key, api_version) {
+            counters.request(api_key, frame.len());
+            env.charge_for(Work::Request, 0, frame.len());
             let context = RequestContext {
                 connection: self.id,
                 listener: config.listener.clone(),
@@ -299,18 +307,63 @@ impl ConnectionTask {
                 arrival,
                 deadline: None,
             };
-            slot.answer = self.shared.service.call(context, RequestFrame::new(frame, body_at));
-        }
-        self.bytes_in_flight += slot.bytes;
+            let call = || service.call(context, RequestFrame::new(frame, body_at, Arc::clone(&config.quota.budget)));
+            if is_large { env.blocking(call) } else { call() }
+        } else {
+            api_version = 0;
+            let range = config.apis.get(api_key).expect("the intake refuses all others than ApiVersions");
+            Reply::Response(unsupported_version(range).into()).into()
+        };
+        let slot = Slot { api_key, api_version, correlation_id, share, is_foreseen, arrival, answer };
+        self.ready_bytes += slot.ready_bytes();
+        self.has_unforeseen |= slot.ready_bytes() > 0 && !is_foreseen;
+        self.listings += usize::from(slot.is_listing());
         self.slots.push_back(slot);
-        Ok(())
+        self.stall = None;
     }
 
     /// Reads no further requests. The connection ends when the requests before are answered.
-    fn refuse(&mut self, refusal: &Refusal) {
+    fn refuse(&mut self, refusal: impl std::fmt::Display) {
         tracing::warn!(connection = %self.id, peer = %self.peer, listener = %self.shared.config.listener, %refusal, "closing a connection");
         self.shared.counters.refused();
         self.reading = false;
+    }
+
+    fn leases(&self) -> impl Iterator<Item = &Lease> {
+        self.intake.leases().chain(self.slots.iter().flat_map(|slot| slot.share.leases()))
+    }
+
+    /// Whether the connection holds memory for responses. A Fetch behind another request keeps what it has read.
+    fn holds_responses(&self) -> bool {
+        let has_late_fetch = self.slots.len() > 1 && self.slots.back().is_some_and(|it| it.api_key == ApiKey::Fetch);
+        self.responses.is_held() || has_late_fetch
+    }
+
+    /// Ends the connection if its peer keeps others from memory. Time that it waits for the node does not count.
+    fn check_stall(&mut self, cx: &mut Context<'_>) -> Result<(), End> {
+        let waits_for_node = self.intake.is_queued() || self.slots.front().is_some_and(|slot| !slot.waits_for_peers());
+        if waits_for_node && self.output.is_empty() || !self.holds_responses() && self.leases().next().is_none() {
+            self.stall = None;
+            return Ok(());
+        }
+        let env = &self.shared.env;
+        loop {
+            let (since, next_look) = self.stall.get_or_insert_with(|| {
+                self.received = 0;
+                (env.mono(), env.sleep(PATIENCE))
+            });
+            if Pin::new(&mut *next_look).poll(cx).is_pending() {
+                return Ok(());
+            }
+            *next_look = env.sleep(PATIENCE);
+            let stalled = env.mono().since(*since);
+            if self.leases().any(Lease::is_wanted) {
+                return Err(End::Memory(STALLED));
+            }
+            if self.holds_responses() && self.responses.patience().is_some_and(|patience| stalled >= patience) {
+                return Err(End::Memory(UNREAD));
+            }
+        }
     }
 
     fn poll_idle(&mut self, cx: &mut Context<'_>) -> Poll<End> {

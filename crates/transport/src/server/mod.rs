@@ -5,12 +5,15 @@
 //! two requests of one connection take effect in their order though both are in flight, and their responses leave in
 //! that order too. Kafka processes one request of a connection at a time, which a client cannot distinguish from this.
 //!
-//! Invalid bytes from a peer end only that peer's connection.
+//! Invalid bytes from a peer end only that peer's connection, and a [`Budget`] bounds the memory of all of them.
 
 mod answer;
+mod budget;
 mod config;
 mod connection;
 mod counters;
+mod intake;
+mod output;
 mod quota;
 mod shared;
 mod stranger;
@@ -26,6 +29,7 @@ use runtime::{Address, Env, Listener, Task, TaskHandle};
 use tokio::sync::oneshot;
 
 pub use answer::{Answer, ConnectionId, Reply, RequestContext, RequestFrame, Service, response_body};
+pub use budget::{Budget, ENTRY_BYTES, Reservation};
 pub use config::ServerConfig;
 pub use counters::{Counters, LATENCY_BUCKETS, latency_bound};
 pub use quota::{Quota, TooMany};

@@ -1,14 +1,18 @@
 //! Limits the number of open connections. Each costs a descriptor, and the node's files need descriptors too.
+//! The connections of a quota also share a [`Budget`] of memory.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};
 
 use runtime::lock;
 
+use super::budget::Budget;
+
 /// Limits the connections of all listeners that share it.
 #[derive(Debug)]
 pub struct Quota {
     open: Mutex<Open>,
+    pub(super) budget: Arc<Budget>,
 }
 
 #[derive(Default, Debug)]
@@ -33,7 +37,13 @@ pub enum TooMany {
 impl Quota {
     /// Allows `max` connections, and of these `max_per_host` from one host.
     pub fn new(max: usize, max_per_host: usize) -> Self {
-        Self { open: Mutex::new(Open { max, max_per_host, ..Open::default() }) }
+        Self { open: Mutex::new(Open { max, max_per_host, ..Open::default() }), budget: Arc::default() }
+    }
+
+    /// Replaces the default budget. Quotas may share one.
+    #[must_use]
+    pub fn with_budget(self, budget: Arc<Budget>) -> Self {
+        Self { budget, ..self }
     }
 
     /// Changes the limits for new connections. Open ones stay.

@@ -10,6 +10,7 @@ use tokio::sync::oneshot;
 use super::answer::{ConnectionId, Service};
 use super::config::ServerConfig;
 use super::counters::Counters;
+use crate::header::RequestHeader;
 
 pub(super) struct Shared {
     pub(super) env: Env,
@@ -34,6 +35,11 @@ pub(super) struct Entry {
 }
 
 impl Shared {
+    /// Whether a request comes from another node of the cluster.
+    pub(super) fn is_node(&self, header: &RequestHeader) -> bool {
+        header.client_id.as_ref().is_some_and(|name| self.service.is_node(name))
+    }
+
     pub(super) fn with<R>(&self, f: impl FnOnce(&mut Connections) -> R) -> R {
         f(&mut lock(&self.connections))
     }

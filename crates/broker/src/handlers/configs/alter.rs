@@ -1,7 +1,7 @@
 //! IncrementalAlterConfigs and AlterConfigs at a broker. The broker checks the form of the request and the values for
 //! brokers, forwards the rest to the controller, and returns the outcomes in the order of the request.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use metadata::broker_configs::{BrokerConfig, ConfigType, UpdateMode, broker_config};
 use metadata::config_value::trimmed;
@@ -175,12 +175,11 @@ fn outcome((code, why): Refusal) -> Outcome {
 /// Checks what a broker can check of the changes of a resource.
 fn check(values: &BrokerValues<'_>, kind: i8, name: &str, changes: &[Change<'_>]) -> Result<(), Refusal> {
     let invalid = |why: String| Err((ErrorCode::InvalidRequest, why));
-    let mut seen: Vec<&Str> = Vec::new();
+    let mut seen = BTreeSet::new();
     for change in changes {
-        if seen.contains(&change.name) {
+        if !seen.insert(change.name) {
             return invalid(format!("the key {} is named twice", change.name));
         }
-        seen.push(change.name);
         if change.value.is_none() && change.operation != Some(Operation::Delete) {
             return invalid(format!("the value of {} cannot be null", change.name));
         }

@@ -1,5 +1,7 @@
 //! DescribeConfigs and ListConfigResources: the values that are set, the value in force, and its source.
 
+use std::collections::BTreeSet;
+
 use metadata::broker_configs::{BrokerConfig, ConfigType, UpdateMode, broker_config, broker_configs};
 use metadata::config_value::printed;
 use metadata::configs::group::group_configs;
@@ -23,6 +25,9 @@ use crate::handlers::metadata::is_topic_name;
 /// The message for configurations of client metrics.
 const NOT_HERE: &str = "configurations of client metrics are not served here";
 
+/// The most keys and synonyms in a response. 10,000 topics have fewer keys.
+const VALUES_MAX: usize = 500_000;
+
 /// Answers from the image and the configuration file of this broker.
 pub fn handle(image: &Image, config: &Config, request: &DescribeConfigsRequest) -> DescribeConfigsResponse {
     let describe = Describe { image, config, request };
@@ -31,12 +36,20 @@ pub fn handle(image: &Image, config: &Config, request: &DescribeConfigsRequest) 
     };
     // One resource of an unknown type makes the whole request invalid.
     let spoilt = !request.resources.iter().all(known);
+    let mut values = 0;
     let result = |asked: &DescribeConfigsResource| {
-        let (code, why, configs) = match describe.resource(asked) {
-            _ if spoilt => (ErrorCode::InvalidRequest, Some("a resource has an unknown type".to_owned()), Vec::new()),
+        let described = if spoilt {
+            Err((ErrorCode::InvalidRequest, "a resource has an unknown type".to_owned()))
+        } else if values >= VALUES_MAX {
+            Err((ErrorCode::InvalidRequest, format!("the response has {VALUES_MAX} values: ask for fewer resources")))
+        } else {
+            describe.resource(asked)
+        };
+        let (code, why, configs) = match described {
             Ok(configs) => (ErrorCode::None, None, configs),
             Err((code, why)) => (code, Some(why), Vec::new()),
         };
+        values += configs.iter().map(|config| 1 + config.synonyms.len()).sum::<usize>();
         DescribeConfigsResult {
             error_code: code.code(),
             error_message: why.map(Str::from),
@@ -57,8 +70,8 @@ struct Describe<'a> {
 
 impl Describe<'_> {
     fn resource(&self, asked: &DescribeConfigsResource) -> Result<Vec<DescribeConfigsResourceResult>, Refusal> {
-        let keys = asked.configuration_keys.as_ref().filter(|keys| !keys.is_empty());
-        let wanted = |name: &str| keys.is_none_or(|keys| keys.iter().any(|key| *key == *name));
+        let keys: BTreeSet<&str> = asked.configuration_keys.iter().flatten().map(Str::as_str).collect();
+        let wanted = |name: &str| keys.is_empty() || keys.contains(name);
         let name = &asked.resource_name;
         match asked.resource_type {
             TOPIC => self.topic(name, &wanted),

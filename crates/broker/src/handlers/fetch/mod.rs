@@ -7,20 +7,21 @@
 mod hold;
 mod reply;
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
 use ::metadata::Image;
 use protocol::messages::FetchRequest;
 use protocol::messages::fetch_request::FetchPartition;
-use protocol::{BrokerEpoch, ErrorCode, LeaderEpoch, NodeId, Offset, Str, TopicIdPartition, Uuid};
+use protocol::{BrokerEpoch, Chunks, ErrorCode, LeaderEpoch, NodeId, Offset, Str, TopicIdPartition, Uuid};
 use replication::{
-    Begun, FINAL_EPOCH, FetchFrom, FetchGather, FetchGatherEffect, FetchGatherEvent, PartitionFetch, SessionEntry,
-    SessionRequest,
+    Begun, FINAL_EPOCH, FetchFrom, FetchGather, FetchGatherEffect, FetchGatherEvent, INITIAL_EPOCH, PartitionFetch,
+    SessionEntry, SessionRequest,
 };
 use runtime::{Alarm, Inbox, Post, inbox};
 use smallvec::SmallVec;
-use transport::server::{Answer, Reply, RequestContext, RequestFrame};
+use transport::server::{Answer, ENTRY_BYTES, Reply, RequestContext, RequestFrame, Reservation};
 
 use super::lookup::find;
 use super::scatter::Questions;
@@ -29,9 +30,12 @@ use crate::shard::requests::fetch::{Fetch, FetchPart, FetchReply, PartData};
 use crate::shard::{SessionKey, ShardMessage};
 use hold::{SessionHold, Watches};
 
+/// No topic has a longer name.
+const NAME_BYTES_MAX: usize = 249;
+
 pub fn call(broker: &HandlerContext, context: &RequestContext, frame: &RequestFrame) -> Answer {
     let Some(request) = read::<FetchRequest>(context, frame) else { return Answer::CLOSE };
-    let mut fetching = Fetching::new(broker.clone(), context.clone(), &request);
+    let mut fetching = Fetching::new(broker.clone(), context.clone(), &request, frame);
     if let Err(error) = fetching.begin(&request) {
         return context.answer(&reply::refused(error, 0));
     }
@@ -70,6 +74,10 @@ struct Fetching {
     replica: NodeId,
     broker_epoch: BrokerEpoch,
     watches: Watches,
+    /// The memory for the records that are read.
+    records: Reservation,
+    /// The memory for the partitions of the session, which the request need not list.
+    unlisted: Reservation,
 }
 
 struct FetchedPartition {
@@ -87,7 +95,7 @@ struct FetchedPartition {
 }
 
 impl Fetching {
-    fn new(broker: HandlerContext, context: RequestContext, request: &FetchRequest) -> Self {
+    fn new(broker: HandlerContext, context: RequestContext, request: &FetchRequest, frame: &RequestFrame) -> Self {
         let (replica, broker_epoch) = if context.api_version >= 15 {
             (request.replica_state.replica_id, BrokerEpoch(request.replica_state.replica_epoch))
         } else {
@@ -104,6 +112,8 @@ impl Fetching {
         Self {
             near,
             watches: Watches::new(&broker),
+            records: frame.reservation(),
+            unlisted: frame.reservation(),
             session: None,
             questions: Questions::new(&broker.shards),
             broker,
@@ -137,15 +147,16 @@ impl Fetching {
     /// Determines which partitions have to be read.
     fn begin(&mut self, request: &FetchRequest) -> Result<(), ErrorCode> {
         let by_id = self.context.api_version >= 13;
-        let key = |topic_id: Uuid, topic: &Str, partition: i32| {
-            let topic = if by_id { Str::default() } else { topic.clone() };
-            SessionKey { topic_id, topic, partition }
-        };
+        let key =
+            |topic_id: Uuid, topic: &Str, partition: i32| SessionKey { topic_id, topic: topic.clone(), partition };
+        let is_sessionless = request.session_id == 0 && request.session_epoch == FINAL_EPOCH;
         let listed = request.topics.iter().flat_map(|topic| {
-            topic.partitions.iter().map(move |part| (key(topic.topic_id, &topic.topic, part.partition), asked(part)))
+            // A session outlives the frame of the request.
+            let name = if by_id || is_sessionless { topic.topic.clone() } else { topic.topic.detached() };
+            topic.partitions.iter().map(move |part| (key(topic.topic_id, &name, part.partition), asked(part)))
         });
-        if request.session_id == 0 && request.session_epoch == FINAL_EPOCH {
-            self.add_all(listed);
+        if is_sessionless {
+            self.add_all(listed.collect());
             return Ok(());
         }
         let forgotten = request.forgotten_topics_data.iter().flat_map(|topic| {
@@ -161,23 +172,36 @@ impl Fetching {
             forgotten: forgotten.collect(),
         };
         let sessions = self.broker.shards.sessions();
+        if request.topics.iter().any(|topic| topic.topic.len() > NAME_BYTES_MAX) {
+            // No session keeps such a name.
+            sessions.cache(|cache| cache.close(session.id));
+            session.epoch = if session.epoch == INITIAL_EPOCH { FINAL_EPOCH } else { session.epoch };
+        }
         let begun = sessions.begin(self.context.arrival, &mut session);
         match begun {
             Begun::Refused(error) => return Err(error),
-            Begun::Sessionless => self.add_all(session.listed.into_iter()),
+            Begun::Sessionless => self.add_all(session.listed.into()),
             Begun::Full(held) | Begun::Incremental(held) => {
                 let is_new = matches!(begun, Begun::Full(_));
                 self.session = Some(SessionHold::new(sessions, held, is_new));
                 self.add_due();
+                if !is_new && self.replica.is_none() && self.unlisted.is_excessive() {
+                    // The consumer lists its partitions again, and that request waits for room.
+                    self.broker.shards.sessions().cache(|cache| cache.close(held.id));
+                    return Err(ErrorCode::FetchSessionIdNotFound);
+                }
             }
         }
         Ok(())
     }
 
     /// Adds the partitions of a request without a session.
-    fn add_all(&mut self, listed: impl Iterator<Item = (SessionKey, PartitionFetch)>) {
+    fn add_all(&mut self, mut listed: Listed) {
+        if !listed.is_sorted_by(|(a, _), (b, _)| a < b) {
+            listed = once_each(listed);
+        }
         let image = self.broker.image.load();
-        listed.for_each(|(key, asked)| self.add(&image, key, &asked, None));
+        listed.into_iter().for_each(|(key, asked)| self.add(&image, key, &asked, None));
     }
 
     /// Adds the partitions of the session that have to be read.
@@ -188,6 +212,9 @@ impl Fetching {
         hold.sessions.cache(|cache| cache.visit(id, all, |part| due.push(part)));
         if due.is_empty() {
             return;
+        }
+        if !hold.is_new {
+            self.unlisted.set(due.len() * ENTRY_BYTES);
         }
         let image = self.broker.image.load();
         self.partitions.reserve_exact(due.len());
@@ -256,6 +283,7 @@ impl Fetching {
     /// Sends the questions to the shards. `arrives` is true the first time, and false for a repeated read.
     fn post(&mut self, reply: &Post<FetchReply>, arrives: bool) {
         let (may_wait, watches) = (self.may_wait(), !self.waits_for_session());
+        let max_bytes = self.reserve();
         for (shard, parts) in self.questions.by_shard() {
             if arrives && may_wait && watches {
                 self.watches.asked.insert(shard);
@@ -265,7 +293,7 @@ impl Fetching {
                 request: self.watches.request,
                 // Only a request with watches repeats the same questions.
                 parts: if arrives && watches { parts.clone() } else { std::mem::take(parts) },
-                max_bytes: self.max_bytes,
+                max_bytes,
                 min_bytes: self.min_bytes,
                 near: Arc::clone(&self.near),
                 arrives,
@@ -278,6 +306,25 @@ impl Fetching {
             // A repeated read ends the watches.
             self.watches.shards.clear();
         }
+    }
+
+    /// Reserves memory for the records of the next reads, and returns how many bytes each shard may read.
+    fn reserve(&mut self) -> usize {
+        let (mut wanted, mut shards) = (0, 0);
+        for (_, parts) in self.questions.by_shard() {
+            wanted += parts.iter().map(|part| part.max_bytes).sum::<usize>().min(self.max_bytes);
+            shards += 1;
+        }
+        match self.records.for_records(wanted, !self.replica.is_none()) {
+            given if given == wanted => self.max_bytes,
+            given => self.max_bytes.min(given / shards),
+        }
+    }
+
+    /// Frees the records of a request that waits for more. It reads them again before it answers.
+    fn drop_records(&mut self) {
+        self.partitions.iter_mut().filter_map(|part| part.read.as_mut()).for_each(|read| read.records = Chunks::new());
+        self.records.set(0);
     }
 
     /// Waits until the response is due. Returns `None` if the shards have ended.
@@ -300,7 +347,9 @@ impl Fetching {
                 Ok(Some(FetchReply::Changed)) => FetchGatherEvent::Changed,
                 Err(_) => FetchGatherEvent::Tick,
             };
+            let was_waiting = gather.deadline().is_some();
             match gather.step(self.broker.env.now(), event) {
+                None if !was_waiting && gather.deadline().is_some() => self.drop_records(),
                 None => {}
                 Some(FetchGatherEffect::ReadAnew) => {
                     if self.waits_for_session() {
@@ -333,6 +382,22 @@ impl Fetching {
         }
         self.partitions[index].read = Some(data);
     }
+}
+
+/// The partitions that a request names.
+type Listed = SmallVec<[(SessionKey, PartitionFetch); 2]>;
+
+/// A partition that is named several times keeps its first place and its last values, as in Kafka.
+fn once_each(listed: Listed) -> Listed {
+    let mut places = BTreeMap::new();
+    let mut once = Listed::new();
+    for (key, asked) in listed {
+        match *places.entry(key.clone()).or_insert(once.len()) {
+            place if place < once.len() => once[place].1 = asked,
+            _ => once.push((key, asked)),
+        }
+    }
+    once
 }
 
 fn asked(part: &FetchPartition) -> PartitionFetch {

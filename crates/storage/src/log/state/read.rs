@@ -1,7 +1,10 @@
 //! [`Reads`]: the reads from disk that are under way.
 
 use std::collections::BTreeMap;
+use std::ops::Range;
 
+use ::log::BatchSpan;
+use protocol::batch::Checksum;
 use protocol::{Chunks, Offset};
 
 use crate::event::{ReadData, Ticket};
@@ -25,6 +28,10 @@ pub(crate) struct Read {
     /// Whether a batch of `data` has records.
     pub has_records: bool,
     pub part: FileUse,
+    /// The positions of the batches that will be sent from the file. `data` has their first bytes and their offsets.
+    pub found: Range<u64>,
+    /// The batch behind them, while its bytes pass by.
+    pub checking: Option<(BatchSpan, Checksum)>,
 }
 
 /// Whether the records can stay in their file.
@@ -32,8 +39,12 @@ pub(crate) struct Read {
 pub(crate) enum FileUse {
     /// No, the bytes are needed.
     No,
+    /// No, it is not worth its cost or not possible. The records are only sent on, so fewer will do.
+    Copy,
     /// Yes, if it is worth its cost.
     Maybe,
+    /// Yes, up to this position at most. Their checksums are being checked.
+    Checking(u64),
     /// Yes, up to this position. The header of the batch there is being read.
     Until(u64),
 }
