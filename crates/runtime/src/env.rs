@@ -91,6 +91,24 @@ impl Env {
         }
     }
 
+    /// Does a long computation for a request, on a thread that runs no tasks. Two run at a time, and others wait in
+    /// the order of their arrival. In a simulated world, where only charged work takes time, it is done at once.
+    pub async fn compute<T: Send + 'static>(&self, work: impl FnOnce() -> T + Send + 'static) -> T {
+        match self {
+            Self::Os(process) => process.compute.run(Box::pin(async move { work() })).await,
+            Self::Sim(_) => work(),
+        }
+    }
+
+    /// Like [`Env::compute`], for work that no client waits for and that may also wait for a disk. It has threads of
+    /// its own, so requests do not queue behind it.
+    pub async fn in_background<T: Send + 'static>(&self, work: impl Future<Output = T> + Send + 'static) -> T {
+        match self {
+            Self::Os(process) => process.background.run(Box::pin(work)).await,
+            Self::Sim(_) => work.await,
+        }
+    }
+
     /// Opens a connection.
     pub async fn connect(&self, to: Address) -> io::Result<Connection> {
         match self {

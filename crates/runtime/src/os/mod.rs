@@ -8,6 +8,7 @@
 //! Only this module of the project may use a clock, a socket, a file or entropy directly. It deliberately has no timers
 //! finer than tokio's millisecond, and it drops observations.
 
+mod apart;
 mod blocks;
 mod clock;
 mod disk;

@@ -16,6 +16,7 @@ use rand::SeedableRng;
 use rand_chacha::ChaCha8Rng;
 use tokio::runtime::Handle;
 
+use super::apart::{Apart, BACKGROUND_THREADS, COMPUTE_THREADS};
 use super::blocks::Blocks;
 use super::clock::{MonotonicClock, wall};
 use super::disk::OsDisk;
@@ -49,6 +50,10 @@ pub struct Process {
     runtime: Handle,
     /// The blocks into which its connections read.
     blocks: Arc<Blocks>,
+    /// The threads of [`Env::compute`](crate::Env::compute).
+    pub(crate) compute: Apart,
+    /// The threads of [`Env::in_background`](crate::Env::in_background).
+    pub(crate) background: Apart,
     panics: Mutex<Vec<TaskPanic>>,
     on_panic: Mutex<Option<PanicHook>>,
 }
@@ -72,6 +77,8 @@ impl Process {
             key: key(seed),
             runtime: Handle::current(),
             blocks: Arc::default(),
+            compute: Apart::new(COMPUTE_THREADS),
+            background: Apart::new(BACKGROUND_THREADS),
             panics: Mutex::new(Vec::new()),
             on_panic: Mutex::new(None),
         })
