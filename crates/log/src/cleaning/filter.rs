@@ -25,7 +25,7 @@ pub struct Indexing {
 }
 
 impl Indexing {
-    /// `aborted` are the aborted transactions with records in the dirty part, which begins at `from`.
+    /// `aborted` has at least the aborted transactions with records in the dirty part, which begins at `from`.
     pub fn new(keys: KeyOffsets, from: Offset, aborted: &[AbortedTransaction]) -> Self {
         Self { keys, transactions: Transactions::new(aborted), from, end: from }
     }
@@ -45,8 +45,7 @@ impl Indexing {
             AnyBatch::Now(batch) if batch.header.is_control() => drop(self.transactions.marker(batch)),
             AnyBatch::Now(batch) if self.transactions.data(batch) && !probe::planted!(aborted_keys_compact) => {}
             AnyBatch::Now(batch) => {
-                let base = batch.header.base_offset;
-                batch.plain()?.walk(|record| note(record.key, base.plus(record.offset_delta.into())))?;
+                batch.plain()?.walk(|record| note(record.key, offset_in(&batch.header, record.offset_delta)))?;
             }
             AnyBatch::Old(batch) => {
                 batch.records()?.iter().for_each(|record| note(record.key.as_deref(), record.offset));
@@ -267,7 +266,7 @@ impl Filter {
     }
 
     fn stays_in(&mut self, header: &BatchHeader, record: &PlainRecord<'_>) -> bool {
-        let offset = header.base_offset.plus(record.offset_delta.into());
+        let offset = offset_in(header, record.offset_delta);
         let expired = header.delete_horizon().is_some_and(|horizon| horizon <= self.now);
         let expired = expired || probe::planted!(tombstones_at_once);
         self.stays(offset, record.key, record.has_value || !expired)
@@ -310,6 +309,12 @@ impl Filter {
         }
         builder.build().map(Fate::Replaced)
     }
+}
+
+/// The offset of a record. Produce does not check the deltas of plain records, so one may point out of its batch. It must
+/// not make records behind the batch count as clean.
+fn offset_in(header: &BatchHeader, delta: i32) -> Offset {
+    header.base_offset.plus(delta.min(header.last_offset_delta).max(0).into())
 }
 
 fn delta(base: Offset, offset: Offset) -> i32 {

@@ -181,6 +181,29 @@ fn aborted_records_go_and_hide_no_others() {
 }
 
 #[test]
+fn records_that_a_producer_commits_after_an_abort_replace_older_ones() {
+    let mut log = Log::default();
+    log.put(&[("a", Some("1"))]).in_transaction(7, 0, &[("b", Some("1"))]).end_transaction(7, false).clean(0);
+    log.in_transaction(7, 1, &[("a", None)]).end_transaction(7, true);
+    // The keys are read from behind the marker of the abort.
+    assert_eq!(log.clean_with(3, 5, 0, &BTreeSet::new(), 100), 5);
+    assert_eq!(log.offsets(), [2, 3, 4]);
+    log.put(&[("c", Some("1"))]).clean_with(5, 6, HOUR, &BTreeSet::new(), 100);
+    assert!(log.records().iter().all(|(_, key, _)| key != "a"), "{:?}", log.records());
+}
+
+#[test]
+fn an_offset_beyond_its_batch_makes_nothing_clean_there() {
+    let mut builder = BatchBuilder::new(Codec::None).last_offset_delta(0);
+    builder.append_at(5, Timestamp(5), bytes("a"), bytes("1"), &[]);
+    let mut log = Log::default();
+    log.append(&builder.build().unwrap()).put(&[("a", None)]);
+    assert_eq!(log.clean_with(0, 1, 0, &BTreeSet::new(), 100), 1);
+    log.clean_with(1, 2, 0, &BTreeSet::new(), 100);
+    assert_eq!(log.records(), [(1, "a".to_owned(), None)]);
+}
+
+#[test]
 fn a_marker_stays_until_its_records_are_gone_and_a_horizon_has_passed() {
     for commit in [true, false] {
         let mut log = Log::default();
@@ -275,8 +298,8 @@ fn steps() -> impl Strategy<Value = Vec<Step>> {
     let step = prop_oneof![
         6 => (-1..3i64, any::<bool>(), records())
             .prop_map(|(producer, transactional, records)| Step::Put { producer, transactional, records }),
-        2 => (0..3i64, any::<bool>()).prop_map(|(producer, commit)| Step::End { producer, commit }),
-        1 => (0..30usize, 0..2 * HOUR, prop_oneof![Just(0u64), Just(3), Just(100)])
+        4 => (0..3i64, any::<bool>()).prop_map(|(producer, commit)| Step::End { producer, commit }),
+        3 => (0..30usize, 0..2 * HOUR, prop_oneof![Just(0u64), Just(3), Just(100)])
             .prop_map(|(to, later, keys)| Step::Clean { to, later, keys }),
     ];
     prop::collection::vec(step, 1..60)

@@ -2,8 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
-use protocol::Offset;
-use protocol::batch::Batch;
+use protocol::batch::{Batch, BatchHeader};
 
 use crate::marker::{Marker, Outcome};
 use crate::transactions::AbortedTransaction;
@@ -36,17 +35,23 @@ impl Transactions {
         Self { ahead: ahead.into(), ..Self::default() }
     }
 
-    fn reach(&mut self, last: Offset) {
-        let reached = self.ahead.iter().take_while(|next| next.first <= last).count();
+    /// Goes on to a batch. The offsets of an aborted transaction say where it ends, because its marker need not be read:
+    /// a pass may begin behind it.
+    fn reach(&mut self, header: &BatchHeader) {
+        let reached = self.ahead.iter().take_while(|next| next.first <= header.last_offset()).count();
         for next in self.ahead.drain(..reached) {
-            self.aborted.entry(next.producer).or_insert((next, false));
+            self.aborted.insert(next.producer, (next, false));
+        }
+        let is_over = self.aborted.get(&header.producer_id).is_some_and(|(it, _)| it.last < header.base_offset);
+        if is_over && !probe::planted!(abort_outlives_marker) {
+            self.aborted.remove(&header.producer_id);
         }
     }
 
     /// Takes a batch of data. Returns whether its transaction was aborted.
     pub(super) fn data(&mut self, batch: &Batch) -> bool {
         let header = &batch.header;
-        self.reach(header.last_offset());
+        self.reach(header);
         if !header.is_transactional() {
             return false;
         }
@@ -60,7 +65,7 @@ impl Transactions {
     /// Takes a control batch.
     pub(super) fn marker(&mut self, batch: &Batch) -> MarkerUse {
         let header = &batch.header;
-        self.reach(header.last_offset());
+        self.reach(header);
         if header.count == 0 {
             return MarkerUse::Done;
         }

@@ -91,4 +91,9 @@ pub(super) const PLANTS: &[Plant] = &[
         source: "KIP-98",
         about: "an aborted record removes the committed record of its key",
     },
+    Plant {
+        name: "abort_outlives_marker",
+        source: "a rule of Kafka's cleaner",
+        about: "compaction takes a producer's committed records for aborted if the marker of its last abort is clean",
+    },
 ];
