@@ -85,7 +85,7 @@ impl Shard {
                 let topic = hosted.name.topic.clone();
                 hosted.log.configure(rules::log_config(image, &self.ctx.config, &topic));
                 if hosted.log.config().compacted {
-                    self.cleaner.begin();
+                    self.cleaner.configure(image);
                 }
                 hosted.upkeep = rules::log_upkeep(image, &self.ctx.config, &topic);
                 hosted.unflushed(self.ctx.now.mono);
@@ -170,10 +170,12 @@ impl Shard {
         hosted.log.configure(rules::log_config(&image, &self.ctx.config, &hosted.name.topic));
         if !self.spent.contains(&hosted.name) {
             let cleaned = self.storage.startup.cleaned.as_ref();
-            hosted.cleaning.cleaned = cleaned.and_then(|cleaned| cleaned.offsets.get(&hosted.name)).copied();
+            let cleaned = cleaned.and_then(|cleaned| cleaned.offsets.get(&hosted.name)).copied();
+            let active = hosted.log.segment_bases().last().expect("a log has a segment");
+            hosted.cleaning.restore(cleaned, hosted.log.log_start_offset(), active);
         }
         if hosted.log.config().compacted {
-            self.cleaner.begin();
+            self.cleaner.configure(&image);
         }
         self.slots.insert(id, Slot::Open(Box::new(hosted), waiting));
         if self.stopping.is_some() {

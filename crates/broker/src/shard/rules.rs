@@ -40,18 +40,21 @@ pub fn log_config(image: &Image, config: &Config, topic: &Str) -> LogConfig {
     let of = |key, default| values.number(key, default);
     let flush = of("flush.messages", numbers.log_flush_interval_messages);
     let defaults = LogConfig::default();
+    let compacted = values.text("cleanup.policy").is_some_and(|policies| policies.contains("compact"));
+    // The active segment is never cleaned, so it must end by the time that its first record is due.
+    let max_lag_ms = if compacted { of("max.compaction.lag.ms", i64::MAX) } else { i64::MAX };
     LogConfig {
         segment_bytes: of("internal.segment.bytes", of("segment.bytes", numbers.log_segment_bytes)).unsigned_abs(),
         index_interval_bytes: clamp(of("index.interval.bytes", numbers.log_index_interval_bytes)),
         segment_index_bytes: clamp(of("segment.index.bytes", numbers.log_index_size_max_bytes)),
-        segment_ms: of("segment.ms", defaults.segment_ms),
+        segment_ms: of("segment.ms", defaults.segment_ms).min(max_lag_ms),
         segment_jitter_ms: of("segment.jitter.ms", 0),
         retention: Retention {
             delete: values.text("cleanup.policy").is_none_or(|policies| policies.contains("delete")),
             ms: of("retention.ms", defaults.retention.ms),
             bytes: of("retention.bytes", -1),
         },
-        compacted: values.text("cleanup.policy").is_some_and(|policies| policies.contains("compact")),
+        compacted,
         flush_messages: (flush != i64::MAX).then_some(flush.unsigned_abs()),
         tail_bytes: usize::try_from(numbers.log_tail_bytes).unwrap_or(usize::MAX),
     }

@@ -190,6 +190,7 @@ impl Shard {
     /// Runs after each batch of messages: updates timers and fetch positions, repeats requests that waited, and sends
     /// new requests.
     fn look_after(&mut self) {
+        let mut is_dirtier = false;
         while !self.ctx.touched.is_empty() {
             let mut again = Vec::new();
             self.follow_touched();
@@ -199,6 +200,7 @@ impl Shard {
                 let Some(Slot::Open(hosted, waiting)) = self.slots.get_mut(&id) else { continue };
                 hosted.touched = false;
                 self.tails.note(id, hosted.log.tail_memory());
+                is_dirtier |= std::mem::take(&mut hosted.cleaning.is_lowered);
                 if let Some(image) = &self.image {
                     hosted.coordinate(&mut self.ctx, image);
                 }
@@ -233,6 +235,9 @@ impl Shard {
             self.send_markers();
             self.ask_coordinators();
             self.move_groups();
+        }
+        if is_dirtier {
+            self.report(true);
         }
         if !self.ctx.starts.is_empty() {
             let starts = std::mem::take(&mut self.ctx.starts);

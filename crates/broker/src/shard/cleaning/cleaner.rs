@@ -1,16 +1,20 @@
 //! [`Cleaner`]: cleans the logs of a broker, one after the other.
 
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::collections::BTreeSet;
+use std::pin::pin;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
+use futures_util::future::select;
+use metadata::Image;
 use protocol::{Monotonic, TopicPartition};
 use rand::Rng;
 use runtime::{Disk, Env, Post, lock};
 use storage::{Cleaning, CleaningHow, CleaningStep, CleaningSummary, DiskError};
-use tokio::sync::oneshot;
+use tokio::sync::{Notify, oneshot};
 
 use super::request::{Candidate, CleaningEnd, CleaningJob, CleaningRequest};
+use super::settings::Settings;
 use crate::config::Config;
 use crate::shard::message::{ShardMessage, owner};
 use crate::shard::vitals::CleanerVitals;
@@ -21,12 +25,18 @@ pub struct Cleaner {
     config: Arc<Config>,
     disk: Disk,
     shards: Vec<Post<ShardMessage>>,
-    has_begun: AtomicBool,
+    /// Ends all waits when the settings change.
+    changed: Notify,
     shared: Mutex<Shared>,
 }
 
 #[derive(Default)]
 struct Shared {
+    settings: Settings,
+    /// The numbers of the threads that run.
+    threads: BTreeSet<u64>,
+    /// Until when the bytes of all threads have used up `log.cleaner.io.max.bytes.per.second`.
+    throttled_until: Monotonic,
     /// The logs that are being cleaned, by name: two cleanings must not write in one directory.
     busy: Vec<TopicPartition>,
     vitals: CleanerVitals,
@@ -34,40 +44,74 @@ struct Shared {
 
 impl Cleaner {
     pub fn new(env: Env, config: Arc<Config>, disk: Disk, shards: Vec<Post<ShardMessage>>) -> Self {
-        Self { env, config, disk, shards, has_begun: AtomicBool::new(false), shared: Mutex::default() }
+        Self { env, config, disk, shards, changed: Notify::new(), shared: Mutex::default() }
     }
 
     pub fn vitals(&self) -> CleanerVitals {
         lock(&self.shared).vitals
     }
 
-    /// Begins to clean, unless it has begun or `log.cleaner.enable` is off.
-    pub fn begin(self: &Arc<Self>) {
-        if !self.config.log_cleaner_enable || self.has_begun.swap(true, Ordering::Relaxed) {
+    /// Takes the settings of an image, and starts the threads that are missing, unless `log.cleaner.enable` is off.
+    pub fn configure(self: &Arc<Self>, image: &Image) {
+        let settings = Settings::new(image, &self.config);
+        let mut shared = lock(&self.shared);
+        if !self.config.log_cleaner_enable || shared.settings == settings {
             return;
         }
-        for thread in 0..self.config.numbers.log_cleaner_threads {
-            let (cleaner, pace) = (Arc::clone(self), Pace::new(&self.config));
+        shared.settings = settings;
+        shared.throttled_until = Monotonic(0);
+        let missing: Vec<_> = (0..settings.threads).filter(|thread| shared.threads.insert(*thread)).collect();
+        drop(shared);
+        self.changed.notify_waiters();
+        for thread in missing {
+            let cleaner = Arc::clone(self);
             let mut secret = [0; 16];
             self.env.rng(&format!("cleaner-{thread}")).fill_bytes(&mut secret);
-            self.env.spawn_detached("cleaner", async move { cleaner.run(secret, pace).await });
+            self.env.spawn_detached("cleaner", async move { cleaner.run(thread, secret).await });
         }
     }
 
-    async fn run(&self, secret: [u8; 16], mut pace: Pace) {
-        let backoff = Config::ms(self.config.numbers.log_cleaner_backoff_ms).max(Duration::from_millis(1));
-        while let Some(candidates) = self.survey().await {
+    async fn run(&self, thread: u64, secret: [u8; 16]) {
+        while self.goes_on(thread)
+            && let Some(candidates) = self.survey().await
+        {
             let done = match self.choose(&candidates) {
                 Some(chosen) => {
-                    let done = self.clean(chosen, secret, &mut pace).await;
+                    let done = self.clean(chosen, secret).await;
                     lock(&self.shared).busy.retain(|busy| *busy != chosen.name);
                     done
                 }
                 None => false,
             };
             if !done {
-                self.env.sleep(backoff).await;
+                let changed = self.changed.notified();
+                let backoff = lock(&self.shared).settings.backoff;
+                select(pin!(changed), pin!(self.env.sleep(backoff))).await;
             }
+        }
+    }
+
+    /// Whether a thread is still wanted. If not, it no longer counts as running.
+    fn goes_on(&self, thread: u64) -> bool {
+        let mut shared = lock(&self.shared);
+        let is_wanted = thread < shared.settings.threads;
+        if !is_wanted {
+            shared.threads.remove(&thread);
+        }
+        is_wanted
+    }
+
+    /// Waits after so many bytes were read and written.
+    async fn throttle(&self, bytes: u64) {
+        let (changed, now) = (self.changed.notified(), self.env.mono());
+        let until = {
+            let mut shared = lock(&self.shared);
+            let cost = Duration::try_from_secs_f64(bytes as f64 / shared.settings.bytes_a_second);
+            shared.throttled_until = shared.throttled_until.max(now) + cost.unwrap_or(Duration::MAX);
+            shared.throttled_until
+        };
+        if until > now {
+            select(pin!(changed), pin!(self.env.sleep_until(until))).await;
         }
     }
 
@@ -96,13 +140,13 @@ impl Cleaner {
     }
 
     /// Returns whether the log was cleaned.
-    async fn clean(&self, chosen: &Candidate, secret: [u8; 16], pace: &mut Pace) -> bool {
+    async fn clean(&self, chosen: &Candidate, secret: [u8; 16]) -> bool {
         let (reply, answer) = oneshot::channel();
         self.ask(CleaningRequest::Begin(chosen.log, reply), &chosen.name);
         let Ok(job) = answer.await else { return false };
         let begun = self.env.mono();
         let alive = Arc::clone(&job.alive);
-        let result = self.carry_out(chosen, *job, secret, pace).await;
+        let result = self.carry_out(chosen, *job, secret).await;
         let took = self.env.mono().since(begun);
         let end = match &result {
             Ok(Some(summary)) => {
@@ -132,24 +176,19 @@ impl Cleaner {
         chosen: &Candidate,
         job: CleaningJob,
         secret: [u8; 16],
-        pace: &mut Pace,
     ) -> Result<Option<CleaningSummary>, DiskError> {
         let CleaningJob { plan, delete_retention_ms, alive } = job;
-        let (numbers, threads) = (&self.config.numbers, self.config.numbers.log_cleaner_threads.max(1));
-        let how = CleaningHow {
-            now: self.env.now().wall,
-            delete_retention_ms,
-            // As in Kafka, one half is for what is written.
-            slice_bytes: (numbers.log_cleaner_io_buffer_size / threads / 2).max(1).cast_unsigned(),
-            memory_bytes: (numbers.log_cleaner_dedupe_buffer_size / threads).cast_unsigned(),
-            load: self.config.number_of("log.cleaner.io.buffer.load.factor"),
-            secret,
-        };
+        let Settings { slice_bytes, memory_bytes, load, .. } = lock(&self.shared).settings;
+        let now = self.env.now().wall;
+        let how = CleaningHow { now, delete_retention_ms, slice_bytes, memory_bytes, load, secret };
         let mut cleaning = Cleaning::new(self.disk.clone(), plan, how);
         // The caller and this function hold `alive`, and the log as long as nothing disturbs the cleaning.
         while Arc::strong_count(&alive) > 2 {
-            match cleaning.step().await {
-                Ok(CleaningStep::Worked(bytes)) => pace.after(&self.env, bytes).await,
+            let working = self.env.in_background(async move { (cleaning.step().await, cleaning) });
+            let step;
+            (step, cleaning) = working.await;
+            match step {
+                Ok(CleaningStep::Worked(bytes)) => self.throttle(bytes).await,
                 Ok(CleaningStep::Done(summary)) => return Ok(Some(summary)),
                 Ok(CleaningStep::Segment(segment)) => {
                     let (files, (reply, answer)) = (segment.files(), oneshot::channel());
@@ -189,28 +228,5 @@ impl Cleaner {
         vitals.last_took = took;
         vitals.last_utilization = utilization;
         vitals.last_recopied = bytes_written as f64 / bytes_read.max(1) as f64;
-    }
-}
-
-/// Limits the speed of a cleaner (`log.cleaner.io.max.bytes.per.second`).
-struct Pace {
-    bytes_a_second: f64,
-    /// When the cleaner may go on.
-    next: Monotonic,
-}
-
-impl Pace {
-    fn new(config: &Config) -> Self {
-        let all = config.number_of("log.cleaner.io.max.bytes.per.second");
-        Self { bytes_a_second: all / config.numbers.log_cleaner_threads.max(1) as f64, next: Monotonic(0) }
-    }
-
-    /// Waits after so many bytes were read and written.
-    async fn after(&mut self, env: &Env, bytes: u64) {
-        let (now, cost) = (env.mono(), bytes as f64 / self.bytes_a_second);
-        self.next = self.next.max(now) + Duration::try_from_secs_f64(cost).unwrap_or(Duration::MAX);
-        if self.next > now {
-            env.sleep_until(self.next).await;
-        }
     }
 }

@@ -5,6 +5,7 @@
 //! | `cleaner` | the task that reads and writes: it may wait for the disk, and its speed is limited |
 //! | `serve` | what the shards do for it: they own the logs, and put cleaned segments in their places |
 //! | `request` | the questions of the cleaner |
+//! | `settings` | the cleaner's properties |
 //! | `state` | what a partition remembers of its cleanings |
 //!
 //! A broker without a compacted log has no cleaner. Leaders and followers clean their own logs, each at its own time.
@@ -12,4 +13,5 @@
 pub mod cleaner;
 pub mod request;
 mod serve;
+mod settings;
 pub mod state;

@@ -14,10 +14,20 @@ pub struct CleaningState {
     pub is_running: bool,
     /// Whether a cleaning has failed.
     pub has_failed: bool,
+    /// Whether the checkpoint has a higher first dirty offset, and must be written at once. A start would otherwise take
+    /// the records that are appended below it for clean, and remove their tombstones without the older values.
+    pub is_lowered: bool,
     alive: Option<Arc<()>>,
 }
 
 impl CleaningState {
+    /// Takes the first dirty offset of the checkpoint. No cleaning ends in the active segment: if the offset is above
+    /// its base, the log was cut or replaced since, and all of it is dirty.
+    pub fn restore(&mut self, checkpointed: Option<Offset>, log_start: Offset, active: Offset) {
+        self.is_lowered = checkpointed.is_some_and(|cleaned| cleaned > active.max(log_start));
+        self.cleaned = if self.is_lowered { Some(log_start) } else { checkpointed };
+    }
+
     /// Begins a cleaning. It goes on as long as two hold the result.
     pub fn begin(&mut self) -> Arc<()> {
         self.is_running = true;
@@ -27,6 +37,7 @@ impl CleaningState {
     /// The log was cut, and now ends at `end`.
     pub fn cut(&mut self, end: Offset) {
         self.alive = None;
+        self.is_lowered |= self.cleaned.is_some_and(|cleaned| cleaned > end);
         self.cleaned = self.cleaned.map(|cleaned| cleaned.min(end));
     }
 
@@ -57,5 +68,17 @@ mod tests {
         assert_eq!(Arc::strong_count(&alive), 1, "the cleaner gives up");
         state.end(CleaningEnd::Clean(Offset(60)));
         assert_eq!((state.cleaned, state.is_running), (Some(Offset(40)), false));
+        assert!(state.is_lowered);
+    }
+
+    #[test]
+    fn the_checkpoint_of_a_longer_log_does_not_count() {
+        let restored = |checkpointed| {
+            let mut state = CleaningState::default();
+            state.restore(Some(Offset(checkpointed)), Offset(5), Offset(30));
+            (state.cleaned, state.is_lowered)
+        };
+        assert_eq!(restored(30), (Some(Offset(30)), false));
+        assert_eq!(restored(31), (Some(Offset(5)), true));
     }
 }
