@@ -100,6 +100,11 @@ fn bugs_of_compaction_are_found() {
 }
 
 #[test]
+fn a_deleted_key_that_comes_back_after_an_abort_is_found() {
+    finds("abort_outlives_marker", "changelog-with-aborts", "1", "tombstones");
+}
+
+#[test]
 fn a_commit_of_a_former_member_is_found() {
     finds("zombie_commit", "zombie-consumer", "1", "zombie-commit-rejected");
 }

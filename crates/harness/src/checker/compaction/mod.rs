@@ -7,19 +7,25 @@
 //! Both promises are judged in the final read-back and in the logs on the disks, because every replica compacts its log
 //! by itself. [`records`] reads the records, [`keyed`] knows which ones may be gone.
 //!
+//! A key comes back only after a long chain of events, which few runs have. So each disk is also judged, before each
+//! start and at the end, by the first link: [`leftovers`] finds older records of a key in the clean part of a log.
+//!
 //! Kafka breaks the last promise for a replica that fetches the offset of a tombstone only after its time: it may keep
 //! the old value. Such replicas excuse their partition.
 
 pub mod keyed;
+mod leftovers;
 mod records;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex};
 
-use protocol::{NodeId, Offset, TopicPartition};
+use protocol::{Bytes, NodeId, Offset, TopicPartition};
 use runtime::{Observation, lock};
 
+use crate::checker::disk::reader::checkpointed;
 use crate::checker::disk::sound_logs;
+use crate::checker::groups::log::batch_records;
 use crate::checker::judgement::{Checker, Judgement, Violation};
 use crate::checker::known::{self, Offset0};
 use crate::checker::run_end::{HostDisk, RunEnd};
@@ -27,10 +33,15 @@ use crate::checker::setup::{Keep, Setup};
 use crate::checker::tally::Tally;
 use crate::event::{self, Stamped, grouped};
 use crate::history::{Send, Value};
+use crate::topics::named;
 use keyed::Keyed;
+use leftovers::{Leftover, leftovers};
 
 #[cfg(test)]
 mod tests;
+
+/// The file in which a broker says up to where its logs are clean.
+const CLEANED: &str = "cleaner-offset-checkpoint";
 
 /// The checkers. The first one feeds and judges both, so it must be the first to see events and to finish.
 pub fn checkers(setup: &Setup) -> [Box<dyn Checker>; 2] {
@@ -58,6 +69,8 @@ struct Memory {
     setup: Setup,
     /// The highest high watermark of any replica.
     committed: BTreeMap<TopicPartition, Offset0>,
+    /// The highest log start of any replica. No cleaning need read the keys below it.
+    starts: BTreeMap<TopicPartition, Offset0>,
     ends: BTreeMap<(NodeId, TopicPartition), Offset>,
     /// When replicas got offsets: from, to, time.
     got: BTreeMap<TopicPartition, Vec<(Offset, Offset, u64)>>,
@@ -86,6 +99,10 @@ impl Memory {
         match &event.what {
             Observation::HighWatermark { to, .. } => self.commit(partition, *to),
             Observation::ReplicaRole { high_watermark, .. } => self.commit(partition, *high_watermark),
+            Observation::LogStart { to, .. } => {
+                let start = known::of(&mut self.starts, partition);
+                *start = (*start).max(Offset0(*to));
+            }
             Observation::LogCleaned { end, .. } => {
                 self.keeps_last.judged += 1;
                 let committed = known::of(&mut self.committed, partition).0;
@@ -134,6 +151,7 @@ impl Memory {
         }
         let down = std::mem::take(&mut self.down);
         for disk in run.disks.iter().filter(|disk| !down.contains(&disk.node)) {
+            self.judge_clean_parts(disk);
             for log in sound_logs(&compacted(disk, &run.setup), &run.setup) {
                 let Some(read) = run.read_back.partitions.get(&log.partition) else { continue };
                 // A replica that lags may not have the later record of a key yet.
@@ -141,6 +159,37 @@ impl Memory {
                 let (partition, whose, start) = (&log.partition, format!("the disk of {}", disk.host), read.start);
                 let (start, end) = (start.max(log.first), log.end);
                 self.judge_view(run, &keyed, &View { partition, whose, start, end, records });
+            }
+        }
+    }
+
+    fn judge_clean_parts(&mut self, disk: &HostDisk) {
+        let cleaned = checkpointed(&disk.files, CLEANED);
+        if cleaned.is_empty() || disk.damage.iter().any(|damage| damage.path.starts_with(CLEANED)) {
+            return;
+        }
+        for log in sound_logs(&compacted(disk, &self.setup), &self.setup) {
+            let Some(end) = cleaned.get(&named(&log.partition)) else { continue };
+            let mut records = Vec::new();
+            for (_, bytes) in log.contents(&disk.files) {
+                // A compressed batch adds none. The others are judged among themselves.
+                batch_records(&Bytes::from(bytes.to_vec()), &mut records);
+            }
+            self.keeps_last.judged += 1;
+            let start = known::of(&mut self.starts, &log.partition).0;
+            for Leftover { offset, later, is_deleted } in leftovers(&records, start.0..end.0) {
+                let (tally, violation) = if is_deleted {
+                    (&mut self.tombstones, Violation::new("compaction has left the old value of a deleted key"))
+                } else {
+                    (&mut self.keeps_last, Violation::new("compaction has left a record that a later one replaces"))
+                };
+                tally.breach(|| Violation {
+                    partition: Some(log.partition.clone()),
+                    ..violation
+                        .with("record", format!("{} offset {}", log.partition, grouped(offset)))
+                        .with("later", format!("offset {}, committed, with the same key", grouped(later)))
+                        .with("clean", format!("below {} on the disk of {}", grouped(end.0), disk.host))
+                });
             }
         }
     }
@@ -228,6 +277,10 @@ impl Checker for KeepsLast {
         true
     }
 
+    fn before_start(&mut self, disk: &HostDisk) {
+        lock(&self.0).judge_clean_parts(disk);
+    }
+
     fn observe(&mut self, event: &Stamped) {
         lock(&self.0).observe(event);
     }
@@ -254,6 +307,10 @@ impl Checker for Tombstones {
 
     fn unit(&self) -> &'static str {
         "last records of deleted keys"
+    }
+
+    fn breach(&self) -> Option<Violation> {
+        lock(&self.0).tombstones.first()
     }
 
     fn finish(&mut self, _run: &RunEnd) -> Judgement {
