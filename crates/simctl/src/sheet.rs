@@ -6,7 +6,7 @@
 use std::io;
 use std::path::Path;
 
-use harness::report::{as_text, csv_line, table, words_of, wrap};
+use harness::report::{csv_line, table, words_of, wrap};
 use serde::Serialize;
 
 use crate::figures::{Kind, Unit};
@@ -84,8 +84,8 @@ impl Table {
     }
 
     fn csv(&self) -> String {
-        let head: Vec<String> = self.columns.iter().map(|(name, _)| as_text(name)).collect();
-        let cell = |cell: &Cell| cell.value.map_or_else(|| as_text(&cell.text), |value| value.to_string());
+        let head: Vec<String> = self.columns.iter().map(|(name, _)| name.clone()).collect();
+        let cell = |cell: &Cell| cell.value.map_or_else(|| cell.text.clone(), |value| value.to_string());
         self.rows.iter().fold(csv_line(&head), |text, row| text + &csv_line(&row.iter().map(cell).collect::<Vec<_>>()))
     }
 }

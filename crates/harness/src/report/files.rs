@@ -4,6 +4,7 @@ use serde::Serialize;
 
 use crate::event::{Stamped, describe};
 use crate::measure::Latency;
+use crate::report::csv::csv;
 use crate::report::plot;
 use crate::report::result::{Build, Cost, RunResult, SloVerdict};
 use crate::report::terminal::record;
@@ -89,27 +90,6 @@ pub fn trace_line(event: &Stamped) -> String {
         text: describe(&event.what),
     };
     serde_json::to_string(&line).expect("plain data")
-}
-
-fn csv_writer() -> csv::Writer<Vec<u8>> {
-    csv::WriterBuilder::new().terminator(csv::Terminator::CRLF).from_writer(Vec::new())
-}
-
-fn csv(head: &[&str], rows: impl Iterator<Item = Vec<String>>) -> Vec<u8> {
-    let mut writer = csv_writer();
-    writer.write_record(head).expect("a Vec takes everything");
-    for row in rows {
-        assert_eq!(row.len(), head.len(), "a row of {head:?}");
-        writer.write_record(&row).expect("a Vec takes everything");
-    }
-    writer.into_inner().expect("a Vec takes everything")
-}
-
-/// A row of a CSV table (RFC 4180) with its line end.
-pub fn csv_line(cells: &[String]) -> String {
-    let mut writer = csv_writer();
-    writer.write_record(cells).expect("a Vec takes everything");
-    String::from_utf8(writer.into_inner().expect("a Vec takes everything")).expect("cells are text")
 }
 
 /// Seconds with nine digits, which is exact.
@@ -283,7 +263,7 @@ fn ramps(result: &RunResult) -> Vec<u8> {
             let [offered, acked] = [step.offered_per_s, step.acked_per_s].map(|rate| format!("{rate:.3}"));
             let [p50, p99] = [step.latency.p50_us, step.latency.p99_us].map(|value| of(&step.latency, value));
             let [busiest, saturated] =
-                [step.busiest.as_deref(), step.saturated].map(|text| as_text(text.unwrap_or_default()));
+                [step.busiest.as_deref(), step.saturated].map(|text| text.unwrap_or_default().to_owned());
             vec![ramp.phase.clone(), seconds(step.start_ns), offered, acked, p50, p99, busiest, saturated]
         }),
     )
@@ -295,22 +275,9 @@ fn resources(result: &RunResult) -> Vec<u8> {
         result.usage.resources.iter().map(|row| {
             let (busy, jobs, bytes) =
                 (format!("{:.2}", row.busy_bp as f64 / 100.0), row.jobs.to_string(), row.bytes.to_string());
-            vec![
-                row.phase.clone(),
-                as_text(&row.machine),
-                row.resource.clone(),
-                busy,
-                seconds(row.wait_ns),
-                jobs,
-                bytes,
-            ]
+            vec![row.phase.clone(), row.machine.clone(), row.resource.clone(), busy, seconds(row.wait_ns), jobs, bytes]
         }),
     )
-}
-
-/// A user's text for a cell. A spreadsheet does not take it for a formula.
-pub fn as_text(text: &str) -> String {
-    if text.starts_with(['=', '+', '-', '@', '\t', '\r']) { format!("'{text}") } else { text.to_owned() }
 }
 
 fn lag(result: &RunResult) -> Vec<u8> {

@@ -5,6 +5,7 @@
 
 mod circumstances;
 mod command;
+mod csv;
 mod files;
 mod format;
 mod plot;
@@ -16,7 +17,8 @@ mod whose;
 
 pub use circumstances::{AcksRow, Conditions, OutageRow, OverloadRow};
 pub use command::{command_options, options_mark, shell_word};
-pub use files::{as_text, csv_line, env_json, files, seconds, trace_line};
+pub use csv::{as_text, csv_line};
+pub use files::{env_json, files, seconds, trace_line};
 pub use format::{bytes, count, duration, percent, rate, words_of, wrap};
 pub use result::{
     Bound, Build, CheckOutcome, CheckRow, CoreRow, Cost, Crash, LossRow, ReachRow, RunResult, SkippedRow, SloRow,
