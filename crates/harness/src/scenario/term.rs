@@ -137,6 +137,9 @@ const WORDS: &[&str] = &[
     "rack(east)",
 ];
 
+/// Two `except` around a term cancel each other, so no term needs more than a few parentheses.
+const PARENTHESES_MAX: usize = 8;
+
 /// Reads a host term.
 pub fn node(text: &str) -> Result<NodeTerm, Refusal> {
     node_within(text, 0..text.len())
@@ -145,6 +148,11 @@ pub fn node(text: &str) -> Result<NodeTerm, Refusal> {
 fn node_within(whole: &str, range: Range<usize>) -> Result<NodeTerm, Refusal> {
     let range = trim(whole, range);
     let text = &whole[range.clone()];
+    if let Some((at, _)) = text.match_indices('(').nth(PARENTHESES_MAX) {
+        let at = range.start + at;
+        let refusal = Refusal::new(code::BAD_TERM, at..at + 1, "this term is nested too deeply");
+        return Err(refusal.label(format!("at most {PARENTHESES_MAX} parentheses; `except(except(b1))` is `b1`")));
+    }
     let word = text.split('(').next().unwrap_or_default().trim_end();
     let inside = || -> Result<Range<usize>, Refusal> {
         let open = text.find('(');
@@ -284,6 +292,9 @@ mod tests {
         assert_eq!(link("b1").unwrap_err().code, code::BAD_TERM);
         assert_eq!(node("rack( east )").unwrap(), NodeTerm::Rack("east".to_owned()));
         assert!(node("b01").is_err());
+        let nested = |depth: usize| node(&format!("{}b1{}", "except(".repeat(depth), ")".repeat(depth)));
+        assert!(nested(8).is_ok());
+        assert_eq!(nested(50_000).unwrap_err().at, 62..63);
     }
 
     proptest! {
