@@ -16,7 +16,7 @@ use crate::scenario::diagnostic::{Problems, Source, closest, code};
 use crate::scenario::document::{self, Entry, TomlNode, TomlValue};
 use crate::scenario::model::costs::IDEAL;
 use crate::scenario::property::{self, PropertyOf, PropertyProblem};
-use crate::scenario::{formula, presets, reader};
+use crate::scenario::{formula, presets, reader, units};
 
 const FILE: &str = "file:";
 
@@ -46,17 +46,27 @@ pub(super) fn include(
     if let Some(cluster) = table(root, "cluster") {
         includer.properties(cluster)?;
     }
+    let length = length_of_phases(root);
     for load in table(root, "load").into_iter().flatten() {
         if let TomlValue::Table(load) = &mut load.node.value
             && let Some((rate, span)) = text(load, "rate")
             && let Some(name) = rate.strip_prefix(FILE)
             && let Some(steps) =
-                includer.read(name, &span, |_, source, problems| rates::read(&source.text, problems))?
+                includer.read(name, &span, |_, source, problems| rates::read(&source.text, length, problems))?
         {
             *rate = formula::show_steps(&steps);
         }
     }
     Ok(())
+}
+
+/// The length of all phases in ns. `None` if they have a mistake, which their reader reports.
+fn length_of_phases(root: &mut [Entry]) -> Option<u64> {
+    let TomlValue::List(phases) = &mut node(table(root, "timeline")?, "phases")?.value else { return None };
+    phases.iter_mut().try_fold(0, |sum: u64, phase| {
+        let TomlValue::Table(phase) = &mut phase.value else { return None };
+        sum.checked_add(units::duration(text(phase, "for")?.0).ok()?)
+    })
 }
 
 impl Includer<'_> {

@@ -110,7 +110,7 @@ struct Named;
 
 impl Files for Named {
     fn read(&self, name: &str) -> Result<(String, Vec<u8>), String> {
-        Ok((name.to_owned(), b"0,100".to_vec()))
+        Ok((name.to_owned(), b"0,100\n66,100".to_vec()))
     }
 
     fn settings(&self, _: &Source, _: &mut Problems) -> Vec<Setting> {
