@@ -73,10 +73,8 @@ impl Violation {
 /// What `read_committed` has shown of a transaction.
 #[derive(Clone, Copy, Default)]
 pub struct Seen<'a> {
-    /// A record that a consumer got.
-    pub shown: Option<Place<'a>>,
-    /// When it got it. `None` if only the final read-back did.
-    pub shown_ns: Option<u64>,
+    /// A record that a consumer got, and when. It has no time if only the final read-back got it.
+    pub shown: Option<(Place<'a>, Option<u64>)>,
     /// An acknowledged record that the final read-back passed over, although neither retention nor compaction took it.
     pub hidden: Option<Place<'a>>,
 }
@@ -103,8 +101,8 @@ impl<'a> Facts<'a> {
             view.records.iter().map(move |(offset, value)| (partition, *offset, *value, None))
         });
         for (partition, offset, value, shown_ns) in live.chain(last) {
-            if let Some((index, _)) = facts.writer(value).filter(|(index, _)| facts.seen[*index].shown.is_none()) {
-                facts.seen[index] = Seen { shown: Some((partition, offset)), shown_ns, hidden: None };
+            if let Some((index, _)) = facts.writer(value) {
+                facts.seen[index].shown.get_or_insert(((partition, offset), shown_ns));
             }
         }
         for send in history.sends.iter().filter(|send| send.acks == -1 && run.setup.is_transacted(&send.partition)) {

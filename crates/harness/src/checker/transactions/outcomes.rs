@@ -34,8 +34,9 @@ pub fn judge(facts: &Facts<'_>, tallies: &mut Tallies) {
 
 fn records(transaction: &Transaction, seen: Seen<'_>) -> Option<Violation> {
     // The wrong step is the read: a transaction may abort.
-    let when_shown = |violation: Violation| Some(Violation { at_ns: seen.shown_ns, ..violation });
-    match (seen.shown, seen.hidden) {
+    let (shown, shown_ns) = seen.shown.unzip();
+    let when_shown = |violation: Violation| Some(Violation { at_ns: shown_ns.flatten(), ..violation });
+    match (shown, seen.hidden) {
         (Some(shown), Some(hidden)) if shown == hidden => when_shown(
             Violation::new("a record of a transaction was visible, and is hidden in the end")
                 .with_place("record", shown),
