@@ -1,5 +1,5 @@
-# Sweeps the scenario `swarm`. A pull request gets the same 600 seeds each time, for at most five minutes. Each night
-# gets 10,000 new ones. The artefact `report` has report.html and a shrunk scenario for each group of failures.
+# Sweeps the scenario `swarm`. A pull request gets the same 600 seeds each time, and each night 10,000 new ones; a sweep
+# that lacks a seed fails. The artefact `report` has report.html and a shrunk scenario for each group of failures.
 name: sweep
 
 on:
@@ -52,7 +52,7 @@ jobs:
           chmod +x simctl
           first=$((GITHUB_RUN_NUMBER * 10000))
           seeds=$first..$((first + 10000)) budget=45m
-          if $IS_GATE; then seeds=600 budget=5m; fi
+          if $IS_GATE; then seeds=600 budget=15m; fi
           # The job `report` judges the runs. This one fails only if the sweep is refused.
           ./simctl sweep swarm --seeds "$seeds" --shard "$SHARD" --budget "$budget" --double-run 5% --max-fail 50 \
             --out shard || [ $? != 2 ]

@@ -35,14 +35,16 @@ pub fn compare(arguments: &CompareArguments, terminal: &mut Terminal) -> Result<
     for of_scenario in pairs.chunk_by(|one, other| one[0].scenario == other[0].scenario) {
         calls.extend(add_scenario(&mut sheet, of_scenario, arguments));
     }
-    let failing: Vec<&Run> = pairs.iter().filter(|[a, b]| a.has_passed && !b.has_passed).map(|[_, b]| *b).collect();
-    sheet.answer.extend(
-        failing.first().map(|first| {
-            format!("Runs that pass in A and not in B: {}, first {}", failing.len(), first.child.command())
-        }),
-    );
-    let missing = a.runs.len() - pairs.len();
-    sheet.answer.extend((missing > 0).then(|| format!("Runs of A that B lacks: {missing}.")));
+    let has_begun_to_fail = |[a, b]: &&[&Run; 2]| a.has_passed && !b.has_passed || !a.has_failed && b.has_failed;
+    let failing: Vec<&Run> = pairs.iter().filter(has_begun_to_fail).map(|[_, b]| *b).collect();
+    sheet.answer.extend(failing.first().map(|first| {
+        format!("Runs with a worse verdict in B than in A: {}, first {}", failing.len(), first.child.command())
+    }));
+    let failing_before = pairs.iter().filter(|[a, b]| !a.has_passed && !b.has_passed).count();
+    sheet.answer.extend((failing_before > 0).then(|| format!("Runs that pass on neither side: {failing_before}.")));
+    let gaps = gaps([&a, &b], &pairs, arguments);
+    let is_incomplete = !gaps.is_empty();
+    sheet.answer.extend(gaps);
 
     sheet.tables.extend(a.plan.as_deref().zip(b.plan.as_deref()).and_then(|(a, b)| changed_lines([a, b])));
     let differing = pairs.iter().find(|[a, b]| a.trace != b.trace);
@@ -53,7 +55,7 @@ pub fn compare(arguments: &CompareArguments, terminal: &mut Terminal) -> Result<
     let is_worse = calls.contains(&Call::Worse) || !failing.is_empty();
     let (verdict, tone, sentence) = match differing {
         _ if is_worse => ("WORSE", "bad", None),
-        _ if missing > 0 => ("INCOMPLETE", "warn", None),
+        _ if is_incomplete => ("INCOMPLETE", "warn", None),
         _ if calls.contains(&Call::Better) => ("BETTER", "good", None),
         None => ("EQUAL", "good", Some("Every pair has one trace: the difference is exactly 0.")),
         Some(_) => {
@@ -65,19 +67,55 @@ pub fn compare(arguments: &CompareArguments, terminal: &mut Terminal) -> Result<
     sheet.publish(&out, terminal)?;
     Ok(match arguments.gate {
         true if is_worse => Verdict::Slo.exit_code(),
-        true if missing > 0 => Verdict::Inconclusive.exit_code(),
+        true if is_incomplete => Verdict::Inconclusive.exit_code(),
         _ => 0,
     })
 }
 
+/// What was not compared, in sentences.
+fn gaps(sides: [&Side; 2], pairs: &[[&Run; 2]], arguments: &CompareArguments) -> Vec<String> {
+    let mut gaps = Vec::new();
+    for (index, side) in sides.iter().enumerate() {
+        let (own, other) = (SIDES[index], SIDES[1 - index]);
+        gaps.extend(side.gaps.iter().map(|gap| format!("In {own}, {gap}.")));
+        let unpaired = side.runs.len() - pairs.len();
+        gaps.extend((unpaired > 0).then(|| format!("Runs of {own} that {other} lacks: {unpaired}.")));
+    }
+    let without = pairs.iter().filter(|pair| pair.iter().any(|run| run.figures.is_empty())).count();
+    gaps.extend((without > 0).then(|| format!("Pairs with a run that has no figures: {without}.")));
+    for runs in pairs.chunk_by(|one, other| one[0].scenario == other[0].scenario) {
+        let is_judged = |key: &String| !is_cost(key) && allowed(arguments, key).is_none_or(f64::is_finite);
+        let gone: Vec<String> = only_in(0, runs).into_iter().filter(is_judged).collect();
+        gaps.extend((!gone.is_empty()).then(|| {
+            format!("In {}, B lacks: {}; --allow FIGURE=any accepts that.", runs[0][0].scenario, gone.join(", "))
+        }));
+    }
+    gaps
+}
+
+/// Whether a figure is the price of some work, which a side lacks if it has not done that work.
+fn is_cost(key: &str) -> bool {
+    key.starts_with("service-") || ["cpu", "client-cpu", "sync-time"].contains(&key)
+}
+
+/// The figures that only this side has.
+fn only_in(side: usize, runs: &[[&Run; 2]]) -> Vec<String> {
+    let has = |side: usize, key: &String| runs.iter().any(|pair| pair[side].figures.contains_key(key));
+    figures::kinds().map(|kind| kind.key).filter(|key| has(side, key) && !has(1 - side, key)).collect()
+}
+
+/// The share by which `--allow` lets a figure get worse.
+fn allowed(arguments: &CompareArguments, key: &str) -> Option<f64> {
+    let of = |key: Option<&str>| arguments.allow.iter().rfind(|(of, _)| of.as_deref() == key).map(|(_, share)| *share);
+    of(Some(key)).or(of(None))
+}
+
 /// Adds the table and the sentences of one scenario, and the plot of the first. Returns the calls of its figures.
 fn add_scenario(sheet: &mut Sheet, runs: &[[&Run; 2]], arguments: &CompareArguments) -> Vec<Call> {
-    let allowed =
-        |key: Option<&str>| arguments.allow.iter().rfind(|(of, _)| of.as_deref() == key).map(|(_, share)| *share);
     let (name, pairs): (_, Vec<Pair<'_>>) =
         (&runs[0][0].scenario, runs.iter().map(|pair| pair.map(|run| &run.figures)).collect());
     let differences = figures::kinds().filter(|kind| kind.key != "offered").filter_map(|kind| {
-        let allowed = allowed(Some(&kind.key)).or(allowed(None));
+        let allowed = allowed(arguments, &kind.key);
         // For a single pair a limit of the user's is all there is to go by.
         let chance = if allowed.is_some() && pairs.len() == 1 { 0.0 } else { pairs::chance(&kind, &pairs) };
         Difference::of(kind, &pairs, allowed.unwrap_or(ALLOWED), chance)
@@ -100,9 +138,7 @@ fn add_scenario(sheet: &mut Sheet, runs: &[[&Run; 2]], arguments: &CompareArgume
         sheet.answer.extend((!phrases.is_empty()).then(|| format!("{word} in {name}: {}.", phrases.join(", "))));
     }
     for (side, word) in SIDES.iter().enumerate() {
-        let has = |side: usize, key: &String| pairs.iter().any(|pair| pair[side].contains_key(key));
-        let keys = figures::kinds().map(|kind| kind.key);
-        let only: Vec<String> = keys.filter(|key| has(side, key) && !has(1 - side, key)).collect();
+        let only = only_in(side, runs);
         sheet.answer.extend((!only.is_empty()).then(|| format!("In {name} only {word} has: {}.", only.join(", "))));
     }
     let latencies: Vec<&Difference> = differences.iter().filter(|it| it.kind.key.starts_with('p')).collect();

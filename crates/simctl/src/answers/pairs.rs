@@ -2,6 +2,7 @@
 //!
 //! Each pair is exact. But any change moves all later events, so a figure also differs by chance, from seed to seed in
 //! either direction. A difference therefore counts only if all seeds have it, or if their mean is beyond such chance.
+//! A loss that rises from zero is no matter of chance.
 
 use crate::figures::{Figures, Kind, Unit};
 use crate::sheet::{Cell, Table};
@@ -30,6 +31,9 @@ pub struct Difference {
     pub worst: Option<usize>,
     pub call: Call,
 }
+
+/// The figures that count records which did not reach their readers.
+const LOSSES: [&str; 3] = ["lost", "expired", "errors"];
 
 /// The two-sided 99.9 % quantile of Student's t for five or more values, within 2 %. It is so high because a comparison
 /// looks at dozens of figures.
@@ -74,8 +78,10 @@ impl Difference {
         let variance = values.iter().map(|(_, pair)| (loss(*pair) - loss(means)).powi(2)).sum::<f64>() / (count - 1.0);
         let agree = better.max(worse) == seeds && values.iter().all(|(_, pair)| loss(*pair).abs() > chance * pair[0]);
         let is_clear = agree || loss(means).abs() > t(seeds) * (variance / count).sqrt();
+        let begins_to_lose = LOSSES.contains(&kind.key.as_str()) && with(Call::Worse).any(|(_, [a, _])| *a == 0.0);
         let call = match call(means) {
             _ if better + worse == 0 => Call::Same,
+            _ if begins_to_lose && better == 0 => Call::Worse,
             clear @ (Call::Better | Call::Worse) if is_clear => clear,
             _ => Call::Mixed,
         };
@@ -132,7 +138,7 @@ pub fn table(name: &str, title: &str, [a, b]: [&str; 2]) -> Table {
         ("change", "Of the mean, in percent"),
         ("better in", "Seeds in which it got better by more than is allowed"),
         ("worse in", "Seeds in which it got worse by more than is allowed"),
-        ("verdict", "Better or worse if all seeds agree, or their mean is beyond chance (99.9 %)"),
+        ("verdict", "Better or worse if all seeds agree, or their mean is beyond chance (99.9 %), or a loss begins"),
         ("worst seed", "The seed in which it got worst; a click shows its command"),
         ("unit", "Of both means"),
         ("command", "Repeats the worst seed after the change"),
@@ -145,11 +151,25 @@ mod tests {
     use super::*;
     use crate::figures;
 
-    fn call(key: &str, after: &[f64], allowed: f64) -> (Call, Option<usize>) {
-        let run = |value: &f64| Figures::from([(key.to_owned(), *value)]);
-        let (before, after): (_, Vec<_>) = (run(&100.0), after.iter().map(run).collect());
-        let pairs: Vec<Pair<'_>> = after.iter().map(|after| [&before, after]).collect();
+    fn call_from(key: &str, before: &[f64], after: &[f64], allowed: f64) -> (Call, Option<usize>) {
+        let runs = |values: &[f64]| Vec::from_iter(values.iter().map(|it| Figures::from([(key.to_owned(), *it)])));
+        let (before, after) = (runs(before), runs(after));
+        let pairs: Vec<Pair<'_>> = before.iter().cycle().zip(&after).map(Into::into).collect();
         Difference::of(figures::some(&[key]).remove(0), &pairs, allowed, 0.015).map(|it| (it.call, it.worst)).unwrap()
+    }
+
+    fn call(key: &str, after: &[f64], allowed: f64) -> (Call, Option<usize>) {
+        call_from(key, &[100.0], after, allowed)
+    }
+
+    #[test]
+    fn a_loss_that_rises_from_zero_is_worse_in_however_few_seeds() {
+        let once = [0.0, 0.0, 3.0, 0.0, 0.0, 0.0];
+        assert_eq!(call_from("lost", &[0.0], &once, 0.5), (Call::Worse, Some(2)));
+        assert_eq!(call_from("errors", &[0.0], &once, 0.01), (Call::Worse, Some(2)));
+        assert_eq!(call_from("lost", &[0.0], &once, f64::INFINITY), (Call::Same, None));
+        assert_eq!(call_from("elections", &[0.0], &once, 0.01), (Call::Mixed, Some(2)));
+        assert_eq!(call_from("lost", &[4.0, 0.0, 0.0, 0.0, 0.0, 0.0], &once, 0.01), (Call::Mixed, Some(2)), "it moved");
     }
 
     #[test]

@@ -16,6 +16,8 @@ pub struct Run {
     pub scenario: String,
     pub trace: String,
     pub has_passed: bool,
+    /// Whether it broke a promise, or had no verdict of its own.
+    pub has_failed: bool,
     pub figures: Figures,
     /// Makes it again.
     pub child: ChildRun,
@@ -28,6 +30,8 @@ pub struct Side {
     pub runs: Vec<Run>,
     /// The resolved scenario of a single run.
     pub plan: Option<String>,
+    /// What a sweep lacks, in sentences.
+    pub gaps: Vec<String>,
 }
 
 fn about(build: &Build, options: &str, hardware: &str, trust: Option<&str>) -> String {
@@ -36,6 +40,10 @@ fn about(build: &Build, options: &str, hardware: &str, trust: Option<&str>) -> S
         token::build_name(build),
         trust.map_or(String::new(), |it| format!("; {it}"))
     )
+}
+
+fn is_failure(verdict: &str) -> bool {
+    !["pass", "slo", "inconclusive"].contains(&verdict)
 }
 
 impl Side {
@@ -62,11 +70,11 @@ impl Side {
                     plant: head.order.plant.clone(),
                     ..ChildRun::new(file, record.seed, LIMIT)
                 };
-                let has_passed = record.verdict.name() == "pass";
                 runs.push(Run {
                     scenario: head.scenario.clone(),
                     trace: line.trace,
-                    has_passed,
+                    has_passed: record.verdict.name() == "pass",
+                    has_failed: is_failure(record.verdict.name()),
                     figures: line.figures,
                     child,
                 });
@@ -78,7 +86,9 @@ impl Side {
         runs.sort_by(|one, other| one.key().cmp(&other.key()));
         let head = &parts[0].head;
         let trust = parts.iter().find_map(|part| Some(part.head.hardware.as_ref()?.1.as_str()));
-        Ok(Self { about: about(&head.build, &head.order.options(), head.hardware_name(), trust), runs, plan: None })
+        let about = about(&head.build, &head.order.options(), head.hardware_name(), trust);
+        let gaps = parts.iter().flat_map(|part| part.gaps()).collect();
+        Ok(Self { about, runs, plan: None, gaps })
     }
 
     fn of_run(folder: &Path) -> Result<Self, String> {
@@ -94,8 +104,9 @@ impl Side {
         let options = harness::report::command_options(&[], child.plant.as_deref());
         let about = about(&build, &options, &text("hardware"), result["usage"]["trust"].as_str());
         let (has_passed, figures) = (result["verdict"] == "pass", figures::of_json(&result));
-        let run = Run { scenario: text("scenario"), trace: text("trace_hash"), has_passed, figures, child };
-        Ok(Self { about, runs: vec![run], plan: folder::read(&plan).ok() })
+        let has_failed = is_failure(&text("verdict"));
+        let run = Run { scenario: text("scenario"), trace: text("trace_hash"), has_passed, has_failed, figures, child };
+        Ok(Self { about, runs: vec![run], plan: folder::read(&plan).ok(), gaps: Vec::new() })
     }
 
     fn has_one_scenario(&self) -> bool {

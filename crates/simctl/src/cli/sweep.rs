@@ -103,10 +103,10 @@ pub enum ReportCommand {
   simctl report merge shard-1 shard-2 --out night    the tables and the page of the whole sweep
   simctl report merge artefacts --shrink 2m          also a small scenario for each group
 
-The exit code is that of the whole sweep. If every run passed, it is 4 if a shard is missing, and
-124 if a shard did not run all of its seeds.")]
+The exit code is that of the whole sweep. If every run passed, it is 4 if a shard or a scenario
+is missing, and 124 if a shard did not run all of its seeds.")]
 pub struct MergeArguments {
-    /// Folders that sweeps wrote with --out, or a folder that has those
+    /// Folders that sweeps wrote with --out, a folder that has those, or journals
     #[arg(required = true, value_name = "DIR", value_parser = typed())]
     pub folders: Vec<PathBuf>,
     /// The folder for the joined report

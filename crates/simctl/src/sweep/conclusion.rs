@@ -22,6 +22,8 @@ use crate::{folder, interrupt, page};
 pub struct Ending {
     /// Why something is missing, if it is.
     pub notes: Vec<String>,
+    /// The scenarios of which there is no part at all, in sentences.
+    pub absent: Vec<String>,
     /// The exit code if every run that was made has passed.
     pub code: u8,
     /// `None` if this process has run nothing.
@@ -48,8 +50,10 @@ impl Conclusion<'_> {
     /// Reports on sorted parts, and returns the exit code.
     pub fn draw(&self, parts: &[Part], ending: &Ending, terminal: &mut Terminal) -> u8 {
         let (totals, mut overview) = (Totals::of(parts), Overview::of(parts));
-        let mut errors: Vec<io::Error> =
-            parts.iter().filter_map(|part| table::finish(self.out, part, &overview.groups).err()).collect();
+        let mut errors: Vec<io::Error> = parts
+            .iter()
+            .filter_map(|part| table::finish(self.out, part, &overview.groups, &ending.absent).err())
+            .collect();
         for (group, shrunk) in overview.groups.iter().zip(&mut overview.shrunk) {
             match self.shrunk(group, terminal) {
                 Ok(result) => *shrunk = result,
@@ -69,7 +73,7 @@ impl Conclusion<'_> {
         lines.extend(totals.details(self.verbose));
         lines.extend(ending.cost.as_ref().map(SweepCost::line));
         lines.push(verdict_line(shown));
-        lines.extend(ending.notes.iter().cloned());
+        lines.extend(ending.notes.iter().chain(&ending.absent).cloned());
         let name = |plain: &str| parts[0].head.order.file_name(plain);
         let others = if parts.len() > 1 { format!("; the same for {} more", parts.len() - 1) } else { String::new() };
         lines.push(format!("table  {}", parts[0].path(self.out, "sweep.csv").display()));

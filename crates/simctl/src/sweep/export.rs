@@ -2,7 +2,6 @@
 //! failures. `junit.xml` is for continuous integration and has a test case for each seed.
 
 use std::collections::BTreeMap;
-use std::fmt::Write;
 
 use harness::report::Build;
 use serde::Serialize;
@@ -24,6 +23,8 @@ pub struct About {
     pub timers: String,
     /// The hardware profile.
     pub hardware: String,
+    /// Why this is less than a whole sweep. It cannot pass unless this is empty.
+    pub incomplete: Vec<String>,
 }
 
 /// A run that did not pass.
@@ -36,6 +37,9 @@ pub struct Failure {
     pub why: String,
     /// The command that repeats the run.
     pub command: String,
+    /// The claim, the evidence and the story of a broken promise.
+    #[serde(skip)]
+    pub story: Option<String>,
 }
 
 /// The columns that are always text, even if they look like numbers.
@@ -78,36 +82,70 @@ pub fn json(about: &About, table: &str, failures: &[Failure]) -> Vec<u8> {
     bytes
 }
 
-/// Makes `junit.xml`. An inconclusive run has not passed, so it counts as a failure.
-pub fn junit(about: &About, table: &str, failures: &[Failure]) -> Vec<u8> {
-    let why: BTreeMap<u64, &Failure> = failures.iter().map(|failure| (failure.seed, failure)).collect();
-    let name = escape(&about.scenario);
-    let (mut cases, mut counts, mut seconds) = (String::new(), (0, 0, 0), 0.0);
-    for row in rows(table) {
-        let cell = |wanted: &str| row.iter().find(|(column, _)| column == wanted).map_or("", |(_, cell)| cell.as_str());
-        let (seed, verdict) = (cell("seed"), cell("verdict"));
-        let took = cell("wall_ms").parse::<f64>().unwrap_or(0.0) / 1e3;
-        counts.0 += 1;
-        seconds += took;
-        write!(cases, "    <testcase classname=\"{name}\" name=\"seed {seed}\" time=\"{took:.3}\"").expect("a String");
-        if verdict == "pass" {
-            cases.push_str("/>\n");
-            continue;
+/// A test case of `junit.xml`.
+struct Case<'a> {
+    name: String,
+    seconds: f64,
+    verdict: &'a str,
+    /// Why it did not pass, in one line and at length.
+    message: String,
+    text: String,
+}
+
+impl Case<'_> {
+    /// The element that marks a case which did not pass. An inconclusive run counts as a failure.
+    fn element(&self) -> Option<&'static str> {
+        match self.verdict {
+            "pass" => None,
+            "hung" | "bug" | "nondeterministic" | "incomplete" => Some("error"),
+            _ => Some("failure"),
         }
-        let is_error = matches!(verdict, "hung" | "bug" | "nondeterministic");
-        let (element, count) = if is_error { ("error", &mut counts.2) } else { ("failure", &mut counts.1) };
-        *count += 1;
-        let failure = seed.parse().ok().and_then(|seed: u64| why.get(&seed));
-        let (message, command) = failure.map_or(("", ""), |failure| (&failure.why, &failure.command));
-        let (message, command) = (escape(message), escape(command));
-        writeln!(
-            cases,
-            ">\n      <{element} type=\"{verdict}\" message=\"{message}\">{command}</{element}>\n    </testcase>"
-        )
-        .expect("a String");
     }
-    let (tests, failed, errors) = counts;
-    let sums = format!("tests=\"{tests}\" failures=\"{failed}\" errors=\"{errors}\" time=\"{seconds:.3}\"");
+
+    fn xml(&self, suite: &str) -> String {
+        let Self { name, seconds, verdict, .. } = self;
+        let start = format!("    <testcase classname=\"{suite}\" name=\"{name}\" time=\"{seconds:.3}\"");
+        let Some(element) = self.element() else { return start + "/>\n" };
+        let message = escape(&self.message);
+        let text = escape(&self.text);
+        format!(
+            "{start}>\n      <{element} type=\"{verdict}\" message=\"{message}\">{text}</{element}>\n    </testcase>\n"
+        )
+    }
+}
+
+/// Makes `junit.xml`, with a case for each run, and one for what the sweep lacks.
+pub fn junit(about: &About, table: &str, failures: &[Failure]) -> Vec<u8> {
+    let failures: BTreeMap<u64, &Failure> = failures.iter().map(|failure| (failure.seed, failure)).collect();
+    let rows = rows(table);
+    let mut cases = Vec::new();
+    for row in &rows {
+        let cell = |wanted: &str| row.iter().find(|(column, _)| column == wanted).map_or("", |(_, cell)| cell.as_str());
+        let failure = cell("seed").parse().ok().and_then(|seed: u64| failures.get(&seed));
+        let text = failure.map(|it| format!("{}\n{}", it.story.as_ref().unwrap_or(&it.why).trim_end(), it.command));
+        cases.push(Case {
+            name: format!("seed {}", cell("seed")),
+            seconds: cell("wall_ms").parse::<f64>().unwrap_or(0.0) / 1e3,
+            verdict: cell("verdict"),
+            message: failure.map(|it| it.why.clone()).unwrap_or_default(),
+            text: text.unwrap_or_default(),
+        });
+    }
+    if !about.incomplete.is_empty() {
+        let message = about.incomplete.join("; ");
+        let text = format!("{message}\n{}", about.command);
+        cases.push(Case { name: "the whole sweep".to_owned(), seconds: 0.0, verdict: "incomplete", message, text });
+    }
+    let count = |element| cases.iter().filter(|case| case.element() == Some(element)).count();
+    let seconds = cases.iter().fold(0.0, |sum, case| sum + case.seconds);
+    let sums = format!(
+        "tests=\"{}\" failures=\"{}\" errors=\"{}\" time=\"{seconds:.3}\"",
+        cases.len(),
+        count("failure"),
+        count("error")
+    );
+    let name = escape(&about.scenario);
+    let cases: String = cases.iter().map(|case| case.xml(&name)).collect();
     format!(
         "<?xml version=\"1.0\" encoding=\"UTF-8\"?>\n<testsuites name=\"simctl\" {sums}>\n  \
          <testsuite name=\"{name}\" {sums}>\n{cases}  </testsuite>\n</testsuites>\n"
@@ -127,12 +165,26 @@ mod tests {
     fn about() -> About {
         let build = Build { version: "1".into(), commit: "c".into(), profile: "release".into() };
         let (timers, hardware) = ("fast".into(), "ideal".into());
-        About { schema_version: 1, scenario: "echo".into(), command: "simctl sweep".into(), build, timers, hardware }
+        About {
+            schema_version: 1,
+            scenario: "echo".into(),
+            command: "simctl sweep".into(),
+            build,
+            timers,
+            hardware,
+            incomplete: Vec::new(),
+        }
     }
 
     fn failures() -> Vec<Failure> {
         let why = "<gone> & \"lost\"\u{1}".to_owned();
-        vec![Failure { seed: 2, verdict: "fail".into(), why, command: "simctl run x --set 'a=\"b\"'".into() }]
+        vec![Failure {
+            seed: 2,
+            verdict: "fail".into(),
+            why,
+            command: "simctl run x --set 'a=\"b\"'".into(),
+            story: None,
+        }]
     }
 
     #[test]
@@ -154,12 +206,9 @@ mod tests {
             "{xml}"
         );
         assert!(xml.contains("<testcase classname=\"echo\" name=\"seed 1\" time=\"1.500\"/>"), "{xml}");
-        assert!(
-            xml.contains(
-                "message=\"&lt;gone&gt; &amp; &quot;lost&quot;?\">simctl run x --set 'a=&quot;b&quot;'</failure>"
-            ),
-            "{xml}"
-        );
+        let why = "&lt;gone&gt; &amp; &quot;lost&quot;?";
+        let failure = format!("message=\"{why}\">{why}&#10;simctl run x --set 'a=&quot;b&quot;'</failure>");
+        assert!(xml.contains(&failure), "{xml}");
         assert!(xml.contains("<error type=\"hung\""), "{xml}");
     }
 }

@@ -1,5 +1,6 @@
 //! `simctl report merge`: joins the journals of shards or of several sweeps, and reports on them as one sweep would.
 
+use std::collections::BTreeSet;
 use std::io;
 use std::path::{Path, PathBuf};
 
@@ -50,6 +51,10 @@ pub fn merge(arguments: &MergeArguments, terminal: &mut Terminal) -> io::Result<
         };
         ending.notes.push(format!("only {done} of {planned} runs are there: {why}"));
     }
+    ending.absent = absent_scenarios(&sources);
+    if !ending.absent.is_empty() {
+        ending.code = 4;
+    }
     Ok(Conclusion { out, shrink: *shrink, jobs: None, verbose: *verbose }.draw(&parts, &ending, terminal))
 }
 
@@ -58,10 +63,14 @@ pub fn journals(path: &Path) -> Result<Vec<Part>, String> {
     if path.is_file() { Ok(vec![Part::read(path)?]) } else { join(&read_all(&[path.to_owned()])?) }
 }
 
-/// Every journal in these folders, with its path.
+/// These journals and every one in these folders, each with its path.
 fn read_all(folders: &[PathBuf]) -> Result<Vec<(PathBuf, Part)>, String> {
     let mut paths = Vec::new();
     for folder in folders {
+        if folder.is_file() {
+            paths.push(folder.clone());
+            continue;
+        }
         let before = paths.len();
         find(folder, DEPTH, &mut paths).map_err(|error| format!("cannot read {}: {error}", folder.display()))?;
         if paths.len() == before {
@@ -145,4 +154,16 @@ fn missing_shards(sources: &[(PathBuf, Part)]) -> Vec<String> {
         .into_iter()
         .flat_map(|of| (1..=of).map(move |number| Shard { number, of }));
     all.filter(|shard| !there.contains(shard)).take(20).map(|shard| shard.to_string()).collect()
+}
+
+/// The scenarios that a sweep was asked to run and of which there is no journal, in sentences.
+fn absent_scenarios(sources: &[(PathBuf, Part)]) -> Vec<String> {
+    let mut asked = BTreeSet::new();
+    let mut there = BTreeSet::new();
+    for (_, Part { head, .. }) in sources {
+        let options = head.order.options();
+        asked.extend(head.order.files.iter().map(|file| format!("{file}{options}")));
+        there.extend(head.order.files.get(head.index).map(|file| format!("{file}{options}")));
+    }
+    asked.difference(&there).map(|file| format!("there is no journal of {file}")).collect()
 }

@@ -146,6 +146,18 @@ impl Part {
         seeds.iter().filter(|seed| shard.is_none_or(|shard| shard.has(*seed))).count()
     }
 
+    /// Why a sorted part is less than a whole sweep, in sentences.
+    pub fn gaps(&self) -> Vec<String> {
+        let Head { scenario, order, canary, .. } = &self.head;
+        let has_run = |seed: &u64| self.records.binary_search_by_key(seed, |record| record.seed).is_ok();
+        let mut missing = order.seeds.iter().filter(|seed| order.has(*seed) && !has_run(seed));
+        let missing = missing.next().map(|first| {
+            format!("{} of {} seeds of {scenario} were not run, first {first}", missing.count() + 1, self.planned())
+        });
+        let silent = canary.iter().filter(|canary| canary.is_silent());
+        missing.into_iter().chain(silent.map(|canary| format!("the canary is {}", canary.sentence()))).collect()
+    }
+
     /// Puts the runs in order of their seeds.
     pub fn sort(&mut self) {
         self.records.sort_by_key(|record| record.seed);

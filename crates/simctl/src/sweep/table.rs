@@ -4,7 +4,7 @@
 use std::io::{self, Write};
 use std::path::Path;
 
-use harness::report::{csv_line, seconds};
+use harness::report::{Style, csv_line, seconds};
 use harness::scenario;
 
 use super::export::{self, About, Failure};
@@ -13,6 +13,8 @@ use super::part::{Part, json_line};
 use super::record::Record;
 use super::verdict::SweepVerdict;
 use crate::folder;
+
+const PLAIN: Style = Style { colour: false, verbose: false };
 
 /// The faults that have a column: all that scenarios can use.
 pub fn fault_words() -> impl Iterator<Item = &'static str> {
@@ -26,15 +28,14 @@ pub struct Growing {
 }
 
 impl Growing {
-    /// Writes the files with the runs that the part has already.
+    /// Writes the files with the runs that the part has already, so that a sweep that is killed leaves none that
+    /// shows the verdict of an earlier one.
     pub fn begin(out: &Path, part: &Part) -> io::Result<Self> {
-        let begin = |plain: &str, text: String| -> io::Result<Box<dyn Write>> {
-            let path = part.path(out, plain);
-            folder::save(&path, text.as_bytes())?;
-            Ok(Box::new(std::fs::OpenOptions::new().append(true).open(path)?))
+        finish(out, part, &[], &[])?;
+        let open = |plain: &str| -> io::Result<Box<dyn Write>> {
+            Ok(Box::new(std::fs::OpenOptions::new().append(true).open(part.path(out, plain))?))
         };
-        let rows: String = part.records.iter().map(|record| row(record, "")).collect();
-        Ok(Self { journal: begin("sweep.jsonl", part.journal())?, table: begin("sweep.csv", head() + &rows)? })
+        Ok(Self { journal: open("sweep.jsonl")?, table: open("sweep.csv")? })
     }
 
     /// Adds a run. If the disk is full, the sweep continues, and [`finish`] reports the error.
@@ -44,8 +45,8 @@ impl Growing {
     }
 }
 
-/// Writes all files of a sorted part.
-pub fn finish(out: &Path, part: &Part, groups: &[Group<'_>]) -> io::Result<()> {
+/// Writes all files of a sorted part. `gaps` says what the sweep lacks beyond this part.
+pub fn finish(out: &Path, part: &Part, groups: &[Group<'_>], gaps: &[String]) -> io::Result<()> {
     let mut ids = vec![""; part.records.len()];
     for group in groups {
         for member in group.members.iter().filter(|member| std::ptr::eq(member.part, part)) {
@@ -58,6 +59,7 @@ pub fn finish(out: &Path, part: &Part, groups: &[Group<'_>]) -> io::Result<()> {
         verdict: it.verdict.name().to_owned(),
         why: it.why.clone(),
         command: it.command.clone(),
+        story: it.line.as_ref().and_then(|line| line.diagnosis.as_ref()).map(|diagnosis| diagnosis.text(PLAIN)),
     };
     let failures: Vec<Failure> =
         part.records.iter().filter(|it| it.verdict != SweepVerdict::Pass).map(failure).collect();
@@ -68,6 +70,7 @@ pub fn finish(out: &Path, part: &Part, groups: &[Group<'_>]) -> io::Result<()> {
         build: part.head.build.clone(),
         timers: part.head.timers.clone(),
         hardware: part.head.hardware_name().to_owned(),
+        incomplete: [&part.gaps(), gaps].concat(),
     };
     let save = |plain: &str, bytes: &[u8]| folder::save_as(&part.path(out, plain), plain, bytes);
     folder::save(&part.path(out, "sweep.jsonl"), part.journal().as_bytes())?;

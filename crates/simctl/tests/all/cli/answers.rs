@@ -54,6 +54,12 @@ fn compare_finds_nothing_in_a_repetition_and_names_a_sync_and_a_longer_service()
     desk.run("compare a slow --gate --no-event --allow 50%", 0, "SAME");
     desk.run("compare a/small/1 slow/small/1 --no-event", 0, "B  [hardware] cpu.scale = \"102%\"");
     desk.run("compare a again/small/1 --gate", 4, "Runs of A that B lacks: 1");
+    desk.run("compare again/small/1 a --gate", 4, "Runs of B that A lacks: 1");
+    let mut result = desk.json("again/small/1/result.json");
+    result["measured"]["lost"].take();
+    desk.write("again/small/1/result.json", &result.to_string());
+    desk.run("compare a/small/1 again/small/1 --gate", 4, "B lacks: lost");
+    desk.run("compare a/small/1 again/small/1 --gate --allow lost=any", 0, "only A has: lost");
     desk.run("compare a/small/1 a/small/2", 2, "no seed in common");
     desk.run("compare a slow --allow p98=3%", 2, "there is no figure `p98`");
 }

@@ -28,6 +28,7 @@ fn merged_shards_and_a_resumed_sweep_equal_the_whole() {
     let whole = files(&desk, "whole/canary");
     assert!(whole.iter().any(|(name, _)| name == "report.html"));
     assert!(whole == files(&desk, "merged/canary"));
+    assert!(desk.read("merged/canary/junit.xml").contains("first wrong step"));
     let report = desk.json("merged/canary/report.json");
     desk.run(
         &format!("explain merged/{}", report["groups"][0]["runs"][1]["folder"].as_str().unwrap()),
@@ -44,7 +45,10 @@ fn a_sweep_that_lacks_runs_or_its_canary_does_not_pass() {
     let kinds: Vec<Value> =
         lines.lines().map(|line| serde_json::from_str::<Value>(line).unwrap()["type"].take()).collect();
     assert_eq!(kinds, ["started", "run", "finished"]);
+    assert!(desk.read("a/canary/junit.xml").contains("message=\"1 of 2 seeds of canary were not run, first 3\""));
     desk.run("report merge a --out b", 4, "shard 2/2");
+    assert!(desk.read("b/canary/junit.xml").contains("tests=\"2\" failures=\"0\" errors=\"1\""));
+    desk.run("compare a a --gate", 4, "In A, 3 of 4 seeds of canary were not run, first 2.");
 
     let journal = desk.read("a/canary/sweep-1of2.jsonl");
     desk.write(
@@ -52,6 +56,7 @@ fn a_sweep_that_lacks_runs_or_its_canary_does_not_pass() {
         &desk.read("b/canary/sweep.jsonl").replace("{\"fired\":1}", "{\"silent\":null}"),
     );
     desk.run("report merge b --out c", 4, "SILENT");
+    assert!(desk.read("c/canary/junit.xml").contains("the canary is SILENT"));
     desk.write("b/canary/sweep.jsonl", &journal.replace("\"commit\":\"", "\"commit\":\"other"));
     desk.run("report merge a b --out c", 2, "the build differs");
     desk.run("sweep canary --seeds 3..9 --shard 1/2 --out a --resume", 2, "--seeds must include");
@@ -59,6 +64,16 @@ fn a_sweep_that_lacks_runs_or_its_canary_does_not_pass() {
     desk.run(&format!("{sweep} --resume"), 2, "the scenario canary differs");
     assert_eq!(desk.read("a/canary/sweep-1of2.jsonl"), journal);
     desk.run("sweep canary --seeds 4 --shard 0/2", 2, "M from 1 to N");
+}
+
+#[test]
+fn a_merge_that_lacks_a_scenario_does_not_pass() {
+    let desk = Desk::new();
+    desk.run("sweep canary echo --seeds 1 --out a", 0, "PASS");
+    desk.run("report merge a/echo/sweep.jsonl a/canary --out whole", 0, "PASS");
+    assert!(desk.read("whole/echo/junit.xml").contains("tests=\"1\" failures=\"0\" errors=\"0\""));
+    desk.run("report merge a/echo --out half", 4, "there is no journal of canary");
+    assert!(desk.read("half/echo/junit.xml").contains("<error type=\"incomplete\""));
 }
 
 #[test]

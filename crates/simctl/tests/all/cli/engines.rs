@@ -1,0 +1,78 @@
+//! The scripts for Slurm and Kubernetes, with stand-ins for `sbatch` and `kubectl` that run the tasks here.
+
+#![cfg(unix)]
+#![expect(clippy::disallowed_methods, reason = "tests write programs and run scripts")]
+
+use std::os::unix::fs::PermissionsExt;
+use std::path::Path;
+use std::process::Command;
+
+use crate::cli::support::Desk;
+use crate::cli::text;
+
+/// Runs the tasks that the file `tasks` lists, or refuses the job if there are none.
+const SBATCH: &str = r#"#!/bin/sh
+[ -s tasks ] || exit 1
+while [ "${1##*/}" != task ]; do shift; done
+for task in $(cat tasks); do SLURM_ARRAY_TASK_ID=$task SLURM_CPUS_PER_TASK=1 sh "$@"; done
+"#;
+
+/// A Job ends as the file with its name says.
+const KUBECTL: &str = r#"#!/bin/sh
+case $1-$2 in
+  create-*) cat >>created ;;
+  get-pods) printf 1 ;;
+  get-job/*) echo "{\"status\": {\"conditions\": [{\"type\": \"$(cat "${2#job/}")\", \"status\": \"True\"}]}}" ;;
+  logs-*) echo "the summary" ;;
+esac
+"#;
+
+fn desk_with(program: &str, script: &str) -> Desk {
+    let desk = Desk::new();
+    desk.write(program, script);
+    std::fs::set_permissions(desk.path(program), PermissionsExt::from_mode(0o755)).unwrap();
+    desk
+}
+
+#[track_caller]
+fn script(desk: &Desk, command: &str, code: i32, words: &str) {
+    let (name, arguments) = command.split_once(' ').unwrap();
+    let output = Command::new(Path::new(env!("CARGO_MANIFEST_DIR")).join("../../scripts").join(name))
+        .args(arguments.split(' '))
+        .current_dir(desk.path(""))
+        .env("PATH", format!("{}:{}", desk.path("").display(), std::env::var("PATH").unwrap()))
+        .env("SIMCTL", env!("CARGO_BIN_EXE_simctl"))
+        .output()
+        .unwrap();
+    let all = text(&output.stdout) + &text(&output.stderr);
+    assert_eq!((output.status.code(), all.contains(words)), (Some(code), true), "{command}\n{all}");
+}
+
+#[test]
+#[cfg(target_os = "linux")]
+fn slurm_never_passes_on_the_results_of_an_earlier_job() {
+    let desk = desk_with("sbatch", SBATCH);
+    let sweep = "sweep-slurm 2 night echo --seeds 2";
+    desk.write("tasks", "1 2");
+    script(&desk, sweep, 0, "2 runs");
+    desk.write("tasks", "");
+    script(&desk, sweep, 2, "the sweep has not run");
+    assert!(!desk.path("night/report/echo/junit.xml").exists());
+    desk.write("tasks", "1");
+    script(&desk, sweep, 4, "no journal of shard 2/2");
+}
+
+#[test]
+#[ignore = "needs Python; .ci/run runs it"]
+fn kubernetes_ends_at_a_failed_job_and_with_the_code_of_the_merge() {
+    let desk = desk_with("kubectl", KUBECTL);
+    let sweep = "sweep-kubernetes --image image --claim volume --run night -- echo --seeds 2";
+    desk.write("night", "Failed");
+    script(&desk, sweep, 4, "job/night has failed");
+    assert!(!desk.read("created").contains("night-merge"));
+    desk.write("night", "Complete");
+    for (end, code) in [("Failed", 1), ("Complete", 0)] {
+        desk.write("night-merge", end);
+        script(&desk, sweep, code, "the summary");
+    }
+}
