@@ -92,7 +92,7 @@ impl Assignor {
 /// Which partition records without a key go to. Records with a key always go to the partition of their key.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Partitioner {
-    /// One random partition until a batch is full, then another one.
+    /// One partition until a batch is full, then a random one, which is likelier the shorter its queue is (KIP-794).
     Sticky,
     /// One partition after the other.
     RoundRobin,

@@ -7,9 +7,9 @@
 //! and commits how far it has read. [`Admin`] makes single requests and repeats them.
 //! [`TransactionalProducer`] writes records and the offsets of a group as a whole or not at all.
 //!
-//! A producer has one task, and the others have none; no record and no request of theirs has a task. This crate
-//! deliberately has no fetch sessions, and a send to a full buffer fails at once instead of
-//! blocking.
+//! A producer has one task, and the others have none; no record and no request of theirs has a task. Consumers have no fetch
+//! sessions, and a send to a full buffer fails at once, unless a client is told to be like Java's
+//! ([`Producer::like_java`], [`Consumer::like_java`]).
 
 #![warn(missing_docs)]
 
@@ -34,5 +34,5 @@ pub use consumer::{Consumer, ConsumerCounters, ConsumerEvent, Start};
 pub use group::{Commit, CommitOutcome, GroupConsumer, GroupEvent, Membership};
 pub use metadata::{Metadata, PartitionMetadata, TopicMetadata};
 pub use murmur2::{murmur2, partition_of_key};
-pub use producer::{Delivered, Delivery, Outcome, Producer, ProducerCounters, ProducerRecord, SendError};
+pub use producer::{Delivered, Delivery, MAX_BLOCK, Outcome, Producer, ProducerCounters, ProducerRecord, SendError};
 pub use transaction::{TransactionError, TransactionalProducer};

@@ -30,6 +30,8 @@ pub struct Core {
     pub commits: u64,
     /// Rebalances of classic groups that have ended in an assignment.
     pub rebalances: u64,
+    /// Whether the response to every heartbeat waits until all records so far are committed.
+    pub(crate) heartbeats_wait: bool,
     random: ChaCha8Rng,
     pub(crate) journal: Journal<Effect>,
 }
@@ -62,6 +64,7 @@ impl Core {
             alarms: Alarms::default(),
             commits: 0,
             rebalances: 0,
+            heartbeats_wait: false,
             random,
             journal: Journal::new(limits),
         }
@@ -107,6 +110,11 @@ impl Core {
     /// Sends a response that depends on nothing uncommitted.
     pub fn reply_now(&mut self, token: Token, response: Response) {
         self.journal.reply_now(token, response);
+    }
+
+    /// Sends the response to a heartbeat that depends on nothing uncommitted.
+    pub fn reply_to_heartbeat(&mut self, token: Token, response: Response) {
+        if self.heartbeats_wait { self.reply(token, response) } else { self.reply_now(token, response) }
     }
 
     /// Whether this operation has written something.

@@ -53,6 +53,14 @@ impl Coordinator {
         }
     }
 
+    /// The same coordinator with the heartbeats of Apache Kafka: their responses wait until everything that it has
+    /// written is committed.
+    #[must_use]
+    pub const fn like_kafka(mut self) -> Self {
+        self.core.heartbeats_wait = true;
+        self
+    }
+
     /// Handles one event. An error means that the log cannot be loaded.
     pub fn step(&mut self, now: Now, event: Event, out: &mut Effects) -> Result<(), LoadError> {
         self.core.now = now;
@@ -174,7 +182,7 @@ impl Coordinator {
                     None => self.consumer.classic_heartbeat(core, &request),
                 };
                 let response = HeartbeatResponse { error_code: error.code(), ..Default::default() };
-                core.reply_now(token, Response::Heartbeat(response));
+                core.reply_to_heartbeat(token, Response::Heartbeat(response));
             }
             Request::Leave { group, members } => {
                 let left = match self.classic.get_mut(&group) {

@@ -100,15 +100,25 @@ impl Consumer {
                 }
             }
         }
+        if self.is_like_java {
+            self.sessions.entry(node).or_default().shorten(&mut request);
+        }
         let asked = self.began(node, partitions);
         self.counters.fetches += 1;
         let events = self.events.clone();
         channel.submit(request, move |result| events.post(Event::Fetched(asked, result)));
     }
 
-    pub(super) fn fetched(&mut self, asked: Vec<TopicPartition>, result: Result<FetchResponse, RpcError>) {
+    pub(super) fn fetched(
+        &mut self,
+        asked: Vec<TopicPartition>,
+        result: Result<FetchResponse, RpcError>,
+        is_incremental: bool,
+    ) {
         let response = match result {
             Ok(response) if response.error_code == 0 => response,
+            // The broker has ended the session, and a full fetch follows at once.
+            Ok(_) if is_incremental => return,
             _ => return self.all_failed(&asked),
         };
         let endpoints: BTreeMap<NodeId, Address> =
@@ -121,6 +131,7 @@ impl Consumer {
             let by_id = answers.get(("", id, partition.partition));
             match by_id.or_else(|| answers.get((partition.topic.as_str(), Uuid::ZERO, partition.partition))) {
                 Some(answer) => self.judge(partition, id, answer, &endpoints),
+                None if is_incremental => {}
                 None => {
                     self.refresh.wanted = true;
                     self.rest(&partition);

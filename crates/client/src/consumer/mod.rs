@@ -12,6 +12,7 @@ mod fetch;
 mod isolation;
 mod offsets;
 mod position;
+mod session;
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
@@ -30,6 +31,7 @@ use crate::refresh::Refresh;
 pub use position::Start;
 use position::{Assigned, Position};
 pub(crate) use position::{EARLIEST, LATEST, MAX_TIMESTAMP};
+use session::Session;
 
 /// An event of a consumer.
 #[derive(Clone, PartialEq, Debug)]
@@ -144,6 +146,9 @@ pub struct Consumer {
     partitions: BTreeMap<TopicPartition, Assigned>,
     /// Nodes with a request in flight.
     busy: BTreeSet<NodeId>,
+    /// See [`Consumer::like_java`].
+    is_like_java: bool,
+    sessions: BTreeMap<NodeId, Session>,
     next_request: u64,
     /// A buffer for the partitions of the next requests, in order: whether they have a position, and their node.
     wanted: Vec<((bool, NodeId), Vec<TopicPartition>)>,
@@ -173,6 +178,8 @@ impl Consumer {
             alarm: Alarm::new(env),
             partitions,
             busy: BTreeSet::new(),
+            is_like_java: false,
+            sessions: BTreeMap::new(),
             next_request: 0,
             wanted: Vec::new(),
             ready: VecDeque::new(),
@@ -180,6 +187,14 @@ impl Consumer {
             random,
             counters: ConsumerCounters::default(),
         }
+    }
+
+    /// With `true`, the same consumer with the fetches of Java's: it has a fetch session with each broker (KIP-227), and
+    /// asks a broker again only when all records of the last response have been taken.
+    #[must_use]
+    pub const fn like_java(mut self, is_like_java: bool) -> Self {
+        self.is_like_java = is_like_java;
+        self
     }
 
     /// Waits for the next event. The call is cancel-safe: no event is lost if the future is dropped.
@@ -270,8 +285,10 @@ impl Consumer {
     fn event(&mut self, event: Event) {
         match event {
             Event::Fetched(asked, result) => {
+                let session = self.sessions.get_mut(&asked.node);
+                let is_incremental = session.is_some_and(|session| session.ended(result.as_ref().ok()));
                 let partitions = self.ended(asked);
-                self.fetched(partitions, result);
+                self.fetched(partitions, result, is_incremental);
             }
             Event::Listed(asked, result) => {
                 let partitions = self.ended(asked);
@@ -295,7 +312,13 @@ impl Consumer {
         let metadata = self.cluster.metadata();
         let mut wake_at = Monotonic::NEVER;
         let mut wanted = std::mem::take(&mut self.wanted);
+        // The nodes whose records have not all been taken.
+        let mut unread = BTreeSet::new();
         for (partition, assigned) in &mut self.partitions {
+            if self.is_like_java && assigned.buffered > 0 {
+                let leader = || metadata.leader(&partition.topic, partition.partition).map(|(leader, _)| leader);
+                unread.extend(assigned.follower.map(|(node, _)| node).or_else(leader));
+            }
             if assigned.asked.is_some() || assigned.buffered > 0 || assigned.position == Position::Nowhere {
                 continue;
             }
@@ -322,7 +345,7 @@ impl Consumer {
         for ((has_position, node), partitions) in wanted.drain(..) {
             if !has_position {
                 self.list(node, partitions, &metadata);
-            } else if !self.busy.contains(&node) {
+            } else if !self.busy.contains(&node) && !unread.contains(&node) {
                 self.fetch(node, partitions, &metadata);
             }
         }

@@ -241,6 +241,12 @@ impl GroupConsumer {
         alarm.timeout_at(until, woken).await.ok().flatten()
     }
 
+    /// With `true`, the same member with the fetches of Java's consumer; see [`Consumer::like_java`].
+    #[must_use]
+    pub fn like_java(self, is_like_java: bool) -> Self {
+        Self { consumer: self.consumer.like_java(is_like_java), ..self }
+    }
+
     /// Says how many members with this `client.id` the process has had before. Each needs a member id of its own, because a
     /// late request with which an earlier one left would remove it.
     #[must_use]

@@ -5,8 +5,7 @@ use std::sync::Mutex;
 use std::time::Duration;
 
 use protocol::batch::BatchBuilder;
-use protocol::{Bytes, Monotonic, Now, Str};
-use rand::RngExt;
+use protocol::{Monotonic, Now, Str};
 use rand_chacha::ChaCha8Rng;
 use runtime::lock;
 
@@ -14,9 +13,13 @@ use super::numbers::Numbers;
 use super::outcome::{Completion, SendError};
 use super::partition::{PartitionQueue, PendingBatch};
 use super::record::ProducerRecord;
+use super::sticky::Sticky;
 use crate::config::{ClientConfig, Partitioner};
 use crate::metadata::TopicMetadata;
 use crate::murmur2::partition_of_key;
+
+/// `max.block.ms`: how long a record waits for room in the buffer of a producer that is like Java's.
+pub const MAX_BLOCK: Duration = Duration::from_secs(60);
 
 /// Counters of a producer.
 #[derive(Clone, Copy, PartialEq, Eq, Default, Debug)]
@@ -41,7 +44,7 @@ pub struct ProducerCounters {
     pub refreshes: u64,
 }
 
-/// A record of a topic whose partitions are not known yet.
+/// A record that waits until the partitions of its topic are known, or for room in the buffer.
 struct Waiting {
     record: ProducerRecord,
     completion: Completion,
@@ -58,8 +61,7 @@ struct TopicQueue {
     /// The partitions that have a leader.
     led: Vec<i32>,
     waiting: VecDeque<Waiting>,
-    /// The partition for records without a key, and the number of bytes that still go there.
-    sticky: Option<(i32, usize)>,
+    sticky: Option<Sticky>,
     next: usize,
 }
 
@@ -73,6 +75,10 @@ pub(super) struct Accumulator {
     next_number: u64,
     /// Bytes of records without an outcome.
     buffered: usize,
+    /// Records that wait for room in the buffer, the oldest first.
+    blocked: VecDeque<Waiting>,
+    /// See [`Producer::like_java`](super::Producer::like_java).
+    pub(super) is_like_java: bool,
     /// Records without an outcome.
     pub(super) pending: usize,
     /// Whether the sender has been woken and has not looked since.
@@ -101,6 +107,8 @@ impl Accumulator {
             active: BTreeSet::new(),
             next_number: 0,
             buffered: 0,
+            blocked: VecDeque::new(),
+            is_like_java: false,
             pending: 0,
             woken: false,
             open: true,
@@ -124,40 +132,87 @@ impl Accumulator {
         completion: Completion,
         now: Now,
     ) -> Result<bool, (SendError, Completion)> {
-        let (key, value) = (record.key.as_ref().map(Bytes::len), record.value.as_ref().map(Bytes::len));
-        let size = BatchBuilder::record_size_bound(key, value, &record.headers);
+        let size = record.size();
         self.counters.records += 1;
-        let refused = if !self.open {
-            Some(SendError::Closed)
+        let has_room = self.blocked.is_empty() && self.has_room(size);
+        let taken = if !self.open {
+            Err((SendError::Closed, completion))
         } else if size + 61 > self.config.max_request_size {
-            Some(SendError::TooLarge)
-        } else if self.buffered + size > self.config.buffer_memory {
-            Some(SendError::BufferFull)
-        } else {
-            None
-        };
-        if let Some(error) = refused {
-            self.counters.failed += 1;
-            return Err((error, completion));
-        }
-        let topic = match self.topics.get_mut(record.topic.as_str()) {
-            Some(topic) => topic,
-            None => self.topics.entry(record.topic.detached()).or_default(),
-        };
-        if topic.count == 0 {
-            topic.waiting.push_back(Waiting { record, completion, since: now.mono, size });
-            self.buffered += size;
+            Err((SendError::TooLarge, completion))
+        } else if has_room {
+            self.accept(record, completion, size, now)
+        } else if self.is_like_java && size <= self.config.buffer_memory {
+            self.blocked.push_back(Waiting { record, completion, since: now.mono, size });
             self.pending += 1;
-            return Ok(!std::mem::replace(&mut self.woken, true));
-        }
-        let Some(partition) = choose(topic, &record, size, &self.config, &mut self.random) else {
-            self.counters.failed += 1;
+            Ok(self.blocked.len() == 1)
+        } else {
+            Err((SendError::BufferFull, completion))
+        };
+        self.counters.failed += u64::from(taken.is_err());
+        Ok(taken? && !std::mem::replace(&mut self.woken, true))
+    }
+
+    const fn has_room(&self, size: usize) -> bool {
+        self.buffered + size <= self.config.buffer_memory
+    }
+
+    /// Takes a record into the buffer. Returns whether that is new for the sender.
+    fn accept(
+        &mut self,
+        record: ProducerRecord,
+        completion: Completion,
+        size: usize,
+        now: Now,
+    ) -> Result<bool, (SendError, Completion)> {
+        let topic = TopicQueue::of(&mut self.topics, &record.topic);
+        let news = if topic.count == 0 {
+            topic.waiting.push_back(Waiting { record, completion, since: now.mono, size });
+            true
+        } else if let Some(partition) = topic.choose(&record, &self.partitions, &self.config, &mut self.random) {
+            self.place(record, partition, completion, size, now)
+        } else {
             return Err((SendError::NoSuchPartition, completion));
         };
         self.buffered += size;
         self.pending += 1;
-        let news = self.place(record, partition, completion, size, now);
-        Ok(news && !std::mem::replace(&mut self.woken, true))
+        Ok(news)
+    }
+
+    /// Takes the blocked records into the buffer as far as it has room, in their order. Those that have waited for
+    /// `max.block.ms` are added to `refused`. Returns whether any record was unblocked.
+    pub(super) fn unblock(&mut self, now: Now, refused: &mut Vec<(SendError, Completion)>) -> bool {
+        let before = self.blocked.len();
+        while let Some(first) = self.blocked.front() {
+            let has_room = self.has_room(first.size);
+            if !has_room && now.mono < first.since + MAX_BLOCK {
+                break;
+            }
+            let Waiting { record, completion, size, .. } = self.blocked.pop_front().expect("there is a front");
+            self.pending -= 1;
+            if has_room {
+                refused.extend(self.accept(record, completion, size, now).err());
+            } else {
+                refused.push((SendError::BufferFull, completion));
+            }
+        }
+        self.blocked.len() < before
+    }
+
+    /// When the first blocked record has waited for `max.block.ms`, if any record is blocked.
+    pub(super) fn blocked_until(&self) -> Option<Monotonic> {
+        self.blocked.front().map(|first| first.since + MAX_BLOCK)
+    }
+
+    /// The sticky partition for a value of this size, among the first `count` partitions of a topic.
+    pub(super) fn stick(&mut self, topic: &Str, value: usize, count: i32) -> i32 {
+        let size = BatchBuilder::record_size_bound(None, Some(value), &[]);
+        TopicQueue::of(&mut self.topics, topic).stick(
+            size,
+            count,
+            &self.partitions,
+            self.config.batch_size,
+            &mut self.random,
+        )
     }
 
     /// Puts a record into the open batch of its partition. Returns whether that is new for the sender, because a batch
@@ -235,7 +290,7 @@ impl Accumulator {
         topic.led = known.partitions.iter().filter(|(_, it)| !it.leader.is_none()).map(|(index, _)| *index).collect();
         for Waiting { record, completion, since, size } in std::mem::take(&mut topic.waiting) {
             let Some(topic) = self.topics.get_mut(name) else { continue };
-            match choose(topic, &record, size, &self.config, &mut self.random) {
+            match topic.choose(&record, &self.partitions, &self.config, &mut self.random) {
                 // The age of a batch is that of its oldest record.
                 Some(partition) => {
                     self.place(record, partition, completion, size, Now { mono: since, ..now });
@@ -264,6 +319,14 @@ impl Accumulator {
         expired
     }
 
+    /// Removes all records that are in no batch.
+    pub(super) fn take_unplaced(&mut self) -> Vec<Completion> {
+        let mut all = self.expire_waiting(|_| true);
+        self.pending -= self.blocked.len();
+        all.extend(self.blocked.drain(..).map(|blocked| blocked.completion));
+        all
+    }
+
     /// When the oldest record that waits for its topic was sent.
     pub(super) fn oldest_waiting(&self) -> Option<Monotonic> {
         self.topics.values().filter_map(|topic| topic.waiting.front()).map(|waiting| waiting.since).min()
@@ -290,35 +353,58 @@ impl Accumulator {
     }
 }
 
-/// The partition of a record; `None` if it names a partition that does not exist.
-fn choose(
-    topic: &mut TopicQueue,
-    record: &ProducerRecord,
-    size: usize,
-    config: &ClientConfig,
-    random: &mut ChaCha8Rng,
-) -> Option<i32> {
-    if let Some(partition) = record.partition {
-        return Some(partition).filter(|partition| (0..topic.count).contains(partition));
-    }
-    if let Some(key) = &record.key {
-        return Some(partition_of_key(key, topic.count));
-    }
-    let count = if topic.led.is_empty() { topic.count as usize } else { topic.led.len() };
-    let at = |index: usize| topic.led.get(index).copied().unwrap_or(index as i32);
-    match config.partitioner {
-        Partitioner::RoundRobin => {
-            let partition = at(topic.next % count);
-            topic.next += 1;
-            Some(partition)
+impl TopicQueue {
+    fn of<'a>(topics: &'a mut BTreeMap<Str, Self>, name: &Str) -> &'a mut Self {
+        if !topics.contains_key(name.as_str()) {
+            topics.insert(name.detached(), Self::default());
         }
-        Partitioner::Sticky => {
-            let (partition, left) = match topic.sticky {
-                Some(sticky) => sticky,
-                None => (at(random.random_range(0..count)), config.batch_size),
-            };
-            topic.sticky = left.checked_sub(size).filter(|left| *left > 0).map(|left| (partition, left));
-            Some(partition)
+        topics.get_mut(name.as_str()).expect("it is there now")
+    }
+
+    /// The partition of a record; `None` if it names a partition that does not exist.
+    fn choose(
+        &mut self,
+        record: &ProducerRecord,
+        queues: &[PartitionQueue],
+        config: &ClientConfig,
+        random: &mut ChaCha8Rng,
+    ) -> Option<i32> {
+        if let Some(partition) = record.partition {
+            return Some(partition).filter(|partition| (0..self.count).contains(partition));
         }
+        if let Some(key) = &record.key {
+            return Some(partition_of_key(key, self.count));
+        }
+        Some(match config.partitioner {
+            Partitioner::RoundRobin => {
+                let index = self.next % if self.led.is_empty() { self.count as usize } else { self.led.len() };
+                self.next += 1;
+                self.led.get(index).copied().unwrap_or(index as i32)
+            }
+            Partitioner::Sticky => self.stick(record.size(), self.count, queues, config.batch_size, random),
+        })
+    }
+
+    /// The sticky partition for a record of this size, among the first `count` partitions.
+    fn stick(
+        &mut self,
+        size: usize,
+        count: i32,
+        queues: &[PartitionQueue],
+        batch_size: usize,
+        random: &mut ChaCha8Rng,
+    ) -> i32 {
+        let queue = |partition: i32| self.slots.get(&partition).map(|slot| &queues[*slot]);
+        let held = self.sticky.filter(|it| it.partition < count && it.holds(queue(it.partition), batch_size));
+        let Sticky { partition, bytes } = held.unwrap_or_else(|| {
+            let with_queue = |partition: i32| (partition, queue(partition).map_or(0, PartitionQueue::waiting));
+            let mut partitions: Vec<_> = self.led.iter().copied().filter(|it| *it < count).map(with_queue).collect();
+            if partitions.is_empty() {
+                partitions.extend((0..count).map(with_queue));
+            }
+            Sticky::draw(&partitions, random)
+        });
+        self.sticky = Some(Sticky { partition, bytes: bytes + size });
+        partition
     }
 }

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use protocol::messages::ProduceResponse;
 use protocol::messages::produce_response::PartitionProduceResponse;
-use protocol::{ErrorCode, LeaderEpoch, NodeId, Offset, Timestamp, Uuid};
+use protocol::{ErrorCode, LeaderEpoch, Monotonic, NodeId, Offset, Timestamp, Uuid};
 use transport::client::RpcError;
 
 use super::accumulator::with;
@@ -171,12 +171,37 @@ impl Sender {
         }
     }
 
+    /// Gives the records in flight whose `delivery.timeout.ms` is over their outcome. Their batches stay until their
+    /// requests end, and are not sent again. Returns when the time of the next one is over.
+    pub(super) fn expire_in_flight(&mut self, now: Monotonic) -> Monotonic {
+        let timeout = self.cluster.config().delivery_timeout;
+        let mut next = Monotonic::NEVER;
+        let mut expired = Vec::new();
+        for Sent { batch, .. } in self.in_flight.values_mut().flat_map(|request| &mut request.batches) {
+            if now < batch.since + timeout {
+                next = next.min(batch.since + timeout);
+            } else if !matches!(batch.completions.first(), Some(Completion::Told)) {
+                let (attempts, first_sent) = (batch.attempts, batch.first_sent);
+                let told = batch.completions.iter_mut().map(|to| std::mem::replace(to, Completion::Told));
+                expired.extend(told.map(|to| (to, attempts, first_sent)));
+            }
+        }
+        for (to, attempts, first_sent) in expired {
+            let outcome = Outcome::Unknown { error: SendError::TimedOut };
+            self.tell(to, Delivered { tag: 0, outcome, attempts, first_sent, connection: None, done: now });
+        }
+        next
+    }
+
     /// Completes a record that was never sent and will not be.
     pub(super) fn refuse(&mut self, to: Completion, error: SendError) {
         self.tell(to, Delivered::refused(error, 0, self.now()));
     }
 
     fn tell(&mut self, to: Completion, mut delivered: Delivered) {
+        if matches!(to, Completion::Told) {
+            return;
+        }
         with(&self.shared, |accumulator| {
             if let Outcome::Failed { error } | Outcome::Unknown { error } = &delivered.outcome
                 && accumulator.transactional.is_some()
@@ -196,6 +221,7 @@ impl Sender {
                 delivered.tag = tag;
                 (self.sink)(delivered);
             }
+            Completion::Told => {}
         }
     }
 }

@@ -17,19 +17,21 @@ mod outcome;
 mod partition;
 mod record;
 mod sender;
+mod sticky;
 
 use std::future::Future;
 use std::pin::Pin;
 use std::sync::{Arc, Mutex};
 use std::task::{Context, Poll};
 
+use protocol::Str;
 use runtime::{Env, Post, inbox};
 use tokio::sync::oneshot;
 
 use crate::cluster::Cluster;
 use crate::config::ClientConfig;
-pub use accumulator::ProducerCounters;
 use accumulator::{Accumulator, with};
+pub use accumulator::{MAX_BLOCK, ProducerCounters};
 use outcome::Completion;
 pub use outcome::{Delivered, Outcome, SendError};
 pub use record::ProducerRecord;
@@ -77,6 +79,27 @@ impl Producer {
         let sender = Sender::new(cluster.clone(), Arc::clone(&shared), events.clone(), inbox, Box::new(sink));
         env.spawn_detached("producer", sender.run());
         Self(Arc::new(Handle { env: env.clone(), cluster, shared, events }))
+    }
+
+    /// With `true`, the same producer with the behaviour of Java's where that changes throughput or latency:
+    ///
+    /// - A record for which the buffer has no room waits for it, for at most [`MAX_BLOCK`]. The call still
+    ///   returns at once, as if each record had a thread of its own.
+    /// - A request takes a batch of every partition of its broker, also those whose `linger.ms` is not over.
+    /// - `delivery.timeout.ms` also ends the wait for a request that is in flight.
+    #[must_use]
+    pub fn like_java(self, is_like_java: bool) -> Self {
+        with(&self.0.shared, |accumulator| accumulator.is_like_java = is_like_java);
+        self
+    }
+
+    /// The partition that the sticky partitioner chooses for a record without a key whose value has `size` bytes, among
+    /// the first `count` of the topic. This is for callers that must know the partition before they send there.
+    ///
+    /// # Panics
+    /// If `count` is not positive.
+    pub fn sticky_partition(&self, topic: &Str, size: usize, count: i32) -> i32 {
+        with(&self.0.shared, |accumulator| accumulator.stick(topic, size, count))
     }
 
     /// Sends a record. The order of the calls is the order of the records.

@@ -125,6 +125,8 @@ pub(super) enum Completion {
     Once(oneshot::Sender<Delivered>),
     /// The producer's sink, with this tag.
     Tagged(u64),
+    /// Nobody: the record got its outcome while its batch was in flight.
+    Told,
 }
 
 /// Whether an answer with this code proves that the attempt wrote nothing and never will.

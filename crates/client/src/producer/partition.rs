@@ -77,6 +77,11 @@ impl PartitionQueue {
         self.full.is_empty() && self.open.is_none()
     }
 
+    /// The number of batches that wait to be sent.
+    pub(super) fn waiting(&self) -> usize {
+        self.full.len() + usize::from(self.open.is_some())
+    }
+
     /// The batch that is sent next.
     pub(super) fn next(&self) -> Option<&PendingBatch> {
         self.full.front().or(self.open.as_ref())

@@ -1,6 +1,6 @@
 //! A record before it is sent.
 
-use protocol::batch::RecordHeader;
+use protocol::batch::{BatchBuilder, RecordHeader};
 use protocol::{Bytes, Str, Timestamp};
 
 /// A record to send.
@@ -31,6 +31,12 @@ impl ProducerRecord {
             value: Some(value.into()),
             headers: Vec::new(),
         }
+    }
+
+    /// The most bytes that it takes in a batch.
+    pub(super) fn size(&self) -> usize {
+        let (key, value) = (self.key.as_ref().map(Bytes::len), self.value.as_ref().map(Bytes::len));
+        BatchBuilder::record_size_bound(key, value, &self.headers)
     }
 
     /// The same record for this partition.

@@ -7,7 +7,7 @@ use std::time::Duration;
 use protocol::batch::Codec;
 use protocol::messages::produce_request::{PartitionProduceData, TopicProduceData};
 use protocol::messages::{ProduceRequest, ProduceResponse};
-use protocol::{Monotonic, NodeId, Str, Uuid};
+use protocol::{Monotonic, NodeId, Now, Str, Uuid};
 use rand_chacha::ChaCha8Rng;
 use runtime::{Alarm, Inbox, Post, Work};
 use tokio::sync::oneshot;
@@ -67,6 +67,15 @@ struct Load {
     node: NodeId,
     batches: Vec<Sent>,
     bytes: usize,
+}
+
+/// Why a batch is sent.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Boarding {
+    /// It is full, or has waited for `linger.ms`.
+    Due,
+    /// Only if other batches go to its leader anyway.
+    Along,
 }
 
 /// The result of one look at all partitions.
@@ -179,7 +188,8 @@ impl Sender {
     /// by then have been sent, or wait for an event.
     fn drain(&mut self) -> Monotonic {
         let now = self.now();
-        let again = loop {
+        let is_like_java = with(&self.shared, |accumulator| accumulator.is_like_java);
+        let mut again = loop {
             let Look { ended, more, again } = self.look(now);
             self.give_up_all(ended, &SendError::TimedOut);
             let mut loads = std::mem::take(&mut self.loads);
@@ -188,10 +198,15 @@ impl Sender {
                 sent |= self.send(load.node, load.batches, now);
             }
             self.loads = loads;
-            if !(more && sent) {
+            let has_unblocked = is_like_java && self.unblock(now);
+            if !(more && sent || has_unblocked) {
                 break again;
             }
         };
+        if is_like_java {
+            let blocked_until = with(&self.shared, |accumulator| accumulator.blocked_until());
+            again = again.min(self.expire_in_flight(now)).min(blocked_until.unwrap_or(Monotonic::NEVER));
+        }
         let again = again.min(self.ask(now)).min(self.identify(now));
         assert!(again > now, "the producer would look again at once, for ever");
         again
@@ -203,6 +218,7 @@ impl Sender {
         let (config, metadata, rules) = (cluster.config(), cluster.metadata(), self.rules);
         let mut look = Look { ended: Vec::new(), more: false, again: Monotonic::NEVER };
         let mut unsent = Vec::new();
+        let mut slots = std::mem::take(&mut self.slots);
         let shared = Arc::clone(&self.shared);
         with(&shared, |accumulator| {
             accumulator.woken = false;
@@ -211,7 +227,8 @@ impl Sender {
             if let Some(oldest) = accumulator.oldest_waiting() {
                 look.again = oldest + config.delivery_timeout;
             }
-            let slots = &mut self.slots;
+            let is_urgent = !self.flushes.is_empty() || accumulator.blocked_until().is_some();
+            let mut lingering = Vec::new();
             slots.clear();
             slots.extend(&accumulator.active);
             let from = slots.partition_point(|slot| *slot < self.cursor);
@@ -234,58 +251,90 @@ impl Sender {
                     continue;
                 };
                 look.again = look.again.min(next.since + config.delivery_timeout);
-                let (size, due) =
-                    (next.size, if self.flushes.is_empty() { queue.due(rules) } else { queue.not_before });
-                if due > now {
-                    look.again = look.again.min(due);
+                let due = if is_urgent { queue.not_before } else { queue.due(rules) };
+                if due <= now {
+                    look.more |= self.load(accumulator, slot, &metadata, Boarding::Due);
                     continue;
                 }
-                let Some((leader, _)) = metadata.leader(&queue.topic, queue.partition) else {
-                    self.refresh.wanted = true;
-                    continue;
-                };
-                let busy = self.busy.get(&leader).copied().unwrap_or(0);
-                if busy >= config.max_in_flight_requests_per_connection || !queue.may_send(leader, rules) {
-                    continue;
-                }
-                let id = match accumulator.transactional {
-                    Some((id, _)) => Some(id),
-                    None if rules.idempotent => self.identity.other_than(queue.numbers.spent()),
-                    None => None,
-                };
-                if rules.idempotent && id.is_none() {
-                    continue;
-                }
-                let place = self.loads.binary_search_by_key(&leader, |load| load.node).unwrap_or_else(|place| {
-                    self.loads.insert(place, Load { node: leader, batches: Vec::with_capacity(1), bytes: 0 });
-                    place
-                });
-                let load = &mut self.loads[place];
-                if load.bytes > 0 && load.bytes + size > config.max_request_size {
-                    look.more = true;
-                    continue;
-                }
-                let Some(batch) = queue.take(leader, id) else { continue };
-                load.bytes += size;
-                load.batches.push(Sent {
-                    slot,
-                    topic: queue.topic.clone(),
-                    topic_id: metadata.topics.get(queue.topic.as_str()).map_or(Uuid::ZERO, |topic| topic.id),
-                    partition: queue.partition,
-                    oldest: queue.numbers.is_oldest(batch.number),
-                    batch,
-                });
-                if queue.is_idle() {
-                    accumulator.active.remove(&slot);
-                } else {
-                    look.more = true;
+                look.again = look.again.min(due);
+                if accumulator.is_like_java && queue.not_before <= now {
+                    lingering.push(slot);
                 }
             }
+            for slot in lingering {
+                self.load(accumulator, slot, &metadata, Boarding::Along);
+            }
         });
+        self.slots = slots;
         for completion in unsent {
             self.refuse(completion, SendError::TimedOut);
         }
         look
+    }
+
+    /// Adds the next batch of a partition to the request for its leader, if it may be sent. Returns whether the
+    /// partition may have a batch for another request.
+    fn load(&mut self, accumulator: &mut Accumulator, slot: usize, metadata: &Metadata, why: Boarding) -> bool {
+        let (config, rules) = (self.cluster.config(), self.rules);
+        let queue = &mut accumulator.partitions[slot];
+        let Some((leader, _)) = metadata.leader(&queue.topic, queue.partition) else {
+            self.refresh.wanted = true;
+            return false;
+        };
+        let place = self.loads.binary_search_by_key(&leader, |load| load.node);
+        let busy = self.busy.get(&leader).copied().unwrap_or(0);
+        if why == Boarding::Along && place.is_err()
+            || busy >= config.max_in_flight_requests_per_connection
+            || !queue.may_send(leader, rules)
+        {
+            return false;
+        }
+        let id = match accumulator.transactional {
+            Some((id, _)) => Some(id),
+            None if rules.idempotent => self.identity.other_than(queue.numbers.spent()),
+            None => None,
+        };
+        if rules.idempotent && id.is_none() {
+            return false;
+        }
+        let place = place.unwrap_or_else(|place| {
+            self.loads.insert(place, Load { node: leader, batches: Vec::with_capacity(1), bytes: 0 });
+            place
+        });
+        let load = &mut self.loads[place];
+        let size = queue.next().map_or(0, |next| next.size);
+        if load.bytes > 0 && load.bytes + size > config.max_request_size {
+            return true;
+        }
+        let Some(batch) = queue.take(leader, id) else { return false };
+        load.bytes += size;
+        load.batches.push(Sent {
+            slot,
+            topic: queue.topic.clone(),
+            topic_id: metadata.topics.get(queue.topic.as_str()).map_or(Uuid::ZERO, |topic| topic.id),
+            partition: queue.partition,
+            oldest: queue.numbers.is_oldest(batch.number),
+            batch,
+        });
+        let has_more = !queue.is_idle();
+        if !has_more {
+            accumulator.active.remove(&slot);
+        }
+        has_more
+    }
+
+    /// Lets blocked records into the buffer, and refuses those that have waited too long. Returns whether there were
+    /// any.
+    fn unblock(&mut self, now: Monotonic) -> bool {
+        let mut refused = Vec::new();
+        let any = with(&self.shared, |accumulator| {
+            accumulator.blocked_until().is_some()
+                && accumulator.unblock(Now { mono: now, ..self.cluster.env().now() }, &mut refused)
+        });
+        for (error, completion) in refused {
+            self.refuse(completion, error);
+        }
+        any
     }
 
     /// Sends one request. Returns `false` if the node's address is unknown.
@@ -459,7 +508,7 @@ impl Sender {
             }
         }
         let (waiting, batches) =
-            with(&self.shared, |accumulator| (accumulator.expire_waiting(|_| true), accumulator.take_all()));
+            with(&self.shared, |accumulator| (accumulator.take_unplaced(), accumulator.take_all()));
         for completion in waiting {
             self.refuse(completion, SendError::Closed);
         }

@@ -1,11 +1,16 @@
 //! Requests to a coordinator, which are repeated until they have a final answer.
 
-use protocol::{ErrorCode, Request, Str};
+use std::time::Duration;
+
+use protocol::{ApiKey, ErrorCode, Request, Str};
 use rand_chacha::ChaCha8Rng;
 use transport::client::{Channel, RpcError};
 
 use crate::cluster::{Cluster, ClusterError, Coordinated};
 use crate::producer::SendError;
+
+/// The pause of Java's producer while the last transaction keeps a partition from joining the next one.
+const ADD_PARTITIONS_BACKOFF: Duration = Duration::from_millis(20);
 
 /// The coordinator of a transactional id or of a group, on whichever broker it is.
 #[derive(Debug)]
@@ -17,12 +22,14 @@ pub(super) struct Coordinator {
     random: ChaCha8Rng,
     /// The number of requests that got no answer and may still arrive.
     pub(super) unanswered: u64,
+    /// Whether all pauses between attempts have the same length, as those of Java's producer.
+    pub(super) is_like_java: bool,
 }
 
 impl Coordinator {
     pub(super) fn new(cluster: &Cluster, of: Coordinated, key: Str) -> Self {
         let random = cluster.env().rng(&format!("coordinator of {key}"));
-        Self { cluster: cluster.clone(), of, key, channel: None, random, unanswered: 0 }
+        Self { cluster: cluster.clone(), of, key, channel: None, random, unanswered: 0, is_like_java: false }
     }
 
     /// Repeats a request for `default.api.timeout.ms` while its error may pass. `code` finds the error in a response.
@@ -51,7 +58,13 @@ impl Coordinator {
                 return Err(error.into());
             }
             failures += 1;
-            let pause = self.cluster.config().backoff().after(failures, &mut self.random);
+            let pause = match (R::KEY, error) {
+                _ if !self.is_like_java => self.cluster.config().backoff().after(failures, &mut self.random),
+                (ApiKey::AddPartitionsToTxn, ClusterError::Code(ErrorCode::ConcurrentTransactions)) => {
+                    ADD_PARTITIONS_BACKOFF
+                }
+                _ => self.cluster.config().retry_backoff,
+            };
             self.cluster.env().sleep(pause).await;
         }
     }

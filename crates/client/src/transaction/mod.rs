@@ -87,6 +87,19 @@ impl TransactionalProducer {
         Ok(new)
     }
 
+    /// With `true`, the same producer with the behaviour of Java's: see [`Producer::like_java`]. It also repeats
+    /// requests to coordinators after the same pauses.
+    #[must_use]
+    pub fn like_java(mut self, is_like_java: bool) -> Self {
+        self.coordinator.is_like_java = is_like_java;
+        Self { producer: self.producer.like_java(is_like_java), ..self }
+    }
+
+    /// See [`Producer::sticky_partition`].
+    pub fn sticky_partition(&self, topic: &Str, size: usize, count: i32) -> i32 {
+        self.producer.sticky_partition(topic, size, count)
+    }
+
     /// The producer's id and present epoch.
     pub const fn identity(&self) -> (i64, i16) {
         self.identity
@@ -300,7 +313,9 @@ impl TransactionalProducer {
             self.coordinator.unanswered += other.unanswered;
         }
         let new = || Coordinator::new(self.producer.cluster(), Coordinated::Group, member.group.clone());
-        let asked = self.group.get_or_insert_with(new).ask(request, |response| {
+        let group = self.group.get_or_insert_with(new);
+        group.is_like_java = self.coordinator.is_like_java;
+        let asked = group.ask(request, |response| {
             let partitions = response.topics.iter().flat_map(|topic| &topic.partitions);
             partitions.map(|partition| partition.error_code).find(|code| *code != 0).unwrap_or(0)
         });

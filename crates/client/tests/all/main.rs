@@ -4,5 +4,6 @@ mod consumer;
 mod fake;
 mod group;
 mod idempotent;
+mod like_java;
 mod murmur2;
 mod producer;

@@ -48,7 +48,7 @@ impl Groups {
                 if core.has_written() || !self.is_settled(core, request) {
                     core.reply(token, reply);
                 } else {
-                    core.reply_now(token, reply);
+                    core.reply_to_heartbeat(token, reply);
                 }
                 must_resolve
             }

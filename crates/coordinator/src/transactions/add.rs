@@ -44,7 +44,7 @@ pub fn add(core: &mut Core, token: Token, request: &AddPartitionsToTxnTransactio
 pub fn growing<'a>(core: &'a Core, request: &AddPartitionsToTxnTransaction) -> Option<&'a Transaction> {
     let open = core.table.newest(&request.transactional_id).filter(|it| it.phase == Phase::Ongoing)?;
     let grows = partitions(request).any(|partition| !open.partitions.contains(&partition));
-    (grows && check_producer(open, request).is_ok()).then_some(open)
+    (core.joins_early && grows && check_producer(open, request).is_ok()).then_some(open)
 }
 
 fn join(core: &mut Core, request: &AddPartitionsToTxnTransaction, epoch_each: bool) -> Result<(), ErrorCode> {

@@ -24,6 +24,8 @@ pub struct Core {
     pub table: Table,
     /// An id that no producer has.
     pub spare_id: Option<i64>,
+    /// Whether a partition may join a transaction whose last record is not committed.
+    pub joins_early: bool,
     /// The ids that the uncommitted records change, in the order of the log.
     uncommitted: VecDeque<(Offset, Str)>,
     journal: Journal<Effect>,
@@ -39,6 +41,7 @@ impl Core {
             image,
             table: Table::default(),
             spare_id: None,
+            joins_early: true,
             uncommitted: VecDeque::new(),
             journal: Journal::new(limits),
         }

@@ -55,6 +55,15 @@ impl Coordinator {
         }
     }
 
+    /// The same coordinator with the responses of Apache Kafka: a request for a transactional id that is changing gets
+    /// CONCURRENT_TRANSACTIONS at once.
+    #[must_use]
+    pub const fn like_kafka(mut self) -> Self {
+        self.core.config.hold = std::time::Duration::ZERO;
+        self.core.joins_early = false;
+        self
+    }
+
     /// Handles one event. An error means that the log cannot be loaded.
     pub fn step(&mut self, now: Now, event: Event, out: &mut Effects) -> Result<(), LoadError> {
         self.core.now = now;

@@ -14,7 +14,7 @@ use crate::report::Bound;
 use crate::run::gauges::PartitionState;
 use crate::run::record::Recorder;
 use crate::run::timeline;
-use crate::run::timers::SECOND;
+use crate::run::timers::{self, SECOND};
 use crate::run::watch::Watch;
 use crate::scenario::{Scenario, Work};
 
@@ -96,7 +96,7 @@ pub(super) async fn settle(world: &World, scenario: &Scenario, recorder: &Record
         .max()
         .unwrap_or(0);
     // A send whose delivery time-out is over still waits for the end of its request.
-    let due = healed_ns + patience + 2 * SECOND;
+    let due = healed_ns + timers::max_block(scenario) + patience + 2 * SECOND;
     while recorder.pending() > 0 && world.now().0 < due {
         world.sleep(Duration::from_millis(100)).await;
     }

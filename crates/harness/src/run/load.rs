@@ -1,7 +1,8 @@
 //! Loads that use the client library: producers that send by a fixed schedule (open loop), and consumers of assigned
 //! partitions.
 //!
-//! The load chooses the partition of a record, by its key or in turn. So every send has a partition even if it fails.
+//! The load chooses the partition of a record, by its key, in turn or by the producer's sticky partitioner. So every
+//! send has a partition even if it fails.
 
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
@@ -25,7 +26,7 @@ use crate::run::rhythm::Rhythm;
 use crate::run::schedule::Schedule;
 use crate::run::timers::client_config;
 use crate::run::value;
-use crate::scenario::{Habits, Keys, Load, Scenario, Topic, Work};
+use crate::scenario::{Conduct, Habits, Keys, Load, Scenario, Topic, Work};
 
 /// The configuration of a client.
 pub fn config(scenario: &Scenario, name: &str, bootstrap: Vec<Address>) -> ClientConfig {
@@ -84,6 +85,8 @@ pub struct Records {
     pub habits: Habits,
     /// The number of partitions that get records.
     partitions: u32,
+    /// Whether the producer's sticky partitioner chooses for records without a key.
+    is_sticky: bool,
     /// Whether the topic's leaders set the timestamps.
     times_of_appends: bool,
     keys: Keys,
@@ -123,9 +126,15 @@ impl Records {
             tombstones: if topic.is_compacted() { tombstones } else { 0 },
             size: usize::try_from(size).unwrap_or(value::SIZE_MIN),
             acks,
+            is_sticky: false,
             count: 0,
             rng,
         }
+    }
+
+    /// The same with the partitioner of this conduct, unless the load names one.
+    pub fn under(self, conduct: Conduct) -> Self {
+        Self { is_sticky: self.habits.shape.is_sticky.unwrap_or(conduct.is_kafka()), ..self }
     }
 
     /// Passes the outcomes of records to the recorder.
@@ -163,8 +172,14 @@ impl Records {
         size.map_or(self.size, |size| (size as usize).clamp(value::SIZE_MIN, SIZE_DRAWN_MAX))
     }
 
-    /// The next record, and the id of its send.
-    pub fn next(&mut self, env: &Env, recorder: &Recorder, intended_ns: u64) -> (ProducerRecord, u64) {
+    /// The next record, and the id of its send. `sticky` is [`Producer::sticky_partition`].
+    pub fn next(
+        &mut self,
+        env: &Env,
+        recorder: &Recorder,
+        intended_ns: u64,
+        sticky: impl FnOnce(&Str, usize, i32) -> i32,
+    ) -> (ProducerRecord, u64) {
         let key = match self.keys {
             Keys::None => None,
             Keys::Seq => Some(self.count * 1_000 + u64::from(self.client)),
@@ -176,10 +191,6 @@ impl Records {
         // Clients begin at different partitions, so that they do not use the same one at a time.
         let turn = u64::from(self.client) + self.count / self.habits.burst;
         self.count += 1;
-        let partition = match key {
-            Some(number) => partition_of_key(&self::key(number), self.partitions.cast_signed()),
-            None => (turn % u64::from(self.partitions)) as i32,
-        };
         let now = env.now();
         let timestamp = match self.habits.time_spread / 1_000_000 {
             0 => now.wall,
@@ -187,6 +198,11 @@ impl Records {
         };
         let is_tombstone = self.tombstones > 0 && self.rng.random_range(0..1_000_000) < self.tombstones;
         let size = if is_tombstone { value::SIZE_MIN } else { self.size(intended_ns) };
+        let partition = match key {
+            Some(number) => partition_of_key(&self::key(number), self.partitions.cast_signed()),
+            None if self.is_sticky => sticky(&self.topic, size, self.partitions.cast_signed()),
+            None => (turn % u64::from(self.partitions)) as i32,
+        };
         env.charge_for(runtime::Work::Produce, 1, size);
         let id = recorder.intend(Send {
             id: 0,
@@ -250,18 +266,23 @@ pub struct Producing {
     /// How many clients the load has.
     pub clients: u16,
     pub config: ClientConfig,
+    pub conduct: Conduct,
 }
 
 impl Producing {
     /// Sends by the schedule until the loads end. The recorder gets the outcomes.
     pub async fn run(self, env: Env, recorder: Recorder, mut schedule: Schedule, producers: RunningProducers) {
-        let Self { mut records, clients, config } = self;
+        let Self { mut records, clients, config, conduct } = self;
         let mut rhythm = Rhythm::new(&env, &records.habits);
-        let mut producer = Producer::with_sink(&env, config.clone(), records.sink(&recorder));
+        let start = |records: &Records| {
+            Producer::with_sink(&env, config.clone(), records.sink(&recorder)).like_java(conduct.is_kafka())
+        };
+        let mut producer = start(&records);
         let place = producers.add(&producer);
         while let Some(intended) = schedule.due(&env, &recorder, records.load).await {
             for _ in 0..records.habits.burst {
-                let (record, id) = records.next(&env, &recorder, intended);
+                let sticky = |topic: &Str, size, count| producer.sticky_partition(topic, size, count);
+                let (record, id) = records.next(&env, &recorder, intended, sticky);
                 if let Err(error) = producer.submit(record, id) {
                     recorder.done(id, env.mono().0, SendOutcome::Failed(code(&error)));
                 }
@@ -274,7 +295,7 @@ impl Producing {
                 && let Some(next) = records.client.checked_add(clients)
             {
                 records.client = next;
-                producer = Producer::with_sink(&env, config.clone(), records.sink(&recorder));
+                producer = start(&records);
                 let old = std::mem::replace(&mut lock(&producers.0).0[place], producer.clone());
                 let producers = producers.clone();
                 env.spawn_detached("closing a producer", async move {
@@ -335,6 +356,7 @@ pub struct Consuming {
     /// The client's partitions with their indexes in the history.
     pub partitions: Vec<(TopicPartition, u32)>,
     pub config: ClientConfig,
+    pub conduct: Conduct,
     pub habits: Habits,
 }
 
@@ -343,7 +365,8 @@ impl Consuming {
     /// counts as a new client in the history from then on. So what it reads again is no step back.
     pub async fn run(self, env: Env, recorder: Recorder) {
         let start = self.partitions.iter().map(|(partition, _)| (partition.clone(), Start::Earliest));
-        let mut consumer = Consumer::new(&env, self.config.clone(), start.clone());
+        let new = || Consumer::new(&env, self.config.clone(), start.clone()).like_java(self.conduct.is_kafka());
+        let mut consumer = new();
         let mut rhythm = Rhythm::new(&env, &self.habits);
         let is_draining =
             || self.partitions.first().is_none_or(|(partition, _)| recorder.is_draining(&partition.topic));
@@ -358,7 +381,7 @@ impl Consuming {
                 && !is_draining()
                 && let Some(next) = client.checked_add(self.clients)
             {
-                (client, consumer) = (next, Consumer::new(&env, self.config.clone(), start.clone()));
+                (client, consumer) = (next, new());
             }
             let event = consumer.next().await;
             charge_for(&env, &event);

@@ -14,7 +14,7 @@ use crate::run::load::{charge_for, written};
 use crate::run::record::Recorder;
 use crate::run::timers;
 use crate::run::transactor::Transactor;
-use crate::scenario::{Group, GroupAssignor, Scenario};
+use crate::scenario::{Conduct, Group, GroupAssignor, Scenario};
 
 /// How often a member looks whether its load pauses.
 const LOOK: Duration = Duration::from_millis(250);
@@ -34,6 +34,7 @@ pub struct Member {
     /// The topic's partitions with their indexes in the history.
     partitions: BTreeMap<TopicPartition, u32>,
     config: ClientConfig,
+    conduct: Conduct,
     /// The number in the history under which each partition is read. It changes whenever reading begins anew, so that
     /// what is read again after a rebalance is no step back.
     reads_as: BTreeMap<TopicPartition, u16>,
@@ -51,6 +52,7 @@ impl Member {
         group: &Group,
         partitions: BTreeMap<TopicPartition, u32>,
         config: ClientConfig,
+        conduct: Conduct,
     ) -> Self {
         let topic = partitions.keys().next().map_or(Str::EMPTY, |partition| partition.topic.clone());
         let config = ClientConfig {
@@ -66,7 +68,7 @@ impl Member {
             ..config
         };
         let (reads_as, reset_at) = (BTreeMap::new(), BTreeMap::new());
-        Self { load, client, topic, partitions, config, reads_as, uncopied: Vec::new(), reset_at }
+        Self { load, client, topic, partitions, config, conduct, reads_as, uncopied: Vec::new(), reset_at }
     }
 
     /// Reads until the process ends. While the load pauses or the client rests, it is not in the group.
@@ -85,7 +87,9 @@ impl Member {
             if let Some(pipeline) = &mut pipeline {
                 pipeline.get_ready().await;
             }
-            let mut member = GroupConsumer::new(&env, self.config.clone(), [self.topic.clone()]).after_members(earlier);
+            let mut member = GroupConsumer::new(&env, self.config.clone(), [self.topic.clone()])
+                .after_members(earlier)
+                .like_java(self.conduct.is_kafka());
             let (mut leaves, mut noted) = (false, env.mono());
             let mut copy_at = noted;
             loop {

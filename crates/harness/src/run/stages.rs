@@ -154,6 +154,7 @@ impl<'a> Stage<'a> {
             options.trace.clone(),
         )));
         let watched = || lock(&watch);
+        watched().ends_when_full = scenario.cluster.conduct().is_kafka();
         let fail_fast = FailFast::new(scenario, &watched());
         world.on_event(Box::new({
             let (watch, world, fail_fast) = (Arc::clone(&watch), world.clone(), fail_fast.clone());

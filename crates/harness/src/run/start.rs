@@ -180,6 +180,7 @@ impl Loads<'_> {
     /// Starts the loads, and the client that asks for the ends of partitions.
     pub fn start(self, hosts: &mut dyn ClientHosts) {
         let Self { scenario, recorder, producers, bootstrap, origin, of_phases, stream } = self;
+        let conduct = scenario.cluster.conduct();
         let partitions: Vec<TopicPartition> = setup::setup(scenario).partitions().collect();
         // A cluster without loads gets no requests.
         if !partitions.is_empty()
@@ -210,10 +211,11 @@ impl Loads<'_> {
                 let written = load.written().and_then(|topic| scenario.topic(&topic.value));
                 let records = written.map(|topic| {
                     load::Records::new(writes_as(scenario, index), client, load, topic, curve.clone(), rng("keys"))
+                        .under(conduct)
                 });
                 let transacting = records.clone().filter(|_| load.habits.transacts()).map(|records| {
                     let (config, recorder, producers) = (config.clone(), recorder.clone(), producers.clone());
-                    Transacting { load: index, client, records, config, recorder, producers }
+                    Transacting { load: index, client, records, config, conduct, recorder, producers }
                 });
                 match &load.work {
                     Work::Produce(produce) => {
@@ -231,8 +233,10 @@ impl Loads<'_> {
                             };
                             hosts.run_client(&host, Box::new(run));
                         } else if let Some(records) = records {
-                            let (producing, schedule) =
-                                (load::Producing { records, clients, config }, schedule(origin, rng("arrivals")));
+                            let (producing, schedule) = (
+                                load::Producing { records, clients, config, conduct },
+                                schedule(origin, rng("arrivals")),
+                            );
                             env.spawn_detached(
                                 "producing",
                                 producing.run(env.clone(), recorder.clone(), schedule, producers.clone()),
@@ -245,7 +249,7 @@ impl Loads<'_> {
                             .zip(0u32..)
                             .filter(|(partition, _)| partition.topic == topic.value.as_str());
                         let own = own.map(|(partition, index)| (partition.clone(), index)).collect();
-                        let member = member::Member::new(index, client, group, own, config);
+                        let member = member::Member::new(index, client, group, own, config, conduct);
                         let recorder = recorder.clone();
                         let run = move |env: &Env| {
                             let pipeline = transacting.as_ref().map(|transacting| transacting.start(env));
@@ -270,6 +274,7 @@ impl Loads<'_> {
                             clients,
                             partitions: own,
                             config,
+                            conduct,
                             habits: load.habits.clone(),
                         };
                         env.spawn_detached("consuming", consuming.run(env.clone(), recorder.clone()));

@@ -46,6 +46,11 @@ pub(super) fn request_timeout(scenario: &Scenario) -> u64 {
     of_loads.fold(client_timers(scenario.cluster.timers).request * 1_000_000, u64::max)
 }
 
+/// How long a record may wait for room in its producer's buffer, in ns.
+pub(super) fn max_block(scenario: &Scenario) -> u64 {
+    if scenario.cluster.conduct().is_kafka() { nanos(client::MAX_BLOCK) } else { 0 }
+}
+
 /// How long after the end of its session a broker may be fenced, in ns: Kafka checks eight times in a session.
 pub(super) fn fencing_delay(scenario: &Scenario) -> u64 {
     if scenario.cluster.conduct().is_kafka() { ms(scenario, "broker.session.timeout.ms") / 8 } else { 0 }

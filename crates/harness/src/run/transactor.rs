@@ -17,6 +17,7 @@ use crate::run::load::{Records, RunningProducers};
 use crate::run::record::Recorder;
 use crate::run::rhythm::Rhythm;
 use crate::run::schedule::Schedule;
+use crate::scenario::Conduct;
 
 /// The pause after a producer could not be made.
 const PAUSE: Duration = Duration::from_millis(500);
@@ -28,6 +29,7 @@ pub struct Transacting {
     pub client: u16,
     pub records: Records,
     pub config: ClientConfig,
+    pub conduct: Conduct,
     pub recorder: Recorder,
     pub producers: RunningProducers,
 }
@@ -62,7 +64,7 @@ impl Transacting {
         let sink = self.records.sink(&self.recorder);
         let producer = Box::pin(TransactionalProducer::init(env, self.config.clone(), sink)).await.ok()?;
         self.recorder.took_over(Takeover { producer: producer.identity(), at_ns: env.mono().0 });
-        Some(producer)
+        Some(producer.like_java(self.conduct.is_kafka()))
     }
 }
 
@@ -181,7 +183,8 @@ impl Transactor {
     /// Sends a record. Returns whether the transaction can still be committed.
     async fn send(&mut self, open: &mut Open, intended_ns: u64) -> bool {
         let Transacting { records, recorder, .. } = &mut self.own;
-        let (record, id) = records.next(&self.env, recorder, intended_ns);
+        let sticky = |topic: &Str, size, count| open.producer.sticky_partition(topic, size, count);
+        let (record, id) = records.next(&self.env, recorder, intended_ns, sticky);
         recorder.amend(open.index, |transaction| transaction.sends.push(id));
         let is_sent = open.producer.submit(record, id).await.is_ok();
         if !is_sent {

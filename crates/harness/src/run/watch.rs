@@ -90,6 +90,8 @@ pub struct Watch {
     pub stops: Vec<Crash>,
     /// Nodes that are down because their disk failed, and have not been started again.
     pub given_up_by_disk: BTreeSet<NodeId>,
+    /// Whether a running broker may end because its disk is full, as Kafka's does.
+    pub ends_when_full: bool,
     /// By node.
     lives: BTreeMap<NodeId, ProcessLife>,
     /// Nodes whose disk has or had damaged data, or has lost data that had been synced.
@@ -138,6 +140,7 @@ impl Watch {
             crashes: Vec::new(),
             stops: Vec::new(),
             given_up_by_disk: BTreeSet::new(),
+            ends_when_full: false,
             lives: BTreeMap::new(),
             hurt: BTreeSet::new(),
             losses: Vec::new(),
@@ -447,13 +450,14 @@ impl Watch {
             Observation::Fatal { .. } if self.twins.has(&event.host) => {}
             Observation::Fatal { why } => {
                 let crash = Crash { at_ns, host: event.host.to_string(), message: format!("gave up: {why}") };
+                let ends_when_full = self.ends_when_full;
                 let life = self.life(event.node);
-                let (failing, lacks_room) = (life.failing, life.full && !life.started);
+                let (failing, lacks_room) = (life.failing, life.full && (ends_when_full || !life.started));
                 if std::mem::replace(&mut life.given_up, true) {
                     // The process itself and the process's end both report this.
                 } else if failing || self.hurt.contains(&event.node) || lacks_room {
                     // What the world did to the disk counts, not what the process reports. Only at a start may space
-                    // be missing.
+                    // be missing, unless the conduct is Kafka's.
                     self.given_up_by_disk.insert(event.node);
                     self.stops.push(crash);
                 } else {

@@ -27,6 +27,7 @@ impl Habit {
                     Self::Rack
                         | Self::Fetch
                         | Self::FetchWait
+                        | Self::Partitioner
                         | Self::Aborts
                         | Self::Version
                         | Self::TransactionTimeout
@@ -67,6 +68,7 @@ impl Habits {
             (Habit::Compression, Drawn::Word(word)) => self.compression = Codec::from_name(word)?,
             (Habit::Isolation, Drawn::Word(word)) => self.reads_committed = word == "read_committed",
             (Habit::Rack, Drawn::Word(word)) => self.rack.clone_from(word),
+            (Habit::Partitioner, Drawn::Word(word)) => self.shape.is_sticky = Some(word == "sticky"),
             _ => return None,
         }
         Some(())
@@ -78,6 +80,10 @@ impl Habits {
             (_, Habit::Compression) => Drawn::Word(self.compression.name().to_owned()),
             (_, Habit::Isolation) if self.reads_committed => Drawn::Word("read_committed".to_owned()),
             (_, Habit::Isolation) => Drawn::Word("read_uncommitted".to_owned()),
+            (_, Habit::Partitioner) => {
+                let word = self.shape.is_sticky.map(|is_sticky| if is_sticky { "sticky" } else { "round-robin" });
+                Drawn::Word(word.unwrap_or_default().to_owned())
+            }
             _ => Drawn::Word(self.rack.clone()),
         }
     }

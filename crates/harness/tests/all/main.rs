@@ -1,6 +1,7 @@
 //! The crate's tests as one program, which builds and links much faster than one for each file.
 
 mod chaos_plan;
+mod conduct;
 mod faults;
 mod manual;
 mod quorum;

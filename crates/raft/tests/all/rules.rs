@@ -166,6 +166,25 @@ fn refused_pre_votes_are_repeated_within_the_round() {
 }
 
 #[test]
+fn a_voter_like_kafkas_asks_once_and_lets_nobody_go_first() {
+    let mut node = Node::follower(20, 20);
+    node.quorum = node.quorum.like_kafka();
+    node.wait(2_000);
+    let (_, correlation, request) = node.sent().into_iter().find(|(to, ..)| *to == NodeId(3)).expect("asked");
+    node.step(Event::Response { correlation, result: Ok(vote(&request, false)) });
+    node.wait(250);
+    assert_eq!((node.role(), node.sent().len()), (RoleName::Prospective, 0));
+
+    let mut node = Node::start_as(3, 1..=3, Some(election(3, 0, 0)), log(&[(3, 0)], 20));
+    node.quorum = node.quorum.like_kafka();
+    node.wait(2_000);
+    let (_, correlation, request) = node.sent().into_iter().find(|(to, ..)| *to == NodeId(2)).expect("asked");
+    assert!(node.vote(2, 3, (3, 20), true).granted);
+    node.step(Event::Response { correlation, result: Ok(vote(&request, true)) });
+    assert_eq!(node.role(), RoleName::Candidate);
+}
+
+#[test]
 fn the_lower_id_wins_simultaneous_pre_votes() {
     let stands = |id, other: i32| {
         let mut node = Node::start_as(id, 1..=3, Some(election(3, 0, 0)), log(&[(3, 0)], 20));

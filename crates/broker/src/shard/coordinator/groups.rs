@@ -24,7 +24,8 @@ impl Machine for Coordinator {
     fn new(ctx: &Context, image: &Arc<Image>, partition: &HostedPartition) -> Self {
         let config = settings(image, &ctx.config);
         let random = ctx.env.rng(&format!("groups-{}-{}", partition.name.partition, partition.view.leader_epoch));
-        Self::new(config, Arc::clone(image), ctx.now, random)
+        let machine = Self::new(config, Arc::clone(image), ctx.now, random);
+        if ctx.config.conduct().is_kafka() { machine.like_kafka() } else { machine }
     }
 
     fn of(partition: &mut HostedPartition) -> &mut Option<Box<Hosted<Self>>> {

@@ -1,18 +1,19 @@
 //! Requests on the way to their coordinator, and what coordinators and partitions send each other.
 
 use std::collections::BTreeMap;
+use std::time::Duration;
 
 use coordinator::partition_of;
 use coordinator::transactions::{Coordinator, Event};
 use metadata::Image;
-use protocol::messages::AddPartitionsToTxnResponse;
+use protocol::messages::{AddPartitionsToTxnRequest, AddPartitionsToTxnResponse};
 use protocol::{ErrorCode, LeaderEpoch, NodeId, TopicIdPartition};
-use runtime::Post;
+use runtime::{Env, Post};
 use tokio::sync::oneshot;
 use transport::client::{Channel, ChannelOptions, ClientOptions};
 
 use super::hosted::Machine;
-use super::settings::TRANSACTIONS_TOPIC;
+use super::settings::{OFFSETS_TOPIC, TRANSACTIONS_TOPIC};
 use crate::config::Config;
 use crate::shard::copying::source::address;
 use crate::shard::message::ShardMessage;
@@ -20,6 +21,9 @@ use crate::shard::requests::markers::{Mark, Marked, Markers};
 use crate::shard::requests::produce::ProduceReply;
 use crate::shard::requests::verification::{answers, request};
 use crate::shard::state::{Shard, Slot};
+
+/// Kafka's `add.partitions.to.txn.retry.backoff.ms`.
+const JOIN_BACKOFF: Duration = Duration::from_millis(20);
 
 impl Shard {
     /// Passes a request about a group or a transactional id to the partition that has its records.
@@ -71,10 +75,19 @@ impl Shard {
             }
             let coordinator = self.image.as_ref().and_then(|image| coordinator(image, &together[0].asker.0.id));
             let (post, request) = (self.ctx.post.clone(), request(&together));
+            // Kafka's coordinators let no request wait. Its leaders ask again for a Produce request that joins.
+            let repeats = together[0].asker.0.joins
+                && together[0].name.topic != OFFSETS_TOPIC
+                && self.ctx.config.conduct().is_kafka();
             let answer = move |response: Option<AddPartitionsToTxnResponse>| {
                 answers(&together, response).for_each(|answer| post.post(ShardMessage::Verified(answer)));
             };
             match coordinator.and_then(|broker| self.coordinator_channel(broker)) {
+                Some(channel) if repeats => {
+                    let patience = Config::ms(self.ctx.config.numbers.add_partitions_to_txn_retry_backoff_max_ms);
+                    let asked = ask_until_settled(self.ctx.env.clone(), channel, request, patience);
+                    self.ctx.env.spawn_detached("joining a transaction", async move { answer(asked.await) });
+                }
                 Some(channel) => channel.submit(request, move |result| answer(result.ok())),
                 None => answer(None),
             }
@@ -112,6 +125,25 @@ impl Shard {
             hosted.tell_own::<Coordinator>(&mut self.ctx, Event::MarkersAnswered { flight, response });
             hosted.settle(&mut self.ctx);
         }
+    }
+}
+
+/// Repeats a request while it gets CONCURRENT_TRANSACTIONS, until `patience` is over.
+async fn ask_until_settled(
+    env: Env,
+    channel: Channel,
+    request: AddPartitionsToTxnRequest,
+    patience: Duration,
+) -> Option<AddPartitionsToTxnResponse> {
+    let until = env.mono() + patience;
+    loop {
+        let response = channel.send(request.clone()).await.ok()?;
+        let topics = response.results_by_transaction.iter().flat_map(|transaction| &transaction.topic_results);
+        let mut codes = topics.flat_map(|topic| &topic.results_by_partition).map(|it| it.partition_error_code);
+        if !codes.any(|code| code == ErrorCode::ConcurrentTransactions.code()) || env.mono() >= until {
+            return Some(response);
+        }
+        env.sleep(JOIN_BACKOFF).await;
     }
 }
 

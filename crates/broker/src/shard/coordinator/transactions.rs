@@ -24,7 +24,8 @@ impl Machine for Coordinator {
     const ACKS: i16 = -1;
 
     fn new(ctx: &Context, image: &Arc<Image>, _: &HostedPartition) -> Self {
-        Self::new(transaction_settings(image, &ctx.config), Arc::clone(image), ctx.now)
+        let machine = Self::new(transaction_settings(image, &ctx.config), Arc::clone(image), ctx.now);
+        if ctx.config.conduct().is_kafka() { machine.like_kafka() } else { machine }
     }
 
     fn of(partition: &mut HostedPartition) -> &mut Option<Box<Hosted<Self>>> {

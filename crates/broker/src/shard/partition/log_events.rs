@@ -98,7 +98,13 @@ impl HostedPartition {
                 self.tickets.remove(&ticket);
                 self.closed = true;
             }
-            LogEvent::Failed { ticket, error } => self.log_failed(ctx, ticket, &error),
+            LogEvent::Failed { ticket, error } => {
+                // Kafka's log directory fails with any error of the disk, and the broker has no other.
+                if matches!(&error, LogError::Disk(error) if error.is_full()) && ctx.config.conduct().is_kafka() {
+                    ctx.fatal.get_or_insert_with(|| format!("log of {}: {error}", self.name));
+                }
+                self.log_failed(ctx, ticket, &error);
+            }
             LogEvent::Broken { error } => {
                 let why = format!("log of {}: {error}", self.name);
                 tracing::error!(%why, "the log directory has failed");

@@ -267,6 +267,23 @@ fn a_group_survives_its_coordinator() {
 }
 
 #[test]
+fn only_a_coordinator_like_kafkas_lets_heartbeats_wait_for_commits() {
+    let waits = |mut host: Host| {
+        let (a, join) = host.arrive();
+        host.pass(4 * SECOND);
+        host.joined(join);
+        host.commits = false;
+        host.sync(&a, 1, &[(&a, "all")]);
+        let request = HeartbeatRequest { group_id: "g".into(), member_id: a, generation_id: 1, ..Default::default() };
+        let beat = host.send(Request::Heartbeat(request));
+        host.is_waiting(beat)
+    };
+    let mut host = Host::new(Config::default());
+    host.machine = host.machine.like_kafka();
+    assert!(waits(host) && !waits(Host::new(Config::default())));
+}
+
+#[test]
 fn members_hear_of_an_assignment_only_when_it_is_committed() {
     let mut host = Host::new(Config::default());
     let (a, join) = host.arrive();

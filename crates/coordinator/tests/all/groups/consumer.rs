@@ -356,6 +356,19 @@ fn members_hear_of_partitions_only_when_that_is_committed() {
 }
 
 #[test]
+fn heartbeats_of_a_coordinator_like_kafkas_wait_for_the_commits_of_others() {
+    let mut host = Host::new(Config::default());
+    host.machine = host.machine.like_kafka();
+    let (a, _) = pair(&mut host);
+    host.commits = false;
+    host.send(commit("other", "", -1, 0, 1));
+    let beat = host.send_heartbeat(a.request());
+    assert!(host.is_waiting(beat));
+    host.commit();
+    assert!(!host.is_waiting(beat));
+}
+
+#[test]
 fn too_large_an_assignment_is_refused_and_changes_nothing() {
     let mut host = Host::new(Config { batch_max: 500, ..Config::default() });
     let mut a = Client::new("a", &["t0"]);

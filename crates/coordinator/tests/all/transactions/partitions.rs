@@ -241,3 +241,22 @@ fn transactions_are_listed_by_state_producer_age_and_name() {
     assert_eq!(list(named("the")).1, "", "a pattern matches whole names");
     assert_eq!(list(named("(")).0, ErrorCode::InvalidRegularExpression.code());
 }
+
+#[test]
+fn only_a_coordinator_like_kafkas_refuses_a_partition_while_another_one_joins() {
+    let second = |mut host: Host| {
+        let producer = host.init("t", NEW).expect("a new id");
+        host.commits = false;
+        let [_, token] = [0, 1].map(|partition| {
+            host.send(Request::Add { transaction: transaction("t", producer, &[("a", partition)]), epoch_each: true })
+        });
+        host.commit(host.end);
+        outcome(&host.answer(token)).0
+    };
+    let config = coordinator::transactions::Config { hold: Duration::from_millis(100), ..Default::default() };
+    let new = || Host::with(config.clone(), image(2, &[("a", 2)]));
+    assert_eq!(second(new()), [ErrorCode::None]);
+    let mut host = new();
+    host.machine = host.machine.like_kafka();
+    assert_eq!(second(host), [ErrorCode::ConcurrentTransactions]);
+}

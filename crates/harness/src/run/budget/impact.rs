@@ -124,6 +124,12 @@ impl Impact {
             },
             Action::Disk(action) => match action {
                 DiskAction::Slow { .. } | DiskAction::ShortWrite(..) => disturbed(&mut impact),
+                // With Kafka's conduct the process stops when the room is used up.
+                DiskAction::Full(..) if cluster.conduct().is_kafka() => {
+                    grey(&mut impact);
+                    ended(&mut impact);
+                    later(&mut impact);
+                }
                 // The process still answers the controllers, but requests that need the disk wait or fail.
                 DiskAction::Stall(_) | DiskAction::Full(..) => {
                     grey(&mut impact);

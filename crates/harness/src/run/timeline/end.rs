@@ -31,6 +31,9 @@ impl Driver<'_> {
         let now = self.now();
         self.with_watch(|watch| watch.budget.end(now, index, mattered));
         self.start_again(&self.active[index].down.clone());
+        if self.faults[index].kind == "disk_full" && self.scenario.cluster.conduct().is_kafka() {
+            self.restart(index);
+        }
     }
 
     /// Starts the hosts that have stopped because of a fault.

@@ -98,7 +98,7 @@ impl Habits {
             Habit::Version => &mut self.version,
             Habit::TransactionTimeout => &mut self.transaction_timeout,
             Habit::RequestTimeout => &mut self.shape.request_timeout,
-            Habit::Compression | Habit::Isolation | Habit::Rack => return None,
+            Habit::Compression | Habit::Isolation | Habit::Rack | Habit::Partitioner => return None,
         })
     }
 }
@@ -124,4 +124,5 @@ pub enum Habit {
     Version,
     TransactionTimeout,
     RequestTimeout,
+    Partitioner,
 }

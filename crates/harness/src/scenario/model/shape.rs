@@ -19,6 +19,8 @@ pub struct Shape {
     pub zipf: Option<u64>,
     /// `request_timeout`, which loads that consume have too; 0 means that of the timers.
     pub(crate) request_timeout: u64,
+    /// `partitioner`: whether it is the sticky one. `None` leaves that to the conduct.
+    pub(crate) is_sticky: Option<bool>,
 }
 
 /// Where the rate of a load comes from.

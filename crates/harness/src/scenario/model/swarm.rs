@@ -123,6 +123,7 @@ pub const PLACES: &[(&[&str], Key)] = &[
     (&["load", "*", "version"], Key::Habit(Habit::Version)),
     (&["load", "*", "transaction_timeout"], Key::Habit(Habit::TransactionTimeout)),
     (&["load", "*", "request_timeout"], Key::Habit(Habit::RequestTimeout)),
+    (&["load", "*", "partitioner"], Key::Habit(Habit::Partitioner)),
 ];
 
 /// How the values of a key are written.
@@ -186,6 +187,7 @@ impl Key {
                 Habit::Fetch => Kind::Size(1..=1 << 30),
                 Habit::Compression => Kind::Word(&["none", "gzip", "snappy", "lz4", "zstd"]),
                 Habit::Isolation => Kind::Word(&["read_uncommitted", "read_committed"]),
+                Habit::Partitioner => Kind::Word(&["round-robin", "sticky"]),
                 Habit::Rack => Kind::Text,
             },
         }

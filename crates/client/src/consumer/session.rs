@@ -1,0 +1,95 @@
+//! A consumer's fetch session with one broker (KIP-227): requests and responses have only the partitions that changed.
+
+use std::collections::BTreeMap;
+
+use protocol::messages::fetch_request::{FetchPartition, ForgottenTopic};
+use protocol::messages::{FetchRequest, FetchResponse};
+use protocol::{ErrorCode, Str, Uuid};
+
+/// The default has not begun: its next request is a full one.
+#[derive(Default)]
+pub(super) struct Session {
+    id: i32,
+    /// The epoch of the next request; 0 for a full one, which also closes the session `id`.
+    epoch: i32,
+    /// What the broker knows of each partition.
+    known: BTreeMap<(Str, Uuid, i32), FetchPartition>,
+}
+
+impl Session {
+    /// Turns a full request into the next one of the session.
+    pub(super) fn shorten(&mut self, request: &mut FetchRequest) {
+        (request.session_id, request.session_epoch) = (self.id, self.epoch);
+        let mut before = std::mem::take(&mut self.known);
+        for topic in &mut request.topics {
+            topic.partitions.retain(|asked| {
+                let key = (topic.topic.clone(), topic.topic_id, asked.partition);
+                let has_changed = before.remove(&key).as_ref() != Some(asked);
+                self.known.insert(key, asked.clone());
+                has_changed
+            });
+        }
+        request.topics.retain(|topic| !topic.partitions.is_empty());
+        for (topic, topic_id, partition) in before.into_keys() {
+            match request.forgotten_topics_data.last_mut() {
+                Some(last) if last.topic == topic && last.topic_id == topic_id => last.partitions.push(partition),
+                _ => {
+                    let forgotten =
+                        ForgottenTopic { topic, topic_id, partitions: vec![partition], ..Default::default() };
+                    request.forgotten_topics_data.push(forgotten);
+                }
+            }
+        }
+    }
+
+    /// Takes the response to the last request, if there is one. Returns whether that request was incremental, so that
+    /// the response leaves out partitions without news.
+    pub(super) fn ended(&mut self, response: Option<&FetchResponse>) -> bool {
+        let was_incremental = self.epoch > 0;
+        match response.map(|response| (ErrorCode::from_code(response.error_code), response.session_id)) {
+            // The broker has no room for a session, or has dropped it.
+            Some((ErrorCode::None, 0) | (ErrorCode::FetchSessionIdNotFound, _)) => *self = Self::default(),
+            Some((ErrorCode::None, id)) => (self.id, self.epoch) = (id, self.epoch.checked_add(1).unwrap_or(1)),
+            _ => *self = Self { id: self.id, ..Self::default() },
+        }
+        was_incremental
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use protocol::messages::fetch_request::FetchTopic;
+
+    use super::*;
+
+    /// The session's id and epoch, and the listed and the forgotten partitions of a request for these offsets.
+    fn next(session: &mut Session, offsets: &[(i32, i64)]) -> (i32, i32, Vec<i32>, Vec<i32>) {
+        let asked =
+            |&(partition, fetch_offset): &(i32, i64)| FetchPartition { partition, fetch_offset, ..Default::default() };
+        let topic =
+            FetchTopic { topic: "t".into(), partitions: offsets.iter().map(asked).collect(), ..Default::default() };
+        let mut request = FetchRequest { topics: vec![topic], ..Default::default() };
+        session.shorten(&mut request);
+        let listed = request.topics.iter().flat_map(|topic| &topic.partitions).map(|asked| asked.partition);
+        let forgotten = request.forgotten_topics_data.iter().flat_map(|topic| topic.partitions.clone());
+        (request.session_id, request.session_epoch, listed.collect(), forgotten.collect())
+    }
+
+    fn response(error: ErrorCode, session_id: i32) -> FetchResponse {
+        FetchResponse { error_code: error.code(), session_id, ..Default::default() }
+    }
+
+    #[test]
+    fn a_session_lists_what_has_changed_and_begins_anew_after_a_failure() {
+        let mut session = Session::default();
+        assert_eq!(next(&mut session, &[(0, 5), (1, 5), (2, 5)]), (0, 0, vec![0, 1, 2], vec![]));
+        assert!(!session.ended(Some(&response(ErrorCode::None, 7))));
+        assert_eq!(next(&mut session, &[(0, 5), (1, 6)]), (7, 1, vec![1], vec![2]));
+        assert!(session.ended(None));
+        assert_eq!(next(&mut session, &[(0, 5), (1, 6)]), (7, 0, vec![0, 1], vec![]));
+        assert!(!session.ended(Some(&response(ErrorCode::None, 8))));
+        assert_eq!(next(&mut session, &[(0, 5), (1, 6)]), (8, 1, vec![], vec![]));
+        assert!(session.ended(Some(&response(ErrorCode::FetchSessionIdNotFound, 0))));
+        assert_eq!(next(&mut session, &[(0, 5)]), (0, 0, vec![0], vec![]));
+    }
+}

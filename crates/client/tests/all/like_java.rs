@@ -1,0 +1,93 @@
+//! What changes when a producer is like Java's.
+
+use std::time::Duration;
+
+use client::{ClientConfig, MAX_BLOCK, Outcome, Producer, ProducerRecord, SendError};
+use protocol::{Offset, Str};
+
+use crate::fake::{Act, Log, against, config};
+
+fn record(size: usize) -> ProducerRecord {
+    ProducerRecord::new("t", vec![7; size]).to(0)
+}
+
+const FULL: Outcome = Outcome::Failed { error: SendError::BufferFull };
+
+#[test]
+fn records_wait_for_room_in_the_buffer_and_keep_their_order() {
+    against(1, |env, _| async move {
+        let small = ClientConfig { buffer_memory: 1_500, ..config(1) };
+        let producer = Producer::new(&env, small.clone());
+        let [first, second] = [1_000, 1_000].map(|size| producer.send(record(size)));
+        assert_eq!((first.await.offset(), second.await.outcome), (Some(Offset(0)), FULL));
+
+        let producer = Producer::new(&env, small).like_java(true);
+        let sends = [1_000, 1_000, 10].map(|size| producer.send(record(size)));
+        for (offset, send) in (1..).zip(sends) {
+            assert_eq!(send.await.offset(), Some(Offset(offset)));
+        }
+        assert_eq!(producer.send(record(2_000)).await.outcome, FULL, "it would never fit");
+        assert_eq!(producer.pending(), 0);
+    });
+}
+
+#[test]
+fn the_wait_for_room_ends_after_max_block() {
+    against(1, |env, fake| async move {
+        fake.script([Act::Silence]);
+        let long = 2 * MAX_BLOCK;
+        let config = ClientConfig { buffer_memory: 1_500, request_timeout: long, delivery_timeout: long, ..config(1) };
+        let (producer, start) = (Producer::new(&env, config).like_java(true), env.mono());
+        let [_stuck, blocked] = [1_000, 1_000].map(|size| producer.send(record(size)));
+        let delivered = blocked.await;
+        assert_eq!((delivered.outcome, delivered.done.since(start)), (FULL, MAX_BLOCK));
+        let last = producer.send(record(1_000));
+        drop(producer);
+        assert_eq!(last.await.outcome, Outcome::Failed { error: SendError::Closed });
+    });
+}
+
+#[test]
+fn the_delivery_timeout_does_not_wait_for_a_request_in_flight() {
+    for is_like_java in [false, true] {
+        against(1, move |env, fake| async move {
+            fake.script([Act::AnswerLate(800)]);
+            let config = ClientConfig { delivery_timeout: Duration::from_millis(500), ..config(1) };
+            let producer = Producer::new(&env, config).like_java(is_like_java);
+            let outcome = producer.send(record(1)).await.outcome;
+            assert_eq!(outcome == Outcome::Unknown { error: SendError::TimedOut }, is_like_java, "{outcome:?}");
+            producer.flush().await;
+            assert_eq!(producer.send(record(1)).await.offset(), Some(Offset(1)));
+            let counters = producer.counters();
+            assert_eq!((counters.ok + counters.unknown, counters.unknown), (2, u64::from(is_like_java)));
+        });
+    }
+}
+
+#[test]
+fn a_request_takes_along_the_batches_that_still_linger() {
+    for (is_like_java, requests) in [(false, 2), (true, 1)] {
+        against(1, move |env, fake| async move {
+            fake.with(|state| {
+                state.topics.get_mut("t").expect("the topic").1.push(Log { leader: 1, ..Log::default() })
+            });
+            let config = ClientConfig { linger: Duration::from_millis(100), ..config(1) };
+            let producer = Producer::new(&env, config).like_java(is_like_java);
+            let early = producer.send(record(1));
+            env.sleep(Duration::from_millis(50)).await;
+            let late = producer.send(record(1).to(1));
+            assert!(early.await.offset().is_some() && late.await.offset().is_some());
+            assert_eq!(producer.counters().requests, requests);
+        });
+    }
+}
+
+#[test]
+fn the_sticky_partition_holds_for_a_batch() {
+    against(3, |env, _| async move {
+        let (producer, topic) = (Producer::new(&env, ClientConfig { batch_size: 10_000, ..config(3) }), Str::from("t"));
+        let chosen: Vec<i32> = (0..300).map(|_| producer.sticky_partition(&topic, 1_000, 2)).collect();
+        assert!(chosen.chunks(10).all(|batch| batch.iter().all(|partition| *partition == batch[0])), "{chosen:?}");
+        assert!(chosen.contains(&0) && chosen.contains(&1) && !chosen.contains(&2), "{chosen:?}");
+    });
+}
