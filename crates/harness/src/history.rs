@@ -304,10 +304,13 @@ impl History {
 
     /// The send that wrote `value`.
     pub fn send_of(&self, value: Value) -> Option<&Send> {
-        match value {
-            Value::Of(id) => self.sends.get(usize::try_from(id).ok()?),
-            Value::Foreign => None,
-        }
+        Some(&self.sends[self.index_of(value)?])
+    }
+
+    /// The index of the send that wrote `value`.
+    pub(crate) fn index_of(&self, value: Value) -> Option<usize> {
+        let Value::Of(id) = value else { return None };
+        usize::try_from(id).ok().filter(|index| *index < self.sends.len())
     }
 
     /// When a value was sent; 0 if no send wrote it.

@@ -2,8 +2,9 @@
 
 use std::collections::BTreeMap;
 
-use harness::measure::{Measured, Window};
+use harness::measure::{Measured, PhaseRow, Totals};
 use harness::report::{Usage, duration, rate};
+use serde::Deserialize;
 use serde_json::{Value, json};
 
 /// The figures of a run by their keys. They have few digits, so that they read back from JSON exactly.
@@ -51,14 +52,19 @@ const KINDS: &[(&str, Unit, &str)] = &[
     ("offered", Unit::PerSecond, "Records a second that were to be sent"),
     ("throughput", Unit::PerSecond, "Records a second that were acknowledged"),
     ("capacity", Unit::PerSecond, "The last step of the ramp that was not saturated"),
-    ("p50", Unit::Micros, "Half of the records took at most this long, from the intended send to the acknowledgement"),
+    ("p50", Unit::Micros, "The median time from the intended send to the acknowledgement, of the worst load and phase"),
     ("p90", Unit::Micros, "90 % of the records took at most this long"),
     ("p99", Unit::Micros, "99 % of the records took at most this long"),
     ("p99.9", Unit::Micros, "99.9 % of the records took at most this long"),
-    ("e2e-p99", Unit::Micros, "From the intended send to a consumer, for 99 % of the records of the worst phase"),
+    (
+        "e2e-p99",
+        Unit::Micros,
+        "From the intended send to a consumer, for 99 % of the records of the worst load and phase",
+    ),
     ("outage", Unit::Micros, "The longest time in which a partition acknowledged nothing after a fault"),
     ("errors", Unit::Count, "Records that failed or got no answer"),
     ("lost", Unit::Count, "Acknowledged records that are gone at the end"),
+    ("expired", Unit::Count, "Acknowledged records that were deleted before a consumer had read them"),
     ("fencings", Unit::Count, "How often a broker was fenced"),
     ("leader-changes", Unit::Count, "How often a partition got another leader"),
     ("isr-shrinks", Unit::Count, "How often an ISR lost a member"),
@@ -86,45 +92,56 @@ pub fn kinds() -> impl Iterator<Item = Kind> {
         .chain(services)
 }
 
+/// The key of a figure, given any of its names.
+pub fn key_of(name: &str) -> &str {
+    match name {
+        "unavailable" => "outage",
+        "e2e.p99" => "e2e-p99",
+        "p999" => "p99.9",
+        _ => name.strip_prefix("produce.").map_or(name, key_of),
+    }
+}
+
 /// The kinds with these keys.
 pub fn some(keys: &[&str]) -> Vec<Kind> {
     kinds().filter(|kind| keys.contains(&kind.key.as_str())).collect()
 }
 
 /// The figures of the measured phases of a run. A run against real brokers has no `usage`.
-pub fn of(windows: &[Window], measured: &Measured, usage: Option<&Usage>) -> Figures {
-    let Measured { overall, phases, faults, ramps, lost, .. } = measured;
-    let measured = json!({ "overall": overall, "phases": phases, "faults": faults, "ramps": ramps, "lost": lost });
-    of_json(&json!({ "windows": windows, "measured": measured, "usage": usage }))
+pub fn of(measured: &Measured, usage: Option<&Usage>) -> Figures {
+    let Measured { phases, faults, ramps, lost, .. } = measured;
+    let measured = json!({ "phases": phases, "faults": faults, "ramps": ramps, "lost": lost });
+    of_json(&json!({ "measured": measured, "usage": usage }))
 }
 
 /// The same from a `result.json`. That of an older release gives fewer.
 pub fn of_json(result: &Value) -> Figures {
     fn rows(list: &Value) -> impl Iterator<Item = &Value> {
-        list.as_array().into_iter().flatten().filter(|row| row["measured"] != false)
+        list.as_array().into_iter().flatten()
     }
     let (measured, usage) = (&result["measured"], &result["usage"]);
-    let sum = |list: &Value, key: &str| rows(list).filter_map(|row| row[key].as_f64()).fold(0.0, |sum, it| sum + it);
-    let most =
-        |list: &str, at: &str| rows(&measured[list]).filter_map(|row| row.pointer(at)?.as_f64()).reduce(f64::max);
-    let seconds = (sum(&result["windows"], "end_ns") - sum(&result["windows"], "start_ns")) / 1e9;
-    let [offered, acked, failed, unknown, unresolved] =
-        ["offered", "acked_within", "failed", "unknown", "unresolved"].map(|key| sum(&measured["phases"], key));
+    let phases = Vec::<PhaseRow>::deserialize(&measured["phases"]).unwrap_or_default();
+    let totals = Totals::of(phases.iter().filter(|row| row.measured));
+    let (latency, acked) = (totals.latency, totals.acked as f64);
 
     let mut figures = Figures::new();
     let mut add = |key: &str, value: Option<f64>, by: f64| {
         figures.extend(value.filter(|_| by > 0.0).map(|value| (key.to_owned(), (value / by * 1e6).round() / 1e6)));
     };
-    add("offered", Some(offered), seconds);
-    add("throughput", Some(acked), seconds);
+    add("offered", Some(totals.offered as f64), totals.seconds);
+    add("throughput", Some(acked), totals.seconds);
     add("capacity", rows(&measured["ramps"]).last().and_then(|ramp| ramp["capacity_per_s"].as_f64()), 1.0);
-    for (key, field) in [("p50", "p50_us"), ("p90", "p90_us"), ("p99", "p99_us"), ("p99.9", "p999_us")] {
-        add(key, measured["overall"][field].as_f64().filter(|_| offered > 0.0), 1.0);
+    for (key, us) in
+        [("p50", latency.p50_us), ("p90", latency.p90_us), ("p99", latency.p99_us), ("p99.9", latency.p999_us)]
+    {
+        add(key, (latency.samples > 0).then_some(us as f64), 1.0);
     }
-    add("e2e-p99", most("phases", "/e2e/p99_us").filter(|most| *most > 0.0), 1.0);
-    add("outage", most("faults", "/unavailable_ns"), 1e3);
+    add("e2e-p99", (totals.e2e.samples > 0).then_some(totals.e2e.p99_us as f64), 1.0);
+    add("outage", rows(&measured["faults"]).filter_map(|row| row["unavailable_ns"].as_f64()).reduce(f64::max), 1e3);
     add("lost", measured["lost"].as_f64(), 1.0);
-    add("errors", Some(failed + unknown + unresolved), 1.0);
+    let expired = phases.iter().zip(rows(&usage["delivery"]["phases"])).filter(|(row, _)| row.measured);
+    add("expired", expired.filter_map(|(_, more)| more["expired"].as_f64()).reduce(|sum, it| sum + it), 1.0);
+    add("errors", Some(totals.errors as f64), 1.0);
     for (key, event) in [
         ("fencings", "fenced"),
         ("leader-changes", "leader_changed"),

@@ -52,11 +52,11 @@ pub struct Line {
     pub acked: u64,
     /// Acknowledged operations a second in the measured phases.
     pub throughput: Option<f64>,
-    /// The median, the 99 % and the 99.9 % percentile of the latency in the measured phases, in µs.
+    /// The median, the 99 % and the 99.9 % percentile of the latency of the worst load and phase, in µs.
     pub latency_us: Option<[u64; 3]>,
     /// The longest unavailability after a fault in ns.
     pub unavailable_ns: Option<u64>,
-    /// The longest recovery in ns.
+    /// The longest recovery in ns. One that was not seen counts with the time for which it certainly lasted.
     pub recover_ns: Option<u64>,
     /// The number of effects of each fault that began, by its word.
     pub faults: BTreeMap<String, u64>,
@@ -92,13 +92,8 @@ impl Line {
             Struck { label, kind, at_ns: start_ns, hosts, hits }
         });
         let measured = &result.measured;
-        let rows = || measured.phases.iter().filter(|row| row.measured);
-        let seconds: f64 = {
-            let windows = result.windows.iter().filter(|window| window.measured);
-            windows.map(|window| (window.end_ns - window.start_ns) as f64 / 1e9).sum()
-        };
-        let within: u64 = rows().map(|row| row.acked_within).sum();
-        let overall = &measured.overall;
+        let totals = harness::measure::Totals::of(measured.phases.iter().filter(|row| row.measured));
+        let latency = &totals.latency;
         let mut faults = BTreeMap::new();
         for row in &measured.faults {
             *faults.entry(row.span.kind.clone()).or_insert(0) += row.span.hits;
@@ -117,15 +112,14 @@ impl Line {
             events: result.events,
             acked: measured.phases.iter().map(|row| row.acked).sum(),
             // With few digits the number reads back from JSON exactly.
-            throughput: (seconds > 0.0 && rows().any(|row| row.offered > 0))
-                .then(|| (within as f64 / seconds * 1e3).round() / 1e3),
-            latency_us: (overall.samples > 0).then_some([overall.p50_us, overall.p99_us, overall.p999_us]),
+            throughput: totals.throughput().map(|per_s| (per_s * 1e3).round() / 1e3),
+            latency_us: (latency.samples > 0).then_some([latency.p50_us, latency.p99_us, latency.p999_us]),
             unavailable_ns: measured.faults.iter().map(|row| row.unavailable_ns).max(),
-            recover_ns: measured.faults.iter().filter_map(|row| row.recover_ns).max(),
+            recover_ns: measured.faults.iter().filter_map(|row| row.recover_ns.or(row.recover_after_ns)).max(),
             faults,
             reached: (0..result.sometimes.len()).filter(|index| result.sometimes[*index].1 > 0).collect(),
             stuck: result.stuck.first().map(|row| row.class.clone()),
-            figures: figures::of(&result.windows, measured, Some(&result.usage)),
+            figures: figures::of(measured, Some(&result.usage)),
             unserved: measured.unserved.clone(),
             cpu_s: cost.cpu_s,
             peak_bytes: cost.peak_bytes,
@@ -154,6 +148,9 @@ impl Line {
 
 /// The signature of a failure and its description; both are empty if the run passed.
 fn failure(result: &RunResult, crashed_first: bool) -> (String, String) {
+    if result.verdict == Verdict::Bug {
+        return ("broken law".to_owned(), result.why.join(" "));
+    }
     if let Some((check, violation)) = result.violation().filter(|_| !crashed_first) {
         return (check.slug.clone(), format!("{} — {}", check.slug, violation.claim));
     }

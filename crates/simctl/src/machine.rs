@@ -43,6 +43,27 @@ impl Stopwatch {
     }
 }
 
+/// Measures wall time coarsely, also inside a world, where the clocks of the C library stand still on Linux.
+pub struct Uptime {
+    started_s: Option<f64>,
+    elsewhere: Stopwatch,
+}
+
+impl Uptime {
+    pub fn start() -> Self {
+        Self { started_s: Self::now_s(), elsewhere: Stopwatch::start() }
+    }
+
+    /// The seconds since the start; `None` if no clock tells.
+    pub fn seconds(&self) -> Option<f64> {
+        if cfg!(target_os = "linux") { Some(Self::now_s()? - self.started_s?) } else { Some(self.elsewhere.seconds()) }
+    }
+
+    fn now_s() -> Option<f64> {
+        read("/proc/uptime").split_whitespace().next()?.parse().ok()
+    }
+}
+
 /// The CPU seconds of another process; `None` if the kernel does not report them.
 pub fn cpu_s_of(process: u32) -> Option<f64> {
     ticks(&read(&format!("/proc/{process}/stat")), 11)

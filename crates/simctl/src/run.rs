@@ -14,7 +14,7 @@ use crate::diagnosis::Diagnosis;
 use crate::divergence::{self, Divergence};
 use crate::exit::{BUG, INTERRUPTED, USAGE};
 use crate::line::Line;
-use crate::machine::{Meter, Stopwatch, build};
+use crate::machine::{Meter, Uptime, build};
 use crate::played::{Played, USUAL};
 use crate::seeds::Seeds;
 use crate::terminal::Terminal;
@@ -97,14 +97,14 @@ fn one(arguments: &RunArguments, reading: &Reading, file: &Path, seed: u64, term
     let show = loud && terminal.is_live();
     let played = {
         let terminal = &mut *terminal;
-        let (mut last, watch) = (0, Stopwatch::start());
+        let (mut last, watch) = (0, Uptime::start());
         let mut progress = move |at_ns: u64| {
             let second = at_ns / 1_000_000_000;
             if show && second != last {
                 last = second;
-                let rest = (total - second as f64).max(0.0) * watch.seconds() / second as f64;
-                let (name, rest) = (&scenario.name, duration((rest * 1e9) as u64));
-                let line = format!("  {name}  seed {seed}  {second}s of about {total:.0}s simulated  {rest} left");
+                let rest = watch.seconds().map(|spent| (total - second as f64).max(0.0) * spent / second as f64);
+                let rest = rest.map_or(String::new(), |rest| format!("  {} left", duration((rest * 1e9) as u64)));
+                let line = format!("  {}  seed {seed}  {second}s of about {total:.0}s simulated{rest}", scenario.name);
                 terminal.progress(&line);
             }
         };

@@ -6,16 +6,17 @@ use runtime::Observation;
 use serde::Serialize;
 
 use crate::event::Stamped;
-use crate::history::{SendOutcome, Value};
+use crate::history::ReadBack;
 use crate::measure::input::Input;
-use crate::measure::series::BIN_NS;
+use crate::measure::ledger::{Ledger, Reader};
+use crate::measure::logs::Logs;
 
 /// A consumer group during the loads.
 #[derive(Clone, PartialEq, Eq, Debug, Default, Serialize)]
 pub struct GroupRow {
     pub group: String,
-    /// For each bin of 250 ms: its beginning in ns, and the records that were acknowledged and that the group had not read
-    /// at its end.
+    /// For each bin of 250 ms: its beginning in ns, and the acknowledged records that the group had still to read at
+    /// its end.
     pub lag: Vec<(u64, u64)>,
     pub rebalances: Vec<Rebalance>,
     /// In order of the partitions.
@@ -60,70 +61,37 @@ impl Rebalance {
 
 /// One row for each group. `milestones` are the events in which groups enter states.
 pub fn groups(input: &Input<'_>, milestones: &[Stamped]) -> Vec<GroupRow> {
-    let loads = &input.history.loads;
-    let mut names: Vec<&str> = loads.iter().filter_map(|load| Some(load.group.as_ref()?.name.as_str())).collect();
-    names.sort_unstable();
-    names.dedup();
-    names.into_iter().map(|name| group(input, milestones, name)).collect()
+    let logs = Logs::of(input.history, &ReadBack::default());
+    groups_of(input, &Ledger::of(input, &logs, &|_, _| false), milestones)
 }
 
-fn group(input: &Input<'_>, milestones: &[Stamped], name: &str) -> GroupRow {
-    let history = input.history;
-    let is_in: Vec<bool> =
-        history.loads.iter().map(|load| load.group.as_ref().is_some_and(|group| group.name == name)).collect();
-    let reads_topic = |topic: &str| history.loads.iter().zip(&is_in).any(|(load, is_in)| *is_in && load.topic == topic);
-    let mut read_at = vec![u64::MAX; history.sends.len()];
-    for read in history.reads.iter().filter(|read| is_in[usize::from(read.load)]) {
-        if let Value::Of(id) = read.value
-            && let Some(first) = usize::try_from(id).ok().and_then(|id| read_at.get_mut(id))
-        {
-            *first = (*first).min(read.at_ns);
-        }
-    }
-    let begin = input.windows.first().map_or(0, |window| window.start_ns);
-    let count = usize::try_from(input.end_ns.saturating_sub(begin).div_ceil(BIN_NS)).unwrap_or(0);
-    let bin = |at: u64| usize::try_from(at.saturating_sub(begin) / BIN_NS).unwrap_or(usize::MAX);
-    let mut changes = vec![(0u64, 0u64); count];
-    // By partition: when each record was read, and since when it could have been.
-    let mut waits: BTreeMap<_, Vec<(u64, u64)>> = BTreeMap::new();
-    for (send, read_ns) in history.sends.iter().zip(read_at) {
-        if !matches!(send.outcome, SendOutcome::Ok(_)) || send.acks == 0 || !reads_topic(&send.partition.topic) {
-            continue;
-        }
-        // Some records are read before their producer hears of them.
-        let read_ns = read_ns.max(send.done_ns).min(input.end_ns);
-        if let Some(change) = changes.get_mut(bin(send.done_ns)) {
-            change.0 += 1;
-        }
-        if read_ns < input.end_ns
-            && let Some(change) = changes.get_mut(bin(read_ns))
-        {
-            change.1 += 1;
-        }
-        waits.entry(&send.partition).or_default().push((read_ns, send.done_ns));
-    }
-    let mut behind = 0;
-    let lag = (0u64..).zip(changes).map(|(number, (acked, read))| {
-        behind = behind + acked - read;
-        (begin + number * BIN_NS, behind)
-    });
-    let lag = lag.collect();
-    let stalls = waits.into_iter().map(|(partition, waits)| stall(partition.to_string(), waits)).collect();
-    GroupRow { group: name.to_owned(), lag, rebalances: rebalances(milestones, name, input.end_ns), stalls }
+pub(crate) fn groups_of(input: &Input<'_>, ledger: &Ledger, milestones: &[Stamped]) -> Vec<GroupRow> {
+    let readers: Vec<&Reader> = ledger.readers.iter().filter(|reader| reader.is_group).collect();
+    readers.chunk_by(|one, other| one.name == other.name).map(|readers| group(input, milestones, readers)).collect()
 }
 
-fn stall(partition: String, mut waits: Vec<(u64, u64)>) -> Stall {
-    waits.sort_unstable();
-    let mut longest = Stall { partition, start_ns: 0, length_ns: 0 };
-    let mut progress_ns = 0;
-    for (read_ns, acked_ns) in waits {
-        let start_ns = acked_ns.max(progress_ns);
-        if read_ns.saturating_sub(start_ns) > longest.length_ns {
-            (longest.start_ns, longest.length_ns) = (start_ns, read_ns - start_ns);
+/// `readers` has the group once for each of its topics.
+fn group(input: &Input<'_>, milestones: &[Stamped], readers: &[&Reader]) -> GroupRow {
+    let name = &readers[0].name;
+    let lag = (0..input.bins()).map(|bin| (input.bin_start_ns(bin), readers.iter().map(|it| it.lag_in(bin)).sum()));
+    // Topics that had one name after each other share their rows.
+    let mut longest = BTreeMap::new();
+    for (place, gaps) in readers.iter().flat_map(|reader| &reader.stalls) {
+        let partition = &input.history.partitions[*place as usize];
+        let none = || Stall { partition: partition.to_string(), start_ns: 0, length_ns: 0 };
+        let stall = longest.entry(partition).or_insert_with(none);
+        for gap in gaps {
+            if gap.length_ns() > stall.length_ns {
+                (stall.start_ns, stall.length_ns) = (gap.from_ns, gap.length_ns());
+            }
         }
-        progress_ns = read_ns;
     }
-    longest
+    GroupRow {
+        group: name.clone(),
+        lag: lag.collect(),
+        rebalances: rebalances(milestones, name, input.end_ns),
+        stalls: longest.into_values().collect(),
+    }
 }
 
 fn rebalances(milestones: &[Stamped], name: &str, end_ns: u64) -> Vec<Rebalance> {

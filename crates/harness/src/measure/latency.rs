@@ -1,12 +1,22 @@
 //! Collects latencies and computes their quantiles.
 
 use hdrhistogram::Histogram;
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 
 use crate::history::{Send, SendOutcome};
+use crate::measure::sources::is_owed;
+
+/// A smaller difference between two latencies does not matter.
+pub(super) const LATE_NS: u64 = 1_000_000;
+
+/// A record is late if it is slower than the slowest of the others by more than a tenth and a millisecond.
+pub(crate) fn late_after(slowest_ns: u64) -> u64 {
+    slowest_ns + LATE_NS.max(slowest_ns / 10)
+}
 
 /// Latencies in µs.
-#[derive(Clone, Copy, PartialEq, Debug, Default, Serialize)]
+#[derive(Clone, Copy, PartialEq, Debug, Default, Serialize, Deserialize)]
+#[serde(default)]
 pub struct Latency {
     pub samples: u64,
     /// The number of operations that had not ended. They count with their age, so their latencies are lower bounds.
@@ -19,6 +29,49 @@ pub struct Latency {
     pub max_us: u64,
     pub mean_us: u64,
     pub p95_us: u64,
+}
+
+impl Latency {
+    /// The samples of both, with the higher value of each statistic.
+    pub(super) fn worse(&self, other: &Self) -> Self {
+        Self {
+            samples: self.samples + other.samples,
+            censored: self.censored + other.censored,
+            p50_us: self.p50_us.max(other.p50_us),
+            p90_us: self.p90_us.max(other.p90_us),
+            p99_us: self.p99_us.max(other.p99_us),
+            p999_us: self.p999_us.max(other.p999_us),
+            p9999_us: self.p9999_us.max(other.p9999_us),
+            max_us: self.max_us.max(other.max_us),
+            mean_us: self.mean_us.max(other.mean_us),
+            p95_us: self.p95_us.max(other.p95_us),
+        }
+    }
+}
+
+/// The latencies of one send in ns, each with whether it is only a lower bound.
+pub(super) struct Times {
+    /// From the intended send to the outcome.
+    pub latency: (u64, bool),
+    /// From the actual send to the outcome, if it was sent.
+    pub service: Option<(u64, bool)>,
+    /// From the intended send to the first arrival at a consumer, if one should get it.
+    pub e2e: Option<(u64, bool)>,
+}
+
+impl Times {
+    /// `read_ns` is `None` if the topic has no consumer, and `u64::MAX` if the record never arrived.
+    pub(super) fn of(send: &Send, read_ns: Option<u64>, end_ns: u64) -> Self {
+        let (end, censored) = ended(send, end_ns);
+        let is_due = matches!(send.outcome, SendOutcome::Ok(_)) || is_owed(send);
+        let arrival =
+            read_ns.and_then(|at| if at == u64::MAX { is_due.then_some((end_ns, true)) } else { Some((at, false)) });
+        Self {
+            latency: (end - send.intended_ns, censored),
+            service: (!is_owed(send)).then(|| (end.saturating_sub(send.sent_ns), censored)),
+            e2e: arrival.map(|(at, censored)| (at.saturating_sub(send.intended_ns), censored)),
+        }
+    }
 }
 
 /// Collects latencies from 1 µs on with a precision of 3 digits.
@@ -60,7 +113,7 @@ impl LatencyHistogram {
             p999_us: at(0.999),
             p9999_us: at(0.9999),
             max_us: self.max_us,
-            mean_us: self.histogram.mean() as u64,
+            mean_us: (self.histogram.mean() as u64).min(self.max_us),
             p95_us: at(0.95),
         }
     }

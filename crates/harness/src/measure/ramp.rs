@@ -7,7 +7,7 @@ use serde::Serialize;
 use crate::history::{Send, SendOutcome};
 use crate::measure::latency::{Latency, Samples, ended};
 
-/// So many records may be on their way at the end of a step by chance.
+/// So many records may be on their way at the end of a step by chance, however few it has.
 const ON_THEIR_WAY: u64 = 10;
 /// How much later than in the first step records may leave their client, in µs.
 const LATE_US: u64 = 50_000;
@@ -28,6 +28,10 @@ pub struct StepRow {
     pub saturated: Option<&'static str>,
     /// The busiest resource, if the hardware has costs.
     pub busiest: Option<String>,
+    /// The records that were to be sent in the step.
+    pub due: u64,
+    /// The acknowledgements that came in it.
+    pub acked: u64,
 }
 
 #[derive(Debug, Clone, PartialEq, Serialize, Default)]
@@ -62,7 +66,7 @@ impl RampRow {
             first.map_or(0, |first| lag.saturating_sub(first.schedule_lag_p99_us) * 1_000).min(time.end - last);
         let due = latency.samples + (offered_per_s * behind_ns as f64 / 1e9) as u64;
         let saturated = match first {
-            _ if (acked + ON_THEIR_WAY) * 100 < due * 97 => Some("acked < 97 %"),
+            _ if acked * 100 < due * 97 && acked + ON_THEIR_WAY < due => Some("acked < 97 %"),
             Some(first) if latency.p99_us > 10 * first.latency.p99_us => Some("p99 > 10 x first"),
             Some(first) if lag > first.schedule_lag_p99_us + LATE_US => Some("sent 50ms late"),
             // The clients are so far behind that they have not begun with this step.
@@ -84,6 +88,8 @@ impl RampRow {
             schedule_lag_p99_us: lag,
             saturated,
             busiest: None,
+            due,
+            acked,
         });
     }
 }

@@ -1,6 +1,6 @@
 //! The rows of a measurement: phases, faults and states of the cluster.
 
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 
 use crate::measure::latency::Latency;
 
@@ -46,7 +46,8 @@ pub struct Gauge {
 }
 
 /// One load in one phase.
-#[derive(Clone, PartialEq, Debug, Serialize)]
+#[derive(Clone, PartialEq, Debug, Default, Serialize, Deserialize)]
+#[serde(default)]
 pub struct PhaseRow {
     pub phase: String,
     pub load: String,
@@ -77,13 +78,18 @@ pub struct PhaseRow {
     pub e2e: Latency,
     /// From the intended send to the actual send: how late the load generator was.
     pub schedule_lag: Latency,
-    /// The most records that were acknowledged and not yet consumed.
+    /// The highest lag of the topic, with the records of all its loads, at the end of a bin.
     pub lag_max: u64,
 }
 
 impl PhaseRow {
     pub fn seconds(&self) -> f64 {
         (self.end_ns - self.start_ns) as f64 / 1e9
+    }
+
+    /// Operations that failed or never got an answer.
+    pub const fn errors(&self) -> u64 {
+        self.failed + self.unknown + self.unresolved
     }
 
     /// Acknowledgements per second.
@@ -97,12 +103,12 @@ impl PhaseRow {
 pub struct FaultRow {
     #[serde(flatten)]
     pub span: FaultSpan,
-    /// The longest time in which a partition acknowledged nothing although a send was pending.
+    /// The outage: the longest time in which a partition acknowledged nothing although a send was pending.
     pub unavailable_ns: u64,
     /// How many partitions had a gap that was longer than a second, or than a tenth of the longest one.
     pub partitions_affected: u64,
-    /// From the beginning of the fault until rate and latency were normal again. `None` if they never were, or if
-    /// that cannot be determined.
+    /// From the beginning of the fault until no partition and no consumer stood still, and the service was normal.
+    /// `None` if it never was, or if that cannot be determined.
     pub recover_ns: Option<u64>,
     /// Why `recover_ns` is missing.
     pub recover_why_not: Option<String>,
@@ -113,7 +119,6 @@ pub struct FaultRow {
     pub delayed: u64,
     /// Sends that failed or got no answer.
     pub errors: u64,
-    /// If `recover_ns` is missing: how long after the beginning of the fault rate and latency were certainly not
-    /// normal.
+    /// If `recover_ns` is missing: how long after the beginning of the fault the service was certainly not normal.
     pub recover_after_ns: Option<u64>,
 }

@@ -1,14 +1,15 @@
 //! Divides the run into bins of 250 ms: operations, latencies, consumer lag, state of the cluster.
 
+use std::collections::BTreeMap;
+use std::ops::Range;
+
 use serde::Serialize;
 
-use crate::history::{SendOutcome, Value};
-use crate::measure::input::Input;
-use crate::measure::latency::{Latency, Samples, ended};
+use crate::history::SendOutcome;
+use crate::measure::input::{BIN_NS, Input};
+use crate::measure::latency::{Latency, Samples, Times};
+use crate::measure::ledger::Ledger;
 use crate::measure::rows::{Gauge, Window};
-
-/// The length of a bin.
-pub const BIN_NS: u64 = 250_000_000;
 
 /// One load in one bin. Counts are of events within the bin; latencies are of operations that were *intended* in it.
 #[derive(Clone, PartialEq, Debug, Serialize)]
@@ -33,7 +34,7 @@ pub struct Bin {
     pub service: Latency,
     /// From the intended send to the first arrival at a consumer.
     pub e2e: Latency,
-    /// Records that are acknowledged and not yet consumed at the end of the bin.
+    /// Records of the load that the slowest reader of the topic has still to read at the end of the bin.
     pub lag: u64,
     /// Operations that are sent and have not ended at the end of the bin.
     pub in_flight: u64,
@@ -43,9 +44,13 @@ pub struct Bin {
     pub under_replicated: u32,
 }
 
-/// All bins, load by load.
-pub(super) struct Series {
-    pub(super) bins: Vec<Bin>,
+impl Bin {
+    /// Whether its lag counts for a phase: it ends in the phase, or the phase lies within it. The last bin ends with the
+    /// loads, at `end_ns`.
+    pub(crate) fn has_lag_of(&self, phase: Range<u64>, end_ns: u64) -> bool {
+        let until = (self.at_ns + BIN_NS).min(end_ns);
+        phase.start < until && (until <= phase.end || self.at_ns <= phase.start)
+    }
 }
 
 #[derive(Default)]
@@ -62,98 +67,81 @@ struct Column {
     e2e: Samples,
 }
 
-impl Series {
-    pub(super) fn of(input: &Input<'_>, first_read: &[u64]) -> Self {
-        let begin = input.windows.first().map_or(0, |window| window.start_ns);
-        let count = usize::try_from(input.end_ns.saturating_sub(begin).div_ceil(BIN_NS)).unwrap_or(0);
-        let mut bins = Vec::new();
-        for (index, load) in input.history.loads.iter().enumerate() {
-            if !load.produces {
-                continue;
-            }
-            let consumed_at_all = input.history.loads.iter().any(|other| !other.produces && other.topic == load.topic);
-            let columns = columns(input, index, first_read, begin, count);
-            let (mut lag, mut in_flight) = (0u64, 0u64);
-            for (number, column) in columns.into_iter().enumerate() {
-                let at_ns = begin + number as u64 * BIN_NS;
-                lag = (lag + column.acked).saturating_sub(column.consumed);
-                in_flight = (in_flight + column.sent).saturating_sub(column.ended);
-                let gauge = worst(input.gauges, at_ns, at_ns + BIN_NS);
-                let (latency, service, e2e) =
-                    (column.latency.summary(), column.service.summary(), column.e2e.summary());
-                bins.push(Bin {
-                    at_ns,
-                    phase: phase_at(input.windows, at_ns).to_owned(),
-                    load: load.name.clone(),
-                    topic: load.topic.clone(),
-                    offered: column.offered,
-                    acked: column.acked,
-                    consumed: column.consumed,
-                    bytes: column.bytes,
-                    errors: column.errors,
-                    latency,
-                    service,
-                    e2e,
-                    lag: if consumed_at_all { lag } else { 0 },
-                    in_flight,
-                    leaderless: gauge.leaderless,
-                    under_replicated: gauge.under_replicated,
-                });
-            }
+/// All bins, load by load.
+pub(super) fn bins(input: &Input<'_>, first_read: &[u64], ledger: &Ledger) -> Vec<Bin> {
+    let mut bins = Vec::new();
+    for (load, index) in input.history.loads.iter().zip(0u16..).filter(|(load, _)| load.produces) {
+        let mut in_flight = 0u64;
+        for (number, column) in columns(input, index, first_read).into_iter().enumerate() {
+            let at_ns = input.bin_start_ns(number);
+            in_flight = (in_flight + column.sent).saturating_sub(column.ended);
+            let gauge = worst(input.gauges, at_ns, at_ns + BIN_NS);
+            bins.push(Bin {
+                at_ns,
+                phase: phase_at(input.windows, at_ns).to_owned(),
+                load: load.name.clone(),
+                topic: load.topic.clone(),
+                offered: column.offered,
+                acked: column.acked,
+                consumed: column.consumed,
+                bytes: column.bytes,
+                errors: column.errors,
+                latency: column.latency.summary(),
+                service: column.service.summary(),
+                e2e: column.e2e.summary(),
+                lag: ledger.lag_of(&load.topic, index, number),
+                in_flight,
+                leaderless: gauge.leaderless,
+                under_replicated: gauge.under_replicated,
+            });
         }
-        Self { bins }
     }
-
-    /// The largest lag of a topic in a window.
-    pub(super) fn lag_max(&self, topic: &str, window: &Window) -> u64 {
-        let within = |bin: &&Bin| bin.topic == topic && (window.start_ns..window.end_ns).contains(&bin.at_ns);
-        self.bins.iter().filter(within).map(|bin| bin.lag).max().unwrap_or(0)
-    }
+    bins
 }
 
-fn columns(input: &Input<'_>, load: usize, first_read: &[u64], begin: u64, count: usize) -> Vec<Column> {
-    let mut columns: Vec<Column> = (0..count).map(|_| Column::default()).collect();
-    let index = |at: u64| (at >= begin).then(|| usize::try_from((at - begin) / BIN_NS).ok()).flatten();
+/// The highest lag of some bins. Those of one time add up. `None` if there are none.
+pub(crate) fn lag_max<'a>(bins: impl Iterator<Item = &'a Bin>) -> Option<u64> {
+    let mut sums: BTreeMap<u64, u64> = BTreeMap::new();
+    bins.for_each(|bin| *sums.entry(bin.at_ns).or_default() += bin.lag);
+    sums.into_values().max()
+}
+
+fn columns(input: &Input<'_>, load: u16, first_read: &[u64]) -> Vec<Column> {
+    let mut columns: Vec<Column> = (0..input.bins()).map(|_| Column::default()).collect();
+    let is_consumed = input.is_consumed(&input.history.loads[usize::from(load)].topic);
     let mut on = |at: u64, change: &mut dyn FnMut(&mut Column)| {
-        if let Some(column) = index(at).and_then(|index| columns.get_mut(index)) {
-            change(column);
+        if let Some(bin) = input.bin(at) {
+            change(&mut columns[bin]);
         }
     };
-    for (send, read_at) in input.history.sends.iter().zip(first_read) {
-        if usize::from(send.load) != load {
-            continue;
-        }
-        let (end, censored) = ended(send, input.end_ns);
+    for (send, read_ns) in input.history.sends.iter().zip(first_read).filter(|(send, _)| send.load == load) {
+        let times = Times::of(send, is_consumed.then_some(*read_ns), input.end_ns);
         on(send.intended_ns, &mut |column| {
-            column.offered += 1;
-            column.latency.add(end - send.intended_ns, censored);
-            column.service.add(end.saturating_sub(send.sent_ns), censored);
-            if *read_at != u64::MAX {
-                column.e2e.add(read_at.saturating_sub(send.intended_ns), false);
+            column.latency.add(times.latency.0, times.latency.1);
+            if let Some((nanos, censored)) = times.service {
+                column.offered += 1;
+                column.service.add(nanos, censored);
+            }
+            if let Some((nanos, censored)) = times.e2e {
+                column.e2e.add(nanos, censored);
             }
         });
         on(send.sent_ns, &mut |column| column.sent += 1);
         match send.outcome {
-            SendOutcome::Ok(_) => on(send.done_ns, &mut |column| {
-                column.acked += 1;
-                column.ended += 1;
-                column.bytes += u64::from(send.size);
-            }),
+            SendOutcome::Ok(_) => {
+                on(send.done_ns, &mut |column| {
+                    column.acked += 1;
+                    column.ended += 1;
+                    column.bytes += u64::from(send.size);
+                });
+                // Some records are read before their producer hears of them.
+                on(send.done_ns.max(*read_ns), &mut |column| column.consumed += 1);
+            }
             SendOutcome::Failed(_) | SendOutcome::Unknown(_) => on(send.done_ns, &mut |column| {
                 column.errors += 1;
                 column.ended += 1;
             }),
             SendOutcome::Unresolved => {}
-        }
-    }
-    for read in &input.history.reads {
-        let Value::Of(id) = read.value else { continue };
-        let Some(send) = usize::try_from(id).ok().and_then(|id| input.history.sends.get(id)) else { continue };
-        let first = usize::try_from(id).ok().and_then(|id| first_read.get(id)).copied();
-        // Records with unknown outcomes were written, too. They do not count as lag, since no client was told that
-        // they exist.
-        if usize::from(send.load) == load && first == Some(read.at_ns) && matches!(send.outcome, SendOutcome::Ok(_)) {
-            on(read.at_ns.max(send.done_ns), &mut |column| column.consumed += 1);
         }
     }
     columns

@@ -3,7 +3,7 @@
 use protocol::{Offset, Timestamp, TopicPartition};
 
 use super::*;
-use crate::history::{LoadInfo, Send};
+use crate::history::{LoadInfo, Value};
 use crate::measure::rows::FaultSpan;
 
 const MS: u64 = 1_000_000;
@@ -185,7 +185,7 @@ fn a_recovery_needs_enough_records() {
     let recovered = felt(&slow_history(100, 10 * S..12 * S, 0)).recover_ns.expect("it recovered");
     assert!((2 * S..2 * S + 150 * MS).contains(&recovered), "{recovered}");
     let row = felt(&slow_history(1_000, 10 * S..12 * S, 0));
-    assert_eq!((row.recover_ns, row.recover_after_ns), (None, None));
+    assert_eq!((row.recover_ns, row.recover_after_ns), (None, Some(2 * S + 2 * MS)), "the outage is certain");
     assert_eq!(row.recover_why_not.as_deref(), Some("10 records before the fault are too few, 20 are needed"));
 }
 

@@ -181,10 +181,13 @@ fn phases(result: &RunResult) -> Vec<u8> {
         "e2e_p99_us",
         "schedule_lag_p99_us",
         "p95_us",
+        "errors",
+        "lag_max",
+        "expired",
     ];
     csv(
         &head,
-        result.measured.phases.iter().map(|row| {
+        result.measured.phases.iter().enumerate().map(|(index, row)| {
             let latency = &row.latency;
             let mib = if row.seconds() > 0.0 { row.bytes_within as f64 / row.seconds() / 1_048_576.0 } else { 0.0 };
             vec![
@@ -210,6 +213,9 @@ fn phases(result: &RunResult) -> Vec<u8> {
                 of(&row.e2e, row.e2e.p99_us),
                 of(&row.schedule_lag, row.schedule_lag.p99_us),
                 of(latency, latency.p95_us),
+                row.errors().to_string(),
+                row.lag_max.to_string(),
+                result.usage.delivery.phases.get(index).map_or(0, |more| more.expired).to_string(),
             ]
         }),
     )
@@ -231,10 +237,14 @@ fn faults(result: &RunResult) -> Vec<u8> {
         "errors",
         "hits",
         "not_recovered_after_s",
+        "outage_s",
+        "no_progress_s",
+        "recovered_s",
     ];
     csv(
         &head,
-        result.measured.faults.iter().map(|row| {
+        result.measured.faults.iter().enumerate().map(|(index, row)| {
+            let no_progress_ns = result.usage.delivery.faults.get(index).and_then(|more| more.no_progress_ns);
             vec![
                 row.span.label.clone(),
                 row.span.kind.clone(),
@@ -250,6 +260,9 @@ fn faults(result: &RunResult) -> Vec<u8> {
                 row.errors.to_string(),
                 row.span.hits.to_string(),
                 row.recover_after_ns.map_or(String::new(), seconds),
+                seconds(row.unavailable_ns),
+                no_progress_ns.map_or(String::new(), seconds),
+                row.recover_ns.map_or(String::new(), seconds),
             ]
         }),
     )

@@ -9,7 +9,7 @@ use crate::report::command::{command_options, shell_word};
 use crate::report::usage::Usage;
 use crate::topics::named;
 
-/// The verdict on a run. The last two can only be found by the command line.
+/// The verdict on a run. Only the command line can find [`Self::Nondeterminism`].
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug, Serialize)]
 #[serde(rename_all = "lowercase")]
 pub enum Verdict {
@@ -23,7 +23,7 @@ pub enum Verdict {
     Safety,
     /// The same seed gave another trace.
     Nondeterminism,
-    /// `simctl` itself failed.
+    /// `simctl` itself failed, or its figures broke one of their laws.
     Bug,
 }
 

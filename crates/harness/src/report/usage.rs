@@ -4,6 +4,7 @@ use std::fmt;
 
 use serde::Serialize;
 
+use crate::measure::Delivery;
 use crate::report::format::duration;
 use crate::report::whose::Whose;
 use crate::scenario::Scenario;
@@ -28,6 +29,8 @@ pub struct Usage {
     pub events: u64,
     /// How often each event that `reach` can name happened from the first phase to the last.
     pub happened: Vec<(&'static str, u64)>,
+    /// What became of the records on their way to the consumers, in all phases.
+    pub delivery: Delivery,
     pub work: Vec<WorkRow>,
     pub resources: Vec<ResourceRow>,
 }

@@ -9,8 +9,9 @@ use client::Admin;
 use protocol::{Monotonic, Str};
 use runtime::{Address, Env};
 
+use crate::history::ReadBack;
 use crate::hosts::host_of;
-use crate::measure::{FaultSpan, Input, Measured, Window, gaps, measure};
+use crate::measure::{FaultSpan, Input, Logs, Measured, Window, from_sources, gaps, measure};
 use crate::run::cluster::{ClientHosts, ClientProgram};
 use crate::run::load::{self, RunningProducers};
 use crate::run::pacer::Pacer;
@@ -136,6 +137,7 @@ pub async fn play(
     }
 
     let (history, Player { pacer, faults, run, .. }) = (recorder.copy(), player);
+    let history = from_sources(&history, &Logs::of(&history, &ReadBack::default()), end.0);
     let (gaps, history) = (&gaps(&history, end.0), &history.by_commits());
     let measured =
         measure(&Input { history, gaps, windows: &run.windows, faults: &faults, gauges: &[], end_ns: end.0 });

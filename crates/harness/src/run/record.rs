@@ -35,6 +35,10 @@ struct RecorderState {
     acked_end: Vec<i64>,
     /// By load and partition index: the next offset to read. Loads of one group share those of the first.
     positions: Vec<Vec<i64>>,
+    /// By partition index: the log start offset. Records below it no longer count as lag.
+    starts: Vec<Offset>,
+    /// By load: whether it has sent records with acks=0, whose offsets it does not learn.
+    is_unanswered: Vec<bool>,
     /// By load: the load that has its positions.
     reads_as: Vec<usize>,
     /// By load.
@@ -64,6 +68,18 @@ impl RecorderState {
             && let Some(index) = self.history.partitions.iter().position(|known| *known == send.partition)
         {
             self.acked_end[index] = self.acked_end[index].max(offset.0 + 1);
+        }
+    }
+
+    /// A client was told the end of a partition. That is all that is known of records with acks=0. It does not help in a
+    /// topic with transactions, whose last offset may be a marker that no consumer returns.
+    fn ends_at(&mut self, index: usize, end: Offset) {
+        let topic = &self.history.partitions[index].topic;
+        let mut writers = self.history.loads.iter().zip(0u16..).filter(|(it, _)| it.produces && *topic == *it.topic);
+        if writers.clone().any(|(_, load)| self.is_unanswered[usize::from(load)])
+            && !writers.any(|(_, load)| self.in_transactions.contains(&load))
+        {
+            self.acked_end[index] = self.acked_end[index].max(end.0);
         }
     }
 
@@ -103,6 +119,7 @@ impl Recorder {
             acked_end: vec![0; width],
             positions: vec![vec![0; width]; count],
             reads_as,
+            is_unanswered: vec![false; count],
             paused: vec![false; count],
             resting: BTreeSet::new(),
             readers: vec![0; count],
@@ -119,6 +136,7 @@ impl Recorder {
         self.with(|state| {
             let id = state.history.sends.len() as u64;
             state.pending += 1;
+            state.is_unanswered[usize::from(send.load)] |= send.acks == 0;
             state.history.sends.push(Send { id, ..send });
             id
         })
@@ -361,8 +379,12 @@ impl Recorder {
     pub fn latest(&self, answers: impl IntoIterator<Item = Latest>) {
         self.with(|state| {
             // An answer names the topic but not its id.
-            let certain = answers.into_iter().filter(|latest| state.gone[latest.partition as usize].is_none());
-            state.history.latest.extend(certain);
+            for latest in answers {
+                if state.gone[latest.partition as usize].is_none() {
+                    state.ends_at(latest.partition as usize, latest.offset);
+                    state.history.latest.push(latest);
+                }
+            }
         });
     }
 
@@ -446,24 +468,36 @@ impl Recorder {
         self.with(|state| state.pending)
     }
 
-    /// The records that are acknowledged and not yet read by the slowest consuming load, plus the sends without an
-    /// outcome.
+    /// Takes the log start offset of each partition.
+    pub fn set_starts(&self, start_of: impl Fn(&TopicPartition) -> Offset) {
+        self.with(|state| state.starts = state.history.partitions.iter().map(start_of).collect());
+    }
+
+    /// The lag of all topics, each by its slowest reader and in offsets, plus the sends without an outcome.
     pub fn lag(&self) -> u64 {
         self.with(|state| {
-            let mut lag = state.pending;
+            let mut slowest: BTreeMap<&str, u64> = BTreeMap::new();
             for (index, (load, positions)) in state.history.loads.iter().zip(&state.positions).enumerate() {
                 if load.produces || state.reads_as[index] != index {
                     continue;
                 }
-                let partitions = state.history.partitions.iter().zip(&state.gone);
-                for (((partition, gone), end), position) in partitions.zip(&state.acked_end).zip(positions) {
-                    if gone.is_none() && name_of(&partition.topic) == load.topic.as_str() {
-                        lag += u64::try_from(end - position).unwrap_or(0);
+                let mut lag = 0;
+                for (place, partition) in state.history.partitions.iter().enumerate() {
+                    if state.gone[place].is_none() && name_of(&partition.topic) == load.topic.as_str() {
+                        let next = positions[place].max(state.starts.get(place).map_or(0, |start| start.0));
+                        lag += u64::try_from(state.acked_end[place] - next).unwrap_or(0);
                     }
                 }
+                let most = slowest.entry(&load.topic).or_default();
+                *most = lag.max(*most);
             }
-            lag
+            state.pending + slowest.values().sum::<u64>()
         })
+    }
+
+    /// By partition index: since when its topic is deleted.
+    pub fn deleted_ns(&self) -> Vec<Option<u64>> {
+        self.with(|state| state.gone.clone())
     }
 
     /// Gets address space for so many sends and reads, if there is that much. Real clients would wait while a list moves.

@@ -12,7 +12,7 @@ use world::{Tape, Time, TraceHash, World};
 use crate::checker::{self, CoreEnd, Finding, GroupEnd, RunEnd, Setup, Stuck};
 use crate::history::ReadBack;
 use crate::hosts::{DEVICE, host_of};
-use crate::measure::{FaultSpan, Gauge, RampRow, Window};
+use crate::measure::{FaultSpan, Gauge, Logs, RampRow, Window};
 use crate::report::{Bound, CoreRow, Crash, OverloadRow, ReachRow, SkippedRow, Usage};
 use crate::run::brokers::{self, Brokers};
 use crate::run::budget::{self, Budget};
@@ -46,6 +46,9 @@ pub(super) struct Collected {
     pub(super) skipped: Vec<SkippedRow>,
     pub(super) core: Option<CoreRow>,
     pub(super) end: RunEnd,
+    pub(super) logs: Logs,
+    /// The sends without an outcome, as the recorder counted them.
+    pub(super) pending: u64,
     pub(super) trace_hash: String,
     pub(super) events: u64,
     pub(super) gauges: Vec<Gauge>,
@@ -227,9 +230,7 @@ impl<'a> Stage<'a> {
                 }
                 .start(hosts);
                 stopped = self.fail_fast.unless_failed(self.driver.phases()).await.is_none();
-                if let Some(phase) = self.driver.windows.last_mut().filter(|_| stopped) {
-                    phase.end_ns = world.now().0;
-                }
+                self.driver.end_phase();
             }
             Err(message) => {
                 let crash = Crash { at_ns: origin, host: "cluster".to_owned(), message };
@@ -353,6 +354,7 @@ impl<'a> Stage<'a> {
         let asked = |slug: &str| self.scenario.expect.safety.iter().any(|wanted| wanted == slug);
         findings.retain(|it| scenario.groups().next().is_some() || !it.id.starts_with("C-GRP-") || asked(it.slug));
         findings.retain(|it| !end.setup.transacted.is_empty() || !checker::is_of_transactions(it.id) || asked(it.slug));
+        let logs = watch.removals.logs(&end, &self.recorder.deleted_ns());
         end.history.name();
         let reached = watch.goals.reached().map(|(reach, reached)| ReachRow {
             what: reach.text.value.clone(),
@@ -371,6 +373,8 @@ impl<'a> Stage<'a> {
             skipped: std::mem::take(&mut driver.skipped),
             core: core_row,
             end,
+            logs,
+            pending: self.recorder.pending(),
             trace_hash: world.trace_hash().to_string(),
             events: world.counters().events,
             gauges: watch.gauges.over_time().to_vec(),

@@ -1,12 +1,12 @@
 //! Turns what a run left behind into its result and its verdict.
 
-use crate::checker::Stuck;
-use crate::measure::{Input, gaps, groups, measure};
+use crate::checker::{Judgement, Stuck};
+use crate::measure::{Input, Ledger, Totals, Window, from_sources, gaps, groups_of, measure_with};
 use crate::report::{CheckOutcome, OverloadRow, RunResult, SloVerdict, Verdict, check_rows, count, duration};
 use crate::run::evidence::Evidence;
 use crate::run::outcome::{Options, Outcome};
 use crate::run::stages::Collected;
-use crate::run::{acks, objective, outage, timers};
+use crate::run::{acks, laws, objective, outage, timers};
 use crate::scenario::Scenario;
 
 /// Measures the run, judges its objectives and decides the verdict.
@@ -16,15 +16,18 @@ pub(super) fn judge(scenario: &Scenario, options: &Options, collected: Collected
     for fault in &mut faults {
         fault.end_ns = fault.end_ns.min(collected.end.healed_ns);
     }
-    let gaps = gaps(&collected.end.history, end_ns);
-    let history = collected.end.history.by_commits();
+    let answers = from_sources(&collected.end.history, &collected.logs, end_ns);
+    let gaps = gaps(&answers, end_ns);
+    let history = answers.by_commits();
     let input =
         Input { history: &history, gaps: &gaps, windows: &windows, faults: &faults, gauges: &collected.gauges, end_ns };
-    let mut measured = measure(&input);
+    let ledger = Ledger::of(&input, &collected.logs, &|load, phase| scenario.pauses(load, phase));
+    let (mut measured, delivery) = measure_with(&input, &ledger);
     measured.ramps = collected.ramps;
     measured.lost = acks::lost(&collected.end);
     measured.unserved.extend(collected.without_coordinator);
-    measured.groups = groups(&input, &collected.evidence.milestones);
+    measured.groups = groups_of(&input, &ledger, &collected.evidence.milestones);
+    let is_sound = !collected.findings.iter().any(|finding| matches!(finding.judgement, Judgement::Violated(_)));
     let allowed: Vec<String> = scenario.expect.allow.iter().map(|allow| allow.what.clone()).collect();
     let checks = check_rows(collected.findings, &collected.evidence.milestones, &scenario.expect.safety, &allowed);
     let broken = checks
@@ -37,6 +40,7 @@ pub(super) fn judge(scenario: &Scenario, options: &Options, collected: Collected
         history: &history,
         gaps: &gaps,
         measured: &measured,
+        delivery: &delivery,
         windows: &windows,
         faults: &faults,
         controller_lost: &collected.controller_lost,
@@ -53,6 +57,21 @@ pub(super) fn judge(scenario: &Scenario, options: &Options, collected: Collected
         reigns: &collected.reigns,
         faults: &faults,
         sides: &collected.sides,
+        pipelines: &outage::Pipelines::of(&collected.end.history, end_ns),
+    });
+    let broken_laws = laws::broken(&laws::Books {
+        measured: &measured,
+        delivery: &delivery,
+        ledger: &ledger,
+        history: &history,
+        answers: &answers,
+        windows: &windows,
+        objectives: &scenario.expect.slo,
+        judged: &slo,
+        drained: &if safe { drained(scenario, &windows) } else { Vec::new() },
+        pending: collected.pending,
+        is_sound,
+        end_ns,
     });
     let in_core = collected.end.core.iter().flat_map(|core| &core.stuck);
     let stuck: Vec<Stuck> = in_core.chain(&collected.end.stuck).cloned().collect();
@@ -98,9 +117,21 @@ pub(super) fn judge(scenario: &Scenario, options: &Options, collected: Collected
         overload: collected.overload,
         acks: acks::count(&collected.end.history, &collected.end.read_back),
     };
+    result.usage.delivery = delivery;
     decide(&mut result, broken, collected.misses);
+    if !broken_laws.is_empty() {
+        (result.verdict, result.why) = (Verdict::Bug, vec![broken_laws.join("; ")]);
+    }
     let Collected { trace, checkpoints, recorded, evidence, .. } = collected;
     (Outcome { result, trace, checkpoints, recorded }, Evidence { history: collected.end.history, ..evidence })
+}
+
+/// The phases that `until` has ended: the name, the end, and the lag that is allowed.
+fn drained<'a>(scenario: &Scenario, windows: &'a [Window]) -> Vec<(&'a str, u64, u64)> {
+    let drained = windows.iter().skip(1).zip(&scenario.phases).filter(|(window, phase)| {
+        phase.until_no_lag && !phase.pacing.stops_when_saturated && window.end_ns - window.start_ns < phase.length
+    });
+    drained.map(|(window, phase)| (window.name.as_str(), window.end_ns, phase.pacing.lag_max)).collect()
 }
 
 /// What a run was not judged by although it passed: without objectives, its figures may have any value.
@@ -108,10 +139,14 @@ fn not_asked(result: &RunResult) -> Option<String> {
     if !result.slo.is_empty() {
         return None;
     }
-    let failed: u64 = result.measured.phases.iter().map(|row| row.failed + row.unknown + row.unresolved).sum();
+    let failed = Totals::of(&result.measured.phases).errors;
+    let expired: u64 = result.usage.delivery.phases.iter().map(|row| row.expired).sum();
     let mut told = Vec::new();
     if failed > 0 {
         told.push(format!("{} operations failed", count(failed)));
+    }
+    if expired > 0 {
+        told.push(format!("{} records expired unread", count(expired)));
     }
     if let Some(longest) = result.outages.iter().map(|outage| outage.longest_ns).max() {
         told.push(format!("partitions were unavailable for up to {}", duration(longest)));

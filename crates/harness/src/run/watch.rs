@@ -20,6 +20,7 @@ use crate::run::budget::Budget;
 use crate::run::gauges::{Gauges, PartitionState};
 use crate::run::goals::Goals;
 use crate::run::reigns::Reigns;
+use crate::run::removals::Removals;
 use crate::run::triggers::{Triggers, event_of};
 use crate::run::twins::{Origin, Twins};
 use crate::scenario::{Reach, ReachKind};
@@ -77,6 +78,7 @@ pub struct Watch {
     /// The time of each candidacy, to recognize split votes.
     pub candidacies: Vec<u64>,
     pub gauges: Gauges,
+    pub removals: Removals,
     pub goals: Goals,
     /// Faults that wait for an event.
     pub triggers: Triggers,
@@ -133,6 +135,7 @@ impl Watch {
             reigns: Reigns::default(),
             candidacies: Vec::new(),
             gauges: Gauges::default(),
+            removals: Removals::default(),
             goals: Goals::new(reach),
             triggers: Triggers::default(),
             milestones: Vec::new(),
@@ -284,6 +287,7 @@ impl Watch {
                 }
                 PresentEvent::Deleted => {}
             }
+            self.removals.observe(&stamped);
             self.judge(&stamped);
         }
         if let Some((of, lines)) = &mut self.trace

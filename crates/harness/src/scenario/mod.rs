@@ -23,7 +23,7 @@ mod property;
 pub(crate) mod reach;
 mod reader;
 mod resolved;
-mod slo;
+pub(crate) mod slo;
 mod term;
 mod toml_text;
 pub mod units;

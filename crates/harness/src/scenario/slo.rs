@@ -17,6 +17,13 @@ pub struct Slo {
     pub value: Limit,
 }
 
+impl Slo {
+    /// Whether it is about records that expired unread. They share [`Metric::Lag`] with those that are still to be read.
+    pub(crate) fn counts_expired(&self) -> bool {
+        self.text.value.trim_start().starts_with("expired")
+    }
+}
+
 /// A part of an objective with its place in the text.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Placed<T> {
@@ -48,7 +55,8 @@ pub enum Metric {
     Capacity,
     /// How long a phase with `until` took.
     DrainTime,
-    /// The most records that consumers had still to read.
+    /// Records that consumers have not read: the most that they had still to read (`lag`), or those that were deleted
+    /// before they read them (`expired`).
     Lag,
 }
 
@@ -155,12 +163,13 @@ const METRICS: &[&str] = &[
     "echo.p99",
     "throughput",
     "availability",
-    "unavailable",
-    "recover",
+    "outage",
+    "recovered",
     "errors",
     "capacity",
     "drain_time",
     "lag",
+    "expired",
 ];
 
 const OPERATORS: &[(&str, Op)] =
@@ -234,9 +243,8 @@ pub fn read(text: &str) -> Result<Slo, Refusal> {
         return Err(refuse(more.at, format!("`{}` is one word too many", more.value)));
     }
     if metric == Metric::Recover && !matches!(when, When::After(_)) {
-        return Err(
-            refuse(name_at, "`recover` is measured after a fault".to_owned()).label("`recover after LABEL <= 10s`")
-        );
+        return Err(refuse(name_at, format!("`{name}` is measured after a fault"))
+            .label(format!("`{name} after LABEL <= 10s`")));
     }
     if matches!(when, When::After(_)) && metric != Metric::Recover {
         return Err(refuse(name_at, format!("`{name}` is measured in a phase")).label(format!("`{name} in PHASE`")));
@@ -244,7 +252,7 @@ pub fn read(text: &str) -> Result<Slo, Refusal> {
     let behind = symbol_at + symbol.len();
     let trimmed = text[behind..].trim();
     let start = behind + (text[behind..].len() - text[behind..].trim_start().len());
-    let value = limit(trimmed, start, metric)?;
+    let value = limit(trimmed, start, name, metric)?;
     Ok(Slo { text: Spanned::new(text.to_owned(), 0..0), metric, scope, when, op, value })
 }
 
@@ -252,12 +260,12 @@ fn metric(name: &str, at: std::ops::Range<usize>) -> Result<Metric, Refusal> {
     let statistic = |word: &str| STATISTICS.iter().find(|(known, _)| *known == word).map(|(_, statistic)| *statistic);
     match name {
         "throughput" => return Ok(Metric::Throughput),
-        "unavailable" => return Ok(Metric::Unavailable),
-        "recover" => return Ok(Metric::Recover),
+        "outage" | "unavailable" => return Ok(Metric::Unavailable),
+        "recovered" | "recover" => return Ok(Metric::Recover),
         "errors" => return Ok(Metric::Errors),
         "capacity" => return Ok(Metric::Capacity),
         "drain_time" => return Ok(Metric::DrainTime),
-        "lag" => return Ok(Metric::Lag),
+        "lag" | "expired" => return Ok(Metric::Lag),
         "availability" => return Ok(Metric::Availability),
         _ => {}
     }
@@ -266,7 +274,7 @@ fn metric(name: &str, at: std::ops::Range<usize>) -> Result<Metric, Refusal> {
         return Ok(Metric::Produce(statistic));
     }
 
-    let found = name.split_once('.').and_then(|(of, word)| {
+    let found = name.split_once(['.', '-']).and_then(|(of, word)| {
         let statistic = statistic(word)?;
         match of {
             "produce" => Some(Metric::Produce(statistic)),
@@ -280,10 +288,10 @@ fn metric(name: &str, at: std::ops::Range<usize>) -> Result<Metric, Refusal> {
     })
 }
 
-fn limit(text: &str, start: usize, metric: Metric) -> Result<Limit, Refusal> {
+fn limit(text: &str, start: usize, name: &str, metric: Metric) -> Result<Limit, Refusal> {
     let at = start..start + text.len();
     let refuse = |label: &str| {
-        Refusal::new(code::BAD_SLO, at.clone(), format!("`{text}` cannot be compared with `{metric}`")).label(label)
+        Refusal::new(code::BAD_SLO, at.clone(), format!("`{text}` cannot be compared with `{name}`")).label(label)
     };
     if let Some((percent, phase)) = text.split_once(" of ") {
         let Some(hundredths) = units::percent(percent.trim()) else {
@@ -340,6 +348,16 @@ mod tests {
         let slo = read("availability(orders) in failover >= 99.95%").unwrap();
         assert_eq!((slo.metric, slo.value), (Metric::Availability, Limit::Share(999_500)));
         assert_eq!(read("availability >= 5s").unwrap_err().at, 16..18);
+    }
+
+    #[test]
+    fn a_figure_has_the_name_of_the_reports_and_keeps_its_other_names() {
+        let metric = |text: &str| read(text).unwrap().metric;
+        assert_eq!(metric("outage <= bound"), metric("unavailable <= bound"));
+        assert_eq!(metric("recovered after kill <= 1s"), metric("recover after kill <= 1s"));
+        assert_eq!(metric("e2e-p99 <= 1s"), metric("e2e.p99 <= 1s"));
+        assert!(read(" expired(logs) in away == 0").unwrap().counts_expired());
+        assert!(!read("lag(expired) == 0").unwrap().counts_expired());
     }
 
     #[test]

@@ -115,7 +115,12 @@ impl BatchArguments {
                 terminal.progress(&format!("  {} of {} runs", index + 1, children.len()));
                 why = if outcome.hung { "it took longer than --timeout".to_owned() } else { outcome.last_words };
                 let is_unsafe = outcome.code == Verdict::Safety.exit_code();
-                runs.extend(outcome.line.map(|line| Ran { line, is_unsafe, child: children[index].clone() }));
+                let mut line = outcome.line;
+                // Figures that break a law answer nothing.
+                if let Some(broken) = line.take_if(|_| outcome.code == Verdict::Bug.exit_code()) {
+                    why = broken.why;
+                }
+                runs.extend(line.map(|line| Ran { line, is_unsafe, child: children[index].clone() }));
                 runs.len() > index && !interrupt::asked()
             },
         )?;

@@ -14,8 +14,9 @@ pub fn share(text: &str) -> Result<u32, String> {
 
 /// `5%`, `p99=10%` or `events=any`: a figure or all of them, and the share by which it may get worse.
 pub fn allowance(text: &str) -> Result<(Option<String>, f64), String> {
-    let (key, amount) =
-        text.split_once('=').map_or((None, text), |(key, amount)| (Some(key.trim().to_owned()), amount));
+    let (key, amount) = text
+        .split_once('=')
+        .map_or((None, text), |(key, amount)| (Some(crate::figures::key_of(key.trim()).to_owned()), amount));
     let known: Vec<String> = crate::figures::kinds().map(|kind| kind.key).collect();
     if let Some(key) = key.as_ref().filter(|key| !known.contains(key)) {
         return Err(format!("there is no figure `{key}`; figures: {}", known.join(", ")));

@@ -7,28 +7,40 @@ function numbers(result) {
   /** @type {(key: string) => (row: Row) => string} */
   const perSecond = (key) => (row) => rate((row[key] * 1e9) / (row.end_ns - row.start_ns || 1));
   /** @type {Record<string, Row[]>} */
-  const { phases, faults } = result.measured;
+  const { delivery } = result.usage;
+  /** @type {(key: string) => Row[]} */
+  const joined = (key) => Array.from(result.measured[key], (row, index) => ({ ...row, ...delivery[key][index] }));
+  const [phases, faults] = [joined("phases"), joined("faults")];
+  /** @type {(row: Row) => string} */
+  const elsewhere = (row) => [
+    row.backlog * 100 > row.acked_within && `backlog of ${plural(row.backlog, "record")}`,
+    row.spill && (row.spill.errors > 0 || row.latency.max_us > row.spill.own_max_us + Math.max(1e3, row.spill.own_max_us / 10))
+      && `${row.spill.fault} caught ${plural(row.spill.records, "record")}`,
+  ].filter(Boolean).join("; ");
   return [
-    table("Phases", phases.filter((row) => row.offered > 0), 2, [
+    table("Phases", phases.filter((row) => row.latency.samples > 0), 2, [
       ["phase", "A part of the scenario's timeline", (row) => (row.measured ? row.phase : toned(`${row.phase} (not measured)`, "dim"))],
       ["load", "The clients that sent", (row) => row.load],
       ["offered", "Records a second that were to be sent", perSecond("offered")],
-      ["acked", "Records a second that were acknowledged within the phase", perSecond("acked_within")],
-      ["errors", "Records that failed, or had no answer when the loads ended", (row) => count(row.failed + row.unknown + row.unresolved)],
+      ["throughput", "Records a second that were acknowledged within the phase", perSecond("acked_within")],
+      ["errors", "Records that failed, or never got an answer", (row) => count(row.failed + row.unknown + row.unresolved)],
       ["p50", "Half of the records took at most this long, from the intended send to the acknowledgement", latency("latency", "p50_us")],
       ["p99", "99 % of the records took at most this long", latency("latency", "p99_us")],
       ["p99.9", "99.9 % of the records took at most this long", latency("latency", "p999_us")],
       ["max", "The slowest record; simctl why shows where its time went", latency("latency", "max_us")],
       ["e2e p99", "From the intended send to the arrival at a consumer, for 99 % of the records", latency("e2e", "p99_us")],
-      ["lag max", "The most records that consumers had still to read", (row) => count(row.lag_max)],
+      ["lag max", "The most records of the topic that its slowest reader had still to read", (row) => count(row.lag_max)],
+      ["expired", "Records that were deleted in the phase before a reader had read them", (row) => count(row.expired)],
+      ["from other phases", "A backlog of earlier phases raises the throughput; a later fault raises latencies and errors", elsewhere],
     ]),
     table("Faults", faults, 2, [
       ["fault", "Its label in the scenario", (row) => row.label],
       ["what", "What was done to which hosts", (row) => row.what],
       ["at", "When it began, counted from the start of the cluster", (row) => instant(row.start_ns)],
       ["hits", "How often it had an effect; 0 means that it did not matter", (row) => count(row.hits)],
-      ["unavailable", "The longest time between two acknowledgements of a partition while a send waited, up to the next fault", (row) => duration(row.unavailable_ns)],
-      ["recovered", "From its beginning until rate and p99 were as before for 2 s; - if that cannot be told", (row) =>
+      ["outage", "The longest time between two acknowledgements of a partition while a send waited", (row) => duration(row.unavailable_ns)],
+      ["no progress", "The longest time in which records of a partition waited and one of its readers read none", (row) => duration(row.no_progress_ns)],
+      ["recovered", "From its beginning until no partition or consumer stood still, and errors and p99 were as before for 2 s; - if that cannot be told", (row) =>
         html("span", { title: row.recover_why_not ?? "" }, row.recover_ns === null && row.recover_after_ns ? `> ${duration(row.recover_after_ns)}` : duration(row.recover_ns))],
       ["dip", "The lowest rate, compared with the rate before", (row) => `${Math.round(row.dip_bp / 100)} %`],
       ["late records", "Records that took longer than any in the 5 s before the fault", (row) => count(row.delayed)],
@@ -47,6 +59,15 @@ function numbers(result) {
       ["busy", "The share of the time in which it worked", (row) => toned(`${Math.floor(row.busy_bp / 100)} %`, row.busy_bp >= 7000 ? "bad" : "")],
       ["wait", "The mean time that a job waited for it", (row) => duration(row.wait_ns)],
       ["jobs", "Polls of tasks, transfers or syncs", (row) => count(row.jobs)],
+    ]),
+    table("Records by reader", delivery.readers, 2, [
+      ["reader", "A consumer group, or a load without a group", (row) => row.reader],
+      ["topic", "What it reads", (row) => row.topic],
+      ["acknowledged", "Records that were acknowledged before the loads ended", (row) => count(row.acked)],
+      ["read", "It had read them by then", (row) => count(row.read)],
+      ["expired", "Retention or DeleteRecords removed them unread", (row) => toned(count(row.expired), row.expired > 0 ? "bad" : "")],
+      ["otherwise unread", "Compacted, lost, deleted with their topic, or written below its position", (row) => count(row.compacted + row.lost + row.deleted + row.skipped)],
+      ["lag", "It had still to read them", (row) => count(row.lag)],
     ]),
     table("Consumer groups", data.timeline.groups, 1, [
       ["group", "Its group.id", (row) => row.group],
@@ -106,7 +127,8 @@ function checks(result) {
 function steps(ramp) {
   return table(`${ramp.phase}: capacity ${rate(ramp.capacity_per_s)}${ramp.is_saturated ? "" : " or more"}`, ramp.steps, 0, [
     ["offered", "The rate of the step", (row) => rate(row.offered_per_s)],
-    ["acked", "Records a second that were acknowledged within it", (row) => rate(row.acked_per_s)],
+    ["throughput", "Records a second that were acknowledged within it", (row) => rate(row.acked_per_s)],
+    ["of due", "Its acknowledgements as a share of the records that were to be sent in it", (row) => (row.due > 0 ? `${Math.floor((row.acked * 1e3) / row.due) / 10} %` : "-")],
     ["p50", "Half of its records took at most this long; those without an answer at its end count with their age", (row) => duration(row.latency.p50_us * 1e3)],
     ["p99", "99 % of its records took at most this long", (row) => duration(row.latency.p99_us * 1e3)],
     ["busiest", "The resource that worked for the largest share of the time", (row) => row.busiest],

@@ -50,7 +50,7 @@ function distributions(scenario, failed) {
     return runLink((bad > 0 && own.find((run) => first <= run.seed && run.seed <= last)) || {}, "", { title, "data-tone": bad > 0 ? "bad" : "good" });
   });
   /** @type {[string, Row | null, (value: number) => string][]} */
-  const figures = [["Throughput", scenario.throughput_per_s, rate], ["Produce p99", scenario.p99_ns, duration], ["Unavailable", scenario.unavailable_ns, duration]];
+  const figures = [["Throughput", scenario.throughput_per_s, rate], ["Produce p99", scenario.p99_ns, duration], ["Outage", scenario.unavailable_ns, duration]];
   const curves = figures.map(([name, figure, show]) => figure && curve(
     `${name}: median ${show(figure.median)}, worst ${show(figure.worst)} (seed ${figure.seed})`,
     Array.from(figure.percentiles, (value, index) => [value, index + 1]), [show, (share) => `${share} %`]));

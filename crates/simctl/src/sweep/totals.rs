@@ -177,7 +177,7 @@ impl Totals {
         let [only] = &self.scenarios[..] else { return None };
         let spread = only.unavailable.spread(false)?;
         let (median, worst) = (duration(spread.median as u64), duration(spread.worst as u64));
-        Some(format!("unavailable after a fault: median {median}, worst {worst}  ({})", conditions(only)))
+        Some(format!("outage after a fault: median {median}, worst {worst}  ({})", conditions(only)))
     }
 
     /// The number of runs with each verdict, in all and for each scenario.
@@ -205,7 +205,7 @@ impl Totals {
                 .filter_map(|verdict| Some(format!("{} {}", scenario.counts.get(verdict)?, verdict.name())))
                 .collect();
             let unavailable = scenario.unavailable.spread(false).map_or(String::new(), |spread| {
-                format!("   unavailable at most {} ({})", duration(spread.worst as u64), spread.seed)
+                format!("   outage at most {} ({})", duration(spread.worst as u64), spread.seed)
             });
             let line = format!("  {:<width$}  {}{unavailable}", scenario.name, words.join(" · "));
             lines.push(line.trim_end().to_owned());
@@ -222,7 +222,7 @@ impl Totals {
         let rows: [(&str, Option<Spread>, Show<'_>); 6] = [
             ("throughput", only.throughput.spread(true), &per_second),
             ("produce p99", only.p99.spread(false), &nanos),
-            ("unavailable", only.unavailable.spread(false), &nanos),
+            ("outage", only.unavailable.spread(false), &nanos),
             ("recovered", only.recover.spread(false), &nanos),
             ("CPU", only.cpu.spread(false), &nanos),
             ("memory", only.memory.spread(false), &size),

@@ -17,6 +17,9 @@ pub(super) fn ramps(out: &mut String, result: &RunResult) {
                 format!("step {number}"),
                 rate(step.offered_per_s),
                 rate(step.acked_per_s),
+                (step.acked * 1_000)
+                    .checked_div(step.due)
+                    .map_or("-".to_owned(), |it| format!("{:.1} %", it as f64 / 10.0)),
                 p50,
                 p99,
                 busiest,
@@ -25,7 +28,7 @@ pub(super) fn ramps(out: &mut String, result: &RunResult) {
         });
         table(
             out,
-            &[&ramp.phase, "offered", "acked", "p50", "p99", "busiest", "saturated"],
+            &[&ramp.phase, "offered", "throughput", "of due", "p50", "p99", "busiest", "saturated"],
             &rows.collect::<Vec<_>>(),
             1,
         );

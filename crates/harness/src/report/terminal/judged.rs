@@ -131,21 +131,6 @@ pub(super) fn stuck(out: &mut String, result: &RunResult, style: Style) {
     }
 }
 
-pub(super) fn losses(out: &mut String, result: &RunResult) {
-    if result.losses.is_empty() {
-        return;
-    }
-    let records: i64 = result.losses.iter().map(|loss| loss.to - loss.from).sum();
-    let legal = if result.keep == "nothing" { "legal here" } else { "of copies" };
-    let text = format!(
-        "power failures took {} records from {} logs ({legal}: keep = \"{}\")",
-        grouped(records),
-        result.losses.len(),
-        result.keep
-    );
-    push(out, &format!("  lost     {text}"));
-}
-
 pub(super) fn slos(out: &mut String, result: &RunResult, style: Style) {
     if result.slo.is_empty() {
         return;

@@ -7,6 +7,7 @@
 mod capacity;
 mod circumstances;
 mod judged;
+mod notes;
 mod page;
 
 use std::fmt::Write;
@@ -66,7 +67,8 @@ fn write(result: &RunResult, failure: Option<&str>, style: Style, never: bool) -
     judged::checks(&mut out, result, style);
     judged::core(&mut out, result, style);
     judged::stuck(&mut out, result, style);
-    judged::losses(&mut out, result);
+    notes::losses(&mut out, result);
+    notes::unread(&mut out, result);
     circumstances::acks(&mut out, result);
     judged::slos(&mut out, result, style);
     judged::reached(&mut out, result, style);
@@ -165,7 +167,8 @@ fn first_wrong_times(result: &RunResult) -> Vec<u64> {
 }
 
 fn phases(out: &mut String, result: &RunResult, style: Style) {
-    let rows: Vec<&PhaseRow> = result.measured.phases.iter().filter(|row| row.measured && row.offered > 0).collect();
+    let rows: Vec<&PhaseRow> =
+        result.measured.phases.iter().filter(|row| row.measured && row.latency.samples > 0).collect();
     if rows.is_empty() {
         return;
     }
@@ -175,7 +178,7 @@ fn phases(out: &mut String, result: &RunResult, style: Style) {
     if several {
         head.push("load");
     }
-    head.extend(["offered", "acked", "err", "p50", "p99", "p99.9", "max"]);
+    head.extend(["offered", "throughput", "errors", "p50", "p99", "p99.9", "max"]);
     if style.verbose {
         head.extend(["service p99", "late p99"]);
     }
@@ -190,10 +193,9 @@ fn phases(out: &mut String, result: &RunResult, style: Style) {
                 cells.push(row.load.clone());
             }
             let seconds = row.seconds();
-            let errors = row.failed + row.unknown + row.unresolved;
             cells.push(rate(if seconds > 0.0 { row.offered as f64 / seconds } else { 0.0 }));
             cells.push(rate(row.throughput()));
-            cells.push(count(errors));
+            cells.push(count(row.errors()));
             let latency = &row.latency;
             for value in [latency.p50_us, latency.p99_us, latency.p999_us, latency.max_us] {
                 cells.push(micros(value, latency));
@@ -215,6 +217,7 @@ fn phases(out: &mut String, result: &RunResult, style: Style) {
     if censored > 0 {
         push(out, &format!("  {} operations had not ended: they count at their age", grouped(censored.cast_signed())));
     }
+    notes::phases(out, result, several);
     out.push('\n');
 }
 
@@ -222,8 +225,12 @@ fn faults(out: &mut String, result: &RunResult, style: Style) {
     if result.measured.faults.is_empty() {
         return;
     }
-    let rows: Vec<Vec<String>> = result.measured.faults.iter().map(fault_cells).collect();
-    table(out, &["fault", "at", "what", "hits", "unavailable", "recovered", "dip", "late records"], &rows, 3);
+    let stall = |index: usize| result.usage.delivery.faults.get(index)?.no_progress_ns;
+    let rows = result.measured.faults.iter().enumerate().map(|(index, row)| fault_cells(row, stall(index)));
+    let mut head = vec!["fault", "at", "what", "hits", "outage"];
+    head.extend(stall(0).map(|_| "no progress"));
+    head.extend(["recovered", "dip", "late records"]);
+    table(out, &head, &rows.collect::<Vec<_>>(), 3);
     for row in &result.measured.faults {
         if row.span.what.chars().count() > WHAT_WIDTH {
             for line in wrap(&format!("  {} = ", row.span.label), &words_of(&row.span.what), " ", WIDTH) {
@@ -297,23 +304,26 @@ fn skipped(out: &mut String, result: &RunResult, style: Style) {
     out.push('\n');
 }
 
-const WHAT_WIDTH: usize = 28;
+const WHAT_WIDTH: usize = 24;
 
 /// For how many faults the summary explains without `-v` why their recovery could not be determined.
 const UNKNOWN: usize = 3;
 
-fn fault_cells(row: &FaultRow) -> Vec<String> {
+fn fault_cells(row: &FaultRow, no_progress_ns: Option<u64>) -> Vec<String> {
     let what = if row.span.what.chars().count() > WHAT_WIDTH {
         format!("{}…", row.span.what.chars().take(WHAT_WIDTH - 1).collect::<String>())
     } else {
         row.span.what.clone()
     };
-    vec![
+    let mut cells = vec![
         row.span.label.clone(),
         seconds(row.span.start_ns),
         what,
         count(row.span.hits),
         duration(row.unavailable_ns),
+    ];
+    cells.extend(no_progress_ns.map(duration));
+    cells.extend([
         match (row.recover_ns, row.recover_after_ns) {
             (Some(nanos), _) => duration(nanos),
             (None, Some(nanos @ 1..)) => format!("> {}", duration(nanos)),
@@ -321,7 +331,8 @@ fn fault_cells(row: &FaultRow) -> Vec<String> {
         },
         format!("{:.0} %", row.dip_bp as f64 / 100.0),
         grouped(i64::try_from(row.delayed).unwrap_or(i64::MAX)),
-    ]
+    ]);
+    cells
 }
 
 fn sparklines(out: &mut String, result: &RunResult) {

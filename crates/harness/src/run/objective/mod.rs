@@ -4,7 +4,10 @@ use protocol::TopicPartition;
 
 use crate::checker::Keep;
 use crate::history::{History, Send, SendOutcome};
-use crate::measure::{FaultRow, FaultSpan, Gap, Gaps, Latency, Measured, OUTAGE_NS, PhaseRow, Window};
+use crate::measure::{
+    Delivery, FaultRow, FaultSpan, Gap, Gaps, Latency, Measured, OUTAGE_NS, PhaseDelivery, PhaseRow, Stretch, Totals,
+    Window, lag_max, late_after,
+};
 use crate::report::{Bound, SloRow, SloVerdict, count, duration, percent, rate};
 use crate::run::timers;
 use crate::scenario::{Limit, Metric, Op, Scenario, Slo, Statistic, When};
@@ -19,6 +22,7 @@ pub struct ObjectiveInput<'a> {
     /// When partitions were not served.
     pub gaps: &'a Gaps<'a>,
     pub measured: &'a Measured,
+    pub delivery: &'a Delivery,
     /// As they ran.
     pub windows: &'a [Window],
     /// As they happened.
@@ -112,8 +116,34 @@ impl ObjectiveInput<'_> {
         row.verdict = self.verdict(met);
         if !met && slo.metric == Metric::Unavailable {
             row.why = Some(self.overrun(slo));
+        } else {
+            row.why = self.other_phase(slo, value);
         }
         row
+    }
+
+    /// Says so if the value of a phase comes from the backlog of an earlier one, or from a fault of a later one.
+    fn other_phase(&self, slo: &Slo, value: f64) -> Option<String> {
+        let When::Phase(_) = slo.when else { return None };
+        let scope = slo.scope.as_ref().map(|scope| scope.value.as_str());
+        let rows = || self.rows(&slo.when, scope);
+        if slo.metric == Metric::Throughput {
+            let backlog: u64 = rows().filter_map(|(row, more)| more.notable_backlog(row)).sum();
+            return (backlog > 0).then(|| format!("with a backlog of {} records of earlier phases", count(backlog)));
+        }
+        let spill = rows().find_map(|(row, more)| {
+            let spill = more.spill.as_ref()?;
+            let is_theirs = |nanos: f64, own_us: u64| nanos == value && value > late_after(own_us * 1_000) as f64;
+            let nanos = |statistic, latency| statistic_us(statistic, latency) as f64 * 1e3;
+            let is_theirs = match slo.metric {
+                Metric::Produce(it) | Metric::Echo(it) => is_theirs(nanos(it, &row.latency), spill.own_max_us),
+                Metric::EndToEnd(it) => is_theirs(nanos(it, &row.e2e), spill.own_e2e_max_us),
+                Metric::Errors => spill.errors > 0,
+                _ => false,
+            };
+            is_theirs.then_some(spill)
+        })?;
+        Some(format!("of records that were on their way when {} began, in a later phase", spill.fault))
     }
 
     fn verdict(&self, met: bool) -> SloVerdict {
@@ -204,27 +234,31 @@ impl ObjectiveInput<'_> {
 
     fn value(&self, slo: &Slo, when: &When) -> SampledValue {
         let scope = slo.scope.as_ref().map(|scope| scope.value.as_str());
+        let totals = Totals::of(self.rows(when, scope).map(|(row, _)| row));
+        let of = |statistic: Statistic, latency: &Latency| {
+            (latency.samples > 0).then(|| (statistic_us(statistic, latency) as f64 * 1e3, latency.samples))
+        };
         match slo.metric {
-            Metric::Produce(statistic) | Metric::Echo(statistic) => {
-                self.latency(when, scope, statistic, |row| &row.latency)
-            }
-            Metric::EndToEnd(statistic) => self.latency(when, scope, statistic, |row| &row.e2e),
-            Metric::Throughput => {
-                let (from, to) = self.window_of(when)?;
-                let rows = || self.rows(when, scope);
-                let (acked, offered) =
-                    rows().fold((0, 0), |(acked, offered), row| (acked + row.acked_within, offered + row.offered));
-                let seconds = rows().map(|row| row.end_ns - row.start_ns).max().unwrap_or(to - from) as f64 / 1e9;
-                (offered > 0 && seconds > 0.0).then(|| (acked as f64 / seconds, acked))
-            }
-            Metric::Errors => {
-                let rows = || self.rows(when, scope);
-                let errors: u64 = rows().map(|row| row.failed + row.unknown + row.unresolved).sum();
-                let offered: u64 = rows().map(|row| row.offered).sum();
-                (offered > 0).then_some((errors as f64, offered))
-            }
+            Metric::Produce(statistic) | Metric::Echo(statistic) => of(statistic, &totals.latency),
+            Metric::EndToEnd(statistic) => of(statistic, &totals.e2e),
+            Metric::Throughput => Some((totals.throughput()?, totals.acked)),
+            Metric::Errors => (totals.offered > 0).then_some((totals.errors as f64, totals.offered)),
             Metric::Unavailable => self.unavailable(when, scope),
-            Metric::Lag => self.rows(when, scope).map(|row| row.lag_max).max().map(|lag| (lag as f64, 1)),
+            Metric::Lag => {
+                let is_read = |topic: &str| self.delivery.readers.iter().any(|reader| reader.topic == topic);
+                let rows: Vec<_> = self.rows(when, scope).filter(|(row, _)| is_read(&row.topic)).collect();
+                let records = if slo.counts_expired() {
+                    rows.iter().map(|(_, more)| more.expired).sum()
+                } else {
+                    let bins = self.measured.bins.iter().filter(|bin| {
+                        rows.iter().any(|(row, _)| {
+                            bin.has_lag_of(row.start_ns..row.end_ns, self.end_ns) && row.load == bin.load
+                        })
+                    });
+                    lag_max(bins).unwrap_or(0)
+                };
+                (!rows.is_empty()).then_some((records as f64, 1))
+            }
             Metric::Capacity => {
                 let ramp = self.measured.ramps.iter().rfind(|ramp| covers(when, &ramp.phase))?;
                 Some((ramp.capacity_per_s, ramp.steps.len() as u64))
@@ -243,8 +277,12 @@ impl ObjectiveInput<'_> {
         }
     }
 
-    fn rows<'s>(&'s self, when: &'s When, scope: Option<&'s str>) -> impl Iterator<Item = &'s PhaseRow> + 's {
-        self.measured.phases.iter().filter(move |row| {
+    fn rows<'s>(
+        &'s self,
+        when: &'s When,
+        scope: Option<&'s str>,
+    ) -> impl Iterator<Item = (&'s PhaseRow, &'s PhaseDelivery)> + 's {
+        self.measured.phases.iter().zip(&self.delivery.phases).filter(move |(row, _)| {
             let here = match when {
                 When::Run => row.measured,
                 When::Phase(name) => row.phase == name.value,
@@ -252,28 +290,6 @@ impl ObjectiveInput<'_> {
             };
             here && scope.is_none_or(|topic| row.topic == topic)
         })
-    }
-
-    /// The number of the worst load. A quantile over loads with different work would have no meaning.
-    fn latency(
-        &self,
-        when: &When,
-        scope: Option<&str>,
-        statistic: Statistic,
-        pick: fn(&PhaseRow) -> &Latency,
-    ) -> SampledValue {
-        let latencies = || self.rows(when, scope).map(pick).filter(|latency| latency.samples > 0);
-        let samples = latencies().map(|latency| latency.samples).sum();
-        let value = latencies().map(|latency| match statistic {
-            Statistic::Quantile(500) => latency.p50_us,
-            Statistic::Quantile(900) => latency.p90_us,
-            Statistic::Quantile(950) => latency.p95_us,
-            Statistic::Quantile(999) => latency.p999_us,
-            Statistic::Quantile(_) => latency.p99_us,
-            Statistic::Max => latency.max_us,
-            Statistic::Mean => latency.mean_us,
-        });
-        value.max().map(|us| (us as f64 * 1e3, samples))
     }
 
     /// The gaps of each partition of a topic, or of all.
@@ -289,7 +305,7 @@ impl ObjectiveInput<'_> {
         let sends = self.history.sends.iter().filter(meant);
         let samples = sends.filter(|send| (from..to).contains(&send.intended_ns)).count() as u64;
         let all: Vec<&Vec<Gap>> = self.gaps_of(scope).collect();
-        let outages = all.iter().copied().flatten().filter(|gap| gap.to_ns - gap.from_ns > OUTAGE_NS);
+        let outages = all.iter().copied().flatten().filter(|gap| gap.length_ns() > OUTAGE_NS);
         let out: u64 = outages.map(|gap| gap.within(from, to)).sum();
         let whole = (to - from) as f64 * all.len() as f64;
         (samples > 0 && whole > 0.0).then(|| (1.0 - out as f64 / whole, samples))
@@ -297,7 +313,8 @@ impl ObjectiveInput<'_> {
 
     fn unavailable(&self, when: &When, scope: Option<&str>) -> SampledValue {
         let (from, to) = self.window_of(when)?;
-        let worst = self.gaps_of(scope).flatten().map(|gap| gap.within(from, to)).max()?;
+        let stretch = Stretch { from_ns: from, to_ns: to, faults: self.faults };
+        let worst = self.gaps_of(scope).map(|gaps| stretch.longest(gaps)).max()?;
         let within = |send: &&Send| {
             (from..to).contains(&send.intended_ns) && scope.is_none_or(|topic| send.partition.topic == topic)
         };
@@ -305,6 +322,18 @@ impl ObjectiveInput<'_> {
         let samples = sends.filter(|send| matches!(send.outcome, SendOutcome::Ok(_))).count() as u64;
         let offered = self.history.sends.iter().filter(within).count();
         (offered > 0).then_some((worst as f64, samples))
+    }
+}
+
+pub(super) const fn statistic_us(statistic: Statistic, latency: &Latency) -> u64 {
+    match statistic {
+        Statistic::Quantile(500) => latency.p50_us,
+        Statistic::Quantile(900) => latency.p90_us,
+        Statistic::Quantile(950) => latency.p95_us,
+        Statistic::Quantile(999) => latency.p999_us,
+        Statistic::Quantile(_) => latency.p99_us,
+        Statistic::Max => latency.max_us,
+        Statistic::Mean => latency.mean_us,
     }
 }
 

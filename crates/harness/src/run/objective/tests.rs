@@ -2,7 +2,8 @@
 //! s to 12 s.
 
 use super::*;
-use crate::measure::{Input, gaps, measure};
+use crate::history::ReadBack;
+use crate::measure::{Input, Ledger, Logs, gaps, measure_with};
 
 const S: u64 = 1_000_000_000;
 
@@ -70,12 +71,14 @@ fn judge(scenario: &Scenario, outage: std::ops::Range<u64>, events: Events<'_>, 
     let gaps = gaps(&history, 20 * S);
     let input =
         Input { history: &history, gaps: &gaps, windows: &windows, faults: &faults, gauges: &[], end_ns: 20 * S };
-    let measured = measure(&input);
+    let ledger = Ledger::of(&input, &Logs::of(&history, &ReadBack::default()), &|_, _| false);
+    let (measured, delivery) = measure_with(&input, &ledger);
     let grounds = ObjectiveInput {
         scenario,
         history: &history,
         gaps: &gaps,
         measured: &measured,
+        delivery: &delivery,
         windows: &windows,
         faults: &faults,
         controller_lost: &[events.controller_lost],
@@ -181,4 +184,28 @@ fn availability_is_the_share_of_the_time_without_an_outage() {
     assert_eq!(rows[0].value, "100%");
     let verdicts: Vec<SloVerdict> = rows.iter().map(|row| row.verdict).collect();
     assert_eq!(verdicts, [SloVerdict::Met, SloVerdict::Missed, SloVerdict::Met]);
+}
+
+#[test]
+fn the_throughput_of_a_run_is_that_of_all_its_phases_together() {
+    let (rows, _) = judge(&scenario(&["throughput >= 1k/s"], ""), 0..0, KILL, true);
+    assert_eq!((rows[0].value_raw, rows[0].verdict), (Some(999.9), SloVerdict::Missed));
+}
+
+#[test]
+fn an_outage_is_not_cut_off_at_the_end_of_its_phase() {
+    let (rows, _) = judge(&scenario(&["outage in steady <= 2s"], ""), 9 * S..15 * S, KILL, true);
+    assert_eq!((rows[0].value.as_str(), rows[0].verdict), ("6.00s", SloVerdict::Missed));
+}
+
+#[test]
+fn a_value_that_comes_from_another_phase_says_so() {
+    let why = |line: &str, outage| judge(&scenario(&[line], ""), outage, KILL, true).0.remove(0).why;
+    // The fault catches the last record of `steady`.
+    let caught = 10 * S - 2_000_000..12 * S;
+    assert!(why("produce.max in steady <= 1s", caught.clone()).is_some_and(|why| why.contains("kill-leader")));
+    assert_eq!(why("produce.p99 in steady <= 1s", caught), None);
+    assert_eq!(why("produce.max in steady <= 1s", 8 * S..12 * S), None, "it was held up before the fault");
+    let backlog = why("throughput in failover >= 1k/s", 8 * S..12 * S);
+    assert_eq!(backlog.as_deref(), Some("with a backlog of 750 records of earlier phases"));
 }

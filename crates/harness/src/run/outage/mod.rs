@@ -1,7 +1,7 @@
 //! Explains why partitions were unavailable: no controller, a leader that was down, an ISR below the minimum.
 //!
-//! A cause is a fact about the cluster in the middle of the outage, known from the reports of its nodes and from the
-//! effects of faults. If there is no such fact, no cause is named.
+//! A cause is a fact about the cluster during the outage, known from the reports of its nodes and from the effects of
+//! faults. The partition with the longest outage comes first, and has a line even if there is no such fact.
 
 use std::collections::BTreeMap;
 
@@ -10,8 +10,9 @@ use runtime::Observation;
 
 use crate::checker::Setup;
 use crate::event::{Stamped, nodes};
+use crate::history::History;
 use crate::hosts::{host_of, node_name};
-use crate::measure::{FaultSpan, Gap, Gaps, OUTAGE_NS};
+use crate::measure::{FaultSpan, Gap, Gaps, OUTAGE_NS, gaps, pipelines};
 use crate::report::OutageRow;
 use crate::run::reigns::Reigns;
 use crate::run::resolve::Sides;
@@ -33,6 +34,33 @@ pub(super) struct OutageFacts<'a> {
     pub faults: &'a [FaultSpan],
     /// For each fault of a link: the hosts on both sides.
     pub sides: &'a [Option<Sides>],
+    pub pipelines: &'a Pipelines<'a>,
+}
+
+/// What tells a pipeline that stood still from a partition that did not answer it.
+#[derive(Default)]
+pub(super) struct Pipelines<'a> {
+    /// The name of a pipeline by the topic that it writes.
+    writers: BTreeMap<&'a str, &'a str>,
+    /// The gaps if copies count only from the time at which their sources were read.
+    gaps: Gaps<'a>,
+}
+
+impl<'a> Pipelines<'a> {
+    pub(super) fn of(history: &'a History, end_ns: u64) -> Self {
+        let writers = pipelines(history).map(|(_, writes)| &history.loads[writes]);
+        let writers: BTreeMap<&str, &str> = writers.map(|load| (&*load.topic, &*load.name)).collect();
+        Self { gaps: if writers.is_empty() { Gaps::new() } else { gaps(history, end_ns) }, writers }
+    }
+
+    /// The pipeline that had nothing for a partition for most of a gap.
+    fn stood(&self, partition: &TopicPartition, gap: &Gap) -> Option<&'a str> {
+        let name = self.writers.get(&*partition.topic)?;
+        let own = self.gaps.get(partition).map_or(&[][..], Vec::as_slice);
+        let own =
+            own[own.partition_point(|it| it.to_ns <= gap.from_ns)..].iter().take_while(|it| it.from_ns < gap.to_ns);
+        (own.map(|it| it.within(gap.from_ns, gap.to_ns)).sum::<u64>() < gap.length_ns() / 2).then_some(name)
+    }
 }
 
 /// The state of a partition from some time on.
@@ -40,6 +68,15 @@ struct StateSince<'a> {
     at_ns: u64,
     leader: NodeId,
     isr: &'a [NodeId],
+}
+
+/// The partitions of an outage that have one reason.
+#[derive(Default)]
+struct Cause {
+    partitions: Vec<String>,
+    /// When the last of them got another leader; 0 if none did.
+    replaced_ns: u64,
+    has_longest: bool,
 }
 
 /// The run's past, in a form that can be searched quickly.
@@ -55,7 +92,7 @@ pub(super) fn find(scene: &OutageFacts<'_>) -> Vec<OutageRow> {
     let all = scene.gaps;
     let of = all.len() as u64;
     let long = all.iter().flat_map(|(partition, list)| list.iter().map(move |gap| (*gap, *partition)));
-    let mut long: Vec<(Gap, &TopicPartition)> = long.filter(|(gap, _)| gap.to_ns - gap.from_ns > OUTAGE_NS).collect();
+    let mut long: Vec<(Gap, &TopicPartition)> = long.filter(|(gap, _)| gap.length_ns() > OUTAGE_NS).collect();
     long.sort();
     let mut outages: Vec<Vec<(Gap, &TopicPartition)>> = Vec::new();
     let mut until = 0;
@@ -105,36 +142,31 @@ impl<'a> RunPast<'a> {
         partitions.sort();
         partitions.dedup();
         let mut causes: Vec<String> = self.quorum(from_ns, to_ns).into_iter().collect();
-        // Groups partitions that were out for the same reason. The largest group comes first.
-        let mut reasons: BTreeMap<String, (Vec<String>, u64)> = BTreeMap::new();
+        // Groups partitions that were out for the same reason. That of the longest comes first, then the largest group.
+        let longest = *outage.iter().rev().max_by_key(|(gap, _)| gap.length_ns()).expect("an outage has a gap");
         let mut by_name = outage.to_vec();
-        by_name.sort_by_key(|(_, partition)| *partition);
-        for (gap, partition) in &by_name {
-            let Some((reason, until)) = self.reason(gap, partition) else { continue };
-            let (list, last) = reasons.entry(reason).or_default();
-            list.push(partition.to_string());
-            *last = until.max(*last);
+        by_name.sort_by_key(|it| (it.1 != longest.1, it.1));
+        let mut reasons: BTreeMap<String, Cause> = BTreeMap::new();
+        for (gap, partition) in by_name {
+            let is_longest = (gap, partition) == longest;
+            let known = self.reason(&gap, partition);
+            let Some((reason, until)) = known.or_else(|| is_longest.then(|| (self.no_reason(&gap), 0))) else {
+                continue;
+            };
+            let cause = reasons.entry(reason).or_default();
+            cause.partitions.push(partition.to_string());
+            cause.replaced_ns = until.max(cause.replaced_ns);
+            cause.has_longest |= is_longest;
         }
-        let mut reasons: Vec<(String, (Vec<String>, u64))> = reasons.into_iter().collect();
-        reasons.sort_by_key(|(_, (list, _))| std::cmp::Reverse(list.len()));
-        causes.extend(reasons.into_iter().map(|(reason, (mut list, until))| {
-            list.dedup();
-            let then = if until > 0 { format!("; others led from {} on", time(until)) } else { String::new() };
-            format!("{}: {reason}{then}", few(&list))
+        let mut reasons: Vec<(String, Cause)> = reasons.into_iter().collect();
+        reasons.sort_by_key(|(_, cause)| std::cmp::Reverse((cause.has_longest, cause.partitions.len())));
+        causes.extend(reasons.into_iter().map(|(reason, Cause { mut partitions, replaced_ns, .. })| {
+            partitions.dedup();
+            let then =
+                if replaced_ns > 0 { format!("; others led from {} on", time(replaced_ns)) } else { String::new() };
+            format!("{}: {reason}{then}", few(&partitions))
         }));
-        if causes.is_empty() {
-            let labels: Vec<String> =
-                self.acting(from_ns + (to_ns - from_ns) / 2).map(|(_, span)| span.label.clone()).collect();
-            causes.extend((!labels.is_empty()).then(|| format!("faults then: {}", few(&labels))));
-        }
-        OutageRow {
-            from_ns,
-            to_ns,
-            longest_ns: outage.iter().map(|(gap, _)| gap.to_ns - gap.from_ns).max().unwrap_or(0),
-            partitions: partitions.len() as u64,
-            of,
-            causes,
-        }
+        OutageRow { from_ns, to_ns, longest_ns: longest.0.length_ns(), partitions: partitions.len() as u64, of, causes }
     }
 
     /// The longest time without a controller, and its reason.
@@ -181,12 +213,26 @@ impl<'a> RunPast<'a> {
         Some(format!("{count} of {} voters were missing, {majority} are needed: {}", voters.len(), others.join("; ")))
     }
 
+    /// What can be said of a gap that no state of the cluster explains.
+    fn no_reason(&self, gap: &Gap) -> String {
+        let during = self.scene.faults.iter().filter(|span| gap.within(span.start_ns, span.end_ns) > 0);
+        let labels: Vec<String> = during.map(|span| span.label.clone()).collect();
+        if labels.is_empty() {
+            return "its clients waited, and no fault was active".to_owned();
+        }
+        format!("its clients waited; faults then: {}", few(&labels))
+    }
+
     /// Why a partition was unavailable. If the reason was its leader, also when another leader took over.
     fn reason(&self, gap: &Gap, partition: &TopicPartition) -> Option<(String, u64)> {
+        if let Some(pipeline) = self.scene.pipelines.stood(partition, gap) {
+            return Some((format!("the pipeline {pipeline} had records to copy and wrote none"), 0));
+        }
         let states = self.states.get(partition)?;
-        let length = gap.to_ns - gap.from_ns;
-        [8, 4, 2].iter().find_map(|part| {
-            let at = gap.from_ns + length / part;
+        let length = gap.length_ns();
+        // A client may wait for its request's timeout long after the partition has another leader.
+        [length / 8, length / 4, length / 2, OUTAGE_NS / 2, OUTAGE_NS].iter().find_map(|after| {
+            let at = gap.from_ns + after;
             let index = states.partition_point(|state| state.at_ns <= at).checked_sub(1)?;
             let reason = self.reason_at(&states[index], partition, at)?;
             let next =

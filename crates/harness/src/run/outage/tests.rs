@@ -7,7 +7,6 @@ use runtime::observation::{ProcessEnd, QuorumRole};
 use super::*;
 use crate::checker::{NodeInfo, TopicInfo};
 use crate::hosts;
-use crate::measure::gaps;
 
 const S: u64 = 1_000_000_000;
 
@@ -71,6 +70,7 @@ fn causes(events: Vec<Stamped>, kind: &str, hosts: &[&str], sides: Option<Sides>
         reigns: &reigns,
         faults: &[span],
         sides: &[sides],
+        pipelines: &Pipelines::default(),
     };
     let rows = find(&scene);
     assert_eq!(rows.len(), 1, "{rows:?}");
@@ -107,4 +107,17 @@ fn an_isr_below_the_minimum_is_reported() {
     let events = vec![quorum(2, "b1", QuorumRole::Leader), committed(9 * S, 0, 1, 3, &[3])];
     let causes = causes(events, "clock_jump", &["b4"], None);
     assert_eq!(causes, ["orders/0: ISR {b3} below min.insync.replicas = 2, led by b3"]);
+}
+
+#[test]
+fn a_leader_that_was_replaced_long_before_its_clients_noticed_is_named() {
+    let events = vec![quorum(2, "b1", QuorumRole::Leader), committed(10 * S + S / 3, 0, 1, 2, &[1, 2])];
+    let causes = causes(events, "isolate", &["b3"], None);
+    assert_eq!(causes, ["orders/0: led by b3, which was cut off (fault); others led from 10.3s on"]);
+}
+
+#[test]
+fn the_longest_outage_has_a_line_even_if_nothing_explains_it() {
+    let causes = causes(vec![quorum(2, "b1", QuorumRole::Leader)], "pause", &["writers-1"], None);
+    assert_eq!(causes, ["orders/0: its clients waited; faults then: fault"]);
 }

@@ -11,6 +11,7 @@ use world::{FaultId, Time, World};
 use crate::measure::{FaultSpan, Window};
 use crate::report::{SkippedRow, Usage};
 use crate::run::cluster::SimulatedCluster;
+use crate::run::meters::Meters;
 use crate::run::overload::Busy;
 use crate::run::pacer::Pacer;
 use crate::run::record::Recorder;
@@ -42,6 +43,8 @@ pub struct Driver<'a> {
     pub pacer: Pacer<'a>,
     /// What the measured phases have used.
     pub usage: Usage,
+    /// The accounts at the beginning of the phase that is running.
+    pub(super) phase_began: Option<Meters>,
     /// The phases as they ran.
     pub windows: Vec<Window>,
     /// The faults as they happened.
@@ -85,6 +88,7 @@ impl<'a> Driver<'a> {
             processes: state::ProcessFaults::default(),
             topics: state::TopicJobs::default(),
             frozen: Vec::new(),
+            phase_began: None,
             windows: Vec::new(),
             faults: Vec::new(),
             controller_lost: Vec::new(),

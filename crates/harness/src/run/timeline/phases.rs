@@ -29,8 +29,8 @@ impl Driver<'_> {
         let name = &phase.name.value;
         self.world.observe(None, Observation::Note { what: format!("phase {name} begins") });
         self.pacer.begin(phase, start);
-        let first = Meters::read(&self.world, self.scenario);
-        let mut of_step = first.clone();
+        let mut of_step = Meters::read(&self.world, self.scenario);
+        self.phase_began = Some(of_step.clone());
         for (index, fault) in self.scenario.faults.iter().enumerate() {
             if let At::Phase(of, offset) = &fault.at.value
                 && of == name
@@ -46,6 +46,9 @@ impl Driver<'_> {
             if let Some(step) = self.pacer.go_on(phase, now) {
                 let before = std::mem::replace(&mut of_step, Meters::read(&self.world, self.scenario));
                 step.busiest = of_step.busiest(&before).map(|row| row.to_string());
+            }
+            if phase.until_no_lag {
+                self.with_watch(|watch| self.recorder.set_starts(|partition| watch.removals.start(partition)));
             }
             if now >= end || self.pacer.is_over(phase) {
                 break;
@@ -63,9 +66,16 @@ impl Driver<'_> {
             self.rest_until(next).await;
             self.tell_progress();
         }
-        self.windows.last_mut().expect("pushed above").end_ns = self.now();
-        if phase.measure {
-            Meters::read(&self.world, self.scenario).add_to(&mut self.usage, name, &first);
+        self.end_phase();
+    }
+
+    /// Ends the phase that is running, if there is one, and adds what it has used.
+    pub fn end_phase(&mut self) {
+        let now = self.now();
+        let (Some(first), Some(window)) = (self.phase_began.take(), self.windows.last_mut()) else { return };
+        window.end_ns = now;
+        if window.measured {
+            Meters::read(&self.world, self.scenario).add_to(&mut self.usage, &window.name, &first);
         }
     }
 

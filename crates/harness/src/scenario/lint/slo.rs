@@ -37,7 +37,7 @@ impl Lint<'_> {
             When::Phase(phase) => Some(phase.value.as_str()),
             When::After(_) | When::Run => None,
         };
-        let awake = |load: &&Load| phase.is_none_or(|phase| !self.rests(&load.name.value, phase));
+        let awake = |load: &&Load| phase.is_none_or(|phase| !self.scenario.pauses(&load.name.value, phase));
         let produced = |topic: Option<&str>| {
             self.scenario
                 .loads
@@ -82,20 +82,6 @@ impl Lint<'_> {
                     _ => "an objective without samples is never met",
                 });
         }
-    }
-
-    /// Whether a load is paused throughout a phase. Operations that were still pending when the phase began are no
-    /// samples of it.
-    pub(super) fn rests(&self, load: &str, phase: &str) -> bool {
-        let mut rests = false;
-        for known in &self.scenario.phases {
-            rests |= known.pause.iter().any(|name| name.value == load);
-            rests &= !known.resume.iter().any(|name| name.value == load);
-            if known.name.value == phase {
-                return rests;
-            }
-        }
-        false
     }
 
     pub(super) fn slo_phase(&mut self, slo: &Slo, phase: &Placed<String>) {

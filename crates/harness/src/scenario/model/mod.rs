@@ -476,6 +476,19 @@ impl Scenario {
         self.topics.iter().find(|topic| topic.name.value == name)
     }
 
+    /// Whether a load is paused throughout a phase.
+    pub(crate) fn pauses(&self, load: &str, phase: &str) -> bool {
+        let mut pauses = false;
+        for known in &self.phases {
+            pauses |= known.pause.iter().any(|name| name.value == load);
+            pauses &= !known.resume.iter().any(|name| name.value == load);
+            if known.name.value == phase {
+                return pauses;
+            }
+        }
+        false
+    }
+
     /// When each phase begins, from the start of the first, followed by the end of the last.
     pub fn phase_starts(&self) -> Vec<u64> {
         let mut at = 0u64;

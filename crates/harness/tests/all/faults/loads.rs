@@ -16,7 +16,7 @@ expect = {}
 "#;
 
 /// Runs the resolved form of a scenario, which must read back.
-fn play(sets: &[&str]) -> (RunResult, Vec<Send>) {
+pub(super) fn play(sets: &[&str]) -> (RunResult, Vec<Send>) {
     let good = |text: &str, sets: &[String]| {
         read("loads.toml", text.as_bytes(), sets)
             .unwrap_or_else(|it| panic!("{}", it.problems.render(&it.source, false)))

@@ -6,6 +6,7 @@
 mod clock;
 mod disk;
 mod events;
+mod figures;
 mod loads;
 mod network;
 mod process;

@@ -1,0 +1,115 @@
+//! The figures that follow records beyond their phase and up to their consumers.
+
+use serde::Serialize;
+
+use crate::measure::ledger::{Fate, Reader};
+use crate::measure::rows::PhaseRow;
+
+/// What the rows of [`Measured`](super::Measured) do not have.
+#[derive(Clone, PartialEq, Eq, Debug, Default, Serialize)]
+#[non_exhaustive]
+pub struct Delivery {
+    /// One for each row of `Measured::phases`, in their order.
+    pub phases: Vec<PhaseDelivery>,
+    /// One for each row of `Measured::faults`, in their order.
+    pub faults: Vec<FaultDelivery>,
+    pub readers: Vec<ReaderRow>,
+}
+
+/// More about one load in one phase.
+#[derive(Clone, PartialEq, Eq, Debug, Default, Serialize)]
+#[non_exhaustive]
+pub struct PhaseDelivery {
+    /// Records that were deleted from their log in the phase, before a reader of their topic had read them.
+    pub expired: u64,
+    /// Acknowledgements in the phase for records that had waited for more than 500 ms when it began.
+    pub backlog: u64,
+    pub spill: Option<Spill>,
+}
+
+impl PhaseDelivery {
+    /// The backlog, if it raises the throughput of the phase by more than a hundredth.
+    pub(crate) fn notable_backlog(&self, row: &PhaseRow) -> Option<u64> {
+        Some(self.backlog).filter(|backlog| backlog * 100 > row.acked_within)
+    }
+}
+
+/// Records of a phase that were on their way when a fault of a later phase began.
+#[derive(Clone, PartialEq, Eq, Debug, Serialize)]
+#[non_exhaustive]
+pub struct Spill {
+    /// The label of the fault.
+    pub fault: String,
+    pub records: u64,
+    /// How many of them were not acknowledged.
+    pub errors: u64,
+    /// The longest latency of the phase if these records count only up to the fault.
+    pub own_max_us: u64,
+    /// The same for the way to a consumer.
+    pub own_e2e_max_us: u64,
+}
+
+/// What one fault did to consumers.
+#[derive(Clone, PartialEq, Eq, Debug, Default, Serialize)]
+#[non_exhaustive]
+pub struct FaultDelivery {
+    /// The longest time in which records of a partition waited and one of its readers read none. Times in which the
+    /// scenario pauses the reader do not count. `None` without readers.
+    pub no_progress_ns: Option<u64>,
+    /// Every partition and reader that waited for longer than this stood still: 500 ms, or more if such waits were usual.
+    pub standstill_ns: u64,
+}
+
+/// What had become of the acknowledged records of a topic for one reader when the loads ended.
+#[derive(Clone, PartialEq, Eq, Debug, Default, Serialize)]
+#[non_exhaustive]
+pub struct ReaderRow {
+    /// A consumer group, or a load without a group.
+    pub reader: String,
+    pub topic: String,
+    pub acked: u64,
+    pub read: u64,
+    /// Retention or DeleteRecords removed them unread.
+    pub expired: u64,
+    /// Their topic was deleted.
+    pub deleted: u64,
+    /// Compaction removed them unread.
+    pub compacted: u64,
+    /// The cluster lost them unread.
+    pub lost: u64,
+    /// They were written below the reader's position, after a truncation or in a new topic of the name.
+    pub skipped: u64,
+    /// They were still to be read.
+    pub lag: u64,
+}
+
+impl ReaderRow {
+    pub(super) fn of(reader: &Reader) -> Self {
+        let mut row = Self { reader: reader.name.clone(), topic: reader.topic.clone(), ..Self::default() };
+        for wait in reader.waits.values().flatten() {
+            row.acked += 1;
+            match wait.fate {
+                Fate::Read => row.read += 1,
+                Fate::Waiting => row.lag += 1,
+                Fate::Expired => row.expired += 1,
+                Fate::Deleted => row.deleted += 1,
+                Fate::Compacted => row.compacted += 1,
+                Fate::Lost => row.lost += 1,
+                Fate::Skipped => row.skipped += 1,
+                Fate::Unexplained => {}
+            }
+        }
+        row
+    }
+
+    /// The records that the reader will never get, by the reason.
+    pub(crate) const fn unread(&self) -> [(u64, &'static str); 5] {
+        [
+            (self.expired, "expired unread"),
+            (self.deleted, "deleted with their topic"),
+            (self.compacted, "compacted unread"),
+            (self.lost, "lost unread"),
+            (self.skipped, "written below its position"),
+        ]
+    }
+}
