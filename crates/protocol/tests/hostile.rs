@@ -12,8 +12,8 @@ use golden::{ToJson, Visitor, unhex};
 use peak_alloc::PeakAlloc;
 use proptest::prelude::*;
 use proptest::sample::Index;
-use protocol::batch::{Codec, Rules, single, validate};
-use protocol::{ApiKey, Bytes, Chunks, Decoder, Message, Timestamp};
+use protocol::batch::{Batch, BatchBuilder, Codec, EXPANDED_MAX, Rules, single, validate, validate_if_quick};
+use protocol::{ApiKey, Bytes, Chunks, Decoder, ErrorCode, Message, Timestamp};
 
 #[global_allocator]
 static MEMORY: PeakAlloc = PeakAlloc;
@@ -124,6 +124,89 @@ fn zstd_frames_cannot_demand_huge_windows() {
     let bytes = batch(Codec::Zstd, 1, &[&frame[..], &[0x03, 0, 0x10, 0]].concat());
     let memory = memory_of(|| assert!(!judge(&bytes, &Rules::new(Timestamp(0)))));
     assert!(memory < 1 << 20, "{memory} bytes for {}", bytes.len());
+}
+
+/// A batch of a few kilobytes whose records have values of 32 MiB. Its frame demands a window of 128 MiB. `ending` is
+/// the last block.
+fn expanding(count: u8, ending: &[u8]) -> Batch {
+    let mut frame = vec![0x28, 0xb5, 0x2f, 0xfd, 0, 17 << 3];
+    for index in 0..count {
+        // A plain block of 12 bytes: length, attributes, deltas, no key, the length of the value.
+        frame.extend([12 << 3, 0, 0, 0x92, 0x80, 0x80, 0x20, 0, 0, 2 * index, 1, 0x80, 0x80, 0x80, 0x20]);
+        // Blocks of 128 KiB of zeros, then one more zero for the number of headers.
+        (0..256).for_each(|_| frame.extend([0x02, 0, 0x10, 0]));
+        frame.extend([1 << 3, 0, 0, 0]);
+    }
+    frame.extend(ending);
+    Batch::parse(batch(Codec::Zstd, count.into(), &frame).into()).expect("a batch")
+}
+
+const EMPTY_BLOCK: &[u8] = &[1, 0, 0];
+
+/// The window of 32 MiB, and half of that while it grows.
+const STREAMING: usize = 52 << 20;
+
+#[test]
+fn what_a_leader_accepts_every_reader_reads() {
+    let _alone = alone();
+    let (within, beyond) = (expanding(7, EMPTY_BLOCK), expanding(8, EMPTY_BLOCK));
+    assert_eq!(within.records().expect("within the limit").count(), 7);
+    assert!(beyond.records().is_err() && beyond.expanded_bound() > EXPANDED_MAX);
+    for (walk_records, compression) in [(true, None), (false, None), (true, Some(Codec::Lz4))] {
+        let rules = Rules { walk_records, compression, ..Rules::new(Timestamp(0)) };
+        let memory = memory_of(|| assert_eq!(validate_if_quick(&within, &rules), None));
+        assert!(memory < 4 << 20, "{memory} bytes to find that it is not quick");
+        let memory = memory_of(|| {
+            let taken = validate(&within, &Rules { max_message_bytes: 2 << 20, ..rules }).expect("within the limit");
+            assert_eq!((taken.header.count, taken.header.codec()), (7, Ok(compression.unwrap_or(Codec::Zstd))));
+            let refused = validate(&beyond, &rules).expect_err("beyond the limit");
+            assert_eq!(refused.error, ErrorCode::MessageTooLarge);
+            assert!(refused.message.contains("256 MiB"), "{refused}");
+        });
+        assert!(memory < STREAMING, "{memory} bytes for {}", within.bytes.len());
+    }
+}
+
+#[test]
+fn a_new_codec_stops_at_the_largest_batch() {
+    let _alone = alone();
+    let rules = Rules { compression: Some(Codec::None), ..Rules::new(Timestamp(0)) };
+    let batch = expanding(3, EMPTY_BLOCK);
+    let memory = memory_of(|| assert_eq!(validate(&batch, &rules).unwrap_err().error, ErrorCode::MessageTooLarge));
+    assert!(memory < STREAMING, "{memory} bytes");
+}
+
+#[test]
+fn a_stored_batch_beyond_the_limit_is_walked_and_filtered_as_a_stream() {
+    let _alone = alone();
+    let (batch, mut offsets) = (expanding(10, EMPTY_BLOCK), Vec::new());
+    let memory = memory_of(|| {
+        let kept = batch.retain(|index| index == 9, None).expect("it is readable");
+        kept.walk(|record| offsets.push((record.offset_delta, record.value))).expect("it is readable");
+    });
+    assert_eq!(offsets, [(9, Some(32 << 20))]);
+    assert!(memory < STREAMING, "{memory} bytes");
+}
+
+#[test]
+fn zstd_data_that_fail_behind_the_kept_window_are_refused_by_its_size() {
+    let _alone = alone();
+    // No block has this type.
+    let refused = validate(&expanding(2, &[7, 0, 0]), &Rules::new(Timestamp(0))).expect_err("it is damaged");
+    assert!(refused.message.contains("refer back by more than 32 MiB"), "{refused}");
+}
+
+#[test]
+fn no_codec_expands_beyond_its_bound() {
+    let _alone = alone();
+    for codec in [Codec::None, Codec::Gzip, Codec::Snappy, Codec::Lz4, Codec::Zstd] {
+        let mut builder = BatchBuilder::new(codec);
+        builder.append(Timestamp(0), None, Some(vec![0; 3 << 20].into()), &[]);
+        let batch = builder.build().expect("a batch");
+        assert!((3 << 20..6 << 20).contains(&batch.expanded_bound()), "{codec}: {}", batch.expanded_bound());
+        let rules = Rules { max_message_bytes: i32::MAX, ..Rules::new(Timestamp(0)) };
+        assert_eq!(validate_if_quick(&batch, &rules).is_some(), codec == Codec::None, "{codec}");
+    }
 }
 
 #[derive(Clone, Debug)]

@@ -212,7 +212,7 @@ impl BatchBuilder {
 
 /// Makes a batch from a header and from plain records behind room for the header. Compresses the records with the codec
 /// that the header names.
-pub(super) fn finish(header: BatchHeader, mut bytes: Vec<u8>) -> Result<Batch, BatchError> {
+fn finish(header: BatchHeader, mut bytes: Vec<u8>) -> Result<Batch, BatchError> {
     let codec = header.codec()?;
     if codec != Codec::None {
         let records = Bytes::from(bytes).slice(HEADER_SIZE..);

@@ -10,52 +10,20 @@ use bytes::Bytes;
 
 use super::codec::Codec;
 use super::error::BatchError;
+use super::limits::{EXPANDED_MAX, HISTORY_MAX};
+use super::rope::Rope;
+use super::zstd::{self, Zstd};
 use crate::chunks::Chunks;
-use crate::pieces::IntoPieces;
-
-/// A rope read from its start.
-pub(super) struct Rope {
-    piece: Bytes,
-    at: usize,
-    rest: IntoPieces,
-}
-
-impl Rope {
-    pub(super) fn new(bytes: Chunks) -> Self {
-        Self { piece: Bytes::new(), at: 0, rest: bytes.into_iter() }
-    }
-}
-
-impl BufRead for Rope {
-    fn fill_buf(&mut self) -> io::Result<&[u8]> {
-        while self.at == self.piece.len()
-            && let Some(next) = self.rest.next()
-        {
-            (self.piece, self.at) = (next, 0);
-        }
-        Ok(&self.piece[self.at..])
-    }
-
-    fn consume(&mut self, n: usize) {
-        self.at += n;
-    }
-}
-
-impl Read for Rope {
-    fn read(&mut self, into: &mut [u8]) -> io::Result<usize> {
-        let from = self.fill_buf()?;
-        let n = from.len().min(into.len());
-        into[..n].copy_from_slice(&from[..n]);
-        self.consume(n);
-        Ok(n)
-    }
-}
 
 const XERIAL_MAGIC: [u8; 8] = [0x82, b'S', b'N', b'A', b'P', b'P', b'Y', 0];
 /// Input of one xerial block.
 const XERIAL_BLOCK: usize = 32 * 1024;
 /// The largest factor by which snappy data can grow when they are decompressed: an element of three bytes gives 64.
-const SNAPPY_MOST: usize = 64;
+const SNAPPY_MOST: usize = 22;
+/// The same for deflate, where two bits give 258 bytes.
+const GZIP_MOST: usize = 1032;
+/// The same for lz4, where each byte of a length adds 255.
+const LZ4_MOST: usize = 255;
 
 fn damaged(problem: &'static str) -> io::Error {
     io::Error::new(io::ErrorKind::InvalidData, problem)
@@ -66,19 +34,21 @@ struct Snappy {
     input: Rope,
     /// Whether the input is in xerial blocks; otherwise it is one raw block.
     xerial: bool,
+    /// The most bytes that a block may have.
+    limit: u64,
     done: bool,
     block: Vec<u8>,
     at: usize,
 }
 
 impl Snappy {
-    fn new(bytes: Chunks) -> Self {
+    fn new(bytes: Chunks, limit: u64) -> Self {
         let xerial = bytes.len() >= 16 && bytes.slice(0, 8).to_vec() == XERIAL_MAGIC;
         let mut bytes = bytes;
         if xerial {
             bytes.advance(16);
         }
-        Self { input: Rope::new(bytes), xerial, done: false, block: Vec::new(), at: 0 }
+        Self { input: Rope::new(bytes), xerial, limit, done: false, block: Vec::new(), at: 0 }
     }
 
     /// Decompresses the next block; false at the end.
@@ -115,6 +85,9 @@ impl Snappy {
         if size > compressed.len().saturating_mul(SNAPPY_MOST) {
             return Err(damaged("a snappy block states an impossible size"));
         }
+        if size as u64 > self.limit {
+            return Err(io::Error::other(BatchError::TooLarge(self.limit)));
+        }
         self.block.resize(size, 0);
         let n = snap::raw::Decoder::new().decompress(&compressed, &mut self.block).map_err(io::Error::other)?;
         self.block.truncate(n);
@@ -144,31 +117,36 @@ impl Read for Snappy {
     }
 }
 
-/// The largest window that zstd's own streams accept by default. A decoder keeps that much of its output in memory.
-const ZSTD_WINDOW_MAX: u64 = 128 << 20;
-
-/// The window that a zstd frame asks for (RFC 8878, 3.1.1.1); `None` if the frame ends before it says.
-fn zstd_window(frame: &Chunks) -> Option<u64> {
-    let head = frame.slice(0, frame.len().min(18)).to_vec();
-    let descriptor = *head.get(4)?;
-    if descriptor & 0x20 == 0 {
-        let (exponent, mantissa) = (head.get(5)? >> 3, u64::from(head[5] & 7));
-        let base = 1 << (10 + exponent);
-        return Some(base + base / 8 * mantissa);
-    }
-    // The frame is a single segment: its window is its content, whose size follows the dictionary's id.
-    let from = 5 + [0, 1, 2, 4][usize::from(descriptor & 3)];
-    let size = 1 << (descriptor >> 6);
-    let little_endian = head.get(from..from + size)?.iter().rev();
-    Some(little_endian.fold(0, |size, byte| size << 8 | u64::from(*byte)))
+/// An upper bound of the size of `bytes` when they are decompressed, which needs no decompression.
+pub(super) fn expanded_bound(codec: Codec, bytes: &Chunks) -> u64 {
+    let most = match codec {
+        Codec::None => 1,
+        Codec::Gzip => GZIP_MOST,
+        Codec::Snappy => SNAPPY_MOST,
+        Codec::Lz4 => LZ4_MOST,
+        Codec::Zstd => return zstd::expanded_bound(bytes).unwrap_or(u64::MAX),
+    };
+    bytes.len() as u64 * most as u64
 }
 
-/// Opens compressed (or plain) bytes as a stream.
-pub(super) fn open(codec: Codec, bytes: Chunks) -> io::Result<Box<dyn BufRead>> {
+/// Fails if `bytes` expand beyond the limits of a leader, or to more than `limit` when that has to be tried out.
+pub(super) fn check_expansion(codec: Codec, bytes: Chunks, limit: u64) -> Result<(), BatchError> {
+    let sure = if codec == Codec::Zstd { HISTORY_MAX } else { EXPANDED_MAX };
+    if codec == Codec::None || expanded_bound(codec, &bytes) <= sure {
+        return Ok(());
+    }
+    let stream = open(codec, bytes, limit, limit.min(HISTORY_MAX)).map_err(failed(codec))?;
+    let size = io::copy(&mut stream.take(limit + 1), &mut io::sink()).map_err(failed(codec))?;
+    if size > limit { Err(BatchError::TooLarge(limit)) } else { Ok(()) }
+}
+
+/// Opens compressed (or plain) bytes as a stream, of which the caller wants at most `limit` bytes. zstd data may refer
+/// back by `history` bytes.
+pub(super) fn open(codec: Codec, bytes: Chunks, limit: u64, history: u64) -> io::Result<Box<dyn BufRead>> {
     Ok(match codec {
         Codec::None => Box::new(Rope::new(bytes)),
         Codec::Gzip => Box::new(BufReader::new(flate2::bufread::MultiGzDecoder::new(Rope::new(bytes)))),
-        Codec::Snappy => Box::new(Snappy::new(bytes)),
+        Codec::Snappy => Box::new(Snappy::new(bytes, limit)),
         Codec::Lz4 => {
             // Frames whose blocks depend on each other are standard, but Kafka's reader refuses them.
             let flags = bytes.slice(0, bytes.len().min(5)).to_vec();
@@ -177,18 +155,12 @@ pub(super) fn open(codec: Codec, bytes: Chunks) -> io::Result<Box<dyn BufRead>> 
             }
             Box::new(BufReader::new(lz4_flex::frame::FrameDecoder::new(Rope::new(bytes))))
         }
-        Codec::Zstd => {
-            if zstd_window(&bytes).is_none_or(|window| window > ZSTD_WINDOW_MAX) {
-                return Err(damaged("not a frame with a window of at most 128 MiB"));
-            }
-            let stream = ruzstd::decoding::StreamingDecoder::new(Rope::new(bytes)).map_err(io::Error::other)?;
-            Box::new(BufReader::new(stream))
-        }
+        Codec::Zstd => Box::new(BufReader::new(Zstd::new(bytes, history)?)),
     })
 }
 
 pub(super) fn failed(codec: Codec) -> impl Fn(io::Error) -> BatchError {
-    move |error| BatchError::Compression { codec, problem: error.to_string() }
+    move |error| error.downcast().unwrap_or_else(|error| BatchError::Compression { codec, problem: error.to_string() })
 }
 
 /// Decompresses all of `bytes`. Fails if the result would have more than `limit` bytes.
@@ -196,7 +168,7 @@ pub fn decompress(codec: Codec, bytes: &Chunks, limit: u64) -> Result<Bytes, Bat
     if codec == Codec::None {
         return Ok(bytes.clone().into_contiguous());
     }
-    let stream = open(codec, bytes.clone()).map_err(failed(codec))?;
+    let stream = open(codec, bytes.clone(), limit, limit).map_err(failed(codec))?;
     let mut out = Vec::new();
     stream.take(limit + 1).read_to_end(&mut out).map_err(failed(codec))?;
     if out.len() as u64 > limit {
@@ -207,47 +179,60 @@ pub fn decompress(codec: Codec, bytes: &Chunks, limit: u64) -> Result<Bytes, Bat
 
 /// Compresses all of `bytes`.
 pub fn compress(codec: Codec, bytes: &Chunks) -> Result<Bytes, BatchError> {
-    let compressed = match codec {
-        Codec::None => return Ok(bytes.clone().into_contiguous()),
-        Codec::Gzip => gzip(bytes),
-        Codec::Snappy => snappy(bytes),
-        Codec::Lz4 => lz4(bytes),
-        Codec::Zstd => {
-            Ok(ruzstd::encoding::compress_to_vec(Rope::new(bytes.clone()), ruzstd::encoding::CompressionLevel::Fastest))
+    if codec == Codec::None {
+        return Ok(bytes.clone().into_contiguous());
+    }
+    let mut out = Vec::new();
+    compress_into(codec, Rope::new(bytes.clone()), &mut out).map_err(failed(codec))?;
+    Ok(out.into())
+}
+
+/// Compresses a stream. With zstd, an error of `input` or `out` is a panic.
+pub(super) fn compress_into(codec: Codec, input: impl BufRead, mut out: impl Write) -> io::Result<()> {
+    use lz4_flex::frame::{BlockMode, BlockSize, FrameEncoder, FrameInfo};
+    match codec {
+        Codec::None => pour(input, &mut out)?,
+        Codec::Gzip => {
+            let mut out = flate2::write::GzEncoder::new(out, flate2::Compression::default());
+            pour(input, &mut out)?;
+            out.finish()?;
         }
-    };
-    compressed.map(Bytes::from).map_err(failed(codec))
+        Codec::Snappy => snappy(input, out)?,
+        Codec::Lz4 => {
+            let form = FrameInfo::new().block_size(BlockSize::Max64KB).block_mode(BlockMode::Independent);
+            let mut out = FrameEncoder::with_frame_info(form, out);
+            pour(input, &mut out)?;
+            out.finish()?;
+        }
+        Codec::Zstd => ruzstd::encoding::compress(input, out, ruzstd::encoding::CompressionLevel::Fastest),
+    }
+    Ok(())
 }
 
-fn gzip(bytes: &Chunks) -> io::Result<Vec<u8>> {
-    let mut out = flate2::write::GzEncoder::new(Vec::new(), flate2::Compression::default());
-    bytes.iter().try_for_each(|piece| out.write_all(piece))?;
-    out.finish()
+/// Like [`io::copy`], without a buffer in between.
+fn pour(mut input: impl BufRead, out: &mut impl Write) -> io::Result<()> {
+    while let piece @ [_, ..] = input.fill_buf()? {
+        out.write_all(piece)?;
+        let written = piece.len();
+        input.consume(written);
+    }
+    Ok(())
 }
 
-fn snappy(bytes: &Chunks) -> io::Result<Vec<u8>> {
-    let mut out = XERIAL_MAGIC.to_vec();
-    out.extend(1i32.to_be_bytes());
-    out.extend(1i32.to_be_bytes());
-    let mut input = Rope::new(bytes.clone());
+fn snappy(mut input: impl Read, mut out: impl Write) -> io::Result<()> {
+    out.write_all(&XERIAL_MAGIC)?;
+    // The version of the format, and the oldest one that can read it.
+    out.write_all(&[0, 0, 0, 1, 0, 0, 0, 1])?;
     let mut encoder = snap::raw::Encoder::new();
-    let mut block = Vec::with_capacity(XERIAL_BLOCK.min(bytes.len()));
+    let mut block = Vec::new();
     loop {
         block.clear();
         (&mut input).take(XERIAL_BLOCK as u64).read_to_end(&mut block)?;
         if block.is_empty() {
-            return Ok(out);
+            return Ok(());
         }
         let compressed = encoder.compress_vec(&block).map_err(io::Error::other)?;
-        out.extend((compressed.len() as u32).to_be_bytes());
-        out.extend(compressed);
+        out.write_all(&(compressed.len() as u32).to_be_bytes())?;
+        out.write_all(&compressed)?;
     }
-}
-
-fn lz4(bytes: &Chunks) -> io::Result<Vec<u8>> {
-    use lz4_flex::frame::{BlockMode, BlockSize, FrameEncoder, FrameInfo};
-    let form = FrameInfo::new().block_size(BlockSize::Max64KB).block_mode(BlockMode::Independent);
-    let mut out = FrameEncoder::with_frame_info(form, Vec::new());
-    bytes.iter().try_for_each(|piece| out.write_all(piece))?;
-    out.finish().map_err(io::Error::other)
 }

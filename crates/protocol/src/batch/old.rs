@@ -16,6 +16,7 @@ use super::codec::Codec;
 use super::compress::decompress;
 use super::error::BatchError;
 use super::header::{Attributes, LENGTH_END, OLD_CRC_FROM, TimestampType};
+use super::limits::EXPANDED_MAX;
 use super::records::Record;
 use super::view::{Batch, Batches};
 use crate::chunks::Chunks;
@@ -27,8 +28,6 @@ use crate::time::Timestamp;
 const SIZES: [usize; 2] = [18, 26];
 /// Bytes of the lengths of key and value. Together with [`SIZES`] the smallest size of a batch.
 const FIELDS: usize = 8;
-/// The most bytes that a batch may have when it is decompressed.
-const LIMIT: u64 = 256 << 20;
 
 /// The fields before the key of a batch of magic 0 or 1.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -115,7 +114,7 @@ impl OldBatch {
         }
         let Some(value) = value else { return Err(bad(0, "it is compressed and has no value")) };
         let value = if codec == Codec::Lz4 && header.magic == 0 { lz4_of_magic_0(&value) } else { value };
-        let mut input = Decoder::new(Chunks::from(decompress(codec, &Chunks::from(value), LIMIT)?));
+        let mut input = Decoder::new(Chunks::from(decompress(codec, &Chunks::from(value), EXPANDED_MAX)?));
         let mut records = Vec::new();
         while input.remaining() > 0 {
             let index = records.len() as i32;

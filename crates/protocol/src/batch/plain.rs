@@ -1,23 +1,23 @@
-//! The records of a batch in their plain bytes, for compaction: it looks at keys and removes records, and copies the
-//! others without decoding their values.
+//! The records of a batch in their plain bytes, all in memory. [`Batch::walk_keys`] and [`Batch::retain`] do the same
+//! work on a stream.
 
 use std::ops::Range;
 
 use bytes::Bytes;
 
-use super::builder::finish;
 use super::codec::Codec;
 use super::compress::decompress;
 use super::error::BatchError;
-use super::header::{Attributes, BatchHeader, HEADER_SIZE, TimestampType};
+use super::header::{BatchHeader, HEADER_SIZE};
 use super::records::Records;
+use super::rewrite::Rewrite;
 use super::view::Batch;
 use super::walk::Fields;
-use crate::codec::varint;
 use crate::time::Timestamp;
 
 /// One record in the plain bytes of its batch.
 #[derive(Clone, Debug)]
+#[non_exhaustive]
 pub struct PlainRecord<'a> {
     /// The place of its bytes among those of all records.
     pub place: Range<usize>,
@@ -27,10 +27,6 @@ pub struct PlainRecord<'a> {
     pub key: Option<&'a [u8]>,
     /// Whether its value is not null. A record without a value is a tombstone.
     pub has_value: bool,
-    attributes: u8,
-    timestamp_delta: i64,
-    /// The bytes from the offset delta on.
-    rest: &'a [u8],
 }
 
 impl<'a> PlainRecord<'a> {
@@ -39,10 +35,8 @@ impl<'a> PlainRecord<'a> {
         let mut fields = Fields(&bytes[at..]);
         let length = usize::try_from(fields.varint()?).ok()?;
         let from = bytes.len() - fields.0.len();
-        let (attributes, rest) = fields.0.get(..length)?.split_first()?;
-        let mut fields = Fields(rest);
-        let timestamp_delta = fields.varlong()?;
-        let rest = fields.0;
+        let mut fields = Fields(fields.0.get(1..length)?);
+        fields.varlong()?;
         let offset_delta = fields.varint()?;
         let key = fields.bytes()?;
         let has_value = fields.bytes()?.is_some();
@@ -50,25 +44,7 @@ impl<'a> PlainRecord<'a> {
             fields.bytes()??;
             fields.bytes()?;
         }
-        let record = Self {
-            place: at..from + length,
-            offset_delta,
-            key,
-            has_value,
-            attributes: *attributes,
-            timestamp_delta,
-            rest,
-        };
-        fields.0.is_empty().then_some(record)
-    }
-
-    /// Appends the record with another timestamp delta.
-    fn write(&self, timestamp_delta: i64, out: &mut Vec<u8>) {
-        let size = 1 + varint::size_i64(timestamp_delta) + self.rest.len();
-        varint::put_i32(out, size as i32);
-        out.push(self.attributes);
-        varint::put_i64(out, timestamp_delta);
-        out.extend_from_slice(self.rest);
+        fields.0.is_empty().then_some(Self { place: at..from + length, offset_delta, key, has_value })
     }
 }
 
@@ -123,37 +99,13 @@ impl PlainBatch {
     /// producer, its epoch and its codec. With `horizon` it gets this time from which on its tombstones and markers may
     /// be removed (KIP-534).
     pub fn keep(&self, places: &[Range<usize>], horizon: Option<Timestamp>) -> Result<Batch, BatchError> {
-        let size: usize = places.iter().map(ExactSizeIterator::len).sum();
-        let mut bytes = Vec::with_capacity(HEADER_SIZE + size);
-        bytes.resize(HEADER_SIZE, 0);
-        let (mut count, mut newest) = (0, Timestamp(i64::MIN));
-        let base = self.header.base_timestamp.0;
-        for place in places {
-            let mut at = place.start;
-            while at < place.end {
-                let record = PlainRecord::read(&self.records, at).expect("its bytes were walked");
-                let timestamp = base.wrapping_add(record.timestamp_delta);
-                if let Some(horizon) = horizon {
-                    record.write(timestamp.wrapping_sub(horizon.0), &mut bytes);
-                }
-                newest = newest.max(Timestamp(timestamp));
-                count += 1;
-                at = record.place.end;
-            }
-            if horizon.is_none() {
-                bytes.extend_from_slice(&self.records[place.clone()]);
-            }
-        }
-        let header = &self.header;
-        let appended = header.timestamp_type() == TimestampType::LogAppendTime || count == 0;
-        let marked = |attributes: Attributes| attributes.with_delete_horizon(true);
-        let header = BatchHeader {
-            attributes: if horizon.is_some() { marked(header.attributes) } else { header.attributes },
-            base_timestamp: horizon.unwrap_or(header.base_timestamp),
-            max_timestamp: if appended { header.max_timestamp } else { newest },
-            count,
-            ..*header
-        };
-        finish(header, bytes)
+        let mut kept = Vec::new();
+        self.walk(|record| {
+            let run = places.get(places.partition_point(|run| run.end <= record.place.start));
+            kept.push(run.is_some_and(|run| run.contains(&record.place.start)));
+        })?;
+        let plain = BatchHeader { attributes: self.header.attributes.with_codec(Codec::None), ..self.header };
+        let plain = Batch::from_parts(plain, self.records.clone().into());
+        Rewrite::retaining(self.header, &mut |index| kept[index as usize], horizon).apply(&plain)
     }
 }

@@ -6,6 +6,7 @@ use super::codec::Codec;
 use super::compress::decompress;
 use super::error::BatchError;
 use super::header::{BatchHeader, TimestampType};
+use super::limits::EXPANDED_MAX;
 use super::view::Batch;
 use crate::codec::{DecodeError, Decoder};
 use crate::ids::Offset;
@@ -61,7 +62,7 @@ impl Batch {
 
 impl Records {
     /// The default limit of a decompressed batch, in bytes.
-    pub const DEFAULT_LIMIT: u64 = 256 << 20;
+    pub const DEFAULT_LIMIT: u64 = EXPANDED_MAX;
 
     /// The records of `batch`, if they decompress to at most `limit` bytes.
     pub fn within(batch: &Batch, limit: u64) -> Result<Self, BatchError> {

@@ -3,12 +3,14 @@
 //! [`single`] takes the one batch out of a request's records. [`validate`] checks it against the topic's rules and
 //! returns the batch to append: the same bytes, with another header only where Kafka would write one.
 
-use super::builder::BatchBuilder;
 use super::codec::Codec;
+use super::compress::check_expansion;
 use super::error::BatchError;
-use super::header::TimestampType;
+use super::header::{Attributes, BatchHeader, TimestampType};
+use super::limits::{EXPANDED_MAX, HISTORY_MAX, STREAMED_MAX};
+use super::rewrite::Rewrite;
 use super::view::{Batch, Batches};
-use super::walk::{RecordFacts, walk};
+use super::walk::{RecordFacts, walk, walk_within};
 use crate::chunks::Chunks;
 use crate::error_code::ErrorCode;
 use crate::time::Timestamp;
@@ -48,7 +50,8 @@ pub struct Rules {
     pub compression: Option<Codec>,
     /// Whether `cleanup.policy` contains compact: then every record needs a key.
     pub compacted: bool,
-    /// Whether to walk the records (`wavetank.record.validation`). Otherwise only the header is checked.
+    /// Whether to walk the records (`wavetank.record.validation`). Otherwise only the header is checked, and
+    /// that the records do not expand too far.
     pub walk_records: bool,
 }
 
@@ -98,8 +101,45 @@ pub fn single(records: Chunks, version: i16) -> Result<Batch, Invalid> {
 /// The most records that an error lists. Kafka lists all of them, but a compressed megabyte may hold a hundred million.
 const BLAMED_MAX: usize = 1_000;
 
-/// Checks a producer's batch and returns the batch to append, which still needs [`Batch::assign`].
+/// The most bytes that are checked, decompressed, and compressed anew in a few milliseconds.
+const QUICK_PLAIN: usize = 4 << 20;
+const QUICK_EXPANDED: u64 = 2 << 20;
+const QUICK_RECOMPRESSED: u64 = 256 << 10;
+
+/// Checks a producer's batch and returns the batch to append, which still needs [`Batch::assign`]. Compressed records
+/// may expand to [`EXPANDED_MAX`] bytes, so this may take seconds.
 pub fn validate(batch: &Batch, rules: &Rules) -> Result<Batch, Invalid> {
+    let is_plain = batch.header.codec() == Ok(Codec::None) && other_codec(batch, rules).is_none();
+    check_header(batch, rules)?;
+    let limit = if is_plain { STREAMED_MAX } else { EXPANDED_MAX };
+    check_records(batch, rules, limit).unwrap_or_else(|error| Err(unreadable(&error)))
+}
+
+/// Like [`validate`] if that takes a few milliseconds at most; otherwise `None`.
+pub fn validate_if_quick(batch: &Batch, rules: &Rules) -> Option<Result<Batch, Invalid>> {
+    if batch.bytes.len() > QUICK_PLAIN {
+        return fits(batch, rules).err().map(Err);
+    }
+    if let Err(invalid) = check_header(batch, rules) {
+        return Some(Err(invalid));
+    }
+    let limit = match other_codec(batch, rules) {
+        Some(_) => QUICK_RECOMPRESSED,
+        None if batch.header.codec() == Ok(Codec::None) => STREAMED_MAX,
+        None => QUICK_EXPANDED,
+    };
+    match check_records(batch, rules, limit) {
+        Err(BatchError::TooLarge(_)) => None,
+        checked => Some(checked.unwrap_or_else(|error| Err(unreadable(&error)))),
+    }
+}
+
+/// The codec that the topic demands, if the batch has another one.
+fn other_codec(batch: &Batch, rules: &Rules) -> Option<Codec> {
+    rules.compression.filter(|other| batch.header.codec() != Ok(*other))
+}
+
+fn check_header(batch: &Batch, rules: &Rules) -> Result<(), Invalid> {
     let header = &batch.header;
     if header.base_offset.0 != 0 {
         return Err(Invalid::new(
@@ -126,39 +166,43 @@ pub fn validate(batch: &Batch, rules: &Rules) -> Result<Batch, Invalid> {
     if header.has_producer() && header.base_sequence < 0 {
         return refuse(format!("producer {} with the base sequence {}", header.producer_id, header.base_sequence));
     }
-    let Ok(codec) = header.codec() else {
+    if header.codec().is_err() {
         return Err(Invalid::new(ErrorCode::UnknownServerError, format!("unknown codec in {:?}", header.attributes)));
-    };
-
-    let other = rules.compression.filter(|other| *other != codec);
-    if !rules.walk_records {
-        return other.map_or_else(
-            || Ok(restamped(batch, rules, header.max_timestamp)),
-            |other| recompress(batch, other, rules),
-        );
     }
+    Ok(())
+}
 
+/// The outer error says that the records cannot be read, or have more than `limit` bytes.
+fn check_records(batch: &Batch, rules: &Rules, limit: u64) -> Result<Result<Batch, Invalid>, BatchError> {
+    let (header, other) = (&batch.header, other_codec(batch, rules));
+    let codec = header.codec()?;
+    if !rules.walk_records && other.is_none() {
+        check_expansion(codec, batch.body(), limit)?;
+        return Ok(Ok(restamped(batch, rules, header.max_timestamp)));
+    }
     let mut seen = Seen::default();
-    match walk(batch, |facts| seen.record(&facts)) {
-        Ok(()) => {}
-        Err(error @ BatchError::Compression { .. }) => {
-            return Err(Invalid::new(ErrorCode::UnknownServerError, error.to_string()));
+    walk_within(batch, limit, |facts| seen.record(&facts))?;
+    Ok(match other {
+        _ if rules.walk_records && seen.breaks(rules, header.timestamp_type()) => Err(blame(batch, rules)),
+        Some(other) => Ok(recompress(batch, other, rules)?),
+        None if seen.gap && codec != Codec::None => {
+            Err(Invalid::new(ErrorCode::UnknownServerError, "offset deltas of compressed records must be 0, 1, 2, …"))
         }
-        Err(error) => return refuse(error.to_string()),
+        None => Ok(restamped(batch, rules, seen.largest.max(Timestamp::NONE))),
+    })
+}
+
+fn unreadable(error: &BatchError) -> Invalid {
+    let too_large = |why: String| Invalid::new(ErrorCode::MessageTooLarge, format!("{why}; send smaller batches"));
+    match error {
+        BatchError::TooLarge(HISTORY_MAX) => {
+            too_large(format!("the zstd data are damaged or refer back by more than {} MiB", HISTORY_MAX >> 20))
+        }
+        BatchError::TooLarge(limit) => too_large(format!("the records expand to more than {} MiB", limit >> 20)),
+        BatchError::Full => too_large("with the topic's compression.type the batch exceeds max.message.bytes".into()),
+        BatchError::Compression { .. } => Invalid::new(ErrorCode::UnknownServerError, error.to_string()),
+        _ => Invalid::new(ErrorCode::InvalidRecord, error.to_string()),
     }
-    if seen.breaks(rules, header.timestamp_type()) {
-        return Err(blame(batch, rules));
-    }
-    if let Some(other) = other {
-        return recompress(batch, other, rules);
-    }
-    if seen.gap && codec != Codec::None {
-        return Err(Invalid::new(
-            ErrorCode::UnknownServerError,
-            "offset deltas of compressed records must be 0, 1, 2, …",
-        ));
-    }
-    Ok(restamped(batch, rules, seen.largest.max(Timestamp::NONE)))
 }
 
 fn fits(batch: &Batch, rules: &Rules) -> Result<(), Invalid> {
@@ -178,34 +222,14 @@ fn restamped(batch: &Batch, rules: &Rules, largest: Timestamp) -> Batch {
 }
 
 /// Writes the records again with another codec, at the offset deltas 0, 1, 2, …. Fails if the new batch is too large.
-fn recompress(batch: &Batch, codec: Codec, rules: &Rules) -> Result<Batch, Invalid> {
-    let header = &batch.header;
-    let mut builder =
-        BatchBuilder::new(codec).producer(header.producer_id, header.producer_epoch, header.base_sequence);
-    if header.is_transactional() {
-        builder = builder.transactional();
-    }
-    if rules.timestamp_type == TimestampType::LogAppendTime {
-        builder = builder.log_append_time(rules.now);
-    }
-    let written = batch.records().and_then(|mut records| {
-        records.try_for_each(|record| {
-            let record = record?;
-            builder.append(record.timestamp, record.key, record.value, &record.headers);
-            Ok(())
-        })?;
-        builder.build()
-    });
-    let written = written.map_err(|error| {
-        let code = match error {
-            BatchError::TooLarge(_) | BatchError::Full => ErrorCode::MessageTooLarge,
-            BatchError::Compression { .. } => ErrorCode::UnknownServerError,
-            _ => ErrorCode::InvalidRecord,
-        };
-        Invalid::new(code, error.to_string())
-    })?;
-    fits(&written, rules)?;
-    Ok(written)
+fn recompress(batch: &Batch, codec: Codec, rules: &Rules) -> Result<Batch, BatchError> {
+    let attributes = Attributes::default()
+        .with_codec(codec)
+        .with_transactional(batch.header.is_transactional())
+        .with_timestamp_type(rules.timestamp_type);
+    let header = BatchHeader { attributes, max_timestamp: rules.now, ..batch.header };
+    let size_max = usize::try_from(rules.max_message_bytes).unwrap_or(0);
+    Rewrite { header, keeps: &mut |_| true, renumbers: true, size_max }.apply(batch)
 }
 
 /// Facts about all records of a walk: enough to tell whether one of them breaks a rule.

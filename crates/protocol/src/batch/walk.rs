@@ -1,12 +1,15 @@
 //! Walks the records of a batch in place and keeps nothing but lengths, counts and the facts that a validator needs.
 //! Compressed bodies pass through the codec's buffer.
 
+use std::hash::Hasher;
 use std::io::{self, BufRead};
 
 use super::codec::Codec;
-use super::compress::{Rope, failed, open};
+use super::compress::{expanded_bound, failed, open};
 use super::error::BatchError;
 use super::header::TimestampType;
+use super::limits::{HISTORY_MAX, STREAMED_MAX};
+use super::rope::Rope;
 use super::view::Batch;
 use crate::codec::varint;
 use crate::time::Timestamp;
@@ -28,25 +31,29 @@ pub struct RecordFacts {
     pub headers: i32,
 }
 
-/// The most decompressed bytes that a walk reads. Kafka has no such limit. It only keeps a decompression bomb of a
-/// kilobyte from occupying a core for minutes.
-const WALK_LIMIT: u64 = 1 << 30;
-
 /// Calls `each` with every record of the batch, in order. The errors are those of Kafka's reader, except that a record
 /// count never makes it allocate memory.
 pub fn walk(batch: &Batch, each: impl FnMut(RecordFacts)) -> Result<(), BatchError> {
-    let codec = batch.header.codec()?;
-    match codec {
-        Codec::None => {
-            let body = batch.body();
-            let size = body.len() as u64;
-            Walker { input: Rope::new(body), codec, read: 0, left: Some(size), index: 0 }.all(batch, each)
-        }
-        _ => {
-            let input = open(codec, batch.body()).map_err(failed(codec))?;
-            Walker { input, codec, read: 0, left: None, index: 0 }.all(batch, each)
-        }
+    walk_within(batch, STREAMED_MAX, each)
+}
+
+/// Like [`walk`], for records of at most `limit` bytes.
+pub(super) fn walk_within(batch: &Batch, limit: u64, mut each: impl FnMut(RecordFacts)) -> Result<(), BatchError> {
+    walk_hashing(batch, limit, &Unhashed, |facts, _| each(facts))
+}
+
+fn walk_hashing<H: Hasher + Clone>(
+    batch: &Batch,
+    limit: u64,
+    hasher: &H,
+    each: impl FnMut(RecordFacts, H),
+) -> Result<(), BatchError> {
+    if batch.header.codec()? != Codec::None {
+        return Walker::open(batch, limit)?.all(batch, hasher, each);
     }
+    let body = batch.body();
+    let left = Some(body.len() as u64);
+    Walker { input: Rope::new(body), codec: Codec::None, read: 0, left, limit, index: 0 }.all(batch, hasher, each)
 }
 
 impl Batch {
@@ -54,28 +61,52 @@ impl Batch {
     pub fn walk(&self, each: impl FnMut(RecordFacts)) -> Result<(), BatchError> {
         walk(self, each)
     }
+
+    /// Like [`Batch::walk`]. Each record comes with a copy of `hasher` that has been given its key, in one or more
+    /// pieces. So no key is kept either, however long it is.
+    pub fn walk_keys<H: Hasher + Clone>(&self, hasher: &H, each: impl FnMut(RecordFacts, H)) -> Result<(), BatchError> {
+        walk_hashing(self, STREAMED_MAX, hasher, each)
+    }
+
+    /// An upper bound of the bytes of its records. It needs no decompression, and may be far too high.
+    pub fn expanded_bound(&self) -> u64 {
+        self.header.codec().map_or(0, |codec| expanded_bound(codec, &self.body()))
+    }
 }
 
-/// The valid record that lies in one piece at the start of `bytes`, and its size. Its index is 0, and its timestamp is
-/// the timestamp delta. Nearly all records are of this kind; [`Walker::record`] reads the others and finds their
-/// errors.
+/// For walks that need no keys.
+#[derive(Clone)]
+struct Unhashed;
+
+impl Hasher for Unhashed {
+    fn finish(&self) -> u64 {
+        0
+    }
+
+    #[inline(always)]
+    fn write(&mut self, _: &[u8]) {}
+}
+
+/// The valid record that lies in one piece at the start of `bytes`, its key and its size. Its index is 0, and its
+/// timestamp is the timestamp delta. Nearly all records are of this kind; [`Walker::record`] reads the others and finds
+/// their errors.
 #[inline(always)]
-fn whole(bytes: &[u8]) -> Option<(RecordFacts, usize)> {
+fn whole(bytes: &[u8]) -> Option<(RecordFacts, &[u8], usize)> {
     let mut rest = Fields(bytes);
     let length = usize::try_from(rest.varint()?).ok()?;
     let size = bytes.len() - rest.0.len() + length;
     let mut rest = Fields(rest.0.get(1..length)?);
     let timestamp = Timestamp(rest.varlong()?);
     let offset_delta = rest.varint()?;
-    let key = rest.field()?;
+    let key = rest.bytes()?;
     let value = rest.field()?;
     let headers = rest.varint()?;
     for _ in 0..u32::try_from(headers).ok()? {
         rest.field()??;
         rest.field()?;
     }
-    let facts = RecordFacts { index: 0, offset_delta, timestamp, key, value, headers };
-    rest.0.is_empty().then_some((facts, size))
+    let facts = RecordFacts { index: 0, offset_delta, timestamp, key: key.map(<[u8]>::len), value, headers };
+    rest.0.is_empty().then_some((facts, key.unwrap_or_default(), size))
 }
 
 /// Fields of a record, taken from the front.
@@ -121,47 +152,76 @@ impl<'a> Fields<'a> {
     }
 }
 
-struct Walker<R> {
+/// The fields of a record before its key.
+pub(super) struct Head {
+    /// The position behind the record.
+    pub end: u64,
+    pub attributes: u8,
+    pub timestamp_delta: i64,
+    pub offset_delta: i32,
+}
+
+/// The records of a batch as a stream.
+pub(super) struct Walker<R> {
     input: R,
     codec: Codec,
     /// Bytes read so far.
     read: u64,
     /// Bytes in all, if that is known.
     left: Option<u64>,
-    index: i32,
+    /// The most bytes that are read.
+    limit: u64,
+    /// The index of the next record.
+    pub index: i32,
+}
+
+impl Walker<Box<dyn BufRead>> {
+    pub(super) fn open(batch: &Batch, limit: u64) -> Result<Self, BatchError> {
+        let codec = batch.header.codec()?;
+        let input = open(codec, batch.body(), limit, limit.min(HISTORY_MAX)).map_err(failed(codec))?;
+        Ok(Self { input, codec, read: 0, left: None, limit, index: 0 })
+    }
 }
 
 impl<R: BufRead> Walker<R> {
-    fn all(mut self, batch: &Batch, mut each: impl FnMut(RecordFacts)) -> Result<(), BatchError> {
+    fn all<H: Hasher + Clone>(
+        mut self,
+        batch: &Batch,
+        hasher: &H,
+        mut each: impl FnMut(RecordFacts, H),
+    ) -> Result<(), BatchError> {
         let header = &batch.header;
         if header.count < 0 {
             return Err(BatchError::Count(header.count));
         }
         let kind = header.timestamp_type();
-        let mut tell = |index, facts: RecordFacts| {
+        let mut tell = |index, facts: RecordFacts, key: H| {
             let timestamp = match kind {
                 TimestampType::CreateTime => Timestamp(header.base_timestamp.0.wrapping_add(facts.timestamp.0)),
                 TimestampType::LogAppendTime => header.max_timestamp,
             };
-            each(RecordFacts { index, timestamp, ..facts });
+            each(RecordFacts { index, timestamp, ..facts }, key);
         };
         while self.index < header.count {
             // Reads all records that lie in one piece of the buffer at once.
-            let (mut index, room) = (self.index, WALK_LIMIT.saturating_sub(self.read));
+            let (mut index, room) = (self.index, self.limit.saturating_sub(self.read));
             let (there, mut used) = (self.fill()?, 0);
             while index < header.count
-                && let Some((facts, size)) = whole(&there[used..])
+                && let Some((facts, key, size)) = whole(&there[used..])
                 && (used + size) as u64 <= room
             {
-                tell(index, facts);
+                let mut hashed = hasher.clone();
+                hashed.write(key);
+                tell(index, facts, hashed);
                 used += size;
                 index += 1;
             }
             self.consume(used);
             self.index = index;
             if index < header.count {
-                let facts = self.record()?;
-                tell(index, facts);
+                let mut hashed = hasher.clone();
+                let facts = self.record(&mut hashed)?;
+                tell(index, facts, hashed);
                 self.index += 1;
             }
         }
@@ -171,31 +231,42 @@ impl<R: BufRead> Walker<R> {
         }
     }
 
-    /// Reads one record, in one buffer or across several, or says what is wrong with it. Its timestamp is the timestamp
-    /// delta.
-    fn record(&mut self) -> Result<RecordFacts, BatchError> {
+    /// Reads a record up to its key.
+    pub(super) fn head(&mut self) -> Result<Head, BatchError> {
         let length = self.varint()?;
         if length < 0 || self.left.is_some_and(|left| length as u64 > left - self.read) {
             return Err(self.bad("its length is impossible"));
         }
         let end = self.read + length as u64;
-        if end > WALK_LIMIT {
-            return Err(BatchError::TooLarge(WALK_LIMIT));
+        if end > self.limit {
+            return Err(BatchError::TooLarge(self.limit));
         }
-        self.skip(1)?;
-        let timestamp = Timestamp(self.varlong()?);
-        let offset_delta = self.varint()?;
-        let key = self.field(end)?;
-        let value = self.field(end)?;
+        let mut attributes = 0;
+        self.pass(1, |byte| attributes = byte[0])?;
+        Ok(Head { end, attributes, timestamp_delta: self.varlong()?, offset_delta: self.varint()? })
+    }
+
+    /// The bytes up to the end of the present record.
+    pub(super) fn left_of(&self, end: u64) -> Result<u64, BatchError> {
+        end.checked_sub(self.read).ok_or_else(|| self.bad("its length is not that of its fields"))
+    }
+
+    /// Reads one record, in one buffer or across several, or says what is wrong with it. Its timestamp is the timestamp
+    /// delta.
+    fn record(&mut self, hasher: &mut impl Hasher) -> Result<RecordFacts, BatchError> {
+        let Head { end, timestamp_delta, offset_delta, .. } = self.head()?;
+        let timestamp = Timestamp(timestamp_delta);
+        let key = self.field(end, |piece| hasher.write(piece))?;
+        let value = self.field(end, |_| ())?;
         let headers = self.varint()?;
         if headers < 0 || headers as u64 > end.saturating_sub(self.read) {
             return Err(self.bad("its number of headers is impossible"));
         }
         for _ in 0..headers {
-            if self.field(end)?.is_none() {
+            if self.field(end, |_| ())?.is_none() {
                 return Err(self.bad("a header without a key"));
             }
-            self.field(end)?;
+            self.field(end, |_| ())?;
         }
         if self.read != end {
             return Err(self.bad("its length is not that of its fields"));
@@ -203,8 +274,8 @@ impl<R: BufRead> Walker<R> {
         Ok(RecordFacts { index: self.index, offset_delta, timestamp, key, value, headers })
     }
 
-    /// Skips a length and that many bytes. Like Kafka, this treats every negative length as null.
-    fn field(&mut self, end: u64) -> Result<Option<usize>, BatchError> {
+    /// Reads a length and passes that many bytes. Like Kafka, this treats every negative length as null.
+    fn field(&mut self, end: u64, pieces: impl FnMut(&[u8])) -> Result<Option<usize>, BatchError> {
         let length = self.varint()?;
         if length < 0 {
             return Ok(None);
@@ -212,7 +283,7 @@ impl<R: BufRead> Walker<R> {
         if length as u64 > end.saturating_sub(self.read) {
             return Err(self.bad("a field is longer than the record"));
         }
-        self.skip(length as u64)?;
+        self.pass(length as u64, pieces)?;
         Ok(Some(length as usize))
     }
 
@@ -234,15 +305,17 @@ impl<R: BufRead> Walker<R> {
         self.input.fill_buf().map_err(failed(codec))
     }
 
-    fn skip(&mut self, mut n: u64) -> Result<(), BatchError> {
+    /// Passes the next `n` bytes to `pieces`.
+    pub(super) fn pass(&mut self, mut n: u64, mut pieces: impl FnMut(&[u8])) -> Result<(), BatchError> {
         while n > 0 {
-            let there = self.fill()?.len() as u64;
-            if there == 0 {
+            let there = self.fill()?;
+            let step = (there.len() as u64).min(n) as usize;
+            if step == 0 {
                 return Err(self.bad("the bytes end within it"));
             }
-            let step = there.min(n);
-            self.consume(step as usize);
-            n -= step;
+            pieces(&there[..step]);
+            self.consume(step);
+            n -= step as u64;
         }
         Ok(())
     }

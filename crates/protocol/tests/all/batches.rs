@@ -442,6 +442,23 @@ fn control_records_are_kafkas() {
 }
 
 #[test]
+fn records_are_removed_alike_from_a_stream_and_from_plain_bytes() {
+    for (codec, horizon) in CODECS.into_iter().flat_map(|codec| [(codec, None), (codec, Some(Timestamp(77)))]) {
+        let batch = sample(codec, 5);
+        let kept = batch.retain(|index| index % 2 == 1, horizon).expect("a batch");
+        let told = |batch: &Batch| -> Vec<_> {
+            let records = batch.records().expect("records").map(|record| record.expect("a record"));
+            records.map(|it| (it.offset, it.timestamp, it.key, it.value, it.headers)).collect()
+        };
+        assert_eq!(told(&kept), told(&batch).into_iter().skip(1).step_by(2).collect::<Vec<_>>(), "{codec}");
+        assert_eq!((kept.header.delete_horizon(), kept.header.last_offset()), (horizon, batch.header.last_offset()));
+        let (plain, mut places) = (batch.plain().expect("records"), Vec::new());
+        plain.walk(|record| places.extend((record.offset_delta % 2 == 1).then_some(record.place))).expect("records");
+        assert_eq!(plain.keep(&places, horizon), Ok(kept), "{codec}");
+    }
+}
+
+#[test]
 fn a_bomb_is_refused_before_it_is_unpacked() {
     // A raw snappy block that states 4 GiB, and a gigabyte of zeros in gzip.
     let snappy = Chunks::from(vec![0xff, 0xff, 0xff, 0xff, 0x0f, 0, 0, 0]);
