@@ -20,6 +20,9 @@ use crate::names::{FileName, Kind, Mark};
 use crate::scan::Scan;
 use crate::segment::{Dir, INDEXES, Segment, SegmentId, Slot};
 
+/// A step ends early with so many bytes to write: a batch may grow when it is compressed anew.
+const UNWRITTEN_MAX: usize = 8 << 20;
+
 /// A segment that is read.
 #[derive(Clone, Debug)]
 pub(crate) struct Source {
@@ -190,7 +193,8 @@ impl Cleaning {
                 while self.bytes_read < slice {
                     let fits = match self.next().await? {
                         Some(batch) if batch.last_offset() < self.plan.from => true,
-                        Some(batch) => indexing.take(&batch).map_err(|error| self.damaged(&error))?,
+                        // The second pass reports records that cannot be read.
+                        Some(batch) => indexing.take(&batch).unwrap_or(true),
                         None => {
                             indexing.reach(self.plan.sources.last().map_or(self.plan.from, |last| last.sizes.end));
                             false
@@ -204,7 +208,7 @@ impl Cleaning {
                 self.stage = Some(Stage::Indexing(indexing));
             }
             Stage::Filtering(mut filter) => {
-                while self.bytes_read < slice {
+                while self.bytes_read < slice && self.output.as_ref().is_none_or(|it| it.data.len() < UNWRITTEN_MAX) {
                     match self.next().await? {
                         Some(batch) => {
                             // A replica that copies the log learns from this batch where the epoch begins. As a leader it
@@ -391,6 +395,9 @@ impl Cleaning {
     }
 
     fn summary(&self, filter: &Filter) -> CleaningSummary {
+        if let Some((offset, error)) = filter.unreadable() {
+            tracing::warn!(dir = &*self.plan.dir, %offset, %error, "batch not readable: it stays, and so do later tombstones");
+        }
         CleaningSummary {
             from: self.plan.from,
             to: filter.end(),

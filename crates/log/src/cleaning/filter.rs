@@ -1,14 +1,12 @@
 //! The two passes of a cleaning over the batches of a log: [`Indexing`] notes keys, [`Filter`] removes records.
 
 use std::collections::BTreeMap;
-use std::ops::Range;
 
-use protocol::batch::{
-    AnyBatch, Batch, BatchBuilder, BatchError, BatchHeader, Codec, OldBatch, PlainRecord, Record, TimestampType,
-};
+use protocol::batch::{AnyBatch, Batch, BatchBuilder, BatchError, BatchHeader, Codec, OldBatch, Record, TimestampType};
 use protocol::{LeaderEpoch, Offset, Timestamp};
+use siphasher::sip128::SipHasher13;
 
-use super::keys::KeyOffsets;
+use super::keys::{KeyOffsets, hashed};
 use super::transactions::{MarkerUse, Transactions};
 use crate::producers::ProducerStates;
 use crate::transactions::AbortedTransaction;
@@ -31,30 +29,37 @@ impl Indexing {
     }
 
     /// Takes the next batch. Returns `false` if there is no room for all of its keys: the pass ends here, and the rest
-    /// of the log stays dirty.
+    /// of the log stays dirty. After an error, which says that its records cannot be read, the pass may go on.
     pub fn take(&mut self, batch: &AnyBatch) -> Result<bool, BatchError> {
         let mut fits = true;
+        let hasher = self.keys.hasher();
         let (keys, from, end) = (&mut self.keys, self.from, &mut self.end);
-        let mut note = |key: Option<&[u8]>, offset: Offset| {
+        let mut note = |key: Option<SipHasher13>, offset: Offset| {
             if let Some(key) = key.filter(|_| fits && offset >= from) {
-                fits = keys.put(key, offset);
+                fits = keys.put_hashed(&key, offset);
                 *end = if fits { offset.plus(1) } else { *end };
             }
         };
-        match batch {
-            AnyBatch::Now(batch) if batch.header.is_control() => drop(self.transactions.marker(batch)),
-            AnyBatch::Now(batch) if self.transactions.data(batch) && !probe::planted!(aborted_keys_compact) => {}
-            AnyBatch::Now(batch) => {
-                batch.plain()?.walk(|record| note(record.key, offset_in(&batch.header, record.offset_delta)))?;
+        let read = match batch {
+            AnyBatch::Now(batch) if batch.header.is_control() => {
+                self.transactions.marker(batch);
+                Ok(())
             }
-            AnyBatch::Old(batch) => {
-                batch.records()?.iter().for_each(|record| note(record.key.as_deref(), record.offset));
-            }
+            AnyBatch::Now(batch) if self.transactions.data(batch) && !probe::planted!(aborted_keys_compact) => Ok(()),
+            AnyBatch::Now(batch) => batch.walk_keys(&hasher, |record, key| {
+                note(record.key.map(|_| key), offset_in(&batch.header, record.offset_delta));
+            }),
+            AnyBatch::Old(batch) => batch.records().map(|records| {
+                for record in records {
+                    note(record.key.map(|key| hashed(hasher, &key)), record.offset);
+                }
+            }),
+        };
+        if !fits {
+            return Ok(false);
         }
-        if fits {
-            self.reach(batch.last_offset().plus(1));
-        }
-        Ok(fits)
+        self.reach(batch.last_offset().plus(1));
+        read.map(|()| true)
     }
 
     /// Notes that there are no further batches below `end`.
@@ -127,8 +132,10 @@ pub struct Filter {
     keeps_markers: bool,
     /// The aborted transactions of the markers that stay, since the last call of [`Filter::take_aborted`].
     aborted: Vec<AbortedTransaction>,
-    /// The places of the records that stay, in one batch.
-    places: Vec<Range<usize>>,
+    /// Which records of one batch stay: a bit for each.
+    staying: Vec<u64>,
+    /// The first batch whose records cannot be read, and why.
+    unreadable: Option<(Offset, BatchError)>,
     filtered: Filtered,
 }
 
@@ -151,7 +158,8 @@ impl Filter {
             horizon: Timestamp(now.0.saturating_add(delete_retention_ms)),
             keeps_markers: false,
             aborted: Vec::new(),
-            places: Vec::new(),
+            staying: Vec::new(),
+            unreadable: None,
             filtered: Filtered::default(),
         }
     }
@@ -181,6 +189,12 @@ impl Filter {
 
     pub const fn filtered(&self) -> Filtered {
         self.filtered
+    }
+
+    /// The first batch whose records could not be read, and why. Such a batch stays as it is. It may hold an old value
+    /// of any key, so the tombstones behind it stay too.
+    pub const fn unreadable(&self) -> Option<&(Offset, BatchError)> {
+        self.unreadable.as_ref()
     }
 
     /// The offset up to which the log is clean after this pass.
@@ -224,12 +238,7 @@ impl Filter {
         match batch.header.delete_horizon() {
             Some(horizon) if horizon <= self.now && !self.keeps_markers => Ok(self.empty(batch, is_border)),
             Some(_) => Ok(Fate::Stays),
-            None => {
-                let plain = batch.plain()?;
-                self.places.clear();
-                plain.walk(|record| put(&mut self.places, record.place))?;
-                plain.keep(&self.places, Some(self.horizon)).map(Fate::Replaced)
-            }
+            None => batch.retain(|_| true, Some(self.horizon)).map(Fate::Replaced),
         }
     }
 
@@ -239,41 +248,44 @@ impl Filter {
             self.filtered.records += u64::from(header.count.unsigned_abs());
             return Ok(self.empty(batch, is_border));
         }
-        let plain = batch.plain()?;
-        let mut places = std::mem::take(&mut self.places);
-        places.clear();
+        let expired = header.delete_horizon().is_some_and(|horizon| horizon <= self.now);
+        let expired = expired && self.unreadable.is_none() || probe::planted!(tombstones_at_once);
         let (mut kept, mut tombstones) = (0, false);
-        plain.walk(|record| {
-            if self.stays_in(header, &record) {
+        self.staying.clear();
+        let walked = batch.walk_keys(&self.keys.hasher(), |record, key| {
+            let (index, is_tombstone) = (record.index as usize, record.value.is_none());
+            self.staying.resize(index / 64 + 1, 0);
+            if self.stays(offset_in(header, record.offset_delta), record.key.map(|_| key), !(is_tombstone && expired)) {
                 kept += 1;
-                tombstones |= !record.has_value;
-                put(&mut places, record.place);
+                tombstones |= is_tombstone;
+                self.staying[index / 64] |= 1 << (index % 64);
             }
-        })?;
+        });
+        if let Err(error) = walked {
+            return Ok(self.pass_over(header.base_offset, error));
+        }
         self.filtered.kept += kept;
         // Tombstones of a batch that is still dirty in part have not become clean.
         let is_new = header.delete_horizon().is_none() && header.last_offset() < self.end;
         let horizon = Some(self.horizon).filter(|_| tombstones && is_new);
-        let fate = if kept == 0 {
-            self.empty(batch, is_border)
+        if kept == 0 {
+            Ok(self.empty(batch, is_border))
         } else if kept == u64::from(header.count.unsigned_abs()) && horizon.is_none() {
-            Fate::Stays
+            Ok(Fate::Stays)
         } else {
-            Fate::Replaced(plain.keep(&places, horizon)?)
-        };
-        self.places = places;
-        Ok(fate)
+            let stays = |index: i32| self.staying[index as usize / 64] >> (index % 64) & 1 == 1;
+            batch.retain(stays, horizon).map(Fate::Replaced)
+        }
     }
 
-    fn stays_in(&mut self, header: &BatchHeader, record: &PlainRecord<'_>) -> bool {
-        let offset = offset_in(header, record.offset_delta);
-        let expired = header.delete_horizon().is_some_and(|horizon| horizon <= self.now);
-        let expired = expired || probe::planted!(tombstones_at_once);
-        self.stays(offset, record.key, record.has_value || !expired)
+    /// Leaves a batch alone whose records cannot be read.
+    fn pass_over(&mut self, offset: Offset, error: BatchError) -> Fate {
+        self.unreadable.get_or_insert((offset, error));
+        Fate::Stays
     }
 
     /// Whether a record stays. `lives` is whether it has a value or is a tombstone that readers may still need.
-    fn stays(&mut self, offset: Offset, key: Option<&[u8]>, lives: bool) -> bool {
+    fn stays(&mut self, offset: Offset, key: Option<SipHasher13>, lives: bool) -> bool {
         self.filtered.records += 1;
         if offset >= self.end {
             return true;
@@ -282,14 +294,19 @@ impl Filter {
             self.filtered.unkeyed += 1;
             return false;
         };
-        lives && self.keys.get(key).is_none_or(|last| last <= offset)
+        lives && self.keys.get_hashed(&key).is_none_or(|last| last <= offset)
     }
 
     /// Converts a batch of magic 0 or 1 to the present format, as Kafka does when it cleans a log.
     fn old(&mut self, batch: &OldBatch, is_border: bool) -> Result<Fate, BatchError> {
         let header = &batch.header;
-        let mut kept = batch.records()?;
-        kept.retain(|record| self.stays(record.offset, record.key.as_deref(), true));
+        let mut kept = match batch.records() {
+            Ok(records) => records,
+            Err(error) => return Ok(self.pass_over(header.last_offset, error)),
+        };
+        kept.retain(|record| {
+            self.stays(record.offset, record.key.as_ref().map(|key| hashed(self.keys.hasher(), key)), true)
+        });
         self.filtered.kept += kept.len() as u64;
         let Some(first) = kept.first().map(|first| first.offset) else {
             let empty = BatchBuilder::new(Codec::None).at(header.last_offset, LeaderEpoch::NONE).build()?;
@@ -319,12 +336,4 @@ fn offset_in(header: &BatchHeader, delta: i32) -> Offset {
 
 fn delta(base: Offset, offset: Offset) -> i32 {
     i32::try_from(offset.0 - base.0).unwrap_or(i32::MAX)
-}
-
-/// Adds the place of a record to runs of places.
-fn put(places: &mut Vec<Range<usize>>, place: Range<usize>) {
-    match places.last_mut() {
-        Some(last) if last.end == place.start => last.end = place.end,
-        _ => places.push(place),
-    }
 }

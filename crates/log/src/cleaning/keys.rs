@@ -1,7 +1,9 @@
 //! [`KeyOffsets`]: the last offset of each key, in a fixed amount of memory.
 
+use std::hash::Hasher;
+
 use protocol::Offset;
-use siphasher::sip128::SipHasher13;
+use siphasher::sip128::{Hasher128, SipHasher13};
 
 /// A key's hash of 128 bits, and its offset plus one. All zeros are a free slot.
 type Slot = [u64; 3];
@@ -37,6 +39,20 @@ impl KeyOffsets {
 
     /// Notes that `key` occurs at `offset`, which is above all noted before. Returns `false` if there is no room.
     pub fn put(&mut self, key: &[u8], offset: Offset) -> bool {
+        self.put_hashed(&hashed(self.hasher, key), offset)
+    }
+
+    /// The last offset of `key`.
+    pub fn get(&self, key: &[u8]) -> Option<Offset> {
+        self.get_hashed(&hashed(self.hasher, key))
+    }
+
+    /// What must be given a key, in one or more pieces, for the functions that take a hashed one.
+    pub(super) const fn hasher(&self) -> SipHasher13 {
+        self.hasher
+    }
+
+    pub(super) fn put_hashed(&mut self, key: &SipHasher13, offset: Offset) -> bool {
         let (at, hash) = self.find(key);
         let is_new = self.slots[at][2] == 0;
         if is_new && self.len == self.len_max {
@@ -47,15 +63,14 @@ impl KeyOffsets {
         true
     }
 
-    /// The last offset of `key`.
-    pub fn get(&self, key: &[u8]) -> Option<Offset> {
+    pub(super) fn get_hashed(&self, key: &SipHasher13) -> Option<Offset> {
         let entry = self.slots[self.find(key).0][2];
         entry.checked_sub(1).map(|offset| Offset(offset.cast_signed()))
     }
 
     /// The slot of a key, or the free one where it belongs.
-    fn find(&self, key: &[u8]) -> (usize, (u64, u64)) {
-        let mut hash = self.hasher.hash(key).as_u64();
+    fn find(&self, key: &SipHasher13) -> (usize, (u64, u64)) {
+        let mut hash = key.finish128().as_u64();
         if probe::planted!(short_key_hash) {
             hash = (hash.0 % 256, 0);
         }
@@ -79,6 +94,11 @@ impl KeyOffsets {
     pub fn utilization(&self) -> f64 {
         self.len as f64 / self.slots.len() as f64
     }
+}
+
+pub(super) fn hashed(mut hasher: SipHasher13, key: &[u8]) -> SipHasher13 {
+    hasher.write(key);
+    hasher
 }
 
 #[cfg(test)]

@@ -17,6 +17,7 @@
 //! - the last batch of each known producer, if need be without records, because it has the last sequence number;
 //! - the marker of a transaction, until its records are gone and a horizon has passed. Records of aborted transactions
 //!   are removed whatever their keys are;
+//! - a batch whose records cannot be read, and all tombstones behind it;
 //! - the last batch of each segment, if need be without records. So compaction leaves no gap between two segments, and
 //!   a missing end of a segment can be told from a cleaned one. (Kafka keeps only the last batch of a cleaning.)
 

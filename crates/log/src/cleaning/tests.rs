@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use proptest::prelude::*;
-use protocol::batch::{AnyBatch, AnyBatches, Batch, BatchBuilder, Codec, ControlRecord};
+use protocol::batch::{AnyBatch, AnyBatches, Batch, BatchBuilder, Codec, ControlRecord, HEADER_SIZE};
 use protocol::messages::EndTxnMarker;
 use protocol::{Bytes, Chunks, LeaderEpoch, Offset, Timestamp};
 
@@ -73,7 +73,7 @@ impl Log {
         let offsets = KeyOffsets::new([1; 16], keys, 1 << 20, 0.9);
         let mut indexing = Indexing::new(offsets, Offset(from), &aborted);
         let dirty = self.batches.iter().filter(|batch| (Offset(from)..Offset(to)).contains(&batch.last_offset()));
-        let whole = dirty.take_while(|batch| indexing.take(batch).expect("a sound batch")).count();
+        let whole = dirty.take_while(|batch| indexing.take(batch).unwrap_or(true)).count();
         let all = self.batches.iter().filter(|batch| (from..to).contains(&batch.last_offset().0)).count();
         if whole == all {
             indexing.reach(Offset(to));
@@ -245,6 +245,51 @@ fn a_batch_keeps_its_codec() {
         let AnyBatch::Now(batch) = &log.batches[0] else { panic!("an old batch") };
         assert_eq!(batch.header.codec(), Ok(codec));
     }
+}
+
+/// A batch with these compressed bytes for so many records.
+fn with_body(codec: Codec, count: usize, body: Vec<u8>) -> Batch {
+    let mut batch = fill(BatchBuilder::new(codec), &vec![("", None); count]);
+    batch.bytes = batch.bytes.slice(0, HEADER_SIZE);
+    batch.bytes.append(body.into());
+    // This computes its length and checksum.
+    batch.written_by(-1, -1, -1)
+}
+
+#[test]
+fn a_batch_that_no_leader_would_accept_is_compacted() {
+    // A zstd frame. A plain block begins a record with the key `a` and a value of 512 MiB.
+    let mut frame = vec![0x28, 0xb5, 0x2f, 0xfd, 0, 7 << 3, 15 << 3, 0, 0];
+    frame.extend([0x96, 0x80, 0x80, 0x80, 0x04, 0, 0, 0, 2, b'a', 0x80, 0x80, 0x80, 0x80, 0x04]);
+    (0..4096).for_each(|_| frame.extend([0x02, 0, 0x10, 0]));
+    // The last block ends it, and has a record with the key `b`.
+    frame.extend([10 << 3 | 1, 0, 0, 0, 16, 0, 0, 2, 2, b'b', 2, b'2', 0]);
+    let mut log = Log::default();
+    log.put(&[("b", Some("1"))]).append(&with_body(Codec::Zstd, 2, frame)).put(&[("a", None)]).clean(0);
+    assert_eq!(log.records(), [(2, "b".to_owned(), Some("2".to_owned())), (3, "a".to_owned(), None)]);
+}
+
+#[test]
+fn an_unreadable_batch_stays_with_the_tombstones_behind_it() {
+    let mut log = Log::default();
+    log.put(&[("a", None)]).append(&with_body(Codec::Gzip, 1, vec![1, 2, 3]));
+    log.put(&[("b", Some("1"))]).put(&[("b", None)]);
+    let unreadable = log.batches[1].clone();
+    for now in [0, HOUR] {
+        assert_eq!(log.clean_with(0, 4, now, &BTreeSet::new(), 100), 4);
+    }
+    assert_eq!(log.batches.remove(0), unreadable);
+    assert_eq!(log.records(), [(3, "b".to_owned(), None)], "the batch may have an old value of this key");
+}
+
+#[test]
+fn a_key_is_the_same_in_any_pieces() {
+    let mut builder = BatchBuilder::new(Codec::Gzip);
+    builder.append(Timestamp(5), Some(vec![b'k'; 20_001].into()), bytes("1"), &[]);
+    let mut plain = BatchBuilder::new(Codec::None);
+    plain.append(Timestamp(5), Some(vec![b'k'; 20_001].into()), bytes("2"), &[]);
+    let mut log = Log::default();
+    assert_eq!(log.append(&builder.build().unwrap()).append(&plain.build().unwrap()).clean(0).offsets(), [1]);
 }
 
 #[test]
