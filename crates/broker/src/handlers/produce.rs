@@ -1,21 +1,27 @@
 //! Produce: the task of the connection checks the batches, the shards append them, and one response acknowledges them
 //! together.
 //!
+//! A batch that takes long to check, because it is large or expands, is checked on another thread. Its request then
+//! reaches the shards later, and so do the following ones of its connection.
+//!
 //! The shards check the sequence numbers of idempotent producers, which their logs know. A release without transactions
 //! refuses their batches.
 
 use std::collections::BTreeMap;
+use std::pin::pin;
 use std::time::Duration;
 
-use protocol::batch::{Batch, Codec, Invalid, TimestampType, single, validate};
+use futures_util::future::{Either, select};
+use protocol::batch::{Batch, Codec, Invalid, Rules, TimestampType, single, validate, validate_if_quick};
 use protocol::messages::produce_response::{
     BatchIndexAndErrorMessage, LeaderIdAndEpoch, NodeEndpoint, PartitionProduceResponse, TopicProduceResponse,
 };
 use protocol::messages::{ProduceRequest, ProduceResponse};
 use protocol::{Chunks, ErrorCode, NodeId, Offset, Str, Timestamp, TopicPartition, Uuid};
 use replication::{ProduceGather, ProduceOutcome};
-use runtime::{Alarm, Inbox, Observation, Work, inbox};
+use runtime::{Alarm, Inbox, Observation, Turn, Work, inbox};
 use smallvec::SmallVec;
+use tokio::sync::oneshot;
 use transport::server::{Answer, Reply, RequestContext, RequestFrame};
 
 use super::lookup::{Named, current_leader, find};
@@ -24,28 +30,83 @@ use super::scatter::Questions;
 use super::transactions::question;
 use super::{HandlerContext, read};
 use crate::shard::requests::produce::{Produce, ProducePart, ProduceReply};
+use crate::shard::requests::verification::Transactional;
 use crate::shard::{ShardMessage, rules};
+
+/// How long the task of a connection checks the batches of one request before it leaves the rest to another task.
+const CHECKING_MAX: Duration = Duration::from_millis(5);
+
+/// The most invalid records that a response lists, besides one for each batch.
+const LISTED_MAX: usize = 1_000;
+
+/// By how many bytes the batches of one request may grow when they get their topics' codecs, before the last of them.
+const GROWTH_MAX: usize = 32 << 20;
 
 pub fn call(broker: &HandlerContext, context: &RequestContext, frame: &RequestFrame) -> Answer {
     let Some(request) = read::<ProduceRequest>(context, frame) else { return Answer::CLOSE };
-    let acks = request.acks;
     let time_out = Duration::from_millis(u64::try_from(request.timeout_ms).unwrap_or(0));
-    let mut producing = Producing::new(broker.clone(), context.clone(), acks);
+    let bytes = frame.whole().len();
+    let mut producing = Producing::new(broker.clone(), context.clone(), request.acks, bytes);
     let mut questions = Questions::new(&broker.shards);
     producing.take(request, &mut questions);
-
-    let sent = questions.count();
-    let (reply, inbox) = inbox(usize::MAX);
-    questions.send(&broker.shards, |parts| ShardMessage::Produce(Produce { acks, parts, reply: reply.clone() }));
-    drop(reply);
-    if sent == 0 {
+    if !producing.slow.is_empty() || broker.shards.produce_order().has_waiting(context) {
+        return in_order(producing, questions, time_out, bytes);
+    }
+    let inbox = producing.send(questions);
+    if producing.sent.is_empty() {
         return producing.reply().into();
     }
-    let gather = ProduceGather::new(sent, time_out);
     Answer::later(async move {
-        producing.gather(gather, inbox).await;
+        producing.gather(time_out, inbox).await;
         producing.reply()
     })
+}
+
+/// Goes on with a request of so many bytes in a task of its own, after the earlier requests of its connection.
+fn in_order(
+    mut producing: Producing,
+    mut questions: Questions<ProducePart>,
+    time_out: Duration,
+    bytes: usize,
+) -> Answer {
+    let env = producing.broker.env.clone();
+    let mut place = producing.broker.shards.produce_order().line_up(&producing.context);
+    // A producer that expects no response may close its connection at once.
+    let is_detached = producing.acks == 0 && place.detach(bytes);
+    let work = async move {
+        place.wait().await;
+        let env = producing.broker.env.clone();
+        let mut turn = Turn::begin(&env);
+        for (index, batch, rules) in std::mem::take(&mut producing.slow) {
+            turn.proceed(&env).await;
+            let checked = match validate_if_quick(&batch, &rules) {
+                Some(checked) => checked,
+                None => env.compute(move || validate(&batch, &rules)).await,
+            };
+            if let Err(Invalid { error: ErrorCode::MessageTooLarge, message, .. }) = &checked {
+                tracing::info!(peer = %producing.context.peer, "batch refused: {message}");
+                // No property of the topic tells the producer why.
+                producing.partitions[index].invalid = checked.clone().err();
+            }
+            producing.checked(index, checked, &mut questions);
+        }
+        let inbox = producing.send(questions);
+        drop(place);
+        producing.gather(time_out, inbox).await;
+        producing.reply()
+    };
+    let (mut sender, reply) = oneshot::channel();
+    env.spawn_detached("produce", async move {
+        let reply = if is_detached {
+            work.await
+        } else {
+            let (closed, work) = (pin!(sender.closed()), pin!(work));
+            let Either::Right((reply, _)) = select(closed, work).await else { return };
+            reply
+        };
+        drop(sender.send(reply));
+    });
+    Answer::later(async move { reply.await.unwrap_or(Reply::Close) })
 }
 
 /// A produce request that is being processed.
@@ -56,6 +117,13 @@ struct Producing {
     partitions: SmallVec<[ProducedPartition; 1]>,
     /// For each question to a shard, the index of its partition in `partitions`.
     sent: SmallVec<[usize; 4]>,
+    transaction: Option<Transactional>,
+    /// The batches that take too long to check on the task of the connection, with their indexes in `partitions`.
+    slow: Vec<(usize, Batch, Rules)>,
+    /// How many more invalid records the response may list.
+    listable: usize,
+    /// How many more bytes the valid batches may have. Further ones are left for the producer to send again.
+    room: usize,
 }
 
 struct ProducedPartition {
@@ -73,18 +141,28 @@ struct ProducedPartition {
 }
 
 impl Producing {
-    fn new(broker: HandlerContext, context: RequestContext, acks: i16) -> Self {
-        Self { broker, context, acks, partitions: SmallVec::new(), sent: SmallVec::new() }
+    fn new(broker: HandlerContext, context: RequestContext, acks: i16, bytes: usize) -> Self {
+        Self {
+            broker,
+            context,
+            acks,
+            partitions: SmallVec::new(),
+            sent: SmallVec::new(),
+            transaction: None,
+            slow: Vec::new(),
+            listable: LISTED_MAX,
+            room: bytes + GROWTH_MAX,
+        }
     }
 
-    /// Checks all batches, and adds the valid ones to the questions for the shards.
+    /// Checks the batches, except the slow ones, and adds the valid ones to the questions for the shards.
     fn take(&mut self, request: ProduceRequest, questions: &mut Questions<ProducePart>) {
         let image = self.broker.image.load();
         let by_id = self.context.api_version >= 13;
         let mut indexes = BTreeMap::new();
         let mut transactional = false;
         let (has_id, joins) = (request.transactional_id.is_some(), self.context.api_version >= 12);
-        let transaction = request.transactional_id.and_then(|id| question(&self.broker, &image, id, joins));
+        self.transaction = request.transactional_id.and_then(|id| question(&self.broker, &image, id, joins));
         let count: usize = request.topic_data.iter().map(|topic| topic.partition_data.len()).sum();
         let mut batches = SmallVec::<[_; 1]>::with_capacity(count);
         self.partitions.reserve_exact(count);
@@ -118,40 +196,72 @@ impl Producing {
         }
         let now = self.broker.env.now().wall;
         for (index, batch) in batches.into_iter().enumerate() {
-            let checked = if transactional && !(self.broker.transactions && has_id) {
+            let admitted = if transactional && !(self.broker.transactions && has_id) {
                 // No producer can have added the partition to a transaction.
-                Err(Refused::At(ErrorCode::TransactionalIdAuthorizationFailed))
+                Err(ErrorCode::TransactionalIdAuthorizationFailed)
             } else {
-                batch.map_err(Refused::Step2).and_then(|batch| self.check_batch(&image, index, batch, now))
+                let batch = batch.map_err(|invalid| invalid.error);
+                batch.and_then(|batch| Ok((self.admit(&image, index, &batch, now)?, batch)))
             };
-            let part = &mut self.partitions[index];
-            let batch = match checked {
-                Ok(batch) => Ok(batch),
-                Err(Refused::At(error)) => {
-                    part.outcome = failed(error);
+            let (rules, batch) = match admitted {
+                Ok(admitted) => admitted,
+                Err(error) => {
+                    self.partitions[index].outcome = failed(error);
                     continue;
                 }
-                Err(Refused::Step2(invalid)) => {
-                    part.outcome = failed(invalid.error);
-                    continue;
-                }
-                Err(Refused::Log(invalid)) => {
-                    let error = invalid.error;
-                    part.invalid = Some(invalid);
-                    Err(error)
-                }
             };
-            let named = part.known.as_ref().expect("unknown partitions were refused");
-            if let Ok(batch) = &batch
-                && batch.header.timestamp_type() == TimestampType::LogAppendTime
-            {
-                part.appended_at = batch.header.max_timestamp;
+            let has_time = index == 0 || self.broker.env.mono().since(self.context.arrival) < CHECKING_MAX;
+            match has_time.then(|| validate_if_quick(&batch, &rules)).flatten() {
+                Some(checked) => self.checked(index, checked, questions),
+                None => self.slow.push((index, batch, rules)),
             }
-            let transaction = transaction.clone().filter(|_| is_transactional(&batch));
-            let question = ProducePart { part: self.sent.len(), partition: named.id, batch, transaction };
-            questions.add(&self.broker.shards, named, question);
-            self.sent.push(index);
         }
+    }
+
+    /// Takes the result of a batch's validation.
+    fn checked(&mut self, index: usize, checked: Result<Batch, Invalid>, questions: &mut Questions<ProducePart>) {
+        let part = &mut self.partitions[index];
+        let batch = match checked {
+            Ok(_) if self.room == 0 => {
+                part.outcome = failed(ErrorCode::RequestTimedOut);
+                return;
+            }
+            Ok(batch) => {
+                self.room = self.room.saturating_sub(batch.bytes.len());
+                Ok(batch)
+            }
+            Err(Invalid { error: error @ (ErrorCode::CorruptMessage | ErrorCode::MessageTooLarge), .. }) => {
+                part.outcome = failed(error);
+                return;
+            }
+            // The shard answers, because the response to a batch that breaks the log's rules has the log start.
+            Err(mut invalid) => {
+                let error = invalid.error;
+                invalid.records.truncate(self.listable.max(1));
+                invalid.records.shrink_to_fit();
+                self.listable = self.listable.saturating_sub(invalid.records.len());
+                part.invalid = Some(invalid).filter(|invalid| !invalid.records.is_empty());
+                Err(error)
+            }
+        };
+        let named = part.known.as_ref().expect("unknown partitions were refused");
+        if let Ok(batch) = &batch
+            && batch.header.timestamp_type() == TimestampType::LogAppendTime
+        {
+            part.appended_at = batch.header.max_timestamp;
+        }
+        let transaction = self.transaction.clone().filter(|_| is_transactional(&batch));
+        let question = ProducePart { part: self.sent.len(), partition: named.id, batch, transaction };
+        questions.add(&self.broker.shards, named, question);
+        self.sent.push(index);
+    }
+
+    /// Passes the batches to the shards, which answer to the result.
+    fn send(&self, questions: Questions<ProducePart>) -> Inbox<ProduceReply> {
+        let (acks, (reply, inbox)) = (self.acks, inbox(usize::MAX));
+        questions
+            .send(&self.broker.shards, |parts| ShardMessage::Produce(Produce { acks, parts, reply: reply.clone() }));
+        inbox
     }
 
     /// Checks what does not depend on the topic.
@@ -166,19 +276,20 @@ impl Producing {
         Ok(batch)
     }
 
-    fn check_batch(
+    /// The rules for a batch, if this broker may append to its partition.
+    fn admit(
         &self,
         image: &::metadata::Image,
         index: usize,
-        batch: Batch,
+        batch: &Batch,
         now: Timestamp,
-    ) -> Result<Batch, Refused> {
+    ) -> Result<Rules, ErrorCode> {
         let Named { name, id } = self.partitions[index].known.as_ref().expect("unknown partitions were refused");
         if INTERNAL.contains(&name.as_str()) && self.context.client_id != "__admin_client" {
-            return Err(Refused::At(ErrorCode::InvalidTopicException));
+            return Err(ErrorCode::InvalidTopicException);
         }
         if image.partition(*id).is_none_or(|registration| registration.leader != self.broker.config.node_id) {
-            return Err(Refused::At(ErrorCode::NotLeaderOrFollower));
+            return Err(ErrorCode::NotLeaderOrFollower);
         }
         let rules = rules::batch_rules(image, &self.broker.config, name, now);
         let (records, bytes) = (usize::try_from(batch.header.last_offset_delta).unwrap_or(0) + 1, batch.bytes.len());
@@ -186,13 +297,11 @@ impl Producing {
         if batch.header.codec() != Ok(Codec::None) {
             self.broker.env.charge_for(Work::Decompress, records, bytes);
         }
-        validate(&batch, &rules).map_err(|invalid| match invalid.error {
-            ErrorCode::CorruptMessage | ErrorCode::MessageTooLarge => Refused::At(invalid.error),
-            _ => Refused::Log(invalid),
-        })
+        Ok(rules)
     }
 
-    async fn gather(&mut self, mut gather: ProduceGather, mut inbox: Inbox<ProduceReply>) {
+    async fn gather(&mut self, time_out: Duration, mut inbox: Inbox<ProduceReply>) {
+        let mut gather = ProduceGather::new(self.sent.len(), time_out);
         let env = self.broker.env.clone();
         let mut alarm = Alarm::new(&env);
         while !gather.is_done() {
@@ -309,7 +418,6 @@ impl ProducedPartition {
         };
         if let Some(invalid) = &self.invalid
             && invalid.error == error
-            && !invalid.records.is_empty()
         {
             answer.error_message = Some(invalid.message.as_str().into());
             answer.record_errors = invalid
@@ -324,16 +432,6 @@ impl ProducedPartition {
         }
         answer
     }
-}
-
-/// Why a batch is refused, and which part of the broker answers.
-enum Refused {
-    /// The handler answers. The response does not contain the log start.
-    At(ErrorCode),
-    /// The batch does not have the form that the request requires.
-    Step2(Invalid),
-    /// The batch violates the rules of the log. The shard answers, because the response contains the log start.
-    Log(Invalid),
 }
 
 fn is_transactional(batch: &Result<Batch, ErrorCode>) -> bool {

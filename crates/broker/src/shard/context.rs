@@ -4,10 +4,11 @@ use std::sync::Arc;
 
 use protocol::{BrokerEpoch, NodeId, Now, TopicIdPartition};
 use replication::{Effects, Token};
-use runtime::{Disk, Env, Post};
+use runtime::{Disk, Env, Inbox, Post};
 
 use super::checkpoint::LogStart;
 use super::message::ShardMessage;
+use super::partition::scan::Unfinished;
 use super::requests::RequestId;
 use super::requests::markers::Markers;
 use super::requests::moves::Move;
@@ -76,6 +77,8 @@ pub struct Context {
     pub verifications: Vec<Verify>,
     /// Coordinators that have loaded their groups.
     pub moves: Vec<Move>,
+    /// Look-ups by time that come back from another thread. Each wakes the shard with a ListOffsets without parts.
+    pub scans: (Post<Unfinished>, Inbox<Unfinished>),
     /// New log starts for the checkpoint.
     pub starts: Vec<LogStart>,
     /// The reason why the broker must stop, if there is one.

@@ -151,6 +151,19 @@ impl Shard {
         }
     }
 
+    /// Goes on with the look-ups by time that have examined a batch on another thread.
+    pub fn resume_scans(&mut self) {
+        while let Some(((partition, opening), scan)) = self.ctx.scans.1.try_recv() {
+            match self.slots.get_mut(&partition) {
+                Some(Slot::Open(hosted, _)) if hosted.opening == opening && self.stopping.is_none() => {
+                    hosted.scan(&mut self.ctx, scan);
+                    hosted.settle(&mut self.ctx);
+                }
+                _ => scan.answer(Err(self.absent(partition))),
+            }
+        }
+    }
+
     pub fn list_offset(&mut self, part: ListOffset, reply: &Post<OffsetReply>) {
         match self.slots.get_mut(&part.partition) {
             _ if self.stopping.is_some() => {}
@@ -159,7 +172,7 @@ impl Shard {
                 return waiting.push(Waiting::ListOffset(part, reply.clone()));
             }
             Some(Slot::Open(hosted, _)) => {
-                hosted.list_offset(&part, reply);
+                hosted.list_offset(&mut self.ctx, &part, reply);
                 return hosted.settle(&mut self.ctx);
             }
             Some(Slot::Failed) | None => {}

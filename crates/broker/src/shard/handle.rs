@@ -12,6 +12,7 @@ use super::cleaning::cleaner::Cleaner;
 use super::context::Lifecycle;
 use super::message::{ShardMessage, owner};
 use super::opening::Storage;
+use super::produce_order::ProduceOrder;
 use super::requests::RequestId;
 use super::sessions::Sessions;
 use super::state::{Shard, Start};
@@ -56,6 +57,7 @@ struct Shared {
     requests: AtomicU64,
     look_ups: Semaphore,
     cleaner: Arc<Cleaner>,
+    produce_order: Arc<ProduceOrder>,
     /// How many shards have not opened their logs yet, if these need a recovery.
     unrecovered: Arc<AtomicUsize>,
 }
@@ -106,7 +108,15 @@ impl Shards {
             unready
         };
         let (requests, look_ups) = (AtomicU64::new(0), Semaphore::new(LOOK_UPS_MAX));
-        let shared = Shared { posts: posts.into(), checkpoints, requests, look_ups, cleaner, unrecovered };
+        let shared = Shared {
+            posts: posts.into(),
+            checkpoints,
+            requests,
+            look_ups,
+            cleaner,
+            produce_order: Arc::default(),
+            unrecovered,
+        };
         Self { shared: Arc::new(shared), sessions }
     }
 
@@ -138,6 +148,10 @@ impl Shards {
     /// What the cleaner of compacted logs has done.
     pub fn cleaner(&self) -> CleanerVitals {
         self.shared.cleaner.vitals()
+    }
+
+    pub(crate) fn produce_order(&self) -> &Arc<ProduceOrder> {
+        &self.shared.produce_order
     }
 
     pub const fn sessions(&self) -> &Sessions {

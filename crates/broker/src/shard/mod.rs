@@ -36,6 +36,7 @@ mod handle;
 mod message;
 mod opening;
 mod partition;
+pub(crate) mod produce_order;
 pub mod requests;
 pub mod rules;
 mod sessions;

@@ -139,6 +139,7 @@ impl Shard {
                 next_token: 0,
                 effects: Vec::new(),
                 touched: Vec::new(),
+                scans: runtime::inbox(usize::MAX),
                 starts: Vec::new(),
                 watches: Vec::new(),
                 transactions: start.transactions,

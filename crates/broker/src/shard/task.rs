@@ -82,6 +82,7 @@ impl Shard {
                 self.unwatch(request);
             }
             ShardMessage::ListOffsets { parts, reply } => {
+                self.resume_scans();
                 parts.iter().for_each(|part| self.list_offset(*part, &reply));
             }
             ShardMessage::EpochEnds { parts, reply } => parts.iter().for_each(|part| self.epoch_end(part, &reply)),

@@ -59,7 +59,7 @@ impl HostedPartition {
                     let aborted = read.committed_from.map(|from| self.aborted(from, &data));
                     read.done(data, aborted);
                 }
-                Some(Purpose::Scan(scan)) => self.scan_goes_on(*scan, data),
+                Some(Purpose::Scan(scan)) => self.scan_goes_on(ctx, *scan, data),
                 Some(Purpose::Load) => self.loaded(ctx, Ok(data)),
                 Some(Purpose::Abandoned) => {}
                 _ => unreachable!("a read that nobody asked for"),

@@ -23,7 +23,7 @@ mod offsets;
 mod produce;
 mod replication;
 mod retention;
-mod scan;
+pub mod scan;
 mod sessions;
 pub mod state;
 mod step;

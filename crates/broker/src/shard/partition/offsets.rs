@@ -2,18 +2,25 @@
 //!
 //! A look-up by time starts at the position that the time indexes name, and reads the batches from there on.
 
+use std::time::Duration;
+
 use protocol::{ErrorCode, LeaderEpoch, Offset};
 use replication::{ListOffsets, ListOffsetsPlan, OffsetAnswer};
 use runtime::Post;
 use storage::{Newest, ReadData, Reading};
 
-use super::scan::{SCAN_BYTES, Scan};
+use super::scan::{Looked, SCAN_BYTES, Scan};
 use super::state::HostedPartition;
 use super::waiting::Purpose;
+use crate::shard::context::Context;
+use crate::shard::message::ShardMessage;
 use crate::shard::requests::offsets::{ListOffset, OffsetReply};
 
+/// A shard that has been busy for so long leaves all decompression to other threads.
+const BUSY_MAX: Duration = Duration::from_millis(10);
+
 impl HostedPartition {
-    pub fn list_offset(&mut self, ask: &ListOffset, reply: &Post<OffsetReply>) {
+    pub fn list_offset(&mut self, ctx: &mut Context, ask: &ListOffset, reply: &Post<OffsetReply>) {
         let plan = match self.machine.plan_list_offsets(ask.current_leader_epoch, ask.limit, ask.leader_only, ask.what)
         {
             Ok(plan) => plan,
@@ -31,10 +38,10 @@ impl HostedPartition {
         };
         let (part, reply) = (ask.part, reply.clone());
         let wants_newest = !matches!(ask.what, ListOffsets::AtTimestamp(_));
-        self.scan(Scan { part, plan, at_least, wants_newest, start, next: start, end, largest: None, reply });
+        self.scan(ctx, Scan { part, plan, at_least, wants_newest, start, next: start, end, largest: None, reply });
     }
 
-    fn scan(&mut self, mut scan: Scan) {
+    pub fn scan(&mut self, ctx: &mut Context, mut scan: Scan) {
         loop {
             if let Some(at_least) = scan.at_least {
                 match self.log.seek(at_least, scan.next) {
@@ -54,20 +61,40 @@ impl HostedPartition {
                     self.tickets.insert(ticket, Purpose::Scan(Box::new(scan)));
                     return;
                 }
-                Ok(Reading::Ready(data)) => {
-                    if let Some(found) = scan.look(data) {
-                        return scan.answer(found);
-                    }
-                }
+                Ok(Reading::Ready(data)) => match self.look(ctx, scan, data) {
+                    Some(unfinished) => scan = unfinished,
+                    None => return,
+                },
             }
         }
     }
 
-    pub fn scan_goes_on(&mut self, mut scan: Scan, data: ReadData) {
-        match scan.look(data) {
-            Some(found) => scan.answer(found),
-            None => self.scan(scan),
+    pub fn scan_goes_on(&mut self, ctx: &mut Context, scan: Scan, data: ReadData) {
+        if let Some(scan) = self.look(ctx, scan, data) {
+            self.scan(ctx, scan);
         }
+    }
+
+    /// Gives a scan the records that were read. Returns it if it needs more now.
+    fn look(&self, ctx: &mut Context, mut scan: Scan, data: ReadData) -> Option<Scan> {
+        match scan.look(data, || ctx.env.mono().since(ctx.now.mono) > BUSY_MAX) {
+            Looked::Answer(found) => scan.answer(found),
+            Looked::More => return Some(scan),
+            Looked::Slow(batch) => {
+                let (env, log) = (ctx.env.clone(), (self.id, self.opening));
+                let (unfinished, shard) = (ctx.scans.0.clone(), ctx.post.clone());
+                ctx.env.spawn_detached("scan", async move {
+                    let (found, scan) = env.compute(move || (scan.look_slowly(batch), scan)).await;
+                    if let Some(found) = found {
+                        return scan.answer(found);
+                    }
+                    let reply = scan.reply.clone();
+                    unfinished.post((log, scan));
+                    shard.post(ShardMessage::ListOffsets { parts: Vec::new(), reply });
+                });
+            }
+        }
+        None
     }
 
     pub fn end_of_epoch(&self, current: LeaderEpoch, epoch: LeaderEpoch) -> Result<(LeaderEpoch, Offset), ErrorCode> {

@@ -1,7 +1,7 @@
 //! A look-up by time that reads the batches of a log.
 
-use protocol::batch::{AnyBatch, AnyBatches, BatchError, Record};
-use protocol::{ErrorCode, Offset, Timestamp};
+use protocol::batch::{AnyBatch, AnyBatches, BatchError, Codec};
+use protocol::{Chunks, ErrorCode, Offset, Timestamp, TopicIdPartition};
 use replication::{ListOffsetsPlan, OffsetAnswer};
 use runtime::Post;
 use storage::ReadData;
@@ -10,6 +10,21 @@ use crate::shard::requests::offsets::OffsetReply;
 
 /// How many bytes a scan reads at once.
 pub const SCAN_BYTES: u64 = 1 << 20;
+
+/// A batch that may expand to more bytes is not read by a shard.
+const QUICK_BYTES: u64 = 4 << 20;
+
+/// What came of the records that a scan has read.
+pub enum Looked {
+    Answer(Result<OffsetAnswer, ErrorCode>),
+    /// It must read more.
+    More,
+    /// It goes on with [`Scan::look_slowly`], apart from the shard.
+    Slow(Option<AnyBatch>),
+}
+
+/// A scan that must read more, with its partition and the number of the log's opening.
+pub type Unfinished = ((TopicIdPartition, u64), Scan);
 
 pub struct Scan {
     pub part: usize,
@@ -34,73 +49,123 @@ impl Scan {
         self.reply.post((self.part, found));
     }
 
-    /// Examines the records that were read. Returns the answer if the scan is complete.
-    pub fn look(&mut self, data: ReadData) -> Option<Result<OffsetAnswer, ErrorCode>> {
+    /// Examines the records that were read. `is_late` tells whether the shard has no time for any decompression.
+    pub fn look(&mut self, data: ReadData, is_late: impl Fn() -> bool) -> Looked {
+        let is_slow = |batch: &AnyBatch| match batch {
+            AnyBatch::Now(now) if is_compressed(batch) => is_late() || now.expanded_bound() > QUICK_BYTES,
+            _ => is_compressed(batch),
+        };
         let empty = data.records.is_empty();
-        self.next = self.next.max(data.end);
         for batch in AnyBatches::new(data.records) {
-            let Ok(batch) = batch else { return Some(Err(ErrorCode::CorruptMessage)) };
-            let mut time = batch.max_timestamp();
-            if self.wants_newest && batch.base_offset() < self.start {
-                let Ok(newest) = newest_from(&batch, self.start) else { return Some(Err(ErrorCode::CorruptMessage)) };
-                // The newest record of the log may be a deleted one. Then only the whole log says which is next.
-                self.at_least.take_if(|at_least| *at_least == time && newest < time);
-                time = newest;
+            let Ok(batch) = batch else { return Looked::Answer(Err(ErrorCode::CorruptMessage)) };
+            let may_have_it = self.at_least.is_some_and(|at_least| batch.max_timestamp() >= at_least);
+            if (may_have_it || self.is_partly_deleted(&batch)) && is_slow(&batch) {
+                self.next = self.next.max(batch.last_offset().plus(1));
+                return Looked::Slow(Some(alone(batch)));
             }
-            match self.at_least {
-                Some(at_least) if time >= at_least => match first_at_least(&batch, at_least, self.start) {
-                    Ok(None) => {}
-                    Ok(found) => return Some(self.plan.found(found)),
-                    Err(error) => return Some(Err(error)),
-                },
-                Some(_) => {}
-                None if time == Timestamp::NONE => {}
-                None if self.largest.as_ref().is_none_or(|(largest, _)| time > *largest) => {
-                    self.largest = Some((time, batch));
-                }
-                None => {}
+            if let Some(answer) = self.take(batch) {
+                return Looked::Answer(answer);
             }
         }
-        if !empty && self.next < self.end {
-            return None;
+        self.next = if empty { self.end } else { self.next.max(data.end) };
+        match &self.largest {
+            _ if self.next < self.end => Looked::More,
+            Some((_, largest)) if is_slow(largest) => Looked::Slow(None),
+            _ => Looked::Answer(self.conclude()),
         }
-        Some(match &self.largest {
-            None => self.plan.found(None),
-            Some((newest, largest)) => {
-                first_at_least(largest, *newest, self.start).and_then(|found| self.plan.found(found))
-            }
-        })
     }
+
+    /// Does what [`Scan::look`] has left. Returns the answer if the scan is complete.
+    pub fn look_slowly(&mut self, batch: Option<AnyBatch>) -> Option<Result<OffsetAnswer, ErrorCode>> {
+        batch.and_then(|batch| self.take(batch)).or_else(|| (self.next >= self.end).then(|| self.conclude()))
+    }
+
+    /// Whether the largest timestamp is wanted, and the one in the batch's header may be that of a deleted record.
+    fn is_partly_deleted(&self, batch: &AnyBatch) -> bool {
+        self.wants_newest && batch.base_offset() < self.start
+    }
+
+    /// Examines a batch. Returns the answer if the batch has it.
+    fn take(&mut self, batch: AnyBatch) -> Option<Result<OffsetAnswer, ErrorCode>> {
+        let mut time = batch.max_timestamp();
+        if self.is_partly_deleted(&batch) {
+            let Ok(newest) = newest_from(&batch, self.start) else { return Some(Err(ErrorCode::CorruptMessage)) };
+            // The newest record of the log may be a deleted one. Then only the whole log says which is next.
+            self.at_least.take_if(|at_least| *at_least == time && newest < time);
+            time = newest;
+        }
+        match self.at_least {
+            Some(at_least) if time >= at_least => {
+                let found = first_at_least(&batch, at_least, self.start).transpose()?;
+                return Some(found.and_then(|found| self.plan.found(Some(found))));
+            }
+            Some(_) => {}
+            None if time == Timestamp::NONE => {}
+            None if self.largest.as_ref().is_none_or(|(largest, _)| time > *largest) => {
+                self.largest = Some((time, batch));
+            }
+            None => {}
+        }
+        None
+    }
+
+    /// The answer when all batches are examined.
+    fn conclude(&self) -> Result<OffsetAnswer, ErrorCode> {
+        let Some((newest, largest)) = &self.largest else { return self.plan.found(None) };
+        self.plan.found(first_at_least(largest, *newest, self.start)?)
+    }
+}
+
+fn is_compressed(batch: &AnyBatch) -> bool {
+    let attributes = match batch {
+        AnyBatch::Now(batch) => batch.header.attributes,
+        AnyBatch::Old(batch) => batch.header.attributes,
+    };
+    attributes.codec() != Ok(Codec::None)
+}
+
+/// The batch in memory of its own, so that it does not keep all that was read with it while it waits.
+fn alone(mut batch: AnyBatch) -> AnyBatch {
+    let bytes = match &mut batch {
+        AnyBatch::Now(batch) => &mut batch.bytes,
+        AnyBatch::Old(batch) => &mut batch.bytes,
+    };
+    *bytes = Chunks::from(bytes.to_vec());
+    batch
+}
+
+/// Calls `each` with the offset and the timestamp of every record.
+fn walk(batch: &AnyBatch, mut each: impl FnMut(Offset, Timestamp)) -> Result<(), BatchError> {
+    match batch {
+        AnyBatch::Now(batch) => {
+            batch.walk(|record| each(batch.header.base_offset.plus(record.offset_delta.into()), record.timestamp))?;
+        }
+        AnyBatch::Old(batch) => batch.records()?.iter().for_each(|record| each(record.offset, record.timestamp)),
+    }
+    Ok(())
 }
 
 /// The largest timestamp in a batch at or above the offset `start`.
 fn newest_from(batch: &AnyBatch, start: Offset) -> Result<Timestamp, BatchError> {
-    let newer =
-        |newest: Timestamp, record: Record| if record.offset < start { newest } else { newest.max(record.timestamp) };
-    match batch {
-        AnyBatch::Now(batch) => batch.records()?.try_fold(Timestamp::NONE, |newest, record| Ok(newer(newest, record?))),
-        AnyBatch::Old(batch) => Ok(batch.records()?.into_iter().fold(Timestamp::NONE, newer)),
-    }
+    let mut newest = Timestamp::NONE;
+    walk(batch, |offset, timestamp| newest = if offset < start { newest } else { newest.max(timestamp) })?;
+    Ok(newest)
 }
 
 /// The first record of a batch at or above the offset `start` with at least the timestamp `time`.
 fn first_at_least(batch: &AnyBatch, time: Timestamp, start: Offset) -> Result<Option<OffsetAnswer>, ErrorCode> {
     let start = if probe::planted!(lookup_below_start) { Offset::ZERO } else { start };
     let time = if probe::planted!(lookup_names_batch) { Timestamp::NONE } else { time };
-    let wanted = |record: &Result<Record, BatchError>| {
-        record.as_ref().map_or(true, |record| record.timestamp >= time && record.offset >= start)
-    };
-    let found = match batch {
-        AnyBatch::Now(batch) => batch.records().and_then(|mut records| records.find(wanted).transpose()),
-        AnyBatch::Old(batch) => batch
-            .records()
-            .map(|records| records.into_iter().find(|record| record.timestamp >= time && record.offset >= start)),
-    };
-    let found = found.map_err(|_| ErrorCode::CorruptMessage)?;
-    let is_packed =
-        matches!(batch, AnyBatch::Now(batch) if batch.header.attributes.codec() != Ok(protocol::batch::Codec::None));
-    Ok(found.map(|Record { offset, timestamp, .. }| OffsetAnswer {
-        offset: if probe::planted!(newest_is_last_of_batch) && is_packed { batch.last_offset() } else { offset },
+    let mut found = None;
+    let walked = walk(batch, |offset, timestamp| {
+        found = found.or_else(|| (timestamp >= time && offset >= start).then_some((offset, timestamp)));
+    });
+    if found.is_none() && walked.is_err() {
+        return Err(ErrorCode::CorruptMessage);
+    }
+    let names_last = probe::planted!(newest_is_last_of_batch) && is_compressed(batch);
+    Ok(found.map(|(offset, timestamp)| OffsetAnswer {
+        offset: if names_last { batch.last_offset() } else { offset },
         timestamp,
         leader_epoch: batch.leader_epoch(),
     }))
