@@ -176,15 +176,7 @@ impl Cluster {
 
     pub fn create_topic(&self, replicas: &[i32], partitions: i32, configs: &[(&str, &str)]) {
         let mut records = vec![Record::Topic(TopicRecord { name: "t".into(), topic_id: TOPIC, ..Default::default() })];
-        for (name, value) in configs {
-            records.push(Record::Config(ConfigRecord {
-                resource_type: 2,
-                resource_name: "t".into(),
-                name: (*name).into(),
-                value: Some((*value).into()),
-                ..Default::default()
-            }));
-        }
+        records.extend(configs.iter().map(|(name, value)| config(TOPICS, "t", name, value)));
         for partition_id in 0..partitions {
             records.push(Record::Partition(PartitionRecord {
                 partition_id,
@@ -198,6 +190,19 @@ impl Cluster {
             }));
         }
         self.model().publish(records);
+    }
+
+    pub fn set_for_topic(&self, name: &str, value: &str) {
+        self.model().publish(vec![config(TOPICS, "t", name, value)]);
+    }
+
+    pub fn set_for_brokers(&self, name: &str, value: &str) {
+        self.model().publish(vec![config(BROKERS, "", name, value)]);
+    }
+
+    /// How many cleanings a broker has done.
+    pub fn cleanings(&self, id: i32) -> u64 {
+        self.model().nodes[&id].shards.cleaner().cleanings
     }
 
     pub fn delete_topic(&self) {
@@ -346,6 +351,15 @@ impl Node {
         self.cell.store(Arc::clone(image));
         (self.subscriber)(&ImageChanged { image: Arc::clone(image), delta: Arc::clone(delta) });
     }
+}
+
+/// The types of resources that have configurations.
+const TOPICS: i8 = 2;
+const BROKERS: i8 = 4;
+
+fn config(resource_type: i8, resource: &str, name: &str, value: &str) -> Record {
+    let (resource_name, name, value) = (resource.into(), name.into(), Some(value.into()));
+    Record::Config(ConfigRecord { resource_type, resource_name, name, value, ..Default::default() })
 }
 
 /// A batch of one record.

@@ -2,6 +2,7 @@
 //! without a quorum and a controller.
 
 pub mod cluster;
+mod compaction;
 mod three;
 
 use std::collections::BTreeMap;
@@ -62,6 +63,9 @@ macro_rules! both_arms {
         }
     )*};
 }
+
+// It uses the macro.
+mod expanding;
 
 /// Starts one broker that leads one partition, and connects to it.
 async fn single(env: &Env, host: &'static str, configs: &[(&str, &str)]) -> (Cluster, Connection) {

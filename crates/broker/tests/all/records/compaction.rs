@@ -1,0 +1,271 @@
+//! Each property of compaction has its effect, wherever it is set.
+
+use std::time::Duration;
+
+use protocol::batch::{BatchBuilder, Batches, Codec};
+use protocol::{Bytes, Chunks, Timestamp};
+use runtime::{Env, OpenMode};
+use transport::client::Connection;
+
+use super::cluster::{Cluster, fetch, options, produce};
+use super::in_the_world;
+
+type Pairs = &'static [(&'static str, &'static str)];
+
+/// Each record that comes two milliseconds after the last one begins a segment.
+const SEGMENTS: (&str, &str) = ("log.roll.ms", "1");
+const COMPACT: (&str, &str) = ("log.cleanup.policy", "compact");
+const EAGER: (&str, &str) = ("log.cleaner.backoff.ms", "100");
+const ALWAYS: (&str, &str) = ("log.cleaner.min.cleanable.ratio", "0");
+
+/// A broker that leads both partitions of a topic.
+struct Node {
+    env: Env,
+    cluster: Cluster,
+    connection: Connection,
+}
+
+impl Node {
+    async fn start(env: Env, host: &str, properties: &[(&str, &str)], configs: &[(&str, &str)]) -> Self {
+        let cluster = Cluster::default();
+        cluster.start(&env, 1, host, properties).await;
+        cluster.create_topic(&[1], 2, configs);
+        let connection = Connection::open(&env, cluster.address(1), &options()).await.expect("it listens");
+        let node = Self { env, cluster, connection };
+        node.sleep(10).await;
+        node
+    }
+
+    async fn sleep(&self, ms: u64) {
+        self.env.sleep(Duration::from_millis(ms)).await;
+    }
+
+    /// Writes a batch with these keys, and values of a size or tombstones.
+    async fn write(&self, partition: i32, at: Timestamp, keys: impl Iterator<Item = String>, size: Option<usize>) {
+        let mut builder = BatchBuilder::new(Codec::None);
+        for key in keys {
+            builder.append(at, Some(Bytes::from(key)), size.map(|size| Bytes::from(vec![7; size])), &[]);
+        }
+        let batch = builder.build().expect("a small batch");
+        assert_eq!(produce(&self.connection, partition, -1, &batch).await.error_code, 0);
+    }
+
+    /// Writes a record for each letter to partition 0. A capital letter deletes the key of the small one.
+    async fn put(&self, keys: &str) {
+        for key in keys.chars() {
+            self.sleep(2).await;
+            let size = key.is_lowercase().then_some(1);
+            self.write(0, self.env.now().wall, [key.to_lowercase().to_string()].into_iter(), size).await;
+        }
+    }
+
+    /// The offsets of the records in partition 0.
+    async fn offsets(&self) -> Vec<i64> {
+        let (mut offsets, mut next) = (Vec::new(), 0);
+        loop {
+            let data = fetch(&self.connection, 0, next, 0).await;
+            assert_eq!(data.error_code, 0);
+            if next >= data.high_watermark {
+                return offsets;
+            }
+            for batch in Batches::new(data.records.expect("records")).map(|batch| batch.expect("a whole batch")) {
+                offsets.extend(batch.records().expect("records").map(|record| record.expect("a record").offset.0));
+                next = batch.header.next_offset().0;
+            }
+        }
+    }
+}
+
+/// A property of brokers, and its name for topics if it has one.
+#[derive(Clone, Copy)]
+struct Property {
+    name: &'static str,
+    of_topic: Option<&'static str>,
+    value: &'static str,
+    /// What else the broker's file has.
+    others: Pairs,
+}
+
+#[derive(Clone, Copy, PartialEq, Debug)]
+enum Set {
+    Nowhere,
+    InFile,
+    AtRunTime,
+    ForTopic,
+    ForTopicAtRunTime,
+}
+
+impl Property {
+    /// `story` gives `with` wherever the property is set, and otherwise `without`.
+    fn changes<F>(self, story: fn(Node) -> F, without: &'static [i64], with: &'static [i64])
+    where
+        F: Future<Output = Vec<i64>> + Send + 'static,
+    {
+        let of_topic = [Set::ForTopic, Set::ForTopicAtRunTime].into_iter().filter(|_| self.of_topic.is_some());
+        for set in [Set::Nowhere, Set::InFile, Set::AtRunTime].into_iter().chain(of_topic) {
+            in_the_world(move |env, host| async move {
+                let mut properties = self.others.to_vec();
+                properties.extend((set == Set::InFile).then_some((self.name, self.value)));
+                let config = self.of_topic.filter(|_| set == Set::ForTopic).map(|name| (name, self.value));
+                let node = Node::start(env, host, &properties, config.as_slice()).await;
+                match (set, self.of_topic) {
+                    (Set::AtRunTime, _) => node.cluster.set_for_brokers(self.name, self.value),
+                    (Set::ForTopicAtRunTime, Some(name)) => node.cluster.set_for_topic(name, self.value),
+                    _ => {}
+                }
+                node.sleep(10).await;
+                assert_eq!(story(node).await, if set == Set::Nowhere { without } else { with }, "{set:?}");
+            });
+        }
+    }
+}
+
+async fn one_key_twice(node: Node) -> Vec<i64> {
+    node.put("aab").await;
+    node.sleep(1_000).await;
+    node.offsets().await
+}
+
+#[test]
+fn the_cleanup_policy_turns_compaction_on() {
+    let others = &[SEGMENTS, EAGER];
+    let property = Property { name: "log.cleanup.policy", of_topic: Some("cleanup.policy"), value: "compact", others };
+    property.changes(one_key_twice, &[0, 1, 2], &[1, 2]);
+}
+
+#[test]
+fn the_largest_lag_closes_a_segment_and_cleans_it_whatever_its_dirty_share() {
+    let (name, of_topic) = ("log.cleaner.max.compaction.lag.ms", Some("max.compaction.lag.ms"));
+    let others = &[COMPACT, EAGER, ("log.cleaner.min.cleanable.ratio", "1")];
+    let story = |node: Node| async move {
+        node.put("aA").await;
+        node.sleep(600).await;
+        node.put("b").await;
+        node.sleep(300).await;
+        node.offsets().await
+    };
+    Property { name, of_topic, value: "500", others }.changes(story, &[0, 1, 2], &[1, 2]);
+}
+
+#[test]
+fn the_least_lag_keeps_young_records() {
+    let (name, of_topic) = ("log.cleaner.min.compaction.lag.ms", Some("min.compaction.lag.ms"));
+    let story = |node: Node| async move {
+        node.put("aa").await;
+        node.sleep(5_000).await;
+        node.put("bbc").await;
+        node.sleep(1_000).await;
+        node.offsets().await
+    };
+    let others = &[COMPACT, SEGMENTS, EAGER, ALWAYS];
+    Property { name, of_topic, value: "3000", others }.changes(story, &[1, 3, 4], &[1, 2, 3, 4]);
+}
+
+#[test]
+fn tombstones_go_after_their_retention() {
+    let (name, of_topic) = ("log.cleaner.delete.retention.ms", Some("delete.retention.ms"));
+    let story = |node: Node| async move {
+        for keys in ["aAb", "Bc", "d"] {
+            node.put(keys).await;
+            node.sleep(1_000).await;
+        }
+        node.offsets().await
+    };
+    let others = &[COMPACT, SEGMENTS, EAGER, ALWAYS];
+    Property { name, of_topic, value: "1500", others }.changes(story, &[1, 3, 4, 5], &[3, 4, 5]);
+}
+
+#[test]
+fn a_log_is_cleaned_from_its_dirty_ratio_on() {
+    let (name, of_topic) = ("log.cleaner.min.cleanable.ratio", Some("min.cleanable.dirty.ratio"));
+    let story = |node: Node| async move {
+        for keys in ["abcde", "af"] {
+            node.put(keys).await;
+            node.sleep(1_000).await;
+        }
+        node.offsets().await
+    };
+    let others = &[COMPACT, SEGMENTS, EAGER];
+    Property { name, of_topic, value: "0.2", others }.changes(story, &[0, 1, 2, 3, 4, 5, 6], &[1, 2, 3, 4, 5, 6]);
+}
+
+#[test]
+fn the_cleaner_looks_again_after_its_backoff() {
+    let property = Property { name: EAGER.0, of_topic: None, value: "100", others: &[COMPACT, SEGMENTS] };
+    property.changes(one_key_twice, &[0, 1, 2], &[1, 2]);
+}
+
+#[test]
+fn the_cleaner_keeps_its_bytes_a_second() {
+    let (name, others) = ("log.cleaner.io.max.bytes.per.second", &[COMPACT, SEGMENTS, EAGER]);
+    Property { name, of_topic: None, value: "10", others }.changes(one_key_twice, &[1, 2], &[0, 1, 2]);
+}
+
+#[test]
+fn a_disabled_cleaner_leaves_all_records() {
+    in_the_world(|env, host| async move {
+        let node = Node::start(env, host, &[COMPACT, SEGMENTS, EAGER, ("log.cleaner.enable", "false")], &[]).await;
+        assert_eq!(one_key_twice(node).await, [0, 1, 2]);
+    });
+}
+
+/// At this speed, the other partition of [`beside_a_large_log`] takes half a minute.
+const SLOW: (&str, &str) = ("log.cleaner.io.max.bytes.per.second", "20000");
+
+async fn beside_a_large_log(node: Node) -> Vec<i64> {
+    let now = node.env.now().wall;
+    for key in 0..=100 {
+        node.write(1, Timestamp(now.0 + key / 100 * 2), [key.to_string()].into_iter(), Some(2_000)).await;
+    }
+    node.sleep(300).await;
+    node.put("aab").await;
+    node.sleep(4_000).await;
+    node.offsets().await
+}
+
+#[test]
+fn each_thread_of_the_cleaner_takes_another_log() {
+    let others = &[COMPACT, SEGMENTS, EAGER, ALWAYS, SLOW, ("log.cleaner.io.buffer.size", "4096")];
+    let property = Property { name: "log.cleaner.threads", of_topic: None, value: "2", others };
+    property.changes(beside_a_large_log, &[0, 1, 2], &[1, 2]);
+}
+
+#[test]
+fn the_cleaner_reads_one_buffer_at_a_time() {
+    // One large read uses up the bytes that all threads may read in the next seconds.
+    let others = &[COMPACT, SEGMENTS, EAGER, ALWAYS, SLOW, ("log.cleaner.threads", "2")];
+    let property = Property { name: "log.cleaner.io.buffer.size", of_topic: None, value: "4096", others };
+    property.changes(beside_a_large_log, &[0, 1, 2], &[1, 2]);
+}
+
+#[test]
+fn the_memory_for_keys_and_its_load_factor_limit_a_cleaning() {
+    // Together they leave room for 436 keys.
+    const MEMORY: (&str, &str) = ("log.cleaner.dedupe.buffer.size", "1048577");
+    const LOAD: (&str, &str) = ("log.cleaner.io.buffer.load.factor", "0.01");
+    let cleanings = |node: Node| async move {
+        node.write(0, node.env.now().wall, (0..1_000).map(|key| key.to_string()), Some(1)).await;
+        node.put("a").await;
+        node.sleep(1_000).await;
+        vec![node.cluster.cleanings(1).cast_signed()]
+    };
+    let both: [(_, Pairs); 2] =
+        [(MEMORY, &[COMPACT, SEGMENTS, EAGER, ALWAYS, LOAD]), (LOAD, &[COMPACT, SEGMENTS, EAGER, ALWAYS, MEMORY])];
+    for ((name, value), others) in both {
+        Property { name, of_topic: None, value, others }.changes(cleanings, &[1], &[3]);
+    }
+}
+
+/// The directory of a partition was moved away, and its log begins again.
+#[test]
+fn the_checkpoint_of_a_former_log_makes_no_record_clean() {
+    in_the_world(|env, host| async move {
+        let disk = env.disk("data");
+        let file = disk.open("cleaner-offset-checkpoint", OpenMode::Truncate).await.expect("a file");
+        disk.append(&file, Chunks::from(b"0\n1\nt 0 3\n".to_vec())).await.expect("room");
+        let node = Node::start(env, host, &[COMPACT, SEGMENTS, EAGER, ALWAYS], &[]).await;
+        node.put("aAbcd").await;
+        node.sleep(1_000).await;
+        assert_eq!(node.offsets().await, [1, 2, 3, 4]);
+    });
+}
