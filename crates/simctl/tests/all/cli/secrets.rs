@@ -64,7 +64,7 @@ fn no_output_and_no_report_has_a_secret() {
 fn a_placeholder_needs_a_value_only_if_the_run_does() {
     let desk =
         desk("num.partitions=${file:values:partitions}\nnum.io.threads=${file:absent:a}\nlog.dirs=${env:DATA}\n");
-    desk.run("explain light.toml", 0, r#""num.partitions" = "4""#);
+    desk.run("explain light.toml", 0, r#""num.partitions" = 4"#);
     for (placeholder, cause) in [("absent:a", "file `absent` cannot be read"), ("values:word", "cannot be `[hidden]`")]
     {
         desk.write("server.properties", &format!("{PROVIDER}num.partitions=${{file:{placeholder}}}\n"));
@@ -72,5 +72,5 @@ fn a_placeholder_needs_a_value_only_if_the_run_does() {
         assert!(refused.contains(cause) && !refused.contains("tulip"), "{refused}");
     }
     desk.write("server.properties", "num.partitions=${env:N}\n");
-    desk.run(r#"explain light.toml --set cluster.config."num.partitions"=5"#, 0, r#""num.partitions" = "5""#);
+    desk.run(r#"explain light.toml --set cluster.config."num.partitions"=5"#, 0, r#""num.partitions" = 5"#);
 }
