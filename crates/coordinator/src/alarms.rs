@@ -18,6 +18,8 @@ pub enum Alarm {
     Member { group: Str, member: Str },
     /// Expired offsets are removed.
     Expiry,
+    /// The resolution of regular expressions goes on.
+    Resolve,
 }
 
 /// The alarms by time.

@@ -183,6 +183,8 @@ impl Core {
     /// A new id for a member: the name and a random UUID, as in Kafka.
     pub fn member_id(&mut self, name: &str) -> Str {
         let id = self.uuid().0.map(|byte| format!("{byte:02x}")).concat();
+        // The whole id must fit into a string of the protocol.
+        let name: String = name.chars().take(8_000).collect();
         let parts = [&id[..8], &id[8..12], &id[12..16], &id[16..20], &id[20..]];
         Str::from(format!("{name}-{}", parts.join("-")))
     }

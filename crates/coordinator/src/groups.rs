@@ -128,7 +128,9 @@ impl Coordinator {
             return ErrorCode::NonEmptyGroup;
         }
         for key in keys_of(&self.core, name) {
-            self.core.write(Record::Offset(key, None));
+            if !self.core.journal.is_too_large() {
+                self.core.write(Record::Offset(key, None));
+            }
         }
         self.forget(name);
         ErrorCode::None
@@ -176,7 +178,7 @@ impl Coordinator {
             if all_gone && self.is_empty(&name) && self.classic.get(&name).is_none_or(|group| group.pending.is_empty())
             {
                 self.forget(&name);
-                self.core.end_operation().expect("the tombstones of an empty group are small");
+                self.consumer.end(&mut self.core, &mut self.classic, &name);
             }
         }
     }
@@ -213,9 +215,7 @@ pub(crate) fn subscribed_topics(group: &Group) -> Option<BTreeSet<Str>> {
 }
 
 /// Whether a classic group may read a topic of which it should not lose its offsets.
-pub(crate) fn is_subscribed(group: &Group, topic: &Str) -> bool {
-    match subscribed_topics(group) {
-        Some(topics) => topics.contains(topic),
-        None => group.protocol_type.as_deref() == Some(CONSUMER),
-    }
+pub(crate) fn subscription(group: &Group) -> impl Fn(&Str) -> bool + use<> {
+    let (topics, is_consumer) = (subscribed_topics(group), group.protocol_type.as_deref() == Some(CONSUMER));
+    move |topic| topics.as_ref().map_or(is_consumer, |topics| topics.contains(topic))
 }

@@ -8,7 +8,8 @@ use std::collections::VecDeque;
 use std::time::Duration;
 
 use protocol::batch::{Batch, BatchBuilder, Codec};
-use protocol::{Bytes, ErrorCode, Monotonic, Now, Offset};
+use protocol::codec::varint;
+use protocol::{Bytes, Decoder, ErrorCode, Monotonic, Now, Offset, Str};
 
 use crate::event::Token;
 
@@ -37,6 +38,8 @@ pub struct Journal<O: Output> {
     /// Invariant: in the order of their offsets and of their deadlines.
     waiting: VecDeque<Waiting<O::Response>>,
     pub out: Vec<O>,
+    /// The last operation that was too large, until the host has heard of it.
+    pub oversized: Option<Oversized>,
 }
 
 /// The bounds of a journal.
@@ -56,6 +59,7 @@ struct Operation<R> {
     /// The id and epoch of the producer to whose transaction the records belong.
     producer: Option<(i64, i16)>,
     records: Vec<(Bytes, Option<Bytes>)>,
+    /// The bytes of the records in a batch of their own.
     size: usize,
     replies: Vec<(Token, R)>,
 }
@@ -80,6 +84,17 @@ struct Waiting<R> {
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct TooLarge;
 
+/// An operation that was refused because its records exceed `max.message.bytes` of the coordinator's topic.
+#[derive(Clone, PartialEq, Eq, Debug)]
+#[non_exhaustive]
+pub struct Oversized {
+    /// The group or the transactional id.
+    pub name: Str,
+    /// The bytes of the batch, as far as it was written.
+    pub size: usize,
+    pub limit: usize,
+}
+
 impl<O: Output> Journal<O> {
     pub fn new(limits: Limits) -> Self {
         Self {
@@ -90,7 +105,13 @@ impl<O: Output> Journal<O> {
             batch: new_batch(limits),
             waiting: VecDeque::new(),
             out: Vec::new(),
+            oversized: None,
         }
+    }
+
+    /// The largest batch from the next operation on.
+    pub const fn set_batch_max(&mut self, bytes: usize) {
+        self.limits.batch = bytes;
     }
 
     /// Begins to write at `start`.
@@ -100,7 +121,7 @@ impl<O: Output> Journal<O> {
 
     /// Adds a record to the operation. Returns its offset.
     pub fn write(&mut self, key: Bytes, value: Option<Bytes>) -> Offset {
-        self.operation.size += BatchBuilder::record_size_bound(Some(key.len()), value.as_ref().map(Bytes::len), &[]);
+        self.operation.size += record_size(self.operation.records.len(), &key, value.as_ref());
         let at = self.next.plus(self.operation.records.len() as i64);
         self.operation.records.push((key, value));
         at
@@ -135,13 +156,21 @@ impl<O: Output> Journal<O> {
         !self.operation.records.is_empty()
     }
 
+    /// Whether the operation at hand will be refused. Further records would only take time and memory.
+    pub const fn is_too_large(&self) -> bool {
+        self.has_written() && HEADER + self.operation.size > self.limits.batch
+    }
+
     /// Ends the operation: its records join the batch. If they are too large, they are dropped, and the responses say
     /// UNKNOWN_SERVER_ERROR. The caller then takes back the state behind [`next`](Self::next).
     pub fn end_operation(&mut self, now: Now) -> Result<(), TooLarge> {
+        let too_large = self.is_too_large();
         let Operation { producer, records, size, replies } = std::mem::take(&mut self.operation);
-        let too_large = size + HEADER > self.limits.batch;
-        if !too_large && !records.is_empty() {
-            if producer.is_some() || self.batch.size() + size > self.limits.batch {
+        if too_large {
+            let name = name_in(records[0].0.clone()).unwrap_or_default();
+            self.oversized = Some(Oversized { name, size: HEADER + size, limit: self.limits.batch });
+        } else if !records.is_empty() {
+            if producer.is_some() || self.batch.size() + size + records.len() * SHARING > self.limits.batch {
                 self.flush();
             }
             if let Some((id, epoch)) = producer {
@@ -254,6 +283,22 @@ impl<O: Output> Journal<O> {
 
 /// The size of a batch's header.
 const HEADER: usize = 61;
+
+/// The most bytes that a record grows by behind those of other operations: for its timestamp, offset and length.
+const SHARING: usize = 9 + 4 + 1;
+
+/// The size of the record at this index of a batch whose records have one timestamp.
+fn record_size(index: usize, key: &Bytes, value: Option<&Bytes>) -> usize {
+    let sized = |length: usize| varint::size_i64(length as i64) + length;
+    // Attributes, timestamp and the number of headers take a byte each.
+    sized(3 + varint::size_i64(index as i64) + sized(key.len()) + sized(value.map_or(0, Bytes::len)))
+}
+
+/// The keys of both topics begin with their type, and the group or the transactional id.
+fn name_in(key: Bytes) -> Option<Str> {
+    let mut input = Decoder::from(key);
+    input.i16().and_then(|_| input.string(false)).ok()
+}
 
 fn new_batch(limits: Limits) -> BatchBuilder {
     BatchBuilder::new(Codec::None).producer(-1, -1, limits.sequence)

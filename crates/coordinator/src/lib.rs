@@ -19,7 +19,7 @@
 //! 4. `core`, `load`: what each operation reads and writes; the log after an election
 //! 5. `state`: the tables that the records fill
 //! 6. `assignor/`: what each member of a consumer group should own
-//! 7. `journal`: the way of an operation into the log, and of its responses out of it; `pattern`: regular expressions
+//! 7. `journal`: the way of an operation into the log, and of its responses out of it; `pattern/`: regular expressions
 //! 8. `record`, `event`, `request`, `alarms`, `config`: the types
 //!
 //! Deliberately absent: sockets, clocks and the log itself; share groups and streams groups, whose records are skipped.
@@ -47,6 +47,7 @@ pub mod transactions;
 pub use census::Census;
 pub use config::Config;
 pub use event::{Effect, Effects, Event, GroupChange, GroupState, Token, View};
+pub use journal::Oversized;
 pub use load::LoadError;
 pub use machine::Coordinator;
 pub use misplaced::Offsets;

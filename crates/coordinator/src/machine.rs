@@ -1,13 +1,13 @@
 //! [`Coordinator`]: passes events to the groups.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use metadata::Image;
 use protocol::messages::{
     HeartbeatResponse, JoinGroupRequest, OffsetCommitRequest, OffsetCommitResponse, OffsetDeleteRequest,
 };
-use protocol::{ErrorCode, LeaderEpoch, Monotonic, Now, Offset, Str, Uuid};
+use protocol::{ErrorCode, LeaderEpoch, Monotonic, Now, Offset, Str};
 use rand_chacha::ChaCha8Rng;
 
 use crate::alarms::Alarm;
@@ -16,10 +16,16 @@ use crate::config::Config;
 use crate::consumer;
 use crate::core::Core;
 use crate::event::{Effects, Event, Token, View};
-use crate::groups::is_subscribed;
+use crate::groups::subscription;
+use crate::journal::Oversized;
 use crate::load::{LoadError, Names, load};
 use crate::offsets;
 use crate::request::{Caller, Request, Response, commit_response, sync_error};
+
+/// The most protocols of a classic member. Clients have a handful.
+const PROTOCOLS_MAX: usize = 1_000;
+/// The most that the length of a group's name times the partitions of a request may be: each look-up compares the name.
+const KEY_BYTES_MAX: usize = 64 << 20;
 
 /// The coordinator of the groups whose offsets are in one partition of `__consumer_offsets`. See the crate's
 /// documentation.
@@ -59,6 +65,17 @@ impl Coordinator {
     pub const fn like_kafka(mut self) -> Self {
         self.core.heartbeats_wait = true;
         self
+    }
+
+    /// Takes a new configuration. Its `commit_timeout` is ignored: responses wait in the order of their deadlines.
+    pub fn configure(&mut self, config: Config) {
+        self.core.journal.set_batch_max(config.batch_max);
+        self.core.config = config;
+    }
+
+    /// The last operation since the call before that was refused for its size.
+    pub const fn take_oversized(&mut self) -> Option<Oversized> {
+        self.core.journal.oversized.take()
     }
 
     /// Handles one event. An error means that the log cannot be loaded.
@@ -158,6 +175,7 @@ impl Coordinator {
 
     fn request(&mut self, token: Token, request: Request) {
         let error = match self.phase {
+            Serving::In(_) if is_excessive(&request) => ErrorCode::InvalidRequest,
             Serving::In(_) => return self.serve(token, request),
             // A member must not take this for the loss of its group.
             Serving::Loading if matches!(request, Request::Heartbeat(_)) => ErrorCode::None,
@@ -170,7 +188,12 @@ impl Coordinator {
     fn serve(&mut self, token: Token, request: Request) {
         let core = &mut self.core;
         match request {
-            Request::Join(caller, request) => self.join(token, &caller, &request),
+            Request::Join(caller, mut request) => {
+                // Groups count the members that support a protocol.
+                let mut names = BTreeSet::new();
+                request.protocols.retain(|protocol| names.insert(protocol.name.clone()));
+                self.join(token, &caller, &request);
+            }
             Request::Sync(request) => match self.classic.get_mut(&request.group_id) {
                 Some(group) if !group.members.is_empty() => group.sync(core, token, &request),
                 None if self.consumer.contains(&request.group_id) => self.consumer.sync(core, token, &request),
@@ -291,18 +314,18 @@ impl Coordinator {
         let name = &request.group_id;
         if let Some(group) = classic.get_mut(name) {
             offsets::commit::check_classic(core, group, request)?;
-            return offsets::commit::write(core, request, None, |_, _, _| Ok(()));
+            return offsets::commit::write(core, request, None, |_, _| Ok(()));
         }
         if consumer.contains(name) {
             consumer.check_commit(core, caller, request)?;
-            let check = |core: &Core, topic: Uuid, partition| consumer.check_partition(core, request, topic, partition);
+            let check = consumer.partition_check(core, request);
             return offsets::commit::write(core, request, None, check);
         }
         // Without members the first commit makes the group, which then only has offsets.
         if request.generation_id_or_member_epoch >= 0 {
             return Err(if caller.version >= 9 { ErrorCode::GroupIdNotFound } else { ErrorCode::IllegalGeneration });
         }
-        offsets::commit::write(core, request, None, |_, _, _| Ok(()))
+        offsets::commit::write(core, request, None, |_, _| Ok(()))
     }
 
     fn commit_in_transaction(
@@ -320,14 +343,13 @@ impl Coordinator {
                 || request.group_instance_id.is_some();
             if is_of_member {
                 consumer.check_commit(core, &Caller { version: i16::MAX, ..Caller::default() }, request)?;
-                let check =
-                    |core: &Core, topic: Uuid, partition| consumer.check_partition(core, request, topic, partition);
+                let check = consumer.partition_check(core, request);
                 return offsets::commit::write(core, request, Some(producer), check);
             }
         } else if request.generation_id_or_member_epoch >= 0 {
             return Err(ErrorCode::IllegalGeneration);
         }
-        offsets::commit::write(core, request, Some(producer), |_, _, _| Ok(()))
+        offsets::commit::write(core, request, Some(producer), |_, _| Ok(()))
     }
 
     fn delete_offsets(&mut self, token: Token, request: &OffsetDeleteRequest) {
@@ -339,8 +361,9 @@ impl Coordinator {
             let error = if exists { ErrorCode::NonEmptyGroup } else { ErrorCode::GroupIdNotFound };
             return core.reply(token, Request::DeleteOffsets(request.clone()).refused(error));
         }
-        let response = offsets::delete::delete(core, request, |_, topic| match group {
-            Some(group) => is_subscribed(group, topic),
+        let of_classic = group.map(subscription);
+        let response = offsets::delete::delete(core, request, |_, topic| match &of_classic {
+            Some(is_subscribed) => is_subscribed(topic),
             None => consumer.is_subscribed(name, topic),
         });
         core.reply(token, Response::DeleteOffsets(response));
@@ -364,6 +387,7 @@ impl Coordinator {
                 Alarm::Member { group, member } => {
                     self.consumer.member_due(core, &mut self.classic, &group, &member);
                 }
+                Alarm::Resolve => self.consumer.resume_resolution(core, &mut self.classic),
                 Alarm::Expiry => {
                     self.expire_offsets();
                     let next = self.core.now.mono + self.core.config.offsets_check_interval;
@@ -406,4 +430,19 @@ impl Coordinator {
         }
         self.consumer.check_invariants(&self.core);
     }
+}
+
+/// Whether a request would take long for what no client needs.
+fn is_excessive(request: &Request) -> bool {
+    let (group, partitions): (&Str, usize) = match request {
+        Request::Join(_, request) => return request.protocols.len() > PROTOCOLS_MAX,
+        Request::FetchOffsets { group, .. } => {
+            (&group.group_id, group.topics.iter().flatten().map(|topic| topic.partition_indexes.len()).sum())
+        }
+        Request::DeleteOffsets(request) => {
+            (&request.group_id, request.topics.iter().map(|topic| topic.partitions.len()).sum())
+        }
+        _ => return false,
+    };
+    group.len().saturating_mul(partitions) > KEY_BYTES_MAX
 }

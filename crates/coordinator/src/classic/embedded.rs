@@ -3,9 +3,12 @@
 use protocol::messages::{ConsumerProtocolAssignment, ConsumerProtocolSubscription, Message};
 use protocol::{Bytes, Decoder, versioned};
 
+/// Larger metadata takes too long to read. This is enough for tens of thousands of topics.
+const METADATA_MAX: usize = 2 << 20;
+
 /// Reads the metadata of a consumer.
 pub fn read_subscription(metadata: &Bytes) -> Option<ConsumerProtocolSubscription> {
-    versioned::read_known(metadata).ok()
+    if metadata.len() > METADATA_MAX { None } else { versioned::read_known(metadata).ok() }
 }
 
 /// Reads what a consumer was assigned. Without bytes it is nothing.

@@ -83,11 +83,10 @@ impl Group {
         self.enter(core, Phase::Completing);
         let ids: Vec<Str> = self.members.keys().cloned().collect();
         for id in &ids {
-            let join = self.change(id, |member| {
-                member.is_new = false;
-                member.join.take()
-            });
-            if let Some(token) = join {
+            let member = self.members.get_mut(id).expect("listed just now");
+            member.is_new = false;
+            if let Some(token) = member.join.take() {
+                self.joined -= 1;
                 let response = self.generation_of(id);
                 core.reply_now(token, Response::Join(response));
             }

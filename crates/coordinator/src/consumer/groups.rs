@@ -6,9 +6,11 @@ use metadata::Image;
 use protocol::Str;
 
 use super::group::Group;
+use super::resolve::{Resolution, Resolver};
 use super::topics::Topics;
 use crate::classic;
 use crate::core::Core;
+use crate::pattern::Pattern;
 use crate::record::{Record, RegexKey};
 
 /// See the module's documentation.
@@ -16,6 +18,7 @@ use crate::record::{Record, RegexKey};
 pub struct Groups {
     pub all: BTreeMap<Str, Group>,
     pub topics: Topics,
+    resolver: Resolver,
 }
 
 impl Groups {
@@ -25,7 +28,7 @@ impl Groups {
         let names: BTreeSet<Str> =
             epochs.chain(core.state.members.iter().map(|(key, _)| &key.group)).cloned().collect();
         let all = names.into_iter().map(|name| (name.clone(), Group::load(core, name))).collect();
-        Self { all, topics: Topics::new(&core.image) }
+        Self { all, topics: Topics::new(&core.image), resolver: Resolver::default() }
     }
 
     pub fn contains(&self, group: &str) -> bool {
@@ -58,6 +61,36 @@ impl Groups {
         regexes.iter().for_each(|regex| group.write_regex(core, regex, None));
         core.write(Record::TopicsRemoved(name.clone()));
         core.write(Record::Epoch(name.clone(), None));
+    }
+
+    /// Begins to resolve the regular expressions of a group, unless that is under way. One may be `compiled` already.
+    pub fn begin_resolution(
+        &mut self,
+        core: &mut Core,
+        classic: &mut BTreeMap<Str, classic::Group>,
+        name: &Str,
+        compiled: Option<(Str, Pattern)>,
+    ) {
+        let Some(group) = self.all.get(name).filter(|_| !self.resolver.is_resolving(name)) else { return };
+        let resolution = Resolution::new(core, group, &mut self.topics, compiled);
+        if let Some(complete) = self.resolver.begin(core, resolution) {
+            self.end_resolution(core, classic, complete);
+        }
+    }
+
+    /// The pause of the resolutions is over.
+    pub fn resume_resolution(&mut self, core: &mut Core, classic: &mut BTreeMap<Str, classic::Group>) {
+        if let Some(complete) = self.resolver.resume(core) {
+            self.end_resolution(core, classic, complete);
+        }
+    }
+
+    fn end_resolution(&mut self, core: &mut Core, classic: &mut BTreeMap<Str, classic::Group>, complete: Resolution) {
+        let name = complete.group.clone();
+        let Some(group) = self.all.get_mut(&name) else { return };
+        group.resolve(core, &mut self.topics, complete);
+        group.report(core);
+        self.end(core, classic, &name);
     }
 
     /// Ends an operation on a group. If its records were too large, the group is again what its records say.

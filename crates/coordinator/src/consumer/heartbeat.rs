@@ -20,7 +20,7 @@ use super::{settings, upgrade};
 use crate::classic;
 use crate::core::Core;
 use crate::event::Token;
-use crate::pattern::compile;
+use crate::pattern::{Alphabet, Pattern};
 use crate::request::{Caller, Response as Reply};
 
 /// The epoch with which a member joins.
@@ -37,9 +37,10 @@ impl Groups {
         caller: &Caller,
         request: &Request,
     ) {
+        let mut compiled = None;
         let outcome = check(core, caller.version, request).and_then(|()| match request.member_epoch {
             LEAVES | PAUSES => self.leave(core, classic, request).map(|response| (response, false)),
-            _ => self.beat(core, classic, caller, request),
+            _ => self.beat(core, classic, caller, request, &mut compiled),
         });
         let must_resolve = match outcome {
             Ok((response, must_resolve)) => {
@@ -58,10 +59,8 @@ impl Groups {
             }
         };
         self.end(core, classic, &request.group_id);
-        if must_resolve && let Some(group) = self.all.get_mut(&request.group_id) {
-            group.resolve(core, &mut self.topics);
-            group.report(core);
-            self.end(core, classic, &request.group_id);
+        if must_resolve {
+            self.begin_resolution(core, classic, &request.group_id, compiled);
         }
     }
 
@@ -74,13 +73,14 @@ impl Groups {
     }
 
     /// Handles the heartbeat of a member that joins or stays. Returns whether the group's regular expressions must be
-    /// resolved now. Nothing is written before all checks are done.
+    /// resolved now, and leaves a new one in `compiled`. Nothing is written before all checks are done.
     fn beat(
         &mut self,
         core: &mut Core,
         classic: &mut BTreeMap<Str, classic::Group>,
         caller: &Caller,
         request: &Request,
+        compiled: &mut Option<(Str, Pattern)>,
     ) -> Result<(Response, bool), Refusal> {
         let (name, joins) = (&request.group_id, request.member_epoch == JOINS);
         let (group, old) = (self.all.get(name), classic.get(name));
@@ -105,7 +105,11 @@ impl Groups {
         if let Some(regex) = request.subscribed_topic_regex.as_ref().filter(|regex| !regex.is_empty())
             && group.is_none_or(|group| !group.index.regexes.contains_key(regex))
         {
-            compile(regex).map_err(|why| Refusal::new(ErrorCode::InvalidRegularExpression, why))?;
+            let pattern = Pattern::new(regex, &Alphabet::of_topics()).map_err(|why| {
+                let message = format!("SubscribedTopicRegex `{:.200}` is no valid expression of RE2: {why}.", &**regex);
+                Refusal::new(ErrorCode::InvalidRegularExpression, message)
+            })?;
+            *compiled = Some((regex.detached(), pattern));
         }
 
         if let Some(old) = classic.remove(name) {

@@ -135,10 +135,10 @@ pub fn regex(member: &Subscription) -> Option<&Str> {
 
 /// Names in order, each once and with a buffer of its own.
 pub fn sorted(names: &[Str]) -> Vec<Str> {
-    let mut names: Vec<Str> = names.iter().map(Str::detached).collect();
+    let mut names: Vec<&Str> = names.iter().collect();
     names.sort_unstable();
     names.dedup();
-    names
+    names.into_iter().map(Str::detached).collect()
 }
 
 fn add<K: Ord + Clone>(counts: &mut BTreeMap<K, usize>, key: &K) {

@@ -3,7 +3,7 @@
 //! The coordinator assigns for them, too. A classic member that must move hears REBALANCE_IN_PROGRESS, joins again, says
 //! in its subscription what it still owns, and gets its assignment with SyncGroup. Its generation is its member epoch.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use protocol::messages::consumer_group_heartbeat_request::TopicPartitions;
 use protocol::messages::consumer_group_member_metadata_value::{ClassicMemberMetadata, ClassicProtocol};
@@ -175,8 +175,8 @@ impl Group {
         let Some(assignment) = self.assignment(core, id) else { return true };
         let waits = || {
             let mut target = targeted(core.state.targets.get(&self.key(id)));
-            let is_own = |id: &TopicIdPartition| partitions(&assignment.assigned_partitions).any(|own| own == *id);
-            target.any(|partition| !self.index.is_free(&partition) && !is_own(&partition))
+            let own: BTreeSet<TopicIdPartition> = partitions(&assignment.assigned_partitions).collect();
+            target.any(|partition| !self.index.is_free(&partition) && !own.contains(&partition))
         };
         match MemberState::of(assignment) {
             _ if assignment.member_epoch < self.target_epoch(core) => true,

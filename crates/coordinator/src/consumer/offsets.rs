@@ -31,23 +31,21 @@ impl Groups {
         if epoch > own { Err(stale(is_classic)) } else { Ok(()) }
     }
 
-    /// Whether it may commit the offset of this partition. [`Self::check_commit`] has passed.
-    pub fn check_partition(
+    /// Checks whether it may commit the offset of a partition. [`Self::check_commit`] has passed.
+    pub fn partition_check(
         &self,
         core: &Core,
         request: &OffsetCommitRequest,
-        topic_id: Uuid,
-        partition: i32,
-    ) -> Result<(), ErrorCode> {
+    ) -> impl Fn(Uuid, i32) -> Result<(), ErrorCode> + use<> {
         let epoch = request.generation_id_or_member_epoch;
-        let Some((is_classic, own)) = member(core, request) else { return Ok(()) };
-        if epoch == own || probe::planted!(stale_member_commit) {
-            return Ok(());
+        let behind = member(core, request).filter(|(_, own)| epoch != *own && !probe::planted!(stale_member_commit));
+        let current = behind.and_then(|_| core.state.assignments.get(&key(request))).map(|it| Current::read(it));
+        move |topic_id, partition| {
+            let Some((is_classic, _)) = behind else { return Ok(()) };
+            let id = TopicIdPartition { topic_id, partition };
+            let since = current.as_ref().and_then(|it| it.assigned.get(&id).or(it.revoking.get(&id)).copied());
+            if since.is_some_and(|since| since <= epoch) { Ok(()) } else { Err(stale(is_classic)) }
         }
-        let current = core.state.assignments.get(&key(request)).map(|record| Current::read(record));
-        let id = TopicIdPartition { topic_id, partition };
-        let since = current.and_then(|it| it.assigned.get(&id).or(it.revoking.get(&id)).copied());
-        if since.is_some_and(|since| since <= epoch) { Ok(()) } else { Err(stale(is_classic)) }
     }
 
     /// Whether a request for offsets comes from a member with its present epoch, if it names one. `newest`: the request

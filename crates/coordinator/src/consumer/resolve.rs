@@ -1,19 +1,134 @@
 //! Which topics the regular expressions of a group match.
 //!
 //! All expressions of a group are resolved together, at most every ten seconds: so topics that appear together cause one
-//! rebalance. The result is an operation of its own, behind the heartbeat that asked for it.
+//! rebalance. The result is an operation of its own, behind the heartbeat that asked for it. What is too much work for one
+//! turn goes on after a pause, in turns with the other groups.
+
+use std::collections::{BTreeMap, VecDeque};
+use std::sync::Arc;
 
 use protocol::messages::ConsumerGroupRegularExpressionValue as Resolved;
 use protocol::{Str, Timestamp};
 
 use super::group::Group;
 use super::topics::Topics;
+use crate::alarms::Alarm;
 use crate::core::Core;
-use crate::pattern::compile;
+use crate::pattern::{Alphabet, PAUSE, Pattern, TURN};
 use crate::record::RegexKey;
 
 /// The shortest time between two resolutions, in milliseconds.
 const AT_MOST_EVERY: i64 = 10_000;
+
+/// The resolution of one group's expressions.
+#[derive(Clone, Debug)]
+pub struct Resolution {
+    pub group: Str,
+    /// The names of all topics, and the offset of that metadata.
+    names: Arc<Vec<Str>>,
+    version: i64,
+    /// The expressions that are left, the one at hand first.
+    left: VecDeque<Str>,
+    /// The number of names on which the one at hand was tried.
+    tried: usize,
+    matched: BTreeMap<Str, Vec<Str>>,
+    /// Expressions that are compiled already.
+    compiled: BTreeMap<Str, Pattern>,
+}
+
+impl Resolution {
+    /// `compiled` is the expression of a heartbeat, if that was compiled to check it.
+    pub fn new(core: &Core, group: &Group, topics: &mut Topics, compiled: Option<(Str, Pattern)>) -> Self {
+        Self {
+            group: group.name.clone(),
+            names: topics.names(&core.image),
+            version: core.image.offset().0,
+            left: group.index.regexes.keys().cloned().collect(),
+            tried: 0,
+            matched: BTreeMap::new(),
+            compiled: compiled.into_iter().collect(),
+        }
+    }
+
+    /// Works for one turn. Returns whether all expressions are resolved.
+    fn advance(&mut self) -> bool {
+        let mut budget = TURN;
+        while let Some(regex) = self.left.front() {
+            if budget == 0 {
+                return false;
+            }
+            let matched = self.matched.entry(regex.clone()).or_default();
+            // One that another version accepted may be unknown here. It matches nothing.
+            let pattern = self.compiled.remove(regex).or_else(|| Pattern::new(regex, &Alphabet::of_topics()).ok());
+            let cost = pattern.as_ref().map_or(TURN, |pattern| pattern.cost);
+            if let Some(mut pattern) = pattern {
+                for name in &self.names[self.tried..] {
+                    let Some(matches) = pattern.matches(name, &mut budget) else {
+                        self.compiled.insert(regex.clone(), pattern);
+                        return false;
+                    };
+                    matched.extend(matches.then(|| name.clone()));
+                    self.tried += 1;
+                }
+            }
+            budget = budget.saturating_sub(cost);
+            self.left.pop_front();
+            self.tried = 0;
+        }
+        true
+    }
+}
+
+/// The resolutions that need more turns.
+#[derive(Clone, Debug, Default)]
+pub struct Resolver {
+    /// Invariant: an alarm is set if there is one. Only the first keeps compiled expressions, which may be large.
+    waiting: VecDeque<Resolution>,
+}
+
+impl Resolver {
+    pub fn is_resolving(&self, group: &Str) -> bool {
+        self.waiting.iter().any(|resolution| resolution.group == *group)
+    }
+
+    /// Gives a resolution its first turn, and returns it if that was enough.
+    pub fn begin(&mut self, core: &mut Core, mut resolution: Resolution) -> Option<Resolution> {
+        if resolution.advance() {
+            return Some(resolution);
+        }
+        if self.waiting.is_empty() {
+            core.alarm(core.now.mono + PAUSE, Alarm::Resolve);
+        }
+        self.queue(resolution);
+        None
+    }
+
+    /// Gives the first resolution a turn, and returns it if it is complete.
+    pub fn resume(&mut self, core: &mut Core) -> Option<Resolution> {
+        let mut first = self.waiting.pop_front()?;
+        let before = (first.left.len(), first.tried);
+        let mut complete = None;
+        if first.advance() {
+            complete = Some(first);
+        } else if before == (first.left.len(), first.tried) {
+            // It is in the middle of a name, with which it would have to begin again.
+            self.waiting.push_front(first);
+        } else {
+            self.queue(first);
+        }
+        if !self.waiting.is_empty() {
+            core.alarm(core.now.mono + PAUSE, Alarm::Resolve);
+        }
+        complete
+    }
+
+    fn queue(&mut self, mut resolution: Resolution) {
+        if !self.waiting.is_empty() {
+            resolution.compiled.clear();
+        }
+        self.waiting.push_back(resolution);
+    }
+}
 
 impl Group {
     /// When the expressions of the group were resolved, and the offset of that metadata.
@@ -38,19 +153,16 @@ impl Group {
         passed > AT_MOST_EVERY && has_reason()
     }
 
-    /// Resolves the expressions. Another result begins a new epoch of the group.
-    pub fn resolve(&mut self, core: &mut Core, topics: &mut Topics) {
+    /// Writes the topics of the expressions that the group still has. Another result begins a new epoch of the group.
+    pub fn resolve(&mut self, core: &mut Core, topics: &mut Topics, resolution: Resolution) {
         probe::sometimes!("topic_regex_resolved");
-        let regexes: Vec<Str> = self.index.regexes.keys().cloned().collect();
+        let Resolution { mut matched, version, .. } = resolution;
+        matched.retain(|regex, _| self.index.regexes.contains_key(regex));
         let mut has_changed = false;
-        for regex in &regexes {
-            // One that another version accepted may be unknown here. It matches nothing.
-            let compiled = compile(regex).ok();
-            let matches = |name: &Str| compiled.as_ref().is_some_and(|compiled| compiled.is_match(name));
-            let names: Vec<Str> = core.image.topics().map(|topic| topic.name.clone()).filter(matches).collect();
-            has_changed |= self.resolved(core, regex).map_or(!names.is_empty(), |before| before.topics != names);
-            let (version, timestamp) = (core.image.offset().0, core.now.wall.0);
-            self.write_regex(core, regex, Some(Resolved { topics: names, version, timestamp, ..Default::default() }));
+        for (regex, names) in matched {
+            has_changed |= self.resolved(core, &regex).map_or(!names.is_empty(), |before| before.topics != names);
+            let timestamp = core.now.wall.0;
+            self.write_regex(core, &regex, Some(Resolved { topics: names, version, timestamp, ..Default::default() }));
         }
         self.renew(core, topics, has_changed);
     }

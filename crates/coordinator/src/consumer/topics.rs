@@ -1,7 +1,7 @@
 //! Hashes of topics, by which a group notices that its topics have changed.
 
 use std::collections::BTreeMap;
-use std::sync::Arc;
+use std::sync::{Arc, Weak};
 
 use metadata::{Image, TopicImage};
 use protocol::Str;
@@ -15,6 +15,8 @@ pub struct Topics {
     /// The offset of the first image that has the newest topic.
     pub created_at: i64,
     hashes: BTreeMap<Str, (Arc<TopicImage>, u64)>,
+    /// The names of all topics, while resolutions share them.
+    names: Weak<Vec<Str>>,
 }
 
 impl Topics {
@@ -29,11 +31,20 @@ impl Topics {
             return;
         }
         self.changes += 1;
+        self.names = Weak::new();
         if image.has_new_topics_since(before) {
             self.created_at = image.offset().0;
         }
         let is_same = |topic: &Arc<TopicImage>| image.topic(topic.id).is_some_and(|now| Arc::ptr_eq(now, topic));
         self.hashes.retain(|_, (topic, _)| is_same(topic));
+    }
+
+    /// The names of all topics, in their order.
+    pub fn names(&mut self, image: &Image) -> Arc<Vec<Str>> {
+        let names = self.names.upgrade();
+        let names = names.unwrap_or_else(|| Arc::new(image.topics().map(|topic| topic.name.clone()).collect()));
+        self.names = Arc::downgrade(&names);
+        names
     }
 
     /// The hash of these topics, which come in the order of their names: their ids, names and partitions, with the racks

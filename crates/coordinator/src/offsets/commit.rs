@@ -56,11 +56,11 @@ pub fn write(
     core: &mut Core,
     request: &OffsetCommitRequest,
     producer: Option<(i64, i16)>,
-    check_partition: impl Fn(&Core, Uuid, i32) -> Result<(), ErrorCode>,
+    check_partition: impl Fn(Uuid, i32) -> Result<(), ErrorCode>,
 ) -> Result<OffsetCommitResponse, ErrorCode> {
     for topic in &request.topics {
         for asked in &topic.partitions {
-            check_partition(core, topic.topic_id, asked.partition_index)?;
+            check_partition(topic.topic_id, asked.partition_index)?;
         }
     }
     let group = request.group_id.detached();
@@ -75,7 +75,7 @@ pub fn write(
         for asked in &topic.partitions {
             let is_too_large = is_longer(asked.committed_metadata.as_deref(), core.config.offset_metadata_max);
             let error = if is_too_large { ErrorCode::OffsetMetadataTooLarge } else { ErrorCode::None };
-            if error.is_ok() {
+            if error.is_ok() && !core.journal.is_too_large() {
                 let key = OffsetKey { group: group.clone(), topic: name.clone(), partition: asked.partition_index };
                 core.commits += 1;
                 match producer {

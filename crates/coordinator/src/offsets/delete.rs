@@ -24,7 +24,7 @@ pub fn delete(
         for asked in &topic.partitions {
             let partition_index = asked.partition_index;
             let key = OffsetKey { group: group.clone(), topic: topic.name.clone(), partition: partition_index };
-            if !subscribed {
+            if !subscribed && !core.journal.is_too_large() {
                 remove(core, key);
             }
             let error_code = error.code();
@@ -53,15 +53,20 @@ pub fn keys_of(core: &Core, group: &Str) -> BTreeSet<OffsetKey> {
 
 /// Removes the offsets of deleted topics, for all groups.
 pub fn topics_removed(core: &mut Core, removed: &[(Uuid, Str)]) {
-    let is_gone =
-        |topic: &Str, id: Uuid| removed.iter().any(|(gone, name)| name == topic && (id.is_zero() || id == *gone));
+    if removed.is_empty() {
+        return;
+    }
+    // An offset without the id of its topic belongs to any topic of that name.
+    let gone: BTreeSet<(Uuid, &str)> =
+        removed.iter().flat_map(|(id, name)| [(*id, &**name), (Uuid::ZERO, name)]).collect();
+    let is_gone = |topic: &Str, id: Uuid| gone.contains(&(id, &**topic));
     let decided = core.state.offsets.iter().filter(|(key, found)| is_gone(&key.topic, found.value.topic_id));
     let undecided = core.state.undecided.iter().filter(|((_, key), found)| is_gone(&key.topic, found.value.topic_id));
     let keys: BTreeSet<OffsetKey> =
         decided.map(|(key, _)| key).chain(undecided.map(|((_, key), _)| key)).cloned().collect();
     for key in keys {
         remove(core, key);
-        // Nothing needs these records to be in one batch.
-        core.end_operation().expect("one tombstone is small");
+        // Nothing needs these records to be in one batch. If even one is too large, the offset stays.
+        let _ = core.end_operation();
     }
 }

@@ -44,7 +44,7 @@ pub fn expire(core: &mut Core, group: &Str, since: Since, is_subscribed: impl Fn
     }
     for key in expired {
         remove(core, key);
-        core.end_operation().expect("one tombstone is small");
+        left |= core.end_operation().is_err();
     }
     !left && !core.state.has_offsets(group)
 }

@@ -2,8 +2,6 @@
 //!
 //! A broker that gets the data asks as well, to verify that the partition has joined (KIP-890).
 
-use std::collections::BTreeSet;
-
 use protocol::messages::add_partitions_to_txn_request::AddPartitionsToTxnTransaction;
 use protocol::{ErrorCode, TopicPartition};
 
@@ -25,13 +23,12 @@ pub fn add(core: &mut Core, token: Token, request: &AddPartitionsToTxnTransactio
     } else {
         let is_missing = |partition: &TopicPartition| core.image.partition_named(partition).is_none();
         // Markers go to the partitions that this coordinator knows, so it takes no others.
-        let missing: BTreeSet<TopicPartition> = partitions(request).filter(is_missing).collect();
-        if missing.is_empty() {
+        if !partitions(request).any(|partition| is_missing(&partition)) {
             let error = join(core, request, epoch_each).err().unwrap_or(ErrorCode::None);
             add_response(request, |_, _| error)
         } else {
             add_response(request, |topic, partition| {
-                let is_missing = missing.contains(&TopicPartition::new(topic.clone(), partition));
+                let is_missing = is_missing(&TopicPartition::new(topic.clone(), partition));
                 if is_missing { ErrorCode::UnknownTopicOrPartition } else { ErrorCode::OperationNotAttempted }
             })
         }
@@ -69,7 +66,11 @@ fn join(core: &mut Core, request: &AddPartitionsToTxnTransaction, epoch_each: bo
     }
     next.phase = Phase::Ongoing;
     next.previous_id = next.producer_id;
-    next.partitions.extend(partitions(request).map(|it| TopicPartition::new(it.topic.detached(), it.partition)));
+    for partition in partitions(request) {
+        if !next.partitions.contains(&partition) {
+            next.partitions.insert(TopicPartition::new(partition.topic.detached(), partition.partition));
+        }
+    }
     next.updated = core.now.wall.0;
     next.version = if epoch_each { 2 } else { 0 };
     core.write(request.transactional_id.detached(), Some(next));

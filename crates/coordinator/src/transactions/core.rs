@@ -13,7 +13,7 @@ use super::record::{Transaction, encode};
 use super::request::Response;
 use super::table::Table;
 use crate::event::Token;
-use crate::journal::{Journal, Limits};
+use crate::journal::{Journal, Limits, Oversized};
 
 /// See the module's documentation.
 #[derive(Debug)]
@@ -45,6 +45,15 @@ impl Core {
             uncommitted: VecDeque::new(),
             journal: Journal::new(limits),
         }
+    }
+
+    pub fn configure(&mut self, config: Config) {
+        self.journal.set_batch_max(config.batch_max);
+        self.config = Config { hold: self.config.hold, ..config };
+    }
+
+    pub const fn take_oversized(&mut self) -> Option<Oversized> {
+        self.journal.oversized.take()
     }
 
     /// The level of `transaction.version` of the cluster.
@@ -82,11 +91,13 @@ impl Core {
         }
     }
 
-    /// Ends the operation. If its record is too large, the state is again what it was before.
-    pub fn end_operation(&mut self) {
-        if self.journal.end_operation(self.now).is_err() {
+    /// Ends the operation, and says whether its record fits. If not, the state is again what it was before.
+    pub fn end_operation(&mut self) -> bool {
+        let fits = self.journal.end_operation(self.now).is_ok();
+        if !fits {
             self.revert(self.journal.next());
         }
+        fits
     }
 
     /// Takes back the records from `from` on. Returns the ids that they changed.

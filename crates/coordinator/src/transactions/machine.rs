@@ -16,6 +16,7 @@ use super::request::{Request, Response};
 use super::table::Found;
 use super::{add, admin, end, init, upkeep};
 use crate::event::Token;
+use crate::journal::Oversized;
 
 /// The coordinator of the transactional ids whose records are in one partition of `__transaction_state`. See the module's
 /// documentation.
@@ -62,6 +63,17 @@ impl Coordinator {
         self.core.config.hold = std::time::Duration::ZERO;
         self.core.joins_early = false;
         self
+    }
+
+    /// Takes a new configuration. Its `hold` and `append_timeout` are ignored: requests wait in the order of their
+    /// deadlines.
+    pub fn configure(&mut self, config: Config) {
+        self.core.configure(config);
+    }
+
+    /// The last operation since the call before that was refused for its size.
+    pub const fn take_oversized(&mut self) -> Option<Oversized> {
+        self.core.take_oversized()
     }
 
     /// Handles one event. An error means that the log cannot be loaded.

@@ -115,8 +115,10 @@ impl Markers {
         }
         self.open.remove(&id);
         let before = core.table.committed(&id).expect("an id with markers exists").clone();
-        core.write(id, Some(completed(before, core.now.wall.0)));
-        core.end_operation();
+        core.write(id.clone(), Some(completed(before, core.now.wall.0)));
+        if !core.end_operation() {
+            self.refused(core, id);
+        }
     }
 
     /// The leaders of partitions may be others now, or the partitions gone.

@@ -17,7 +17,7 @@
 //!
 //! 1. `machine`: passes events on
 //! 2. `init`, `add`, `end`, `admin`: the requests; `upkeep`: time-outs and expiry
-//! 3. `markers`: markers on their way to the leaders of partitions; `held`: requests that wait for them
+//! 3. `markers`: markers on their way to the leaders of partitions; `held`: requests that wait for them; `listing`: filters
 //! 4. `core`: what each of them reads and writes; `load`: the log after an election
 //! 5. `table`: the replicated state
 //! 6. `record`, `event`, `request`, `config`: the types
@@ -32,6 +32,7 @@ mod end;
 mod event;
 mod held;
 mod init;
+mod listing;
 mod load;
 mod machine;
 mod markers;
@@ -42,6 +43,7 @@ mod upkeep;
 
 pub use config::Config;
 pub use event::{Effect, Effects, Event, Flight, View};
+pub use listing::Listing;
 pub use machine::Coordinator;
 pub use record::{Phase, Transaction};
 pub use request::{Request, Response};

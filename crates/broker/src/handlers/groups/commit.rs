@@ -8,7 +8,7 @@ use protocol::messages::{OffsetCommitRequest, OffsetCommitResponse};
 use protocol::{ErrorCode, Str, Uuid};
 use transport::server::{Answer, Reply, RequestContext};
 
-use super::{ask, caller};
+use super::{ask, caller, many};
 use crate::handlers::HandlerContext;
 
 /// From this version on, topics are named by their ids.
@@ -26,7 +26,7 @@ pub fn call(broker: &HandlerContext, context: &RequestContext, mut request: Offs
         let Response::Commit(mut response) = response else { return Reply::Close };
         if !refused.is_empty() {
             let known = std::mem::replace(&mut response.topics, refused);
-            known.into_iter().for_each(|topic| merge(&mut response.topics, topic));
+            merge(&mut response.topics, known);
         }
         context.reply(&response)
     })
@@ -70,10 +70,12 @@ fn answer(
     OffsetCommitResponseTopic { name, topic_id, partitions, ..Default::default() }
 }
 
-/// Adds the answers for a topic to those that are there.
-pub fn merge(topics: &mut Vec<OffsetCommitResponseTopic>, topic: OffsetCommitResponseTopic) {
-    match topics.iter_mut().find(|it| it.name == topic.name && it.topic_id == topic.topic_id) {
-        Some(there) => there.partitions.extend(topic.partitions),
-        None => topics.push(topic),
-    }
+/// Adds the answers for topics to those that are there.
+pub fn merge(topics: &mut Vec<OffsetCommitResponseTopic>, more: Vec<OffsetCommitResponseTopic>) {
+    many::merge(
+        topics,
+        more,
+        |it| (it.name.clone(), it.topic_id),
+        |there, topic| there.partitions.extend(topic.partitions),
+    );
 }

@@ -11,19 +11,20 @@ use protocol::{ErrorCode, Str};
 use transport::server::{Answer, Reply, RequestContext};
 
 use super::ask;
+use super::many::{ask_each, merge};
 use crate::handlers::HandlerContext;
 
 pub fn groups(broker: &HandlerContext, context: &RequestContext, request: DeleteGroupsRequest) -> Answer {
-    let image = broker.image.load();
     let mut seen: BTreeSet<Str> = BTreeSet::new();
-    let names = request.groups_names.into_iter().filter(|name| seen.insert(name.clone()));
-    let asked: Vec<_> =
-        names.map(|name| (name.clone(), ask(broker, &image, &name.clone(), Request::Delete(name)))).collect();
+    let names: Vec<Str> = request.groups_names.into_iter().filter(|name| seen.insert(name.clone())).collect();
+    let asked =
+        ask_each(broker, names.clone(), |broker, image, name| ask(broker, image, &name.clone(), Request::Delete(name)));
     let context = context.clone();
     Answer::later(async move {
-        let mut results = Vec::with_capacity(asked.len());
-        for (group_id, asked) in asked {
-            let Some(Response::Delete(error)) = asked.response().await else { return Reply::Close };
+        let Some(responses) = asked.await else { return Reply::Close };
+        let mut results = Vec::with_capacity(names.len());
+        for (group_id, response) in names.into_iter().zip(responses) {
+            let Response::Delete(error) = response else { return Reply::Close };
             results.push(DeletableGroupResult { group_id, error_code: error.code(), ..Default::default() });
         }
         context.reply(&DeleteGroupsResponse { results, ..Default::default() })
@@ -42,12 +43,12 @@ pub fn offsets(broker: &HandlerContext, context: &RequestContext, mut request: O
         let Response::DeleteOffsets(mut response) = response else { return Reply::Close };
         if response.error_code == 0 {
             let known = std::mem::replace(&mut response.topics, refused);
-            for topic in known {
-                match response.topics.iter_mut().find(|it| it.name == topic.name) {
-                    Some(there) => there.partitions.extend(topic.partitions),
-                    None => response.topics.push(topic),
-                }
-            }
+            merge(
+                &mut response.topics,
+                known,
+                |it| it.name.clone(),
+                |there, topic| there.partitions.extend(topic.partitions),
+            );
         }
         context.reply(&response)
     })

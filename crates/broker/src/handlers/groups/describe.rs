@@ -5,9 +5,10 @@ use protocol::messages::{
     ConsumerGroupDescribeRequest, ConsumerGroupDescribeResponse, DescribeGroupsRequest, DescribeGroupsResponse,
     ListGroupsRequest, ListGroupsResponse,
 };
-use protocol::{ErrorCode, TopicIdPartition};
+use protocol::{ErrorCode, Str, TopicIdPartition};
 use transport::server::{Answer, Reply, RequestContext};
 
+use super::many::{admitted, ask_each};
 use super::{GROUP_OPERATIONS, ask, ask_partition};
 use crate::handlers::HandlerContext;
 use crate::shard::OFFSETS_TOPIC;
@@ -15,11 +16,29 @@ use crate::shard::OFFSETS_TOPIC;
 /// From this version on, an unknown group is an error.
 const UNKNOWN_IS_ERROR_FROM: i16 = 6;
 
+/// The states and the types that groups can have here.
+const FILTER_WORDS: &[&str] = &[
+    "assigning",
+    "classic",
+    "completingrebalance",
+    "consumer",
+    "empty",
+    "preparingrebalance",
+    "reconciling",
+    "stable",
+];
+
+/// A filter of ListGroups that is short however many words the request has, because each coordinator gets a copy. The
+/// empty word stands for those that let no group pass.
+fn filter(words: &[Str]) -> Vec<String> {
+    let known = FILTER_WORDS.iter().filter(|known| words.iter().any(|word| word.trim().eq_ignore_ascii_case(known)));
+    known.map(|known| (*known).to_owned()).chain(words.first().map(|_| String::new())).collect()
+}
+
 /// Lists the groups of all coordinators on this broker.
 pub fn list(broker: &HandlerContext, context: &RequestContext, request: &ListGroupsRequest) -> Answer {
     let image = broker.image.load();
-    let lower = |words: &[protocol::Str]| words.iter().map(|word| word.trim().to_lowercase()).collect::<Vec<_>>();
-    let (states, types) = (lower(&request.states_filter), lower(&request.types_filter));
+    let (states, types) = (filter(&request.states_filter), filter(&request.types_filter));
     let Some(topic) = image.topic_named(OFFSETS_TOPIC) else { return context.answer(&ListGroupsResponse::default()) };
     let led = topic.partitions.iter().filter(|(_, partition)| partition.leader == broker.config.node_id);
     let asked: Vec<_> = led
@@ -48,15 +67,16 @@ pub fn list(broker: &HandlerContext, context: &RequestContext, request: &ListGro
 }
 
 pub fn describe(broker: &HandlerContext, context: &RequestContext, request: DescribeGroupsRequest) -> Answer {
-    let image = broker.image.load();
     let operations = request.include_authorized_operations;
-    let asked: Vec<_> =
-        request.groups.into_iter().map(|group| ask(broker, &image, &group.clone(), Request::Describe(group))).collect();
+    let asked = ask_each(broker, admitted(request.groups), |broker, image, group| {
+        ask(broker, image, &group.clone(), Request::Describe(group))
+    });
     let context = context.clone();
     Answer::later(async move {
-        let mut groups = Vec::with_capacity(asked.len());
-        for asked in asked {
-            let Some(Response::Describe(mut group)) = asked.response().await else { return Reply::Close };
+        let Some(responses) = asked.await else { return Reply::Close };
+        let mut groups = Vec::with_capacity(responses.len());
+        for response in responses {
+            let Response::Describe(mut group) = response else { return Reply::Close };
             if group.error_code == ErrorCode::GroupIdNotFound.code() && context.api_version < UNKNOWN_IS_ERROR_FROM {
                 group.error_code = 0;
             }
@@ -77,18 +97,16 @@ pub fn describe_consumers(
     context: &RequestContext,
     request: ConsumerGroupDescribeRequest,
 ) -> Answer {
-    let image = broker.image.load();
     let operations = request.include_authorized_operations;
-    let asked: Vec<_> = request
-        .group_ids
-        .into_iter()
-        .map(|group| ask(broker, &image, &group.clone(), Request::DescribeConsumers(group)))
-        .collect();
+    let asked = ask_each(broker, admitted(request.group_ids), |broker, image, group| {
+        ask(broker, image, &group.clone(), Request::DescribeConsumers(group))
+    });
     let context = context.clone();
     Answer::later(async move {
-        let mut groups = Vec::with_capacity(asked.len());
-        for asked in asked {
-            let Some(Response::DescribeConsumers(mut group)) = asked.response().await else { return Reply::Close };
+        let Some(responses) = asked.await else { return Reply::Close };
+        let mut groups = Vec::with_capacity(responses.len());
+        for response in responses {
+            let Response::DescribeConsumers(mut group) = response else { return Reply::Close };
             if group.group_id.is_empty() {
                 group.error_code = ErrorCode::InvalidGroupId.code();
             }

@@ -1,5 +1,7 @@
 //! OffsetFetch. From version 8 on, a request may name several groups, and each has its own answer.
 
+use std::collections::{BTreeMap, BTreeSet};
+
 use coordinator::{Request, Response};
 use metadata::Image;
 use protocol::messages::offset_fetch_request::{OffsetFetchRequestGroup, OffsetFetchRequestTopics};
@@ -11,7 +13,8 @@ use protocol::messages::{OffsetFetchRequest, OffsetFetchResponse};
 use protocol::{ErrorCode, Str, Uuid};
 use transport::server::{Answer, Reply, RequestContext};
 
-use super::{Asked, ask};
+use super::ask;
+use super::many::{Repeats, ask_each};
 use crate::handlers::HandlerContext;
 
 /// From this version on, a request has several groups.
@@ -21,9 +24,8 @@ const BY_ID_FROM: i16 = 10;
 /// From this version on, an error of the whole group has a field of its own.
 const GROUP_ERROR_FROM: i16 = 2;
 
-/// A group of the request: what its coordinator is asked for, and the answers that are known already.
+/// A group of the request: the answers that are known already.
 struct Part {
-    asked: Asked,
     /// For an error that the client expects at each partition.
     topics: Vec<OffsetFetchRequestTopics>,
     refused: Vec<OffsetFetchResponseTopics>,
@@ -33,21 +35,23 @@ pub fn call(broker: &HandlerContext, context: &RequestContext, request: OffsetFe
     let image = broker.image.load();
     let require_stable = request.require_stable;
     let by_id = context.api_version >= BY_ID_FROM;
-    let parts: Vec<Part> = groups(request, context.api_version)
-        .into_iter()
-        .map(|mut group| {
-            let refused = if by_id { name_topics(&image, &mut group) } else { Vec::new() };
-            let name = group.group_id.clone();
-            let topics = group.topics.clone().filter(|_| context.api_version < GROUP_ERROR_FROM).unwrap_or_default();
-            let asked = ask(broker, &image, &name, Request::FetchOffsets { group, require_stable });
-            Part { asked, topics, refused }
-        })
-        .collect();
+    let mut groups = groups(request, context.api_version);
+    drop_repeats(&mut groups);
+    let parts = groups.iter_mut().map(|group| {
+        let refused = if by_id { name_topics(&image, group) } else { Vec::new() };
+        let topics = group.topics.as_ref().filter(|_| context.api_version < GROUP_ERROR_FROM);
+        Part { topics: topics.cloned().unwrap_or_default(), refused }
+    });
+    let parts: Vec<Part> = parts.collect();
+    let asked = ask_each(broker, groups, move |broker, image, group| {
+        ask(broker, image, &group.group_id.clone(), Request::FetchOffsets { group, require_stable })
+    });
     let context = context.clone();
     Answer::later(async move {
+        let Some(responses) = asked.await else { return Reply::Close };
         let mut groups = Vec::with_capacity(parts.len());
-        for part in parts {
-            let Some(Response::Offsets(mut group)) = part.asked.response().await else { return Reply::Close };
+        for (part, response) in parts.into_iter().zip(responses) {
+            let Response::Offsets(mut group) = response else { return Reply::Close };
             if group.error_code == 0 {
                 group.topics.extend(part.refused);
             } else {
@@ -78,6 +82,22 @@ fn groups(request: OffsetFetchRequest, version: i16) -> Vec<OffsetFetchRequestGr
         topics.into_iter().map(topic).collect()
     });
     vec![OffsetFetchRequestGroup { group_id: request.group_id, topics, ..Default::default() }]
+}
+
+/// Takes out what the request asks for too often: all offsets of a group, or the offset of a partition.
+fn drop_repeats(groups: &mut Vec<OffsetFetchRequestGroup>) {
+    let mut repeats = Repeats::default();
+    let mut whole = BTreeSet::new();
+    let mut named: BTreeMap<Str, BTreeMap<(Uuid, Str), BTreeSet<i32>>> = BTreeMap::new();
+    groups.retain_mut(|group| {
+        let Some(topics) = &mut group.topics else { return repeats.admit(&mut whole, group.group_id.clone()) };
+        let of_group = named.entry(group.group_id.clone()).or_default();
+        for topic in topics {
+            let seen = of_group.entry((topic.topic_id, topic.name.clone())).or_default();
+            topic.partition_indexes.retain(|partition| repeats.admit(seen, *partition));
+        }
+        true
+    });
 }
 
 /// Gives the topics their names, and takes unknown ones out of the request. Returns the answers for these.

@@ -7,11 +7,13 @@
 //! | `commit`, `fetch` | OffsetCommit, OffsetFetch |
 //! | `describe` | ListGroups, DescribeGroups, ConsumerGroupDescribe |
 //! | `delete` | DeleteGroups, OffsetDelete |
+//! | `many` | requests that name many groups or transactional ids |
 
 pub mod commit;
 pub mod delete;
 pub mod describe;
 pub mod fetch;
+pub mod many;
 pub mod members;
 
 use coordinator::{Caller, Request, Response, partition_of};

@@ -1,6 +1,6 @@
 //! DescribeTransactions and ListTransactions.
 
-use coordinator::transactions::{Request, Response};
+use coordinator::transactions::{Listing, Request, Response};
 use protocol::messages::{
     DescribeTransactionsRequest, DescribeTransactionsResponse, ListTransactionsRequest, ListTransactionsResponse,
 };
@@ -9,17 +9,19 @@ use transport::server::{Answer, Reply, RequestContext};
 
 use super::{ask, ask_partition};
 use crate::handlers::HandlerContext;
+use crate::handlers::groups::many::{admitted, ask_each};
 use crate::shard::TRANSACTIONS_TOPIC;
 
 pub fn describe(broker: &HandlerContext, context: &RequestContext, request: DescribeTransactionsRequest) -> Answer {
-    let image = broker.image.load();
-    let ids = request.transactional_ids.into_iter();
-    let asked: Vec<_> = ids.map(|id| ask(broker, &image, &id.clone(), Request::Describe(id))).collect();
+    let asked = ask_each(broker, admitted(request.transactional_ids), |broker, image, id| {
+        ask(broker, image, &id.clone(), Request::Describe(id))
+    });
     let context = context.clone();
     Answer::later(async move {
-        let mut transaction_states = Vec::with_capacity(asked.len());
-        for asked in asked {
-            let Some(Response::Describe(state)) = asked.response().await else { return Reply::Close };
+        let Some(responses) = asked.await else { return Reply::Close };
+        let mut transaction_states = Vec::with_capacity(responses.len());
+        for response in responses {
+            let Response::Describe(state) = response else { return Reply::Close };
             transaction_states.push(state);
         }
         context.reply(&DescribeTransactionsResponse { transaction_states, ..Default::default() })
@@ -32,28 +34,30 @@ pub fn list(broker: &HandlerContext, context: &RequestContext, request: &ListTra
     let Some(topic) = image.topic_named(TRANSACTIONS_TOPIC) else {
         return context.answer(&ListTransactionsResponse::default());
     };
+    let by_age = ListTransactionsRequest { duration_filter: request.duration_filter, ..Default::default() };
     let led = topic.partitions.iter().filter(|(_, partition)| partition.leader == broker.config.node_id);
     let asked: Vec<_> = led
         .map(|(partition, _)| {
             let partition = TopicIdPartition { topic_id: topic.id, partition: *partition };
-            ask_partition(broker, partition, Request::List(request.clone()))
+            ask_partition(broker, partition, Request::List(by_age.clone()))
         })
         .collect();
-    let context = context.clone();
+    let (env, context, request) = (broker.env.clone(), context.clone(), request.clone());
     Answer::later(async move {
-        let mut response = ListTransactionsResponse::default();
+        let mut all = Vec::new();
         for asked in asked {
             let Some(Response::List(listed)) = asked.response().await else { return Reply::Close };
             match ErrorCode::from_code(listed.error_code) {
-                ErrorCode::None => {
-                    response.transaction_states.extend(listed.transaction_states);
-                    response.unknown_state_filters = listed.unknown_state_filters;
-                }
+                ErrorCode::None => all.extend(listed.transaction_states),
                 // The partition has moved to another broker, which lists its transactions.
                 ErrorCode::NotCoordinator => {}
                 _ => return context.reply(&listed),
             }
         }
-        context.reply(&response)
+        let mut listing = Listing::new(&request, all);
+        while let Some(pause) = listing.advance() {
+            env.sleep(pause).await;
+        }
+        context.reply(&listing.finish())
     })
 }

@@ -1,13 +1,15 @@
 //! WriteTxnMarkers: the coordinator of a transaction tells the leaders of its partitions how it ended. The answer waits until
 //! the markers are replicated.
 
+use std::time::Duration;
+
 use coordinator::{Request, Response, TransactionEnd};
 use protocol::messages::write_txn_markers_response::{
     WritableTxnMarkerPartitionResult, WritableTxnMarkerResult, WritableTxnMarkerTopicResult,
 };
 use protocol::messages::{WriteTxnMarkersRequest, WriteTxnMarkersResponse};
 use protocol::{ErrorCode, Str};
-use runtime::{Alarm, inbox};
+use runtime::{Alarm, Post, inbox};
 use transport::server::{Answer, Reply, RequestContext};
 
 use crate::config::Config;
@@ -16,23 +18,27 @@ use crate::handlers::groups::{Asked, ask_partition};
 use crate::handlers::lookup::find;
 use crate::handlers::scatter::Questions;
 use crate::shard::requests::markers::Mark;
+use crate::shard::requests::produce::ProduceReply;
 use crate::shard::{OFFSETS_TOPIC, ShardMessage};
 
 /// From this level of `transaction.version` on, a producer gets an epoch for each transaction (KIP-890).
 const EPOCH_EACH_FROM: i8 = 2;
 
+/// The most markers of a request that the shards get at a time, and the pause in which they then serve others.
+const TURN: usize = 1_000;
+const PAUSE: Duration = Duration::from_millis(20);
+
 /// One partition of one marker.
 struct Target {
     marker: usize,
+    end: TransactionEnd,
     topic: Str,
     partition: i32,
     error: Option<ErrorCode>,
 }
 
 pub fn call(broker: &HandlerContext, context: &RequestContext, request: &WriteTxnMarkersRequest) -> Answer {
-    let image = broker.image.load();
-    let (mut targets, mut of_groups) = (Vec::new(), Vec::new());
-    let mut questions = Questions::new(&broker.shards);
+    let mut targets = Vec::new();
     for (number, marker) in request.markers.iter().enumerate() {
         let end = TransactionEnd {
             producer_id: marker.producer_id,
@@ -43,31 +49,28 @@ pub fn call(broker: &HandlerContext, context: &RequestContext, request: &WriteTx
         };
         for topic in &marker.topics {
             for partition in &topic.partition_indexes {
-                let found = find(&image, false, &topic.name, Default::default(), *partition);
-                let part = targets.len();
-                match &found {
-                    // The offsets of groups change with the marker, so their coordinator writes it.
-                    Ok(named) if named.name == *OFFSETS_TOPIC => {
-                        of_groups.push((part, ask_partition(broker, named.id, Request::EndTransaction(end))));
-                    }
-                    Ok(named) => {
-                        questions.add(&broker.shards, named, Mark { part, partition: named.id, end });
-                    }
-                    Err(_) => {}
-                }
-                let (topic, partition, error) = (topic.name.clone(), *partition, found.err());
-                targets.push(Target { marker: number, topic, partition, error });
+                targets.push(Target {
+                    marker: number,
+                    end,
+                    topic: topic.name.clone(),
+                    partition: *partition,
+                    error: None,
+                });
             }
         }
     }
     let (reply, mut answers) = inbox(usize::MAX);
-    questions.send(&broker.shards, |parts| ShardMessage::Mark { parts, reply: reply.clone() });
-    drop(reply);
-    let (env, context) = (broker.env.clone(), context.clone());
+    let mut of_groups = send(broker, &mut targets, 0, &reply);
+    let (broker, context) = (broker.clone(), context.clone());
     let producers: Vec<i64> = request.markers.iter().map(|marker| marker.producer_id).collect();
-    let until = env.mono() + Config::ms(broker.config.numbers.request_timeout_ms);
+    let until = broker.env.mono() + Config::ms(broker.config.numbers.request_timeout_ms);
     Answer::later(async move {
-        let mut alarm = Alarm::new(&env);
+        for first in (TURN..targets.len()).step_by(TURN) {
+            broker.env.sleep(PAUSE).await;
+            of_groups.extend(send(&broker, &mut targets, first, &reply));
+        }
+        drop(reply);
+        let mut alarm = Alarm::new(&broker.env);
         // The first answer for a partition says that the marker is in the leader's log, the last one has no more to wait for.
         while let Ok(Some(answer)) = alarm.timeout_at(until, answers.recv()).await {
             targets[answer.part].error = answer.error.or(targets[answer.part].error);
@@ -81,6 +84,34 @@ pub fn call(broker: &HandlerContext, context: &RequestContext, request: &WriteTx
         }
         context.reply(&response(&producers, &targets))
     })
+}
+
+/// Sends the markers of the turn that begins at the target `first`. Partitions answer to `reply`; the answers of the
+/// coordinators of groups are returned, each with the index of its target.
+fn send(
+    broker: &HandlerContext,
+    targets: &mut [Target],
+    first: usize,
+    reply: &Post<ProduceReply>,
+) -> Vec<(usize, Asked)> {
+    let image = broker.image.load();
+    let mut of_groups = Vec::new();
+    let mut questions = Questions::new(&broker.shards);
+    for (part, target) in targets.iter_mut().enumerate().skip(first).take(TURN) {
+        let end = target.end;
+        match &find(&image, false, &target.topic, Default::default(), target.partition) {
+            // The offsets of groups change with the marker, so their coordinator writes it.
+            Ok(named) if named.name == *OFFSETS_TOPIC => {
+                of_groups.push((part, ask_partition(broker, named.id, Request::EndTransaction(end))));
+            }
+            Ok(named) => {
+                questions.add(&broker.shards, named, Mark { part, partition: named.id, end });
+            }
+            Err(error) => target.error = Some(*error),
+        }
+    }
+    questions.send(&broker.shards, |parts| ShardMessage::Mark { parts, reply: reply.clone() });
+    of_groups
 }
 
 /// The answer of a group's coordinator. Those of transactions look for the leader again after any error but those of the log.

@@ -70,7 +70,7 @@ pub fn call(broker: &HandlerContext, context: &RequestContext, request: TxnOffse
             }
         }
         let mut topics = refused;
-        answer.topics.into_iter().for_each(|topic| commit::merge(&mut topics, topic));
+        commit::merge(&mut topics, answer.topics);
         context.reply(&response(topics))
     })
 }

@@ -10,6 +10,7 @@ use protocol::{ErrorCode, Str};
 use transport::server::{Answer, Reply, RequestContext};
 
 use super::{ask, known};
+use crate::handlers::groups::many::ask_each;
 use crate::handlers::{HandlerContext, groups};
 use crate::shard::OFFSETS_TOPIC;
 
@@ -19,7 +20,6 @@ const MANY_FROM: i16 = 4;
 const KNOWS_FENCED_FROM: i16 = 2;
 
 pub fn add(broker: &HandlerContext, context: &RequestContext, request: AddPartitionsToTxnRequest) -> Answer {
-    let image = broker.image.load();
     let epoch_each = context.api_version >= MANY_FROM;
     let transactions = if epoch_each {
         request.transactions
@@ -32,18 +32,15 @@ pub fn add(broker: &HandlerContext, context: &RequestContext, request: AddPartit
             ..Default::default()
         }]
     };
-    let asked: Vec<_> = transactions
-        .into_iter()
-        .map(|transaction| {
-            let id = transaction.transactional_id.clone();
-            ask(broker, &image, &id, Request::Add { transaction, epoch_each })
-        })
-        .collect();
+    let asked = ask_each(broker, transactions, move |broker, image, transaction| {
+        ask(broker, image, &transaction.transactional_id.clone(), Request::Add { transaction, epoch_each })
+    });
     let context = context.clone();
     Answer::later(async move {
-        let mut results = Vec::with_capacity(asked.len());
-        for asked in asked {
-            let Some(Response::Add(mut result)) = asked.response().await else { return Reply::Close };
+        let Some(responses) = asked.await else { return Reply::Close };
+        let mut results = Vec::with_capacity(responses.len());
+        for response in responses {
+            let Response::Add(mut result) = response else { return Reply::Close };
             for partition in result.topic_results.iter_mut().flat_map(|topic| &mut topic.results_by_partition) {
                 let knows_fenced = context.api_version >= KNOWS_FENCED_FROM;
                 partition.partition_error_code = known(partition.partition_error_code, knows_fenced);

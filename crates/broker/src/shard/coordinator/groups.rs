@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use coordinator::{Coordinator, Effect as GroupEffect, Event as GroupEvent, Request, Response};
+use coordinator::{Coordinator, Effect as GroupEffect, Event as GroupEvent, Oversized, Request, Response};
 use metadata::Image;
 use protocol::{ErrorCode, Monotonic, Now};
 use runtime::Observation;
@@ -26,6 +26,14 @@ impl Machine for Coordinator {
         let random = ctx.env.rng(&format!("groups-{}-{}", partition.name.partition, partition.view.leader_epoch));
         let machine = Self::new(config, Arc::clone(image), ctx.now, random);
         if ctx.config.conduct().is_kafka() { machine.like_kafka() } else { machine }
+    }
+
+    fn configure(&mut self, ctx: &Context, image: &Image) {
+        self.configure(settings(image, &ctx.config));
+    }
+
+    fn take_oversized(&mut self) -> Option<Oversized> {
+        self.take_oversized()
     }
 
     fn of(partition: &mut HostedPartition) -> &mut Option<Box<Hosted<Self>>> {

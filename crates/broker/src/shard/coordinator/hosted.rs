@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use coordinator::{Coordinator, Token, transactions};
+use coordinator::{Coordinator, Oversized, Token, transactions};
 use metadata::Image;
 use protocol::batch::{AnyBatch, AnyBatches, Batch};
 use protocol::{ErrorCode, LeaderEpoch, Monotonic, Now, Offset, Str, Uuid};
@@ -35,6 +35,12 @@ pub trait Machine: Sized + Send + 'static {
 
     /// The coordinator of a partition whose log is still to be read.
     fn new(ctx: &Context, image: &Arc<Image>, partition: &HostedPartition) -> Self;
+
+    /// Gives it the configuration of this image.
+    fn configure(&mut self, ctx: &Context, image: &Image);
+
+    /// The last operation that was refused for its size, once.
+    fn take_oversized(&mut self) -> Option<Oversized>;
 
     /// Where a partition keeps it.
     fn of(partition: &mut HostedPartition) -> &mut Option<Box<Hosted<Self>>>;
@@ -286,7 +292,15 @@ impl HostedPartition {
         if let Err(error) = hosted.machine.step(ctx.now, event, &mut hosted.effects) {
             unreachable!("only a load can fail: {error}");
         }
-        for effect in std::mem::take(&mut hosted.effects) {
+        let effects = std::mem::take(&mut hosted.effects);
+        if let Some(Oversized { name, size, limit, .. }) = hosted.machine.take_oversized() {
+            let (partition, what) = (&self.name, M::WHAT);
+            tracing::warn!(
+                %partition, name = ?&*name, bytes_at_least = size, limit,
+                "a change of one of these {what} is refused: its records are too large; raise max.message.bytes of the topic"
+            );
+        }
+        for effect in effects {
             let effect = M::effect(effect);
             let point = point(&effect);
             point.inspect(|point| ctx.env.before(*point));
@@ -363,14 +377,15 @@ impl HostedPartition {
     }
 
     pub fn image_for_coordinator(&mut self, ctx: &mut Context, image: &Arc<Image>, removed: &[(Uuid, Str)]) {
-        if self.coordinator.is_some() {
-            self.tell::<Coordinator>(ctx, Event::Metadata(Arc::clone(image), removed.to_vec()));
-            self.settle(ctx);
-        }
-        if self.transactions.is_some() {
-            self.tell::<transactions::Coordinator>(ctx, Event::Metadata(Arc::clone(image), Vec::new()));
-            self.settle(ctx);
-        }
+        self.image_for::<Coordinator>(ctx, image, removed);
+        self.image_for::<transactions::Coordinator>(ctx, image, &[]);
+    }
+
+    fn image_for<M: Machine>(&mut self, ctx: &mut Context, image: &Arc<Image>, removed: &[(Uuid, Str)]) {
+        let Some(hosted) = M::of(self) else { return };
+        hosted.machine.configure(ctx, image);
+        self.tell::<M>(ctx, Event::Metadata(Arc::clone(image), removed.to_vec()));
+        self.settle(ctx);
     }
 
     /// When the coordinator has something to do.

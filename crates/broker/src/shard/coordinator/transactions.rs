@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use coordinator::Oversized;
 use coordinator::transactions::{
     Coordinator, Effect as TransactionEffect, Event as TransactionEvent, Request, Response,
 };
@@ -26,6 +27,14 @@ impl Machine for Coordinator {
     fn new(ctx: &Context, image: &Arc<Image>, _: &HostedPartition) -> Self {
         let machine = Self::new(transaction_settings(image, &ctx.config), Arc::clone(image), ctx.now);
         if ctx.config.conduct().is_kafka() { machine.like_kafka() } else { machine }
+    }
+
+    fn configure(&mut self, ctx: &Context, image: &Image) {
+        self.configure(transaction_settings(image, &ctx.config));
+    }
+
+    fn take_oversized(&mut self) -> Option<Oversized> {
+        self.take_oversized()
     }
 
     fn of(partition: &mut HostedPartition) -> &mut Option<Box<Hosted<Self>>> {

@@ -3,6 +3,7 @@
 mod cluster;
 mod coordinators;
 mod groups;
+mod large_requests;
 mod log_dirs;
 mod timeouts;
 mod transactions;

@@ -21,7 +21,7 @@ use super::cluster::{Cluster, TOPIC, run_release};
 use super::groups::{GROUP, coordinator as group_coordinator};
 use super::versions::Asker;
 
-const ID: &str = "payments";
+pub const ID: &str = "payments";
 
 /// A producer with the transactional id [`ID`].
 struct Producer<'a> {
@@ -37,7 +37,7 @@ struct Producer<'a> {
 }
 
 /// The coordinator of [`ID`], as this broker knows it.
-async fn coordinator(cluster: &Cluster, asked: i32) -> i32 {
+pub async fn coordinator(cluster: &Cluster, asked: i32) -> i32 {
     loop {
         let request = FindCoordinatorRequest { key_type: 1, coordinator_keys: vec![ID.into()], ..Default::default() };
         let answer = cluster.ask(asked, &request).await;

@@ -7,6 +7,7 @@ mod consumer;
 mod consumer_random;
 mod host;
 mod kafka;
+mod limits;
 mod migration;
 mod mixed_random;
 mod offsets;
