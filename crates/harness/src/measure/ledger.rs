@@ -25,7 +25,7 @@ pub(crate) enum Fate {
     Deleted,
     /// The reader passed its offset after a replica had compacted that part of the log.
     Compacted,
-    /// The reader passed its offset, and the final read-back does not have it.
+    /// The reader passed its offset, and the final read-back does not have it there.
     Lost,
     /// The reader's position came from a log that was truncated, or from an earlier topic of the name.
     Skipped,
@@ -241,7 +241,7 @@ impl Record<'_> {
             Some(_) if read_ns.is_some() => Fate::Read,
             Some(_) if first == expired_ns => Fate::Expired,
             Some(_) if first == deleted_ns => Fate::Deleted,
-            Some(at) => why_passed(log, offset, at, logs.kept(self.id).is_some(), was_ahead || started_behind),
+            Some(at) => why_passed(log, offset, at, logs.kept(self.id) == Some(offset), was_ahead || started_behind),
         };
         wait.shows_in_offsets =
             self.send.acks != 0 && !was_ahead && !started_behind && !logs.is_missing(self.id, self.place, offset);

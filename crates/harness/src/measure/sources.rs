@@ -48,14 +48,11 @@ fn add_owed(history: &mut History, logs: &Logs, reads: usize, writes: usize, end
         let below = &mut copied_below[input.partition as usize];
         *below = input.offset.plus(1).max(*below);
     }
-    let mut is_committed = vec![true; history.sends.len()];
-    for transaction in history.transactions.iter().filter(|it| it.committed_ns.is_none()) {
-        transaction.sends.iter().for_each(|id| is_committed[*id as usize] = false);
-    }
+    let transactions = history.transaction_of_sends();
     let is_uncopied = |send: &&Send| {
         let (SendOutcome::Ok(offset), Some(place)) = (send.outcome, logs.place(send.id as usize)) else { return false };
         send.done_ns < end_ns
-            && is_committed[send.id as usize]
+            && transactions[send.id as usize].is_none_or(|index| history.transactions[index].committed_ns.is_some())
             && offset >= copied_below[place as usize]
             && logs.removed[place as usize].deleted_ns.is_none()
             && send.partition.topic == history.loads[reads].topic.as_str()

@@ -127,7 +127,11 @@ fn in_tables(books: &Books<'_>, slo: &Slo) -> Option<(f64, f64)> {
         Metric::Unavailable if slo.when == When::Run && slo.scope.is_none() => {
             let from_ns = books.windows.iter().find(|window| window.measured)?.start_ns;
             let is_to_the_end = books.windows.last()?.measured;
-            let faults = books.measured.faults.iter().filter(|row| is_to_the_end && row.span.start_ns >= from_ns);
+            let faults = books
+                .measured
+                .faults
+                .iter()
+                .filter(|row| is_to_the_end && (from_ns..books.end_ns).contains(&row.span.start_ns));
             Some((faults.map(|row| row.unavailable_ns).max()? as f64, f64::INFINITY))
         }
         Metric::Unavailable | Metric::Availability | Metric::Capacity | Metric::DrainTime => None,

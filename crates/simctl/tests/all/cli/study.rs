@@ -107,6 +107,7 @@ fn fail_fast_stops_at_the_first_wrong_step_and_leaves_a_sound_run_alone() {
     let stopped = result(&format!("--plant hw_under_min_isr {fast}"), 1);
     assert_eq!(step(&stopped), step(&whole));
     assert_eq!(stopped["virtual_ns"], step(&whole));
+    assert!(stopped["usage"]["requests"].as_u64() > Some(0), "its only phase has used something");
     assert!(desk.read("latest/summary.txt").contains("1 promise broken"));
 
     let allowed = "--set expect.allow=[{what='high-watermark-safe',why='test'}]";
