@@ -58,8 +58,9 @@ pub fn explain(arguments: &ExplainArguments, terminal: &mut Terminal) -> io::Res
 
 /// Explains a run. A folder has the explanation; the run of a token is made again.
 fn of_run(arguments: &ExplainArguments, terminal: &mut Terminal) -> io::Result<u8> {
-    let ExplainArguments { file, seed, sets, around, node, out } = arguments;
-    let subject = SubjectArguments { run: file.clone(), seed: *seed, sets: sets.clone(), plant: None };
+    let ExplainArguments { file, seed, sets, around, node, out, .. } = arguments;
+    let subject =
+        SubjectArguments { run: file.clone(), seed: *seed, sets: sets.clone(), ..SubjectArguments::default() };
     if out.is_some() {
         return Ok(terminal.refuse("--out writes the plan of a scenario; that of a run is its scenario.resolved.toml"));
     }

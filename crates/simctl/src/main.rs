@@ -57,7 +57,7 @@ const SERVE: server::Program =
     server::Program { name: "simctl serve", version: env!("CARGO_PKG_VERSION"), words: &["serve"] };
 
 fn main() -> ExitCode {
-    let cli = match server::parse_arguments::<Cli>() {
+    let mut cli = match server::parse_arguments::<Cli>() {
         Ok(cli) => cli,
         Err(error) => {
             // Asking for help or the version is not an error.
@@ -69,6 +69,7 @@ fn main() -> ExitCode {
     if let Command::Serve(arguments) = &cli.command {
         return server::serve(&SERVE, arguments);
     }
+    cli.command.expand_options();
     let mut terminal = Terminal::new();
     let outcome = std::panic::catch_unwind(std::panic::AssertUnwindSafe(|| match cli.command {
         Command::Run(arguments) => run::run(&arguments, &mut terminal),

@@ -45,7 +45,7 @@ fn plan_of(path: &Path, sets: &[String], seed: u64) -> Result<Scenario, String> 
 impl Subject {
     /// Finds the run. `Err` says why there is none.
     pub fn find(arguments: &SubjectArguments) -> Result<Self, String> {
-        let SubjectArguments { run, seed, sets, plant } = arguments.clone();
+        let SubjectArguments { run, seed, sets, plant, .. } = arguments.clone();
         let name = run.display().to_string();
         if !is_run(&run) {
             let seed = seed.ok_or_else(|| {

@@ -5,8 +5,10 @@
 //! dropped.
 
 mod conduct;
+mod contradictions;
 mod endpoints;
 mod error;
+pub mod inheritance;
 mod memory;
 pub mod names;
 mod numbers;
@@ -29,6 +31,7 @@ use self::numbers::number;
 use self::texts::{Texts, words};
 
 pub use self::conduct::Conduct;
+pub use self::contradictions::Contradiction;
 pub use self::endpoints::{ListenerConfig, Voter};
 pub use self::error::ConfigError;
 pub(crate) use self::memory::MemoryLimits;
@@ -159,6 +162,20 @@ impl Config {
     pub fn from_properties<'a>(
         properties: impl IntoIterator<Item = (&'a str, &'a str)>,
     ) -> Result<Self, Vec<ConfigError>> {
+        let (config, mut errors) = Self::read(properties);
+        let contradictions = contradictions::find(&config.numbers, |name| config.given.contains_key(name));
+        errors.extend(contradictions.iter().map(|it| invalid(it.name, &it.value.to_string(), &it.problem)));
+        if errors.is_empty() { Ok(config) } else { Err(errors) }
+    }
+
+    /// The problems of [`Self::from_properties`] that are between two properties.
+    pub fn contradictions<'a>(properties: impl IntoIterator<Item = (&'a str, &'a str)>) -> Vec<Contradiction> {
+        let (config, _) = Self::read(properties);
+        contradictions::find(&config.numbers, |name| config.given.contains_key(name))
+    }
+
+    /// Reads the pairs without looking for contradictions. An invalid value counts as not given.
+    fn read<'a>(properties: impl IntoIterator<Item = (&'a str, &'a str)>) -> (Self, Vec<ConfigError>) {
         let mut errors = Vec::new();
         let mut numbers = Numbers::default();
         let mut texts: BTreeMap<&str, &str> = BTreeMap::new();
@@ -179,6 +196,9 @@ impl Config {
         if numbers.shards == 0 {
             errors.push(invalid("wavetank.shards", "0", "at least one shard must own the partitions"));
         }
+        if numbers.shards > 1_024 {
+            errors.push(invalid("wavetank.shards", &numbers.shards.to_string(), "must be no more than 1024"));
+        }
         if numbers.transaction_version > 2 {
             let level = numbers.transaction_version.to_string();
             errors.push(invalid("wavetank.transaction.version", &level, "there are the levels 0, 1 and 2"));
@@ -193,10 +213,6 @@ impl Config {
             let levels = format!("there are the levels {} ({oldest}) to {} ({newest})", oldest.level(), newest.level());
             errors.push(invalid("wavetank.metadata.version", &numbers.metadata_version.to_string(), &levels));
         }
-        let elr = "wavetank.eligible.leader.replicas.version";
-        if version.is_some_and(|version| !version.has_elr()) && numbers.elr_version > 0 && given.contains_key(elr) {
-            errors.push(invalid(elr, "1", "they need `wavetank.metadata.version` 23 (4.0-IV1)"));
-        }
         let is_plain = |name: &&&str| {
             ["log.", "group.", "transaction."].iter().any(|it| name.starts_with(it)) || **name == "compression.type"
         };
@@ -205,14 +221,6 @@ impl Config {
                 && let Err(problem) = config.check(value)
             {
                 errors.push(invalid(name, value, &problem));
-            }
-        }
-        for (name, least) in [
-            ("replica.socket.timeout.ms", numbers.replica_socket_timeout_ms),
-            ("replica.lag.time.max.ms", numbers.replica_lag_time_max_ms),
-        ] {
-            if least < numbers.replica_fetch_wait_max_ms {
-                errors.push(invalid(name, &least.to_string(), "must be at least `replica.fetch.wait.max.ms`"));
             }
         }
         errors.extend(MemoryLimits::problems(&texts));
@@ -264,7 +272,7 @@ impl Config {
         if config.voters.is_empty() && config.bootstrap_servers.is_empty() {
             read.errors.push(ConfigError::Missing("controller.quorum.voters"));
         }
-        if read.errors.is_empty() { Ok(config) } else { Err(read.errors) }
+        (config, read.errors)
     }
 
     /// `wavetank.conduct`.

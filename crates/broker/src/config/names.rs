@@ -60,8 +60,7 @@ pub fn acted_of_topic() -> impl Iterator<Item = &'static str> {
 
 /// Checks the value of a node's property by itself.
 pub fn check_of_node(name: &str, value: &str) -> Result<(), String> {
-    // Some time-outs must exceed this wait, whose real value is not known here.
-    let errors = Config::from_properties([("replica.fetch.wait.max.ms", "0"), (name, value)]).err().unwrap_or_default();
+    let (_, errors) = Config::read([(name, value)]);
     let problem = errors.into_iter().find_map(|error| match error {
         ConfigError::Invalid { name: of, problem, .. } if of == name => Some(problem),
         _ => None,

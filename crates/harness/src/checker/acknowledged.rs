@@ -178,7 +178,7 @@ fn deleted_early(run: &RunEnd, send: &Send, offset: Offset, count: usize) -> Vio
             format!("{} offset {}, sent at {:.3}s", send.partition, grouped(offset.0), send.sent_ns as f64 / 1e9),
         )
         .with("log start", format!("{} at the end, {:.3}s", grouped(read.start.0), run.ended_ns as f64 / 1e9))
-        .with("kept", kept.map_or_else(|| "seven days".to_owned(), |kept| format!("{kept:?}")));
+        .with("kept", kept.map_or_else(|| "longer than the run".to_owned(), |kept| format!("{kept:?}")));
     violation.count = count as u64;
     violation.partition = Some(send.partition.clone());
     violation.at_ns = Some(send.done_ns);

@@ -61,7 +61,8 @@ pub struct Setup {
     pub topics: Vec<TopicInfo>,
     /// The fault budget.
     pub keep: Keep,
-    /// The retention of topics that set their own.
+    /// The retention of the topics whose records may expire in the run. That of `__consumer_offsets` is the shortest
+    /// time after which committed offsets may expire.
     pub kept: BTreeMap<String, Retention>,
     /// The compacted topics, with `delete.retention.ms`.
     pub compacted: BTreeMap<String, u64>,
@@ -80,9 +81,9 @@ pub struct Setup {
 /// How much a topic retains.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
 pub struct Retention {
-    /// `retention.ms`; `None` if it is unlimited or not set.
+    /// `retention.ms`; `None` if it is unlimited, or longer than the run.
     pub ms: Option<u64>,
-    /// `retention.bytes`; `None` if it is unlimited or not set.
+    /// `retention.bytes`; `None` if it is unlimited.
     pub bytes: Option<u64>,
 }
 

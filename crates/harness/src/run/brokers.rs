@@ -12,19 +12,10 @@ use futures_util::future::{Either, select};
 use runtime::{Address, Env, Observation};
 use tokio::sync::Notify;
 
-use crate::hosts::{DEVICE, is_broker, node_id, original_of};
+use crate::hosts::original_of;
 use crate::run::cluster::Program;
-use crate::run::timers;
 use crate::scenario::Scenario;
-
-/// The port for clients and other brokers.
-pub const PORT: u16 = 9092;
-
-/// The port of controllers.
-pub const CONTROLLER_PORT: u16 = 9093;
-
-/// The id of the simulated cluster, in Kafka's form of a UUID with 22 characters.
-const CLUSTER_ID: &str = "wavetank-simulated-000";
+use crate::scenario::node::{self, PORT};
 
 /// How often a process reports how many requests it has answered.
 const TELL: Duration = Duration::from_secs(1);
@@ -52,7 +43,7 @@ impl Brokers {
     pub fn new(scenario: &Scenario) -> Result<Self, String> {
         let mut configs = BTreeMap::new();
         for host in scenario.cluster.hosts() {
-            let config = config(scenario, &host).map_err(|why| format!("the configuration of {host}: {why}"))?;
+            let config = node::config(scenario, &host).map_err(|why| format!("the configuration of {host}: {why}"))?;
             configs.insert(host, config);
         }
         Ok(Self { configs, processes: BTreeMap::new(), before: 0, failures: Arc::default() })
@@ -72,46 +63,6 @@ impl Brokers {
 /// The bootstrap addresses of clients.
 pub fn bootstrap(scenario: &Scenario) -> Vec<Address> {
     scenario.cluster.broker_hosts().into_iter().map(|host| Address::new(host, PORT)).collect()
-}
-
-/// The properties of a host's node. `address` says where a host listens that has this port in a simulated world.
-pub fn node_properties(
-    scenario: &Scenario,
-    host: &str,
-    address: &dyn Fn(&str, u16) -> Address,
-) -> BTreeMap<String, String> {
-    let mut properties = timers::properties(scenario, host);
-    let voters: Vec<String> = scenario.cluster.controller_hosts();
-    let (broker, controller) = (is_broker(host), voters.iter().any(|voter| voter == host));
-    let mut listeners = Vec::new();
-    let mut roles = Vec::new();
-    if broker {
-        listeners.push(format!("PLAINTEXT://{}", address(host, PORT)));
-        roles.push("broker");
-    }
-    if controller {
-        listeners.push(format!("CONTROLLER://{}", address(host, CONTROLLER_PORT)));
-        roles.push("controller");
-    }
-    let voters: Vec<String> =
-        voters.iter().map(|voter| format!("{}@{}", node_id(voter), address(voter, CONTROLLER_PORT))).collect();
-    let mut set = |name: &str, value: String| properties.insert(name.to_owned(), value);
-    set("node.id", node_id(host).to_string());
-    set("cluster.id", CLUSTER_ID.to_owned());
-    set("process.roles", roles.join(","));
-    set("listeners", listeners.join(","));
-    set("controller.listener.names", "CONTROLLER".to_owned());
-    set("controller.quorum.voters", voters.join(","));
-    set("log.dirs", DEVICE.to_owned());
-    properties
-}
-
-/// The configuration of a host. Like that of a real node it consists of properties only.
-fn config(scenario: &Scenario, host: &str) -> Result<Config, String> {
-    let properties = node_properties(scenario, host, &|host, port| Address::new(host, port));
-    let pairs = properties.iter().map(|(name, value)| (name.as_str(), value.as_str()));
-    Config::from_properties(pairs)
-        .map_err(|errors| errors.iter().map(ToString::to_string).collect::<Vec<_>>().join("; "))
 }
 
 impl Program for Brokers {

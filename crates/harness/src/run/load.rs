@@ -24,17 +24,21 @@ use crate::run::curve::Curve;
 use crate::run::record::Recorder;
 use crate::run::rhythm::Rhythm;
 use crate::run::schedule::Schedule;
+use crate::run::stamper::Stamper;
 use crate::run::timers::client_config;
 use crate::run::value;
-use crate::scenario::{Conduct, Habits, Keys, Load, Scenario, Topic, Work};
+use crate::scenario::{Conduct, Effective, Habits, Keys, Load, Scenario, Topic, Work};
 
 /// The configuration of a client.
 pub fn config(scenario: &Scenario, name: &str, bootstrap: Vec<Address>) -> ClientConfig {
     let mut config = client_config(scenario.cluster.timers, name, bootstrap);
     config.auto_offset_reset = AutoOffsetReset::Earliest;
-    // A pipeline has no key for its batches, and a log refuses one that is larger than a segment.
-    let segment = scenario.cluster.config.get("log.segment.bytes").and_then(|bytes| bytes.parse().ok());
-    config.batch_size = config.batch_size.min(segment.unwrap_or(usize::MAX));
+    // A pipeline has no key for its batches, and a log refuses one that is larger than a segment or a message.
+    let effective = Effective::of(scenario);
+    let copies = scenario.loads.iter().filter_map(|load| scenario.topic(&load.habits.copies_to.as_ref()?.value));
+    let limits =
+        copies.flat_map(|topic| ["segment.bytes", "max.message.bytes"].map(|key| effective.limits(topic, key)));
+    config.batch_size = limits.flatten().fold(config.batch_size, |size, limit| size.min(limit as usize));
     config
 }
 
@@ -87,8 +91,7 @@ pub struct Records {
     partitions: u32,
     /// Whether the producer's sticky partitioner chooses for records without a key.
     is_sticky: bool,
-    /// Whether the topic's leaders set the timestamps.
-    times_of_appends: bool,
+    stamper: Stamper,
     keys: Keys,
     zipf: Option<Zipf<f64>>,
     /// The load's rates, which may have sizes.
@@ -104,7 +107,16 @@ pub struct Records {
 
 impl Records {
     /// The records that a client of `load` writes to `topic`, as the load `index` of the history.
-    pub fn new(index: u16, client: u16, load: &Load, topic: &Topic, curve: Option<Curve>, rng: ChaCha8Rng) -> Self {
+    pub fn new(
+        index: u16,
+        client: u16,
+        load: &Load,
+        topic: &Topic,
+        effective: &Effective<'_>,
+        curve: Option<Curve>,
+        rng: ChaCha8Rng,
+    ) -> Self {
+        let is_compacted = effective.has_policy(topic, "compact");
         let (keys, tombstones, size, acks) = match &load.work {
             Work::Produce(produce) => (produce.keys, produce.tombstones, produce.pace.record, produce.acks),
             _ => (Keys::None, 0, SIZE_OF_COPIES, -1),
@@ -116,14 +128,14 @@ impl Records {
             topic: Str::from(topic.name.value.as_str()),
             habits: load.habits.clone(),
             partitions: topic.partitions.min(used.unwrap_or(u32::MAX)),
-            times_of_appends: topic.config.get("message.timestamp.type").is_some_and(|time| time == "LogAppendTime"),
-            keys: if keys == Keys::None && topic.is_compacted() { Keys::Uniform(KEYS_OF_COMPACTED) } else { keys },
+            stamper: Stamper::of(effective, topic),
+            keys: if keys == Keys::None && is_compacted { Keys::Uniform(KEYS_OF_COMPACTED) } else { keys },
             zipf: match (keys, load.habits.shape.zipf) {
                 (Keys::Uniform(keys), Some(hundredths)) => Zipf::new(keys as f64, hundredths as f64 / 100.0).ok(),
                 _ => None,
             },
             curve,
-            tombstones: if topic.is_compacted() { tombstones } else { 0 },
+            tombstones: if is_compacted { tombstones } else { 0 },
             size: usize::try_from(size).unwrap_or(value::SIZE_MIN),
             acks,
             is_sticky: false,
@@ -139,12 +151,10 @@ impl Records {
 
     /// Passes the outcomes of records to the recorder.
     pub fn sink(&self, recorder: &Recorder) -> Box<dyn FnMut(Delivered) + std::marker::Send> {
-        let (recorder, times_of_appends) = (recorder.clone(), self.times_of_appends);
+        let (recorder, stamper) = (recorder.clone(), self.stamper.clone());
         Box::new(move |delivered| {
-            if let client::Outcome::Ok { log_append_time, .. } = delivered.outcome
-                && times_of_appends
-            {
-                recorder.appended_at(delivered.tag, log_append_time);
+            if let Some(timestamp) = stamper.learn(&delivered) {
+                recorder.appended_at(delivered.tag, timestamp);
             }
             let outcome = match &delivered.outcome {
                 client::Outcome::Ok { topic_id, .. } if topic_id.is_zero() && recorder.is_topic_gone(delivered.tag) => {
@@ -217,9 +227,10 @@ impl Records {
             acks: self.acks,
             connection: None,
             size: u32::try_from(size).unwrap_or(u32::MAX),
-            timestamp: if self.times_of_appends { Timestamp::NONE } else { timestamp },
+            timestamp: self.stamper.certain(timestamp),
             outcome: SendOutcome::Unresolved,
         });
+        self.stamper.note(id, timestamp);
         let mut record = ProducerRecord::new(self.topic.clone(), value::make(id, size)).to(partition);
         record.timestamp = Some(timestamp);
         if let Some(number) = key {

@@ -32,6 +32,7 @@ mod pacer;
 mod read_back;
 pub mod real;
 mod record;
+mod refusals;
 mod reigns;
 mod removals;
 mod resolve;
@@ -39,6 +40,7 @@ mod rhythm;
 mod schedule;
 mod setup;
 mod stages;
+mod stamper;
 mod start;
 mod stuck;
 mod timeline;
@@ -54,7 +56,7 @@ use world::World;
 
 use crate::scenario::{Scenario, hardware};
 
-pub use brokers::{CONTROLLER_PORT, PORT, node_properties};
+pub use crate::scenario::node::{CONTROLLER_PORT, PORT, node_properties};
 pub use evidence::{Detail, Evidence};
 pub use outcome::{Options, Outcome, Recorded};
 pub use start::check_trace;

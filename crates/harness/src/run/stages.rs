@@ -28,8 +28,11 @@ use crate::run::resolve::Sides;
 use crate::run::timeline::Driver;
 use crate::run::timers::{self, SECOND};
 use crate::run::watch::Watch;
-use crate::run::{core, ending, groups, read_back, setup, start, stuck};
+use crate::run::{core, ending, groups, read_back, refusals, setup, start, stuck};
 use crate::scenario::Scenario;
+
+/// The longest time that a run waits for a recovery. With time-outs that allow more, it ends when the cluster is whole.
+const RECOVERY_MAX_NS: u64 = 3_600 * SECOND;
 
 /// What the world's part of a run leaves behind.
 pub(super) struct Collected {
@@ -41,7 +44,7 @@ pub(super) struct Collected {
     pub(super) sides: Vec<Option<Sides>>,
     pub(super) reigns: Reigns,
     pub(super) overload: Option<OverloadRow>,
-    /// Faults that found no host.
+    /// Faults that found no host, and loads that the configuration let write nothing.
     pub(super) misses: Vec<String>,
     pub(super) skipped: Vec<SkippedRow>,
     pub(super) core: Option<CoreRow>,
@@ -276,8 +279,8 @@ impl<'a> Stage<'a> {
         }
         let healed_ns = world.now().0;
         let mut patience = Duration::from_secs(60);
-        if scenario.needs_cluster() && scenario.early_end {
-            if !ending::await_whole(world, watch, driver, healed_ns + bound.total_ns).await {
+        if scenario.needs_cluster() && (scenario.early_end || bound.total_ns > RECOVERY_MAX_NS) {
+            if !ending::await_whole(world, watch, driver, healed_ns + bound.total_ns.min(RECOVERY_MAX_NS)).await {
                 // A partition that has not recovered in all that time will not be read.
                 patience = Duration::from_secs(2);
             }
@@ -319,6 +322,7 @@ impl<'a> Stage<'a> {
         let windows = std::mem::take(&mut driver.windows);
         let mut watch = lock(&self.watch);
         let history = self.recorder.take();
+        driver.misses.extend(refusals::find(&history));
         let overload = overload::find(world, scenario, &history, (&busy.0, &busy.1), struck);
         if let Some(overload) = overload.as_ref().filter(|overload| overload.is_certain()) {
             stuck::for_overload(&mut stuck, &overload.sentence());
@@ -406,7 +410,7 @@ impl<'a> Stage<'a> {
 /// The fault budget of a run. It waits for changes that have begun: a fencing takes at most a broker's session, and a
 /// change of an ISR a request's time-out; either is committed within the time-out of the quorum's requests.
 fn budget(scenario: &Scenario, setup: &Setup) -> Budget {
-    let ms = |name: &str| u64::try_from(timers::number(scenario, name)).unwrap_or(0) * 1_000_000;
+    let ms = |name: &str| timers::ms(scenario, name);
     let settle_ns = ms("broker.session.timeout.ms")
         + timers::fencing_delay(scenario)
         + ms("request.timeout.ms")

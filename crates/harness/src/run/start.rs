@@ -18,7 +18,7 @@ use crate::run::timers::SECOND;
 use crate::run::transactor::Transacting;
 use crate::run::watch::TraceOf;
 use crate::run::{brokers, echo, ends, load, member, schedule, setup, timeline, watch};
-use crate::scenario::{RateSource, Scenario, Work, client_host};
+use crate::scenario::{Effective, RateSource, Scenario, Work, client_host};
 
 /// The only "partition" of an echo load in the history.
 pub(super) fn echo_partition(load: &str) -> TopicPartition {
@@ -191,6 +191,7 @@ impl Loads<'_> {
             let ends = ends::EndsClient::new(env, config, recorder.clone(), &partitions);
             env.spawn_detached("asking for ends", ends.run());
         }
+        let effective = Effective::of(scenario);
         for (index, load) in scenario.loads.iter().enumerate() {
             let name = &load.name.value;
             let index = u16::try_from(index).expect("fewer loads than that");
@@ -210,7 +211,8 @@ impl Loads<'_> {
                 let rng = |what: &str| stream(&format!("load/{name}/{client}/{what}"));
                 let written = load.written().and_then(|topic| scenario.topic(&topic.value));
                 let records = written.map(|topic| {
-                    load::Records::new(writes_as(scenario, index), client, load, topic, curve.clone(), rng("keys"))
+                    let index = writes_as(scenario, index);
+                    load::Records::new(index, client, load, topic, &effective, curve.clone(), rng("keys"))
                         .under(conduct)
                 });
                 let transacting = records.clone().filter(|_| load.habits.transacts()).map(|records| {

@@ -10,7 +10,7 @@ use runtime::Address;
 use crate::report::{Bound, Conditions};
 use crate::scenario::hardware::{machine_of, world_config};
 pub use crate::scenario::node::{FAST, properties};
-use crate::scenario::{Scenario, Timers};
+use crate::scenario::{Scenario, Timers, node};
 
 /// Time-outs of clients in ms.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -31,13 +31,9 @@ pub fn client_timers(timers: Timers) -> ClientTimers {
     }
 }
 
-/// A number of the configuration that all hosts share.
+/// A number of the configuration; the highest one if the hosts differ.
 pub fn number(scenario: &Scenario, name: &str) -> i64 {
-    properties(scenario, "")
-        .get(name)
-        .and_then(|text| text.parse().ok())
-        .or_else(|| Numbers::default().get(name))
-        .unwrap_or(0)
+    node::numbers(scenario, name).max().unwrap_or(0)
 }
 
 /// The longest `request.timeout.ms` of any client, in ns.
@@ -131,8 +127,9 @@ pub(super) fn conditions(scenario: &Scenario) -> Conditions {
     }
 }
 
-fn ms(scenario: &Scenario, name: &str) -> u64 {
-    u64::try_from(number(scenario, name)).unwrap_or(0) * 1_000_000
+/// A time of the configuration in ns. It is at most a year, so that sums of times do not overflow.
+pub(super) fn ms(scenario: &Scenario, name: &str) -> u64 {
+    number(scenario, name).clamp(0, 365 * 24 * 3_600_000).unsigned_abs() * 1_000_000
 }
 
 /// How many rounds an election may take before it counts as a split vote.
@@ -273,9 +270,9 @@ fn partitions(scenario: &Scenario, written: Written) -> u64 {
     scenario.topics.iter().map(|topic| u64::from(topic.partitions)).sum::<u64>().min(written.records)
 }
 
-/// A size or a count to divide by: at least 1.
+/// A size or a count to divide by: the lowest one of the hosts, and at least 1.
 fn size(scenario: &Scenario, name: &str) -> u64 {
-    u64::try_from(number(scenario, name)).unwrap_or(0).max(1)
+    node::numbers(scenario, name).min().unwrap_or(1).max(1).unsigned_abs()
 }
 
 fn nanos(duration: std::time::Duration) -> u64 {

@@ -16,17 +16,15 @@ pub(super) fn properties(fields: &mut Fields<'_>, of: PropertyOf, problems: &mut
 pub(super) fn read_properties(entries: &[Entry], of: PropertyOf, problems: &mut Problems) -> BTreeMap<String, String> {
     let mut out = BTreeMap::new();
     for entry in entries {
-        let (name, value) = match &entry.node.value {
-            TomlValue::Text(text) => (&entry.key, text.clone()),
-            TomlValue::Integer(number) => (&entry.key, number.to_string()),
-            TomlValue::Boolean(value) => (&entry.key, value.to_string()),
-            TomlValue::Table(_) => {
+        let (name, value) = match (entry.node.value.as_property(), &entry.node.value) {
+            (Some(value), _) => (&entry.key, value),
+            (None, TomlValue::Table(_)) => {
                 problems
                     .error(code::WRONG_TYPE, entry.key_span.clone(), format!("`{}` is a table here", entry.key))
                     .label("a property's name has dots: write it in quotes");
                 continue;
             }
-            other => {
+            (None, other) => {
                 problems
                     .error(
                         code::WRONG_TYPE,

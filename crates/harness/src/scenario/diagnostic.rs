@@ -49,6 +49,7 @@ pub mod code {
     pub const NOT_TOGETHER: &str = "S043";
     pub const NEVER_ACKNOWLEDGED: &str = "S045";
     pub const NOT_A_CHECK: &str = "S046";
+    pub const CANNOT_WORK: &str = "S050";
     pub const AFTER_THE_END: &str = "S101";
     pub const AFTER_THE_LAST_MEASURED: &str = "S102";
     pub const LINK_TOO_SLOW: &str = "S104";
@@ -57,6 +58,8 @@ pub mod code {
     pub const IDEAL_HARDWARE: &str = "S107";
     pub const NEVER_MET: &str = "S108";
     pub const NO_RESERVE: &str = "S109";
+    pub const ASSUMED: &str = "S120";
+    pub const REPLACED: &str = "S121";
 }
 
 /// A value with its place in the source.
@@ -144,7 +147,32 @@ impl Problems {
     /// All problems as text with at most 100 columns, except for the user's own lines. `styled` adds terminal
     /// colours.
     pub fn render(&self, source: &Source, styled: bool) -> String {
-        problem::render(&self.list, &[Text { path: &source.path, text: &source.text }], styled)
+        let of_problem = |problem: &Problem| match problem.place.as_ref().and_then(|place| place.span.clone()) {
+            Some(span) if (source.sets_from..source.text.len()).contains(&span.start) => {
+                render_at_option(problem, span, source, styled)
+            }
+            _ => problem::render([problem], &[Text { path: &source.path, text: &source.text }], styled),
+        };
+        self.list.iter().map(of_problem).collect()
+    }
+}
+
+/// Renders a problem of the command line at its option, which is no line of the file.
+fn render_at_option(problem: &Problem, span: Range<usize>, source: &Source, styled: bool) -> String {
+    const OPTION: &str = "--set";
+    let start = source.text.as_bytes()[..span.start].iter().rposition(|byte| *byte == b'\n').map_or(0, |at| at + 1);
+    let text = source.text[start..].lines().next().unwrap_or_default();
+    // `--config` and `--profile` have this form. What is wrong then is in the file or the profile that they name.
+    let named = ["cluster.properties=", "hardware.profile="].iter().find_map(|key| text.strip_prefix(key));
+    let (path, place) = match named {
+        Some(name) => (name.trim_matches('"'), Place::whole(0)),
+        None => (OPTION, Place::at(0, span.start - start..span.end - start)),
+    };
+    let problem = Problem { place: Some(place), ..problem.clone() };
+    let shown = problem::render([&problem], &[Text { path, text }], styled);
+    match shown.split_once(&format!("{OPTION}:1:")) {
+        Some((before, column)) => [before, OPTION, column.trim_start_matches(|c: char| c.is_ascii_digit())].concat(),
+        None => shown,
     }
 }
 

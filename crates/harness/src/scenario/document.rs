@@ -52,22 +52,25 @@ impl TomlValue {
             Self::Other(kind) => kind,
         }
     }
-}
 
-/// Parses the file and the lines of `--set` behind it, and reports every syntax error.
-pub fn parse(source: &Source, problems: &mut Problems) -> Vec<Entry> {
-    let (file, sets) = source.text.split_at(source.sets_from);
-    let mut root = parse_piece(file, 0, problems);
-    let mut offset = source.sets_from;
-    for line in sets.split_inclusive('\n') {
-        let set = parse_piece(line.trim_end_matches('\n'), offset, problems);
-        merge(&mut root, set);
-        offset += line.len();
+    /// The value as that of a property, if it can be one.
+    pub fn as_property(&self) -> Option<String> {
+        match self {
+            Self::Text(text) => Some(text.clone()),
+            Self::Integer(number) => Some(number.to_string()),
+            Self::Boolean(value) => Some(value.to_string()),
+            _ => None,
+        }
     }
-    root
 }
 
-fn parse_piece(text: &str, offset: usize, problems: &mut Problems) -> Vec<Entry> {
+/// Parses the file, and reports every syntax error.
+pub fn parse(source: &Source, problems: &mut Problems) -> Vec<Entry> {
+    parse_piece(&source.text[..source.sets_from], 0, problems)
+}
+
+/// Parses a text that begins at `offset` of the source.
+pub fn parse_piece(text: &str, offset: usize, problems: &mut Problems) -> Vec<Entry> {
     let (table, errors) = DeTable::parse_recoverable(text);
     for error in errors {
         let span = error.span().unwrap_or(0..0);
@@ -125,23 +128,6 @@ fn guessed_in(node: &TomlNode, decoded: &Decoded) -> Option<Range<usize>> {
         TomlValue::List(list) => list.iter().find_map(|item| guessed_in(item, decoded)),
         TomlValue::Table(entries) => entries.iter().find_map(|entry| guessed_in(&entry.node, decoded)),
         _ => None,
-    }
-}
-
-/// Merges `new` into `old`: tables are merged, everything else is replaced.
-fn merge(old: &mut Vec<Entry>, new: Vec<Entry>) {
-    for entry in new {
-        match old.iter_mut().find(|known| known.key == entry.key) {
-            Some(known) => match (&mut known.node.value, entry.node.value) {
-                (TomlValue::Table(inner), TomlValue::Table(more)) => merge(inner, more),
-                (place, value) => {
-                    *place = value;
-                    known.key_span = entry.key_span;
-                    known.node.span = entry.node.span;
-                }
-            },
-            None => old.push(entry),
-        }
     }
 }
 
@@ -397,9 +383,11 @@ pub fn read_at<T>(
 
 /// The place in the source of a place within a string. If the string has escapes, this is the whole string.
 pub fn within(span: &Range<usize>, at: Range<usize>, text: &str, source: &Source) -> Range<usize> {
-    let quoted = source.text.get(span.start + 1..span.end.saturating_sub(1));
-    if quoted == Some(text) && at.end <= text.len() {
-        let start = span.start + 1 + at.start;
+    // A value of the command line may have no quotation marks.
+    let marks = usize::from(span.len() != text.len());
+    let inner = source.text.get(span.start + marks..span.end.saturating_sub(marks));
+    if inner == Some(text) && at.end <= text.len() {
+        let start = span.start + marks + at.start;
         // An empty place gets a caret of one column.
         start..(start + at.len().max(1)).min(span.end)
     } else {

@@ -10,6 +10,7 @@ mod chaos;
 mod config;
 mod diagnostic;
 mod document;
+mod effective;
 mod fault;
 mod formula;
 mod habits;
@@ -18,19 +19,23 @@ mod include;
 mod lint;
 mod model;
 pub(crate) mod node;
+mod precedence;
 mod presets;
 mod property;
 pub(crate) mod reach;
 mod reader;
 mod resolved;
+mod set;
 pub(crate) mod slo;
 mod term;
 mod toml_text;
+mod tree;
 pub mod units;
 
 pub use broker::config::Conduct;
 pub use chaos::Plan;
 pub use diagnostic::{Problem, Problems, Severity, Source, Spanned, closest, code};
+pub use effective::Effective;
 pub use fault::{
     Action, At, ClientAction, ClockAction, DiskAction, ELR_FEATURE, FaultLine, Heal, MessageTerm, NetworkAction,
     ProcessAction, Slower, Target, TopicAction, TopicOrder, Trigger, TriggerEvent, Upgrade, is_here as fault_is_here,
@@ -85,8 +90,8 @@ impl Rejection {
     }
 }
 
-/// Reads a scenario from the bytes of a file. `sets` are `key.path=value` of the command line; they replace values of
-/// the file.
+/// Reads a scenario from the bytes of a file. `sets` are `key.path=value` or `property=value` of the command line; they
+/// win over the values of the file.
 pub fn read(path: &str, bytes: &[u8], sets: &[String]) -> Result<Reading, Box<Rejection>> {
     read_with(path, bytes, sets, None)
 }
@@ -108,26 +113,30 @@ pub fn read_with(
         }
         source.sets_from = source.text.len();
         for set in sets {
-            source.text.push_str(&set_line(set));
+            source.text.push_str(&set.replace(['\n', '\r'], " "));
             source.text.push('\n');
         }
     } else {
         source.sets_from = source.text.len();
     }
     let mut root = document::parse(&source, &mut problems);
+    let changes = set::apply(&mut root, &source, &mut problems);
     if root.is_empty() && !problems.has_errors() {
         let what_to_do = "`simctl init FILE` writes a first scenario".to_owned();
         return Err(Rejection::unreadable(path, "this file is empty, or all comments", Some(what_to_do)));
     }
     document::guessed(&root, &decoded, &mut problems);
     if !problems.has_errors() {
-        include::include(&mut root, files, &mut problems)
+        precedence::of_profile(&mut root, &changes, &mut problems);
+        include::include(&mut root, &changes, files, &mut problems)
             .map_err(|file| Rejection { source: file.0, problems: file.1 })?;
+        precedence::of_values(&mut root, &changes, &mut problems);
     }
     // The parser goes on after broken TOML, which would lead to wrong problems here.
-    let scenario = if problems.has_errors() { None } else { reader::read(&root, &mut problems, &source) };
-    if let Some(scenario) = &scenario {
-        lint::lint(scenario, &mut problems, &source);
+    let mut scenario = if problems.has_errors() { None } else { reader::read(&root, &mut problems, &source) };
+    if let Some(scenario) = &mut scenario {
+        precedence::in_scenario(scenario, &changes, &mut problems);
+        lint::lint(scenario, &root, &mut problems, &source);
     }
     problems.sort();
     match scenario {
@@ -150,13 +159,4 @@ pub fn property_names(of_topics: bool) -> Vec<&'static str> {
     let mut names = property::names(if of_topics { property::PropertyOf::Topic } else { property::PropertyOf::Node });
     names.sort_unstable();
     names
-}
-
-/// Turns `load.writers.rate=4k/s` into a line of TOML. A value that is not valid TOML by itself becomes a text.
-fn set_line(set: &str) -> String {
-    let set = set.replace('\n', " ");
-    let Some((key, value)) = set.split_once('=') else { return set };
-    let value = value.trim();
-    let is_toml = toml::de::DeTable::parse(&format!("x = {value}")).is_ok();
-    if is_toml { format!("{} = {value}", key.trim()) } else { format!("{} = {value:?}", key.trim()) }
 }

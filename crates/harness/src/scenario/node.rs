@@ -2,7 +2,20 @@
 
 use std::collections::BTreeMap;
 
+use broker::config::{Config, Numbers};
+use runtime::Address;
+
+use crate::hosts::{DEVICE, is_broker, node_id};
 use crate::scenario::model::{Scenario, Timers};
+
+/// The port for clients and other brokers.
+pub const PORT: u16 = 9092;
+
+/// The port of controllers.
+pub const CONTROLLER_PORT: u16 = 9093;
+
+/// The id of the simulated cluster, in Kafka's form of a UUID with 22 characters.
+const CLUSTER_ID: &str = "wavetank-simulated-000";
 
 /// Kafka's time-outs, scaled down together: property and ms.
 pub const FAST: &[(&str, i64)] = &[
@@ -64,4 +77,63 @@ pub fn properties(scenario: &Scenario, host: &str) -> BTreeMap<String, String> {
     properties.extend(scenario.cluster.config.clone());
     properties.extend(scenario.cluster.host_config.get(host).cloned().unwrap_or_default());
     properties
+}
+
+/// The hosts with properties of their own, and one of the others.
+pub fn distinct_hosts(scenario: &Scenario) -> Vec<String> {
+    let hosts = scenario.cluster.hosts().into_iter();
+    let (mut own, others): (Vec<_>, Vec<_>) = hosts.partition(|host| scenario.cluster.host_config.contains_key(host));
+    own.extend(others.into_iter().take(1));
+    own
+}
+
+/// The value of a property that is a number, among the properties of a node.
+pub fn number(properties: &BTreeMap<String, String>, name: &str) -> i64 {
+    let given = properties.get(name).and_then(|text| text.trim().parse().ok());
+    given.or_else(|| Numbers::default().get(name)).unwrap_or(0)
+}
+
+/// The values that the nodes have for a property that is a number.
+pub fn numbers(scenario: &Scenario, name: &str) -> impl Iterator<Item = i64> {
+    distinct_hosts(scenario).into_iter().map(move |host| number(&properties(scenario, &host), name))
+}
+
+/// The properties of a host's node. `address` says where a host listens that has this port in a simulated world.
+pub fn node_properties(
+    scenario: &Scenario,
+    host: &str,
+    address: &dyn Fn(&str, u16) -> Address,
+) -> BTreeMap<String, String> {
+    let mut properties = properties(scenario, host);
+    let voters: Vec<String> = scenario.cluster.controller_hosts();
+    let (broker, controller) = (is_broker(host), voters.iter().any(|voter| voter == host));
+    let mut listeners = Vec::new();
+    let mut roles = Vec::new();
+    if broker {
+        listeners.push(format!("PLAINTEXT://{}", address(host, PORT)));
+        roles.push("broker");
+    }
+    if controller {
+        listeners.push(format!("CONTROLLER://{}", address(host, CONTROLLER_PORT)));
+        roles.push("controller");
+    }
+    let voters: Vec<String> =
+        voters.iter().map(|voter| format!("{}@{}", node_id(voter), address(voter, CONTROLLER_PORT))).collect();
+    let mut set = |name: &str, value: String| properties.insert(name.to_owned(), value);
+    set("node.id", node_id(host).to_string());
+    set("cluster.id", CLUSTER_ID.to_owned());
+    set("process.roles", roles.join(","));
+    set("listeners", listeners.join(","));
+    set("controller.listener.names", "CONTROLLER".to_owned());
+    set("controller.quorum.voters", voters.join(","));
+    set("log.dirs", DEVICE.to_owned());
+    properties
+}
+
+/// The configuration of a host. Like that of a real node it consists of properties only.
+pub fn config(scenario: &Scenario, host: &str) -> Result<Config, String> {
+    let properties = node_properties(scenario, host, &|host, port| Address::new(host, port));
+    let pairs = properties.iter().map(|(name, value)| (name.as_str(), value.as_str()));
+    Config::from_properties(pairs)
+        .map_err(|errors| errors.iter().map(ToString::to_string).collect::<Vec<_>>().join("; "))
 }

@@ -2,6 +2,7 @@
 
 mod chaos_plan;
 mod conduct;
+mod configuration;
 mod faults;
 mod manual;
 mod quorum;

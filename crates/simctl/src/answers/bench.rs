@@ -1,7 +1,6 @@
 //! `simctl bench`: the figures of a scenario on simulated hardware and on real brokers, side by side.
 
 use super::batch::{self, Stop};
-use super::cluster::profile_set;
 use crate::cli::{BenchArguments, Target};
 use crate::figures::{self, Figures, Unit};
 use crate::folder::marked;
@@ -31,8 +30,7 @@ const WARM: u64 = 4 << 30;
 
 pub fn bench(arguments: &BenchArguments, terminal: &mut Terminal) -> Result<u8, Stop> {
     let BenchArguments { file, target, repeat, batch, .. } = arguments;
-    let mut sets = Vec::from_iter(arguments.profile.as_deref().map(profile_set));
-    sets.extend((*target == Target::Both).then(|| local::ONE_MACHINE.to_owned()));
+    let mut sets = Vec::from_iter((*target == Target::Both).then(|| local::ONE_MACHINE.to_owned()));
     sets.extend_from_slice(&arguments.sets);
     let scenario = batch::warned(load(file, &sets)?, terminal);
     let seeds = |unless: Target| (1..=*repeat).filter(move |_| *target != unless);

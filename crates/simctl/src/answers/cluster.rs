@@ -1,19 +1,15 @@
 //! The cluster that a question is about, from a scenario, a broker's properties and options.
 
-use std::path::Path;
-
-use harness::scenario::{Allow, PhaseRate, RateSource, RateStep, Reading, Scenario, quoted};
+use harness::scenario::{Allow, Effective, PhaseRate, Problems, RateSource, RateStep, Reading, Scenario, Source};
 
 use super::batch::Stop;
 use crate::cli::ClusterArguments;
 use crate::load;
 
-/// The cluster without a scenario. Its load is light, so that many seeds are quick.
+/// The cluster without a scenario. Its load is light, so that many seeds are quick. It lacks its brokers and its topic.
 const USUAL: &str = r#"schema = 2
 name = "cluster"
 about = "Brokers with one topic, a producer and a consumer."
-cluster = { brokers = 3 }
-topics.orders = { partitions = 3 }
 load.writers = { produce = "orders", rate = "20/s", arrivals = "poisson", timeout = "2min" }
 load.readers = { consume = "orders" }
 timeline.phases = [{ name = "steady", for = "10s" }]
@@ -38,50 +34,56 @@ const WAIVED_BY_UNCLEAN: &[&str] = &[
     "exactly-once",
 ];
 
-/// The `--set` of `--profile`.
-pub fn profile_set(profile: &str) -> String {
-    let is_file = !profile.starts_with("file:") && (profile.contains(['.', '/']) || Path::new(profile).is_file());
-    format!(
-        "hardware.profile={}",
-        if is_file { quoted(&format!("file:{}", absolute(Path::new(profile)))) } else { quoted(profile) }
-    )
-}
-
-/// A change as a `--set` of a scenario. A name that is no path of a scenario is that of a property of all nodes.
-pub fn as_set(change: &str) -> String {
-    const TABLES: [&str; 8] = ["cluster", "hardware", "topics", "load", "timeline", "expect", "chaos", "swarm"];
-    match change.split_once('=').map(|(name, value)| (name.trim(), value.trim())) {
-        Some((name, value)) if name.split_once('.').is_some_and(|(first, _)| !TABLES.contains(&first)) => {
-            format!("cluster.config.{}={}", quoted(name), quoted(value))
+/// Reads a scenario that this program has made. Nobody wrote its lines, so no problem points at one.
+fn made(name: &str, text: &str, sets: &[String], are_users: bool) -> Result<Reading, Stop> {
+    let unplace = |problems: &mut Problems, source: &Source| {
+        for problem in &mut problems.list {
+            problem.place.take_if(|place| source.path == name && (place.start() < source.sets_from || !are_users));
         }
-        _ => change.to_owned(),
+    };
+    let mut read = load::of_text(name, text, sets);
+    match &mut read {
+        Ok(reading) => unplace(&mut reading.problems, &reading.source),
+        Err(rejection) => unplace(&mut rejection.problems, &rejection.source),
     }
+    Ok(read?)
 }
 
-/// A path of the command line, which must not mean a file beside the scenario.
-fn absolute(path: &Path) -> String {
-    std::path::absolute(path).as_deref().unwrap_or(path).display().to_string()
+/// Reads [`USUAL`]. Its topic has the cluster's defaults, but a partition for each broker, and else three replicas.
+fn usual(sets: &[String], has_file: bool) -> Result<Reading, Stop> {
+    let brokers = if has_file { "" } else { "cluster.brokers = 3\n" };
+    let with = |topic: &str| made("cluster", &format!("{USUAL}{brokers}topics.orders = {{ {topic} }}\n"), sets, true);
+    let scenario = with("")?.scenario;
+    let (cluster, partitions) = (&scenario.cluster, scenario.topics[0].partitions);
+    let mut topic = format!("partitions = {}", partitions.max(cluster.brokers));
+    if !cluster.config.contains_key("default.replication.factor") {
+        topic.push_str(&format!(", replicas = {}", cluster.brokers.min(3)));
+    }
+    with(&topic)
+}
+
+/// Refuses a `--set` of something that [`staged`] replaces, or that `also` names.
+pub fn refuse_staged(sets: &[String], also: impl Fn(&str) -> bool) -> Result<(), Stop> {
+    let is_staged = |key: &&str| match key.split('.').next() {
+        Some("timeline" | "chaos") => true,
+        Some("expect") => !["expect.allow", "expect.safety"].contains(key),
+        _ => also(key),
+    };
+    let key = sets.iter().filter_map(|set| Some(set.split_once('=')?.0.trim())).find(is_staged);
+    key.map_or(Ok(()), |key| {
+        Err(Stop::Usage(format!(
+            "`--set {key}` would have no effect: this command sets that itself; `simctl run` takes it"
+        )))
+    })
 }
 
 impl ClusterArguments {
-    /// Reads the cluster. A change is a path of the scenario or else a property of all nodes, with its value.
+    /// Reads the cluster with these `--set`.
     pub fn read(&self, changes: &[String]) -> Result<Reading, Stop> {
-        let mut sets = Vec::from_iter(
-            self.config.as_deref().map(|path| format!("cluster.properties={}", quoted(&absolute(path)))),
-        );
-        sets.extend(self.brokers.map(|brokers| format!("cluster.brokers={brokers}")));
-        sets.extend(self.profile.as_deref().map(profile_set));
-        sets.extend(changes.iter().map(|change| as_set(change)));
+        let sets = [&self.options.sets(), changes].concat();
         let reading = match &self.file {
             Some(file) => load::load(file, &sets)?,
-            None => {
-                let cluster = load::of_text("the command line", USUAL, &sets)?.scenario.cluster;
-                let number = |name: &str| cluster.config.get(name).and_then(|value| value.parse::<u32>().ok());
-                let replicas = number("default.replication.factor").unwrap_or(cluster.brokers.min(3));
-                let partitions = number("num.partitions").unwrap_or(1).max(cluster.brokers);
-                sets.insert(0, format!("topics.orders={{ replicas = {replicas}, partitions = {partitions} }}"));
-                load::of_text("the command line", USUAL, &sets)?
-            }
+            None => usual(&sets, self.options.config.is_some())?,
         };
         if !reading.scenario.swarm.is_empty() || reading.scenario.topics.is_empty() {
             return Err(Stop::Usage("this takes a scenario with topics and without [swarm]".to_owned()));
@@ -93,9 +95,9 @@ impl ClusterArguments {
 /// The hosts and topics in a sentence.
 pub fn describe(scenario: &Scenario) -> String {
     let (cluster, topics) = (&scenario.cluster, scenario.topics.iter().take(5));
+    let effective = Effective::of(scenario);
     let topics = topics.map(|topic| {
-        let least = [&topic.config, &cluster.config].into_iter().find_map(|config| config.get("min.insync.replicas"));
-        let (name, least) = (&topic.name.value, least.map_or("1", String::as_str));
+        let (name, least) = (&topic.name.value, effective.min_isr(topic));
         format!(
             "; {name}: {} partitions, {} replicas, min.insync.replicas {least}",
             topic.partitions, topic.replicas.value
@@ -107,7 +109,7 @@ pub fn describe(scenario: &Scenario) -> String {
 }
 
 /// The cluster, topics and loads of a scenario with another timeline: a warm-up, and a phase `hurt` of `length_ms` with
-/// these faults. Loads that followed the phases have the last fixed rate, or the first one of a ramp; those with
+/// these faults. Loads that followed the phases share the last fixed rate, or the first one of a ramp; those with
 /// steps have their highest one.
 pub fn staged(scenario: &Scenario, length_ms: u64, faults: &[String], more: &[String]) -> Result<Scenario, Stop> {
     let mut plain = Scenario { chaos: None, core_first: false, ..scenario.clone() };
@@ -115,9 +117,10 @@ pub fn staged(scenario: &Scenario, length_ms: u64, faults: &[String], more: &[St
         PhaseRate::Fixed(rate @ 1..) => Some(rate),
         _ => phase.pacing.ramp().map(|ramp| ramp.from),
     });
+    let sharing = scenario.loads.iter().filter(|load| load.habits.shape.rate == RateSource::Phases).count() as u64;
     for load in &mut plain.loads {
         let step = match &load.habits.shape.rate {
-            RateSource::Phases => rate.map(|rate| RateStep { rate, ..RateStep::default() }),
+            RateSource::Phases => rate.map(|rate| RateStep { rate: rate / sharing, ..RateStep::default() }),
             RateSource::Steps(steps) => {
                 steps.iter().max_by_key(|step| step.rate).map(|step| RateStep { from: 0, ..*step })
             }
@@ -138,12 +141,12 @@ pub fn staged(scenario: &Scenario, length_ms: u64, faults: &[String], more: &[St
         format!("timeline.faults=[{}]", faults.join(", ")),
         r#"expect={ slo = [], reach = [], keep = "committed" }"#.to_owned(),
     ];
-    Ok(load::of_text(&plain.name, &plain.resolved(), &[&own, more].concat())?.scenario)
+    Ok(made(&plain.name, &plain.resolved(), &[&own, more].concat(), false)?.scenario)
 }
 
 fn elects_uncleanly(scenario: &Scenario) -> bool {
-    let configs = scenario.topics.iter().map(|topic| &topic.config).chain([&scenario.cluster.config]);
-    configs
-        .filter_map(|config| config.get("unclean.leader.election.enable"))
-        .any(|value| value.eq_ignore_ascii_case("true"))
+    let effective = Effective::of(scenario);
+    let topics = scenario.topics.iter().map(Some).chain([None]);
+    let mut values = topics.flat_map(|topic| effective.at_first(topic, "unclean.leader.election.enable"));
+    values.any(|value| value.eq_ignore_ascii_case("true"))
 }

@@ -3,10 +3,10 @@
 use std::path::Path;
 
 use harness::run::timers;
-use harness::scenario::{Scenario, Work, quoted};
+use harness::scenario::{Effective, Scenario, Work, quoted};
 
 use super::batch::{self, Ran, Stop};
-use super::cluster::{as_set, describe, staged};
+use super::cluster::{describe, refuse_staged, staged};
 use crate::cli::{BatchArguments, SurviveArguments};
 use crate::figures::Unit;
 use crate::folder::marked;
@@ -55,6 +55,7 @@ fn failures(scenario: &Scenario) -> Vec<Failure> {
 
 /// The cluster with a light load for every partition, in which hosts fail for longer than any failover takes.
 fn plan(scenario: &Scenario, failure: &Failure, fault: &str) -> Result<Scenario, Stop> {
+    let effective = Effective::of(scenario);
     let probes = scenario.topics.iter().zip(1..).map(|(topic, number): (_, u32)| {
         let acks = scenario.loads.iter().filter_map(|load| match &load.work {
             Work::Produce(produce) if produce.topic.value == topic.name.value => Some(produce.acks),
@@ -62,7 +63,8 @@ fn plan(scenario: &Scenario, failure: &Failure, fault: &str) -> Result<Scenario,
         });
         // A producer without acknowledgements would not notice a failure.
         let acks = if acks.min().unwrap_or(-1) < 0 { -1 } else { 1 };
-        let (keys, rate) = if topic.is_compacted() { ("seq", 2 * topic.partitions) } else { ("none", topic.partitions) };
+        let is_compacted = effective.has_policy(topic, "compact");
+        let (keys, rate) = if is_compacted { ("seq", 2 * topic.partitions) } else { ("none", topic.partitions) };
         let topic = quoted(&topic.name.value);
         format!(r#"load.probe{number}={{ produce = {topic}, rate = "{rate}/s", keys = "{keys}", acks = {acks}, record = "100B", timeout = "10min" }}"#)
     });
@@ -92,9 +94,7 @@ fn coordinated(scenario: &Scenario) -> Vec<String> {
     }
     let counts = ["offsets.topic.num.partitions", "transaction.state.log.num.partitions"].into_iter();
     sets.extend(
-        counts
-            .filter(|name| !cluster.config.contains_key(*name))
-            .map(|name| as_set(&format!("{name}={}", cluster.brokers))),
+        counts.filter(|name| !cluster.config.contains_key(*name)).map(|name| format!("{name}={}", cluster.brokers)),
     );
     sets
 }
@@ -120,6 +120,9 @@ fn outage(run: &Ran) -> Option<f64> {
 
 pub fn survive(arguments: &SurviveArguments, terminal: &mut Terminal) -> Result<u8, Stop> {
     let SurviveArguments { cluster, sets, fault, seeds, batch } = arguments;
+    // Of the loads only `acks` counts, and whether they have transactions.
+    let is_staged = |key: &str| key.starts_with("load.") && !key.ends_with(".acks") && !key.ends_with(".transaction");
+    refuse_staged(sets, |key| is_staged(key) || key.starts_with("hardware.hosts"))?;
     let scenario = batch::warned(cluster.read(sets)?, terminal);
     if scenario.cluster.hosts().len() > HOSTS_MAX {
         return Err(Stop::Usage(format!(

@@ -1,7 +1,6 @@
 //! `simctl sweep --set KEY=A,B,C`: figures over the values of one key.
 
 use super::batch::{self, Ran, Stop};
-use super::cluster::as_set;
 use crate::child::{ChildRun, Report};
 use crate::cli::{BatchArguments, MessageFormat, SweepArguments};
 use crate::figures::{self, Figures, Unit};
@@ -94,8 +93,8 @@ pub fn values(arguments: &SweepArguments, terminal: &mut Terminal) -> Result<u8,
     batch::limit(seeds.len() * values.len())?;
     let (mut children, mut notes, mut name) = (Vec::new(), Vec::new(), String::new());
     for value in values {
-        let mut sets: Vec<String> = sets.iter().map(|set| as_set(set)).collect();
-        sets[*index] = as_set(&format!("{key}={value}"));
+        let mut sets = sets.clone();
+        sets[*index] = format!("{key}={value}");
         let reading = load(file, &sets)?;
         let scenario = if children.is_empty() { batch::warned(reading, terminal) } else { reading.scenario };
         notes.push(batch::conditions(&scenario));

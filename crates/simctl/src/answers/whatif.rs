@@ -4,7 +4,7 @@ use harness::run::timers;
 use harness::scenario::Scenario;
 
 use super::batch::{self, Ran, Stop};
-use super::cluster::{describe, staged};
+use super::cluster::{describe, refuse_staged, staged};
 use super::pairs::{self, Call, Difference, Pair};
 use crate::cli::WhatifArguments;
 use crate::figures;
@@ -132,6 +132,7 @@ impl Weather {
 
 pub fn whatif(arguments: &WhatifArguments, terminal: &mut Terminal) -> Result<u8, Stop> {
     let WhatifArguments { cluster, sets, seeds, batch } = arguments;
+    refuse_staged(sets, |_| false)?;
     let sides = [cluster.read(&[])?.scenario, batch::warned(cluster.read(sets)?, terminal)];
     if sides[0].resolved() == sides[1].resolved() {
         return Err(Stop::Usage(
@@ -164,6 +165,7 @@ pub fn whatif(arguments: &WhatifArguments, terminal: &mut Terminal) -> Result<u8
             }
         }
     }
+    refuse_idle(&batch.run(&children[..2], terminal)?)?;
     let runs = batch.run(&children, terminal)?;
 
     let notes = vec![format!("before: {}", describe(&sides[0])), batch::conditions(&sides[0])];
@@ -178,6 +180,16 @@ pub fn whatif(arguments: &WhatifArguments, terminal: &mut Terminal) -> Result<u8
         sheet.answer.push("Every figure is exactly the same: these short runs never use what was changed.".to_owned());
     }
     batch::publish(sheet, &runs, &out, terminal)
+}
+
+/// Refuses a cluster that acknowledges nothing without a fault, before or after. The latencies of refusals are no answer.
+fn refuse_idle(calm: &[Ran]) -> Result<(), Stop> {
+    let Some((run, side)) = calm.iter().zip(SIDES).find(|(run, _)| run.line.acked == 0) else { return Ok(()) };
+    let why = if run.line.why.is_empty() { String::new() } else { format!(": {}", run.line.why) };
+    Err(Stop::Usage(format!(
+        "nothing is acknowledged {side} the change, even without a fault{why}\n  this run shows more: {}",
+        run.keep()?
+    )))
 }
 
 /// Adds the table of a case: its main figures, and those that differ.
@@ -196,7 +208,8 @@ fn add_case(sheet: &mut Sheet, name: &str, case: Case, runs: &[[Ran; 2]]) -> Res
         difference.call = if difference.worse > 0 { Call::Worse } else { Call::Better };
     }
     // A record that is refused is answered quickly, which is no gain.
-    if differences.iter().any(|it| it.kind.key == "errors" && it.call == Call::Worse) {
+    let is_idle = runs.iter().any(|[_, after]| after.line.acked == 0);
+    if is_idle || differences.iter().any(|it| it.kind.key == "errors" && it.call == Call::Worse) {
         differences.retain(|it| it.call != Call::Better);
     }
     let mut table =

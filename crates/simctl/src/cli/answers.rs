@@ -5,6 +5,7 @@ use std::path::PathBuf;
 use clap::{Args, ValueEnum};
 use server::paths::typed;
 
+use super::cluster::ClusterOptions;
 use super::values::{allowance, at_least_one, set, time};
 use crate::seeds::Seeds;
 
@@ -28,15 +29,8 @@ pub struct ClusterArguments {
     /// A scenario with the cluster, its topics and loads; by default three brokers
     #[arg(value_name = "FILE", value_parser = typed())]
     pub file: Option<PathBuf>,
-    /// The properties of a broker, which all nodes take
-    #[arg(long, value_name = "FILE", value_parser = typed())]
-    pub config: Option<PathBuf>,
-    /// The number of brokers
-    #[arg(long, value_name = "N", value_parser = clap::value_parser!(u32).range(1..=99))]
-    pub brokers: Option<u32>,
-    /// The hardware: the name of a profile, or its file
-    #[arg(long, value_name = "NAME")]
-    pub profile: Option<String>,
+    #[command(flatten)]
+    pub options: ClusterOptions,
 }
 
 /// `simctl compare`.
@@ -150,10 +144,9 @@ pub struct BenchArguments {
     /// The number of runs on each target, with seeds from 1 on
     #[arg(long, value_name = "N", default_value = "3", value_parser = clap::value_parser!(u64).range(1..=1_000))]
     pub repeat: u64,
-    /// The hardware: the name of a profile, or its file
-    #[arg(long, value_name = "NAME")]
-    pub profile: Option<String>,
-    /// Replace a value of the scenario, named by its path
+    #[command(flatten)]
+    pub cluster: ClusterOptions,
+    /// Set a property of all nodes, or a value of the scenario by its path
     #[arg(long = "set", value_name = "KEY=VALUE", value_parser = set)]
     pub sets: Vec<String>,
     #[command(flatten)]

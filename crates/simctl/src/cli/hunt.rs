@@ -5,6 +5,7 @@ use std::path::PathBuf;
 use clap::Args;
 use server::paths::typed;
 
+use super::cluster::ClusterOptions;
 use super::values::{at_least_one, set, time};
 use crate::seeds::Seeds;
 
@@ -41,7 +42,9 @@ pub struct HuntArguments {
     /// How many runs are active at a time; by default one for each core
     #[arg(long, value_name = "N", value_parser = at_least_one)]
     pub jobs: Option<usize>,
-    /// Replace a value of the scenario, named by its path
+    #[command(flatten)]
+    pub cluster: ClusterOptions,
+    /// Set a property of all nodes, or a value of the scenario by its path
     #[arg(long = "set", value_name = "KEY=VALUE", value_parser = set)]
     pub sets: Vec<String>,
     /// The folder for the table and the plot

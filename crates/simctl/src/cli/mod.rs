@@ -1,6 +1,7 @@
 //! The command line, with examples in every `--help`.
 
 mod answers;
+mod cluster;
 mod hunt;
 mod study;
 mod sweep;
@@ -17,6 +18,7 @@ pub use answers::{
     BatchArguments, BenchArguments, CalibrateArguments, ClusterArguments, CompareArguments, SurviveArguments, Target,
     WhatifArguments,
 };
+use cluster::ClusterOptions;
 pub use hunt::HuntArguments;
 pub use study::{ReplayArguments, ShrinkArguments, Slowest, SubjectArguments, WhyArguments};
 pub use sweep::{MergeArguments, MessageFormat, ReportCommand, SweepArguments};
@@ -96,6 +98,26 @@ pub enum Command {
     Serve(server::Arguments),
 }
 
+impl Command {
+    /// Puts the `--set` that `--config`, `--brokers` and `--profile` stand for before the command's own.
+    pub fn expand_options(&mut self) {
+        let (cluster, sets) = match self {
+            Self::Run(RunArguments { cluster, sets, .. })
+            | Self::Sweep(SweepArguments { cluster, sets, .. })
+            | Self::Bench(BenchArguments { cluster, sets, .. })
+            | Self::Hunt(HuntArguments { cluster, sets, .. })
+            | Self::Check(CheckArguments { cluster, sets, .. })
+            | Self::Explain(ExplainArguments { cluster, sets, .. }) => (cluster, sets),
+            Self::Shrink(ShrinkArguments { subject, .. })
+            | Self::Replay(ReplayArguments { subject, .. })
+            | Self::Why(WhyArguments { subject, .. }) => (&mut subject.cluster, &mut subject.sets),
+            // `whatif` and `survive` read their cluster with and without their `--set`.
+            _ => return,
+        };
+        sets.splice(..0, std::mem::take(cluster).sets());
+    }
+}
+
 /// `simctl run`.
 #[derive(Args, Debug)]
 #[command(after_help = "Examples:
@@ -105,6 +127,8 @@ pub enum Command {
   simctl run FILE --seed 42 --expect trace:9c3f81d2     exit code 5 if the run differs
   simctl run FILE --seed 42 --twice                     run twice, and compare the traces
   simctl run FILE --set load.writers.rate=4k/s          change one value
+  simctl run FILE --set min.insync.replicas=2           change a property of all nodes
+  simctl run FILE --config server.properties            on the cluster of this file
   simctl run FILE --plant trunc_to_hw                   activate a historical bug
   simctl run FILE --seed 7 --trace=b2,world             also write the events of these hosts
 
@@ -117,7 +141,9 @@ pub struct RunArguments {
     /// A seed, a range A..B (without B), or a list; a random seed if not given
     #[arg(long, value_name = "N|A..B", value_parser = Seeds::read)]
     pub seed: Option<Seeds>,
-    /// Replace a value of the scenario, named by its path
+    #[command(flatten)]
+    pub cluster: ClusterOptions,
+    /// Set a property of all nodes, or a value of the scenario by its path
     #[arg(long = "set", value_name = "KEY=VALUE", value_parser = set)]
     pub sets: Vec<String>,
     /// The folder for reports
@@ -173,7 +199,9 @@ pub struct CheckArguments {
     /// Scenario files, or names of those that `simctl list` shows
     #[arg(required_unless_present = "properties", value_name = "FILE", value_parser = typed())]
     pub files: Vec<PathBuf>,
-    /// Replace a value of the scenario, named by its path
+    #[command(flatten)]
+    pub cluster: ClusterOptions,
+    /// Set a property of all nodes, or a value of the scenario by its path
     #[arg(long = "set", value_name = "KEY=VALUE", value_parser = set)]
     pub sets: Vec<String>,
     /// List the Kafka properties that this version supports
@@ -197,7 +225,9 @@ pub struct ExplainArguments {
     /// The seed whose plan is printed
     #[arg(long, value_name = "N")]
     pub seed: Option<u64>,
-    /// Replace a value of the scenario, named by its path
+    #[command(flatten)]
+    pub cluster: ClusterOptions,
+    /// Set a property of all nodes, or a value of the scenario by its path
     #[arg(long = "set", value_name = "KEY=VALUE", value_parser = set)]
     pub sets: Vec<String>,
     /// Write to this file instead of standard output

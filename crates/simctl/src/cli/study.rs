@@ -5,6 +5,7 @@ use std::path::PathBuf;
 use clap::{Args, ValueEnum};
 use server::paths::typed;
 
+use super::cluster::ClusterOptions;
 use super::values::{at_least_one, instant, record, set, time};
 
 /// Names one run.
@@ -16,7 +17,9 @@ pub struct SubjectArguments {
     /// The seed, if RUN is a scenario
     #[arg(long, value_name = "N")]
     pub seed: Option<u64>,
-    /// Replace a value of the scenario, named by its path
+    #[command(flatten)]
+    pub cluster: ClusterOptions,
+    /// Set a property of all nodes, or a value of the scenario by its path
     #[arg(long = "set", value_name = "KEY=VALUE", value_parser = set)]
     pub sets: Vec<String>,
     /// Activate a historical bug; `simctl list --plants` names them

@@ -5,6 +5,7 @@ use std::path::PathBuf;
 use clap::{Args, Subcommand, ValueEnum};
 use server::paths::typed;
 
+use super::cluster::ClusterOptions;
 use super::values::{AtMost, at_least_one, at_most, set, share, time};
 use crate::seeds::{Seeds, Shard};
 
@@ -45,7 +46,9 @@ pub struct SweepArguments {
     /// Activate a historical bug; `simctl list --plants` names them
     #[arg(long, value_name = "NAME")]
     pub plant: Option<String>,
-    /// Replace a value of the scenario; with A,B,C sweep over these
+    #[command(flatten)]
+    pub cluster: ClusterOptions,
+    /// Set a property or a value of the scenario; with A,B,C sweep over these
     #[arg(long = "set", value_name = "KEY=VALUE", value_parser = set)]
     pub sets: Vec<String>,
     /// The CPU time limit of each run (wall time: 5x)
@@ -64,7 +67,7 @@ pub struct SweepArguments {
     #[arg(long, value_name = "TIME", value_parser = time)]
     pub shrink: Option<u64>,
     /// Keep plans that reach something new here; half the seeds vary them
-    #[arg(long, value_name = "DIR", value_parser = typed(), conflicts_with = "sets")]
+    #[arg(long, value_name = "DIR", value_parser = typed(), conflicts_with_all = ["sets", "config", "brokers", "profile"])]
     pub corpus: Option<PathBuf>,
     /// Leave time and memory out of the files, to compare them
     #[arg(long)]

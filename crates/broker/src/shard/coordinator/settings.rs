@@ -48,10 +48,10 @@ pub fn settings(image: &Image, config: &Config) -> coordinator::Config {
         offsets_check_interval: Config::ms(numbers.offsets_retention_check_interval_ms),
         batch_max: rules::max_batch(image, config, &Str::from_static(OFFSETS_TOPIC)),
         classic: ClassicConfig {
-            session_min: Config::ms(numbers.group_min_session_timeout_ms),
+            session_min: Config::ms(numbers.group_min_session_timeout_ms.max(0)),
             session_max: Config::ms(numbers.group_max_session_timeout_ms),
             size_max: size(numbers.group_max_size),
-            initial_rebalance_delay: Config::ms(numbers.group_initial_rebalance_delay_ms),
+            initial_rebalance_delay: Config::ms(numbers.group_initial_rebalance_delay_ms.max(0)),
         },
         consumer: ConsumerConfig {
             enabled: image.features().get(GROUP_VERSION).is_some_and(|level| *level > 0)

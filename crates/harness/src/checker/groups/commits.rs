@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use protocol::Offset;
 use runtime::observation::Observation;
 
+use crate::checker::groups::expiry::Absences;
 use crate::checker::groups::steps::{NO_GROUP, by_group, may_have_forgotten};
 use crate::checker::judgement::{Checker, Judgement, Violation};
 use crate::checker::run_end::RunEnd;
@@ -38,9 +39,9 @@ struct Register {
 }
 
 impl Register {
-    /// An answer that no order of the requests explains, with the last commit that it contradicts.
-    fn contradiction(&self) -> Option<(Answer, Write)> {
-        self.answers.iter().find_map(|answer| {
+    /// The answers that no order of the requests explains, each with the last commit that it contradicts.
+    fn contradictions(&self) -> impl Iterator<Item = (Answer, Write)> {
+        self.answers.iter().filter_map(|answer| {
             let before = self.writes.iter().filter(|write| write.done_ns < answer.asked_ns);
             // Everything that ended before this one began is overwritten.
             let last = before.max_by_key(|write| write.sent_ns)?;
@@ -113,9 +114,12 @@ fn shown(offset: Option<Offset>) -> String {
     offset.map_or("no offset".to_owned(), |offset| grouped(offset.0))
 }
 
-/// C-GRP-OFF: a committed offset is returned until a later commit replaces it.
+/// C-GRP-OFF: a committed offset is returned until a later commit replaces it, or until it expires. An answer
+/// without an offset that follows an expiry does not count as judged.
 #[derive(Default)]
-pub struct CommitDurable;
+pub struct CommitDurable {
+    absences: Absences,
+}
 
 impl Checker for CommitDurable {
     fn id(&self) -> &'static str {
@@ -130,6 +134,10 @@ impl Checker for CommitDurable {
         "answers about committed offsets"
     }
 
+    fn observe(&mut self, event: &Stamped) {
+        self.absences.observe(event);
+    }
+
     fn finish(&mut self, run: &RunEnd) -> Judgement {
         let mut tally = Tally::default();
         if may_have_forgotten(run) {
@@ -137,8 +145,11 @@ impl Checker for CommitDurable {
         }
         for (group, steps) in by_group(&run.history) {
             for (partition, register) in registers(run, group, &steps) {
-                tally.judged += register.answers.len() as u64;
-                let Some((answer, last)) = register.contradiction() else { continue };
+                let (expired, wrong): (Vec<_>, Vec<_>) = register.contradictions().partition(|(answer, last)| {
+                    answer.offset.is_none() && self.absences.may_have_expired(run, group, last.sent_ns, answer.at_ns)
+                });
+                tally.judged += (register.answers.len() - expired.len()) as u64;
+                let Some((answer, last)) = wrong.first() else { continue };
                 tally.breach(|| {
                     let partition = run.history.partitions[partition as usize].clone();
                     let told = shown(answer.offset);

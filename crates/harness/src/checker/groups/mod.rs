@@ -6,10 +6,12 @@
 //! | `commits` | what becomes of committed offsets: C-GRP-OFF, C-GRP-FENCE |
 //! | `reads` | whether a group reads everything: C-GRP-LOSS |
 //! | `rebalance` | whether rebalances end: C-GRP-LIVE |
+//! | `expiry` | nothing: it says when offsets may have expired |
 //! | `steps` | what the others share |
 //! | `state` | what coordinators answer, compared with the bytes of `__consumer_offsets`: C-GRP-FOLD |
 
 mod commits;
+pub mod expiry;
 pub mod log;
 mod owners;
 mod reads;

@@ -8,6 +8,7 @@ use super::commits::CommitDurable;
 use super::owners::OneOwner;
 use crate::checker::judgement::{Checker, Judgement};
 use crate::checker::run_end::RunEnd;
+use crate::checker::setup::Retention;
 use crate::event::Stamped;
 use crate::history::{CommitOutcome, GroupAct, GroupInfo, GroupStep, LoadInfo};
 
@@ -121,9 +122,9 @@ fn a_client_that_was_started_again_has_nothing() {
 #[test]
 fn a_committed_offset_that_is_gone_is_found() {
     let steps = |told| vec![(1, 0, assigned(None, 1)), (20, 0, committed(7, 10)), (50, 1, assigned(told, 40))];
-    assert!(holds(CommitDurable, &run(steps(Some(7)))));
-    assert!(!holds(CommitDurable, &run(steps(Some(5)))));
-    assert!(!holds(CommitDurable, &run(steps(None))));
+    assert!(holds(CommitDurable::default(), &run(steps(Some(7)))));
+    assert!(!holds(CommitDurable::default(), &run(steps(Some(5)))));
+    assert!(!holds(CommitDurable::default(), &run(steps(None))));
 }
 
 #[test]
@@ -136,6 +137,31 @@ fn a_client_may_have_committed_when_its_process_ended() {
             (50, 1, assigned(told, 40)),
         ]
     };
-    assert!(holds(CommitDurable, &run(steps(Some(9)))));
-    assert!(!holds(CommitDurable, &run(steps(None))), "no commit takes an offset away");
+    assert!(holds(CommitDurable::default(), &run(steps(Some(9)))));
+    assert!(!holds(CommitDurable::default(), &run(steps(None))), "no commit takes an offset away");
+}
+
+#[test]
+fn an_offset_expires_only_while_its_group_is_away_for_the_retention() {
+    const MS: u64 = 1_000_000;
+    let judge = |is_modern: bool, left_ms: u64, back_ms: u64, told: Option<i64>| {
+        let back = (back_ms * MS + 2, 0, assigned(told, back_ms * MS + 1));
+        let mut run = run(vec![(1, 0, assigned(None, 1)), (10 * MS + 1, 0, committed(7, 10 * MS)), back]);
+        run.ended_ns = 1_000 * MS;
+        run.history.loads[0].group.as_mut().expect("a group").is_modern = is_modern;
+        run.setup.kept.insert("__consumer_offsets".to_owned(), Retention { ms: Some(100), bytes: None });
+        let mut checker = CommitDurable::default();
+        for (at_ms, members) in [(0, 1), (left_ms, 0), (back_ms, 1)] {
+            let partition = TopicPartition::new("__consumer_offsets", 0);
+            let state =
+                Observation::GroupState { partition, group: "billing".into(), state: "", generation: 1, members };
+            checker.observe(&event(at_ms * MS, state));
+        }
+        holds(checker, &run)
+    };
+    assert!(judge(false, 50, 150, None));
+    assert!(!judge(false, 50, 148, None), "a classic group must be away for the whole retention");
+    assert!(!judge(false, 50, 150, Some(3)), "an expiry brings no older offset back");
+    assert!(judge(true, 50, 110, None), "with KIP-848 it counts from the commit");
+    assert!(!judge(true, 50, 108, None));
 }

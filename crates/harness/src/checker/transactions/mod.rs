@@ -20,9 +20,11 @@ use std::sync::{Arc, Mutex};
 
 use runtime::lock;
 
+use crate::checker::groups::expiry::Absences;
 use crate::checker::judgement::{Checker, Judgement};
 use crate::checker::run_end::RunEnd;
 use crate::checker::setup::Keep;
+use crate::event::Stamped;
 use facts::{Check, Facts, Tallies};
 
 /// Each check with its id, slug and unit.
@@ -44,14 +46,14 @@ pub fn is_of_transactions(id: &str) -> bool {
 }
 
 pub fn checkers() -> impl Iterator<Item = Box<dyn Checker>> {
-    let tallies = Arc::default();
-    (0..CHECKS.len()).map(move |row| Box::new(OfTransactions { row, tallies: Arc::clone(&tallies) }) as _)
+    let shared = Arc::default();
+    (0..CHECKS.len()).map(move |row| Box::new(OfTransactions { row, shared: Arc::clone(&shared) }) as _)
 }
 
-/// One row of [`CHECKS`]. The first one that finishes judges for all.
+/// One row of [`CHECKS`]. The first one observes for all, and the first one that finishes judges for all.
 struct OfTransactions {
     row: usize,
-    tallies: Arc<Mutex<Option<Tallies>>>,
+    shared: Arc<Mutex<(Absences, Option<Tallies>)>>,
 }
 
 impl Checker for OfTransactions {
@@ -67,6 +69,12 @@ impl Checker for OfTransactions {
         CHECKS[self.row].3
     }
 
+    fn observe(&mut self, event: &Stamped) {
+        if self.row == 0 {
+            lock(&self.shared).0.observe(event);
+        }
+    }
+
     fn finish(&mut self, run: &RunEnd) -> Judgement {
         if run.history.transactions.is_empty() {
             return Judgement::NothingToJudge { why: "no transaction began".to_owned() };
@@ -74,12 +82,13 @@ impl Checker for OfTransactions {
         if run.setup.keep == Keep::Nothing && !run.losses.is_empty() {
             return Judgement::NothingToJudge { why: "the faults may have taken parts of transactions".to_owned() };
         }
-        let mut tallies = lock(&self.tallies);
+        let (absences, tallies) = &mut *lock(&self.shared);
         let tallies = tallies.get_or_insert_with(|| {
             let (facts, mut tallies) = (Facts::new(run), Tallies::default());
-            for judge in [outcomes::judge, reads::judge, pipelines::judge, logs::judge] {
+            for judge in [outcomes::judge, reads::judge, logs::judge] {
                 judge(&facts, &mut tallies);
             }
+            pipelines::judge(&facts, absences, &mut tallies);
             tallies
         });
         tallies.of(CHECKS[self.row].0).verdict(&format!("there were no {}", self.unit()))

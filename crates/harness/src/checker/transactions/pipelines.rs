@@ -1,11 +1,13 @@
 //! C-EOS: a pipeline copies each record below its group's offset in exactly one committed transaction, and none beyond it.
-//! C-TXN-ATOM judges whether the copies are visible. The check is a black-box check.
+//! C-TXN-ATOM judges whether the copies are visible. The check is a black-box check. A group whose offsets have
+//! expired begins again, and copies its records once more.
 
 use std::collections::BTreeMap;
 
 use protocol::Offset;
 
 use super::facts::{Check, Facts, Tallies};
+use crate::checker::groups::expiry::Absences;
 use crate::checker::judgement::Violation;
 use crate::checker::run_end::GroupEnd;
 use crate::history::Transaction;
@@ -14,14 +16,15 @@ use crate::topics::is_first_of_its_name;
 /// The offsets of a partition that may have been copied, each with the transaction that certainly did so.
 type Copied<'a> = BTreeMap<Offset, Option<&'a Transaction>>;
 
-pub fn judge(facts: &Facts<'_>, tallies: &mut Tallies) {
-    facts.run.groups.iter().for_each(|group| judge_group(facts, group, tallies));
+pub fn judge(facts: &Facts<'_>, absences: &Absences, tallies: &mut Tallies) {
+    facts.run.groups.iter().for_each(|group| judge_group(facts, absences, group, tallies));
 }
 
-fn judge_group(facts: &Facts<'_>, group: &GroupEnd, tallies: &mut Tallies) {
+fn judge_group(facts: &Facts<'_>, absences: &Absences, group: &GroupEnd, tallies: &mut Tallies) {
     let (run, history) = (facts.run, &facts.run.history);
     // The offsets of a deleted topic are deleted with it.
     let is_judged = |index: usize| !history.gone[index] && is_first_of_its_name(&history.partitions[index].topic);
+    let has_expired = |by: &Transaction, until_ns| absences.may_have_expired(run, &group.name, by.began_ns, until_ns);
     let mut copied: Vec<Option<Copied<'_>>> = vec![None; history.partitions.len()];
     for (index, transaction) in history.transactions.iter().enumerate() {
         if history.loads[usize::from(transaction.load)].group.as_ref().is_none_or(|it| it.name != group.name) {
@@ -36,7 +39,9 @@ fn judge_group(facts: &Facts<'_>, group: &GroupEnd, tallies: &mut Tallies) {
                 }
                 Some(true) => {
                     tallies.of(Check::Once).judged += 1;
-                    if let Some(Some(first)) = of_partition.insert(input.offset, Some(transaction)) {
+                    if let Some(Some(first)) = of_partition.insert(input.offset, Some(transaction))
+                        && !has_expired(first, transaction.began_ns)
+                    {
                         let violation = Violation::new("a pipeline copied a record twice")
                             .with_place("record", (&history.partitions[input.partition as usize], input.offset))
                             .with(
@@ -54,7 +59,8 @@ fn judge_group(facts: &Facts<'_>, group: &GroupEnd, tallies: &mut Tallies) {
         let Some(copied) = copied else { continue };
         let end = offsets.get(partition).map_or(Offset::ZERO, |(offset, _)| *offset);
         let place = format!("{} is at offset {end}", group.name);
-        if let Some((offset, by)) = copied.range(end..).find_map(|(offset, by)| Some((*offset, (*by)?))) {
+        let mut beyond = copied.range(end..).filter_map(|(offset, by)| Some((*offset, (*by)?)));
+        if let Some((offset, by)) = beyond.find(|(_, by)| !has_expired(by, u64::MAX)) {
             let violation =
                 Violation::new("a copy was committed without its offset").with_place("record", (partition, offset));
             tallies.breach(Check::Once, by, violation.with("group", &place));

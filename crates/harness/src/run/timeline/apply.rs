@@ -8,11 +8,11 @@ use world::{
     ClockFault, DiskFault, Drive, Fault, Glob, Link, MessageKind, Messages, NetworkFault, ProcessFault, ResetOf,
 };
 
-use crate::run::brokers::{CONTROLLER_PORT, PORT};
 use crate::run::resolve::Sides;
 use crate::run::timeline::driver::Driver;
 use crate::run::timeline::state::Active;
 use crate::scenario::hardware::disk_of;
+use crate::scenario::node::{CONTROLLER_PORT, PORT};
 use crate::scenario::{
     Action, ClientAction, ClockAction, DiskAction, FaultLine, LinkTerm, MessageTerm, NetworkAction, ProcessAction,
     Slower,

@@ -3,6 +3,7 @@
 //! Every line draws from its own random stream, so that a new line changes no other.
 
 use crate::scenario::chaos::dice::Dice;
+use crate::scenario::model::habits::Habit;
 use crate::scenario::model::shape::RateSource;
 use crate::scenario::model::swarm::{Choice, Drawn, Key, SwarmLine};
 use crate::scenario::model::{
@@ -35,6 +36,18 @@ impl SwarmLine {
             Choice::Even(from, _) | Choice::Log(from, _) => Drawn::Number(*from),
         }
     }
+
+    /// The greatest number that can be drawn, and all words, without [`Self::least`].
+    fn other_ends(&self) -> impl Iterator<Item = Drawn> {
+        let all = match &self.choice {
+            Choice::OneOf(list) => list.clone(),
+            Choice::Even(_, to) | Choice::Log(_, to) => vec![Drawn::Number(*to)],
+        };
+        let number = |drawn: &Drawn| if let Drawn::Number(number) = drawn { Some(*number) } else { None };
+        let greatest = all.iter().filter_map(number).max().map(Drawn::Number);
+        let least = self.least();
+        all.into_iter().filter(move |drawn| number(drawn).is_none()).chain(greatest).filter(move |end| *end != least)
+    }
 }
 
 /// Puts the values that `seed` draws into the scenario. Returns the place and the value of each line.
@@ -63,6 +76,31 @@ pub fn least(scenario: &Scenario) -> Scenario {
     }
     fit(&mut scenario);
     scenario
+}
+
+/// The scenarios that show whether the cluster works for every seed: the one with the smallest values and all loads, and
+/// for each line that decides about that, the same with its other ends. Without `[swarm]` it is the scenario itself.
+pub fn corners(scenario: &Scenario) -> impl Iterator<Item = Scenario> {
+    let mut base = Scenario { swarm: Vec::new(), chaos: None, ..scenario.clone() };
+    for line in &scenario.swarm {
+        let clients = Some(Drawn::Number(1)).filter(|_| line.key == Key::Clients);
+        put(&mut base, line, &clients.unwrap_or_else(|| line.least()));
+    }
+    let decides = |line: &&SwarmLine| {
+        use Key::{Assignor, NodeProperty, Protocol, Timers, TopicProperty};
+        matches!(line.key, NodeProperty | TopicProperty | Timers | Protocol | Assignor)
+            || line.key == Key::Habit(Habit::TransactionTimeout)
+    };
+    let ends =
+        scenario.swarm.iter().filter(decides).flat_map(|line| line.other_ends().map(move |end| Some((line, end))));
+    [None].into_iter().chain(ends).map(move |end| {
+        let mut corner = base.clone();
+        end.and_then(|(line, end)| put(&mut corner, line, &end));
+        if !scenario.swarm.is_empty() {
+            fit(&mut corner);
+        }
+        corner
+    })
 }
 
 /// Adjusts values that were drawn independently: a topic has no more replicas than there are brokers and needs no

@@ -3,6 +3,7 @@
 //! Each file is checked by itself, so that its problems are shown at its own lines. Its values then stand at the place
 //! that names it. The resolved scenario has all of them, and needs no file.
 
+mod cluster;
 mod files;
 mod placeholders;
 mod rates;
@@ -11,11 +12,11 @@ use std::ops::Range;
 
 pub use files::{Files, Setting};
 
-use crate::scenario::config::read_properties;
-use crate::scenario::diagnostic::{Problems, Source, closest, code};
+use crate::scenario::diagnostic::{Problems, Source, code};
 use crate::scenario::document::{self, Entry, TomlNode, TomlValue};
 use crate::scenario::model::costs::IDEAL;
-use crate::scenario::property::{self, PropertyOf, PropertyProblem};
+use crate::scenario::set::Change;
+use crate::scenario::tree::{self, entry};
 use crate::scenario::{formula, presets, reader, units};
 
 const FILE: &str = "file:";
@@ -31,6 +32,7 @@ struct Includer<'a> {
 
 pub(super) fn include(
     root: &mut Vec<Entry>,
+    changes: &[Change],
     files: Option<&dyn Files>,
     problems: &mut Problems,
 ) -> Result<(), Refused> {
@@ -43,10 +45,8 @@ pub(super) fn include(
         includer.profile(hardware)?;
         preset(hardware);
     }
-    if let Some(cluster) = table(root, "cluster") {
-        includer.properties(cluster)?;
-    }
     let length = length_of_phases(root);
+    includer.properties(root, changes)?;
     for load in table(root, "load").into_iter().flatten() {
         if let TomlValue::Table(load) = &mut load.node.value
             && let Some((rate, span)) = text(load, "rate")
@@ -95,8 +95,9 @@ impl Includer<'_> {
             return Err(Box::new((source, problems)));
         }
         for warning in problems.list {
-            let (line, _) = source.line_and_column(warning.place.map_or(0, |place| place.start()));
-            let title = format!("{}:{line}: {}", source.path, warning.title);
+            let own = warning.place.and_then(|place| place.span).filter(|own| *own != (0..0));
+            let line = own.map_or(String::new(), |own| format!(":{}", source.line_and_column(own.start).0));
+            let title = format!("{}{line}: {}", source.path, warning.title);
             let problem = self.problems.warning(warning.code, span.clone(), title);
             (problem.label, problem.notes) = (warning.label, warning.notes);
         }
@@ -124,61 +125,22 @@ impl Includer<'_> {
         Ok(())
     }
 
-    fn properties(&mut self, cluster: &mut Vec<Entry>) -> Result<(), Refused> {
-        let Some((name, span)) = text(cluster, "properties") else { return Ok(()) };
-        let name = name.clone();
-        let replaced: Vec<String> = table(cluster, "config").into_iter().flatten().map(|it| it.key.clone()).collect();
+    fn properties(&mut self, root: &mut Vec<Entry>, changes: &[Change]) -> Result<(), Refused> {
+        let Some(TomlNode { value: TomlValue::Text(name), span }) =
+            tree::find(root, &["cluster", "properties"]).map(|entry| entry.node.clone())
+        else {
+            return Ok(());
+        };
         let entries = self.read(&name, &span, |files, source, problems| {
             let mut settings = files.settings(source, problems);
-            placeholders::drop_unresolved(&mut settings, &replaced, problems);
-            let controllers = entry("controllers", TomlValue::Integer(controllers(&settings)));
-            let config = entry("config", TomlValue::Table(config(settings.clone(), problems)));
+            placeholders::drop_unresolved(&mut settings, |name| cluster::replacement(root, name).is_some(), problems);
+            let entries = cluster::describe(root, changes, &settings, problems);
             placeholders::hide_resolved(&settings, source, problems);
-            vec![controllers, config]
+            entries
         })?;
-        put_below(cluster, entries.unwrap_or_default(), &span);
+        put_below(root, vec![entry("cluster", TomlValue::Table(entries.unwrap_or_default()))], &span);
         Ok(())
     }
-}
-
-/// How many controllers have hosts of their own, by the properties of a broker.
-fn controllers(settings: &[Setting]) -> i64 {
-    let value =
-        |wanted: &str| settings.iter().find(|(name, _)| name.value == wanted).map(|(_, value)| value.value.as_str());
-    let voters = value("controller.quorum.voters").or(value("controller.quorum.bootstrap.servers"));
-    if value("process.roles") == Some("broker") { voters.map_or(3, |list| list.split(',').count() as i64) } else { 0 }
-}
-
-/// What all nodes take of one node's properties. Values without effect, such as passwords, reach no report.
-fn config(settings: Vec<Setting>, problems: &mut Problems) -> Vec<Entry> {
-    if settings.is_empty() {
-        problems.warning(code::IN_VAIN, 0..0, "this file has no properties");
-    }
-    let (mut entries, mut idle) = (Vec::new(), Vec::new());
-    for (name, value) in settings.into_iter().filter(|(name, _)| name.value != "broker.rack") {
-        match property::check(PropertyOf::Node, &name.value, &value.value) {
-            Err(PropertyProblem::Ours) => {}
-            Err(PropertyProblem::Idle(_)) => idle.push(name),
-            Err(PropertyProblem::Name) => {
-                let best = closest(&name.value, &property::names(PropertyOf::Node));
-                let title = format!("Kafka has no property `{}`", name.value);
-                problems.warning(code::UNKNOWN_PROPERTY, name.span, title).label =
-                    best.map(|best| format!("did you mean `{best}`?"));
-            }
-            Ok(()) | Err(PropertyProblem::Value(_)) => {
-                let node = TomlNode { span: value.span, value: TomlValue::Text(value.value) };
-                entries.push(Entry { key: name.value, key_span: name.span, node });
-            }
-        }
-    }
-    if let Some(first) = idle.first() {
-        let names: Vec<&str> = idle.iter().map(|name| name.value.as_str()).collect();
-        problems
-            .warning(code::UNKNOWN_PROPERTY, first.span.clone(), "these properties have no effect here")
-            .note(names.join(", "));
-    }
-    read_properties(&entries, PropertyOf::Node, problems);
-    entries
 }
 
 fn preset(hardware: &mut Vec<Entry>) {
@@ -222,10 +184,6 @@ fn relocate(node: &mut TomlNode, span: &Range<usize>) {
         }
         _ => {}
     }
-}
-
-fn entry(key: &str, value: TomlValue) -> Entry {
-    Entry { key: key.to_owned(), key_span: 0..0, node: TomlNode { span: 0..0, value } }
 }
 
 fn node<'a>(entries: &'a mut [Entry], key: &str) -> Option<&'a mut TomlNode> {

@@ -5,11 +5,16 @@ use crate::scenario::diagnostic::{Problems, Severity, Source, code};
 use crate::scenario::property::{self, PropertyOf, PropertyProblem};
 
 /// Properties that a simulated node does not take, but that tell the shape of the cluster.
-const SHAPING: &[&str] = &["controller.quorum.bootstrap.servers", "controller.quorum.voters", "process.roles"];
+const SHAPING: &[&str] =
+    &["broker.rack", "controller.quorum.bootstrap.servers", "controller.quorum.voters", "process.roles"];
 
 /// Removes the settings that have no value. That is an error only if the run needs the value: the property has an
-/// effect, and the scenario has not `replaced` it.
-pub(super) fn drop_unresolved(settings: &mut Vec<Setting>, replaced: &[String], problems: &mut Problems) {
+/// effect, and the scenario has not replaced it.
+pub(super) fn drop_unresolved(
+    settings: &mut Vec<Setting>,
+    is_replaced: impl Fn(&str) -> bool,
+    problems: &mut Problems,
+) {
     problems.list.retain_mut(|problem| {
         let at = problem.place.as_ref().filter(|_| problem.code == code::UNRESOLVED).and_then(|it| it.span.as_ref());
         let Some(index) = settings.iter().position(|(_, value)| Some(&value.span) == at) else { return true };
@@ -19,7 +24,7 @@ pub(super) fn drop_unresolved(settings: &mut Vec<Setting>, replaced: &[String], 
             return true;
         }
         let checked = property::check(PropertyOf::Node, &name.value, &value.value);
-        matches!(checked, Ok(()) | Err(PropertyProblem::Value(_))) && !replaced.contains(&name.value)
+        matches!(checked, Ok(()) | Err(PropertyProblem::Value(_))) && !is_replaced(&name.value)
     });
 }
 

@@ -6,6 +6,7 @@ mod contradictions;
 mod faults;
 mod identity;
 mod objectives;
+mod obstacles;
 mod pacing;
 mod properties;
 mod quorum;
@@ -15,16 +16,15 @@ mod topics;
 
 use crate::scenario::chaos::swarm::least;
 use crate::scenario::diagnostic::{Problems, Source, Spanned, Suggest, code};
+use crate::scenario::document::Entry;
+use crate::scenario::effective::Effective;
 use crate::scenario::model::{Load, Scenario, Work};
 use context::Lint;
 
 /// Reports everything that makes no sense for at least one seed.
-pub(super) fn lint(scenario: &Scenario, problems: &mut Problems, source: &Source) {
+pub(super) fn lint(scenario: &Scenario, root: &[Entry], problems: &mut Problems, source: &Source) {
     once(scenario, problems, source);
-    // `[swarm]` may draw other properties. A run checks those of its seed.
-    if scenario.swarm.is_empty() {
-        Lint { scenario, problems, source, starts: Vec::new() }.properties();
-    }
+    Lint { scenario, problems, source, starts: Vec::new() }.properties(root);
     seeded::check_chaos(scenario, problems);
     seeded::check_swarm(scenario, problems);
     if scenario.swarm.is_empty() || problems.has_errors() {
@@ -80,22 +80,32 @@ impl Lint<'_> {
     }
 
     pub(super) fn topics(&mut self) {
-        let brokers = self.scenario.cluster.brokers;
+        let (brokers, effective) = (self.scenario.cluster.brokers, Effective::of(self.scenario));
         for topic in &self.scenario.topics {
             let replicas = topic.replicas.value;
             if replicas > brokers {
+                const DEFAULT: &str = "default.replication.factor";
+                let is_default = self.scenario.cluster.config.get(DEFAULT) == Some(&replicas.to_string());
+                let note = is_default.then(|| format!("`{DEFAULT}` is {replicas}; `--brokers N` sets the brokers"));
                 self.problems
                     .error(
                         code::TOO_FEW_BROKERS,
                         topic.replicas.span.clone(),
                         format!("topic `{}` has {replicas} replicas, the cluster {brokers} brokers", topic.name.value),
                     )
-                    .label("each replica needs a broker of its own");
+                    .label("each replica needs a broker of its own")
+                    .notes
+                    .extend(note);
             }
-            let min_isr =
-                topic.config.get("min.insync.replicas").or(self.scenario.cluster.config.get("min.insync.replicas"));
-            let min_isr = min_isr.and_then(|text| text.parse::<u32>().ok());
-            if min_isr.unwrap_or(1) == replicas && brokers > 1 && !self.scenario.is_drawn() {
+            let most = obstacles::RECORDS_MAX - 1 - topic.config.len() as i64;
+            if i64::from(topic.partitions) > most {
+                let title = format!("topic `{}` has {} partitions", topic.name.value, topic.partitions);
+                self.problems
+                    .error(code::CANNOT_WORK, topic.name.span.clone(), title)
+                    .label(format!("a controller creates at most {most}; see `partitions` and `num.partitions`"));
+            }
+            let min_isr = effective.min_isr(topic);
+            if min_isr == replicas && brokers > 1 && !self.scenario.is_drawn() {
                 let title = format!(
                     "no broker of topic `{}` may fail: it has as many replicas as min.insync.replicas, {replicas}",
                     topic.name.value
@@ -104,10 +114,7 @@ impl Lint<'_> {
                     .warning(code::NO_RESERVE, topic.replicas.span.clone(), title)
                     .label("a restart of any of them stops its producers with acks=all; add a replica");
             }
-            if let Some(min_isr) = min_isr
-                && min_isr > replicas
-                && replicas <= brokers
-            {
+            if min_isr > replicas && replicas <= brokers {
                 // Kafka uses the smaller one of the two, so this is valid, but it was hardly intended.
                 self.problems
                     .warning(

@@ -1,34 +1,50 @@
-//! Finds properties of a node that are valid one by one, and contradict each other.
+//! Reports properties that are valid one by one, and with which the cluster cannot work, at the places that set them.
 
 use std::collections::BTreeSet;
-
-use broker::config::{Config, ConfigError};
+use std::ops::Range;
 
 use super::context::Lint;
-use crate::scenario::diagnostic::code;
-use crate::scenario::node;
-use crate::scenario::property::OURS;
+use super::obstacles::{self, Obstacle};
+use crate::scenario::chaos::swarm::corners;
+use crate::scenario::diagnostic::Severity;
+use crate::scenario::document::Entry;
+use crate::scenario::tree;
 
 impl Lint<'_> {
-    pub(super) fn properties(&mut self) {
-        let (mut checked, mut reported) = (BTreeSet::new(), BTreeSet::new());
-        for host in self.scenario.cluster.hosts() {
-            let properties = node::properties(self.scenario, &host);
-            if !checked.insert(properties.clone()) {
-                continue;
-            }
-            let pairs = properties.iter().map(|(name, value)| (name.as_str(), value.as_str()));
-            // A run adds the properties that are missing here.
-            for error in Config::from_properties(pairs).err().unwrap_or_default() {
-                let ConfigError::Invalid { name, value, problem } = error else { continue };
-                if OURS.contains(&name.as_str()) || !reported.insert((name.clone(), value.clone())) {
+    pub(super) fn properties(&mut self, root: &[Entry]) {
+        let mut reported = BTreeSet::new();
+        for plan in corners(self.scenario).filter(|plan| plan.needs_cluster()) {
+            for obstacle in obstacles::find(&plan) {
+                // The seeds of a swarm may draw what makes little sense, as long as it works.
+                let is_told = obstacle.severity == Severity::Error || self.scenario.swarm.is_empty();
+                let (span, is_drawn) = place(root, &obstacle);
+                if !is_told || !reported.insert((obstacle.names.clone(), span.as_ref().map(|span| span.start))) {
                     continue;
                 }
-                // The file may set only the other property, which the problem names.
-                let other = problem.split('`').nth(1).unwrap_or("config");
-                let span = self.find(if self.source.text.contains(&name) { &name } else { other });
-                self.problems.error(code::OUT_OF_RANGE, span, format!("`{name}` is {value} on {host}")).label(problem);
+                let Obstacle { code, severity, title, label, .. } = obstacle;
+                let problem = match span {
+                    Some(span) => self.problems.error(code, span, title),
+                    None => self.problems.whole(code, title),
+                };
+                problem.severity = severity;
+                problem.label(label);
+                problem
+                    .notes
+                    .extend(is_drawn.then(|| "this applies to some of the values that [swarm] draws".to_owned()));
             }
         }
     }
+}
+
+/// The last place that sets one of an obstacle's properties, so the command line if it does; and whether one is drawn.
+fn place(root: &[Entry], obstacle: &Obstacle) -> (Option<Range<usize>>, bool) {
+    let own: Vec<&str> = obstacle.table.iter().map(String::as_str).collect();
+    let places = |from: &[&str]| {
+        let paths = [&own[..], &["cluster", "config"]]
+            .into_iter()
+            .flat_map(|table| obstacle.names.iter().map(move |name| [from, table, &[name]].concat()));
+        paths.filter_map(|path| Some(tree::find(root, &path)?.key_span.clone())).max_by_key(|span| span.start)
+    };
+    let drawn = places(&["swarm"]);
+    (places(&[]).into_iter().chain(drawn.clone()).max_by_key(|span| span.start), drawn.is_some())
 }

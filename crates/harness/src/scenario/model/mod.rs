@@ -193,16 +193,16 @@ pub struct DiskSpec {
 pub struct Topic {
     /// The name, with the place of the table's title.
     pub name: Spanned<String>,
-    /// `partitions`; default 1.
+    /// `partitions`; by default `num.partitions`.
     pub partitions: u32,
-    /// `replicas`; default 1.
+    /// `replicas`; by default `default.replication.factor`.
     pub replicas: Spanned<u32>,
     /// `config`: Kafka's properties of topics.
     pub config: BTreeMap<String, String>,
 }
 
 impl Topic {
-    /// Whether `cleanup.policy` has `compact` at the start.
+    /// Whether the topic's own `cleanup.policy` has `compact` at the start.
     pub fn is_compacted(&self) -> bool {
         self.config.get("cleanup.policy").is_some_and(|policy| policy.contains("compact"))
     }

@@ -18,7 +18,7 @@ use crate::scenario::model::shape::RateSource;
 use crate::scenario::model::{Cluster, Hardware, Load, Scenario, Timers, Topic};
 use crate::scenario::property::PropertyOf;
 use crate::scenario::reader::context::host_lists;
-use crate::scenario::term;
+use crate::scenario::{term, tree};
 use context::{Context, file_name};
 use load::load;
 use timeline::{Timeline, expect, timeline};
@@ -48,7 +48,7 @@ pub(super) fn read(root: &[Entry], problems: &mut Problems, source: &Source) -> 
         None => Hardware::default(),
     };
     let topics = match top.table("topics", cx.problems) {
-        Some((_, entries)) => entries.iter().filter_map(|entry| topic(entry, &mut cx)).collect(),
+        Some((_, entries)) => entries.iter().filter_map(|entry| topic(entry, root, &mut cx)).collect(),
         None => Vec::new(),
     };
     let conduct = cluster.as_ref().map(Cluster::conduct).unwrap_or_default();
@@ -147,7 +147,7 @@ fn cluster(entry: &Entry, entries: &[Entry], default: Timers, cx: &mut Context<'
     }
 }
 
-fn topic(entry: &Entry, cx: &mut Context<'_>) -> Option<Topic> {
+fn topic(entry: &Entry, root: &[Entry], cx: &mut Context<'_>) -> Option<Topic> {
     let entries = table(&entry.node, &entry.key, cx.problems)?;
     let mut fields = Fields::new(format!("[topics.{}]", entry.key), entry.key_span.clone(), entries);
     fields.later(&["count"]);
@@ -165,8 +165,11 @@ fn topic(entry: &Entry, cx: &mut Context<'_>) -> Option<Topic> {
             .error(code::OUT_OF_RANGE, entry.key_span.clone(), format!("`{}` is no name of a topic", entry.key))
             .label("letters, digits, `.`, `_` and `-`, at most 249");
     }
-    let partitions = fields.integer("partitions", 1..=10_000, cx.problems);
-    let replicas = fields.integer("replicas", 1..=99, cx.problems);
+    let mut count = |key, property, most| {
+        fields.integer(key, 1..=most, cx.problems).or_else(|| inherited(root, property, most, cx.problems))
+    };
+    let partitions = count("partitions", "num.partitions", 10_000);
+    let replicas = count("replicas", "default.replication.factor", 99);
     let config = properties(&mut fields, PropertyOf::Topic, cx.problems);
     fields.finish(cx.problems);
     let number = |found: i64| u32::try_from(found).unwrap_or(1);
@@ -177,4 +180,16 @@ fn topic(entry: &Entry, cx: &mut Context<'_>) -> Option<Topic> {
             .map_or(Spanned::new(1, entry.key_span.clone()), |found| Spanned::new(number(found.value), found.span)),
         config,
     })
+}
+
+/// The value of a property of all nodes, for a topic that does not name its own count.
+fn inherited(root: &[Entry], property: &str, most: i64, problems: &mut Problems) -> Option<Spanned<i64>> {
+    let node = &tree::find(root, &["cluster", "config", property])?.node;
+    let count = node.value.as_property()?.trim().parse().ok()?;
+    if !(1..=most).contains(&count) {
+        let title = format!("`{property}` = {count} is out of range for a topic of a scenario");
+        problems.error(code::OUT_OF_RANGE, node.span.clone(), title).label(format!("from 1 to {most}"));
+        return None;
+    }
+    Some(Spanned::new(count, node.span.clone()))
 }

@@ -120,11 +120,12 @@ fn survive_tells_hosts_from_racks_and_its_report_repeats() {
 #[test]
 fn survive_refuses_a_cluster_that_does_not_serve_without_a_failure() {
     for (set, what) in [
-        (r#"topics.orders.config."max.message.bytes"=50"#, "orders/0 takes no records"),
-        ("message.max.bytes=50", "orders/0 takes no records"),
-        ("offsets.topic.replication.factor=5", "all-owned"),
+        (r#"topics.orders.config."max.message.bytes"=50"#, "`max.message.bytes` is 50"),
+        ("message.max.bytes=50", "`message.max.bytes` is 50"),
+        ("offsets.topic.replication.factor=5", "`offsets.topic.replication.factor` is 5"),
+        ("log.message.timestamp.before.max.ms=0", "even if no host fails: orders/0 takes no records"),
     ] {
-        desk().run(&format!("survive small.toml --set {set}"), 2, &format!("even if no host fails: {what}"));
+        desk().run(&format!("survive small.toml --set {set}"), 2, what);
     }
 }
 

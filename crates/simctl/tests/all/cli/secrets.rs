@@ -54,7 +54,7 @@ fn no_output_and_no_report_has_a_secret() {
         all += &said(&desk, &format!("{command} {sets}"), 0);
     }
     all += &said(&desk, "check light.toml --set ssl.key.password:tulip", 2);
-    all += &said(&desk, "check light.toml --set cluster.config.ssl.key.password=tulip", 2);
+    all += &said(&desk, "check light.toml --set cluster.config.ssl.key.password=tulip", 0);
     let files = contents(&desk.path("results"));
     assert!(all.contains("[hidden]") && all.contains("partitions = 2") && files.contains("[hidden]"), "{all}");
     assert_eq!((all + &files).lines().find(|line| line.contains("tulip")), None);

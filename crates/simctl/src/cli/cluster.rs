@@ -1,0 +1,40 @@
+//! The options that say which cluster a scenario runs on. Each stands for a `--set`, so a run's command and token
+//! repeat them in that form.
+
+use std::path::{Path, PathBuf};
+
+use clap::Args;
+use harness::scenario::quoted;
+use server::paths::typed;
+
+#[derive(Args, Clone, Debug, Default)]
+pub struct ClusterOptions {
+    /// A node's server.properties: the cluster that it describes
+    #[arg(long, value_name = "FILE", value_parser = typed())]
+    pub config: Option<PathBuf>,
+    /// The number of brokers
+    #[arg(long, value_name = "N", value_parser = clap::value_parser!(u32).range(1..=99))]
+    pub brokers: Option<u32>,
+    /// The hardware: the name of a profile, or its file
+    #[arg(long, value_name = "NAME")]
+    pub profile: Option<String>,
+}
+
+impl ClusterOptions {
+    /// The `--set` of each option.
+    pub fn sets(&self) -> Vec<String> {
+        let config = self.config.as_deref().map(|path| format!("cluster.properties={}", quoted(&absolute(path))));
+        let brokers = self.brokers.map(|brokers| format!("cluster.brokers={brokers}"));
+        let profile = self.profile.as_deref().map(|name| {
+            let is_file = !name.starts_with("file:") && (name.contains(['.', '/']) || Path::new(name).is_file());
+            let value = if is_file { format!("file:{}", absolute(Path::new(name))) } else { name.to_owned() };
+            format!("hardware.profile={}", quoted(&value))
+        });
+        [config, brokers, profile].into_iter().flatten().collect()
+    }
+}
+
+/// A path of the command line, which must not mean a file beside the scenario.
+fn absolute(path: &Path) -> String {
+    std::path::absolute(path).as_deref().unwrap_or(path).display().to_string()
+}

@@ -1,0 +1,84 @@
+//! `--config`, `--brokers`, `--profile` and `--set` mean the same in every command.
+
+use crate::cli::support::Desk;
+
+const BARE: &str = r#"schema = 1
+name = "bare"
+about = "A scenario that leaves its cluster to a file."
+topics.orders = {}
+load.writers = { produce = "orders", rate = "10/s" }
+timeline.phases = [{ name = "steady", for = "1s" }]
+expect = {}
+"#;
+
+fn desk(properties: &str) -> Desk {
+    let desk = Desk::new();
+    desk.write("bare.toml", BARE);
+    desk.write("server.properties", properties);
+    desk
+}
+
+#[test]
+fn a_file_gives_its_cluster_and_says_what_is_assumed() {
+    let five = "controller.quorum.voters=1@a:1,2@b:1,3@c:1,4@d:1,5@e:1";
+    for (file, resolved, told) in [
+        (format!("process.roles=controller,broker\n{five}"), "brokers = 5\ncontrollers = 0", ""),
+        (format!("process.roles=broker\n{five}"), "brokers = 3\ncontrollers = 5", "3 brokers; `--brokers N`"),
+        (
+            "process.roles=broker\ncontroller.quorum.bootstrap.servers=all:9093".to_owned(),
+            "controllers = 3",
+            "bootstrap servers are not the voters",
+        ),
+        ("zookeeper.connect=zk:2181".to_owned(), "controllers = 3", "the file is for ZooKeeper"),
+        ("broker.rack=east".to_owned(), r#"config_b1 = { "broker.rack" = "east" }"#, "3 racks: east (b1), "),
+        ("num.partitions=6\ndefault.replication.factor=2".to_owned(), "partitions = 6\nreplicas = 2", ""),
+    ] {
+        let said = desk(&file).run("explain bare.toml --config server.properties", 0, told);
+        assert!(said.contains(resolved), "{file}\n{said}");
+    }
+    desk(five).run("check bare.toml --config server.properties --brokers 3", 0, "the file has 5 voters");
+}
+
+#[test]
+fn every_command_takes_the_options_and_the_run_repeats() {
+    let desk = desk("log.retention.ms=5000\nnum.partitions=few\n");
+    let options = "--config server.properties --profile hdd --set log.retention.hours=2 --set num.partitions=2";
+    let resolved = desk.run(&format!("explain bare.toml {options}"), 0, r#"profile = "hdd""#);
+    assert!(resolved.contains(r#""log.retention.hours" = 2"#) && !resolved.contains("log.retention.ms"), "{resolved}");
+    desk.run(&format!("run bare.toml --seed 1 {options}"), 0, "PASS");
+    let token = desk.read("results/runs/latest/token.txt");
+    desk.run(&format!("replay {token} {options}"), 0, "");
+    desk.run(&format!("replay {token} --profile cloud-ssd"), 2, "the options differ");
+    for (command, code) in [
+        ("check bare.toml", 0),
+        ("sweep bare.toml --seeds 1", 0),
+        ("why bare.toml --seed 1", 0),
+        ("shrink bare.toml --seed 1", 4),
+        ("bench bare.toml --repeat 1", 0),
+        ("hunt trunc_to_hw --scenario bare.toml --seeds 1", 4),
+    ] {
+        desk.run(&format!("{command} {options}"), code, "");
+    }
+}
+
+#[test]
+fn a_profile_replaces_the_machine_of_the_scenario() {
+    let desk = Desk::new();
+    desk.run("explain ramp", 0, "nic.mbit_s = 1000\n");
+    desk.run("explain ramp --profile nvme-plp", 0, "nic.mbit_s = 10000\n");
+    desk.run("explain ramp --set hardware.nic.mbit_s=25 --profile nvme-plp", 0, "nic.mbit_s = 25\n");
+}
+
+#[test]
+fn questions_refuse_what_they_cannot_answer() {
+    let desk = desk("message.max.bytes=1000\n");
+    desk.run(
+        "whatif --config server.properties --set broker.session.timeout.ms=3000",
+        2,
+        "`message.max.bytes` is 1000",
+    );
+    let late = "--set log.message.timestamp.after.max.ms=0 --set load.writers.time_spread=1h";
+    desk.run(&format!("whatif {late} --seeds 1"), 2, "nothing is acknowledged after the change");
+    desk.run("whatif --set expect.keep=nothing", 2, "this command sets that itself");
+    desk.run("survive --set load.writers.rate=1k/s", 2, "this command sets that itself");
+}
