@@ -9,6 +9,7 @@ use crate::scenario::document::{Entry, TomlValue};
 use crate::scenario::model::Scenario;
 use crate::scenario::model::shape::RateSource;
 use crate::scenario::model::swarm::Key;
+use crate::scenario::node::FAST;
 use crate::scenario::set::Change;
 use crate::scenario::tree;
 use crate::scenario::{term, toml_text};
@@ -31,6 +32,10 @@ pub(super) fn of_values(root: &mut Vec<Entry>, changes: &[Change], problems: &mu
         clearing.remove_draw(&path);
         match path[..] {
             ["cluster", table, name] if table.starts_with("config") => clearing.property(change, table, name, problems),
+            // The drawn time-outs are made for the scenario's own timers.
+            ["cluster", "timers"] => {
+                FAST.iter().for_each(|(name, _)| clearing.remove_draw(&["cluster", "config", name]))
+            }
             ["cluster", "conduct"] => {
                 for table in clearing.keys("cluster") {
                     clearing.remove(&["cluster", &table, Conduct::PROPERTY]);

@@ -119,6 +119,14 @@ fn a_correct_broker_passes_at_the_ends_of_ranges() {
 }
 
 #[test]
+fn a_killed_broker_must_be_able_to_outwait_its_session() {
+    let kill = r#"timeline.faults=[{ at = "1s", kill = "b1", restart_after = "1s" }]"#;
+    good("", &[kill, "broker.session.timeout.ms=60000"]);
+    let problems = read("", &[kill, "broker.session.timeout.ms=61000"]).expect_err("the broker gives up");
+    assert!(problems.contains("`initial.broker.registration.timeout.ms` is 60000"), "{problems}");
+}
+
+#[test]
 fn properties_are_checked_with_what_a_swarm_draws() {
     let other = "[swarm]\ncluster.brokers = [3, 4]\n";
     assert!(read(other, &["replica.lag.time.max.ms=50"]).is_err());

@@ -1,6 +1,6 @@
 //! The cluster that a question is about, from a scenario, a broker's properties and options.
 
-use harness::scenario::{Allow, Effective, PhaseRate, Problems, RateSource, RateStep, Reading, Scenario, Source};
+use harness::scenario::{Allow, Effective, PhaseRate, Problems, RateSource, RateStep, Reading, Scenario, Source, code};
 
 use super::batch::Stop;
 use crate::cli::ClusterArguments;
@@ -53,7 +53,12 @@ fn made(name: &str, text: &str, sets: &[String], are_users: bool) -> Result<Read
 fn usual(sets: &[String], has_file: bool) -> Result<Reading, Stop> {
     let brokers = if has_file { "" } else { "cluster.brokers = 3\n" };
     let with = |topic: &str| made("cluster", &format!("{USUAL}{brokers}topics.orders = {{ {topic} }}\n"), sets, true);
-    let scenario = with("")?.scenario;
+    let mut bare = with("");
+    if let Err(Stop::Rejected(rejection)) = &mut bare {
+        // The topic does not have its replicas yet.
+        rejection.problems.list.retain(|it| ![code::NO_RESERVE, code::NEVER_ACKNOWLEDGED].contains(&it.code));
+    }
+    let scenario = bare?.scenario;
     let (cluster, partitions) = (&scenario.cluster, scenario.topics[0].partitions);
     let mut topic = format!("partitions = {}", partitions.max(cluster.brokers));
     if !cluster.config.contains_key("default.replication.factor") {
@@ -149,4 +154,21 @@ fn elects_uncleanly(scenario: &Scenario) -> bool {
     let topics = scenario.topics.iter().map(Some).chain([None]);
     let mut values = topics.flat_map(|topic| effective.at_first(topic, "unclean.leader.election.enable"));
     values.any(|value| value.eq_ignore_ascii_case("true"))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn staged_loads_share_the_rate_of_a_phase() {
+        let sets = [
+            "load.writers.rate=phase",
+            r#"load.others={ produce = "orders", rate = "phase" }"#,
+            r#"timeline.phases=[{ name = "steady", for = "1s", rate = "100/s" }]"#,
+        ];
+        let scenario = usual(&sets.map(str::to_owned), false).expect("a good scenario").scenario;
+        let resolved = staged(&scenario, 1_000, &[], &[]).expect("a good scenario").resolved();
+        assert_eq!(resolved.matches(": 50/s)").count(), 2, "{resolved}");
+    }
 }

@@ -10,8 +10,10 @@ use client::{ClientConfig, GroupProtocol};
 
 use crate::scenario::diagnostic::{Severity, code};
 use crate::scenario::effective::Effective;
+use crate::scenario::fault::{Action, ProcessAction};
 use crate::scenario::model::shape::RateSource;
-use crate::scenario::model::{Group, Load, Scenario, Timers, Work};
+use crate::scenario::model::{Group, Load, Produce, Scenario, Timers, Work};
+use crate::scenario::units::show_duration;
 use crate::scenario::{hardware, node};
 
 /// The bytes of a batch with one record, besides its key and its value.
@@ -42,6 +44,7 @@ pub(super) fn find(scenario: &Scenario) -> Vec<Obstacle> {
         let mut node = Node { scenario, host, properties, found: &mut found };
         node.starts();
         node.keeps_time();
+        node.returns();
         node.has_room();
         node.internal_topics();
         for load in &scenario.loads {
@@ -124,7 +127,8 @@ impl Node<'_> {
 
     fn keeps_time(&mut self) {
         const ELECTION: &str = "controller.quorum.election.timeout.ms";
-        self.below("broker.heartbeat.interval.ms", "broker.session.timeout.ms", "the broker is fenced again and again");
+        const HEARTBEAT: &str = "broker.heartbeat.interval.ms";
+        self.below(HEARTBEAT, "broker.session.timeout.ms", "the broker is fenced again and again");
         let world = hardware::world_config(self.scenario);
         let commit = (world.link.latency + world.link.jitter) * 2 + world.disk.sync;
         let commit = commit.as_millis() as i64 + 10;
@@ -141,12 +145,35 @@ impl Node<'_> {
                 self.at_least(name, commit, "a round trip and an fsync need that long");
             }
         }
+        if self.is_named(HEARTBEAT) {
+            let least = commit + self.number("controller.quorum.append.linger.ms");
+            self.at_least(HEARTBEAT, least, "the controller has one interval to commit a registration");
+        }
         let why = "no request to the controller is answered in time";
         self.below("controller.quorum.append.linger.ms", "controller.socket.timeout.ms", why);
         let elections = 4 * self.number(ELECTION);
         self.at_most(ELECTION, FORMING_MS / 4, "the first election must end within a minute");
         if elections <= FORMING_MS {
             self.at_least("initial.broker.registration.timeout.ms", elections, "the first election may take that long");
+        }
+    }
+
+    /// A broker that is killed cannot register again until its old session has ended, and tries that only for a time.
+    fn returns(&mut self) {
+        const NAMES: [&str; 2] = ["broker.session.timeout.ms", "initial.broker.registration.timeout.ms"];
+        let length = self.scenario.phase_starts().last().copied().unwrap_or(0);
+        let kills = self.scenario.faults.iter().filter(|fault| {
+            matches!(fault.action, Action::Process(ProcessAction::Kill(_) | ProcessAction::PowerOff { .. }))
+        });
+        let Some(away) = kills.map(|fault| fault.restart_after.unwrap_or(length)).min() else { return };
+        let [session, patience] = NAMES.map(|name| self.number(name));
+        if session - (away / 1_000_000).cast_signed() >= patience {
+            let label = format!(
+                "a broker that is back after {} gives up before its old session ends: `{}` is {patience}",
+                show_duration(away),
+                NAMES[1]
+            );
+            self.report(Severity::Error, &NAMES, label);
         }
     }
 
@@ -205,7 +232,8 @@ impl Node<'_> {
             };
             self.at_least("transaction.max.timeout.ms", timeout, &format!("that is `transaction_timeout` of `{name}`"));
         }
-        if let Some(size) = smallest_batch(load) {
+        if let Work::Produce(produce) = &load.work {
+            let size = smallest_batch(load, produce);
             self.at_least("socket.request.max.bytes", size.cast_signed(), &format!("no record of `{name}` fits"));
         }
     }
@@ -242,47 +270,51 @@ impl Node<'_> {
 }
 
 /// The size of the smallest batch of a load that produces.
-fn smallest_batch(load: &Load) -> Option<u64> {
-    let Work::Produce(produce) = &load.work else { return None };
+fn smallest_batch(load: &Load, produce: &Produce) -> u64 {
     let shape = &load.habits.shape;
     let steps = if let RateSource::Steps(steps) = &shape.rate { &steps[..] } else { &[] };
     let own = shape.sizes.as_ref().map_or(produce.pace.record, |sizes| sizes.at(0));
     let least = steps.iter().map(|step| step.record.unwrap_or(own)).min().unwrap_or(own);
-    Some(least + AROUND_A_RECORD)
+    least + AROUND_A_RECORD
 }
 
 fn topics(scenario: &Scenario, found: &mut Vec<Obstacle>) {
     let effective = Effective::of(scenario);
     for topic in &scenario.topics {
-        let mut report = |keys: &[&'static str], value: u64, label: String| {
+        let mut report = |severity, keys: &[&'static str], value: u64, label: String| {
             let (key, name) = (keys[0], &topic.name.value);
             let shown = if topic.config.contains_key(key) { key } else { inheritance::sources(key)[0] };
             found.push(Obstacle {
                 code: code::CANNOT_WORK,
-                severity: Severity::Error,
+                severity,
                 names: keys.iter().flat_map(|key| inheritance::sources(key).into_iter().chain([*key])).collect(),
                 table: ["topics", name, "config"].map(str::to_owned).into(),
                 title: format!("`{shown}` is {value} for topic `{name}`"),
                 label,
             });
         };
-        let writers =
-            scenario.loads.iter().filter(|load| load.written().is_some_and(|to| to.value == topic.name.value));
-        for (load, size) in writers.filter_map(|load| Some((&load.name.value, smallest_batch(load)?))) {
+        for load in &scenario.loads {
+            let Work::Produce(produce) = &load.work else { continue };
+            let (name, least) = (&load.name.value, smallest_batch(load, produce));
             for key in ["max.message.bytes", "segment.bytes"] {
-                if let Some(limit) = effective.limits(topic, key).max().filter(|limit| *limit < size) {
-                    report(
-                        &[key],
-                        limit,
-                        format!("no record of `{load}` fits: a batch of one has {size} bytes or more"),
-                    );
+                match effective.limits(topic, key).max().filter(|_| produce.topic.value == topic.name.value) {
+                    Some(limit) if limit < least => {
+                        let label = format!("no record of `{name}` fits: a batch of one has {least} bytes or more");
+                        report(Severity::Error, &[key], limit, label);
+                    }
+                    Some(limit) if limit < produce.batch && key == "max.message.bytes" => {
+                        let label = format!("full batches of `{name}` are refused: its `batch` is {}", produce.batch);
+                        report(Severity::Warning, &[key], limit, label);
+                    }
+                    _ => {}
                 }
             }
         }
         let keys = ["min.compaction.lag.ms", "max.compaction.lag.ms"];
         let [least, most] = keys.map(|key| effective.at_first(Some(topic), key).first().and_then(|it| it.parse().ok()));
         if let Some((least, most)) = least.zip(most).filter(|(least, most)| least > most) {
-            report(&keys, least, format!("must be at most `{}`, {most}: the topic cannot be created", keys[1]));
+            let label = format!("must be at most `{}`, {most}: the topic cannot be created", keys[1]);
+            report(Severity::Error, &keys, least, label);
         }
     }
 }

@@ -18,7 +18,13 @@ impl Lint<'_> {
                 // The seeds of a swarm may draw what makes little sense, as long as it works.
                 let is_told = obstacle.severity == Severity::Error || self.scenario.swarm.is_empty();
                 let (span, is_drawn) = place(root, &obstacle);
-                if !is_told || !reported.insert((obstacle.names.clone(), span.as_ref().map(|span| span.start))) {
+                if !is_told
+                    || !reported.insert((
+                        obstacle.severity,
+                        obstacle.names.clone(),
+                        span.as_ref().map(|span| span.start),
+                    ))
+                {
                     continue;
                 }
                 let Obstacle { code, severity, title, label, .. } = obstacle;
