@@ -2,7 +2,7 @@
 
 use harness::report::{Build, RunResult, Verdict};
 use harness::run::{Options, run};
-use harness::scenario;
+use harness::scenario::{self, Scenario};
 
 pub struct Run(pub RunResult);
 
@@ -46,9 +46,14 @@ pub fn with_synced_logs(keep: &str, faults: &[&str], reach: &[&str], storm_s: u3
 /// The small cluster in a run that heals a core first, with further lines of `[cluster]` and `[expect]`. The run may
 /// have any verdict.
 pub fn core_first(cluster: &str, min_isr: u32, expect: &str, faults: &[&str], seed: u64) -> Run {
+    play(&of_core_first(cluster, min_isr, expect, faults), seed)
+}
+
+/// The scenario of [`core_first`].
+pub fn of_core_first(cluster: &str, min_isr: u32, expect: &str, faults: &[&str]) -> Scenario {
     let topic = format!("config = {{ \"min.insync.replicas\" = {min_isr}, \"flush.messages\" = 20 }}");
     let small = Small { cluster, topic: &topic, expect, timeline: "core_first = true", ..Small::default() };
-    any_verdict(&text(&small, faults, &[], 4), seed)
+    read(&text(&small, faults, &[], 4))
 }
 
 /// Lines that a scenario has in addition.
@@ -130,8 +135,16 @@ fn run_text(text: &str, seed: u64) -> Run {
 }
 
 fn any_verdict(text: &str, seed: u64) -> Run {
-    let reading = scenario::read("small.toml", text.as_bytes(), &[])
-        .unwrap_or_else(|refused| panic!("{}\n{text}", refused.problems.render(&refused.source, false)));
+    play(&read(text), seed)
+}
+
+fn read(text: &str) -> Scenario {
+    let reading = scenario::read("small.toml", text.as_bytes(), &[]);
+    reading.unwrap_or_else(|refused| panic!("{}\n{text}", refused.problems.render(&refused.source, false))).scenario
+}
+
+/// A run that may have any verdict.
+pub fn play(scenario: &Scenario, seed: u64) -> Run {
     let options = Options {
         path: "small.toml".to_owned(),
         sets: Vec::new(),
@@ -140,7 +153,7 @@ fn any_verdict(text: &str, seed: u64) -> Run {
         build: Build { version: String::new(), commit: String::new(), profile: "test".to_owned() },
         record: None,
     };
-    let outcome = run(&reading.scenario, &options, &mut |_| ()).unwrap_or_else(|why| panic!("{why}\n{text}"));
+    let outcome = run(scenario, &options, &mut |_| ()).unwrap_or_else(|why| panic!("{why}\n{}", scenario.resolved()));
     Run(outcome.result)
 }
 

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use harness::report::{CheckOutcome, RunResult, Verdict};
 
-use super::support::core_first;
+use super::support::{core_first, of_core_first, play};
 
 /// What prevented progress, as the report says: (phase, class, allowed).
 fn stuck(result: &RunResult) -> BTreeSet<(&str, &str, bool)> {
@@ -51,11 +51,14 @@ fn a_core_recovers_after_a_disk_is_replaced() {
 
 #[test]
 fn a_core_with_fenced_brokers_is_a_bug() {
-    // b3 sends a heartbeat only once a minute, so its sessions expire. No time-out explains that.
-    let cluster = r#"config_b3 = { "broker.heartbeat.interval.ms" = 60000 }"#;
+    // b3 sends a heartbeat only once a minute, so its sessions expire. No time-out explains that. A file with this
+    // value is refused, so it stands for a broker's bug here.
+    let mut scenario = of_core_first("", 2, "", &[]);
+    let rare = [("broker.heartbeat.interval.ms".to_owned(), "60000".to_owned())];
+    scenario.cluster.host_config.insert("b3".to_owned(), rare.into());
     let mut caught = 0;
     for seed in 1..=6 {
-        let run = core_first(cluster, 2, "", &[], seed);
+        let run = play(&scenario, seed);
         let core = run.0.core.as_ref().expect("a core was healed first");
         if core.hosts.iter().any(|host| host == "b3") {
             caught += 1;
