@@ -7,6 +7,7 @@ mod listeners;
 mod memory;
 mod metadata_plane;
 mod one_shard;
+mod properties;
 mod quick;
 mod records;
 mod restarts;

@@ -1,8 +1,11 @@
 //! Three nodes in a simulated world, and the requests that the tests send to them.
 
+use std::pin::pin;
+use std::sync::Arc;
 use std::time::Duration;
 
 use broker::{Broker, Config, Release};
+use futures_util::future::{Either, select};
 use protocol::batch::{BatchBuilder, Batches, Codec};
 use protocol::messages::create_topics_request::{CreatableReplicaAssignment, CreatableTopic};
 use protocol::messages::delete_records_request::{DeleteRecordsPartition, DeleteRecordsTopic};
@@ -22,6 +25,7 @@ use protocol::messages::{
 };
 use protocol::{Bytes, Chunks, ErrorCode, Request, Str, Timestamp, Uuid};
 use runtime::{Address, Env};
+use tokio::sync::Notify;
 use transport::client::{Channel, ChannelOptions, ClientOptions};
 use world::{HostId, World};
 
@@ -51,37 +55,60 @@ pub fn config(id: i32) -> Config {
     Config::from_properties(own.into_iter().chain(QUICK)).expect("a good configuration")
 }
 
-/// Three nodes, and a client connected to each.
+/// Some nodes, and a client connected to each.
 pub struct Cluster {
     pub world: World,
     pub hosts: Vec<HostId>,
+    pub client: Env,
     pub channels: Vec<Channel>,
     release: Release,
+    /// The configuration of each node, and the signal that stops it.
+    nodes: Vec<(Config, Arc<Notify>)>,
 }
 
 impl Cluster {
+    /// Three nodes that serve.
     pub async fn new(world: World, release: Release) -> Self {
-        let hosts: Vec<HostId> = (1..=3).map(|id| world.add_host(&format!("b{id}"))).collect();
-        let client = world.add_host("client");
-        let client = world.start(client);
+        let cluster = Self::launch(world, release, (1..=3).map(config).collect());
+        cluster.until_all_serve().await;
+        cluster
+    }
+
+    /// Starts a node for each configuration, on the hosts `b1`, `b2` and so on.
+    pub fn launch(world: World, release: Release, configs: Vec<Config>) -> Self {
+        let ids = 1..=configs.len() as i32;
+        let hosts: Vec<HostId> = ids.clone().map(|id| world.add_host(&format!("b{id}"))).collect();
+        let client = world.start(world.add_host("client"));
         let channel = |id| {
             let options = ChannelOptions::new(ClientOptions::new("test"));
             Channel::new(&client, Address::new(format!("b{id}"), 9092), options)
         };
-        let cluster = Self { world, hosts, channels: (1..=3).map(channel).collect(), release };
-        (1..=3).for_each(|id| cluster.start(id));
-        cluster.until(async || cluster.metadata(1).await.brokers.len() == 3).await;
+        let channels = ids.clone().map(channel).collect();
+        let nodes = configs.into_iter().map(|config| (config, Arc::default())).collect();
+        let cluster = Self { world, hosts, client, channels, release, nodes };
+        ids.for_each(|id| cluster.start(id));
         cluster
+    }
+
+    pub async fn until_all_serve(&self) {
+        self.until(async || self.metadata(1).await.brokers.len() == self.hosts.len()).await;
     }
 
     pub fn start(&self, id: i32) {
         let env: Env = self.world.start(self.hosts[id as usize - 1]);
-        let release = self.release.clone();
+        let (release, (config, stop)) = (self.release.clone(), self.nodes[id as usize - 1].clone());
         env.clone().spawn_detached("node", async move {
-            let broker = Broker::start(env, config(id), release).await.expect("a good start");
-            std::future::pending::<()>().await;
-            drop(broker);
+            let mut broker = Broker::start(env, config, release).await.expect("a good start");
+            let is_asked = matches!(select(pin!(stop.notified()), pin!(broker.failed())).await, Either::Left(_));
+            if is_asked {
+                broker.stop().await;
+            }
         });
+    }
+
+    /// Asks a node to stop in good order.
+    pub fn stop(&self, id: i32) {
+        self.nodes[id as usize - 1].1.notify_one();
     }
 
     /// The leader of the topic's first partition, as broker 1 knows it.
@@ -128,7 +155,8 @@ impl Cluster {
         let request = CreateTopicsRequest { topics: vec![topic], timeout_ms: 10_000, ..Default::default() };
         let result = self.ask(1, &request).await.topics.remove(0);
         assert_eq!(ErrorCode::from_code(result.error_code), ErrorCode::None);
-        let running: Vec<i32> = (1..=3).filter(|id| self.world.is_running(self.hosts[*id as usize - 1])).collect();
+        let running: Vec<i32> =
+            (1..=self.hosts.len() as i32).filter(|id| self.world.is_running(self.hosts[*id as usize - 1])).collect();
         self.until(async || {
             for id in running.iter().copied() {
                 let topics = self.metadata(id).await.topics;
@@ -160,10 +188,22 @@ impl Cluster {
         size: usize,
     ) -> PartitionProduceResponse {
         batch.append(Timestamp(1), None, Some(Bytes::from(vec![b'x'; size])), &[]);
+        self.write_batch(at, topic_id, partition, batch, -1, 5_000).await
+    }
+
+    pub async fn write_batch(
+        &self,
+        at: i32,
+        topic_id: Uuid,
+        partition: i32,
+        batch: BatchBuilder,
+        acks: i16,
+        timeout_ms: i32,
+    ) -> PartitionProduceResponse {
         let records = Some(batch.build().expect("a small batch").bytes);
         let data = PartitionProduceData { index: partition, records, ..Default::default() };
         let topic = TopicProduceData { topic_id, partition_data: vec![data], ..Default::default() };
-        let request = ProduceRequest { acks: -1, timeout_ms: 5_000, topic_data: vec![topic], ..Default::default() };
+        let request = ProduceRequest { acks, timeout_ms, topic_data: vec![topic], ..Default::default() };
         self.ask(at, &request).await.responses[0].partition_responses[0].clone()
     }
 

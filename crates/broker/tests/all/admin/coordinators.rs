@@ -16,7 +16,7 @@ use super::cluster::{Cluster, run};
 use super::groups::{GROUP, coordinator};
 
 /// Commits an offset at a broker, in the newest version.
-async fn commit(cluster: &Cluster, at: i32, topic_id: Uuid, offset: i64) -> ErrorCode {
+pub async fn commit(cluster: &Cluster, at: i32, topic_id: Uuid, offset: i64) -> ErrorCode {
     let partition = OffsetCommitRequestPartition { committed_offset: offset, ..Default::default() };
     let topic = OffsetCommitRequestTopic { topic_id, partitions: vec![partition], ..Default::default() };
     let request = OffsetCommitRequest { group_id: GROUP, topics: vec![topic], ..Default::default() };
@@ -24,7 +24,7 @@ async fn commit(cluster: &Cluster, at: i32, topic_id: Uuid, offset: i64) -> Erro
 }
 
 /// The committed offset of the topic's first partition.
-async fn committed(cluster: &Cluster, at: i32) -> Result<i64, ErrorCode> {
+pub async fn committed(cluster: &Cluster, at: i32) -> Result<i64, ErrorCode> {
     let group = OffsetFetchRequestGroup { group_id: GROUP, topics: None, ..Default::default() };
     let request = OffsetFetchRequest { groups: vec![group], require_stable: true, ..Default::default() };
     let group = cluster.ask(at, &request).await.groups.remove(0);

@@ -1,12 +1,12 @@
 //! Administrative requests on three whole nodes in the simulated world: topics, partitions, configurations, records.
 
-mod cluster;
-mod coordinators;
-mod groups;
+pub mod cluster;
+pub mod coordinators;
+pub mod groups;
 mod large_requests;
 mod log_dirs;
 mod timeouts;
-mod transactions;
+pub mod transactions;
 mod transactions_under_faults;
 mod versions;
 

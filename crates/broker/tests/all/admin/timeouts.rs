@@ -7,10 +7,9 @@ use protocol::messages::create_partitions_request::CreatePartitionsTopic;
 use protocol::messages::create_topics_request::CreatableTopic;
 use protocol::messages::delete_topics_request::DeleteTopicState;
 use protocol::messages::list_offsets_request::{ListOffsetsPartition, ListOffsetsTopic};
-use protocol::messages::produce_request::{PartitionProduceData, TopicProduceData};
 use protocol::messages::{
     AlterPartitionReassignmentsRequest, CreatePartitionsRequest, CreateTopicsRequest, DeleteTopicsRequest,
-    ElectLeadersRequest, ListOffsetsRequest, ListPartitionReassignmentsRequest, ProduceRequest, UpdateFeaturesRequest,
+    ElectLeadersRequest, ListOffsetsRequest, ListPartitionReassignmentsRequest, UpdateFeaturesRequest,
 };
 use protocol::{ErrorCode, Timestamp, Uuid};
 use world::{DiskFault, Drive, ProcessFault};
@@ -30,10 +29,7 @@ fn slow_disks(cluster: &Cluster) {
 async fn produce(cluster: &Cluster, topic_id: Uuid, acks: i16, timeout_ms: i32) -> (ErrorCode, i64) {
     let mut batch = BatchBuilder::new(Codec::None);
     batch.append(Timestamp(1), None, None, &[]);
-    let data = PartitionProduceData { records: Some(batch.build().expect("small").bytes), ..Default::default() };
-    let topic = TopicProduceData { topic_id, partition_data: vec![data], ..Default::default() };
-    let request = ProduceRequest { acks, timeout_ms, topic_data: vec![topic], ..Default::default() };
-    let answer = cluster.ask(1, &request).await.responses.remove(0).partition_responses.remove(0);
+    let answer = cluster.write_batch(1, topic_id, 0, batch, acks, timeout_ms).await;
     (ErrorCode::from_code(answer.error_code), answer.base_offset)
 }
 

@@ -24,11 +24,11 @@ use super::versions::Asker;
 pub const ID: &str = "payments";
 
 /// A producer with the transactional id [`ID`].
-struct Producer<'a> {
+pub struct Producer<'a> {
     cluster: &'a Cluster,
     topic_id: Uuid,
     /// The broker that coordinates its transactions.
-    coordinator: i32,
+    pub coordinator: i32,
     id: i64,
     epoch: i16,
     sequence: i32,
@@ -56,7 +56,7 @@ fn is_passing(code: i16) -> bool {
 }
 
 impl<'a> Producer<'a> {
-    async fn new(cluster: &'a Cluster, topic_id: Uuid, asked: i32, epoch_each: bool) -> Self {
+    pub async fn new(cluster: &'a Cluster, topic_id: Uuid, asked: i32, epoch_each: bool) -> Self {
         let coordinator = coordinator(cluster, asked).await;
         let request = InitProducerIdRequest {
             transactional_id: Some(ID.into()),
@@ -101,7 +101,7 @@ impl<'a> Producer<'a> {
     }
 
     /// Writes a record, and returns its offset.
-    async fn produce(&mut self, leader: i32) -> Result<i64, ErrorCode> {
+    pub async fn produce(&mut self, leader: i32) -> Result<i64, ErrorCode> {
         let mut batch = BatchBuilder::new(Codec::None).transactional().producer(self.id, self.epoch, self.sequence);
         batch.append(Timestamp(1), None, Some(Bytes::from_static(b"value")), &[]);
         let records = Some(batch.build().expect("a small batch").bytes);
@@ -132,7 +132,7 @@ impl<'a> Producer<'a> {
         }
     }
 
-    async fn end(&mut self, committed: bool) -> ErrorCode {
+    pub async fn end(&mut self, committed: bool) -> ErrorCode {
         let request = EndTxnRequest {
             transactional_id: ID.into(),
             producer_id: self.id,
