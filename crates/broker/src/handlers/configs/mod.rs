@@ -5,8 +5,7 @@
 pub mod alter;
 pub mod describe;
 
-use metadata::broker_configs::ConfigType;
-use metadata::configs::TOPIC_CONFIGS;
+use metadata::broker_configs::{ConfigType, UpdateMode, broker_config};
 use metadata::{Change, ConfigResource};
 use protocol::{ErrorCode, NodeId};
 
@@ -27,11 +26,10 @@ const CLIENT_METRICS: i8 = 16;
 /// `ConfigResource.Type` of a group.
 const GROUP: i8 = 32;
 
-/// Whether a broker applies a new value of this key while it runs. It does so for the keys that topics inherit, and for
-/// few others.
+/// Whether a broker applies a new value of this key while it runs. It does so for every property that it acts on and
+/// that Kafka can change for the whole cluster.
 fn counts_at_once(name: &str) -> bool {
-    let inherited = || TOPIC_CONFIGS.iter().any(|config| config.broker_name == Some(name));
-    Config::acts_on(name) && (name == "producer.id.expiration.ms" || inherited())
+    Config::acts_on(name) && broker_config(name).is_some_and(|config| config.update == UpdateMode::ClusterWide)
 }
 
 /// Logs a warning for each new value for this broker that it does not apply while it runs. The reader of a
@@ -83,8 +81,8 @@ mod tests {
     use super::*;
 
     #[test]
-    fn inherited_topic_defaults_apply_while_a_broker_runs() {
-        for name in ["log.retention.ms", "compression.type", "min.insync.replicas", "producer.id.expiration.ms"] {
+    fn dynamic_properties_apply_while_a_broker_runs() {
+        for name in ["log.retention.ms", "log.cleaner.threads", "max.connections", "producer.id.expiration.ms"] {
             assert!(counts_at_once(name), "{name}");
         }
         for name in ["num.io.threads", "log.preallocate", "compression.gzip.level", "no.such.key"] {

@@ -58,7 +58,7 @@ effects! {
         ["100" => ErrorCode::None, "99" => ErrorCode::OffsetMetadataTooLarge];
     retention: "offsets.retention.minutes", offset_after_a_minute, ["1" => -1, "2" => 7];
     retention_checks: "offsets.retention.check.interval.ms", offset_after_a_minute, ["1000" => -1, "600000" => 7];
-    load_buffer: "offsets.load.buffer.size", disk_operations_of_a_start, ["200" => 1, "100000" => 2];
+    load_buffer: "offsets.load.buffer.size", disk_operations_of_a_start, ["200" => 280.., "100000" => ..220];
     topic_partitions: "offsets.topic.num.partitions", offsets_topic, ["2" => ((2, _), _), "5" => ((5, _), _)];
     topic_replicas: "offsets.topic.replication.factor", offsets_topic, ["1" => ((_, 1), _), "3" => ((_, 3), _)];
     topic_segments: "offsets.topic.segment.bytes", offsets_topic,

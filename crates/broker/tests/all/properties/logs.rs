@@ -192,10 +192,10 @@ async fn stored(rig: &Rig) -> (i64, Codec) {
     (rig.client.now().wall.0 - header.max_timestamp.0, header.codec().expect("a known codec"))
 }
 
-/// The outcome for a batch with a good header, whose records have the offsets 0, 0 and 2.
+/// The outcome for a compressed batch with a good header, whose records have the offsets 0, 0 and 2.
 async fn misnumbered(rig: &Rig) -> ErrorCode {
     rig.one(&[]).await;
-    let mut batch = BatchBuilder::new(Codec::None);
+    let mut batch = BatchBuilder::new(Codec::Gzip);
     for delta in [0, 0, 2] {
         batch.append_at(delta, Timestamp(1), None, None, &[]);
     }

@@ -1,6 +1,7 @@
 //! Properties that say what a node is, whom it serves, and how it creates topics.
 
 use futures_util::future::join;
+use protocol::batch::{BatchBuilder, Codec};
 use protocol::messages::delete_topics_request::DeleteTopicState;
 use protocol::messages::describe_topic_partitions_request::TopicRequest;
 use protocol::messages::fetch_request::{FetchPartition, FetchTopic};
@@ -8,7 +9,7 @@ use protocol::messages::metadata_request::MetadataRequestTopic;
 use protocol::messages::{
     ApiVersionsRequest, DescribeTopicPartitionsRequest, FetchRequest, MetadataRequest, MetadataResponse,
 };
-use protocol::{ApiKey, ErrorCode};
+use protocol::{ApiKey, ErrorCode, Timestamp};
 use runtime::{Address, Env};
 use transport::client::{Channel, ChannelOptions, ClientOptions};
 
@@ -47,9 +48,9 @@ effects! {
     connections_of_a_host: "max.connections.per.ip", connections_of_twelve, ["8" => 8, "100" => 12];
     idle_connections: "connections.max.idle.ms", is_connected_after_three_seconds, ["2000" => false, "-1" => true];
     request_size: "socket.request.max.bytes", takes_a_large_request, ["10000" => false, "30000" => true];
-    pipelining: "wavetank.connection.requests.max", ms_of_two_waiting_fetches, ["1" => 1000..1100, "2" => 500..600];
+    pipelining: "wavetank.connection.requests.max", ms_of_two_stuck_writes, ["1" => 1000..1100, "2" => 500..600];
     fetch_size: "fetch.max.bytes", records_in_a_fetch, ["2500" => 2, "100000" => 5];
-    fetch_sessions: "max.incremental.fetch.session.cache.slots", gets_a_session, ["0" => false, "1" => true];
+    fetch_sessions: "max.incremental.fetch.session.cache.slots", gets_a_session, ["0" => false, "100" => true];
     described_partitions: "max.request.partition.size.limit", described_of_five, ["2" => 2, "10" => 5];
 
     partitions: "num.partitions", created, ["2" => (2, _), "5" => (5, _)];
@@ -143,22 +144,27 @@ fn about(topic: &str) -> MetadataRequest {
     MetadataRequest { topics: Some(vec![topic]), allow_auto_topic_creation: true, ..Default::default() }
 }
 
-/// A fetch that waits for half a second.
-fn waiting_fetch(rig: &Rig, session_epoch: i32) -> FetchRequest {
-    let partitions = vec![FetchPartition { partition_max_bytes: 1 << 20, ..Default::default() }];
-    let topics = vec![FetchTopic { topic_id: rig.topic_id(), partitions, ..Default::default() }];
-    FetchRequest { min_bytes: 1, max_wait_ms: 500, session_epoch, topics, ..Default::default() }
-}
-
-async fn ms_of_two_waiting_fetches(rig: &Rig) -> u128 {
-    rig.one(&[]).await;
-    let fetch = waiting_fetch(rig, -1);
-    rig.time(join(rig.ask(1, &fetch), rig.ask(1, &fetch))).await
+/// Each waits half a second for a follower that is paused.
+async fn ms_of_two_stuck_writes(rig: &Rig) -> u128 {
+    rig.three(&[("broker.session.timeout.ms", "20000")]).await;
+    rig.put(0, 10).await;
+    rig.world.pause(rig.host(3));
+    let write = async || {
+        let mut batch = BatchBuilder::new(Codec::None);
+        batch.append(Timestamp(1), None, None, &[]);
+        rig.write_batch(2, rig.topic_id(), 0, batch, -1, 500).await
+    };
+    rig.time(join(write(), write())).await
 }
 
 async fn gets_a_session(rig: &Rig) -> bool {
     rig.one(&[]).await;
-    rig.ask(1, &waiting_fetch(rig, 0)).await.session_id != 0
+    let topics = vec![FetchTopic {
+        topic_id: rig.topic_id(),
+        partitions: vec![FetchPartition::default()],
+        ..Default::default()
+    }];
+    rig.ask(1, &FetchRequest { session_epoch: 0, topics, ..Default::default() }).await.session_id != 0
 }
 
 async fn records_in_a_fetch(rig: &Rig) -> usize {

@@ -12,8 +12,8 @@ use super::rig::{Rig, effects};
 effects! {
     fetch_timeout: "controller.quorum.fetch.timeout.ms", ms_until_leader_is_missed,
         ["1000" => 500..1600, "4000" => 3500..6100];
-    election_timeout: "controller.quorum.election.timeout.ms", elections_of_a_lone_voter,
-        ["200" => 10.., "5000" => 1..=4];
+    election_timeout: "controller.quorum.election.timeout.ms", ms_until_first_election,
+        ["200" => 200..500, "3000" => 3000..6100];
     succession: "controller.quorum.election.backoff.max.ms", ms_until_second_successor,
         ["200" => 100..200, "2000" => 1000..1100];
     request_timeout: "controller.quorum.request.timeout.ms", pause_after_a_late_fetch,
@@ -70,12 +70,11 @@ async fn ms_until_leader_is_missed(rig: &Rig) -> u128 {
     first_elections(rig, leader).await[0]
 }
 
-/// The elections in 20 s of a voter that reaches no other.
-async fn elections_of_a_lone_voter(rig: &Rig) -> usize {
+/// Node 1 of a new quorum is cut off, so the others are left to elect a leader.
+async fn ms_until_first_election(rig: &Rig) -> u128 {
     rig.launch(3, 3, &[]);
     rig.world.apply(NetworkFault::Isolate(rig.host(1)));
-    let events = rig.events(rig.sleep(20_000)).await;
-    events.iter().filter(|it| it.host == Some(rig.host(1)) && has_role(it, QuorumRole::Prospective)).count()
+    first_elections(rig, 1).await[0]
 }
 
 /// The leader resigns, and the votes that its first successor asks for are late.
