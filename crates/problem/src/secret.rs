@@ -11,8 +11,10 @@ pub const HIDDEN: &str = "[hidden]";
 
 /// Whether the value of a property of this name may be a secret. Misspelled names and those of plug-ins count, too.
 pub fn is_secret(name: &str) -> bool {
-    const PARTS: &[&str] = &["passw", "secret", "jaas", "credential", "apikey", "accesskey", "privatekey", "user.info"];
-    const WORDS: &[&str] = &["pass", "pw", "pwd", "jas", "jass"];
+    const PARTS: &[&str] =
+        &["passw", "passphrase", "secret", "jaas", "credential", "apikey", "accesskey", "privatekey", "user.info"];
+    const WORDS: &[&str] = &["pw", "pin", "jas", "jass"];
+    const WORD_ENDS: &[&str] = &["pass", "pwd"];
     const LAST_WORDS: &[&str] = &["key", "auth", "authorization", "license", "certificates", "chain"];
     const MISSPELLED: &[(&str, usize)] = &[("password", 2), ("passphrase", 2), ("secret", 1)];
     let name = name.to_lowercase().replace(['"', '\''], "");
@@ -27,6 +29,7 @@ pub fn is_secret(name: &str) -> bool {
     name.starts_with("user_")
         || PARTS.iter().any(|part| name.contains(part))
         || words().any(|word| WORDS.contains(&word) || is_misspelled(word))
+        || words().any(|word| WORD_ENDS.iter().any(|end| word.ends_with(end)))
         || words().next_back().is_some_and(|word| LAST_WORDS.contains(&word) || word.ends_with("token"))
 }
 
@@ -283,6 +286,7 @@ mod tests {
             "ssl.keystore.pasword",
             "SSL_KEY_PASSWROD",
             "clientSecret",
+            "plugin.storePass",
             "datadog.api.key",
             "vault.token",
             "basic.auth.user.info",
