@@ -339,19 +339,23 @@ fn read_cached(_: &File, _: u64, _: u64) -> Option<io::Result<Chunks>> {
     None
 }
 
+/// Reads on a thread of the pool. Allocators keep megabytes for each size of buffer in each thread, so reads of the
+/// sizes that clients choose are made of equal pieces.
 fn read(file: &File, at: u64, len: u64) -> io::Result<Chunks> {
-    let mut buffer = vec![0; available(file, at, len)?];
-    let mut filled = 0;
-    while filled < buffer.len() {
-        match rustix::io::pread(file, &mut buffer[filled..], at + filled as u64) {
+    let len = available(file, at, len)?;
+    let piece_max = if len <= 16 * PAGES_TOGETHER { PAGES_TOGETHER } else { len };
+    let mut all = Chunks::new();
+    while all.len() < len {
+        let mut piece = vec![0; piece_max.min(len - all.len())];
+        match rustix::io::pread(file, &mut piece[..], at + all.len() as u64) {
             Ok(0) => break,
-            Ok(read) => filled += read,
-            Err(rustix::io::Errno::INTR) => {}
+            Ok(read) => piece.truncate(read),
+            Err(rustix::io::Errno::INTR) => continue,
             Err(error) => return Err(error.into()),
         }
+        all.push(piece.into());
     }
-    buffer.truncate(filled);
-    Ok(buffer.into())
+    Ok(all)
 }
 
 fn names(root: &Path, op: DiskOp) -> DiskResult {

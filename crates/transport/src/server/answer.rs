@@ -14,7 +14,8 @@ use super::budget::{Budget, Reservation};
 /// Answers the requests of a server's connections.
 pub trait Service: Send + Sync + 'static {
     /// Starts the work of a request at once and in order, and says where its answer comes from. Only keys and versions
-    /// in [`ServerConfig::apis`](super::ServerConfig::apis) reach a service. The call must not block.
+    /// in [`ServerConfig::apis`](super::ServerConfig::apis) reach a service. The call must not block. That of a large
+    /// request is made on another thread, and the connection waits for its answer before the next one.
     fn call(&self, context: RequestContext, request: RequestFrame) -> Answer;
 
     /// Whether this is the name that another node of the cluster gives itself. Its requests do not wait for the memory

@@ -5,7 +5,7 @@ use std::future::{Future, poll_fn};
 use std::io;
 use std::pin::Pin;
 use std::sync::Arc;
-use std::task::{Context, Poll, ready};
+use std::task::{Context, Poll};
 
 use bytes::{BufMut, Bytes, BytesMut};
 use protocol::{ApiKey, Chunks, ErrorCode, Monotonic};
@@ -21,6 +21,9 @@ use crate::header::RequestHeader;
 
 /// While this much is waiting to be written, no request is taken, and further answers stay in their futures.
 const WRITE_MAX: usize = 1 << 20;
+
+/// A larger request takes too long to be decoded and checked on the thread of its connection.
+const INLINE_MAX: usize = 8 << 20;
 
 /// Serves a connection until it ends.
 pub(super) async fn run(
@@ -49,11 +52,20 @@ pub(super) async fn run(
         received: 0,
         shared: Arc::clone(shared),
     };
-    match poll_fn(|cx| task.poll(cx)).await {
-        Ok(()) => {}
-        Err(End::Io(error)) => tracing::debug!(connection = %id, %peer, %error, "connection lost"),
-        Err(End::Idle) => tracing::debug!(connection = %id, %peer, "connection idle"),
-        Err(End::Memory(why)) => task.refuse(why),
+    let end = loop {
+        match poll_fn(|cx| task.poll(cx)).await {
+            Ok(mut turn) => {
+                let _passing = shared.gate.acquire().await;
+                turn.proceed(&shared.env).await;
+            }
+            Err(end) => break end,
+        }
+    };
+    match end {
+        End::Closed => {}
+        End::Io(error) => tracing::debug!(connection = %id, %peer, %error, "connection lost"),
+        End::Idle => tracing::debug!(connection = %id, %peer, "connection idle"),
+        End::Memory(why) => task.refuse(why),
     }
     // The node still has the bytes of the requests that it works on. A peer that sends and disconnects again and again
     // must not get around the budget.
@@ -67,8 +79,10 @@ pub(super) async fn run(
     }
 }
 
-/// Why a connection ends without an orderly close.
+/// Why a connection ends.
 enum End {
+    /// One side has closed it in good order.
+    Closed,
     Io(io::Error),
     Idle,
     /// It holds memory that others need.
@@ -90,13 +104,18 @@ struct Slot {
     api_version: i16,
     correlation_id: i32,
     share: Share,
-    /// Whether the response is no larger than what was reserved for it.
-    is_foreseen: bool,
+    /// Whether the service is called on another thread, once the requests before are answered.
+    is_large: bool,
     arrival: Monotonic,
     answer: Answer,
 }
 
 impl Slot {
+    /// Whether the response is hardly larger than what was reserved for it.
+    fn is_foreseen(&self) -> bool {
+        self.api_key == ApiKey::Fetch && !self.is_large
+    }
+
     /// Whether clients decide how long the request waits.
     const fn waits_for_peers(&self) -> bool {
         matches!(self.api_key, ApiKey::Fetch | ApiKey::JoinGroup | ApiKey::SyncGroup)
@@ -159,7 +178,8 @@ struct ConnectionTask {
 }
 
 impl ConnectionTask {
-    fn poll(&mut self, cx: &mut Context<'_>) -> Poll<Result<(), End>> {
+    /// Ready with a turn that is over, or when the connection ends.
+    fn poll(&mut self, cx: &mut Context<'_>) -> Poll<Result<Turn, End>> {
         if let Some(stopped) = &mut self.stopped
             && Pin::new(stopped).poll(cx).is_ready()
         {
@@ -173,15 +193,17 @@ impl ConnectionTask {
             progress |= self.write(cx)?;
             if !self.reading && self.slots.is_empty() && self.output.is_empty() {
                 self.output.shutdown();
-                return Poll::Ready(Ok(()));
+                return Poll::Ready(Err(End::Closed));
             }
-            ready!(turn.poll_proceed(&self.shared.env, cx));
+            if turn.is_over(&self.shared.env) {
+                return Poll::Ready(Ok(turn));
+            }
             let (taken, wants_bytes) = self.take_requests(cx, turn);
             progress |= taken;
             if !progress && wants_bytes {
                 match self.intake.poll_read(cx)? {
                     // The peer has closed the connection and will not read the remaining answers.
-                    Poll::Ready(0) => return Poll::Ready(Ok(())),
+                    Poll::Ready(0) => return Poll::Ready(Err(End::Closed)),
                     Poll::Ready(bytes) => {
                         self.active = self.shared.env.mono();
                         self.received += bytes;
@@ -232,7 +254,7 @@ impl ConnectionTask {
     }
 
     fn write_later(&mut self, slot: &Slot, body: Chunks) {
-        self.has_unforeseen |= !slot.is_foreseen;
+        self.has_unforeseen |= !slot.is_foreseen();
         let bytes = self.output.push((slot.api_key, slot.api_version), slot.correlation_id, body);
         let took = self.shared.env.mono().since(slot.arrival);
         self.shared.counters.response(slot.api_key, bytes, took);
@@ -255,12 +277,12 @@ impl ConnectionTask {
 
     /// Whether a further request may be read. After a Fetch none is read until that Fetch is answered (in Kafka this
     /// holds for every request), and likewise after two listings: what they collect waits in memory, and a peer that
-    /// sends requests and reads no responses would fill it.
+    /// sends requests and reads no responses would fill it. Nor may a request overtake a large one.
     fn may_take(&self) -> bool {
         let (config, unwritten) = (&self.shared.config, self.output.unwritten);
         let response_bytes = self.ready_bytes + unwritten.bytes;
         self.reading
-            && self.slots.back().is_none_or(|slot| slot.api_key != ApiKey::Fetch)
+            && self.slots.back().is_none_or(|slot| slot.api_key != ApiKey::Fetch && !slot.is_large)
             && self.listings < 2
             && self.slots.len() + unwritten.responses < config.requests_in_flight_max
             && self.intake.bytes_in_flight() < config.bytes_in_flight_max
@@ -288,8 +310,7 @@ impl ConnectionTask {
     fn take_request(&mut self, request: Request) {
         let Request { header, frame, body_at, share } = request;
         let Shared { env, config, service, counters, .. } = &*self.shared;
-        let is_large = share.bytes.max(share.cost) > ORDINARY_MAX;
-        let is_foreseen = header.api_key == ApiKey::Fetch && (!is_large || self.shared.is_node(&header));
+        let is_large = (share.bytes > INLINE_MAX || share.cost > ORDINARY_MAX) && !self.shared.is_node(&header);
         let RequestHeader { api_key, mut api_version, correlation_id, client_id } = header;
         let arrival = env.mono();
         let answer = if config.apis.contains(api_key, api_version) {
@@ -307,16 +328,16 @@ impl ConnectionTask {
                 arrival,
                 deadline: None,
             };
-            let call = || service.call(context, RequestFrame::new(frame, body_at, Arc::clone(&config.quota.budget)));
-            if is_large { env.blocking(call) } else { call() }
+            let frame = RequestFrame::new(frame, body_at, Arc::clone(&config.quota.budget));
+            if is_large { call_apart(&self.shared, context, frame) } else { service.call(context, frame) }
         } else {
             api_version = 0;
             let range = config.apis.get(api_key).expect("the intake refuses all others than ApiVersions");
             Reply::Response(unsupported_version(range).into()).into()
         };
-        let slot = Slot { api_key, api_version, correlation_id, share, is_foreseen, arrival, answer };
+        let slot = Slot { api_key, api_version, correlation_id, share, is_large, arrival, answer };
         self.ready_bytes += slot.ready_bytes();
-        self.has_unforeseen |= slot.ready_bytes() > 0 && !is_foreseen;
+        self.has_unforeseen |= slot.ready_bytes() > 0 && !slot.is_foreseen();
         self.listings += usize::from(slot.is_listing());
         self.slots.push_back(slot);
         self.stall = None;
@@ -376,6 +397,17 @@ impl ConnectionTask {
         }
         Poll::Pending
     }
+}
+
+/// Calls the service on a thread for long computations.
+fn call_apart(shared: &Shared, context: RequestContext, frame: RequestFrame) -> Answer {
+    let (env, service) = (shared.env.clone(), Arc::clone(&shared.service));
+    Answer::later(async move {
+        match env.compute(move || service.call(context, frame)).await {
+            Answer::Now(reply) => reply,
+            Answer::Later(reply) => reply.await,
+        }
+    })
 }
 
 /// The response to ApiVersions in an unknown version. It is encoded in version 0 and has one entry, ApiVersions itself

@@ -26,7 +26,7 @@ use std::time::Duration;
 
 use protocol::{Monotonic, Str};
 use runtime::{Address, Env, Listener, Task, TaskHandle};
-use tokio::sync::oneshot;
+use tokio::sync::{Semaphore, oneshot};
 
 pub use answer::{Answer, ConnectionId, Reply, RequestContext, RequestFrame, Service, response_body};
 pub use budget::{Budget, ENTRY_BYTES, Reservation};
@@ -39,6 +39,9 @@ use self::shared::{Entry, Shared};
 
 /// How long the server waits after accepting has failed, for example for lack of descriptors.
 const ACCEPT_BACKOFF: Duration = Duration::from_millis(100);
+
+/// How many busy connections may wait for a thread at a time.
+const BUSY_MAX: usize = 4;
 
 /// The least time between two warnings about too many connections.
 const TOO_MANY_TOLD: Duration = Duration::from_secs(60);
@@ -57,8 +60,8 @@ pub fn serve_later(
     service: Arc<dyn Service>,
 ) -> Server {
     assert!(config.requests_in_flight_max > 0 && config.bytes_in_flight_max > 0, "no request could be taken");
-    let shared =
-        Arc::new(Shared { env: env.clone(), config, service, counters: Arc::default(), connections: Mutex::default() });
+    let (counters, connections, gate) = (Arc::default(), Mutex::default(), Semaphore::new(BUSY_MAX));
+    let shared = Arc::new(Shared { env: env.clone(), config, service, counters, connections, gate });
     let (stop, stopped) = oneshot::channel();
     let accepting = env.spawn("accept", accept(Arc::clone(&shared), opening, stopped));
     Server { shared, local, stop, accepting }

@@ -5,7 +5,7 @@ use std::sync::{Arc, Mutex};
 use std::task::Waker;
 
 use runtime::{Env, TaskHandle, lock};
-use tokio::sync::oneshot;
+use tokio::sync::{Semaphore, oneshot};
 
 use super::answer::{ConnectionId, Service};
 use super::config::ServerConfig;
@@ -18,6 +18,9 @@ pub(super) struct Shared {
     pub(super) service: Arc<dyn Service>,
     pub(super) counters: Arc<Counters>,
     pub(super) connections: Mutex<Connections>,
+    /// Connections that have used up a turn pass this gate before their next one. However many they are, only a few of
+    /// them stand in a thread's queue before a connection that has little to do.
+    pub(super) gate: Semaphore,
 }
 
 #[derive(Default)]

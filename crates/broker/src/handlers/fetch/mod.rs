@@ -201,6 +201,7 @@ impl Fetching {
             listed = once_each(listed);
         }
         let image = self.broker.image.load();
+        self.partitions.reserve_exact(listed.len());
         listed.into_iter().for_each(|(key, asked)| self.add(&image, key, &asked, None));
     }
 
