@@ -128,6 +128,21 @@ fn queued_max_response_bytes_limits_the_records_of_a_fetch() {
 }
 
 #[test]
+fn waiting_fetches_of_many_partitions_take_turns() {
+    World::run(1, |world| async move {
+        let node = Node::start(world, 200, &[("wavetank.queued.max.response.bytes", "6000000")]).await;
+        let partition = |partition| FetchPartition { partition, partition_max_bytes: 1000, ..Default::default() };
+        let topic =
+            FetchTopic { topic: TOPIC.into(), partitions: (0..200).map(partition).collect(), ..Default::default() };
+        let (max_wait_ms, topics) = (10_000, vec![topic]);
+        let request = FetchRequest { max_wait_ms, min_bytes: 1, session_epoch: -1, topics, ..Default::default() };
+        let fetches = (0..10).map(|_| node.client.timeout(Duration::from_secs(1), node.ask(&request, 12)));
+        let answered = join_all(fetches).await.iter().flatten().count();
+        assert_eq!(answered, 8, "two fit into half of their megabyte, and only they wait as long as they asked");
+    });
+}
+
+#[test]
 fn log_tail_total_bytes_limits_the_tails_of_all_logs() {
     for (limit, expected) in [("250000", [false, false, true, true]), ("500000", [true; 4])] {
         World::run(1, |world| async move {

@@ -113,13 +113,19 @@ pub struct RequestFrame {
     /// The position of the body. Invariant: at most the frame's length.
     body_at: usize,
     budget: Arc<Budget>,
+    is_scarce: bool,
 }
 
 impl RequestFrame {
     /// A frame whose first `body_at` bytes are its header.
-    pub(crate) fn new(frame: Chunks, body_at: usize, budget: Arc<Budget>) -> Self {
+    pub(crate) fn new(frame: Chunks, body_at: usize, budget: Arc<Budget>, is_scarce: bool) -> Self {
         assert!(body_at <= frame.len(), "a header of {body_at} bytes in a frame of {}", frame.len());
-        Self { frame, body_at, budget }
+        Self { frame, body_at, budget, is_scarce }
+    }
+
+    /// Whether the request holds memory that other requests may soon need. It should not wait for long then.
+    pub const fn holds_scarce_memory(&self) -> bool {
+        self.is_scarce
     }
 
     /// A reservation of nothing yet, for what the response needs while it is made. Once it is made, the connection

@@ -71,7 +71,7 @@ pub(super) async fn run(
     // must not get around the budget.
     let mut slots = std::mem::take(&mut task.slots);
     drop(task);
-    slots.retain(|slot| !slot.waits_for_peers() && slot.share.leases().any(Lease::is_scarce));
+    slots.retain(|slot| !slot.waits_for_peers() && slot.share.is_scarce());
     for slot in slots {
         if let Answer::Later(reply) = slot.answer {
             reply.await;
@@ -328,7 +328,7 @@ impl ConnectionTask {
                 arrival,
                 deadline: None,
             };
-            let frame = RequestFrame::new(frame, body_at, Arc::clone(&config.quota.budget));
+            let frame = RequestFrame::new(frame, body_at, Arc::clone(&config.quota.budget), share.is_scarce());
             if is_large { call_apart(&self.shared, context, frame) } else { service.call(context, frame) }
         } else {
             api_version = 0;

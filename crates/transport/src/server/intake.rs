@@ -52,6 +52,10 @@ impl Share {
     pub fn leases(&self) -> impl Iterator<Item = &Lease> {
         self.frame.iter().chain(&self.handling)
     }
+
+    pub fn is_scarce(&self) -> bool {
+        self.leases().any(Lease::is_scarce)
+    }
 }
 
 /// A whole request.

@@ -33,6 +33,9 @@ use hold::{SessionHold, Watches};
 /// No topic has a longer name.
 const NAME_BYTES_MAX: usize = 249;
 
+/// The longest wait of a request that holds scarce memory. Consumers of many idle partitions then take turns.
+const SCARCE_WAIT_MAX: Duration = Duration::from_millis(100);
+
 pub fn call(broker: &HandlerContext, context: &RequestContext, frame: &RequestFrame) -> Answer {
     let Some(request) = read::<FetchRequest>(context, frame) else { return Answer::CLOSE };
     let mut fetching = Fetching::new(broker.clone(), context.clone(), &request, frame);
@@ -109,6 +112,7 @@ impl Fetching {
         } else {
             Arc::default()
         };
+        let max_wait = Duration::from_millis(u64::try_from(request.max_wait_ms).unwrap_or(0));
         Self {
             near,
             watches: Watches::new(&broker),
@@ -120,7 +124,7 @@ impl Fetching {
             context,
             partitions: SmallVec::new(),
             sent: SmallVec::new(),
-            max_wait: Duration::from_millis(u64::try_from(request.max_wait_ms).unwrap_or(0)),
+            max_wait: if frame.holds_scarce_memory() { max_wait.min(SCARCE_WAIT_MAX) } else { max_wait },
             max_bytes,
             is_below_zero: request.max_bytes < 0,
             min_bytes: size(i64::from(request.min_bytes)).min(max_bytes),
