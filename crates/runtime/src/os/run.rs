@@ -25,6 +25,11 @@ impl Env {
     pub fn os(root: impl Into<PathBuf>, seed: Option<u64>) -> Self {
         Self::Os(Process::new(root, seed))
     }
+
+    /// Whether connections send from files, without reading them: see [`RawDisk::part`](crate::RawDisk::part).
+    pub const fn sends_from_files(&self) -> bool {
+        cfg!(target_os = "linux") && matches!(self, Self::Os(_))
+    }
 }
 
 /// Builds a runtime, runs `main` on it, and ends every task that is left when `main` returns. Disks are directories

@@ -22,8 +22,6 @@ use crate::tail::Bounds;
 const READ_BYTES_MIN: u64 = 16 << 10;
 /// The most bytes that are read at once to find the first batch. Only a missing index leaves more to search.
 const SEARCH_BYTES_MAX: u64 = 4 << 20;
-/// The most bytes of a read that are only sent on, yet cannot stay in their file.
-const COPIED_MAX: u64 = 1 << 20;
 
 enum Looked {
     /// At least this many more bytes are needed.
@@ -38,6 +36,9 @@ enum Looked {
 }
 
 impl Log {
+    /// The most bytes that [`Log::read_to_send`] returns in memory, if the disk can send from files.
+    pub const SENT_FROM_MEMORY_MAX: u64 = 1 << 20;
+
     /// Reads whole batches of one segment, beginning with the one that contains `from`. They end at or below `upper`
     /// and the log's end, and have at most `bytes` together. With `min_one` the first batch may be larger. If compaction
     /// has emptied all of them, those of the next segment follow.
@@ -101,8 +102,10 @@ impl Log {
         if from >= upper {
             return Ok(Reading::Ready(bounds.nothing()));
         }
-        // A large batch that exceeds the reader's limit is better sent from its file: no memory is reserved for it.
-        let in_memory_max = self.io.part_bytes_min().filter(|_| part == FileUse::Maybe).map(|least| least.max(bytes));
+        // No memory is reserved for more than the reader's limit, so that is better sent from the file.
+        let reserved = bytes.min(Self::SENT_FROM_MEMORY_MAX);
+        let in_memory_max =
+            self.io.part_bytes_min().filter(|_| part == FileUse::Maybe).map(|least| least.max(reserved));
         let fits = |data: &ReadData| in_memory_max.is_none_or(|max| data.records.len() as u64 <= max);
         if let Some(data) = self.tail.read(&bounds).filter(fits) {
             return Ok(Reading::Ready(data));
@@ -118,7 +121,7 @@ impl Log {
 
     fn start_read(&mut self, ticket: Ticket, part: FileUse, mut bounds: Bounds, index: usize) {
         if part == FileUse::Copy {
-            bounds.bytes = bounds.bytes.min(COPIED_MAX);
+            bounds.bytes = bounds.bytes.min(Self::SENT_FROM_MEMORY_MAX);
         }
         let segment = &self.segments[index];
         let (position, bound) = segment.lookup(bounds.from);
@@ -248,7 +251,7 @@ impl Log {
     pub(super) fn read_bytes(&mut self, ticket: Ticket) {
         let read = self.reads.0.get_mut(&ticket).expect("a read under way");
         read.part = FileUse::Copy;
-        read.bounds.bytes = read.bounds.bytes.min(COPIED_MAX);
+        read.bounds.bytes = read.bounds.bytes.min(Self::SENT_FROM_MEMORY_MAX);
         let bytes = read.bounds.bytes.saturating_sub(read.rest.len() as u64);
         self.read_more(ticket, bytes.max(READ_BYTES_MIN));
     }

@@ -21,6 +21,7 @@ use replication::{
 };
 use runtime::{Alarm, Inbox, Post, inbox};
 use smallvec::SmallVec;
+use storage::Log;
 use transport::server::{Answer, ENTRY_BYTES, Reply, RequestContext, RequestFrame, Reservation};
 
 use super::lookup::find;
@@ -315,9 +316,11 @@ impl Fetching {
 
     /// Reserves memory for the records of the next reads, and returns how many bytes each shard may read.
     fn reserve(&mut self) -> usize {
+        let in_memory_max =
+            if self.broker.env.sends_from_files() { Log::SENT_FROM_MEMORY_MAX as usize } else { usize::MAX };
         let (mut wanted, mut shards) = (0, 0);
         for (_, parts) in self.questions.by_shard() {
-            wanted += parts.iter().map(|part| part.max_bytes).sum::<usize>().min(self.max_bytes);
+            wanted += parts.iter().map(|part| part.max_bytes.min(in_memory_max)).sum::<usize>().min(self.max_bytes);
             shards += 1;
         }
         match self.records.for_records(wanted, !self.replica.is_none()) {
