@@ -259,8 +259,9 @@ impl LogDir {
             Ok(Some(id)) if id != topic_id => {
                 return Err(malformed(&path, format!("topic_id is {id}, not {topic_id}")));
             }
-            // The file is damaged, or the process that wrote it may have been killed before it was durable.
-            _ => self.replace(&path, format!("version: 0\ntopic_id: {topic_id}")).await?,
+            // The content was durable before the file got its name, but the name may not be.
+            Ok(Some(_)) => self.disk.sync_dir(&dir).await.map_err(failed)?,
+            Ok(None) | Err(_) => self.replace(&path, format!("version: 0\ntopic_id: {topic_id}")).await?,
         }
         self.disk.sync_dir("").await.map_err(failed)?;
         Ok(dir)

@@ -4,8 +4,9 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use protocol::{FilePart, Offset};
-use runtime::{Disk, DiskOp, DiskResult, OpenFile};
+use runtime::{Disk, DiskOp, DiskOutput, DiskResult, OpenFile};
 
+use crate::descriptors::{Account, Descriptors};
 use crate::event::{Ticket, Token};
 use crate::names::Kind;
 use crate::segment::SegmentId;
@@ -43,20 +44,83 @@ pub(crate) struct Io {
     disk: Disk,
     completions: Completions,
     next: u64,
-    waiting: BTreeMap<Token, OpKind>,
+    waiting: BTreeMap<Token, Submitted>,
+    segments: Account,
+    small_files: Account,
+}
+
+struct Submitted {
+    what: OpKind,
+    /// The segment whose open file the operation uses.
+    uses: Option<SegmentId>,
+    opens: bool,
 }
 
 impl Io {
     pub(crate) fn new(disk: Disk, completions: Completions) -> Self {
-        Self { disk, completions, next: 0, waiting: BTreeMap::new() }
+        let (segments, small_files) = Descriptors::new(usize::MAX, usize::MAX).accounts();
+        Self { disk, completions, next: 0, waiting: BTreeMap::new(), segments, small_files }
     }
 
+    /// Takes further descriptors from `descriptors`. The open files must then be [adopted](Self::adopt).
+    pub(crate) fn limit_files(&mut self, descriptors: &Descriptors) {
+        assert!(self.is_idle(), "the files of a log are limited while it uses its disk");
+        (self.segments, self.small_files) = descriptors.accounts();
+    }
+
+    /// Counts the file of a segment that was opened elsewhere.
+    pub(crate) fn adopt(&mut self, file: &OpenFile) {
+        self.segments.adopt(file);
+    }
+
+    /// Submits an operation. One that opens a file may first wait for a descriptor.
     pub(crate) fn submit(&mut self, op: DiskOp, what: OpKind) {
+        let opens = matches!(op, DiskOp::Open { .. });
+        let done = self.expect(Submitted { what, uses: None, opens });
+        if opens {
+            let disk = self.disk.clone();
+            self.account(what).open(move || disk.submit(op, done));
+        } else {
+            self.disk.submit(op, done);
+        }
+    }
+
+    /// Submits an operation on the open file of a segment.
+    pub(crate) fn submit_on(&mut self, segment: SegmentId, op: DiskOp, what: OpKind) {
+        let done = self.expect(Submitted { what, uses: Some(segment), opens: false });
+        self.disk.submit(op, done);
+    }
+
+    /// Notes an operation, and returns the receiver of its result.
+    fn expect(&mut self, submitted: Submitted) -> impl FnOnce(DiskResult) + Send + use<> {
         let token = Token(self.next);
         self.next += 1;
-        self.waiting.insert(token, what);
+        self.waiting.insert(token, submitted);
         let completions = Arc::clone(&self.completions);
-        self.disk.submit(op, move |result| completions(token, result));
+        move |result| completions(token, result)
+    }
+
+    const fn account(&mut self, what: OpKind) -> &mut Account {
+        match what {
+            OpKind::Opened(_) => &mut self.segments,
+            _ => &mut self.small_files,
+        }
+    }
+
+    /// Whether an operation on the open file of a segment is under way.
+    pub(crate) fn uses(&self, segment: SegmentId) -> bool {
+        self.waiting.values().any(|submitted| submitted.uses == Some(segment))
+    }
+
+    /// Whether the files of finished segments must be closed between their operations.
+    pub(crate) fn must_close_segments(&self) -> bool {
+        self.segments.competes(1)
+    }
+
+    /// Returns the descriptors of the files that were closed.
+    pub(crate) fn give_back(&mut self) {
+        self.segments.give_back();
+        self.small_files.give_back();
     }
 
     /// See [`runtime::RawDisk::shares_pieces`].
@@ -69,13 +133,24 @@ impl Io {
         self.disk.0.part_bytes_min()
     }
 
-    /// Bytes that a stream can send directly from their file, if the disk supports that now.
+    /// Bytes that a stream can send directly from their file, if the disk supports that now. A part keeps its file open
+    /// until a client has read it, so slow clients get at most half of the shared descriptors.
     pub(crate) fn part(&self, file: &OpenFile, at: u64, len: u64) -> Option<FilePart> {
+        if self.segments.competes(2) {
+            return None;
+        }
         self.disk.0.part(file, at, usize::try_from(len).ok()?)
     }
 
-    pub(crate) fn take(&mut self, token: Token) -> OpKind {
-        self.waiting.remove(&token).expect("a completion comes once, for an operation of this log")
+    pub(crate) fn take(&mut self, token: Token, result: &DiskResult) -> OpKind {
+        let submitted = self.waiting.remove(&token).expect("a completion comes once, for an operation of this log");
+        if submitted.opens {
+            self.account(submitted.what).opened(match result {
+                Ok(DiskOutput::Opened(file)) => Some(file),
+                _ => None,
+            });
+        }
+        submitted.what
     }
 
     pub(crate) fn is_idle(&self) -> bool {

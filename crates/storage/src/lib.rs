@@ -2,6 +2,7 @@
 //!
 //! - [`Log`] is the log of one partition. It belongs to one task, which never waits for it. [`Log::open`] recovers it.
 //! - [`Cleaning`] compacts a log in a task of its own; [`Log::replace`] puts its segments in the place of others.
+//! - [`Descriptors`] bounds the open files of all logs together.
 //! - [`LogDir`] is one log directory, as a broker finds it at its start and leaves it at its end.
 //! - [`QuorumStateFile`] holds the vote of a quorum node, [`SnapshotFiles`] the snapshots of its log.
 //!
@@ -11,6 +12,7 @@
 mod batches;
 mod cleaning;
 mod config;
+mod descriptors;
 mod dir;
 mod error;
 mod event;
@@ -29,6 +31,7 @@ mod tail;
 pub use self::log::Log;
 pub use cleaning::{CleanedSegment, Cleaning, CleaningHow, CleaningPlan, CleaningStep, CleaningSummary};
 pub use config::{Cleaner, LogConfig, OpenHow};
+pub use descriptors::Descriptors;
 pub use dir::{Checkpoint, FoundPartition, LogDir, Startup};
 pub use error::{AppendError, DiskError, LogError, OpenError};
 pub use event::{Assigned, LogEvent, Newest, ReadData, Reading, Ticket, Token};

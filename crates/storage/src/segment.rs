@@ -43,7 +43,7 @@ impl FileOp {
 /// The file of a segment.
 #[derive(Debug)]
 pub(crate) enum Slot {
-    /// The file was not needed yet.
+    /// The file is opened when it is needed.
     Closed,
     /// The file is being opened. These operations follow, in order.
     Opening(Vec<(FileOp, OpKind)>),

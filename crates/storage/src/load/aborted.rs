@@ -46,7 +46,10 @@ impl Loader<'_> {
         }
         let (_, finished) = segments.split_last_mut().expect("there is a segment");
         for segment in finished.iter_mut().filter(|segment| self.doubted.contains(&segment.base)) {
-            self.write_beside(segment, &all).await?;
+            match self.write_beside(segment, &all).await {
+                Err(OpenError::Disk(error)) if error.is_full() => self.remove_indexes(segment).await?,
+                written => written?,
+            }
         }
         Ok(all)
     }
@@ -91,6 +94,15 @@ impl Loader<'_> {
             position = 0;
         }
         Ok(rebuild.aborted())
+    }
+
+    /// On a full disk the segment is served with the indexes in memory. Without their files the next start makes all of
+    /// them again, including the one of aborted transactions.
+    async fn remove_indexes(&self, segment: &Segment) -> Result<(), OpenError> {
+        for kind in INDEXES {
+            self.remove(&segment.index_path(kind, self.dir)).await?;
+        }
+        Ok(self.disk.sync_dir(self.dir).await.map_err(failed("sync the names in", self.dir))?)
     }
 
     async fn write_beside(&self, segment: &mut Segment, aborted: &AbortedTransactions) -> Result<(), OpenError> {

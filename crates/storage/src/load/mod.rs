@@ -334,7 +334,11 @@ impl Loader<'_> {
                 break;
             }
             let next = at + bytes.len() as u64;
-            self.disk.write_at(file, at, bytes).await.map_err(failed_at("write", path, at))?;
+            match self.disk.write_at(file, at, bytes).await {
+                // A file system that copies on write needs room for this. A log on a full disk must still open.
+                Err(error) if error.kind() == io::ErrorKind::StorageFull => break,
+                written => written.map_err(failed_at("write", path, at))?,
+            }
             at = next;
         }
         Ok(())

@@ -36,6 +36,7 @@ impl Log {
     /// Repeats an operation that waits for space on the disk, and returns whether there was one. The owner must call
     /// this from time to time.
     pub fn retry(&mut self) -> bool {
+        self.close_files();
         let waits = std::mem::take(&mut self.cuts.waits_for_room) && self.broken.is_none();
         if waits {
             probe::sometimes!("log_begins_anew_full");

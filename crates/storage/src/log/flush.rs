@@ -275,7 +275,11 @@ impl Log {
         };
         match result.map(|output| next_op(file, output, print)) {
             Ok(Some(op)) => self.io.submit(op, OpKind::Index(id, kind)),
-            ended => self.file_ended(path, ended.map(drop)),
+            ended => {
+                // Another file of this flush may wait for the descriptor.
+                *file = None;
+                self.file_ended(path, ended.map(drop));
+            }
         }
     }
 

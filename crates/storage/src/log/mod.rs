@@ -9,6 +9,7 @@ use protocol::{LeaderEpoch, Offset};
 use runtime::{DiskOutput, DiskResult};
 
 use crate::config::LogConfig;
+use crate::descriptors::Descriptors;
 use crate::error::{DiskError, LogError, again};
 use crate::event::{LogEvent, Ticket, Token};
 use crate::io::{Io, OpKind};
@@ -163,9 +164,37 @@ impl Log {
 
     /// Takes the completion of an operation that this log submitted.
     pub fn on_completion(&mut self, token: Token, result: DiskResult) {
-        let what = self.io.take(token);
+        let what = self.io.take(token, &result);
         self.complete(what, result);
         self.progress();
+        self.close_files();
+    }
+
+    /// Limits this log to one open file of its own, and those that it can borrow from `descriptors`.
+    ///
+    /// # Panics
+    /// Unless the log [is idle](Self::is_idle).
+    pub fn limit_files(&mut self, descriptors: &Descriptors) {
+        self.io.limit_files(descriptors);
+        for segment in &self.segments {
+            if let Slot::Open(file) = &segment.slot {
+                self.io.adopt(file);
+            }
+        }
+    }
+
+    /// Closes the finished segments that are not in use, if descriptors are in demand. The next operation opens them
+    /// again.
+    fn close_files(&mut self) {
+        // During a replacement a segment cannot be found by its name.
+        if self.io.must_close_segments() && !self.replacements.is_running() {
+            for segment in self.segments.iter_mut().rev().skip(1) {
+                if matches!(segment.slot, Slot::Open(_)) && !self.io.uses(segment.id) {
+                    segment.slot = Slot::Closed;
+                }
+            }
+        }
+        self.io.give_back();
     }
 
     /// Returns the next event, oldest first.
@@ -318,7 +347,7 @@ impl Log {
             unreachable!("an operation on a segment that is gone")
         };
         match &mut segment.slot {
-            Slot::Open(file) => self.io.submit(op.on(file.clone()), what),
+            Slot::Open(file) => self.io.submit_on(id, op.on(file.clone()), what),
             Slot::Opening(waiting) | Slot::Held(waiting) => waiting.push((op, what)),
             Slot::Closed => {
                 segment.slot = Slot::Opening(vec![(op, what)]);
@@ -355,7 +384,7 @@ impl Log {
         segment.new &= result.is_err();
         for (op, what) in opened(&mut segment.slot, &result) {
             match &result {
-                Ok(file) => self.io.submit(op.on(file.clone()), what),
+                Ok(file) => self.io.submit_on(id, op.on(file.clone()), what),
                 Err(error) => self.complete(what, Err(again(error))),
             }
         }

@@ -45,10 +45,14 @@ impl Log {
         let (bytes, file) = self.flush_step().snapshots.get_mut(&at).expect("a step of a snapshot's write");
         match result.map(|output| next_op(file, output, || bytes.clone())) {
             Ok(Some(DiskOp::Sync { .. })) if probe::planted!(no_fsync_producer_snapshot) => {
+                *file = None;
                 self.file_ended(path, Ok(()));
             }
             Ok(Some(op)) => self.io.submit(op, OpKind::Snapshot(at)),
-            ended => self.file_ended(path, ended.map(drop)),
+            ended => {
+                *file = None;
+                self.file_ended(path, ended.map(drop));
+            }
         }
     }
 

@@ -77,6 +77,9 @@ impl Log {
         probe::sometimes!("log_segments_replaced");
         let CleanedSegment { mut segment, aborted, kinds, .. } = cleaned;
         segment.id = self.segment_id();
+        if let Slot::Open(file) = &segment.slot {
+            self.io.adopt(file);
+        }
         segment.after = self.segments[place.start].after;
         let (base, end) = (segment.base, segment.end);
         let old: Vec<Segment> = self.segments.splice(place, [segment]).collect();

@@ -205,4 +205,9 @@ proptest! {
     fn a_log_of_transactions_does_too(seed in any::<u64>(), steps in prop::collection::vec(any::<u64>(), 1..150)) {
         run_model(Model::transactional(&mut Random::new(seed)), seed, steps);
     }
+
+    #[test]
+    fn a_log_with_few_descriptors_does_too(seed in any::<u64>(), steps in prop::collection::vec(any::<u64>(), 1..150)) {
+        run_model(Model::with_few_files(&mut Random::new(seed)), seed, steps);
+    }
 }

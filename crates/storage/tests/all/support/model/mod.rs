@@ -7,7 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use protocol::{Chunks, LeaderEpoch, Offset, Timestamp};
 use runtime::DiskOp;
-use storage::{AppendError, LogConfig, LogError, LogEvent, Newest, OpenHow, Ticket};
+use storage::{AppendError, Descriptors, LogConfig, LogError, LogEvent, Newest, OpenHow, Ticket};
 
 use super::disk::{MemDisk, sent};
 use super::driver::Driver;
@@ -29,6 +29,8 @@ pub struct Model {
     config: LogConfig,
     /// Whether most batches belong to transactions or end one.
     transactional: bool,
+    /// Whether the open files of the log are limited.
+    has_few_files: bool,
     /// The assigned batches. The log has reported those below `completed` as written.
     batches: Vec<Seen>,
     /// Batches whose append has failed, until the log reports its repair.
@@ -75,6 +77,7 @@ impl Model {
             driver,
             config,
             transactional: false,
+            has_few_files: false,
             batches: Vec::new(),
             ghosts: Vec::new(),
             first: 0,
@@ -95,6 +98,13 @@ impl Model {
     /// A log of transactions.
     pub fn transactional(random: &mut Random) -> Self {
         Self { transactional: true, ..Self::new(random) }
+    }
+
+    /// A log of transactions that can borrow one descriptor for segments and one for small files.
+    pub fn with_few_files(random: &mut Random) -> Self {
+        let mut model = Self { has_few_files: true, ..Self::transactional(random) };
+        model.driver.log.limit_files(&Descriptors::new(1, 1));
+        model
     }
 
     fn end(&self) -> i64 {

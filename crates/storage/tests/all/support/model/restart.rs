@@ -64,6 +64,9 @@ impl Model {
         let found = longest_prefix(&disk);
         let how = OpenHow { clean, recovery_point: Offset(point), ..OpenHow::UNKNOWN };
         self.driver = Driver::open(&disk, random, &self.config, how);
+        if self.has_few_files {
+            self.driver.log.limit_files(&storage::Descriptors::new(1, 1));
+        }
         self.checkpoint = (point, None);
         let (first, seen) = found.unwrap_or((0, Vec::new()));
         let end = seen.last().map_or(first, |last| last.last + 1);
