@@ -26,12 +26,15 @@
 //! 9. `quorum`: the metadata log and its elections
 //! 10. `release`: the APIs and features of a build
 //! 11. `authorizer`: what clients may do
-//! 12. `config`: the properties of a node
+//! 12. `file_budget`: the shares of the limit of open files
+//! 13. `config`: the properties of a node
+//! 14. `throttle`: warnings that are logged once a minute
 
 mod authorizer;
 pub mod config;
 pub mod controller;
 pub mod controller_link;
+mod file_budget;
 pub mod handlers;
 pub mod image;
 pub mod quorum;
@@ -39,8 +42,9 @@ pub mod release;
 mod service;
 pub mod shard;
 mod start;
+mod throttle;
 pub mod vitals;
 
 pub use config::{Config, ConfigError};
 pub use release::Release;
-pub use start::{Broker, Identity, IdentityError, StartError};
+pub use start::{Broker, Identity, IdentityError, StartError, StopError};

@@ -33,6 +33,11 @@ pub struct Common {
 }
 
 impl Common {
+    /// Whether this node is the only voter of the quorum.
+    pub fn votes_alone(&self) -> bool {
+        self.config.is_controller && matches!(&self.quorum.voters()[..], [only] if only.id == self.config.node_id)
+    }
+
     /// Answers requests that both kinds of listeners answer in the same way; `None` for any other request.
     fn call(&self, apis: &[ServedApi], context: &RequestContext, frame: &RequestFrame) -> Option<Answer> {
         match context.api_key {
@@ -199,10 +204,7 @@ impl BrokerService {
             ApiKey::AddOffsetsToTxn => {
                 // A producer whose consumer is in no group is the first to need this topic.
                 if broker.image.load().topic_named(OFFSETS_TOPIC).is_none() {
-                    self.link.create_topic_in_background(handlers::find_coordinator::internal_topic(
-                        &broker.config,
-                        OFFSETS_TOPIC,
-                    ));
+                    self.create_internal_topic(OFFSETS_TOPIC);
                 }
                 decoded(context, frame, |request| partitions::add_offsets(broker, context, request))
             }
@@ -217,13 +219,27 @@ impl BrokerService {
     }
 
     fn find_coordinator(&self, context: &RequestContext, request: &FindCoordinatorRequest) -> Answer {
-        use handlers::find_coordinator::{handle, internal_topic};
+        use handlers::find_coordinator::handle;
         let (image, version) = (self.common.image.load(), context.api_version);
         let (response, missing) = handle(&image, &context.listener, request, version, self.broker.transactions);
         if let Some(missing) = missing {
-            self.link.create_topic_in_background(internal_topic(&self.broker.config, missing));
+            self.create_internal_topic(missing);
         }
         context.answer(&response)
+    }
+
+    /// A node that is the whole cluster has no brokers for the three replicas that are the default.
+    fn create_internal_topic(&self, name: &'static str) {
+        let config = &self.broker.config;
+        let mut topic = handlers::find_coordinator::internal_topic(config, name);
+        let is_alone = self.common.votes_alone() && self.common.image.load().brokers().len() == 1;
+        if is_alone && config.chosen(controller_link::replication_property(name)).is_none() {
+            topic.replication_factor = 1;
+            for in_sync in topic.configs.iter_mut().filter(|config| config.name == "min.insync.replicas") {
+                in_sync.value = Some(Str::from_static("1"));
+            }
+        }
+        self.link.create_topic_in_background(topic);
     }
 
     fn metadata(&self, context: &RequestContext, request: &MetadataRequest) -> Answer {

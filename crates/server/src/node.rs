@@ -89,12 +89,19 @@ async fn live(program: &Program, arguments: &Arguments, settings: Settings, env:
         }
         Asked::Stop(by) => {
             tracing::info!(by, "stopping: leadership is handed over, logs are closed; another signal ends at once");
-            match select(pin!(ends.asked_again(&env)), pin!(broker.stop())).await {
+            match select(pin!(ends.asked_again(&env)), pin!(broker.try_stop())).await {
                 Either::Left((by, _)) => {
                     say_error(&format!("stopped hard by a second signal ({by}): the next start recovers the logs"));
                     ExitCode::FAILURE
                 }
-                Either::Right(_) => {
+                Either::Right((Err(error), _)) => {
+                    let node = config.node_id;
+                    say_error(&format!(
+                        "node {node} did not stop cleanly: {error}\n  the next start recovers the logs"
+                    ));
+                    ExitCode::FAILURE
+                }
+                Either::Right((Ok(()), _)) => {
                     tracing::info!("stopped");
                     ExitCode::SUCCESS
                 }

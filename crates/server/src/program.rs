@@ -8,7 +8,7 @@ use crate::console::{USAGE, say_error, styled};
 use crate::{cluster, logging, node, settings};
 
 /// Runs one node or several until they are asked to stop. Exit codes: 0 for a stop in good order, 1 if a node could not
-/// start or continue or was killed, 2 for wrong usage.
+/// start, continue or stop cleanly, or was killed, 2 for wrong usage.
 pub fn serve(program: &Program, arguments: &Arguments) -> ExitCode {
     if let Err(problem) = logging::start(&arguments.log, arguments.log_format) {
         say_error(&problem);

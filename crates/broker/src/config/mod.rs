@@ -39,6 +39,8 @@ pub use self::numbers::Numbers;
 pub use self::texts::RecordValidation;
 pub(crate) use self::texts::assignor;
 
+const DISK_RESERVE: &str = "wavetank.disk.reserve.bytes";
+
 /// The configuration of a node.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Config {
@@ -145,6 +147,7 @@ impl Config {
         "queued.max.request.bytes",
         "wavetank.queued.max.response.bytes",
         "wavetank.log.tail.total.bytes",
+        DISK_RESERVE,
         "wavetank.record.validation",
         Conduct::PROPERTY,
     ];
@@ -192,6 +195,11 @@ impl Config {
             } else {
                 errors.push(ConfigError::Unknown(name.to_owned()));
             }
+        }
+        if let Some(value) = texts.get(DISK_RESERVE)
+            && !number(DISK_RESERVE, value).is_ok_and(|bytes| bytes <= 1 << 30)
+        {
+            errors.push(invalid(DISK_RESERVE, value, "a number of bytes from 0 to 1073741824"));
         }
         if numbers.shards == 0 {
             errors.push(invalid("wavetank.shards", "0", "at least one shard must own the partitions"));
@@ -288,6 +296,11 @@ impl Config {
         let mut levels = bootstrap::levels_of_new(version, i16::from(self.numbers.elr_version > 0));
         levels.extend(bootstrap::transaction_level(version, transactions));
         levels
+    }
+
+    /// `wavetank.disk.reserve.bytes`, if it is given.
+    pub(crate) fn disk_reserve_bytes(&self) -> Option<u64> {
+        self.given.get(DISK_RESERVE)?.parse().ok()
     }
 
     /// The value of a property that is a fraction, or too large for a whole number.

@@ -1,6 +1,8 @@
 //! The task that hosts the machine of the controller.
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 
 use metadata::controller::{self as machine, Effect, Effects, Event, Replies, Request, RequestId, Response, bootstrap};
 use metadata::{Controller, Sampling};
@@ -21,6 +23,11 @@ impl Handle {
         self.0.post(Message::Quorum(quorum));
     }
 
+    /// While `is_disk_full` is set, the controller writes no records that only show that it is alive.
+    pub(crate) fn stay_idle_while(&self, is_disk_full: Arc<AtomicBool>) {
+        self.0.post(Message::Disk(is_disk_full));
+    }
+
     /// Sends a request, which is in the controller's inbox when this returns. The receiver fails if the process ends.
     pub fn ask(&self, request: Request) -> oneshot::Receiver<Response> {
         let (reply, answer) = oneshot::channel();
@@ -31,6 +38,7 @@ impl Handle {
 
 enum Message {
     Quorum(quorum::Handle),
+    Disk(Arc<AtomicBool>),
     Host(HostEvent),
     Request { request: Request, reply: oneshot::Sender<Response> },
 }
@@ -94,6 +102,7 @@ pub fn start_with(env: &Env, config: &Config, cluster_id: Str, found: Found) -> 
         changed: false,
         sampling: Sampling::default(),
         checked: None,
+        is_disk_full: Arc::default(),
     };
     env.spawn_detached("controller", driver.run(inbox));
     let news = post.clone();
@@ -114,6 +123,7 @@ struct Driver {
     sampling: Sampling,
     /// The number of the last state whose invariants were checked.
     checked: Option<u64>,
+    is_disk_full: Arc<AtomicBool>,
 }
 
 impl Driver {
@@ -132,6 +142,9 @@ impl Driver {
             let due = self.machine.deadline().unwrap_or(Monotonic::NEVER);
             // The clock is checked first: an inbox that is never empty must not keep sessions alive.
             if self.env.mono() >= due {
+                if self.is_disk_full.load(Ordering::Relaxed) {
+                    self.machine.skip_idle_record(self.env.mono());
+                }
                 self.step(Event::Tick);
                 continue;
             }
@@ -152,6 +165,7 @@ impl Driver {
                 self.askers.insert(id, reply);
                 self.step(Event::Request { id, request });
             }
+            Message::Disk(is_full) => self.is_disk_full = is_full,
             Message::Host(event) => self.news(event),
         }
     }

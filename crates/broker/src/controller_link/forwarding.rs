@@ -1,7 +1,7 @@
 //! Forwards requests that only the controller may answer. They travel in an Envelope, one at a time, and so do the
 //! topics that this broker creates because clients asked for them.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
@@ -16,6 +16,7 @@ use transport::server::{Reply, RequestContext, RequestFrame};
 
 use super::channel::{ChannelError, ControllerChannel};
 use crate::controller::principal::write_principal;
+use crate::throttle::Throttle;
 
 /// Kafka stops trying after a minute as well.
 const GIVE_UP: Duration = Duration::from_secs(60);
@@ -130,12 +131,22 @@ pub async fn run(
     auto: AutoTopics,
     mut inbox: Inbox<Message>,
 ) {
+    let mut warnings = BTreeMap::<_, Throttle>::new();
     while let Some(message) = inbox.recv().await {
         let forward = match message {
             Message::Forward(forward) => forward,
             Message::Create(topics) => {
                 let names: Vec<Str> = topics.iter().map(|topic| topic.name.clone()).collect();
-                create(&env, &mut channel, auto, topics).await;
+                // Clients are only told to try again, so the log must say what is wrong.
+                for (topic, why) in create(&env, &mut channel, auto, topics).await {
+                    let (partitions, replicas) = properties(&topic);
+                    if warnings.entry(replicas).or_default().allows(env.mono()) {
+                        tracing::warn!(
+                            "clients wait for the topic {topic}, which cannot be created with the present `{replicas}` \
+                             and `{partitions}`: {why}"
+                        );
+                    }
+                }
                 creating.end(&names);
                 continue;
             }
@@ -165,8 +176,27 @@ pub async fn run(
     }
 }
 
-/// Creates topics. Errors are only logged, because the client will ask for the topic again.
-async fn create(env: &Env, channel: &mut ControllerChannel, auto: AutoTopics, topics: Vec<CreatableTopic>) {
+/// The property that gives a topic which a broker creates by itself its number of replicas.
+pub fn replication_property(topic: &str) -> &'static str {
+    properties(topic).1
+}
+
+/// The properties for the numbers of partitions and of replicas.
+fn properties(topic: &str) -> (&'static str, &'static str) {
+    match topic {
+        "__consumer_offsets" => ("offsets.topic.num.partitions", "offsets.topic.replication.factor"),
+        "__transaction_state" => ("transaction.state.log.num.partitions", "transaction.state.log.replication.factor"),
+        _ => ("num.partitions", "default.replication.factor"),
+    }
+}
+
+/// Creates topics. Returns those that do not exist afterwards, each with the reason.
+async fn create(
+    env: &Env,
+    channel: &mut ControllerChannel,
+    auto: AutoTopics,
+    topics: Vec<CreatableTopic>,
+) -> Vec<(Str, String)> {
     let request = CreateTopicsRequest {
         topics,
         timeout_ms: i32::try_from(auto.timeout.as_millis()).unwrap_or(i32::MAX),
@@ -179,12 +209,14 @@ async fn create(env: &Env, channel: &mut ControllerChannel, auto: AutoTopics, to
     };
     match channel.ask(&request, give_up, refused).await {
         Ok(response) => {
-            for topic in response.topics.iter().filter(|topic| topic.error_code != 0) {
+            let failed = response.topics.into_iter().filter_map(|topic| {
                 let code = ErrorCode::from_code(topic.error_code);
-                tracing::info!(topic = %topic.name, %code, "topic not created");
-            }
+                let why = format!("{}: {}", code.name(), topic.error_message.unwrap_or_default());
+                (!matches!(code, ErrorCode::None | ErrorCode::TopicAlreadyExists)).then_some((topic.name, why))
+            });
+            failed.collect()
         }
-        Err(error) => tracing::info!(%error, "topics not created"),
+        Err(error) => request.topics.into_iter().map(|topic| (topic.name, error.to_string())).collect(),
     }
 }
 

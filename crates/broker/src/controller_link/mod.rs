@@ -16,6 +16,7 @@ mod status;
 
 pub use alter_partition::IsrChange;
 pub use channel::{ChannelError, ControllerChannel, ControllerOptions};
+pub(crate) use forwarding::replication_property;
 pub use handle::{Handle, start};
 pub use registration::{OnFatal, Start};
 pub use status::{BrokerState, BrokerStatus};

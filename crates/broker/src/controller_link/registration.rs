@@ -21,6 +21,7 @@
 
 use std::time::Duration;
 
+use metadata::controller::ReplicaLimit;
 use protocol::messages::broker_heartbeat_request::BrokerHeartbeatRequest;
 use protocol::messages::broker_heartbeat_response::BrokerHeartbeatResponse;
 use protocol::messages::broker_registration_request::{BrokerRegistrationRequest, Feature, Listener};
@@ -33,6 +34,7 @@ use super::channel::ControllerChannel;
 use super::producer_ids::ProducerIds;
 use super::status::{BrokerState, BrokerStatus, Shared};
 use crate::config::Config;
+use crate::file_budget::FileBudget;
 use crate::image::ImageCell;
 use crate::quorum;
 use crate::release::Release;
@@ -91,6 +93,8 @@ pub struct Life {
     answered_at: Monotonic,
     registration: BrokerRegistrationRequest,
     producer_ids: ProducerIds,
+    /// What each heartbeat says of the room for replicas.
+    limit: Option<ReplicaLimit>,
     ready: bool,
     /// Whether the registration must be repeated.
     amends: bool,
@@ -160,6 +164,7 @@ impl Life {
             answered_at: Monotonic::default(),
             registration,
             producer_ids,
+            limit: ReplicaLimit::new(FileBudget::of(config).replicas, config.descriptors_max),
             ready: false,
             amends: false,
             caught_up: false,
@@ -320,6 +325,7 @@ impl Life {
             current_metadata_offset: self.image.applied().0,
             want_fence: !self.ready,
             want_shut_down: self.shutdown.is_some(),
+            unknown_tagged_fields: self.limit.map(ReplicaLimit::field).into_iter().collect(),
             ..Default::default()
         };
         let give_up = self.env.mono() + self.interval;

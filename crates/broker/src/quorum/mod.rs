@@ -36,6 +36,7 @@ mod wire;
 mod writer;
 
 pub use committed::{CommittedBatch, ProposalId, State};
+pub(crate) use driver::RoomIsComing;
 pub use handle::{Ended, Handle, Status};
 pub use host::{HostCallback, HostEvent, ImageCallback, ImageEvent};
 pub use open::{OpenError, Opened, open};

@@ -14,7 +14,7 @@ use super::checkpoint::Report;
 use super::coordinator::settings::{OFFSETS_TOPIC, TRANSACTIONS_TOPIC};
 use super::copying::source::address;
 use super::message::{Opened, owner};
-use super::opening::{Opening, delete_after, remove};
+use super::opening::{Opening, Removal, delete_after};
 use super::partition::state::HostedPartition;
 use super::rules;
 use super::state::{Shard, Slot};
@@ -119,47 +119,64 @@ impl Shard {
             return;
         }
         let image = self.image.as_ref().expect("an image assigned the partition");
-        let found = &self.storage.startup.partitions;
-        let found = !self.spent.contains(&name)
-            && (self.named.contains(&name)
-                || found.iter().any(|found| found.partition == name && found.topic_id == Some(id.topic_id)));
+        let is_named = self.admission.is_stored(&name, id.topic_id);
+        let found = is_named || self.named.contains(&name) && !self.spent.contains(&name);
         let config = rules::log_config(image, &self.ctx.config, &name.topic);
-        let opening = Opening { partition: id, name, opening, config, found };
-        opening.start(&self.ctx.env, &self.storage, self.ctx.post.clone());
+        if self.admission.admit(Opening { partition: id, name: name.clone(), opening, config, found, is_named }) {
+            return self.start_openings();
+        }
+        let limit = self.ctx.config.descriptors_max;
+        let why = format_args!(
+            "replicas and connections use up the limit of {limit} open files; raise it (`ulimit -Hn`, `LimitNOFILE`) and \
+             start again, close connections, or delete or move partitions"
+        );
+        self.admission.postpone(self.ctx.now.mono, id, name, why);
+        self.slots.insert(id, Slot::Failed);
+    }
+
+    fn start_openings(&mut self) {
+        while let Some(opening) = self.admission.next_opening() {
+            opening.start(&self.ctx.env, &self.storage, self.ctx.post.clone());
+        }
+    }
+
+    /// Tries again to open the postponed log that has waited longest.
+    pub fn open_postponed(&mut self) {
+        while let Some((id, name)) = self.admission.next_postponed(self.ctx.now.mono) {
+            if matches!(self.slots.get(&id), Some(Slot::Failed)) {
+                return self.open(id, name);
+            }
+        }
     }
 
     pub fn opened(&mut self, opened: Opened) {
         let Opened { partition: id, opening, result } = opened;
+        self.admission.ended();
+        self.start_openings();
         let (name, waiting) = match self.slots.get_mut(&id) {
             Some(Slot::Opening { opening: current, name, waiting }) if *current == opening => {
                 (name.clone(), std::mem::take(waiting))
             }
             // The partition was removed while its log was being opened.
             _ => {
+                drop(result);
+                self.admission.release(opening);
                 if let Some(name) = self.doomed.remove(&id) {
-                    drop(result);
                     self.take_out(name, false);
                 }
                 return;
             }
         };
-        let (log, high_watermark) = match result {
+        let (mut log, high_watermark) = match result {
             Ok(opened) => opened,
             Err(error) => {
-                if of_disk(&error) {
-                    tracing::error!(partition = %name, %error, "log not opened");
-                    self.ctx.fatal.get_or_insert(format!("log of {name}: {error}"));
-                } else {
-                    tracing::error!(
-                        partition = %name,
-                        "offline, the other partitions are served: {error}\n  repair it and start again, or move the directory away if other replicas have \
-                         the partition"
-                    );
-                }
-                self.slots.insert(id, Slot::Failed);
+                self.admission.release(opening);
+                self.not_opened(id, name, &error);
                 return self.again(waiting);
             }
         };
+        log.limit_files(&self.ctx.allowance.descriptors);
+        self.admission.taken_over(&name);
         let image = Arc::clone(self.image.as_ref().expect("an image assigned the partition"));
         let config = rules::partition_config(&image, &self.ctx.config, &name.topic);
         let upkeep = rules::log_upkeep(&image, &self.ctx.config, &name.topic);
@@ -178,12 +195,33 @@ impl Shard {
             self.cleaner.configure(&image);
         }
         self.slots.insert(id, Slot::Open(Box::new(hosted), waiting));
-        if self.stopping.is_some() {
-            if let Some(Slot::Open(hosted, _)) = self.slots.get_mut(&id) {
-                hosted.close(&mut self.ctx);
-            }
-        } else if let Some(registration) = image.partition(id) {
+        if let Some(stopping) = &mut self.stopping {
+            return stopping.close(id);
+        }
+        if let Some(registration) = image.partition(id) {
             self.tell(id, Event::Metadata(state(registration)));
+        }
+        // There may be room for others, too. With two for each success they soon open side by side.
+        self.open_postponed();
+        self.open_postponed();
+    }
+
+    fn not_opened(&mut self, id: TopicIdPartition, name: TopicPartition, error: &OpenError) {
+        self.slots.insert(id, Slot::Failed);
+        if matches!(error, OpenError::Disk(error) if error.is_full()) {
+            probe::sometimes!("log_open_full");
+            if self.stopping.is_none() {
+                self.admission.postpone(self.ctx.now.mono, id, name, error);
+            }
+        } else if of_disk(error) {
+            tracing::error!(partition = %name, %error, "log not opened");
+            self.ctx.fatal.get_or_insert(format!("log of {name}: {error}"));
+        } else {
+            tracing::error!(
+                partition = %name,
+                "offline, the other partitions are served: {error}\n  repair it and start again, or move the directory away if other replicas have \
+                 the partition"
+            );
         }
     }
 
@@ -214,7 +252,9 @@ impl Shard {
         }
         if self.index == 0 {
             for dir in storage.startup.to_delete.clone() {
-                let deletion = delete_after(self.ctx.env.clone(), storage.dir.clone(), dir, self.delete_delay());
+                let allowance = self.ctx.allowance.clone();
+                let deletion =
+                    delete_after(self.ctx.env.clone(), storage.dir.clone(), dir, self.delete_delay(), allowance);
                 self.ctx.env.spawn_detached("remove-deleted", deletion);
             }
         }
@@ -278,6 +318,7 @@ impl Shard {
                 if let Some(at) = hosted.timer {
                     self.timers.remove(&(at, id));
                 }
+                self.admission.release(hosted.opening);
                 drop(hosted);
                 self.take_out(name, false);
                 self.again(waiting);
@@ -291,10 +332,12 @@ impl Shard {
         self.checkpoints.post(Report::Gone(name.clone(), done));
         self.leaving.entry(name.clone()).or_insert(None);
         self.spent.insert(name.clone());
+        self.admission.taken_over(&name);
         let mut id = [0; 16];
         self.random.fill_bytes(&mut id);
         let delay = (!stray).then(|| self.delete_delay());
-        remove(&self.ctx.env, &self.storage, name, Uuid(id), delay, forgotten, self.ctx.post.clone());
+        let removal = Removal { name, id: Uuid(id), delay, forgotten };
+        removal.start(&self.ctx.env, &self.storage, self.ctx.allowance.clone(), self.ctx.post.clone());
     }
 
     pub fn removed(&mut self, name: &TopicPartition, error: Option<storage::DiskError>) {
@@ -304,10 +347,10 @@ impl Shard {
         if let Some(Some(id)) = self.leaving.remove(name)
             && let Some(Slot::Opening { waiting, .. }) = self.slots.remove(&id)
         {
-            self.open(id, name.clone());
-            if let Some(Slot::Opening { waiting: slot, .. }) = self.slots.get_mut(&id) {
-                *slot = waiting;
+            if self.stopping.is_none() {
+                self.open(id, name.clone());
             }
+            self.again(waiting);
         }
     }
 }

@@ -45,7 +45,7 @@ pub enum Report {
     /// A log is about to be removed. The writer answers once the checkpoints no longer mention it (or the disk has no
     /// room to write them): an old entry must not apply to the next log of the same name.
     Gone(TopicPartition, oneshot::Sender<()>),
-    /// Write everything, then answer.
+    /// Write everything, then answer. A full disk is then a failure, since no later attempt follows.
     Stop(oneshot::Sender<()>),
 }
 
@@ -84,6 +84,7 @@ impl Writer {
     pub async fn run(mut self, mut inbox: Inbox<Report>) {
         while let Some(first) = inbox.recv().await {
             let mut next = Some(first);
+            let mut is_last = false;
             let (mut durable, mut begun, mut waiting) = (Vec::new(), Vec::new(), Vec::new());
             while let Some(report) = next {
                 match report {
@@ -106,7 +107,10 @@ impl Writer {
                         self.changed[3] |= self.cleaned.remove(&name).is_some();
                         waiting.push(done);
                     }
-                    Report::Stop(done) => waiting.push(done),
+                    Report::Stop(done) => {
+                        is_last = true;
+                        waiting.push(done);
+                    }
                 }
                 next = inbox.try_recv();
             }
@@ -120,7 +124,7 @@ impl Writer {
                         shard.post(ShardMessage::Checkpointed(points));
                     }
                 }
-                Err(error) if error.is_full() => tracing::warn!(%error, "checkpoint not written"),
+                Err(error) if error.is_full() && !is_last => tracing::warn!(%error, "checkpoint not written"),
                 Err(error) => (self.fatal)(format!("checkpoint: {error}")),
             }
             for done in waiting {

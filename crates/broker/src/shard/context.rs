@@ -6,6 +6,7 @@ use protocol::{BrokerEpoch, NodeId, Now, TopicIdPartition};
 use replication::{Effects, Token};
 use runtime::{Disk, Env, Inbox, Post};
 
+use super::allowance::Allowance;
 use super::checkpoint::LogStart;
 use super::message::ShardMessage;
 use super::partition::scan::Unfinished;
@@ -61,6 +62,7 @@ pub struct Context {
     pub post: Post<ShardMessage>,
     /// The disk of the log directory.
     pub disk: Disk,
+    pub allowance: Allowance,
     pub now: Now,
     pub next_token: u64,
     /// A buffer for the effects of one step; empty between steps.

@@ -1,12 +1,13 @@
 //! The interface to the shards of a broker.
 
 use std::sync::Arc;
-use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering};
 
 use protocol::NodeId;
 use runtime::{Env, Post, inbox};
 use tokio::sync::{Semaphore, SemaphorePermit, oneshot};
 
+use super::allowance::Allowance;
 use super::checkpoint::{self, FatalCallback};
 use super::cleaning::cleaner::Cleaner;
 use super::context::Lifecycle;
@@ -19,6 +20,7 @@ use super::state::{Shard, Start};
 use super::vitals::CleanerVitals;
 use crate::config::Config;
 use crate::controller_link;
+use crate::file_budget::FileBudget;
 use crate::image::Subscriber;
 
 /// The most look-ups by time that are under way. Each has up to a megabyte of its log in memory.
@@ -32,7 +34,7 @@ pub struct Settings<L = controller_link::Handle> {
     pub storage: Storage,
     /// The link to the controller, which also knows the broker epoch.
     pub lifecycle: L,
-    /// Called when a log fails.
+    /// Called when a log fails, or cannot be closed.
     pub fatal: FatalCallback,
     /// Whether this node coordinates transactions. Otherwise those that Kafka left in its directory stay as they are.
     pub transactions: bool,
@@ -58,8 +60,7 @@ struct Shared {
     look_ups: Semaphore,
     cleaner: Arc<Cleaner>,
     produce_order: Arc<ProduceOrder>,
-    /// How many shards have not opened their logs yet, if these need a recovery.
-    unrecovered: Arc<AtomicUsize>,
+    allowance: Allowance,
 }
 
 impl std::fmt::Debug for Shards {
@@ -72,6 +73,17 @@ impl Shards {
     /// Starts the shards. They do nothing before the first image. Once all logs that it assigns are open, they call
     /// [`Lifecycle::ready`].
     pub fn start(settings: Settings<impl Lifecycle>) -> Self {
+        let room = FileBudget::of(&settings.config).room();
+        Self::start_within(settings, &room, Arc::default())
+    }
+
+    /// Like [`start`](Self::start). Each log takes a descriptor from `room`, and files are deleted without delay while
+    /// `is_disk_full` is set.
+    pub(crate) fn start_within(
+        settings: Settings<impl Lifecycle>,
+        room: &Arc<Semaphore>,
+        is_disk_full: Arc<AtomicBool>,
+    ) -> Self {
         let Settings { env, node, config, storage, lifecycle, fatal, transactions } = settings;
         let lifecycle: Arc<dyn Lifecycle> = Arc::new(lifecycle);
         let count = usize::try_from(config.numbers.shards).unwrap_or(1).max(1);
@@ -83,6 +95,8 @@ impl Shards {
         let (posts, inboxes): (Vec<_>, Vec<_>) = (0..count).map(|_| inbox(usize::MAX)).unzip();
         let disk = storage.dir.disk().clone();
         let cleaner = Arc::new(Cleaner::new(env.clone(), Arc::clone(&config), disk, posts.clone()));
+        let allowance = Allowance::new(FileBudget::of(&config), room, count, is_disk_full);
+        // All shards take the descriptors of their logs before the first one gets an image.
         for (index, inbox) in inboxes.into_iter().enumerate() {
             let shard = Shard::new(Start {
                 index,
@@ -99,14 +113,10 @@ impl Shards {
                 sessions: sessions.clone(),
                 cleaner: Arc::clone(&cleaner),
                 transactions,
+                allowance: allowance.clone(),
             });
             env.spawn_detached("shard", shard.run(inbox));
         }
-        let unrecovered = if storage.startup.clean.is_some() || storage.startup.partitions.is_empty() {
-            Arc::default()
-        } else {
-            unready
-        };
         let (requests, look_ups) = (AtomicU64::new(0), Semaphore::new(LOOK_UPS_MAX));
         let shared = Shared {
             posts: posts.into(),
@@ -115,7 +125,7 @@ impl Shards {
             look_ups,
             cleaner,
             produce_order: Arc::default(),
-            unrecovered,
+            allowance,
         };
         Self { shared: Arc::new(shared), sessions }
     }
@@ -171,11 +181,12 @@ impl Shards {
 
     /// Whether no log is as a crash has left it. A broker opens its logs only after it has registered.
     pub fn has_recovered(&self) -> bool {
-        self.shared.unrecovered.load(Ordering::Relaxed) == 0
+        self.shared.allowance.has_recovered()
     }
 
     /// Stops in good order: the shards refuse requests, flush and close their logs, and write the checkpoints.
-    /// Afterwards the caller may call [`storage::LogDir::mark_clean`], if they [had recovered](Self::has_recovered).
+    /// Afterwards the caller may call [`storage::LogDir::mark_clean`], if they [had recovered](Self::has_recovered) and
+    /// [`Settings::fatal`] was not called.
     pub async fn stop(&self) {
         let mut stopped = Vec::new();
         for post in self.shared.posts.iter() {

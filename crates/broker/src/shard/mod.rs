@@ -9,6 +9,7 @@
 //! | `handle` | [`Shards`], for the rest of the process |
 //! | `task` | the loop of a shard |
 //! | `assignment` | partitions that the metadata assigns to this broker or takes from it |
+//! | `admission`, `stopping`, `allowance` | when logs open and close: a few at a time, within the limit of open files |
 //! | `dispatch`, `describe` | requests on the way to their partition |
 //! | `backlog` | the rest of requests that are too large to be served at once |
 //! | `tails` | the memory that the newest batches of all logs take |
@@ -23,6 +24,8 @@
 //!
 //! Deliberately absent: locks on the state of a partition, a task for each partition, and any wait for a disk.
 
+mod admission;
+mod allowance;
 mod assignment;
 mod backlog;
 mod checkpoint;
@@ -41,6 +44,7 @@ pub mod requests;
 pub mod rules;
 mod sessions;
 mod state;
+mod stopping;
 mod tails;
 mod task;
 mod upkeep;

@@ -9,9 +9,10 @@ use runtime::{Env, Observation, Post};
 use storage::{DiskError, Log, LogConfig, LogDir, OpenError, OpenHow, Startup};
 use tokio::sync::oneshot;
 
+use super::allowance::Allowance;
 use super::message::{Opened, ShardMessage};
 
-/// The time between two attempts to open a log while the disk is full.
+/// The time between two attempts while there is no room.
 pub const RETRY: Duration = Duration::from_millis(500);
 
 /// A log directory, and what it contained at the start of the process.
@@ -30,6 +31,8 @@ pub struct Opening {
     /// Whether the log existed at the start of the process. Only then do the checkpoints of the previous process apply
     /// to it.
     pub found: bool,
+    /// Whether its `partition.metadata` was found, too.
+    pub is_named: bool,
 }
 
 impl Opening {
@@ -38,16 +41,7 @@ impl Opening {
         let (env_, storage) = (env.clone(), storage.clone());
         env.spawn_detached("open-log", async move {
             let (partition, opening) = (self.partition, self.opening);
-            let mut result = self.open(&env_, &storage, post.clone()).await;
-            while let Err(OpenError::Disk(error)) = &result
-                && error.is_full()
-            {
-                // A full disk is a temporary condition.
-                probe::sometimes!("log_open_full");
-                tracing::warn!(partition = %self.name, %error, "the log cannot be opened while the disk is full; it will be tried again");
-                env_.sleep(RETRY).await;
-                result = self.open(&env_, &storage, post.clone()).await;
-            }
+            let result = self.open(&env_, &storage, post.clone()).await;
             post.post(ShardMessage::Opened(Box::new(Opened { partition, opening, result })));
         });
     }
@@ -58,7 +52,13 @@ impl Opening {
         storage: &Storage,
         post: Post<ShardMessage>,
     ) -> Result<(Log, Offset), OpenError> {
-        let dir = storage.dir.create_partition(&self.name, self.partition.topic_id).await?;
+        // The names of what was found are durable by a clean shutdown, or else by the opening of the metadata log and
+        // the recovery of this one.
+        let dir = if self.is_named {
+            storage::partition_dir(&self.name)
+        } else {
+            storage.dir.create_partition(&self.name, self.partition.topic_id).await?
+        };
         let (how, high_watermark) = if self.found {
             (storage.startup.how(&self.name), storage.startup.high_watermark(&self.name))
         } else {
@@ -88,38 +88,59 @@ fn known((id, state): (i64, &::log::ProducerState)) -> ProducerEnd {
     ProducerEnd { id, epoch: state.epoch, last_sequence: state.last_sequence() }
 }
 
-/// Takes the directory of a partition out of service and deletes it after `delay`. Without a delay the log is a stray,
-/// which is only renamed, as in Kafka, since its `partition.metadata` may be damaged. The task begins once the
-/// checkpoints have `forgotten` the log, and sends [`ShardMessage::Removed`] to the shard.
-pub fn remove(
-    env: &Env,
-    storage: &Storage,
-    name: TopicPartition,
-    id: Uuid,
-    delay: Option<Duration>,
-    forgotten: oneshot::Receiver<()>,
-    post: Post<ShardMessage>,
-) {
-    let (dir, clock) = (storage.dir.clone(), env.clone());
-    env.spawn_detached("remove-log", async move {
-        let _ = forgotten.await;
-        let renamed = rename(&dir, &name, id, delay.is_none()).await;
-        post.post(ShardMessage::Removed { name: name.clone(), error: renamed.as_ref().err().cloned() });
-        if let (Ok(renamed), Some(delay)) = (renamed, delay) {
-            delete_after(clock, dir, renamed, delay).await;
-        }
-    });
+/// What is needed to take the directory of a partition out of service.
+pub struct Removal {
+    pub name: TopicPartition,
+    /// Makes the new name of the directory unique.
+    pub id: Uuid,
+    /// The time until the files are deleted. Without one the log is a stray, which is only renamed, as in Kafka, since
+    /// its `partition.metadata` may be damaged.
+    pub delay: Option<Duration>,
+    /// Resolves when the checkpoints no longer mention the log.
+    pub forgotten: oneshot::Receiver<()>,
+}
+
+impl Removal {
+    /// Removes the directory in a task of its own, which sends [`ShardMessage::Removed`] to the shard.
+    pub fn start(self, env: &Env, storage: &Storage, allowance: Allowance, post: Post<ShardMessage>) {
+        let Self { name, id, delay, forgotten } = self;
+        let (clock, dir) = (env.clone(), storage.dir.clone());
+        env.spawn_detached("remove-log", async move {
+            let _ = forgotten.await;
+            let turn = allowance.removals.acquire().await;
+            let renamed = rename(&clock, &dir, &name, id, delay.is_none()).await;
+            drop(turn);
+            post.post(ShardMessage::Removed { name: name.clone(), error: renamed.as_ref().err().cloned() });
+            if let (Ok(Some(renamed)), Some(delay)) = (renamed, delay) {
+                delete_after(clock, dir, renamed, delay, allowance).await;
+            }
+        });
+    }
 }
 
 /// Deletes a directory that is out of service. Until then an operator can save a topic that was deleted by mistake.
-pub async fn delete_after(env: Env, log_dir: LogDir, dir: String, delay: Duration) {
-    env.sleep(delay).await;
+pub async fn delete_after(env: Env, log_dir: LogDir, dir: String, delay: Duration, allowance: Allowance) {
+    env.sleep(allowance.delete_delay(delay)).await;
+    let _turn = allowance.removals.acquire().await;
     if let Err(error) = log_dir.remove(&dir).await {
         tracing::warn!(%dir, %error, "a directory that is out of service was not removed");
     }
 }
 
-async fn rename(dir: &LogDir, name: &TopicPartition, id: Uuid, stray: bool) -> Result<String, DiskError> {
+/// The new name; `None` if there is no directory, because there never was room for the log.
+async fn rename(
+    env: &Env,
+    dir: &LogDir,
+    name: &TopicPartition,
+    id: Uuid,
+    stray: bool,
+) -> Result<Option<String>, DiskError> {
     let from = storage::partition_dir(name);
-    if stray { dir.rename_to_stray(&from, id).await } else { dir.rename_to_delete(&from, id).await }
+    loop {
+        match if stray { dir.rename_to_stray(&from, id).await } else { dir.rename_to_delete(&from, id).await } {
+            Err(error) if error.source.kind() == std::io::ErrorKind::NotFound => return Ok(None),
+            Err(error) if error.is_full() => env.sleep(RETRY).await,
+            renamed => return renamed.map(Some),
+        }
+    }
 }

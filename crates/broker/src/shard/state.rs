@@ -10,9 +10,10 @@ use rand_chacha::ChaCha8Rng;
 use replication::{Brokers, Event, Token};
 use runtime::{Env, Post};
 use smallvec::SmallVec;
-use tokio::sync::oneshot;
 use transport::client::Channel;
 
+use super::admission::Admission;
+use super::allowance::Allowance;
 use super::backlog::{Backlog, Slice};
 use super::checkpoint::{FatalCallback, Report};
 use super::cleaning::cleaner::Cleaner;
@@ -26,6 +27,7 @@ use super::requests::fetch::Fetch;
 use super::requests::offsets::{ListOffset, OffsetReply};
 use super::requests::produce::{ProducePart, ProduceReply};
 use super::sessions::Sessions;
+use super::stopping::Stopping;
 use super::tails::Tails;
 use super::vitals::Traffic;
 use crate::config::{Config, MemoryLimits};
@@ -47,6 +49,7 @@ pub struct Start {
     pub sessions: Sessions,
     pub cleaner: Arc<Cleaner>,
     pub transactions: bool,
+    pub allowance: Allowance,
 }
 
 pub struct Shard {
@@ -71,6 +74,7 @@ pub struct Shard {
     /// Logs whose topic is known from the metadata, because their own file does not name it.
     pub named: BTreeSet<TopicPartition>,
     pub openings: u64,
+    pub admission: Admission,
     pub timers: BTreeSet<(Monotonic, TopicIdPartition)>,
     /// The watches of each waiting fetch.
     pub watching: BTreeMap<RequestId, SmallVec<[(TopicIdPartition, Token); 2]>>,
@@ -96,8 +100,7 @@ pub struct Shard {
     pub unready: Option<Arc<AtomicUsize>>,
     /// The traffic of partitions that were removed.
     pub gone: Traffic,
-    pub stopping: Option<oneshot::Sender<()>>,
-    pub stopped: bool,
+    pub stopping: Option<Stopping>,
 }
 
 /// A partition that is assigned to this broker.
@@ -109,7 +112,7 @@ pub enum Slot {
         waiting: Vec<Waiting>,
     },
     Open(Box<HostedPartition>, Vec<Waiting>),
-    /// The log could not be opened.
+    /// The log could not be opened. If it only lacks room, [`Admission`] tries again.
     Failed,
 }
 
@@ -135,6 +138,7 @@ impl Shard {
                 lifecycle: start.lifecycle,
                 post: start.post,
                 disk: start.storage.dir.disk().clone(),
+                allowance: start.allowance.clone(),
                 now,
                 next_token: 0,
                 effects: Vec::new(),
@@ -153,7 +157,7 @@ impl Shard {
             },
             index: start.index,
             count: start.count,
-            storage: start.storage,
+            storage: start.storage.clone(),
             fatal: start.fatal,
             checkpoints: start.checkpoints,
             image: None,
@@ -164,6 +168,7 @@ impl Shard {
             spent: BTreeSet::new(),
             named: BTreeSet::new(),
             openings: 0,
+            admission: Admission::new(start.allowance, &start.storage.startup, start.index, start.count),
             timers: BTreeSet::new(),
             watching: BTreeMap::new(),
             sources: BTreeMap::new(),
@@ -180,7 +185,6 @@ impl Shard {
             unready: Some(start.unready),
             gone: Traffic::default(),
             stopping: None,
-            stopped: false,
         }
     }
 

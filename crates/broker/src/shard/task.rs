@@ -7,7 +7,6 @@ use coordinator::{Coordinator, transactions};
 use protocol::Monotonic;
 use replication::Event;
 use runtime::{Alarm, Elapsed, Inbox, Observation, Turn, Work};
-use tokio::sync::oneshot;
 
 use super::backlog::Slice;
 use super::checkpoint::Report;
@@ -58,6 +57,7 @@ impl Shard {
                 self.work_off();
             }
             self.tick();
+            self.close_logs();
             self.look_after();
         }
     }
@@ -71,6 +71,8 @@ impl Shard {
             .min(self.next_recovery_points)
             .min(self.next_expiry)
             .min(self.next_retention)
+            .min(self.admission.retry_at)
+            .min(self.stopping.as_ref().map_or(Monotonic::NEVER, |stopping| stopping.patience_ends))
     }
 
     pub fn take(&mut self, message: ShardMessage) {
@@ -173,6 +175,9 @@ impl Shard {
         }
         self.expire_producers();
         self.retain();
+        if self.admission.retry_at <= now.mono {
+            self.open_postponed();
+        }
         let recovery_points = self.next_recovery_points <= now.mono;
         if recovery_points {
             self.next_recovery_points = now.mono + self.recovery_point_interval();
@@ -252,10 +257,11 @@ impl Shard {
         self.maybe_stopped();
     }
 
-    /// Reports that the shard is ready once all logs which the first image assigns are open.
+    /// Reports that the shard is ready once all logs which the first image assigns are open or offline.
     fn maybe_ready(&mut self) {
         let opening = |slot: &Slot| matches!(slot, Slot::Opening { .. });
-        if self.unready.is_none() || self.image.is_none() || self.slots.values().any(opening) {
+        let may_be = self.unready.is_some() && self.image.is_some() && self.admission.is_idle();
+        if !may_be || self.stopping.is_some() || self.slots.values().any(opening) {
             return;
         }
         if let Some(unready) = self.unready.take()
@@ -263,45 +269,6 @@ impl Shard {
         {
             tracing::info!(clean = self.storage.startup.clean.is_some(), "all logs are open");
             self.ctx.lifecycle.ready();
-        }
-    }
-
-    pub fn stop(&mut self, done: oneshot::Sender<()>) {
-        self.stopping = Some(done);
-        self.sources.clear();
-        for slot in self.slots.values_mut() {
-            if let Slot::Open(hosted, _) = slot {
-                hosted.following = None;
-                hosted.dismiss_coordinator(&mut self.ctx);
-                hosted.close(&mut self.ctx);
-            }
-        }
-        let mut waiting = Vec::new();
-        for slot in self.slots.values_mut() {
-            match slot {
-                Slot::Opening { waiting: parts, .. } | Slot::Open(_, parts) => waiting.append(parts),
-                Slot::Failed => {}
-            }
-        }
-        self.again(waiting);
-    }
-
-    fn maybe_stopped(&mut self) {
-        if self.stopping.is_none() || self.stopped {
-            return;
-        }
-        let closed = |slot: &Slot| match slot {
-            Slot::Open(hosted, _) => hosted.closed,
-            Slot::Opening { .. } => false,
-            Slot::Failed => true,
-        };
-        if self.slots.values().all(closed) {
-            self.stopped = true;
-            self.report(true);
-            if let Some(done) = &mut self.stopping {
-                let (sender, _) = oneshot::channel();
-                let _ = std::mem::replace(done, sender).send(());
-            }
         }
     }
 }

@@ -9,11 +9,13 @@ use storage::{LogDir, MetaProperties};
 use transport::server::Server;
 
 use super::builder::Builder;
-use super::error::StartError;
+use super::error::{StartError, StopError};
 use super::identity::Identity;
 use super::listeners::{Quotas, Signal, says_when_unfenced};
-use super::subscribers::{names_directories, names_idle_features, unless_superseded};
+use super::reserve::Reserve;
+use super::subscribers::{names_directories, names_idle_features, names_single_replicas, unless_superseded};
 use crate::config::Config;
+use crate::file_budget::FileBudget;
 use crate::handlers::configs::names_idle_values;
 use crate::image::{self, ImageCell};
 use crate::release::Release;
@@ -41,6 +43,7 @@ pub struct Broker {
     session: Duration,
     image: ImageCell,
     dir: LogDir,
+    reserve: Reserve,
     serves: Vec<Server>,
     config: Arc<Config>,
     quorum: quorum::Handle,
@@ -61,7 +64,8 @@ impl Broker {
     pub async fn start(env: Env, config: Config, release: Release) -> Result<Self, StartError> {
         let (config, release) = (Arc::new(config), Arc::new(release));
         let node = config.node_id;
-        let (dir, startup) = LogDir::open(env.disk(&config.log_dir)).await?;
+        let reserve = Reserve::open(&env, &config, env.disk(&config.log_dir)).await;
+        let (dir, startup) = LogDir::open(reserve.disk()).await?;
         for note in &startup.notes {
             tracing::warn!(%node, "{note}");
         }
@@ -72,6 +76,7 @@ impl Broker {
             directory_id: Some(identity.directory_id),
         };
         let mut opened = quorum::open(&env, &config, &dir, &properties).await?;
+        reserve.restore().await;
         let quorum = opened.handle();
         // A broker applies no image that is older than its own registration.
         let cell = if config.is_broker { ImageCell::held_back() } else { ImageCell::new() };
@@ -83,7 +88,9 @@ impl Broker {
             config: Arc::clone(&config),
         };
         let (fatal, failed) = inbox(usize::MAX);
-        let parts = Builder { env: &env, config: &config, fatal, quotas: Quotas::new(&config) };
+        let room = FileBudget::of(&config).room();
+        let quotas = Quotas::new(&config, &room);
+        let parts = Builder { env: &env, config: &config, fatal, quotas, room, reserve: &reserve };
 
         let broker = if config.is_broker {
             Some(parts.broker(&release, identity, dir.clone(), startup, quorum.clone(), cell.clone()))
@@ -97,6 +104,9 @@ impl Broker {
             let (says, unfenced) = says_when_unfenced(node, lifecycle.incarnation());
             let shards_hear = unless_superseded(node, lifecycle, parts.fatal.clone(), shards.subscriber());
             subscribers.extend([shards_hear, says, names_directories(node, lifecycle.clone())]);
+            if common.votes_alone() {
+                subscribers.push(names_single_replicas());
+            }
             let unopened = parts.clients(&common, cell.clone(), lifecycle.clone(), shards.clone())?;
             clients.extend(unopened.into_iter().map(|unopened| (unopened, unfenced.clone())));
         }
@@ -133,6 +143,7 @@ impl Broker {
             session: Config::ms(config.numbers.broker_session_timeout_ms),
             image: common.image,
             dir,
+            reserve,
             serves,
             config,
             quorum,
@@ -189,8 +200,17 @@ impl Broker {
         }
     }
 
+    /// Like [`try_stop`](Self::try_stop), but a failure is only logged.
+    pub async fn stop(self) {
+        let node = self.node;
+        if let Err(error) = self.try_stop().await {
+            tracing::warn!(%node, %error, "not stopped cleanly: the next start recovers the logs");
+        }
+    }
+
     /// Stops in good order: hands over leadership, closes the logs, and marks the log directory as clean.
-    pub async fn stop(mut self) {
+    pub async fn try_stop(mut self) -> Result<(), StopError> {
+        self.reserve.stopping();
         if let Some((lifecycle, _)) = self.broker.as_ref().filter(|_| self.hands_over) {
             lifecycle.controlled_shutdown().await;
         }
@@ -214,12 +234,13 @@ impl Broker {
             server.stop(GRACE).await;
         }
         // The next process trusts the logs and their indexes if it finds the mark. So no log may have failed meanwhile.
-        if let Some(epoch) = clean_epoch.filter(|_| self.failed.waiting() == 0)
-            && let Err(error) = self.dir.mark_clean(epoch).await
-        {
-            tracing::warn!(node = %self.node, %error, "the clean shutdown could not be marked: the next start recovers");
-        }
+        let stopped = match (self.failed.try_recv(), clean_epoch) {
+            (Some(why), _) => Err(StopError::Failed(why)),
+            (None, Some(epoch)) => self.dir.mark_clean(epoch).await.map_err(StopError::from),
+            (None, None) => Ok(()),
+        };
         self.env.observe(Observation::BrokerStopped);
+        stopped
     }
 
     /// Keeps a controller running while other brokers are in controlled shutdown, at most for the time of a session. A

@@ -5,11 +5,13 @@ use std::sync::Arc;
 use protocol::BrokerEpoch;
 use runtime::{Env, Post};
 use storage::{LogDir, Startup};
+use tokio::sync::Semaphore;
 use transport::server::Service;
 
 use super::error::StartError;
 use super::identity::Identity;
 use super::listeners::{Quotas, Unopened};
+use super::reserve::Reserve;
 use crate::config::Config;
 use crate::handlers::HandlerContext;
 use crate::image::ImageCell;
@@ -24,6 +26,9 @@ pub struct Builder<'a> {
     pub config: &'a Arc<Config>,
     /// Receives the reasons for which the node cannot continue.
     pub fatal: Post<String>,
+    /// The descriptors that replicas and connections share.
+    pub room: Arc<Semaphore>,
+    pub reserve: &'a Reserve,
     pub quotas: Quotas,
 }
 
@@ -52,7 +57,7 @@ impl Builder<'_> {
             Box::new(move |why| fatal.post(why)),
         );
         let fatal = self.fatal.clone();
-        let shards = Shards::start(Settings {
+        let settings = Settings {
             env: self.env.clone(),
             node: identity.node_id,
             config: Arc::clone(self.config),
@@ -60,8 +65,8 @@ impl Builder<'_> {
             lifecycle: lifecycle.clone(),
             fatal: Arc::new(move |why| fatal.post(why)),
             transactions: release.has_transactions(),
-        });
-        (lifecycle, shards)
+        };
+        (lifecycle, Shards::start_within(settings, &self.room, self.reserve.shortage()))
     }
 
     pub fn controller(
@@ -72,6 +77,7 @@ impl Builder<'_> {
     ) -> Result<(quorum::HostCallback, Vec<Unopened>), StartError> {
         let (controller, host) = controller::start_with(self.env, self.config, common.cluster_id.clone(), found);
         controller.attach(quorum.clone());
+        controller.stay_idle_while(self.reserve.shortage());
         self.config.controller_listener().ok_or(StartError::NoListener { role: "controller" })?;
         let rpc = controller::rpc::Rpc {
             env: self.env.clone(),

@@ -1,4 +1,4 @@
-//! Why a node does not start.
+//! Why a node does not start, or has not stopped cleanly.
 
 use runtime::Address;
 
@@ -23,4 +23,16 @@ pub enum StartError {
     /// The node has a role without a listener.
     #[error("`process.roles` has `{role}`, but no listener of `listeners` serves it")]
     NoListener { role: &'static str },
+}
+
+/// Why a node has not stopped cleanly. Its next start recovers the logs.
+#[derive(Debug, thiserror::Error)]
+#[non_exhaustive]
+pub enum StopError {
+    /// A log could not be closed, a checkpoint could not be written, or another part of the node has failed.
+    #[error("{0}")]
+    Failed(String),
+    /// The mark of the clean shutdown could not be written.
+    #[error(transparent)]
+    Unmarked(#[from] storage::DiskError),
 }

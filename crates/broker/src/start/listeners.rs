@@ -8,12 +8,13 @@ use futures_util::FutureExt as _;
 use futures_util::future::Shared;
 use protocol::{NodeId, Uuid};
 use runtime::{Address, Env, Listener, Post};
-use tokio::sync::oneshot;
+use tokio::sync::{Semaphore, oneshot};
 use transport::server::{Budget, Quota, Server, ServerConfig, Service, serve, serve_later};
 
 use super::error::StartError;
 use crate::config::values::BrokerValues;
 use crate::config::{Config, ListenerConfig, MemoryLimits};
+use crate::file_budget::FileBudget;
 use crate::image::{ImageChanged, Subscriber};
 use crate::release::ServedApi;
 use crate::service::ranges;
@@ -110,9 +111,13 @@ pub struct Quotas {
 }
 
 impl Quotas {
-    pub fn new(config: &Arc<Config>) -> Self {
+    /// Beyond a few of their own, the connections take the descriptors that replicas leave of `room`.
+    pub fn new(config: &Arc<Config>, room: &Arc<Semaphore>) -> Self {
+        let own = FileBudget::of(config).connections;
         let MemoryLimits { requests, responses, .. } = MemoryLimits::of(&config.given);
-        let quota = |budget: &Arc<Budget>| Arc::new(Quota::new(0, 0).with_budget(Arc::clone(budget)));
+        let quota = |budget: &Arc<Budget>| {
+            Arc::new(Quota::new(0, 0).with_budget(Arc::clone(budget)).sharing(own, Arc::clone(room)))
+        };
         let budget = Arc::new(Budget::new(requests, responses));
         let brokers = (config.client_listeners().count() > 1).then(|| quota(&budget));
         // A forwarded request holds memory of its broker while it waits for the controller, which therefore has its own.
@@ -139,8 +144,7 @@ impl Quotas {
         })
     }
 
-    /// Each quota also has at most some eighths of the process's file descriptors. Two eighths are left for files: a
-    /// node that cannot open its files regards its log directory as failed.
+    /// Each quota also has at most some eighths of the process's file descriptors.
     fn limit(&self, max: i64, max_per_ip: i64) {
         let set = |quota: &Quota, max: i64, eighths: usize| {
             quota.set_limits(count(max).min(self.config.descriptors_max / 8 * eighths), count(max_per_ip));

@@ -5,8 +5,9 @@ mod builder;
 mod error;
 mod identity;
 mod listeners;
+mod reserve;
 mod subscribers;
 
 pub use broker::Broker;
-pub use error::StartError;
+pub use error::{StartError, StopError};
 pub use identity::{Identity, IdentityError};

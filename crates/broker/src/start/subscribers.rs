@@ -8,6 +8,7 @@ use runtime::Post;
 use crate::controller_link;
 use crate::image;
 use crate::release::Release;
+use crate::shard::{OFFSETS_TOPIC, TRANSACTIONS_TOPIC};
 
 /// Passes images on until one says that another process has this node's id, and then ends the node. Otherwise this
 /// process would lead the partitions of the other one in the same epoch but with its own log, and two logs that differ
@@ -51,6 +52,26 @@ pub fn names_idle_features(node: NodeId, release: Arc<Release>) -> image::Subscr
         let idle: Vec<_> = features.map(|(name, level)| format!("{name}={level}")).collect();
         if !idle.is_empty() && !std::mem::replace(&mut told, true) {
             tracing::warn!(%node, features = idle.join(" "), "the cluster has features that this version does not act on");
+        }
+    })
+}
+
+/// For the only voter, which creates the internal topics with one replica while it is alone: warns once of each such
+/// topic when there are further brokers.
+pub fn names_single_replicas() -> image::Subscriber {
+    let mut untold = vec![OFFSETS_TOPIC, TRANSACTIONS_TOPIC];
+    Box::new(move |changed| {
+        let (image, brokers) = (&changed.image, changed.image.brokers().len());
+        let is_single = |name: &mut &str| {
+            let first = image.topic_named(name).and_then(|topic| topic.partitions.get(&0));
+            brokers > 1 && first.is_some_and(|partition| partition.replicas.len() == 1)
+        };
+        for topic in untold.extract_if(.., is_single) {
+            let property = controller_link::replication_property(topic);
+            tracing::warn!(
+                "{topic} has one replica although there are {brokers} brokers, so the loss of one broker loses its \
+                 records; add replicas with `kafka-reassign-partitions`, and set `{property}` in a new cluster"
+            );
         }
     })
 }

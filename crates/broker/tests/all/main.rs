@@ -11,5 +11,6 @@ mod properties;
 mod quick;
 mod records;
 mod restarts;
+mod room;
 mod sessions;
 mod three_on_the_os;

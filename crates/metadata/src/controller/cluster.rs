@@ -29,6 +29,7 @@ use protocol::{BrokerEpoch, ErrorCode, NodeId, Offset, Str, Uuid};
 
 use super::Work;
 use super::request::{heartbeat_refused, registration_refused};
+use super::room::ReplicaLimit;
 use super::session::Session;
 use crate::broker::{FENCE, UNFENCE};
 use crate::feature::{self, METADATA_VERSION};
@@ -189,7 +190,7 @@ impl Work<'_> {
         let session = self.active.sessions.entry(id).or_insert(Session::new(epoch, now));
         // A broker asks to stay fenced while it starts. Such a heartbeat may arrive on an abandoned connection, behind later ones.
         let want_fence = request.want_fence && known_to >= session.metadata_offset;
-        *session = Session { contact: now, metadata_offset: known_to, ..*session };
+        *session = Session { contact: now, metadata_offset: known_to, limit: ReplicaLimit::of(request), ..*session };
         let shutdown_offset = session.shutdown_offset;
         let caught_up = known_to >= broker.registered_at;
 

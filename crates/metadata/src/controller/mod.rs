@@ -9,6 +9,7 @@
 //! | `cluster`, `session` | brokers: registration, heartbeats, sessions, fencing, controlled shutdown |
 //! | `topics`, `placement` | CreateTopics |
 //! | `deletion`, `partitions`, `alter_configs` | DeleteTopics, CreatePartitions, changes of configurations |
+//! | `room` | the limits of brokers for their replicas |
 //! | `alter_partition` | changes of the ISR, which leaders ask for |
 //! | `producer_ids` | blocks of producer ids |
 //! | `elections`, `leaders` | the leaders of partitions when brokers come and go; ElectLeaders |
@@ -34,6 +35,7 @@ mod producer_ids;
 mod reassignment;
 mod replies;
 mod request;
+mod room;
 mod session;
 mod state;
 #[cfg(test)]
@@ -51,6 +53,7 @@ use rand_chacha::ChaCha8Rng;
 pub use event::{AppendId, Config, Effect, Effects, Event, RequestId, View};
 pub use replies::Replies;
 pub use request::{Request, Response};
+pub use room::ReplicaLimit;
 use session::Session;
 use state::State;
 
@@ -227,6 +230,13 @@ impl Controller {
         let session = active.next_check.or_else(expiry);
         let next = active.next_idle.min(active.next_balance).min(active.next_unclean);
         Some(session.map_or(next, |session| session.min(next))).filter(|at| *at != Monotonic::NEVER)
+    }
+
+    /// Puts off the next record that only shows that the controller is alive, as if it were written now.
+    pub fn skip_idle_record(&mut self, now: Monotonic) {
+        if let (Some(active), Some(interval)) = (&mut self.active, self.config.idle_interval) {
+            active.next_idle = now + interval;
+        }
     }
 
     pub fn view(&self) -> View {

@@ -7,6 +7,7 @@ use protocol::messages::create_partitions_request::{CreatePartitionsRequest, Cre
 use protocol::messages::create_partitions_response::{CreatePartitionsResponse, CreatePartitionsTopicResult};
 use protocol::{ErrorCode, MetadataRecord as Record, NodeId, Str};
 
+use super::room::Room;
 use super::topics::Refusal;
 use super::{BATCH_RECORDS_MAX, Work, placement};
 
@@ -20,9 +21,10 @@ impl Work<'_> {
         for (name, _) in named.iter().filter(|(_, times)| **times > 1) {
             results.push(refused(name, (ErrorCode::InvalidRequest, "duplicate topic name".to_owned())));
         }
+        let mut room = self.room();
         let mut records = Vec::new();
         for topic in request.topics.iter().filter(|topic| named[&topic.name] == 1) {
-            results.push(match self.add_partitions(topic, &mut records) {
+            results.push(match self.add_partitions(topic, &mut room, &mut records) {
                 Ok(()) => CreatePartitionsTopicResult { name: topic.name.clone(), ..Default::default() },
                 Err(refusal) => refused(&topic.name, refusal),
             });
@@ -34,7 +36,12 @@ impl Work<'_> {
     }
 
     /// Checks one topic and adds its records.
-    fn add_partitions(&mut self, topic: &CreatePartitionsTopic, records: &mut Vec<Record>) -> Result<(), Refusal> {
+    fn add_partitions(
+        &mut self,
+        topic: &CreatePartitionsTopic,
+        room: &mut Room,
+        records: &mut Vec<Record>,
+    ) -> Result<(), Refusal> {
         let unknown = || (ErrorCode::UnknownTopicOrPartition, format!("no topic has the name '{}'", topic.name));
         let topic_id = *self.state.ids.get(&topic.name).ok_or_else(unknown)?;
         let present = self.state.partitions_of(topic_id);
@@ -74,6 +81,7 @@ impl Work<'_> {
             None => placement::place(self.usable_brokers(), more, factor, self.rng)
                 .map_err(|problem| (ErrorCode::InvalidReplicationFactor, problem.to_string()))?,
         };
+        room.take(placed.iter().flatten())?;
         let partitions = (count as i32..).zip(&placed);
         records.extend(partitions.map(|(partition, replicas)| self.new_partition(topic_id, partition, replicas)));
         Ok(())

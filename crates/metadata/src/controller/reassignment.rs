@@ -17,6 +17,7 @@ use protocol::messages::list_partition_reassignments_response::{
 use protocol::{ErrorCode, NodeId, Str, TopicIdPartition, Uuid};
 
 use super::elections::{Election, PartitionChange};
+use super::room::Room;
 use super::topics::Refusal;
 use super::{BATCH_RECORDS_MAX, Work};
 use crate::partition::{PartitionRegistration, ids};
@@ -86,11 +87,12 @@ impl Work<'_> {
         request: &AlterPartitionReassignmentsRequest,
     ) -> AlterPartitionReassignmentsResponse {
         let allow = request.allow_replication_factor_change;
+        let mut room = self.room();
         let mut response = AlterPartitionReassignmentsResponse { error_message: None, ..Default::default() };
         for topic in &request.topics {
             let mut answer = ReassignableTopicResponse { name: topic.name.clone(), ..Default::default() };
             for asked in &topic.partitions {
-                let outcome = self.reassign(&topic.name, asked, allow);
+                let outcome = self.reassign(&topic.name, asked, allow, &mut room);
                 let (code, why) = outcome.map_or_else(|(code, why)| (code, Some(why)), |()| (ErrorCode::None, None));
                 answer.partitions.push(ReassignablePartitionResponse {
                     partition_index: asked.partition_index,
@@ -105,7 +107,13 @@ impl Work<'_> {
     }
 
     /// Begins or cancels the reassignment of one partition.
-    fn reassign(&mut self, topic: &Str, asked: &ReassignablePartition, allow_factor: bool) -> Result<(), Refusal> {
+    fn reassign(
+        &mut self,
+        topic: &Str,
+        asked: &ReassignablePartition,
+        allow_factor: bool,
+        room: &mut Room,
+    ) -> Result<(), Refusal> {
         let unknown = || {
             let why = format!("there is no partition {} of a topic '{topic}'", asked.partition_index);
             (ErrorCode::UnknownTopicOrPartition, why)
@@ -119,6 +127,8 @@ impl Work<'_> {
             Some(target) => self.begin(change, target.iter().copied().map(NodeId).collect(), allow_factor)?,
             None => call_off(change)?,
         };
+        let assigned = change.assignment.replicas.iter().map(|(id, _)| id);
+        room.take(assigned.filter(|id| !partition.replicas.contains(id)))?;
         if let Some(record) = change.build() {
             if self.active.batch.len() == BATCH_RECORDS_MAX {
                 return Err((ErrorCode::PolicyViolation, "too many reassignments in one request".to_owned()));

@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use protocol::{BrokerEpoch, Monotonic, NodeId, Offset};
 
+use super::room::ReplicaLimit;
 use super::state::State;
 
 /// The session of a broker, with what its heartbeats reported.
@@ -19,11 +20,13 @@ pub(super) struct Session {
     /// During a controlled shutdown: the offset of the last record that moved a partition away from the broker. The
     /// broker can stop when all active brokers have read it.
     pub(super) shutdown_offset: Option<Offset>,
+    /// The most replicas that the broker can have, if it has named a limit.
+    pub(super) limit: Option<ReplicaLimit>,
 }
 
 impl Session {
     pub(super) const fn new(epoch: BrokerEpoch, contact: Monotonic) -> Self {
-        Self { epoch, contact, metadata_offset: Offset::NONE, shutdown_offset: None }
+        Self { epoch, contact, metadata_offset: Offset::NONE, shutdown_offset: None, limit: None }
     }
 }
 

@@ -11,6 +11,7 @@ use rand::Rng;
 
 use super::placement::{self, Usable};
 use super::request::topic_refused;
+use super::room::Room;
 use super::{BATCH_RECORDS_MAX, Work};
 use crate::configs::{self, Inherited, TOPIC_CONFIGS};
 use crate::partition::ids;
@@ -34,6 +35,7 @@ impl Work<'_> {
         let once: Vec<&CreatableTopic> = request.topics.iter().filter(|topic| named[&topic.name] == 1).collect();
         let total: i64 = once.iter().map(|topic| self.partitions_asked(topic)).sum();
 
+        let mut room = self.room();
         let mut records = Vec::new();
         let mut response = CreateTopicsResponse::default();
         for topic in once {
@@ -45,7 +47,7 @@ impl Work<'_> {
                     format!("excessively large number of partitions per request: {total}, at most {PARTITIONS_MAX}");
                 Err((ErrorCode::PolicyViolation, why))
             } else {
-                self.create_topic(topic, &mut records)
+                self.create_topic(topic, &mut room, &mut records)
             };
             response
                 .topics
@@ -84,6 +86,7 @@ impl Work<'_> {
     fn create_topic(
         &mut self,
         topic: &CreatableTopic,
+        room: &mut Room,
         records: &mut Vec<Record>,
     ) -> Result<CreatableTopicResult, Refusal> {
         self.check_name(&topic.name)?;
@@ -92,6 +95,7 @@ impl Work<'_> {
         let own = configs::check(&set, inherited).map_err(|problem| (ErrorCode::InvalidConfig, problem.to_string()))?;
         let described = described(&own, inherited);
         let assignment = if topic.assignments.is_empty() { self.place(topic)? } else { self.check_assignment(topic)? };
+        room.take(assignment.iter().flatten())?;
 
         let topic_id = self.new_topic_id();
         records.push(TopicRecord { name: topic.name.clone(), topic_id, ..Default::default() }.into());

@@ -224,6 +224,10 @@ impl Job {
                 Some(result) => Ok(result.map(DiskOutput::Read)),
                 None => Err(self),
             },
+            Self::Names(ref root, ref op) => match names(root, op) {
+                Err(error) if lacks_descriptor(&error) => Err(self),
+                result => Ok(result),
+            },
             job => Ok(job.run()),
         }
     }
@@ -238,7 +242,7 @@ impl Job {
                 FileJob::SetLen(len) => file.cut(len).map(|()| DiskOutput::Done),
                 FileJob::Len => file.file.metadata().map(|is| DiskOutput::Len(is.len())),
             },
-            Self::Names(root, op) => names(&root, op),
+            Self::Names(root, op) => names_patiently(&root, &op),
         }
     }
 }
@@ -266,9 +270,7 @@ fn write(file: &File, at: Option<u64>, data: Chunks) -> DiskResult {
             if file.metadata()?.len() > before {
                 file.set_len(before)?;
             }
-            // An exhausted quota has the same meaning for the caller as a full disk.
-            let full = matches!(error.kind(), ErrorKind::StorageFull | ErrorKind::QuotaExceeded);
-            Err(if full { io::Error::new(ErrorKind::StorageFull, error) } else { error })
+            Err(quota_as_full(error))
         }
     }
 }
@@ -358,20 +360,40 @@ fn read(file: &File, at: u64, len: u64) -> io::Result<Chunks> {
     Ok(all)
 }
 
-fn names(root: &Path, op: DiskOp) -> DiskResult {
-    match op {
-        DiskOp::Open { path, mode } => open(root, &path, mode),
-        DiskOp::Rename { from, to } => {
-            std::fs::rename(place(root, &from)?, place(root, &to)?).map(|()| DiskOutput::Done)
+/// Like [`names`], but waits up to a minute for a descriptor: what has taken the last one is usually gone soon.
+#[expect(clippy::disallowed_methods, reason = "runs on a thread that may block")]
+fn names_patiently(root: &Path, op: &DiskOp) -> DiskResult {
+    for _ in 0..6_000 {
+        match names(root, op) {
+            Err(error) if lacks_descriptor(&error) => std::thread::sleep(std::time::Duration::from_millis(10)),
+            result => return result,
         }
-        DiskOp::Remove { path } => std::fs::remove_file(place(root, &path)?).map(|()| DiskOutput::Done),
-        DiskOp::CreateDir { path } => std::fs::create_dir_all(place(root, &path)?).map(|()| DiskOutput::Done),
-        DiskOp::RemoveDir { path } => std::fs::remove_dir_all(place(root, &path)?).map(|()| DiskOutput::Done),
-        DiskOp::List { path } => list(&place(root, &path)?).map(DiskOutput::Entries),
-        DiskOp::SyncDir { path } => sync_dir(&place(root, &path)?).map(|()| DiskOutput::Done),
+    }
+    names(root, op)
+}
+
+fn lacks_descriptor(error: &io::Error) -> bool {
+    matches!(rustix::io::Errno::from_io_error(error), Some(rustix::io::Errno::MFILE | rustix::io::Errno::NFILE))
+}
+
+fn names(root: &Path, op: &DiskOp) -> DiskResult {
+    let result = match op {
+        DiskOp::Open { path, mode } => open(root, path, *mode),
+        DiskOp::Rename { from, to } => std::fs::rename(place(root, from)?, place(root, to)?).map(|()| DiskOutput::Done),
+        DiskOp::Remove { path } => std::fs::remove_file(place(root, path)?).map(|()| DiskOutput::Done),
+        DiskOp::CreateDir { path } => std::fs::create_dir_all(place(root, path)?).map(|()| DiskOutput::Done),
+        DiskOp::RemoveDir { path } => std::fs::remove_dir_all(place(root, path)?).map(|()| DiskOutput::Done),
+        DiskOp::List { path } => list(&place(root, path)?).map(DiskOutput::Entries),
+        DiskOp::SyncDir { path } => sync_dir(&place(root, path)?).map(|()| DiskOutput::Done),
         DiskOp::Space => space(root).map(DiskOutput::Space),
         other => unreachable!("{other:?} is an operation on a file"),
-    }
+    };
+    result.map_err(quota_as_full)
+}
+
+/// An exhausted quota has the same meaning for the caller as a full disk.
+fn quota_as_full(error: io::Error) -> io::Error {
+    if error.kind() == ErrorKind::QuotaExceeded { io::Error::new(ErrorKind::StorageFull, error) } else { error }
 }
 
 fn open(root: &Path, path: &str, mode: OpenMode) -> DiskResult {

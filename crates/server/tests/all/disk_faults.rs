@@ -110,16 +110,17 @@ fn on_a_full_disk_producers_get_errors_reads_go_on_and_service_resumes_with_spac
         std::fs::remove_file(small.join("filler")).expect("it is there");
         client.produce_until(true).await;
         client.check().await;
-        // The disk is full again, and the program is killed. The next start finds all records, and serves once there is
-        // room.
+        // The disk is full again, and the program is killed. The next start serves all records, and takes more once
+        // there is room.
         std::fs::write(small.join("filler"), vec![1; 6 << 20]).expect("there is room for it");
         client.produce_until(false).await;
         program.ask_to_end(true);
         program.end();
+        std::fs::write(small.join("rest"), vec![1; 1 << 20]).expect_err("the last block is taken");
         let mut program = Program::start(dir.path(), &arguments);
-        std::fs::remove_file(small.join("filler")).expect("it is there");
         program.until_ready();
         client.check().await;
+        std::fs::remove_file(small.join("filler")).expect("it is there");
         client.produce_until(true).await;
         program.ask_to_end(false);
         let (status, errors) = program.end();
@@ -152,4 +153,21 @@ fn a_failing_disk_stops_the_broker_without_losing_records() {
         program.ask_to_end(false);
         program.end();
     });
+}
+
+#[cfg(unix)]
+#[test]
+fn a_stop_that_fails_says_why_and_does_not_exit_with_0() {
+    for (brokers, data) in [("1", "data"), ("2", "data/2")] {
+        let dir = tempfile::tempdir().expect("a temporary directory");
+        let listen = format!("127.0.0.1:{}", free_ports(2));
+        let mut program = Program::start(dir.path(), &["--listen", &listen, "--brokers", brokers]);
+        program.until_ready();
+        // The mark of a clean shutdown is written under this name first.
+        std::fs::create_dir(dir.path().join(data).join(".kafka_cleanshutdown.tmp")).expect("a directory");
+        program.ask_to_end(false);
+        let (status, errors) = program.end();
+        assert_eq!(status.code(), Some(1), "{errors}");
+        assert!(errors.contains("did not stop cleanly: failed to write .kafka_cleanshutdown"), "{errors}");
+    }
 }

@@ -4,6 +4,7 @@ mod common;
 mod disk_faults;
 mod hostile;
 mod kafka_disks;
+mod open_files;
 mod placeholders;
 mod program;
 mod secrets;

@@ -5,12 +5,15 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};
 
 use runtime::lock;
+use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
 use super::budget::Budget;
 
 /// Limits the connections of all listeners that share it.
 #[derive(Debug)]
 pub struct Quota {
+    /// How many connections need none of the descriptors that they share with other users, and those descriptors.
+    shared: Option<(usize, Arc<Semaphore>)>,
     open: Mutex<Open>,
     pub(super) budget: Arc<Budget>,
 }
@@ -20,6 +23,8 @@ struct Open {
     max: usize,
     max_per_host: usize,
     all: usize,
+    /// The connections that have a shared descriptor.
+    borrowing: usize,
     by_host: BTreeMap<Arc<str>, usize>,
 }
 
@@ -37,13 +42,19 @@ pub enum TooMany {
 impl Quota {
     /// Allows `max` connections, and of these `max_per_host` from one host.
     pub fn new(max: usize, max_per_host: usize) -> Self {
-        Self { open: Mutex::new(Open { max, max_per_host, ..Open::default() }), budget: Arc::default() }
+        Self { open: Mutex::new(Open { max, max_per_host, ..Open::default() }), budget: Arc::default(), shared: None }
     }
 
     /// Replaces the default budget. Quotas may share one.
     #[must_use]
     pub fn with_budget(self, budget: Arc<Budget>) -> Self {
         Self { budget, ..self }
+    }
+
+    /// The same limits, but all connections except `own` also need a permit of `descriptors`.
+    #[must_use]
+    pub fn sharing(self, own: usize, descriptors: Arc<Semaphore>) -> Self {
+        Self { shared: Some((own, descriptors)), ..self }
     }
 
     /// Changes the limits for new connections. Open ones stay.
@@ -57,7 +68,7 @@ impl Quota {
 
     /// Counts a connection from `host` until the returned value is dropped.
     pub(super) fn take(self: &Arc<Self>, host: &Arc<str>) -> Result<Taken, TooMany> {
-        self.with(|open| {
+        let permit = self.with(|open| {
             let of_host = open.by_host.get(host).copied().unwrap_or(0);
             if open.all >= open.max {
                 return Err(TooMany::Connections(open.max));
@@ -65,11 +76,15 @@ impl Quota {
             if of_host >= open.max_per_host {
                 return Err(TooMany::OfOneHost(open.max_per_host));
             }
+            let shared = self.shared.as_ref().filter(|(own, _)| open.all - open.borrowing >= *own);
+            let permit = shared.map(|(_, descriptors)| Arc::clone(descriptors).try_acquire_owned());
+            let permit = permit.transpose().map_err(|_| TooMany::Connections(open.all))?;
             open.all += 1;
+            open.borrowing += usize::from(permit.is_some());
             open.by_host.insert(Arc::clone(host), of_host + 1);
-            Ok(())
+            Ok(permit)
         })?;
-        Ok(Taken { quota: Arc::clone(self), host: Arc::clone(host) })
+        Ok(Taken { quota: Arc::clone(self), host: Arc::clone(host), permit })
     }
 }
 
@@ -77,12 +92,14 @@ impl Quota {
 pub(super) struct Taken {
     quota: Arc<Quota>,
     host: Arc<str>,
+    permit: Option<OwnedSemaphorePermit>,
 }
 
 impl Drop for Taken {
     fn drop(&mut self) {
         self.quota.with(|open| {
             open.all -= 1;
+            open.borrowing -= usize::from(self.permit.is_some());
             if let Some(of_host) = open.by_host.get_mut(&self.host) {
                 *of_host -= 1;
                 if *of_host == 0 {

@@ -5,7 +5,7 @@ use raft::Event;
 use runtime::Observation;
 use storage::{LogError, LogEvent, Reading, Ticket};
 
-use super::room::RETRY;
+use super::room::{RETRY, RoomIsComing};
 use super::state::Driver;
 use crate::quorum::committed::CommittedBatch;
 use crate::quorum::message::{Message, answer};
@@ -68,7 +68,10 @@ impl Driver {
         } else if self.feeding == Some(ticket) {
             self.fail(format!("committed metadata cannot be read: {error}"));
         } else if let Some(generation) = self.writing.remove(&ticket) {
-            if matches!(error, LogError::Disk(error) if error.is_full()) {
+            if let LogError::Disk(error) = error
+                && error.is_full()
+            {
+                self.expects_room = error.source.get_ref().is_some_and(|source| source.is::<RoomIsComing>());
                 return self.starve(ticket, generation);
             }
             self.fail(format!("the metadata log failed: {error}"));

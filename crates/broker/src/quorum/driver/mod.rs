@@ -18,4 +18,5 @@ mod snapshots;
 mod state;
 mod task;
 
+pub use room::RoomIsComing;
 pub use state::{Driver, SnapshotStore, Start};

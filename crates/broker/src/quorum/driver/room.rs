@@ -19,6 +19,14 @@ use crate::quorum::message::Message;
 /// The time between two attempts to write to a full disk.
 pub const RETRY: Duration = Duration::from_millis(250);
 
+/// The same while the disk is making room.
+const RETRY_SOON: Duration = Duration::from_millis(20);
+
+/// The error of an append for which the disk is making room. It is no reason for a leader to resign.
+#[derive(Debug, thiserror::Error)]
+#[error("no space left on the disk; some of the node's reserve is being freed")]
+pub struct RoomIsComing;
+
 impl Driver {
     /// Gives batches to the log.
     pub fn append(&mut self, generation: u64, base: Offset, appending: Appending) {
@@ -90,13 +98,16 @@ impl Driver {
 
     /// Waits until the disk may have room, then repeats all failed operations.
     pub async fn wait_for_room(&mut self) {
-        tracing::warn!("the disk of the metadata log is full: this node waits for room");
-        let view = self.machine.view();
-        if view.role == RoleName::Leader {
-            self.step(Event::Resign { epoch: view.epoch }).await;
+        let expects_room = std::mem::take(&mut self.expects_room);
+        if !expects_room {
+            tracing::warn!("the disk of the metadata log is full: this node waits for room");
+            let view = self.machine.view();
+            if view.role == RoleName::Leader {
+                self.step(Event::Resign { epoch: view.epoch }).await;
+            }
         }
         while self.ended.is_none() {
-            self.rest(RETRY).await;
+            self.rest(if expects_room { RETRY_SOON } else { RETRY }).await;
             self.take_log_events();
             if self.log.available().is_ok() {
                 break;

@@ -69,6 +69,8 @@ pub struct Driver {
     pub unwritten: VecDeque<Unwritten>,
     /// A flush that failed because the disk was full, with its generation.
     pub unflushed: Option<u64>,
+    /// Whether the disk has said of the last failed append that it is making room.
+    pub expects_room: bool,
     /// The pending operation that empties the log.
     pub resetting: Option<Ticket>,
     pub snapshots: SnapshotStore,
@@ -104,6 +106,7 @@ impl Driver {
             writing: BTreeMap::new(),
             unwritten: VecDeque::new(),
             unflushed: None,
+            expects_room: false,
             resetting: None,
             seen: None,
             stopping: Vec::new(),

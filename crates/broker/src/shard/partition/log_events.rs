@@ -45,7 +45,7 @@ impl HostedPartition {
                 self.later(Event::Appended { end });
             }
             LogEvent::Trimmed { files } => {
-                remove_files(&ctx.env, &ctx.disk, files, self.upkeep.delete_delay);
+                remove_files(&ctx.env, &ctx.disk, files, ctx.allowance.delete_delay(self.upkeep.delete_delay));
             }
             LogEvent::Flushed { end, .. } => {
                 if end >= self.log.log_end_offset() {
@@ -133,7 +133,10 @@ impl HostedPartition {
             }),
             Some(Purpose::Scan(scan)) => scan.answer(Err(ErrorCode::KafkaStorageError)),
             Some(Purpose::Load) => self.loaded(ctx, Err(error.to_string())),
-            Some(Purpose::Close) => self.closed = true,
+            Some(Purpose::Close) => {
+                self.closed = true;
+                self.close_error = Some(error.to_string());
+            }
             Some(Purpose::Replace(reply)) => drop(reply.send(false)),
             Some(Purpose::Cut | Purpose::Abandoned) | None => {}
         }

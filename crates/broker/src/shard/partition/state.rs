@@ -52,6 +52,8 @@ pub struct HostedPartition {
     /// An append has failed, and the fetchers do not know it yet.
     pub starved: bool,
     pub closed: bool,
+    /// Why the log did not close cleanly.
+    pub close_error: Option<String>,
     /// The records and bytes that this partition has received and sent.
     pub traffic: Traffic,
     pub cleaning: CleaningState,
@@ -111,6 +113,7 @@ impl HostedPartition {
             mistrusted: false,
             starved: false,
             closed: false,
+            close_error: None,
             traffic: Traffic::default(),
             cleaning: CleaningState::default(),
             verifications: Verifications::default(),

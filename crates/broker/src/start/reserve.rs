@@ -1,0 +1,363 @@
+//! [`Reserve`]: room that a node keeps on its disk, so that it can start, stop and make room when the disk is full.
+//!
+//! A node cannot start without writing: it votes, registers, and begins a leader epoch in each partition. Deleting a
+//! topic and retention write before they free anything, too. So the node keeps some files of filler, and removes one
+//! after the other when such a write finds no blocks or no inodes. Until it has made them again it takes no records and
+//! no new partitions, which would use up what was freed.
+//!
+//! The files lie in the directory of the metadata log, and their names end with `.deleted`, so Kafka removes them.
+
+use std::io::{self, ErrorKind};
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering::Relaxed};
+use std::time::Duration;
+
+use bytes::Bytes;
+use protocol::{Chunks, FilePart, Monotonic};
+use rand::Rng as _;
+use runtime::{Completion, Disk, DiskOp, DiskResult, Env, Inbox, OpenFile, OpenMode, Post, RawDisk, inbox};
+use tokio::sync::oneshot;
+
+use crate::config::Config;
+use crate::quorum::{METADATA_TOPIC, RoomIsComing};
+use crate::shard::{OFFSETS_TOPIC, TRANSACTIONS_TOPIC};
+use crate::throttle::Throttle;
+
+/// The number of files.
+const PIECES: usize = 32;
+/// The default size on a real disk. Each start of a node with 10,000 partitions adds about 1 MB to the metadata log.
+const DEFAULT_BYTES: u64 = 16 << 20;
+/// The size of a file is a multiple of this.
+const BLOCK: u64 = 4_096;
+/// The time between two attempts to restore the reserve.
+const RESTORE: Duration = Duration::from_secs(1);
+
+/// The reserve of a log directory.
+pub struct Reserve {
+    disk: Disk,
+    state: Arc<State>,
+    /// `None` if the node keeps no reserve.
+    keeper: Option<Post<Message>>,
+}
+
+#[derive(Default)]
+struct State {
+    /// The number of files that exist.
+    pieces: AtomicUsize,
+    /// Whether files are missing for lack of blocks or inodes.
+    is_drawn: AtomicBool,
+    /// Whether they are missing for lack of blocks.
+    is_short: Arc<AtomicBool>,
+    is_stopping: AtomicBool,
+}
+
+enum Message {
+    /// Make the missing files, then answer.
+    Restore(oneshot::Sender<()>),
+    /// An operation found no room: make some, keeping `floor` files, and repeat it.
+    Repeat { op: DiskOp, floor: usize, done: Completion },
+    /// An append found no room while there were so many files. Its owner repeats it.
+    Draw { pieces: usize },
+}
+
+impl Reserve {
+    /// Finds the reserve that the last process has left on `disk`.
+    pub async fn open(env: &Env, config: &Config, disk: Disk) -> Self {
+        let is_real = disk.0.root().is_some();
+        let state = Arc::<State>::default();
+        let Some(bytes) = config.disk_reserve_bytes().or(is_real.then_some(DEFAULT_BYTES)) else {
+            return Self { disk, state, keeper: None };
+        };
+        let bytes = bytes.min(disk.space().await.map_or(0, |space| space.total / 16));
+        let piece = (bytes / PIECES as u64).next_multiple_of(BLOCK);
+        let mut keeper = Keeper {
+            env: env.clone(),
+            disk: disk.clone(),
+            state: Arc::clone(&state),
+            piece,
+            held: Vec::new(),
+            restore_at: Monotonic::NEVER,
+            warning: Throttle::default(),
+        };
+        keeper.survey().await;
+        if piece == 0 {
+            return Self { disk, state, keeper: None };
+        }
+        let (post, inbox) = inbox(usize::MAX);
+        env.spawn_detached("disk-reserve", keeper.run(inbox));
+        let guarded = Guarded { disk, state: Arc::clone(&state), keeper: post.clone() };
+        Self { disk: Disk(Arc::new(guarded)), state, keeper: Some(post) }
+    }
+
+    /// The disk, whose operations draw on the reserve.
+    pub fn disk(&self) -> Disk {
+        self.disk.clone()
+    }
+
+    /// Makes the files that are missing, now or as soon as there is room. The directory of the metadata log must exist.
+    pub async fn restore(&self) {
+        if let Some(keeper) = &self.keeper {
+            let (done, restored) = oneshot::channel();
+            keeper.post(Message::Restore(done));
+            drop(restored.await);
+        }
+    }
+
+    /// A flag that is set while the node lives on its reserve.
+    pub fn shortage(&self) -> Arc<AtomicBool> {
+        Arc::clone(&self.state.is_short)
+    }
+
+    /// From now on half of the reserve is kept for the next start.
+    pub fn stopping(&self) {
+        self.state.is_stopping.store(true, Relaxed);
+    }
+}
+
+/// A disk that asks the keeper for room.
+struct Guarded {
+    disk: Disk,
+    state: Arc<State>,
+    keeper: Post<Message>,
+}
+
+impl Guarded {
+    /// How many files of the reserve a write to `path` must leave.
+    fn floor(&self, path: &str) -> usize {
+        let Some((_, name)) = path.split_once('/') else { return 0 };
+        if name.ends_with(".cleaned") || name.ends_with(".part") || name.starts_with("cut-") {
+            // The node can do without these, and they may be large.
+            PIECES
+        } else if is_of(path, METADATA_TOPIC) || name.starts_with("leader-epoch-checkpoint") {
+            0
+        } else if self.state.is_stopping.load(Relaxed) {
+            PIECES / 2
+        } else {
+            PIECES / 4
+        }
+    }
+
+    /// Submits an append, which may draw down to `floor` files if there is one. It cannot be repeated here, because a sync may have been submitted behind it.
+    fn append(&self, op: DiskOp, floor: Option<usize>, done: Completion) {
+        let pieces = self.state.pieces.load(Relaxed);
+        let Some(floor) = floor.filter(|floor| *floor == 0 || pieces > *floor) else {
+            return if self.state.is_short.load(Relaxed) { done(Err(no_room())) } else { self.disk.0.submit(op, done) };
+        };
+        let keeper = self.keeper.clone();
+        self.disk.submit(op, move |result| {
+            if !is_full(&result) || pieces <= floor {
+                return done(result);
+            }
+            keeper.post(Message::Draw { pieces });
+            done(Err(io::Error::new(ErrorKind::StorageFull, RoomIsComing)));
+        });
+    }
+}
+
+impl RawDisk for Guarded {
+    fn submit(&self, op: DiskOp, done: Completion) {
+        let floor = match &op {
+            DiskOp::Append { file, .. } => {
+                // Groups must be able to join and commit, or their members could not read.
+                let is_internal = is_of(&file.path, OFFSETS_TOPIC) || is_of(&file.path, TRANSACTIONS_TOPIC);
+                let floor = is_of(&file.path, METADATA_TOPIC).then_some(0).or(is_internal.then_some(PIECES / 2));
+                return self.append(op, floor, done);
+            }
+            DiskOp::CreateDir { path } if self.state.is_drawn.load(Relaxed) && !is_of(path, METADATA_TOPIC) => {
+                return done(Err(no_room()));
+            }
+            DiskOp::Remove { path } | DiskOp::RemoveDir { path } if self.state.is_short.load(Relaxed) => {
+                // The blocks may count as free only when the removal is durable.
+                let path = path.rsplit_once('/').map_or("", |(dir, _)| dir).to_owned();
+                let disk = self.disk.clone();
+                return self.disk.submit(op, move |result| {
+                    disk.submit(DiskOp::SyncDir { path }, drop);
+                    done(result);
+                });
+            }
+            DiskOp::Open { path, .. } => self.floor(path),
+            DiskOp::WriteAt { file, .. } => self.floor(&file.path),
+            _ => 0,
+        };
+        let Some(again) = repeatable(&op) else { return self.disk.0.submit(op, done) };
+        let keeper = self.keeper.clone();
+        self.disk.submit(op, move |result| {
+            if is_full(&result) {
+                return keeper.post(Message::Repeat { op: again, floor, done });
+            }
+            // The file counts as open while anything refers to it.
+            drop(again);
+            done(result);
+        });
+    }
+
+    fn root(&self) -> Option<String> {
+        self.disk.0.root()
+    }
+
+    fn shares_pieces(&self) -> bool {
+        self.disk.0.shares_pieces()
+    }
+
+    fn part_bytes_min(&self) -> Option<u64> {
+        self.disk.0.part_bytes_min()
+    }
+
+    fn part(&self, file: &OpenFile, at: u64, len: usize) -> Option<FilePart> {
+        self.disk.0.part(file, at, len)
+    }
+}
+
+/// The task that removes and makes the files.
+struct Keeper {
+    env: Env,
+    disk: Disk,
+    state: Arc<State>,
+    /// The size of each file.
+    piece: u64,
+    /// The numbers of the files that exist.
+    held: Vec<usize>,
+    restore_at: Monotonic,
+    warning: Throttle,
+}
+
+impl Keeper {
+    /// Finds the files. Those of another size are removed.
+    async fn survey(&mut self) {
+        let entries = self.disk.list(&format!("{METADATA_TOPIC}-0")).await.unwrap_or_default();
+        for number in 0..PIECES {
+            match entries.iter().find(|entry| entry.name == name(number)) {
+                Some(entry) if entry.len == self.piece && self.piece > 0 => self.held.push(number),
+                Some(_) => drop(self.disk.remove(&path(number)).await),
+                None => {}
+            }
+        }
+        self.state.pieces.store(self.held.len(), Relaxed);
+    }
+
+    async fn run(mut self, mut inbox: Inbox<Message>) {
+        loop {
+            if self.restore_at <= self.env.mono() {
+                self.restore().await;
+            }
+            match self.env.timeout_at(self.restore_at, inbox.recv()).await {
+                Ok(Some(Message::Restore(done))) => {
+                    self.restore().await;
+                    done.send(()).unwrap_or_default();
+                }
+                Ok(Some(Message::Repeat { op, floor, done })) => done(self.repeat(op, floor).await),
+                Ok(Some(Message::Draw { pieces })) if pieces <= self.held.len() => self.draw().await,
+                Ok(Some(Message::Draw { .. })) | Err(_) => {}
+                Ok(None) => return,
+            }
+        }
+    }
+
+    async fn repeat(&mut self, op: DiskOp, floor: usize) -> DiskResult {
+        loop {
+            // The first attempt may find the room that was made for another operation.
+            let result = self.disk.run(repeatable(&op).expect("the disk has made this copy")).await;
+            if !is_full(&result) || self.held.len() <= floor {
+                return result;
+            }
+            self.draw().await;
+        }
+    }
+
+    /// Removes one file.
+    async fn draw(&mut self) {
+        let Some(number) = self.held.pop() else { return };
+        self.state.is_drawn.store(true, Relaxed);
+        // Records must not take the room before the operation does.
+        self.state.is_short.store(true, Relaxed);
+        // If these fail, the operation finds no room, and fails or draws again. Some file systems free the blocks of a
+        // file only when its removal is durable.
+        drop(self.disk.remove(&path(number)).await);
+        drop(self.disk.sync_dir(&format!("{METADATA_TOPIC}-0")).await);
+        self.state.pieces.store(self.held.len(), Relaxed);
+        self.restore_at = self.restore_at.min(self.env.mono() + RESTORE);
+        self.warn();
+    }
+
+    /// Makes the missing files if there is room for all of them and one more.
+    async fn restore(&mut self) {
+        let missing: Vec<usize> = (0..PIECES).filter(|number| !self.held.contains(number)).collect();
+        let needed = (missing.len() as u64 + 1) * self.piece;
+        let is_short = !missing.is_empty() && self.disk.space().await.is_ok_and(|space| space.free < needed);
+        let made = if is_short { Err(no_room()) } else { self.make(&missing).await };
+        let is_drawn = is_full(&made);
+        self.state.pieces.store(self.held.len(), Relaxed);
+        self.state.is_short.store(is_short, Relaxed);
+        let was_drawn = self.state.is_drawn.swap(is_drawn, Relaxed);
+        self.restore_at = if is_drawn { self.env.mono() + RESTORE } else { Monotonic::NEVER };
+        match made {
+            Ok(()) if was_drawn => tracing::info!("the disk has room again"),
+            Ok(()) => {}
+            Err(_) if is_drawn => self.warn(),
+            Err(error) => tracing::warn!(%error, "the reserve for a full disk cannot be written"),
+        }
+    }
+
+    async fn make(&mut self, missing: &[usize]) -> io::Result<()> {
+        if missing.is_empty() {
+            return Ok(());
+        }
+        // Zeros would take no room on a file system that compresses.
+        let mut filler = vec![0; self.piece as usize];
+        self.env.rng("disk-reserve").fill_bytes(&mut filler);
+        let filler = Bytes::from(filler);
+        for number in missing {
+            let file = self.disk.open(&path(*number), OpenMode::Truncate).await?;
+            self.disk.write_at(&file, 0, Chunks::from(filler.clone())).await?;
+            self.held.push(*number);
+        }
+        Ok(())
+    }
+
+    fn warn(&mut self) {
+        if self.warning.allows(self.env.mono()) {
+            tracing::warn!(
+                reserve_bytes_left = self.held.len() as u64 * self.piece,
+                "the disk is full: reads go on, records and new partitions are refused; delete a topic, shorten \
+                 retention, or make room on the disk"
+            );
+        }
+    }
+}
+
+/// A copy of an operation that may need room and can be repeated, because its owner waits for it before the next one.
+fn repeatable(op: &DiskOp) -> Option<DiskOp> {
+    match op {
+        DiskOp::Open { path, mode: mode @ (OpenMode::Create | OpenMode::CreateNew | OpenMode::Truncate) } => {
+            Some(DiskOp::Open { path: path.clone(), mode: *mode })
+        }
+        // Recovery writes segments over themselves, and can do without.
+        DiskOp::WriteAt { file, at, data } if !file.path.ends_with(".log") => {
+            Some(DiskOp::WriteAt { file: file.clone(), at: *at, data: data.clone() })
+        }
+        DiskOp::Rename { from, to } => Some(DiskOp::Rename { from: from.clone(), to: to.clone() }),
+        _ => None,
+    }
+}
+
+/// Whether a path is, or lies in, the directory of a partition of `topic`.
+fn is_of(path: &str, topic: &str) -> bool {
+    let rest = path.strip_prefix(topic).and_then(|rest| rest.strip_prefix('-'));
+    rest.is_some_and(|rest| rest.bytes().take_while(|byte| *byte != b'/').all(|byte| byte.is_ascii_digit()))
+}
+
+fn name(number: usize) -> String {
+    format!("reserve-{number:02}.deleted")
+}
+
+fn path(number: usize) -> String {
+    format!("{METADATA_TOPIC}-0/{}", name(number))
+}
+
+fn is_full<T>(result: &io::Result<T>) -> bool {
+    result.as_ref().is_err_and(|error| error.kind() == ErrorKind::StorageFull)
+}
+
+fn no_room() -> io::Error {
+    io::Error::new(ErrorKind::StorageFull, "no space left on the disk but the node's reserve")
+}
