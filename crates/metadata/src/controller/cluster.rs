@@ -28,8 +28,8 @@ use protocol::messages::{UnregisterBrokerRequest, UnregisterBrokerResponse};
 use protocol::{BrokerEpoch, ErrorCode, NodeId, Offset, Str, Uuid};
 
 use super::Work;
+use super::replica_limit::ReplicaLimit;
 use super::request::{heartbeat_refused, registration_refused};
-use super::room::ReplicaLimit;
 use super::session::Session;
 use crate::broker::{FENCE, UNFENCE};
 use crate::feature::{self, METADATA_VERSION};

@@ -9,7 +9,7 @@
 //! | `cluster`, `session` | brokers: registration, heartbeats, sessions, fencing, controlled shutdown |
 //! | `topics`, `placement` | CreateTopics |
 //! | `deletion`, `partitions`, `alter_configs` | DeleteTopics, CreatePartitions, changes of configurations |
-//! | `room` | the limits of brokers for their replicas |
+//! | `room`, `replica_limit` | the limits of brokers for their replicas |
 //! | `alter_partition` | changes of the ISR, which leaders ask for |
 //! | `producer_ids` | blocks of producer ids |
 //! | `elections`, `leaders` | the leaders of partitions when brokers come and go; ElectLeaders |
@@ -33,6 +33,7 @@ mod partitions;
 mod placement;
 mod producer_ids;
 mod reassignment;
+mod replica_limit;
 mod replies;
 mod request;
 mod room;
@@ -51,9 +52,9 @@ use protocol::{ErrorCode, LeaderEpoch, MetadataRecord as Record, Monotonic, Node
 use rand_chacha::ChaCha8Rng;
 
 pub use event::{AppendId, Config, Effect, Effects, Event, RequestId, View};
+pub use replica_limit::ReplicaLimit;
 pub use replies::Replies;
 pub use request::{Request, Response};
-pub use room::ReplicaLimit;
 use session::Session;
 use state::State;
 

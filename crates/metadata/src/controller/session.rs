@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use protocol::{BrokerEpoch, Monotonic, NodeId, Offset};
 
-use super::room::ReplicaLimit;
+use super::replica_limit::ReplicaLimit;
 use super::state::State;
 
 /// The session of a broker, with what its heartbeats reported.
