@@ -2,25 +2,33 @@
 //!
 //! The names are those of Kafka's own beans as Prometheus' JMX exporter writes them
 //! (`kafka.server:type=ReplicaManager,name=UnderReplicatedPartitions` is
-//! `kafka_server_replicamanager_underreplicatedpartitions`), so that dashboards for Kafka work with this broker.
+//! `kafka_server_replicamanager_underreplicatedpartitions`), so that Kafka's dashboards and alerts find them.
 //! [`text`] writes the metrics. The HTTP server has only the functions that a scraper needs.
 
+mod lines;
+mod network;
+mod process;
 mod text;
 
 use std::collections::VecDeque;
 use std::io;
+use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use broker::vitals::Watcher;
 use bytes::Bytes;
-use runtime::{Address, Connection, Listener};
+use runtime::{Address, Connection, Env, Listener, lock};
+use tokio::sync::Semaphore;
 
+use network::Windows;
 pub use text::text;
 
 /// The longest time for one request.
 const PATIENCE: Duration = Duration::from_secs(5);
 /// The largest size of a request.
 const QUESTION_MAX: usize = 8 * 1024;
+/// The most connections at a time, since each takes a descriptor. Further ones wait to be accepted.
+const SCRAPES_MAX: usize = 8;
 
 /// Starts to answer at `address`.
 pub async fn serve(watcher: Watcher, address: Address) -> io::Result<()> {
@@ -33,13 +41,17 @@ pub async fn serve(watcher: Watcher, address: Address) -> io::Result<()> {
 
 async fn accept(watcher: Watcher, mut listener: Listener) {
     let env = watcher.env().clone();
+    let windows = Arc::<Mutex<Windows>>::default();
+    let turns = Arc::new(Semaphore::new(SCRAPES_MAX));
     loop {
+        let turn = Arc::clone(&turns).acquire_owned().await;
         match listener.accept().await {
             Ok(connection) => {
-                let watcher = watcher.clone();
+                let (watcher, windows) = (watcher.clone(), Arc::clone(&windows));
                 env.spawn_detached("scrape", async move {
-                    let scrape = answer(&watcher, connection);
+                    let scrape = answer(&watcher, &windows, connection);
                     let _ = watcher.env().timeout(PATIENCE, scrape).await;
+                    drop(turn);
                 });
             }
             // For example, the process may have no file descriptors left.
@@ -52,7 +64,7 @@ async fn accept(watcher: Watcher, mut listener: Listener) {
 }
 
 /// Answers one request and closes the connection.
-async fn answer(watcher: &Watcher, mut connection: Connection) {
+async fn answer(watcher: &Watcher, windows: &Mutex<Windows>, mut connection: Connection) {
     let mut question = Vec::new();
     let mut pieces = VecDeque::new();
     while !question.windows(4).any(|end| end == b"\r\n\r\n") {
@@ -73,7 +85,12 @@ async fn answer(watcher: &Watcher, mut connection: Connection) {
             ("404 Not Found", "text/plain", "metrics are at /metrics\n".to_owned())
         }
         (b"GET" | b"HEAD", Some(_)) => {
-            ("200 OK", "text/plain; version=0.0.4; charset=utf-8", text(&watcher.look().await))
+            let vitals = watcher.look().await;
+            let mut lines = text::lines(&vitals, &mut lock(windows));
+            if matches!(watcher.env(), Env::Os(_)) {
+                process::process(&mut lines);
+            }
+            ("200 OK", "text/plain; version=0.0.4; charset=utf-8", lines.0)
         }
         _ => ("405 Method Not Allowed\r\nAllow: GET, HEAD", "text/plain", "GET /metrics\n".to_owned()),
     };

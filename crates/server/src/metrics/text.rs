@@ -1,14 +1,20 @@
 //! The text of `/metrics`.
 
 use std::collections::BTreeMap;
-use std::fmt::{Display, Write as _};
 
 use broker::controller_link::BrokerState;
-use broker::vitals::{Census, PartitionVitals, Traffic, TransactionPhase, Vitals};
-use transport::server::{Counters, LATENCY_BUCKETS, latency_bound};
+use broker::vitals::{Census, GroupState, PartitionVitals, Traffic, TransactionPhase, Vitals};
 
-/// All metrics of a node.
+use super::lines::Lines;
+use super::network::{Windows, connections, requests};
+
+/// The metrics of a node, with quantiles of all requests since its start.
 pub fn text(vitals: &Vitals) -> String {
+    lines(vitals, &mut Windows::default()).0
+}
+
+/// The metrics of a node, with quantiles of the requests in `windows`.
+pub fn lines(vitals: &Vitals, windows: &mut Windows) -> Lines {
     let mut out = Lines::default();
     node(&mut out, vitals);
     cluster(&mut out, vitals);
@@ -18,40 +24,9 @@ pub fn text(vitals: &Vitals) -> String {
     cleaner(&mut out, vitals);
     groups(&mut out, vitals);
     transactions(&mut out, vitals);
-    requests(&mut out, vitals);
-    out.0
-}
-
-#[derive(Default)]
-struct Lines(String);
-
-impl Lines {
-    fn head(&mut self, name: &str, kind: &str, help: &str) {
-        let _ = writeln!(self.0, "# HELP {name} {help}\n# TYPE {name} {kind}");
-    }
-
-    fn one(&mut self, name: &str, kind: &str, help: &str, value: impl Display) {
-        self.head(name, kind, help);
-        let _ = writeln!(self.0, "{name} {value}");
-    }
-
-    fn gauge(&mut self, name: &str, help: &str, value: impl Display) {
-        self.one(name, "gauge", help, value);
-    }
-
-    fn counter(&mut self, name: &str, help: &str, value: impl Display) {
-        self.one(name, "counter", help, value);
-    }
-
-    fn labelled(&mut self, name: &str, labels: &[(&str, &str)], value: impl Display) {
-        self.0.push_str(name);
-        for (index, (label, text)) in labels.iter().enumerate() {
-            self.0.push(if index == 0 { '{' } else { ',' });
-            let text = text.replace('\\', "\\\\").replace('"', "\\\"");
-            let _ = write!(self.0, "{label}=\"{text}\"");
-        }
-        let _ = writeln!(self.0, "}} {value}");
-    }
+    connections(&mut out, vitals);
+    requests(&mut out, vitals, windows);
+    out
 }
 
 fn node(out: &mut Lines, vitals: &Vitals) {
@@ -68,6 +43,8 @@ fn node(out: &mut Lines, vitals: &Vitals) {
         out.gauge("kafka_server_kafkaserver_brokerstate", help, number);
         let fenced = u8::from(state == BrokerState::Fenced);
         out.gauge("wavetank_server_fenced", "1 if this broker was unfenced and is fenced now", fenced);
+        let help = "Always 0: a node ends when its only log directory fails";
+        out.gauge("kafka_log_logmanager_offlinelogdirectorycount", help, 0);
     }
     let quorum = &vitals.quorum;
     let leader = quorum.leader.map_or(-1, |leader| leader.0);
@@ -122,6 +99,16 @@ fn cleaner(out: &mut Lines, vitals: &Vitals) {
     out.counter("wavetank_log_cleanings_total", "Cleanings of compacted logs", cleaner.cleanings);
 }
 
+const CLASSIC_STATES: [GroupState; 5] = [
+    GroupState::Empty,
+    GroupState::PreparingRebalance,
+    GroupState::CompletingRebalance,
+    GroupState::Stable,
+    GroupState::Dead,
+];
+const CONSUMER_STATES: [GroupState; 5] =
+    [GroupState::Empty, GroupState::Assigning, GroupState::Reconciling, GroupState::Stable, GroupState::Dead];
+
 fn groups(out: &mut Lines, vitals: &Vitals) {
     if vitals.state.is_none() {
         return;
@@ -131,14 +118,27 @@ fn groups(out: &mut Lines, vitals: &Vitals) {
     let coordinators: usize = vitals.shards.iter().map(|shard| shard.coordinators).sum();
     let prefix = "kafka_coordinator_group_groupmetadatamanager";
     out.gauge(&format!("{prefix}_numoffsets"), "Committed offsets that are kept here", all.offsets);
+    let in_state = |states: &BTreeMap<_, usize>, state| states.get(&state).copied().unwrap_or(0);
+    out.gauge(&format!("{prefix}_numgroups"), "Classic groups", all.classic.values().sum::<usize>());
+    for state in CLASSIC_STATES {
+        let name = format!("{prefix}_numgroups{}", state.name().to_lowercase());
+        out.gauge(&name, "Classic groups in this state", in_state(&all.classic, state));
+    }
     let prefix = "kafka_server_group_coordinator_metrics";
     out.gauge(&format!("{prefix}_num_partitions"), "Partitions of __consumer_offsets led here", coordinators);
     let name = format!("{prefix}_group_count");
     out.head(&name, "gauge", "Groups by protocol and state");
-    for (protocol, states) in [("classic", &all.classic), ("consumer", &all.consumer)] {
-        for (state, count) in states {
-            out.labelled(&name, &[("protocol", protocol), ("state", state.name())], count);
+    for (protocol, groups, states) in
+        [("classic", &all.classic, CLASSIC_STATES), ("consumer", &all.consumer, CONSUMER_STATES)]
+    {
+        for state in states {
+            out.labelled(&name, &[("protocol", protocol), ("state", state.name())], in_state(groups, state));
         }
+    }
+    let name = format!("{prefix}_consumer_group_count");
+    out.head(&name, "gauge", "Groups of the consumer protocol by state");
+    for state in CONSUMER_STATES {
+        out.labelled(&name, &[("state", state.name())], in_state(&all.consumer, state));
     }
     out.counter(&format!("{prefix}_offset_commit_count"), "Commits of partitions that were accepted", all.commits);
     let help = "Rebalances of classic groups that have ended in an assignment";
@@ -224,73 +224,27 @@ fn topics(out: &mut Lines, vitals: &Vitals) {
 
 fn logs(out: &mut Lines, vitals: &Vitals) {
     type Part = fn(&PartitionVitals) -> i64;
-    let gauges: [(&str, &str, Part); 7] = [
+    let of_replicas: [(&str, &str, Part); 5] = [
         ("kafka_log_log_logstartoffset", "First offset of the log", |it| it.log_start_offset.0),
         ("kafka_log_log_logendoffset", "The end of the log", |it| it.log_end_offset.0),
         ("kafka_log_log_size", "Bytes of the log", |it| i64::try_from(it.size).unwrap_or(i64::MAX)),
         ("kafka_log_log_numlogsegments", "Segments of the log", |it| it.segments as i64),
         ("kafka_cluster_partition_highwatermark", "The high watermark", |it| it.high_watermark.0),
-        ("kafka_cluster_partition_insyncreplicascount", "Replicas in sync, at the leader", |it| it.isr as i64),
-        ("kafka_cluster_partition_underreplicated", "1 at the leader if fewer are in sync than there are", |it| {
-            i64::from(it.isr < it.replicas)
-        }),
     ];
-    for (name, help, part) in gauges {
-        out.head(name, "gauge", help);
-        let of_leader = name.ends_with("insyncreplicascount") || name.ends_with("underreplicated");
-        for partition in partitions(vitals).filter(|partition| partition.leads || !of_leader) {
-            let index = partition.name.partition.to_string();
-            out.labelled(name, &[("topic", &partition.name.topic), ("partition", &index)], part(partition));
-        }
-    }
-}
-
-fn requests(out: &mut Lines, vitals: &Vitals) {
-    let listeners = &vitals.listeners;
-    let name = "kafka_server_socket_server_metrics_connection_count";
-    out.head(name, "gauge", "Connections that are open");
-    listeners.iter().for_each(|(listener, it)| out.labelled(name, &[("listener", listener)], it.connections()));
-    let name = "kafka_server_socket_server_metrics_connection_creation_total";
-    out.head(name, "counter", "Connections accepted");
-    listeners
-        .iter()
-        .for_each(|(listener, it)| out.labelled(name, &[("listener", listener)], it.connections_accepted()));
-    let name = "wavetank_network_connections_refused_total";
-    out.head(name, "counter", "Connections closed for what their peer sent");
-    listeners.iter().for_each(|(listener, it)| out.labelled(name, &[("listener", listener)], it.connections_refused()));
-
-    let prefix = "kafka_network_requestmetrics";
-    let of_apis = |name: &str, help: &str, out: &mut Lines, part: &dyn Fn(&Counters, protocol::ApiKey) -> u64| {
-        let name = format!("{prefix}_{name}_total");
-        out.head(&name, "counter", help);
-        for (listener, counters) in listeners {
-            for api in Vitals::apis(counters) {
-                let request = format!("{api:?}");
-                out.labelled(&name, &[("listener", listener), ("request", &request)], part(counters, api));
+    let of_leaders: [(&str, &str, Part); 5] = [
+        ("kafka_cluster_partition_replicascount", "Replicas that are assigned", |it| it.replicas as i64),
+        ("kafka_cluster_partition_insyncreplicascount", "Replicas in sync", |it| it.isr as i64),
+        ("kafka_cluster_partition_underreplicated", "1 if some are not in sync", |it| i64::from(it.isr < it.replicas)),
+        ("kafka_cluster_partition_underminisr", "1 if too few for acks=all", |it| i64::from(it.isr < it.min_isr)),
+        ("kafka_cluster_partition_atminisr", "1 if just enough for acks=all", |it| i64::from(it.isr == it.min_isr)),
+    ];
+    for (gauges, only_leaders) in [(of_replicas, false), (of_leaders, true)] {
+        for (name, help, part) in gauges {
+            out.head(name, "gauge", help);
+            for partition in partitions(vitals).filter(|partition| partition.leads || !only_leaders) {
+                let index = partition.name.partition.to_string();
+                out.labelled(name, &[("topic", &partition.name.topic), ("partition", &index)], part(partition));
             }
-        }
-    };
-    of_apis("requests", "Requests taken", out, &|it, api| it.requests(api));
-    of_apis("requestbytes", "Bytes of requests", out, &|it, api| it.bytes(api).0);
-    of_apis("responsebytes", "Bytes of responses", out, &|it, api| it.bytes(api).1);
-
-    let name = format!("{prefix}_totaltimems");
-    out.head(&name, "histogram", "From a request's arrival to its response, milliseconds; waiting on purpose included");
-    for (listener, counters) in listeners {
-        for api in Vitals::apis(counters) {
-            let (buckets, sum) = counters.latencies(api);
-            let request = format!("{api:?}");
-            let mut below = 0;
-            for (bucket, count) in buckets.iter().enumerate().take(LATENCY_BUCKETS) {
-                below += count;
-                let bound =
-                    latency_bound(bucket).map_or("+Inf".to_owned(), |it| (it.as_secs_f64() * 1000.0).to_string());
-                let labels = [("listener", listener.as_str()), ("request", &request), ("le", &bound)];
-                out.labelled(&format!("{name}_bucket"), &labels, below);
-            }
-            let labels = [("listener", listener.as_str()), ("request", &request)];
-            out.labelled(&format!("{name}_sum"), &labels, sum.as_secs_f64() * 1000.0);
-            out.labelled(&format!("{name}_count"), &labels, below);
         }
     }
 }

@@ -77,9 +77,25 @@ fn one_broker_keeps_acknowledged_records_and_reports_metrics() {
             "kafka_server_brokertopicmetrics_messagesin_total{topic=\"orders\"} 10",
             "kafka_log_log_logendoffset{topic=\"orders\",partition=\"0\"} 10",
             "kafka_network_requestmetrics_requests_total{listener=\"PLAINTEXT\",request=\"CreateTopics\"} 1",
+            "kafka_network_requestmetrics_requests_total{listener=\"PLAINTEXT\",request=\"FetchFollower\"} 0",
+            "kafka_log_logmanager_offlinelogdirectorycount 0",
+            "kafka_coordinator_group_groupmetadatamanager_numgroups 0",
+            "kafka_cluster_partition_underminisr{topic=\"orders\",partition=\"0\"} 0",
         ] {
             assert!(answer.lines().any(|it| it == line), "no line `{line}` in {answer}");
         }
+        let time = |suffix: &str, labels: &str| -> f64 {
+            let series =
+                format!("kafka_network_requestmetrics_totaltimems{suffix}{{listener=\"PLAINTEXT\",{labels}}} ");
+            let value = answer.lines().find_map(|line| line.strip_prefix(&series)?.parse().ok());
+            value.unwrap_or_else(|| panic!("no series `{series}` in {answer}"))
+        };
+        assert!(time("_count", r#"request="FetchConsumer""#) > 0.0);
+        assert_eq!(time("_bucket", r#"request="CreateTopics",le="+Inf""#), 1.0);
+        // The only request of its kind is each of its quantiles.
+        let (sum, median) =
+            (time("_sum", r#"request="CreateTopics""#), time("", r#"request="CreateTopics",quantile="0.50""#));
+        assert!((median - sum).abs() <= sum / 15.0, "a median of {median} ms for {sum} ms");
         let head = ask("HEAD /metrics");
         assert!(head.starts_with("HTTP/1.1 200 OK") && head.ends_with("\r\n\r\n"), "{head}");
         assert!(ask("GET /metrics?name=x").starts_with("HTTP/1.1 200 OK"));
@@ -138,10 +154,10 @@ fn a_closing_terminal_stops_the_broker_unless_nohup() {
 #[test]
 fn three_processes_lose_nothing_when_one_is_killed() {
     let dir = tempfile::tempdir().expect("a temporary directory");
-    let port = free_ports(3);
-    let listen = format!("127.0.0.1:{port}");
+    let port = free_ports(6);
+    let (listen, scraped) = (format!("127.0.0.1:{port}"), format!("127.0.0.1:{}", port + 3));
     let fast = ["--set", "broker.heartbeat.interval.ms=300", "--set", "broker.session.timeout.ms=1500"];
-    let arguments = [["--listen", &listen, "--brokers", "3"].as_slice(), &fast].concat();
+    let arguments = [["--listen", &listen, "--metrics", &scraped, "--brokers", "3"].as_slice(), &fast].concat();
     let mut program = Program::start(dir.path(), &arguments);
     let said = program.until_ready();
     let victim = said.split("b3 ").nth(1).and_then(|rest| rest.split(['\n', ',']).next()).expect("its process");
@@ -150,6 +166,13 @@ fn three_processes_lose_nothing_when_one_is_killed() {
         let server = Address::new("127.0.0.1", port);
         create(&env, &server, NewTopic::new(TOPIC, 1, 3)).await;
         produce(&env, &server, TOPIC, 0, 10).await;
+        let all: String = (3..6).map(|node| metrics(("127.0.0.1", port + node), "GET /metrics")).collect();
+        let count = |request: &str| -> u64 {
+            let series =
+                format!("kafka_network_requestmetrics_requests_total{{listener=\"PLAINTEXT\",request=\"{request}\"}} ");
+            all.lines().filter_map(|line| line.strip_prefix(&series)?.parse::<u64>().ok()).sum()
+        };
+        assert!(count("FetchFollower") > 0 && count("FetchConsumer") == 0, "only followers have fetched: {all}");
         os::ask_to_end(victim, true).expect("it runs");
         produce(&env, &server, TOPIC, 10, 10).await;
         check(&env, &server, TOPIC, 20).await;

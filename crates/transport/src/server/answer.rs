@@ -3,6 +3,7 @@
 use std::future::Future;
 use std::pin::Pin;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 
 use protocol::{
     ApiKey, Chunks, DecodeError, Decoder, EncodeError, Encoder, ErrorCode, Message, Monotonic, Request, Str,
@@ -114,18 +115,27 @@ pub struct RequestFrame {
     body_at: usize,
     budget: Arc<Budget>,
     is_scarce: bool,
+    /// For a Fetch: where its connection learns that a follower has sent it.
+    pub(super) is_follower: Option<Arc<AtomicBool>>,
 }
 
 impl RequestFrame {
     /// A frame whose first `body_at` bytes are its header.
     pub(crate) fn new(frame: Chunks, body_at: usize, budget: Arc<Budget>, is_scarce: bool) -> Self {
         assert!(body_at <= frame.len(), "a header of {body_at} bytes in a frame of {}", frame.len());
-        Self { frame, body_at, budget, is_scarce }
+        Self { frame, body_at, budget, is_scarce, is_follower: None }
     }
 
     /// Whether the request holds memory that other requests may soon need. It should not wait for long then.
     pub const fn holds_scarce_memory(&self) -> bool {
         self.is_scarce
+    }
+
+    /// Has this Fetch counted as a follower's.
+    pub fn count_as_follower(&self) {
+        if let Some(is_follower) = &self.is_follower {
+            is_follower.store(true, Ordering::Relaxed);
+        }
     }
 
     /// A reservation of nothing yet, for what the response needs while it is made. Once it is made, the connection

@@ -5,6 +5,7 @@ use std::future::{Future, poll_fn};
 use std::io;
 use std::pin::Pin;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::task::{Context, Poll};
 
 use bytes::{BufMut, Bytes, BytesMut};
@@ -39,6 +40,7 @@ pub(super) async fn run(
         intake: Intake::new(connection.reader, shared.config.frame_bytes_max),
         output: Output::new(connection.writer),
         peer: connection.peer,
+        is_follower: Arc::default(),
         slots: VecDeque::new(),
         ready_bytes: 0,
         listings: 0,
@@ -152,6 +154,8 @@ struct ConnectionTask {
     shared: Arc<Shared>,
     id: ConnectionId,
     peer: Address,
+    /// The service sets it if the one Fetch in flight is of a follower.
+    is_follower: Arc<AtomicBool>,
     intake: Intake,
     output: Output,
     /// Requests without a response, in their order.
@@ -258,6 +262,10 @@ impl ConnectionTask {
         let bytes = self.output.push((slot.api_key, slot.api_version), slot.correlation_id, body);
         let took = self.shared.env.mono().since(slot.arrival);
         self.shared.counters.response(slot.api_key, bytes, took);
+        if slot.api_key == ApiKey::Fetch {
+            let is_follower = self.is_follower.swap(false, Ordering::Relaxed);
+            self.shared.counters.fetched(is_follower, slot.share.bytes, bytes, took);
+        }
         self.shared.env.charge_for(Work::Response, 0, bytes);
     }
 
@@ -328,7 +336,8 @@ impl ConnectionTask {
                 arrival,
                 deadline: None,
             };
-            let frame = RequestFrame::new(frame, body_at, Arc::clone(&config.quota.budget), share.is_scarce());
+            let mut frame = RequestFrame::new(frame, body_at, Arc::clone(&config.quota.budget), share.is_scarce());
+            frame.is_follower = (api_key == ApiKey::Fetch).then(|| Arc::clone(&self.is_follower));
             if is_large { call_apart(&self.shared, context, frame) } else { service.call(context, frame) }
         } else {
             api_version = 0;

@@ -5,6 +5,8 @@ use std::time::Duration;
 
 use protocol::ApiKey;
 
+use super::latencies::{LATENCY_BUCKETS, Latencies, STEPS, step};
+
 /// The counters of one server since its start.
 #[derive(Debug)]
 pub struct Counters {
@@ -12,19 +14,14 @@ pub struct Counters {
     closed: AtomicU64,
     refused: AtomicU64,
     /// By api key.
-    apis: Vec<OfApi>,
+    apis: Vec<RequestCounters>,
+    /// The fetches once more: those of consumers, and those of followers.
+    fetches: [RequestCounters; 2],
 }
 
-/// The number of latency buckets. Each counts the latencies below its [`latency_bound`], and the last one all others.
-pub const LATENCY_BUCKETS: usize = 20;
-
-/// The upper bound of a bucket; `None` for the last one. The bounds double from 64 µs to 16.8 s.
-pub fn latency_bound(bucket: usize) -> Option<Duration> {
-    (bucket + 1 < LATENCY_BUCKETS).then(|| Duration::from_micros(64 << bucket))
-}
-
-#[derive(Debug, Default)]
-struct OfApi {
+/// The counters of one kind of request.
+#[derive(Debug)]
+pub struct RequestCounters {
     /// Requests received.
     requests: AtomicU64,
     /// Responses passed to the connection.
@@ -33,7 +30,48 @@ struct OfApi {
     response_bytes: AtomicU64,
     /// The sum of the times from a request's arrival to its response.
     micros: AtomicU64,
-    latencies: [AtomicU64; LATENCY_BUCKETS],
+    latencies: [AtomicU64; STEPS],
+}
+
+impl RequestCounters {
+    fn new() -> Self {
+        Self {
+            requests: AtomicU64::new(0),
+            responses: AtomicU64::new(0),
+            request_bytes: AtomicU64::new(0),
+            response_bytes: AtomicU64::new(0),
+            micros: AtomicU64::new(0),
+            latencies: [const { AtomicU64::new(0) }; STEPS],
+        }
+    }
+
+    fn request(&self, bytes: usize) {
+        bump(&self.requests);
+        add(&self.request_bytes, bytes as u64);
+    }
+
+    fn response(&self, bytes: usize, took: Duration) {
+        let micros = u64::try_from(took.as_micros()).unwrap_or(u64::MAX);
+        bump(&self.responses);
+        add(&self.response_bytes, bytes as u64);
+        add(&self.micros, micros);
+        bump(&self.latencies[step(micros)]);
+    }
+
+    /// Requests received.
+    pub fn requests(&self) -> u64 {
+        read(&self.requests)
+    }
+
+    /// The sizes of the requests and of the responses in bytes, each without the four bytes of the frame's size.
+    pub fn bytes(&self) -> (u64, u64) {
+        (read(&self.request_bytes), read(&self.response_bytes))
+    }
+
+    /// How long the requests took from arrival to response.
+    pub fn latencies(&self) -> Latencies {
+        Latencies { steps: self.latencies.each_ref().map(read), sum: Duration::from_micros(read(&self.micros)) }
+    }
 }
 
 impl Default for Counters {
@@ -43,7 +81,8 @@ impl Default for Counters {
             opened: AtomicU64::new(0),
             closed: AtomicU64::new(0),
             refused: AtomicU64::new(0),
-            apis: (0..=last).map(|_| OfApi::default()).collect(),
+            apis: (0..=last).map(|_| RequestCounters::new()).collect(),
+            fetches: [RequestCounters::new(), RequestCounters::new()],
         }
     }
 }
@@ -83,7 +122,7 @@ impl Counters {
 
     /// Requests of this API received.
     pub fn requests(&self, key: ApiKey) -> u64 {
-        read(&self.apis[index(key)].requests)
+        self.apis[index(key)].requests()
     }
 
     /// Responses of this API, written or about to be written.
@@ -93,14 +132,24 @@ impl Counters {
 
     /// The sizes of this API's requests and of its responses in bytes, each without the four bytes of the frame's size.
     pub fn bytes(&self, key: ApiKey) -> (u64, u64) {
-        let api = &self.apis[index(key)];
-        (read(&api.request_bytes), read(&api.response_bytes))
+        self.apis[index(key)].bytes()
     }
 
     /// How long this API's requests took from arrival to response: the counts of the buckets, and the sum.
     pub fn latencies(&self, key: ApiKey) -> ([u64; LATENCY_BUCKETS], Duration) {
-        let api = &self.apis[index(key)];
-        (std::array::from_fn(|bucket| read(&api.latencies[bucket])), Duration::from_micros(read(&api.micros)))
+        let latencies = self.apis[index(key)].latencies();
+        (latencies.buckets(), latencies.sum())
+    }
+
+    /// The kinds of requests that were received, by the names in Kafka's metrics. As there, each `Fetch` counts again
+    /// as `FetchConsumer` or `FetchFollower`.
+    pub fn kinds(&self) -> Vec<(String, &RequestCounters)> {
+        let used = ApiKey::ALL.iter().filter(|key| self.requests(**key) > 0);
+        let mut kinds: Vec<_> = used.map(|key| (format!("{key:?}"), &self.apis[index(*key)])).collect();
+        if self.requests(ApiKey::Fetch) > 0 {
+            kinds.extend(["FetchConsumer", "FetchFollower"].map(str::to_owned).into_iter().zip(&self.fetches));
+        }
+        kinds
     }
 
     /// Responses of all APIs.
@@ -121,37 +170,17 @@ impl Counters {
     }
 
     pub(super) fn request(&self, key: ApiKey, bytes: usize) {
-        let api = &self.apis[index(key)];
-        bump(&api.requests);
-        add(&api.request_bytes, bytes as u64);
+        self.apis[index(key)].request(bytes);
     }
 
     pub(super) fn response(&self, key: ApiKey, bytes: usize, took: Duration) {
-        let api = &self.apis[index(key)];
-        let micros = u64::try_from(took.as_micros()).unwrap_or(u64::MAX);
-        bump(&api.responses);
-        add(&api.response_bytes, bytes as u64);
-        add(&api.micros, micros);
-        bump(&api.latencies[bucket(micros)]);
+        self.apis[index(key)].response(bytes, took);
     }
-}
 
-fn bucket(micros: u64) -> usize {
-    let doublings = u64::BITS - (micros >> 6).leading_zeros();
-    (doublings as usize).min(LATENCY_BUCKETS - 1)
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn each_latency_is_counted_in_its_bucket() {
-        for micros in [0, 1, 63, 64, 127, 128, 1_000, 65_535, 65_536, 16_777_215, 16_777_216, u64::MAX] {
-            let bucket = bucket(micros);
-            let took = Duration::from_micros(micros);
-            assert!(latency_bound(bucket).is_none_or(|bound| took < bound), "{micros}");
-            assert!(bucket == 0 || latency_bound(bucket - 1).is_some_and(|bound| took >= bound), "{micros}");
-        }
+    /// Counts an answered Fetch again, by its sender.
+    pub(super) fn fetched(&self, is_follower: bool, request_bytes: usize, response_bytes: usize, took: Duration) {
+        let fetches = &self.fetches[usize::from(is_follower)];
+        fetches.request(request_bytes);
+        fetches.response(response_bytes, took);
     }
 }

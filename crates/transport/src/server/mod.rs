@@ -13,6 +13,7 @@ mod config;
 mod connection;
 mod counters;
 mod intake;
+mod latencies;
 mod output;
 mod quota;
 mod shared;
@@ -31,7 +32,8 @@ use tokio::sync::{Semaphore, oneshot};
 pub use answer::{Answer, ConnectionId, Reply, RequestContext, RequestFrame, Service, response_body};
 pub use budget::{Budget, ENTRY_BYTES, Reservation};
 pub use config::ServerConfig;
-pub use counters::{Counters, LATENCY_BUCKETS, latency_bound};
+pub use counters::{Counters, RequestCounters};
+pub use latencies::{LATENCY_BUCKETS, Latencies, latency_bound};
 pub use quota::{Quota, TooMany};
 
 use self::quota::Taken;

@@ -40,6 +40,9 @@ const SCARCE_WAIT_MAX: Duration = Duration::from_millis(100);
 pub fn call(broker: &HandlerContext, context: &RequestContext, frame: &RequestFrame) -> Answer {
     let Some(request) = read::<FetchRequest>(context, frame) else { return Answer::CLOSE };
     let mut fetching = Fetching::new(broker.clone(), context.clone(), &request, frame);
+    if !fetching.replica.is_none() {
+        frame.count_as_follower();
+    }
     if let Err(error) = fetching.begin(&request) {
         return context.answer(&reply::refused(error, 0));
     }
