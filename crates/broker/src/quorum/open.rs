@@ -7,7 +7,7 @@ use log::Retention;
 use protocol::{MetadataRecord, Offset, Str, TopicPartition, Uuid};
 use raft::{Election, Quorum, Restored, RestoredLog, SnapshotId, VoterKey};
 use runtime::{Env, Inbox, Observation, Post, Task, inbox};
-use storage::{Log, LogConfig, LogDir, MetaProperties, OpenHow, QuorumStateFile, SnapshotFiles};
+use storage::{Descriptors, Log, LogConfig, LogDir, MetaProperties, OpenHow, QuorumStateFile, SnapshotFiles};
 
 use super::committed::State;
 use super::driver::{Driver, SnapshotStore, Start};
@@ -22,6 +22,7 @@ use super::voters::{Electorate, History, Voters};
 use super::wire::{Identity, METADATA_TOPIC};
 use super::{records, snapshots};
 use crate::config::{Conduct, Config};
+use crate::file_budget::FileBudget;
 
 /// Why a quorum cannot be opened.
 #[derive(Debug, thiserror::Error)]
@@ -131,6 +132,9 @@ pub async fn open(
     let epoch_max = election.map_or(OpenHow::UNKNOWN.epoch_max, |election: Election| election.epoch);
     let how = OpenHow { epoch_max, ..OpenHow::UNKNOWN };
     let (mut log, recovery) = Log::open(log_dir.disk().clone(), &dir, log_config, how, completions).await?;
+    // The descriptors are its own, so that it never waits for the logs of partitions.
+    let budget = FileBudget::of(config);
+    log.limit_files(&Descriptors::new(budget.segments.div_ceil(8), budget.at_once));
     for warning in recovery.warnings() {
         tracing::warn!(partition = %partition, "{warning}");
     }
