@@ -34,11 +34,12 @@ pub struct Side {
     pub gaps: Vec<String>,
 }
 
-fn about(build: &Build, options: &str, hardware: &str, trust: Option<&str>) -> String {
+fn about(build: &Build, options: &str, hardware: &str, trust: Option<&str>, whose: Option<&str>) -> String {
     format!(
-        "build {}{options}, hardware {hardware}{}",
+        "build {}{options}, hardware {hardware}{}{}",
         token::build_name(build),
-        trust.map_or(String::new(), |it| format!("; {it}"))
+        trust.map_or(String::new(), |it| format!("; {it}")),
+        whose.map_or(String::new(), |it| format!("; conduct: {it}"))
     )
 }
 
@@ -86,7 +87,8 @@ impl Side {
         runs.sort_by(|one, other| one.key().cmp(&other.key()));
         let head = &parts[0].head;
         let trust = parts.iter().find_map(|part| Some(part.head.hardware.as_ref()?.1.as_str()));
-        let about = about(&head.build, &head.order.options(), head.hardware_name(), trust);
+        let whose = sweep::Part::whose(&parts);
+        let about = about(&head.build, &head.order.options(), head.hardware_name(), trust, whose.as_deref());
         let gaps = parts.iter().flat_map(|part| part.gaps()).collect();
         Ok(Self { about, runs, plan: None, gaps })
     }
@@ -102,7 +104,9 @@ impl Side {
         let child =
             ChildRun { plant: result["plant"].as_str().map(str::to_owned), ..ChildRun::new(&plan, seed, LIMIT) };
         let options = harness::report::command_options(&[], child.plant.as_deref());
-        let about = about(&build, &options, &text("hardware"), result["usage"]["trust"].as_str());
+        let usage = &result["usage"];
+        let about =
+            about(&build, &options, &text("hardware"), usage["trust"].as_str(), usage["whose"]["sentence"].as_str());
         let (has_passed, figures) = (result["verdict"] == "pass", figures::of_json(&result));
         let has_failed = is_failure(&text("verdict"));
         let run = Run { scenario: text("scenario"), trace: text("trace_hash"), has_passed, has_failed, figures, child };

@@ -3,6 +3,7 @@
 use std::io;
 use std::path::{Path, PathBuf};
 
+use harness::report::{words_of, wrap};
 use serde_json::{Value, json};
 
 use super::canary::Canary;
@@ -10,7 +11,7 @@ use super::groups::Group;
 use super::overview::Overview;
 use super::part::Part;
 use super::table;
-use super::totals::{SweepCost, Totals, verdict_line, verdict_word};
+use super::totals::{SweepCost, Totals, WIDTH, verdict_line, verdict_word};
 use crate::cli::{ShrinkArguments, SubjectArguments};
 use crate::exit::{BUG, INTERRUPTED};
 use crate::shrink::{self, Shrunk};
@@ -69,6 +70,7 @@ impl Conclusion<'_> {
         errors.iter().for_each(|error| terminal.error(&format!("error: {error}")));
 
         let mut lines = totals.verdicts();
+        lines.extend(Part::whose(parts).iter().flat_map(|whose| wrap("  conduct  ", &words_of(whose), " ", WIDTH)));
         lines.extend(overview.lines(self.out, self.verbose));
         lines.extend(totals.details(self.verbose));
         lines.extend(ending.cost.as_ref().map(SweepCost::line));

@@ -184,6 +184,7 @@ fn scenario_json(part: &Part) -> Value {
         "options": part.head.order.options().trim(),
         "timers": part.head.timers,
         "hardware": part.head.hardware,
+        "whose": part.head.whose,
         "planned": part.planned(),
         "runs": part.records.len(),
         "run_twice": part.records.iter().filter(|record| record.compared).count(),

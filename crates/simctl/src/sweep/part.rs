@@ -3,9 +3,10 @@
 //! The journal has a line that describes the sweep, and then a line for each run. It grows as runs end, so a sweep that
 //! was killed can be resumed or merged.
 
+use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
-use harness::report::{Build, Usage, command_options, shell_word};
+use harness::report::{Build, Usage, Whose, command_options, shell_word};
 use harness::scenario::{Scenario, units::show_share};
 use serde::{Deserialize, Serialize};
 
@@ -79,6 +80,9 @@ pub struct Head {
     /// The name of a hardware profile with costs, and how far it can be trusted.
     #[serde(default)]
     pub hardware: Option<(String, String)>,
+    /// `None` without a cluster.
+    #[serde(default)]
+    pub whose: Option<Whose>,
     pub build: Build,
     pub order: Order,
     /// `None` in `simctl run`.
@@ -132,12 +136,19 @@ impl Part {
             hardware: Some(&scenario.hardware.costs)
                 .filter(|costs| !costs.are_none())
                 .map(|costs| (costs.title().to_owned(), Usage::of(scenario).trust)),
+            whose: Whose::of(scenario),
             build: build(),
             order: order.clone(),
             canary: None,
             probes: probe_names(),
         };
         Self { head, records: Vec::new() }
+    }
+
+    /// Whose conduct and CPU prices the runs of these parts have, if any has a cluster.
+    pub fn whose(parts: &[Self]) -> Option<String> {
+        let all: BTreeSet<&str> = parts.iter().filter_map(|part| Some(&*part.head.whose.as_ref()?.sentence)).collect();
+        (!all.is_empty()).then(|| Vec::from_iter(all).join(" | "))
     }
 
     /// The number of runs of the complete part.

@@ -317,7 +317,7 @@ fn conditions(scenario: &OfScenario) -> String {
 
 /// The number of kinds of faults up to which each is named.
 const FAULTS: usize = 15;
-const WIDTH: usize = 100;
+pub const WIDTH: usize = 100;
 /// The number of unreached branches up to which their descriptions are printed. If there are more, only names are.
 const SENTENCES: usize = 20;
 

@@ -239,3 +239,44 @@ fn unregistered_brokers_leave_isrs_and_can_return() {
     assert!(cluster.image().broker(NodeId(1)).is_none());
     cluster.start(1);
 }
+
+/// The same cluster with a new controller that is like Kafka's.
+fn like_kafka(mut cluster: Cluster) -> Cluster {
+    cluster.lose(0);
+    cluster.controller = cluster.controller.like_kafka();
+    cluster.elect();
+    cluster
+}
+
+#[test]
+fn a_controller_like_kafkas_fences_at_its_next_check() {
+    let fenced_after = |mut cluster: Cluster| {
+        cluster.advance(Duration::from_millis(100));
+        cluster.beat(1);
+        let contact = cluster.now;
+        while cluster.controller.view().fenced == 0 {
+            cluster.now = cluster.controller.deadline().expect("a session");
+            cluster.tick();
+        }
+        cluster.now.since(contact)
+    };
+    assert_eq!(fenced_after(Cluster::new(1)), SESSION);
+    assert_eq!(fenced_after(like_kafka(Cluster::new(1))), SESSION * 9 / 8 - Duration::from_millis(100));
+}
+
+#[test]
+fn a_controller_like_kafkas_keeps_the_session_of_a_stopped_broker() {
+    let mut cluster = like_kafka(Cluster::new(1));
+    assert!(cluster.beat_with(1, |request| request.want_shut_down = true).should_shut_down);
+    cluster.advance(SESSION - Duration::from_nanos(1));
+    assert_eq!(cluster.try_register(1, 99), Err(ErrorCode::DuplicateBrokerRegistration));
+    cluster.advance(Duration::from_nanos(1));
+    assert!(cluster.try_register(1, 99).is_ok());
+}
+
+#[test]
+fn a_lone_controller_like_kafkas_waits_for_its_former_session() {
+    let mut cluster = Cluster::new(1);
+    cluster.controller.config.lone_broker = Some((NodeId(1), Uuid::from_halves(1, 99)));
+    assert_eq!(like_kafka(cluster).try_register(1, 99), Err(ErrorCode::DuplicateBrokerRegistration));
+}
