@@ -62,6 +62,7 @@ const KINDS: &[(&str, Unit, &str)] = &[
         "From the intended send to a consumer, for 99 % of the records of the worst load and phase",
     ),
     ("outage", Unit::Micros, "The longest time in which a partition acknowledged nothing after a fault"),
+    ("roll-time", Unit::Micros, "How long a rolling restart took"),
     ("errors", Unit::Count, "Records that failed or got no answer"),
     ("lost", Unit::Count, "Acknowledged records that are gone at the end"),
     ("expired", Unit::Count, "Acknowledged records that were deleted before a consumer had read them"),
@@ -138,6 +139,12 @@ pub fn of_json(result: &Value) -> Figures {
     }
     add("e2e-p99", (totals.e2e.samples > 0).then_some(totals.e2e.p99_us as f64), 1.0);
     add("outage", rows(&measured["faults"]).filter_map(|row| row["unavailable_ns"].as_f64()).reduce(f64::max), 1e3);
+    let rolls = rows(&measured["faults"]).filter(|row| row["kind"] == "roll");
+    add(
+        "roll-time",
+        rolls.filter_map(|row| Some(row["end_ns"].as_f64()? - row["start_ns"].as_f64()?)).reduce(f64::max),
+        1e3,
+    );
     add("lost", measured["lost"].as_f64(), 1.0);
     let expired = phases.iter().zip(rows(&usage["delivery"]["phases"])).filter(|(row, _)| row.measured);
     add("expired", expired.filter_map(|(_, more)| more["expired"].as_f64()).reduce(|sum, it| sum + it), 1.0);

@@ -6,11 +6,12 @@ use super::batch::Stop;
 use crate::cli::ClusterArguments;
 use crate::load;
 
-/// The cluster without a scenario. Its load is light, so that many seeds are quick. It lacks its brokers and its topic.
+/// The cluster without a scenario. Its load is light, so that many seeds are quick, and goes to the partitions in turn, so
+/// that it notices each outage. It lacks its brokers and its topic.
 const USUAL: &str = r#"schema = 2
 name = "cluster"
 about = "Brokers with one topic, a producer and a consumer."
-load.writers = { produce = "orders", rate = "20/s", arrivals = "poisson", timeout = "2min" }
+load.writers = { produce = "orders", rate = "20/s", arrivals = "poisson", timeout = "2min", partitioner = "round-robin" }
 load.readers = { consume = "orders" }
 timeline.phases = [{ name = "steady", for = "10s" }]
 expect = {}
@@ -83,13 +84,17 @@ pub fn refuse_staged(sets: &[String], also: impl Fn(&str) -> bool) -> Result<(),
 }
 
 impl ClusterArguments {
-    /// Reads the cluster with these `--set`.
+    /// Reads the cluster with these `--set`. It has Kafka's conduct unless one is named.
     pub fn read(&self, changes: &[String]) -> Result<Reading, Stop> {
         let sets = [&self.options.sets(), changes].concat();
-        let reading = match &self.file {
-            Some(file) => load::load(file, &sets)?,
-            None => usual(&sets, self.options.config.is_some())?,
+        let read = |sets: &[String]| match &self.file {
+            Some(file) => load::load(file, sets).map_err(Stop::from),
+            None => usual(sets, self.options.config.is_some()),
         };
+        let mut reading = read(&sets)?;
+        if reading.scenario.cluster.named_conduct().is_none() {
+            reading = read(&[sets, vec!["cluster.conduct=kafka".to_owned()]].concat())?;
+        }
         if !reading.scenario.swarm.is_empty() || reading.scenario.topics.is_empty() {
             return Err(Stop::Usage("this takes a scenario with topics and without [swarm]".to_owned()));
         }

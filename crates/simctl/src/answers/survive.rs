@@ -66,7 +66,7 @@ fn plan(scenario: &Scenario, failure: &Failure, fault: &str) -> Result<Scenario,
         let is_compacted = effective.has_policy(topic, "compact");
         let (keys, rate) = if is_compacted { ("seq", 2 * topic.partitions) } else { ("none", topic.partitions) };
         let topic = quoted(&topic.name.value);
-        format!(r#"load.probe{number}={{ produce = {topic}, rate = "{rate}/s", keys = "{keys}", acks = {acks}, record = "100B", timeout = "10min" }}"#)
+        format!(r#"load.probe{number}={{ produce = {topic}, rate = "{rate}/s", keys = "{keys}", acks = {acks}, record = "100B", timeout = "10min", partitioner = "round-robin" }}"#)
     });
     let faults: Vec<String> =
         failure.hosts.iter().map(|host| format!(r#"{{ at = "hurt", {fault} = "{host}" }}"#)).collect();

@@ -20,6 +20,7 @@ const FIGURES: &[&str] = &[
     "p99",
     "e2e-p99",
     "outage",
+    "roll-time",
     "errors",
     "lost",
     "fencings",
@@ -66,7 +67,8 @@ struct Weather {
     session_ms: u64,
     /// The longer of the two times for which a follower may lag.
     lag_ms: u64,
-    hosts: u64,
+    /// The longer of the two times for a restart of all nodes.
+    roll_ms: u64,
 }
 
 impl Weather {
@@ -103,7 +105,7 @@ impl Weather {
                     10_000,
                 )
             }
-            Case::Roll => (format!(r#"roll = {:?}, pause = "2s""#, side.cluster.hosts()), self.hosts * 7_000),
+            Case::Roll => (format!(r#"roll = {:?}, pause = "2s""#, side.cluster.hosts()), self.roll_ms),
             Case::Rack => {
                 let mut racks: Vec<Vec<String>> = side.cluster.racks().into_values().collect();
                 if racks.is_empty() {
@@ -130,6 +132,16 @@ impl Weather {
     }
 }
 
+fn session_ms(side: &Scenario) -> u64 {
+    timers::number(side, "broker.session.timeout.ms").unsigned_abs().clamp(1_000, 600_000)
+}
+
+/// Time enough to restart all nodes. With Kafka's conduct each broker waits for the end of its former session.
+fn roll_ms(side: &Scenario) -> u64 {
+    let waiting = if side.cluster.conduct().is_kafka() { side.cluster.brokers } else { 0 };
+    side.cluster.hosts().len() as u64 * 7_000 + u64::from(waiting) * session_ms(side)
+}
+
 pub fn whatif(arguments: &WhatifArguments, terminal: &mut Terminal) -> Result<u8, Stop> {
     let WhatifArguments { cluster, sets, seeds, batch } = arguments;
     refuse_staged(sets, |_| false)?;
@@ -147,9 +159,9 @@ pub fn whatif(arguments: &WhatifArguments, terminal: &mut Terminal) -> Result<u8
     let most = |of: fn(&Scenario) -> u64| of(&sides[0]).max(of(&sides[1]));
     let weather = Weather {
         leader: format!("leader({}/0)", topic.value),
-        session_ms: most(|side| timers::number(side, "broker.session.timeout.ms").unsigned_abs()).clamp(1_000, 600_000),
+        session_ms: most(session_ms),
         lag_ms: most(|side| timers::number(side, "replica.lag.time.max.ms").unsigned_abs()).min(600_000),
-        hosts: most(|side| side.cluster.hosts().len() as u64),
+        roll_ms: most(roll_ms),
     };
     batch::limit(2 * seeds.iter().count())?;
     let out = batch::folder_of(&batch.out, &marked("whatif", &sides.each_ref().map(Scenario::resolved), None))?;

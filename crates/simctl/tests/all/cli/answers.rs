@@ -88,6 +88,29 @@ fn whatif_shows_both_sides_of_a_shorter_session() {
 }
 
 #[test]
+fn whatif_has_kafkas_conduct_unless_one_is_named() {
+    let desk = desk();
+    let ask =
+        |file: &str| words(&desk.run(&format!("whatif {file} --set broker.session.timeout.ms=3000 --seeds 1"), 0, ""));
+    let slows_the_roll =
+        |said: &str| said.split(". ").any(|it| it.contains("Worse, rolling restart:") && it.contains("roll-time"));
+    let said = ask("small.toml");
+    assert!(said.contains("conduct: that of Apache Kafka") && slows_the_roll(&said), "{said}");
+    desk.write("own.toml", &desk.read("small.toml").replace("brokers = 3", "brokers = 3, conduct = \"wavetank\""));
+    let said = ask("own.toml");
+    assert!(said.contains("conduct: Wavetank's own") && !slows_the_roll(&said), "{said}");
+}
+
+#[test]
+fn sweeps_and_their_comparison_say_whose_conduct_they_have() {
+    let desk = desk();
+    desk.run("sweep small.toml --seeds 1 --out a", 0, "Wavetank's own");
+    desk.run("sweep small.toml --seeds 1 --out b --set cluster.conduct=kafka", 0, "that of Apache Kafka");
+    let said = words(&desk.run("compare a b --no-event", 0, ""));
+    assert!(said.contains("conduct: Wavetank's own") && said.contains("conduct: that of Apache Kafka"), "{said}");
+}
+
+#[test]
 fn whatif_shows_what_a_setting_loses() {
     let said = desk().run("whatif small.toml --set topics.orders.config.\"min.insync.replicas\"=1 --seeds 1", 0, "");
     assert!(
