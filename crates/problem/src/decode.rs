@@ -115,6 +115,16 @@ pub fn look_alike(text: &str) -> Option<String> {
     })
 }
 
+/// The title of a syntax error at this byte of a TOML file, and a note. If the character there is not what it looks like,
+/// that is the error, whatever the parser has made of it.
+pub fn toml_error(text: &str, at: usize, message: &str) -> (String, Option<String>) {
+    let letter = text.get(at..).and_then(|rest| rest.chars().next());
+    match letter.and_then(|letter| look_alike(&letter.to_string())) {
+        Some(cause) => (format!("not TOML: {cause}"), Some("delete it, and type the plain character".to_owned())),
+        None => (format!("not TOML: {message}"), toml_hint(text, at)),
+    }
+}
+
 /// Says why the line of a TOML file around this byte may not be what it looks like.
 pub fn toml_hint(text: &str, at: usize) -> Option<String> {
     let at = (0..=at.min(text.len())).rev().find(|at| text.is_char_boundary(*at)).unwrap_or(0);
@@ -137,6 +147,13 @@ mod tests {
 
     fn wide(text: &str, unit: fn(u16) -> [u8; 2]) -> Vec<u8> {
         text.encode_utf16().flat_map(unit).collect()
+    }
+
+    #[test]
+    fn a_look_alike_is_the_error_where_the_parser_stopped_and_a_note_elsewhere() {
+        let cause = "U+00A0 is not the plain blank that it looks like";
+        assert_eq!(toml_error("a =\u{a0}1", 3, "missing opening quote").0, format!("not TOML: {cause}"));
+        assert_eq!(toml_error("a =\u{a0}1", 0, "twice"), ("not TOML: twice".to_owned(), Some(cause.to_owned())));
     }
 
     #[test]

@@ -8,7 +8,7 @@
 mod decode;
 pub mod secret;
 
-pub use decode::{Decoded, decode, look_alike, toml_hint};
+pub use decode::{Decoded, decode, look_alike, toml_error, toml_hint};
 
 use std::ops::Range;
 

@@ -4,7 +4,7 @@
 
 use std::ops::Range;
 
-use problem::{Decoded, toml_hint};
+use problem::{Decoded, toml_error};
 use toml::de::{DeTable, DeValue};
 
 use crate::scenario::diagnostic::{Problems, Source, Spanned, Suggest, code};
@@ -74,8 +74,7 @@ pub fn parse_piece(text: &str, offset: usize, problems: &mut Problems) -> Vec<En
     let (table, errors) = DeTable::parse_recoverable(text);
     for error in errors {
         let span = error.span().unwrap_or(0..0);
-        let hint = toml_hint(text, span.start);
-        let title = format!("not TOML: {}", error.message());
+        let (title, hint) = toml_error(text, span.start, error.message());
         problems.error(code::SYNTAX, span.start + offset..span.end + offset, title).notes.extend(hint);
     }
     entries(table.into_inner(), offset)

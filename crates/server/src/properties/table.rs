@@ -1,6 +1,6 @@
 //! The same names in TOML. `log.dirs = "data"`, `[log]` with `dirs = "data"`, and `"log.dirs" = "data"` are equivalent.
 
-use problem::{Place, toml_hint};
+use problem::{Place, toml_error};
 use toml::de::{DeTable, DeValue};
 
 use super::property::{Property, property};
@@ -11,9 +11,8 @@ pub fn read(text: &str, source: usize, problems: &mut Problems) -> Vec<Property>
     let (table, errors) = DeTable::parse_recoverable(text);
     for error in errors {
         let place = Place::at(source, error.span().unwrap_or(0..0));
-        let hint = toml_hint(text, place.start());
-        let problem = problems.error(Some(place), format!("not TOML: {}", error.message()));
-        problem.notes.extend(hint);
+        let (title, hint) = toml_error(text, place.start(), error.message());
+        problems.error(Some(place), title).notes.extend(hint);
     }
     let mut list = Vec::new();
     flatten("", table.into_inner(), source, &mut list, problems);
