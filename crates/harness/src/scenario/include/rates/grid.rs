@@ -40,6 +40,13 @@ impl Row {
         (0..self.cells.len()).map(|place| self.cell(place)).filter(|cell| !cell.is_empty())
     }
 
+    /// Spreadsheets may begin with a line that names the delimiter. Their errors, like `#REF!`, are no comments.
+    fn is_comment(&self) -> bool {
+        let first = self.cell(0);
+        let is_error = self.width() > 1 && !first.contains(' ') && first.ends_with(['!', '?', '#']);
+        first.starts_with("sep=") || first.starts_with('#') && !is_error
+    }
+
     fn names_a_time(&self) -> bool {
         self.filled().any(|cell| Unit::of(cell).is_time())
     }
@@ -82,8 +89,7 @@ fn rows(text: &str, delimiter: u8) -> impl Iterator<Item = Row> {
         let at = text.len() - rest.len();
         Row { span: at..at + rest.find(['\n', '\r']).unwrap_or(rest.len()), cells }
     });
-    // Spreadsheets may begin with a line that names the delimiter.
-    rows.filter(|row| row.width() > 0 && !row.cell(0).starts_with('#') && !row.cell(0).starts_with("sep="))
+    rows.filter(|row| row.width() > 0 && !row.is_comment())
 }
 
 fn of_csv(text: &str) -> Result<Grid, Mistake> {

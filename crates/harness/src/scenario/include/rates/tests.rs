@@ -79,6 +79,7 @@ fn a_wrong_row_is_shown() {
         ("1,5 MB/s", "no unit"),
         ("1", "lacks"),
         ("Total,5", "no time"),
+        ("#REF!,5", "no time"),
         ("1800000000000,5", "decades"),
     ] {
         let text = format!("second,records,bytes\r\n0,1,20\r\n{row}\r\n");
