@@ -6,6 +6,7 @@ use std::path::PathBuf;
 use harness::scenario::{Reading, Severity, property_names, units::show_duration};
 
 use crate::cli::CheckArguments;
+use crate::estimate::Estimate;
 use crate::exit::USAGE;
 use crate::load::load;
 use crate::terminal::Terminal;
@@ -81,6 +82,8 @@ pub fn check(arguments: &CheckArguments, terminal: &mut Terminal) -> io::Result<
             show_duration(length)
         );
         terminal.say(&line)?;
+        let of_seed = if scenario.is_drawn() { " with seed 1" } else { "" };
+        terminal.say(&format!("    {}{of_seed}", Estimate::of(scenario).text()))?;
     }
     Ok(0)
 }

@@ -6,6 +6,7 @@ use std::path::Path;
 use harness::scenario::{self, Files, Problems, Reading, Rejection, Scenario, Setting, Source, Spanned, code};
 use server::properties::placeholders::{Providers, is_of_providers};
 
+use crate::estimate::within_limits;
 use crate::shipped;
 
 /// The scenario of a text that this program has made, if it has no errors.
@@ -41,12 +42,12 @@ pub fn load(path: &Path, sets: &[String]) -> Result<Reading, Box<Rejection>> {
         }
         _ => Rejection::unreadable(&name, format!("failed to read it: {error}"), None),
     })?;
-    scenario::read_with(&name, &bytes, sets, Some(&Beside(path)))
+    scenario::read_with(&name, &bytes, sets, Some(&Beside(path))).and_then(within_limits)
 }
 
 /// Reads a scenario that is in no file.
 pub fn of_text(name: &str, text: &str, sets: &[String]) -> Result<Reading, Box<Rejection>> {
-    scenario::read_with(name, text.as_bytes(), sets, Some(&Beside(Path::new(""))))
+    scenario::read_with(name, text.as_bytes(), sets, Some(&Beside(Path::new("")))).and_then(within_limits)
 }
 
 /// The largest file that a scenario may name.

@@ -11,6 +11,7 @@ mod child;
 mod cli;
 mod diagnosis;
 mod divergence;
+mod estimate;
 mod exit;
 mod explain;
 mod figures;
@@ -70,6 +71,11 @@ fn main() -> ExitCode {
         return server::serve(&SERVE, arguments);
     }
     cli.command.expand_options();
+    match &cli.command {
+        // These run nothing, or what the command that started them has accepted.
+        Command::List(_) | Command::Explain(_) | Command::Run(cli::RunArguments { one_of_many: true, .. }) => {}
+        _ => estimate::limit(cli.limits),
+    }
     let mut terminal = Terminal::new();
     let outcome = std::panic::catch_unwind(std::panic::AssertUnwindSafe(|| match cli.command {
         Command::Run(arguments) => run::run(&arguments, &mut terminal),

@@ -3,6 +3,7 @@
 mod answers;
 mod cluster;
 mod hunt;
+mod limits;
 mod study;
 mod sweep;
 mod values;
@@ -20,6 +21,7 @@ pub use answers::{
 };
 use cluster::ClusterOptions;
 pub use hunt::HuntArguments;
+pub use limits::Limits;
 pub use study::{ReplayArguments, ShrinkArguments, Slowest, SubjectArguments, WhyArguments};
 pub use sweep::{MergeArguments, MessageFormat, ReportCommand, SweepArguments};
 use values::{instant, set, time, trace_prefix, window};
@@ -56,6 +58,8 @@ pub struct Cli {
     /// What to do.
     #[command(subcommand)]
     pub command: Command,
+    #[command(flatten)]
+    pub limits: Limits,
 }
 
 /// What to do.

@@ -3,6 +3,7 @@
 mod answers;
 mod cluster;
 mod engines;
+mod limits;
 mod secrets;
 mod study;
 mod support;

@@ -1,0 +1,21 @@
+//! The limits of a simulated run, which every command takes.
+
+use clap::Args;
+
+use super::values::time;
+
+const HEADING: &str = "Limits of a simulated run";
+
+#[derive(Args, Debug, Clone, Copy)]
+pub struct Limits {
+    /// Refuse a run that is estimated to need more memory
+    #[arg(long, global = true, help_heading = HEADING, value_name = "SIZE", value_parser = size, default_value = "16GiB")]
+    pub max_run_memory: u64,
+    /// Refuse a run that is estimated to need more CPU time
+    #[arg(long, global = true, help_heading = HEADING, value_name = "TIME", value_parser = time, default_value = "2h")]
+    pub max_run_cpu: u64,
+}
+
+fn size(text: &str) -> Result<u64, String> {
+    harness::scenario::units::size(text).map_err(|why| format!("{}; a size is like 64GiB", why.title))
+}

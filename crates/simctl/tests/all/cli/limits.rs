@@ -1,0 +1,55 @@
+//! The estimate of a run, and its limits.
+
+use crate::cli::support::Desk;
+
+const SCENARIO: &str = r#"schema = 2
+name = "large"
+about = "One load on one topic, to be made larger."
+cluster = { brokers = 3 }
+topics.orders = { partitions = 3, replicas = 3 }
+load.writers = { produce = "orders", rate = "100/s" }
+timeline.phases = [{ name = "steady", for = "4s" }]
+expect = {}
+"#;
+
+fn desk_with(scenario: &str) -> Desk {
+    let desk = Desk::new();
+    desk.write("large.toml", scenario);
+    desk
+}
+
+#[test]
+fn check_counts_the_records_of_every_kind_of_rate() {
+    desk_with(SCENARIO).run("check large.toml", 0, " 400 records, about ");
+    let with_rate = |rate: &str| SCENARIO.replace("100/s", rate);
+    desk_with(&with_rate("steps(0s: 10/s, 1s: 200/s, 3s: 0/s, 9s: 1k/s)")).run("check large.toml", 0, " 410 records");
+    let ramp = with_rate("phase").replace("\"4s\"", "\"4s\", rate = \"10/s .. 30/s step 10/s every 1s\"");
+    desk_with(&ramp).run("check large.toml", 0, " 90 records");
+    let paused = SCENARIO.replace("}]", "}, { name = \"rest\", for = \"9s\", pause = [\"writers\"] }]");
+    desk_with(&paused).run("check large.toml", 0, " 400 records");
+}
+
+#[test]
+fn a_run_past_a_limit_is_refused_at_once_unless_the_limit_is_raised() {
+    let topics = (0..100).map(|topic| format!("topics.t{topic} = {{ partitions = 10000, replicas = 3 }}\n"));
+    for (scenario, part) in [
+        (SCENARIO.replace("100/s", "10000000/s").replace("4s", "1h"), "the load `writers`"),
+        (SCENARIO.replace("100/s", "0.001/s").replace("4s", "8760h"), "the phase `steady`"),
+        (SCENARIO.to_owned() + &topics.collect::<String>(), "the topic `t"),
+    ] {
+        let desk = desk_with(&scenario);
+        for command in ["check large.toml", "run large.toml", "sweep large.toml --seeds 2", "survive large.toml"] {
+            desk.run(command, 2, part);
+        }
+        desk.run("check large.toml --max-run-memory 1000000GiB --max-run-cpu 100000h", 0, "ok  large.toml");
+        desk.run("explain large.toml", 0, "[load.writers]");
+    }
+    desk_with(SCENARIO).run("run large.toml --max-run-memory 1MiB", 2, "raise --max-run-memory");
+}
+
+#[test]
+fn a_ramp_that_may_saturate_in_time_gets_a_warning() {
+    let ramp = r#""10min", rate = "1k/s .. 10000k/s step 50% every 1s", stop_when = "saturated""#;
+    let desk = desk_with(&SCENARIO.replace("100/s", "phase").replace("\"4s\"", ramp));
+    desk.run("check large.toml", 0, "if no phase ends early, this run is too large");
+}
