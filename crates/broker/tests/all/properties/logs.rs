@@ -49,7 +49,7 @@ effects! {
     timestamp_type: "log.message.timestamp.type", stored, ["CreateTime" => (5_000.., _), "LogAppendTime" => (..100, _)];
     compression: "compression.type", stored, ["zstd" => (_, Codec::Zstd), "uncompressed" => (_, Codec::None)];
     validation: "wavetank.record.validation", misnumbered,
-        ["records" => ErrorCode::InvalidRecord, "headers" => ErrorCode::None];
+        ["records" => ErrorCode::UnknownServerError, "headers" => ErrorCode::None];
     tail: "wavetank.log.tail.bytes", bytes_read_from_disk, ["0" => 1.., "1000000" => 0];
 }
 

@@ -1,5 +1,7 @@
 //! Properties that say what a node is, whom it serves, and how it creates topics.
 
+use std::time::Duration;
+
 use futures_util::future::join;
 use protocol::batch::{BatchBuilder, Codec};
 use protocol::messages::delete_topics_request::DeleteTopicState;
@@ -10,7 +12,7 @@ use protocol::messages::{
     ApiVersionsRequest, DescribeTopicPartitionsRequest, FetchRequest, MetadataRequest, MetadataResponse,
 };
 use protocol::{ApiKey, ErrorCode, Timestamp};
-use runtime::{Address, Env};
+use runtime::{Address, Env, Observation};
 use transport::client::{Channel, ChannelOptions, ClientOptions};
 
 use super::rig::{Rig, effects};
@@ -48,7 +50,7 @@ effects! {
     connections_of_a_host: "max.connections.per.ip", connections_of_twelve, ["8" => 8, "100" => 12];
     idle_connections: "connections.max.idle.ms", is_connected_after_three_seconds, ["2000" => false, "-1" => true];
     request_size: "socket.request.max.bytes", takes_a_large_request, ["10000" => false, "30000" => true];
-    pipelining: "wavetank.connection.requests.max", ms_of_two_stuck_writes, ["1" => 1000..1100, "2" => 500..600];
+    pipelining: "wavetank.connection.requests.max", appends_of_two_stuck_writes, ["1" => 1, "2" => 2];
     fetch_size: "fetch.max.bytes", records_in_a_fetch, ["2500" => 2, "100000" => 5];
     fetch_sessions: "max.incremental.fetch.session.cache.slots", gets_a_session, ["0" => false, "100" => true];
     described_partitions: "max.request.partition.size.limit", described_of_five, ["2" => 2, "10" => 5];
@@ -144,8 +146,8 @@ fn about(topic: &str) -> MetadataRequest {
     MetadataRequest { topics: Some(vec![topic]), allow_auto_topic_creation: true, ..Default::default() }
 }
 
-/// Each waits half a second for a follower that is paused.
-async fn ms_of_two_stuck_writes(rig: &Rig) -> u128 {
+/// The appends while the first of two writes waits for a follower that is paused.
+async fn appends_of_two_stuck_writes(rig: &Rig) -> usize {
     rig.three(&[("broker.session.timeout.ms", "20000")]).await;
     rig.put(0, 10).await;
     rig.world.pause(rig.host(3));
@@ -154,7 +156,8 @@ async fn ms_of_two_stuck_writes(rig: &Rig) -> u128 {
         batch.append(Timestamp(1), None, None, &[]);
         rig.write_batch(2, rig.topic_id(), 0, batch, -1, 500).await
     };
-    rig.time(join(write(), write())).await
+    let events = rig.events(rig.world.timeout(Duration::from_millis(300), join(write(), write()))).await;
+    events.iter().filter(|event| matches!(event.what, Observation::Appended { .. })).count()
 }
 
 async fn gets_a_session(rig: &Rig) -> bool {
