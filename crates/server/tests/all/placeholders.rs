@@ -1,12 +1,15 @@
 //! Placeholders in a configuration are resolved as by Kafka's config providers.
 
-#![expect(clippy::disallowed_methods, reason = "the test writes the files that placeholders name")]
+#![expect(
+    clippy::disallowed_methods,
+    reason = "the test writes the files, and reads the variable, that placeholders name"
+)]
 
 use tempfile::TempDir;
 
 use crate::settings::{file, good, said};
 
-/// A directory with values, and the lines of a configuration that may read them. Cargo sets the variables.
+/// A directory with values, and the lines of a configuration that may read them.
 fn providers() -> (TempDir, String) {
     let dir = tempfile::tempdir().unwrap();
     std::fs::write(dir.path().join("values"), "isr = 2\nword=tulip\nnested=${vars:HOME}\n").unwrap();
@@ -14,7 +17,7 @@ fn providers() -> (TempDir, String) {
     let text = format!(
         "config.providers=vars,secrets,dir,vault,bare
 config.providers.vars.class=org.apache.kafka.common.config.provider.EnvVarConfigProvider
-config.providers.vars.param.allowlist.pattern=CARGO_PKG_.*
+config.providers.vars.param.allowlist.pattern=PATH|UNSET_.*
 config.providers.secrets.class=org.apache.kafka.common.config.provider.FileConfigProvider
 config.providers.secrets.param.allowed.paths={}
 config.providers.dir.class=org.apache.kafka.common.config.provider.DirectoryConfigProvider
@@ -28,14 +31,15 @@ config.providers.vault.class=com.example.Vault
 #[test]
 fn values_come_from_variables_files_and_directories() {
     let (dir, text) = providers();
-    let lines = "min.insync.replicas=${secrets:DIR/values:isr}\nbroker.rack=<${vars:CARGO_PKG_NAME}|${secrets:DIR/values:nested}>";
+    let lines =
+        "min.insync.replicas=${secrets:DIR/values:isr}\nbroker.rack=<${vars:PATH}|${secrets:DIR/values:nested}>";
     let [lines, set] =
         [lines, "num.partitions=${dir:DIR:partitions}"].map(|it| it.replace("DIR", dir.path().to_str().unwrap()));
     let text = text + &lines;
     assert_eq!(said("a.properties", &text, &set), "");
     let config = good(file("a.properties", &text), &set);
     assert_eq!((config.numbers.min_insync_replicas, config.numbers.num_partitions), (2, 7));
-    assert_eq!(config.rack.as_deref(), Some("<wavetank-server|${vars:HOME}>"));
+    assert_eq!(config.rack, Some(format!("<{}|${{vars:HOME}}>", std::env::var("PATH").unwrap())));
 }
 
 #[test]
@@ -46,9 +50,9 @@ fn a_placeholder_without_a_value_is_told_by_its_cause_unless_it_is_replaced() {
         ("${env:N}", "`config.providers` does not list `env`"),
         ("${bare:N}", "the provider `bare` has no class"),
         ("${vault:a:b}", "the Java class `com.example.Vault`"),
-        ("${vars:CARGO_PKG_NOTHING}", "variable `CARGO_PKG_NOTHING` is not set"),
-        ("${vars:X_CARGO_PKG_NAME}", "may not read the variable"),
-        ("${vars:CARGO_PKG_NAME:3}", "has no path and no default"),
+        ("${vars:UNSET_NAME}", "variable `UNSET_NAME` is not set"),
+        ("${vars:PATHS}", "may not read the variable"),
+        ("${vars:PATH:3}", "has no path and no default"),
         ("${secrets:DIR/../values:isr}", "the provider may not read"),
         ("${secrets:DIR/absent:isr}", "absent` cannot be read"),
         ("${secrets:DIR:isr}", "it is no regular file"),
