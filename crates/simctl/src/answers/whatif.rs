@@ -23,6 +23,7 @@ const FIGURES: &[&str] = &[
     "roll-time",
     "errors",
     "lost",
+    "expired",
     "fencings",
     "leader-changes",
     "isr-shrinks",

@@ -6,7 +6,7 @@ function numbers(result) {
   const latency = (of, key) => (row) => (row[of].samples > 0 ? duration(row[of][key] * 1e3) : "-");
   /** @type {(key: string) => (row: Row) => string} */
   const perSecond = (key) => (row) => rate((row[key] * 1e9) / (row.end_ns - row.start_ns || 1));
-  /** @type {Record<string, Row[]>} */
+  /** @type {Record<string, Record<string, Row[]>>} */
   const { delivery } = result.usage;
   /** @type {(key: string) => Row[]} */
   const joined = (key) => Array.from(result.measured[key], (row, index) => ({ ...row, ...delivery[key][index] }));

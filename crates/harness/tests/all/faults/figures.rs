@@ -78,6 +78,7 @@ fn a_power_cut_tells_the_acknowledged_records_before_the_copies() {
     let result = run(&[
         r#"timeline.faults=[{ at = "steady + 2s", power_off = "b1", restart_after = "500ms" }]"#,
         "expect.keep=nothing",
+        r#"expect.allow=[{ what = "quorum-loss", why = "it has one node" }]"#,
     ]);
     let lost = result.measured.lost;
     assert!(
