@@ -14,7 +14,6 @@ const BLACK_BOX: &[&str] = &[
     "producer-order",
     "timestamps",
     "all-owned",
-    "commit-durable",
     "zombie-commit-rejected",
     "at-least-once",
     "txn-atomic",
