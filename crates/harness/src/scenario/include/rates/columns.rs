@@ -3,7 +3,7 @@
 use super::grid::{Grid, Row, SAMPLE};
 use super::mistake::Mistake;
 use super::numbers::Notation;
-use super::unit::{Unit, is_value, split};
+use super::unit::{Unit, is_value, may_be_bits, split};
 use crate::scenario::diagnostic::Problems;
 
 #[derive(Clone)]
@@ -65,6 +65,7 @@ impl Columns {
             return Err(grid.mistake_in_head(title, "name that column `records`, or like `records/min`"));
         };
         let columns = Self { time, clock, records, bytes: the_one(grid, &bytes)? };
+        [&columns.records].into_iter().chain(&columns.bytes).try_for_each(|column| check_name(grid, column))?;
         values.retain(|column| !columns.places().contains(&column.place));
         if !values.is_empty() {
             let title = format!("the rate is `{}`; not used: {}", columns.records.name, list(&values));
@@ -76,6 +77,22 @@ impl Columns {
     /// The places of the columns that may have numbers.
     pub fn places(&self) -> Vec<usize> {
         [&self.time, &self.records].into_iter().chain(&self.bytes).map(|column| column.place).collect()
+    }
+}
+
+/// Refuses a name that leaves the unit of its column open.
+fn check_name(grid: &Grid, Column { name, unit, .. }: &Column) -> Result<(), Mistake> {
+    let is_divided = name.rsplit_once(')').is_some_and(|(_, behind)| behind.contains('/'));
+    if unit.has(&["rate", "irate", "increase"]) && (unit.has(&["times"]) || is_divided) {
+        let label = "name the column with its unit, like `records/min` or `MiB/s`";
+        return Err(grid.mistake_in_head(format!("`{name}` is scaled by its query"), label));
+    }
+    let mut words = name.split(|letter: char| !letter.is_alphanumeric());
+    match words.find(|word| unit.bytes.is_some() && may_be_bits(word)) {
+        Some(word) => {
+            Err(grid.mistake_in_head(format!("`{word}` may be bits or bytes"), "write `kB`, `MiB` or `Mbit`"))
+        }
+        None => Ok(()),
     }
 }
 

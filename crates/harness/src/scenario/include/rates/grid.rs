@@ -146,11 +146,13 @@ fn of_json(text: &str) -> Result<Grid, Mistake> {
         return refuse(0..0, "this JSON has no series over time".to_owned(), label);
     };
     let name = series.pointer("/metric/__name__").or(series.get("expression")).and_then(Value::as_str);
+    let mut name = name.unwrap_or("value").to_owned();
+    name.extend(series.pointer("/unit/1/name").and_then(Value::as_str).map(|per| format!(" per {per}")));
     let cell = |value: &Value| value.as_str().map_or_else(|| value.to_string(), str::to_owned);
     let row = |cells: [String; 2]| Row { span: 0..0, cells: cells.iter().collect() };
     Ok(Grid {
         title: String::new(),
-        head: Some(row(["time", name.unwrap_or("value")].map(str::to_owned))),
+        head: Some(row(["time".to_owned(), name])),
         rows: points.iter().map(|point| row([cell(&point[0]), cell(&point[1])])).collect(),
         delimiter: b',',
     })

@@ -98,7 +98,8 @@ fn refuse_counts(grid: &Grid, column: &Column, steps: &[RateStep]) -> Result<(),
     }
     // A counter falls only when its process starts again.
     let falls = steps.windows(2).filter(|pair| pair[1].rate < pair[0].rate).count();
-    if unit.has(&["cumulative"]) || unit.has(&["total", "count"]) && falls * 10 < steps.len() - 1 {
+    let is_metric = name.split('{').next().is_some_and(|metric| metric.ends_with("_total"));
+    if is_metric || unit.has(&["cumulative"]) || unit.has(&["total", "count"]) && falls * 10 < steps.len() - 1 {
         let label = "export its rate, like `sum(rate(NAME[1m]))`; if it is one, name the column `records`";
         return Err(grid.mistake_in_head(format!("`{name}` seems to be a counter"), label));
     }

@@ -21,6 +21,8 @@ fn a_table_means_the_same_however_it_was_saved() {
         "sep=;\r\nBytes;Seconds;Records/s;note\r\n10000;0;100;calm\r\n;10;0,5;\r\n;;;\r\n",
         "\"second\"\t\"records\"\t\"bytes\"\r1800000000\t100\t10000\r1800000010\t0.5\t",
         "Time,Messages in,Bytes in\n1800000000000,100 msg/s,10 kB/s\n1800000010000,0.5 msg/s,\n",
+        "Time,Messages in,Bytes in\n0,100,80 kb/s\n10,0.5,\n",
+        "Time,Messages in,Bytes in\n0,100,78.125 Kib/s\n10,0.5,\n",
         "time (ms),records/min,bytes (KiB)\n0,6000,9.765625\n10000,30,null\n",
     ] {
         let expected = "steps(0s: 100/s of 100B, 10s: 0.500/s, 20s: 0/s)".to_owned();
@@ -40,6 +42,7 @@ fn exports_of_tools_are_taken_as_they_are() {
          sum:kafka.messages_in.rate{*},*,2026-03-02T10:00:20.000Z,1200.5\n",
         r#"{"data":{"result":[{"metric":{},"values":[[1772445600.781,"850"],[1772445620.781,"1200.5"]]}]}}"#,
         r#"{"series":[{"expression":"sum:kafka.in{*}","pointlist":[[1772445600000.0,850],[1772445620000.0,1200.5]]}]}"#,
+        r#"{"series":[{"unit":[{"name":"message"},{"name":"minute"}],"pointlist":[[0,51000],[20,72030]]}]}"#,
         "Orders, March\nExported;2026-03-02\n\nZeit;Nachrichten\n02.03.2026 10:00:00;850\n02.03.2026 10:00:20;1.200,5\n",
         "Date,Time,Rate\n3/2/2026,11:59:50 PM,850\n3/3/2026,12:00:10 AM,\"1,200.5\"\n",
         "time\trecords\n23:59:50\t850\n0:00:10\t1\u{202f}200,5\n",
@@ -99,6 +102,9 @@ fn a_table_that_has_no_rate_of_a_load_is_refused_with_the_cause() {
         ("series,time,value\na,0,1\nb,0,1\n", "not later"),
         (r#"[{"values":[]},{"values":[]}]"#, "2 series"),
         ("Time,kafka_messagesin_total\n0,100\n5,200\n10,300", "counter"),
+        ("Time,kafka_messagesin_total\n0,100\n5,200\n10,3", "counter"),
+        ("Time,sum(rate(sent[5m])) * 60\n0,1\n5,2", "scaled by its query"),
+        ("Time,records,kb/s\n0,1,1\n5,2,2", "bits or bytes"),
         ("query,time,value\nsum:sent{*}.as_count(),0,200\nsum:sent{*}.as_count(),20,100", "a count, not a rate"),
         ("date,records\n01/02/2026,1\n02/02/2026,1", "the day or the month"),
         ("time,records\n0.4166667,1\n0.4168981,1", "parts of a day"),

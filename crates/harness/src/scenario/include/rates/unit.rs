@@ -27,6 +27,9 @@ const SIZES: &[(&[&str], f64)] = &[
     (&["kbit", "kbits", "kbps"], 125.0),
     (&["mbit", "mbits", "mbps"], 125e3),
     (&["gbit", "gbits", "gbps"], 125e6),
+    (&["kibit"], 128.0),
+    (&["mibit"], 131_072.0),
+    (&["gibit"], 134_217_728.0),
     (&["bit", "bits", "bps"], 0.125),
     (&["byte", "bytes"], 1.0),
 ];
@@ -62,6 +65,11 @@ fn value_of(table: &[(&[&str], f64)], word: &str) -> Option<f64> {
     table.iter().find(|(words, _)| words.contains(&word)).map(|(_, value)| *value)
 }
 
+/// Whether a word is the symbol of bits, which people also write for bytes.
+pub(super) fn may_be_bits(word: &str) -> bool {
+    ["b", "kb", "Kb", "Kib", "mb", "Mb", "Mib", "gb", "Gb", "Gib"].contains(&word)
+}
+
 /// Cuts a text into words and numbers, also within `camelCase`. The labels of a query, in braces, are left out.
 fn words(text: &str) -> Vec<String> {
     let letters: Vec<char> = text.chars().take(1_000).collect();
@@ -76,9 +84,8 @@ fn words(text: &str) -> Vec<String> {
             '{' | '}' => in_braces = letter == '{',
             _ if in_braces => {}
             '/' => spaced.push_str(" per "),
+            '*' => spaced.push_str(" times "),
             '%' => spaced.push_str(" percent "),
-            // `Mb` is a megabit, and `MB` a megabyte.
-            'b' if "MG".contains(before) && !after.is_alphabetic() => spaced.push_str("bit"),
             _ if !letter.is_alphanumeric() => spaced.push(' '),
             _ => spaced.extend(begins_word.then_some(' ').into_iter().chain(letter.to_lowercase())),
         }
@@ -113,6 +120,8 @@ impl Unit {
         let spelled = match text.strip_prefix('M') {
             Some(rest) if !rest.starts_with(char::is_alphabetic) => format!("million {rest}"),
             _ if text == "B" => "bytes".to_owned(),
+            // As monitoring tools write them.
+            _ if text.split('/').next().is_some_and(may_be_bits) => text.replacen('b', "bit", 1),
             _ => text.to_owned(),
         };
         let unit = Self::of(&spelled);
