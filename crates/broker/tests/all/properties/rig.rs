@@ -26,6 +26,7 @@ macro_rules! effects {
         pub const PROPERTIES: &[&str] = &[$($name),*];
 
         $(#[test]
+        #[allow(clippy::redundant_pattern_matching, reason = "some outcomes are `true` or `Err(_)`")]
         fn $test() {
             for via in super::rig::Via::all($name) {
                 let [a, b] = [$a, $b].map(|value| super::rig::observe($name, value, via, $probe));
