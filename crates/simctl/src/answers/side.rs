@@ -53,7 +53,7 @@ impl Side {
         if folder.join("result.json").is_file() {
             return Self::of_run(folder);
         }
-        let parts = sweep::journals(path)
+        let (parts, absent) = sweep::journals(path)
             .map_err(|why| format!("{why}\n  a side is the folder of a run (OUT/SCENARIO/SEED) or of a sweep"))?;
         let mut runs = Vec::new();
         for sweep::Part { head, records } in &parts {
@@ -89,7 +89,7 @@ impl Side {
         let trust = parts.iter().find_map(|part| Some(part.head.hardware.as_ref()?.1.as_str()));
         let whose = sweep::Part::whose(&parts);
         let about = about(&head.build, &head.order.options(), head.hardware_name(), trust, whose.as_deref());
-        let gaps = parts.iter().flat_map(|part| part.gaps()).collect();
+        let gaps = parts.iter().flat_map(|part| part.gaps()).chain(absent).collect();
         Ok(Self { about, runs, plan: None, gaps })
     }
 

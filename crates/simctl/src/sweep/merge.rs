@@ -58,9 +58,14 @@ pub fn merge(arguments: &MergeArguments, terminal: &mut Terminal) -> io::Result<
     Ok(Conclusion { out, shrink: *shrink, jobs: None, verbose: *verbose }.draw(&parts, &ending, terminal))
 }
 
-/// The parts of a journal, or of those in a folder with their shards joined.
-pub fn journals(path: &Path) -> Result<Vec<Part>, String> {
-    if path.is_file() { Ok(vec![Part::read(path)?]) } else { join(&read_all(&[path.to_owned()])?) }
+/// The parts of a journal, or of those in a folder with their shards joined, and the scenarios that such a folder lacks.
+pub fn journals(path: &Path) -> Result<(Vec<Part>, Vec<String>), String> {
+    if path.is_file() {
+        return Ok((vec![Part::read(path)?], Vec::new()));
+    }
+    let sources = read_all(&[path.to_owned()])?;
+    let is_of_one_scenario = sources.iter().all(|(journal, _)| journal.parent() == Some(path));
+    Ok((join(&sources)?, if is_of_one_scenario { Vec::new() } else { absent_scenarios(&sources) }))
 }
 
 /// These journals and every one in these folders, each with its path.

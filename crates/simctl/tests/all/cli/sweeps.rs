@@ -73,6 +73,8 @@ fn a_merge_that_lacks_a_scenario_does_not_pass() {
     desk.run("report merge a/echo/sweep.jsonl a/canary --out whole", 0, "PASS");
     assert!(desk.read("whole/echo/junit.xml").contains("tests=\"1\" failures=\"0\" errors=\"0\""));
     desk.run("report merge a/echo --out half", 4, "there is no journal of canary");
+    desk.run("compare half half --gate", 4, "In A, there is no journal of canary.");
+    desk.run("compare a/echo whole/echo --gate", 0, "EQUAL");
     assert!(desk.read("half/echo/junit.xml").contains("<error type=\"incomplete\""));
 }
 
