@@ -34,6 +34,11 @@ pub enum SendOutcome {
     Unresolved,
 }
 
+impl SendOutcome {
+    /// That of a transactional load's record which no transaction has taken.
+    pub(crate) const NOT_TAKEN: Self = Self::Failed(ErrorCode::TransactionAbortable.code());
+}
+
 /// One record that a load sent.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Send {

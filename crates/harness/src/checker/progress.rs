@@ -175,9 +175,11 @@ impl Progress {
 /// some were not.
 fn service(run: &RunEnd) -> (u64, Option<Violation>) {
     let due = |send: &Send| send.intended_ns + run.service_bound_ns;
-    // A record of a transaction also fails with its transaction.
+    // A record of a transaction also fails with its transaction, or because no transaction could take it.
     let transactions = run.history.transaction_of_sends();
-    let is_plain = |send: &Send| transactions.get(send.id as usize).is_none_or(Option::is_none);
+    let is_plain = |send: &Send| {
+        transactions.get(send.id as usize).is_none_or(Option::is_none) && send.outcome != SendOutcome::NOT_TAKEN
+    };
     let owed = |send: &&Send| send.acks == -1 && is_plain(send) && due(send) <= run.loads_ended_ns;
     if run.setup.keep != Keep::Service {
         return (0, None);

@@ -131,7 +131,7 @@ pub async fn play(
         player.phase(phase).await?;
     }
     let end = env.mono();
-    recorder.end();
+    recorder.end(end.0);
     while recorder.pending() > 0 && env.mono() < end + LAST {
         env.sleep(LOOK).await;
     }

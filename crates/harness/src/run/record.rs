@@ -45,7 +45,7 @@ struct RecorderState {
     paused: Vec<bool>,
     /// Clients that rest: the indexes of the load and of the client.
     resting: BTreeSet<(u16, u16)>,
-    ended: bool,
+    ended_ns: Option<u64>,
     /// By load: the last number that a reader of a group got.
     readers: Vec<u16>,
     /// The loads whose sends are in transactions. Readers lag behind these only after their commit.
@@ -335,7 +335,7 @@ impl Recorder {
     pub fn is_draining(&self, topic: &str) -> bool {
         self.with(|state| {
             let writer = state.history.loads.iter().position(|load| load.produces && load.topic == topic);
-            state.ended || writer.is_some_and(|writer| state.paused[writer])
+            state.ended_ns.is_some() || writer.is_some_and(|writer| state.paused[writer])
         })
     }
 
@@ -437,8 +437,13 @@ impl Recorder {
     }
 
     /// Ends the loads: none starts another operation.
-    pub fn end(&self) {
-        self.with(|state| state.ended = true);
+    pub fn end(&self, now_ns: u64) {
+        self.with(|state| state.ended_ns = Some(now_ns));
+    }
+
+    /// When the loads ended, if they have.
+    pub fn ended_ns(&self) -> Option<u64> {
+        self.with(|state| state.ended_ns)
     }
 
     /// What the loads may have written so far.
@@ -455,7 +460,7 @@ impl Recorder {
     }
 
     pub fn is_ended(&self) -> bool {
-        self.with(|state| state.ended)
+        self.ended_ns().is_some()
     }
 
     /// Looks at the sends so far.

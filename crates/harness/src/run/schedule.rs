@@ -21,6 +21,9 @@ const LOOK: (u64, u64) = (50_000, 100_000_000);
 /// A client that is behind lets the other tasks of its process run after so many sends, or none of them would leave.
 const IN_A_ROW: u32 = 256;
 
+/// A client is behind its schedule if a send has waited for longer than this, in ns.
+const BEHIND: u64 = 500_000_000;
+
 /// What a schedule needs whose rate changes.
 #[derive(Debug)]
 struct Varying {
@@ -168,6 +171,17 @@ impl Schedule {
             }
         }
         None
+    }
+
+    /// The sends that were due before the loads ended at `end` and are still to be made, if the first of them had waited
+    /// for longer than a send may in a healthy run.
+    pub fn overdue(&mut self, end: u64) -> Vec<u64> {
+        let next = || self.due_at(end).unwrap_or_else(|| Ok(self.next())).ok().filter(|intended| *intended < end);
+        let mut times: Vec<u64> = std::iter::from_fn(next).collect();
+        if times.first().is_some_and(|first| end - first <= BEHIND) {
+            times.clear();
+        }
+        times
     }
 
     /// Goes on after a pause. Sends that would have been due meanwhile are skipped.

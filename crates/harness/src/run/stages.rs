@@ -243,7 +243,7 @@ impl<'a> Stage<'a> {
         let loads_ended_ns = self.world.now().0;
         let struck = self.driver.busy_before.is_some();
         let busy = (busy, self.driver.busy_before.take().unwrap_or_else(|| Busy::now(&self.world, self.scenario)));
-        self.recorder.end();
+        self.recorder.end(loads_ended_ns);
         self.driver.usage.happened = lock(&self.watch).goals.happened.clone().into_iter().collect();
         Played { loads_ended_ns, busy, struck, stopped, without_coordinator: self.without_coordinator() }
     }

@@ -106,7 +106,20 @@ impl Transactor {
                 self.replace(None);
             }
         }
+        self.give_up(&mut schedule);
         self.finish();
+    }
+
+    /// Counts as errors the records that were due while the client was stuck in its last transaction.
+    fn give_up(&mut self, schedule: &mut Schedule) {
+        let Transacting { records, recorder, load, client, .. } = &mut self.own;
+        let Some(end) = recorder.ended_ns().filter(|_| !recorder.is_paused(*load, *client)) else { return };
+        for intended in schedule.overdue(end) {
+            for _ in 0..records.habits.burst {
+                let (_, id) = records.next(&self.env, recorder, intended, |_, _, _| 0);
+                recorder.done(id, self.env.mono().0, SendOutcome::NOT_TAKEN);
+            }
+        }
     }
 
     /// Writes a record for each input, and commits the offsets behind the inputs with them. Each input has the time at which
@@ -188,7 +201,7 @@ impl Transactor {
         recorder.amend(open.index, |transaction| transaction.sends.push(id));
         let is_sent = open.producer.submit(record, id).await.is_ok();
         if !is_sent {
-            recorder.done(id, self.env.mono().0, SendOutcome::Failed(ErrorCode::TransactionAbortable.code()));
+            recorder.done(id, self.env.mono().0, SendOutcome::NOT_TAKEN);
         }
         is_sent
     }

@@ -47,6 +47,17 @@ fn steps_and_bursts_send_what_they_say_in_each_second() {
 }
 
 #[test]
+fn records_that_a_stuck_transaction_holds_up_are_offered_and_are_errors() {
+    let load = r#"load.writers={ produce = "orders", clients = 1, rate = "20/s", transaction = 2 }"#;
+    let (calm, _) = play(&[load, r#"expect.slo=["errors == 0"]"#]);
+    assert_eq!(calm.verdict, Verdict::Pass);
+    let (result, _) = play(&[load, r#"timeline.faults=[{ at = "1s", cut = "writers-1 | b1" }]"#]);
+    let row = result.measured.phases.iter().find(|row| row.phase == "steady").unwrap();
+    assert!(row.offered == 60 && (38..=42).contains(&row.failed), "{row:?}");
+    assert_eq!(result.verdict, Verdict::Pass);
+}
+
+#[test]
 fn sizes_and_keys_have_their_distributions() {
     let (_, sends) =
         play(&[r#"load.writers={ rate = "3k/s", record = "lognormal(p50=300B, p99=3kB)", keys = "zipf(3, 1)" }"#]);
