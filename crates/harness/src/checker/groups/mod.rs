@@ -7,6 +7,7 @@
 //! | `reads` | whether a group reads everything: C-GRP-LOSS |
 //! | `rebalance` | whether rebalances end: C-GRP-LIVE |
 //! | `expiry` | nothing: it says when offsets may have expired |
+//! | `rollbacks` | nothing: it says when a power failure took a group back to an earlier generation |
 //! | `steps` | what the others share |
 //! | `state` | what coordinators answer, compared with the bytes of `__consumer_offsets`: C-GRP-FOLD |
 
@@ -16,6 +17,7 @@ pub mod log;
 mod owners;
 mod reads;
 mod rebalance;
+mod rollbacks;
 mod state;
 mod steps;
 #[cfg(test)]

@@ -9,6 +9,8 @@
 //!
 //! With KIP-848 a heartbeat says which partitions its member has. One that the member gave up may arrive behind later ones,
 //! and release a partition that the member has got since, as in Kafka.
+//!
+//! A coordinator that has lost a group's records does not know what a member owns, until that member has reached it.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
@@ -17,6 +19,7 @@ use protocol::{NodeId, TopicPartition};
 use runtime::Observation;
 use runtime::observation::ReplicaRole;
 
+use crate::checker::groups::rollbacks::Rollbacks;
 use crate::checker::groups::steps::{NO_GROUP, OFFSETS_TOPIC, by_group};
 use crate::checker::judgement::{Checker, Judgement, Violation};
 use crate::checker::run_end::RunEnd;
@@ -212,6 +215,15 @@ fn session_ns(run: &RunEnd, steps: &[&GroupStep]) -> u64 {
     if run.setup.clocks_lie { session / 2 } else { session }
 }
 
+/// Whether the owner got partitions or had a commit accepted between `since_ns` and the end of its reign.
+fn was_confirmed(steps: &[&GroupStep], reign: &Reign, since_ns: u64) -> bool {
+    steps.iter().any(|step| {
+        (step.load, step.client) == reign.owner
+            && (since_ns..reign.until_ns).contains(&step.at_ns)
+            && matches!(step.what, GroupAct::Assigned { .. } | GroupAct::Committed { outcome: CommitOutcome::Done, .. })
+    })
+}
+
 fn shown(history: &History, reign: &Reign) -> String {
     let (load, client) = reign.owner;
     let until = if reign.until_ns == u64::MAX { "the end".to_owned() } else { seconds(reign.until_ns) };
@@ -229,6 +241,7 @@ pub struct OneOwner {
     coordinators: BTreeMap<TopicPartition, Coordinators>,
     /// The partition with the records of each group.
     groups: BTreeMap<String, TopicPartition>,
+    rollbacks: Rollbacks,
 }
 
 impl Checker for OneOwner {
@@ -245,6 +258,7 @@ impl Checker for OneOwner {
     }
 
     fn observe(&mut self, event: &Stamped) {
+        self.rollbacks.observe(event);
         match &event.what {
             Observation::ReplicaRole { partition, role, .. } if partition.topic == OFFSETS_TOPIC => {
                 self.coordinators.entry(partition.clone()).or_default().take(event, *role == ReplicaRole::Leader);
@@ -271,6 +285,10 @@ impl Checker for OneOwner {
                 let is_modern =
                     run.history.loads[usize::from(one.owner.0)].group.as_ref().is_some_and(|it| it.is_modern);
                 if is_modern && one.silent_ns.is_some_and(|at_ns| two.from_ns < at_ns + 2 * session_ns) {
+                    continue;
+                }
+                let forgotten_ns = self.rollbacks.last_between(run, group, one.from_ns, two.from_ns);
+                if forgotten_ns.is_some_and(|at_ns| !was_confirmed(&steps, &one, at_ns)) {
                     continue;
                 }
                 tally.breach(|| {

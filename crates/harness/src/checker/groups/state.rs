@@ -2,6 +2,9 @@
 //!
 //! The check folds the records of `__consumer_offsets` by rules of its own, and compares the result with the answers of
 //! the coordinators after the members of all groups had ended. So the log had nothing uncommitted then.
+//!
+//! The disks are read after the last answer. If that one is slow, the sessions of a group that was described before it
+//! end meanwhile. Then only the offsets of that group can be compared.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -11,6 +14,7 @@ use protocol::messages::{
     ConsumerGroupTargetAssignmentMetadataValue, GroupMetadataValue, Message, OffsetCommitValue,
 };
 use protocol::{Bytes, Decoder, LeaderEpoch, Offset, Str, TopicPartition, Uuid};
+use runtime::Observation;
 
 use crate::checker::disk::reader;
 use crate::checker::groups::log::{LogRecord, NO_PRODUCER, records};
@@ -18,6 +22,7 @@ use crate::checker::groups::steps::{NO_GROUP, OFFSETS_TOPIC};
 use crate::checker::judgement::{Checker, Judgement, Violation};
 use crate::checker::run_end::{GroupAnswer, GroupEnd, RunEnd};
 use crate::checker::tally::Tally;
+use crate::event::Stamped;
 
 /// An offset, with the place of its record in the log.
 type Place = (i64, (Offset, LeaderEpoch));
@@ -111,8 +116,9 @@ impl Fold {
         Some(())
     }
 
-    /// What differs between the log and the answers about a group.
-    fn difference(&self, end: &GroupEnd) -> Option<String> {
+    /// What differs between the log and the answers about a group. `has_shrunk` says that the coordinator removed
+    /// a member after its answer.
+    fn difference(&self, end: &GroupEnd, has_shrunk: bool) -> Option<String> {
         let group = Str::from(end.name.as_str());
         if let Some(answered) = &end.offsets {
             let own = self.offsets.iter().filter(|((name, _), _)| *name == group);
@@ -120,6 +126,9 @@ impl Fold {
             if own != *answered {
                 return Some(format!("the log has the offsets {own:?}, the coordinator answered {answered:?}"));
             }
+        }
+        if has_shrunk {
+            return None;
         }
         match &end.answer {
             GroupAnswer::Classic(answered) => {
@@ -180,7 +189,24 @@ fn set<K: Ord, V>(
 }
 
 #[derive(Default)]
-pub struct CoordinatorState;
+pub struct CoordinatorState {
+    /// By group: the time of its last report, and its members then.
+    reported: BTreeMap<String, (u64, u32)>,
+}
+
+impl CoordinatorState {
+    /// Whether the group was reported, after it was asked for, with fewer members than the answer has.
+    fn has_shrunk(&self, end: &GroupEnd) -> bool {
+        let answered = match &end.answer {
+            GroupAnswer::Classic(group) => group.members.len(),
+            GroupAnswer::Consumer(group) => group.members.len(),
+            GroupAnswer::None => 0,
+        };
+        self.reported
+            .get(&end.name)
+            .is_some_and(|&(at_ns, members)| at_ns > end.asked_ns && (members as usize) < answered)
+    }
+}
 
 impl Checker for CoordinatorState {
     fn id(&self) -> &'static str {
@@ -193,6 +219,12 @@ impl Checker for CoordinatorState {
 
     fn unit(&self) -> &'static str {
         "groups"
+    }
+
+    fn observe(&mut self, event: &Stamped) {
+        if let Observation::GroupState { group, members, .. } = &event.what {
+            self.reported.insert(group.to_string(), (event.at_ns, *members));
+        }
     }
 
     fn finish(&mut self, run: &RunEnd) -> Judgement {
@@ -230,7 +262,7 @@ impl Checker for CoordinatorState {
         }
         for end in run.groups.iter().filter(|end| end.offsets.is_some() || end.answer != GroupAnswer::None) {
             tally.judged += 1;
-            if let Some(difference) = fold.difference(end) {
+            if let Some(difference) = fold.difference(end, self.has_shrunk(end)) {
                 tally.breach(|| {
                     Violation::new("a coordinator answers something else than its log says")
                         .with("group", end.name.as_str())

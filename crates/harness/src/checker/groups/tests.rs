@@ -1,14 +1,16 @@
 //! The checks of groups find what breaks their promises, and know what a client that was started again means.
 
+use protocol::messages::describe_groups_response::DescribedGroup;
 use protocol::{LeaderEpoch, NodeId, Offset, TopicPartition};
 use runtime::Observation;
 use runtime::observation::ReplicaRole;
 
 use super::commits::CommitDurable;
 use super::owners::OneOwner;
+use super::state::CoordinatorState;
 use crate::checker::judgement::{Checker, Judgement};
-use crate::checker::run_end::RunEnd;
-use crate::checker::setup::Retention;
+use crate::checker::run_end::{GroupAnswer, GroupEnd, Loss, RunEnd};
+use crate::checker::setup::{Keep, Retention};
 use crate::event::Stamped;
 use crate::history::{CommitOutcome, GroupAct, GroupInfo, GroupStep, LoadInfo};
 
@@ -102,6 +104,71 @@ fn a_replaced_coordinator_proves_nothing() {
     assert!(after_failover(removed), "a later heartbeat does not prove that the member was there at the failover");
     steps.insert(1, (180, 0, committed(1, 170)));
     assert!(!after_failover(steps), "the new coordinator took a commit of the first member");
+}
+
+/// A report about the group.
+fn reported(at_ns: u64, generation: i32, members: u32) -> Stamped {
+    let partition = TopicPartition::new("__consumer_offsets", 0);
+    event(at_ns, Observation::GroupState { partition, group: "billing".into(), state: "Stable", generation, members })
+}
+
+#[test]
+fn only_a_member_that_a_power_failure_made_the_group_forget_may_share_a_partition() {
+    let records = TopicPartition::new("__consumer_offsets", 0);
+    let loss = Loss { node: NodeId(1), partition: records.clone(), from: Offset(0), to: Offset(16), at_ns: 40 };
+    let judge = |end: i64, generation: i32, change: &dyn Fn(&mut RunEnd)| {
+        let steps = vec![(10, 0, assigned(None, 9)), (60, 1, assigned(None, 59)), (70, 0, GroupAct::Lost(vec![0]))];
+        let mut run = run(steps);
+        run.setup.keep = Keep::Nothing;
+        run.losses.push(loss.clone());
+        change(&mut run);
+        let leads = Observation::ReplicaRole {
+            partition: records.clone(),
+            role: ReplicaRole::Leader,
+            leader_epoch: LeaderEpoch(2),
+            log_end_offset: Offset(end),
+            high_watermark: Offset(end),
+            epoch_start: Offset(end),
+        };
+        let mut checker = OneOwner::default();
+        checker.observe(&reported(9, 3, 2));
+        checker.observe(&event(50, leads));
+        checker.observe(&reported(59, generation, 1));
+        holds(checker, &run)
+    };
+    assert!(judge(0, 2, &|_| {}));
+    assert!(!judge(0, 3, &|_| {}), "the group did not go back");
+    assert!(!judge(16, 2, &|_| {}), "the leader had copied what it lost");
+    assert!(!judge(0, 2, &|run| run.setup.keep = Keep::Committed), "the budget allows no loss");
+    assert!(!judge(0, 2, &|run| run.losses[0].node = NodeId(2)), "another node lost records");
+    assert!(!judge(0, 2, &|run| run.losses[0].partition.partition = 1), "records of other groups were lost");
+    assert!(!judge(0, 2, &|run| run.losses[0].at_ns = 9), "the member got the partition after the loss");
+    let commit = GroupStep { load: 0, client: 0, at_ns: 56, heard_ns: 55, epoch: 1, what: committed(1, 55) };
+    assert!(!judge(0, 2, &|run| run.history.groups.insert(1, commit.clone())), "the coordinator knew the member");
+}
+
+#[test]
+fn members_are_compared_with_the_log_unless_one_was_removed_after_the_answer() {
+    // The log is empty, and the answer has one member.
+    let judge = |report: Stamped, offset: Option<i64>| {
+        let group =
+            DescribedGroup { group_state: "Stable".into(), members: vec![Default::default()], ..Default::default() };
+        let offsets = offset.map(|offset| (TopicPartition::new("orders", 0), (Offset(offset), LeaderEpoch(0))));
+        let mut run = run(Vec::new());
+        run.groups.push(GroupEnd {
+            name: "billing".to_owned(),
+            asked_ns: 500,
+            offsets: Some(offsets.into_iter().collect()),
+            answer: GroupAnswer::Classic(group),
+        });
+        let mut checker = CoordinatorState::default();
+        checker.observe(&report);
+        holds(checker, &run)
+    };
+    assert!(judge(reported(501, 2, 0), None));
+    assert!(!judge(reported(499, 2, 0), None), "the member was removed before the request");
+    assert!(!judge(reported(501, 2, 1), None), "no member was removed");
+    assert!(!judge(reported(501, 2, 0), Some(7)), "offsets are compared all the same");
 }
 
 #[test]
