@@ -94,7 +94,7 @@ impl ReaderRow {
                 Fate::Expired => row.expired += 1,
                 Fate::Deleted => row.deleted += 1,
                 Fate::Compacted => row.compacted += 1,
-                Fate::Lost => row.lost += 1,
+                Fate::Lost | Fate::LostInElection => row.lost += 1,
                 Fate::Skipped => row.skipped += 1,
                 Fate::Unexplained => {}
             }

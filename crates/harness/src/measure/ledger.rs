@@ -27,6 +27,8 @@ pub(crate) enum Fate {
     Compacted,
     /// The reader passed its offset, and the final read-back does not have it there.
     Lost,
+    /// A later leader did not have it, and neither has the final read-back.
+    LostInElection,
     /// The reader's position came from a log that was truncated, or from an earlier topic of the name.
     Skipped,
     /// The reader passed a record that is still in the log, and no event explains that.
@@ -48,7 +50,7 @@ pub(crate) struct Wait {
 impl Wait {
     /// Whether its end shows that the reader went on.
     pub(crate) const fn is_progress(&self) -> bool {
-        !matches!(self.fate, Fate::Waiting | Fate::Expired | Fate::Deleted)
+        !matches!(self.fate, Fate::Waiting | Fate::Expired | Fate::Deleted | Fate::LostInElection)
     }
 }
 
@@ -133,19 +135,9 @@ impl Ledger {
     }
 }
 
-/// By send: its offset. A record with acks=0 has the one at which it was found, or else it lies before the next one.
+/// By send: its offset. A record with acks=0 that has none in [`Logs::offsets`] lies before the next one.
 fn offsets(history: &History, logs: &Logs) -> Vec<Option<Offset>> {
-    let known = history.sends.iter().enumerate().map(|(id, send)| match send.outcome {
-        SendOutcome::Ok(Offset::NONE) => logs.kept(id),
-        SendOutcome::Ok(offset) => Some(offset),
-        _ => None,
-    });
-    let mut offsets: Vec<Option<Offset>> = known.collect();
-    for read in &history.reads {
-        if let Some(send) = history.index_of(read.value) {
-            offsets[send].get_or_insert(read.offset);
-        }
-    }
+    let mut offsets = logs.offsets(history);
     let mut before_next: Vec<Option<Offset>> = vec![None; history.partitions.len()];
     for (id, offset) in offsets.iter_mut().enumerate().rev() {
         let Some(place) = logs.place(id) else { continue };
@@ -233,18 +225,25 @@ impl Record<'_> {
         let passed_ns = passing.map(|read| read.at_ns).filter(|_| !was_ahead || read_ns.is_none());
         let expired_ns = log.start.passed(offset).filter(|at| *at <= end_ns && !started_behind);
         let deleted_ns = log.deleted_ns.filter(|at| *at <= end_ns);
+        let dropped_ns = log.lost.lost_ns(self.send, offset);
+        // An unclean election may bring it back.
+        let lost_ns = dropped_ns.filter(|at| *at <= end_ns && read_ns.is_none() && logs.kept(self.id).is_none());
 
-        let first = [read_ns, passed_ns, expired_ns, deleted_ns].into_iter().flatten().min();
+        let first = [read_ns, passed_ns, expired_ns, deleted_ns, lost_ns].into_iter().flatten().min();
         wait.until_ns = first.map_or(u64::MAX, |at| at.max(acked_ns));
         wait.fate = match first {
             None => Fate::Waiting,
             Some(_) if read_ns.is_some() => Fate::Read,
+            Some(_) if first == lost_ns => Fate::LostInElection,
             Some(_) if first == expired_ns => Fate::Expired,
             Some(_) if first == deleted_ns => Fate::Deleted,
             Some(at) => why_passed(log, offset, at, logs.kept(self.id) == Some(offset), was_ahead || started_behind),
         };
-        wait.shows_in_offsets =
-            self.send.acks != 0 && !was_ahead && !started_behind && !logs.is_missing(self.id, self.place, offset);
+        wait.shows_in_offsets = self.send.acks != 0
+            && dropped_ns.is_none()
+            && !was_ahead
+            && !started_behind
+            && !logs.is_missing(self.id, self.place, offset);
         wait
     }
 }

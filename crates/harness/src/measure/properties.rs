@@ -176,6 +176,38 @@ fn a_record_that_a_reader_passed_is_explained_only_by_evidence() {
 }
 
 #[test]
+fn an_unread_record_leaves_the_lag_only_if_its_own_batch_was_lost() {
+    let mut run = MadeUp::new(&[S], 0..0);
+    run.group("billing", "orders", 0..END);
+    let terms = |acked_ns: u64, offset: Offset| {
+        let mut logs = run.logs();
+        logs.removed[0].lost.add(acked_ns, offset, offset, 2 * S);
+        let row = run.measure_with(&logs, &|_, _| false).delivery.readers.remove(0);
+        (row.lost, row.lag)
+    };
+    assert_eq!(terms(S + MS, Offset(0)), (1, 0));
+    assert_eq!(terms(S + MS, Offset(1)), (0, 1));
+    assert_eq!(terms(S - MS, Offset(0)), (0, 1), "an earlier record had the offset");
+}
+
+#[test]
+fn records_with_acks_0_are_lag_until_their_topic_is_deleted() {
+    let mut run = MadeUp::new(&[S; 9], 0..0);
+    run.group("billing", "orders", 0..END);
+    for send in &mut run.history.sends {
+        (send.acks, send.outcome) = (0, SendOutcome::Ok(Offset::NONE));
+    }
+    let mut logs = run.logs();
+    // Each partition was sent three records, and got two.
+    for log in &mut logs.removed {
+        (log.high_watermark, log.deleted_ns) = (2, Some(FAULT));
+    }
+    let figures = run.measure_with(&logs, &|_, _| false);
+    let row = &figures.delivery.readers[0];
+    assert_eq!((row.deleted, row.lost, row.lag, figures.measured.groups[0].lag_max()), (6, 3, 0, 6));
+}
+
+#[test]
 fn a_step_is_saturated_below_97_percent_if_more_than_ten_records_are_missing() {
     let saturated = |due: usize, missing: usize| {
         let mut run = MadeUp::new(&vec![0; due], 0..0);

@@ -37,6 +37,8 @@ struct RecorderState {
     positions: Vec<Vec<i64>>,
     /// By partition index: the log start offset. Records below it no longer count as lag.
     starts: Vec<Offset>,
+    /// By partition index: where the acknowledged records end, if some were lost. Those no longer count as lag.
+    surviving_ends: Vec<Option<Offset>>,
     /// By load: whether it has sent records with acks=0, whose offsets it does not learn.
     is_unanswered: Vec<bool>,
     /// By load: the load that has its positions.
@@ -478,6 +480,20 @@ impl Recorder {
         self.with(|state| state.starts = state.history.partitions.iter().map(start_of).collect());
     }
 
+    /// Takes the end of the surviving records of each partition that has lost acknowledged ones.
+    pub(crate) fn set_surviving_ends(&self, end_of: impl Fn(&TopicPartition) -> Option<Offset>) {
+        self.with(|state| {
+            // Records with acks=0 may lie behind the last acknowledged one.
+            let is_answered = |partition: &TopicPartition| {
+                let mut loads = state.history.loads.iter().zip(&state.is_unanswered);
+                !loads.any(|(load, is_unanswered)| *is_unanswered && name_of(&partition.topic) == load.topic.as_str())
+            };
+            let ends = state.history.partitions.iter().map(|it| end_of(it).filter(|_| is_answered(it)));
+            let ends: Vec<Option<Offset>> = ends.collect();
+            state.surviving_ends = ends;
+        });
+    }
+
     /// The lag of all topics, each by its slowest reader and in offsets, plus the sends without an outcome.
     pub fn lag(&self) -> u64 {
         self.with(|state| {
@@ -490,7 +506,9 @@ impl Recorder {
                 for (place, partition) in state.history.partitions.iter().enumerate() {
                     if state.gone[place].is_none() && name_of(&partition.topic) == load.topic.as_str() {
                         let next = positions[place].max(state.starts.get(place).map_or(0, |start| start.0));
-                        lag += u64::try_from(state.acked_end[place] - next).unwrap_or(0);
+                        let surviving = state.surviving_ends.get(place).copied().flatten();
+                        let end = state.acked_end[place].min(surviving.map_or(i64::MAX, |end| end.0));
+                        lag += u64::try_from(end - next).unwrap_or(0);
                     }
                 }
                 let most = slowest.entry(&load.topic).or_default();

@@ -24,7 +24,7 @@ pub(super) fn judge(scenario: &Scenario, options: &Options, collected: Collected
     let ledger = Ledger::of(&input, &collected.logs, &|load, phase| scenario.pauses(load, phase));
     let (mut measured, delivery) = measure_with(&input, &ledger);
     measured.ramps = collected.ramps;
-    measured.lost = acks::lost(&collected.end);
+    measured.lost = acks::lost(&collected.end, &collected.logs);
     measured.unserved.extend(collected.without_coordinator);
     measured.groups = groups_of(&input, &ledger, &collected.evidence.milestones);
     let is_sound = !collected.findings.iter().any(|finding| matches!(finding.judgement, Judgement::Violated(_)));
@@ -115,7 +115,7 @@ pub(super) fn judge(scenario: &Scenario, options: &Options, collected: Collected
         conditions: timers::conditions(scenario),
         outages,
         overload: collected.overload,
-        acks: acks::count(&collected.end.history, &collected.end.read_back),
+        acks: acks::count(&collected.end.history, &collected.end.read_back, &collected.logs),
     };
     result.usage.delivery = delivery;
     decide(&mut result, broken, collected.misses);

@@ -48,7 +48,10 @@ impl Driver<'_> {
                 step.busiest = of_step.busiest(&before).map(|row| row.to_string());
             }
             if phase.until_no_lag {
-                self.with_watch(|watch| self.recorder.set_starts(|partition| watch.removals.start(partition)));
+                self.with_watch(|watch| {
+                    self.recorder.set_starts(|partition| watch.removals.start(partition));
+                    self.recorder.set_surviving_ends(|partition| watch.removals.surviving_end(partition));
+                });
             }
             if now >= end || self.pacer.is_over(phase) {
                 break;

@@ -40,6 +40,26 @@ fn records_that_expire_unread_are_told_and_are_no_lag() {
 }
 
 #[test]
+fn records_that_an_election_loses_are_no_lag() {
+    let result = run(&[
+        "cluster.brokers=3",
+        "topics.orders={ partitions = 2, replicas = 3 }",
+        "load.writers.acks=1",
+        r#"load.indexer={ consume = "orders" }"#,
+        r#"timeline.phases=[
+            { name = "steady", for = "5s" },
+            { name = "idle", for = "20s", pause = ["writers"] },
+            { name = "drain", for = "10s", until = "lag == 0" }]"#,
+        r#"timeline.faults=[{ at = "steady + 2s", cut = "leader(orders/0) | except(leader(orders/0))", for = "15s" }]"#,
+        r#"expect.keep="nothing""#,
+        r#"expect.slo=["drain_time in drain <= 1s"]"#,
+    ]);
+    let row = &result.usage.delivery.readers[0];
+    assert!(row.lost > 0 && row.lag == 0 && row.read + row.lost == row.acked, "{row:?}");
+    assert_eq!(result.verdict, Verdict::Pass, "{}", said(&result));
+}
+
+#[test]
 fn the_lag_of_an_objective_is_that_of_all_loads_for_the_slowest_reader() {
     let result = run(&[
         r#"load.more={ produce = "orders", rate = "10/s" }"#,
