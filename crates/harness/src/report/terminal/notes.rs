@@ -3,7 +3,7 @@
 use crate::event::grouped;
 use crate::measure::{PhaseRow, Spill, late_after};
 use crate::report::format::{duration, words_of, wrap};
-use crate::report::result::RunResult;
+use crate::report::result::{RunResult, Verdict};
 use crate::report::terminal::page::{WIDTH, push};
 
 fn say(out: &mut String, head: &str, text: &str) {
@@ -79,7 +79,7 @@ pub(super) fn losses(out: &mut String, result: &RunResult) {
         return;
     }
     let mut text = format!("{} of the acknowledged records", grouped(result.measured.lost.cast_signed()));
-    if result.keep == "nothing" && result.measured.lost > 0 {
+    if result.keep == "nothing" && result.measured.lost > 0 && result.verdict != Verdict::Safety {
         text.push_str(" (legal here: keep = \"nothing\")");
     }
     if !result.losses.is_empty() {
