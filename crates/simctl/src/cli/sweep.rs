@@ -48,7 +48,7 @@ pub struct SweepArguments {
     pub plant: Option<String>,
     #[command(flatten)]
     pub cluster: ClusterOptions,
-    /// Set a property or a value of the scenario; with A,B,C sweep over these
+    /// Set a property or a value of the scenario; A,B,C sweeps over these
     #[arg(long = "set", value_name = "KEY=VALUE", value_parser = set)]
     pub sets: Vec<String>,
     /// The CPU time limit of each run (wall time: 5x)

@@ -20,7 +20,6 @@ const BLACK_BOX: &[&str] = &[
     "read-committed",
     "producer-fenced",
     "no-cycle",
-    "exactly-once",
 ];
 
 /// One run with the bug.
