@@ -257,7 +257,10 @@ fn length_in_table(value: &str) -> Option<usize> {
 /// The place of the password, if the text begins with `://user:password@`.
 fn url_password(text: &str) -> Option<Range<usize>> {
     let rest = text.strip_prefix("://")?;
-    let authority = rest.split(|letter: char| letter == '/' || letter.is_whitespace()).next()?;
+    // A password may have a slash that should have been escaped.
+    let authority = rest.split(|letter: char| letter == ',' || letter.is_whitespace()).next()?;
+    let to_path = rest.split(|letter: char| letter == '/' || letter.is_whitespace()).next()?;
+    let authority = if to_path.contains('@') { to_path } else { authority };
     let (user, password) = authority.rsplit_once('@')?.0.split_once(':')?;
     let start = "://".len() + user.len() + 1;
     Some(start..start + password.len())
@@ -311,6 +314,7 @@ mod tests {
     fn a_secret_is_hidden_and_its_neighbours_are_not() {
         for (text, shown) in [
             ("a.b=1\r\nssl.key.password = x y#z\r\nc=2", "a.b=1\r\nssl.key.password = [hidden]\r\nc=2"),
+            ("a=https://u:x/y@h/z\nb=A://h:1,2@h:3", "a=https://u:[hidden]@h/z\nb=A://h:1,2@h:3"),
             ("ssl.key.password x\n#old.password=y", "ssl.key.password [hidden]\n#old.password=[hidden]"),
             (
                 "a.jaas.config=M \\\n  b=\"x\" \\\n  c=\"y\";\nd=1",

@@ -86,7 +86,10 @@ impl Rejection {
         let mut problems = Problems::default();
         let problem = problems.whole(code::UNREADABLE, why);
         problem.label = what_to_do;
-        Box::new(Self { problems, source: Source { path: path.to_owned(), text: String::new(), sets_from: 0 } })
+        Box::new(Self {
+            problems,
+            source: Source { path: problem::secret::hide_setting(path), text: String::new(), sets_from: 0 },
+        })
     }
 }
 

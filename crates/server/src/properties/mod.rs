@@ -9,7 +9,7 @@ mod property;
 pub mod table;
 
 use broker::config::names::{self, Standing};
-use problem::secret::{HIDDEN, Secrets, is_secret};
+use problem::secret::{HIDDEN, Secrets, hide, is_secret};
 
 use crate::problems::Problems;
 
@@ -31,6 +31,8 @@ pub fn read(path: &str, text: &str, source: usize, problems: &mut Problems) -> V
         if is_rest || is_secret(&property.name) {
             property.value = HIDDEN.to_owned();
             property.backslashes = None;
+        } else if names::of_node(&property.name) != Standing::Acted && property.value.contains("://") {
+            property.value = hide(&property.value);
         }
     }
     properties

@@ -210,12 +210,18 @@ fn check_broker_key(values: &BrokerValues<'_>, for_all: bool, change: &Change<'_
     if matches!(operation, Operation::Append | Operation::Subtract) && !is_broker_list(name) {
         return Err((ErrorCode::InvalidConfig, format!("{name} is not a list: nothing can be added or taken away")));
     }
+    // A listener's own property has the name of the common one at its end.
+    let ends = name.match_indices('.').map(|(at, _)| &name[at + 1..]).filter(|_| name.starts_with("listener.name."));
+    let is_secret =
+        ends.chain([name.as_str()]).filter_map(broker_config).any(|known| known.kind == ConfigType::Password);
+    if is_secret && change.value.is_some() && operation != Operation::Delete {
+        return invalid(format!("{name} is a secret, which is not kept here"));
+    }
     let (Some(known), Some(value)) = (broker_config(name), change.value) else { return Ok(()) };
     match known.update {
         _ if operation == Operation::Delete => Ok(()),
         UpdateMode::ReadOnly => invalid(format!("{name} cannot be changed while a broker runs")),
         UpdateMode::PerBroker if for_all => invalid(format!("{name} is a broker's own: its id must be given")),
-        _ if known.kind == ConfigType::Password => invalid(format!("{name} is a secret, which is not kept here")),
         _ => (known.check(value))
             .and_then(|()| check_while_running(known, trimmed(value), values))
             .or_else(|why| invalid(format!("invalid value {value} for {name}: {why}"))),
@@ -300,6 +306,9 @@ mod tests {
             (none, "1", "num.io.threads", Delete, None),
             (none, "1", "node.id", Delete, None),
             (none, "", "log.cleanup.policy", Append, Some("compact")),
+            (none, "1", "listener.name.inside.ssl.key.password", Delete, None),
+            (invalid, "1", "listener.name.inside.ssl.key.password", Set, Some("5")),
+            (invalid, "1", "listener.name.inside.plain.sasl.jaas.config", Set, Some("5")),
             (invalid, "2", "log.retention.ms", Set, Some("5")),
             (invalid, "one", "log.retention.ms", Set, Some("5")),
             (invalid, "1", "log.retention.ms", Set, Some("soon")),
