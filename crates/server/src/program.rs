@@ -3,7 +3,7 @@
 use std::io::Write as _;
 use std::process::ExitCode;
 
-use crate::arguments::{Arguments, Program};
+use crate::arguments::{Arguments, LogFormat, Program};
 use crate::console::{USAGE, say_error, styled};
 use crate::{cluster, logging, node, settings};
 
@@ -28,8 +28,12 @@ fn one(program: &Program, arguments: &Arguments) -> ExitCode {
             return ExitCode::from(USAGE);
         }
     };
-    let said = read.problems.render(&read.sources, styled());
-    drop(write!(std::io::stderr(), "{said}"));
+    let said = read.problems.render(&read.sources, styled() && arguments.log_format == LogFormat::Text);
+    if arguments.log_format == LogFormat::Json && read.settings.is_some() && !said.is_empty() {
+        tracing::warn!("{said}");
+    } else {
+        drop(write!(std::io::stderr(), "{said}"));
+    }
     match read.settings {
         Some(settings) => node::run(program, arguments, settings),
         None => {
