@@ -6,6 +6,24 @@ use std::sync::Arc;
 use log::BadBatch;
 use protocol::{LeaderEpoch, Offset};
 
+/// The answer of a disk that keeps its last room for other writes. A log that is being closed then does without the
+/// files that [`Log::open`](crate::Log::open) can rebuild. For all other writes it means that the disk is full.
+#[derive(Debug, thiserror::Error)]
+#[error("no space left on the disk for a file that can be rebuilt")]
+#[non_exhaustive]
+pub struct NoRoomToSpare;
+
+impl NoRoomToSpare {
+    /// The error that the disk returns.
+    pub fn error() -> io::Error {
+        io::Error::new(io::ErrorKind::StorageFull, Self)
+    }
+
+    pub(crate) fn is_cause_of(error: &io::Error) -> bool {
+        error.get_ref().is_some_and(|cause| cause.is::<Self>())
+    }
+}
+
 /// A disk operation failed.
 #[derive(Clone, Debug, thiserror::Error)]
 #[error("failed to {what} {path}{}: {source}", at.map_or(String::new(), |at| format!(" at position {at}")))]

@@ -26,6 +26,8 @@ pub(crate) enum OpKind {
     Index(SegmentId, Kind),
     /// A step of writing a snapshot of the producers, for the flush under way.
     Snapshot(Offset),
+    /// The removal of a file that the flush under way does without.
+    Omitted,
     /// A sync of the directory, for the flush under way.
     Named,
     /// A step of writing the leader epochs.

@@ -33,7 +33,7 @@ pub use cleaning::{CleanedSegment, Cleaning, CleaningHow, CleaningPlan, Cleaning
 pub use config::{Cleaner, LogConfig, OpenHow};
 pub use descriptors::Descriptors;
 pub use dir::{Checkpoint, FoundPartition, LogDir, Startup};
-pub use error::{AppendError, DiskError, LogError, OpenError};
+pub use error::{AppendError, DiskError, LogError, NoRoomToSpare, OpenError};
 pub use event::{Assigned, LogEvent, Newest, ReadData, Reading, Ticket, Token};
 pub use load::{CutAt, Recovery};
 pub use names::{DirKind, partition_dir, renamed_dir};

@@ -16,6 +16,7 @@ use bytes::Bytes;
 use protocol::{Chunks, FilePart, Monotonic};
 use rand::Rng as _;
 use runtime::{Completion, Disk, DiskOp, DiskResult, Env, Inbox, OpenFile, OpenMode, Post, RawDisk, inbox};
+use storage::NoRoomToSpare;
 use tokio::sync::oneshot;
 
 use crate::config::Config;
@@ -108,7 +109,8 @@ impl Reserve {
         Arc::clone(&self.state.is_short)
     }
 
-    /// From now on half of the reserve is kept for the next start.
+    /// From now on partitions get no room from the reserve for indexes and producer snapshots, and at most half of it for
+    /// their other files.
     pub fn stopping(&self) {
         self.state.is_stopping.store(true, Relaxed);
     }
@@ -137,6 +139,26 @@ impl Guarded {
         }
     }
 
+    /// Whether `op` writes, during a stop, a file of a partition that the next start can rebuild.
+    fn is_optional(&self, op: &DiskOp) -> bool {
+        let path: &str = match op {
+            DiskOp::Open { path, mode: OpenMode::Truncate } => path,
+            DiskOp::WriteAt { file, .. } => &file.path,
+            _ => return false,
+        };
+        self.state.is_stopping.load(Relaxed)
+            && !is_of(path, METADATA_TOPIC)
+            && [".index", ".timeindex", ".snapshot"].into_iter().any(|suffix| path.ends_with(suffix))
+    }
+
+    /// Submits an operation that gets neither a file of the reserve nor the room that one has left.
+    fn submit_optional(&self, op: DiskOp, done: Completion) {
+        if self.state.is_drawn.load(Relaxed) {
+            return done(Err(NoRoomToSpare::error()));
+        }
+        self.disk.submit(op, move |result| done(if is_full(&result) { Err(NoRoomToSpare::error()) } else { result }));
+    }
+
     /// Submits an append, which may draw down to `floor` files if there is one. It cannot be repeated here, because a sync may have been submitted behind it.
     fn append(&self, op: DiskOp, floor: Option<usize>, done: Completion) {
         let pieces = self.state.pieces.load(Relaxed);
@@ -156,6 +178,9 @@ impl Guarded {
 
 impl RawDisk for Guarded {
     fn submit(&self, op: DiskOp, done: Completion) {
+        if self.is_optional(&op) {
+            return self.submit_optional(op, done);
+        }
         let floor = match &op {
             DiskOp::Append { file, .. } => {
                 // Groups must be able to join and commit, or their members could not read.

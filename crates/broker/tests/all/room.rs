@@ -194,6 +194,24 @@ fn a_node_starts_and_stops_on_a_full_disk_again_and_again() {
 }
 
 #[test]
+fn stops_on_a_full_disk_spend_no_reserve_on_files_that_a_start_rebuilds() {
+    World::run(1, |world| async move {
+        let (mut node, client, _) = with_records(&world, &[RESERVE]).await;
+        node.fill_disk();
+        for _ in 0..12 {
+            node.stop().await.expect("a clean stop");
+            assert!(node.has(".kafka_cleanshutdown"));
+            for file in ["small-0/00000000000000000000.timeindex", "small-0/00000000000000000001.snapshot"] {
+                assert!(!node.has(file), "{file} was written");
+            }
+            assert!(node.start().await);
+            client.read("small", 8, 8).await;
+        }
+        assert!(node.has("__cluster_metadata-0/reserve-24.deleted"), "three quarters of the reserve are left");
+    });
+}
+
+#[test]
 fn without_a_reserve_a_stop_on_a_full_disk_fails_and_the_start_waits_for_room() {
     World::run(1, |world| async move {
         let (mut node, client, _) = with_records(&world, &[(RESERVE.0, "0")]).await;

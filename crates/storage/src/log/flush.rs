@@ -12,7 +12,7 @@ use runtime::{DiskOp, DiskOutput, DiskResult, OpenFile, OpenMode};
 use super::Log;
 use super::state::Pending;
 use super::state::flush::{Flush, FlushRequest};
-use crate::error::DiskError;
+use crate::error::{DiskError, NoRoomToSpare};
 use crate::event::{LogEvent, Ticket};
 use crate::io::OpKind;
 use crate::names::{FileName, Kind};
@@ -185,10 +185,13 @@ impl Log {
             if let Some(first) = self.pending.iter().position(waits) {
                 self.append_failed(first, &error);
             }
-            for ticket in flush.asked.iter().filter_map(|asked| asked.ticket).chain(flush.seal) {
+            // A close that waited for this flush fails with it, unless another flush follows.
+            let is_last = self.flushes.asked.is_empty();
+            let seal = flush.seal.or_else(|| self.flushes.seal.take_if(|_| is_last));
+            for ticket in flush.asked.iter().filter_map(|asked| asked.ticket).chain(seal) {
                 self.fail(ticket, error.clone().into());
             }
-            self.closing &= flush.seal.is_none();
+            self.closing &= seal.is_none();
             return;
         }
         let target = flush.target;
@@ -275,12 +278,30 @@ impl Log {
         };
         match result.map(|output| next_op(file, output, print)) {
             Ok(Some(op)) => self.io.submit(op, OpKind::Index(id, kind)),
+            Err(error) if flush.seal.is_some() && kind != Kind::TxnIndex && NoRoomToSpare::is_cause_of(&error) => {
+                *file = None;
+                self.omit(path);
+            }
             ended => {
                 // Another file of this flush may wait for the descriptor.
                 *file = None;
                 self.file_ended(path, ended.map(drop));
             }
         }
+    }
+
+    /// The log closes without a file. What exists of it is stale or partial, so it is removed. The sync of the directory
+    /// that ends the close makes that durable.
+    pub(super) fn omit(&mut self, path: String) {
+        self.io.submit(DiskOp::Remove { path }, OpKind::Omitted);
+    }
+
+    pub(super) fn omission_completed(&mut self, result: DiskResult) {
+        let result = match result {
+            Err(error) if error.kind() != io::ErrorKind::NotFound => Err(error),
+            _ => Ok(()),
+        };
+        self.file_ended(self.dir.to_string(), result);
     }
 
     /// A file of the flush is written and synced, or has failed.

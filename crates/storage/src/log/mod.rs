@@ -367,6 +367,7 @@ impl Log {
             OpKind::Synced(id) => self.sync_completed(id, result),
             OpKind::Index(id, kind) => self.index_completed(id, kind, result),
             OpKind::Snapshot(at) => self.snapshot_completed(at, result),
+            OpKind::Omitted => self.omission_completed(result),
             OpKind::Named => self.names_completed(result),
             OpKind::Epochs => self.epochs_completed(result),
             OpKind::Cut => self.cut_completed(result),

@@ -18,6 +18,7 @@ use super::flush::next_op;
 use super::history::history;
 use super::state::producers::{Rebuilding, Stage};
 use crate::batches::peek;
+use crate::error::NoRoomToSpare;
 use crate::io::OpKind;
 use crate::names::{FileName, Kind};
 use crate::segment::FileOp;
@@ -42,6 +43,9 @@ impl Log {
 
     pub(super) fn snapshot_completed(&mut self, at: Offset, result: DiskResult) {
         let path = FileName::new(at, Kind::Snapshot).path(&self.dir);
+        // The snapshot at the base of a segment may be all that is left of the batches below it.
+        let is_inside = self.segments.last().is_some_and(|last| last.base < at && at == self.next_offset);
+        let is_optional = is_inside && self.flush_step().seal.is_some();
         let (bytes, file) = self.flush_step().snapshots.get_mut(&at).expect("a step of a snapshot's write");
         match result.map(|output| next_op(file, output, || bytes.clone())) {
             Ok(Some(DiskOp::Sync { .. })) if probe::planted!(no_fsync_producer_snapshot) => {
@@ -49,6 +53,11 @@ impl Log {
                 self.file_ended(path, Ok(()));
             }
             Ok(Some(op)) => self.io.submit(op, OpKind::Snapshot(at)),
+            Err(error) if is_optional && NoRoomToSpare::is_cause_of(&error) => {
+                *file = None;
+                self.snapshots.files.remove(&at);
+                self.omit(path);
+            }
             ended => {
                 *file = None;
                 self.file_ended(path, ended.map(drop));
