@@ -12,9 +12,10 @@ use protocol::messages::fetch_request::{FetchPartition, FetchTopic};
 use protocol::messages::fetch_response::PartitionData;
 use protocol::messages::list_offsets_request::{ListOffsetsPartition, ListOffsetsTopic};
 use protocol::messages::produce_request::{PartitionProduceData, TopicProduceData};
+use protocol::messages::write_txn_markers_request::{WritableTxnMarker, WritableTxnMarkerTopic};
 use protocol::messages::{
     CreateTopicsRequest, DescribeConfigsRequest, DescribeProducersRequest, FetchRequest, ListOffsetsRequest,
-    ProduceRequest,
+    ProduceRequest, WriteTxnMarkersRequest,
 };
 use protocol::{Bytes, Chunks, ErrorCode, Request, Timestamp};
 use runtime::{Address, Env};
@@ -180,6 +181,26 @@ fn requests_for_thousands_of_partitions_are_divided_and_keep_their_order() {
         let request = ListOffsetsRequest { replica_id: -1, topics: vec![topic], ..Default::default() };
         let found = node.ask(&request, 6).await.topics.remove(0).partitions;
         assert!(found.len() == 100 && found.iter().all(|it| (it.error_code, it.offset, it.timestamp) == (0, 0, 5)));
+    });
+}
+
+#[test]
+fn a_producer_is_served_between_thousands_of_markers_for_its_partition() {
+    World::run(1, |world| async move {
+        let node = Node::start(world, 1, &[]).await;
+        let topic = WritableTxnMarkerTopic { name: TOPIC.into(), partition_indexes: vec![0; 30], ..Default::default() };
+        let marker = |producer_id| WritableTxnMarker { producer_id, topics: vec![topic.clone()], ..Default::default() };
+        let request = WriteTxnMarkersRequest { markers: (0..100).map(marker).collect(), ..Default::default() };
+        let append = async || node.ask(&produce(0..1, 1), 9).await.responses[0].partition_responses[0].base_offset;
+        let between = async {
+            node.world.sleep(Duration::from_millis(15)).await;
+            append().await
+        };
+        let (marked, offset) = join(node.ask(&request, 1), between).await;
+        let results = marked.markers.iter().flat_map(|it| &it.topics).flat_map(|it| &it.partitions);
+        assert_eq!(results.filter(|it| it.error_code == 0).count(), 3000);
+        assert!((0..3000).contains(&offset), "the record at {offset} waited for all markers");
+        assert_eq!(append().await, 3001);
     });
 }
 

@@ -14,7 +14,7 @@ use runtime::{Address, Sleep, Turn, Work};
 use tokio::sync::oneshot;
 
 use super::answer::{Answer, ConnectionId, Reply, RequestContext, RequestFrame};
-use super::budget::{ALLOWANCE, Lease, ORDINARY_MAX, PATIENCE, Reservation};
+use super::budget::{ALLOWANCE, Lease, ORDINARY_MAX, PATIENCE, PROGRESS, Reservation};
 use super::intake::{Intake, Next, Request, Share};
 use super::output::Output;
 use super::shared::Shared;
@@ -211,7 +211,7 @@ impl ConnectionTask {
                     Poll::Ready(bytes) => {
                         self.active = self.shared.env.mono();
                         self.received += bytes;
-                        if self.received >= ALLOWANCE {
+                        if self.received >= PROGRESS {
                             self.stall = None;
                         }
                         progress = true;
@@ -387,7 +387,7 @@ impl ConnectionTask {
             }
             *next_look = env.sleep(PATIENCE);
             let stalled = env.mono().since(*since);
-            if self.leases().any(Lease::is_wanted) {
+            if stalled >= self.intake.read_time_max() && self.leases().any(Lease::is_wanted) {
                 return Err(End::Memory(STALLED));
             }
             if self.holds_responses() && self.responses.patience().is_some_and(|patience| stalled >= patience) {

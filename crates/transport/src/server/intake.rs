@@ -5,13 +5,14 @@ use std::io;
 use std::pin::Pin;
 use std::sync::Arc;
 use std::task::{Context, Poll, ready};
+use std::time::Duration;
 
 use bytes::Bytes;
 use protocol::{ApiKey, Chunks};
 use runtime::ReadHalf;
 use tokio::sync::oneshot;
 
-use super::budget::{ALLOWANCE, Lease, Pool, TooLarge, check_size, cost};
+use super::budget::{ALLOWANCE, Lease, PATIENCE, PROGRESS, Pool, TooLarge, check_size, cost};
 use super::shared::Shared;
 use super::stranger::{Opening, why_not_served};
 use crate::frame::{FrameDecoder, FrameError};
@@ -84,6 +85,8 @@ pub(super) struct Intake {
     pieces: VecDeque<Bytes>,
     /// The share of the frame that is arriving, once it has room.
     arriving: Option<Share>,
+    /// The size of the unfinished read of that frame, or 0. The reader may report nothing until it has all these bytes.
+    awaited: usize,
     /// A request that waits for room to be handled.
     arrived: Option<Box<Request>>,
     /// The place in the queue of a pool.
@@ -101,6 +104,7 @@ impl Intake {
             frames: FrameDecoder::new(frame_bytes_max),
             pieces: VecDeque::new(),
             arriving: None,
+            awaited: 0,
             arrived: None,
             claim: None,
             bytes: 0,
@@ -129,12 +133,24 @@ impl Intake {
         self.arriving.iter().chain(self.arrived.iter().map(|request| &request.share)).flat_map(Share::leases)
     }
 
+    /// How long the unfinished read takes if the peer sends at the least rate.
+    pub fn read_time_max(&self) -> Duration {
+        PATIENCE * self.awaited.div_ceil(PROGRESS) as u32
+    }
+
     /// Reads once, after [`Next::Incomplete`]. Returns the number of bytes; 0 is the end of the stream.
     pub fn poll_read(&mut self, cx: &mut Context<'_>) -> Poll<io::Result<usize>> {
+        // Small reads soon tell a slow peer from one that has stalled.
+        let max = if self.arriving.as_ref().is_some_and(Share::is_scarce) { PROGRESS } else { READ_MAX };
         if self.arriving.is_some() {
-            self.reader.0.expect(self.frames.missing());
+            let missing = self.frames.missing();
+            self.reader.0.expect(missing);
+            if self.awaited == 0 {
+                self.awaited = missing.min(max);
+            }
         }
-        let read = ready!(self.reader.0.poll_read(cx, &mut self.pieces, READ_MAX))?;
+        let read = ready!(self.reader.0.poll_read(cx, &mut self.pieces, max))?;
+        self.awaited = 0;
         while let Some(piece) = self.pieces.pop_front() {
             if let Some(opening) = &mut self.opening {
                 opening.keep(&piece);

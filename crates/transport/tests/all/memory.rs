@@ -83,6 +83,49 @@ fn a_slow_sender_keeps_memory_that_nobody_needs() {
 }
 
 #[test]
+fn others_wait_for_a_steady_sender_but_not_for_a_trickle() {
+    // Ten chunks a second: 20 kB/s and 10 kB/s.
+    for (chunk, answer, refused) in [(2000, Some(1), 0), (1000, None, 1)] {
+        in_the_world(|env| async move {
+            let server = limited(&env, (3 * MIB, 200 * MIB), echo).await;
+            let mut rest = padded(1, "a", 600_000);
+            let mut slow = Raw::connect(&env, server.local()).await;
+            slow.write(rest.split_to(2000)).await;
+            env.sleep(MOMENT / 5).await;
+            let mut behind = Raw::connect(&env, server.local()).await;
+            behind.write(padded(2, "a", 600_000)).await;
+            while !rest.is_empty() {
+                let piece = rest.split_to(rest.len().min(chunk));
+                if slow.stream.writer.write_chunks(piece.into()).await.is_err() {
+                    break;
+                }
+                env.sleep(MOMENT / 5).await;
+            }
+            assert_eq!((slow.correlation().await, behind.correlation().await), (answer, Some(2)));
+            assert_eq!(server.counters().connections_refused(), refused);
+        });
+    }
+}
+
+#[test]
+fn a_steady_reader_keeps_scarce_memory() {
+    in_the_world(async |env| {
+        let body = Bytes::from(vec![7; 2 * MIB]);
+        let server = limited(&env, (MIB, 2 * MIB), move |_, _| Reply::Response(body.clone().into()).into()).await;
+        let mut slow = Raw::connect(&env, server.local()).await;
+        slow.write(metadata(1, "a")).await;
+        let mut received = 0;
+        while received < 2 * MIB {
+            let bytes = slow.stream.reader.read(&mut VecDeque::new(), 2000).await.unwrap();
+            assert!(bytes > 0, "disconnected after {received} bytes");
+            received += bytes;
+            env.sleep(MOMENT / 5).await;
+        }
+        assert_eq!(server.counters().connections_refused(), 0);
+    });
+}
+
+#[test]
 fn requests_wait_for_room_to_be_handled_even_if_their_senders_leave() {
     in_the_world(async |env| {
         let gates = Gates::default();

@@ -71,7 +71,7 @@ impl HostedPartition {
                     to: end,
                     leader_epoch: self.view.leader_epoch,
                 });
-                if ticket.and_then(|ticket| self.tickets.remove(&ticket)).is_some() {
+                if ticket.is_some_and(|ticket| self.cuts.remove(&ticket)) {
                     let open = self.log.producers().open_transactions();
                     self.later(Event::Truncated { end, open });
                 }
@@ -116,6 +116,7 @@ impl HostedPartition {
     }
 
     pub fn log_failed(&mut self, ctx: &mut Context, ticket: Ticket, error: &LogError) {
+        self.cuts.remove(&ticket);
         match self.tickets.remove(&ticket) {
             Some(Purpose::Append(from)) => {
                 self.starved = true;
@@ -138,7 +139,7 @@ impl HostedPartition {
                 self.close_error = Some(error.to_string());
             }
             Some(Purpose::Replace(reply)) => drop(reply.send(false)),
-            Some(Purpose::Cut | Purpose::Abandoned) | None => {}
+            Some(Purpose::Abandoned) | None => {}
         }
     }
 

@@ -1,6 +1,6 @@
 //! One partition of a shard: its machine, its log, and what waits for them.
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use coordinator::{Coordinator, transactions};
 use protocol::{ErrorCode, LeaderEpoch, Monotonic, NodeId, Offset, TopicIdPartition, TopicPartition};
@@ -32,6 +32,8 @@ pub struct HostedPartition {
     /// Waiters of Produce whose timeout has not begun, each with the end of its batch.
     pub unreported: VecDeque<(Offset, Token)>,
     pub tickets: BTreeMap<Ticket, Purpose>,
+    /// The truncations that are under way. They are not among `tickets`, because every append asks for them.
+    pub cuts: BTreeSet<Ticket>,
     /// Fetch sessions that wait for a change of this partition.
     pub standing: Vec<Standing>,
     /// The error if the log refused an append of the current step.
@@ -102,6 +104,7 @@ impl HostedPartition {
             waiters: BTreeMap::new(),
             unreported: VecDeque::new(),
             tickets: BTreeMap::new(),
+            cuts: BTreeSet::new(),
             standing: Vec::new(),
             append_error: None,
             behind_cut: VecDeque::new(),
@@ -128,6 +131,6 @@ impl HostedPartition {
     }
 
     pub fn is_cutting(&self) -> bool {
-        self.tickets.values().any(|purpose| matches!(purpose, Purpose::Cut))
+        !self.cuts.is_empty()
     }
 }

@@ -157,11 +157,11 @@ impl HostedPartition {
             Effect::Truncate { to } => {
                 ctx.env.observe(Observation::Truncating { partition: self.name.clone(), to });
                 let ticket = self.log.truncate(to);
-                self.tickets.insert(ticket, Purpose::Cut);
+                self.cuts.insert(ticket);
             }
             Effect::Restart { at } => {
                 let ticket = self.log.reset(at);
-                self.tickets.insert(ticket, Purpose::Cut);
+                self.cuts.insert(ticket);
             }
             Effect::RaiseLogStart { to } => {
                 self.log.raise_log_start(to);

@@ -71,7 +71,6 @@ pub enum Purpose {
     /// An append, with its first offset.
     Append(Offset),
     Epoch(LeaderEpoch),
-    Cut,
     Read(Box<ReadWait>),
     Scan(Box<Scan>),
     /// A read for the coordinator, which loads the log.

@@ -10,7 +10,7 @@
 //!
 //! No stage waits for an earlier one, so there is no deadlock. Ordinary requests, large ones and those of other nodes
 //! have pools of their own, so none waits for another kind, and replication never waits for the producers that wait for
-//! it. A peer that holds memory which others need, and does nothing with it for [`PATIENCE`], is disconnected.
+//! it. A peer that holds memory which others need, and makes no [`PROGRESS`] for [`PATIENCE`], is disconnected.
 
 mod cost;
 mod pool;
@@ -37,6 +37,9 @@ const NODE_MAX: usize = 32 << 20;
 
 /// How long a peer may hold scarce memory without sending or reading.
 pub(crate) const PATIENCE: Duration = Duration::from_secs(2);
+
+/// The bytes that a peer has to send in that time. Fewer are a trickle.
+pub(crate) const PROGRESS: usize = 32 << 10;
 
 /// The memory for requests and responses.
 #[derive(Debug)]
