@@ -83,7 +83,7 @@ impl Columns {
 /// Refuses a name that leaves the unit of its column open.
 fn check_name(grid: &Grid, Column { name, unit, .. }: &Column) -> Result<(), Mistake> {
     let is_divided = name.rsplit_once(')').is_some_and(|(_, behind)| behind.contains('/'));
-    if unit.has(&["rate", "irate", "increase"]) && (unit.has(&["times"]) || is_divided) {
+    if unit.has(&["rate", "irate", "increase"]) && (unit.has_factor() || is_divided) {
         let label = "name the column with its unit, like `records/min` or `MiB/s`";
         return Err(grid.mistake_in_head(format!("`{name}` is scaled by its query"), label));
     }

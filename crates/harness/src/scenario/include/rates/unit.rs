@@ -134,6 +134,12 @@ impl Unit {
         self.words.iter().any(|word| wanted.contains(&word.as_str()))
     }
 
+    /// Whether it multiplies by a number. A star may also stand for all series.
+    pub fn has_factor(&self) -> bool {
+        let has = |pair: &[String], wanted: fn(&str) -> bool| pair.iter().any(|word| wanted(word));
+        self.words.windows(2).any(|pair| has(pair, |it| it == "times") && has(pair, |it| it.parse::<u64>().is_ok()))
+    }
+
     /// Whether it says no more than records or bytes, with a unit.
     pub fn is_plain(&self) -> bool {
         let is_unit = |word: &str| [TIMES, RATES, SIZES, SCALES].iter().any(|table| value_of(table, word).is_some());
