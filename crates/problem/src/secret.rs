@@ -314,7 +314,7 @@ mod tests {
     fn a_secret_is_hidden_and_its_neighbours_are_not() {
         for (text, shown) in [
             ("a.b=1\r\nssl.key.password = x y#z\r\nc=2", "a.b=1\r\nssl.key.password = [hidden]\r\nc=2"),
-            ("a=https://u:x/y@h/z\nb=A://h:1,2@h:3", "a=https://u:[hidden]@h/z\nb=A://h:1,2@h:3"),
+            ("a=https://u:x/y@h/z\nb=A://h:1/x,2@h:3", "a=https://u:[hidden]@h/z\nb=A://h:1/x,2@h:3"),
             ("ssl.key.password x\n#old.password=y", "ssl.key.password [hidden]\n#old.password=[hidden]"),
             (
                 "a.jaas.config=M \\\n  b=\"x\" \\\n  c=\"y\";\nd=1",

@@ -124,7 +124,11 @@ fn the_next_transaction_of_kafka_waits_for_a_back_off() {
     let load = r#"load.writers={ transaction = 1, rate = "100/s", arrivals = "poisson" }"#;
     for version in ["load.writers.version=1", "load.writers.version=2"] {
         let sets = ["cluster.brokers=2", "topics.orders.replicas=2", "hardware.link.latency=300us", load, version];
-        let [own, kafkas] = both(&sets, |result| steady(result).acked_within / 3);
+        // An overloaded run passes only with an objective.
+        let sets = [&sets[..], &[r#"expect.slo=["throughput in steady >= 30/s"]"#]].concat();
+        let [(own, own_is_overloaded), (kafkas, kafkas_is_overloaded)] =
+            both(&sets, |result| (steady(result).acked_within / 3, result.overload.is_some()));
+        assert!(!own_is_overloaded && kafkas_is_overloaded, "{version}");
         assert!(own > 85 && (30..=50).contains(&kafkas), "{version}: {own} and {kafkas} transactions a second");
     }
 }
