@@ -48,6 +48,11 @@ pub trait Checker: Send {
 
     /// Judges the whole run. This is called once.
     fn finish(&mut self, run: &RunEnd) -> Judgement;
+
+    /// How many items [`Self::finish`] has excused, and the event that excuses each.
+    fn excused(&self) -> Option<(u64, &'static str)> {
+        None
+    }
 }
 
 #[derive(Clone, PartialEq, Eq, Debug)]

@@ -133,6 +133,12 @@ pub(crate) fn judge_stopped(checkers: &mut [Box<dyn Checker>]) -> Vec<Finding> {
     })
 }
 
+/// The slug of each checker that has excused items, with their number and the reason.
+pub(crate) fn excused(checkers: &[Box<dyn Checker>]) -> Vec<(&'static str, u64, &'static str)> {
+    let all = checkers.iter().filter_map(|checker| checker.excused().map(|(items, why)| (checker.slug(), items, why)));
+    all.filter(|(_, items, _)| *items > 0).collect()
+}
+
 fn findings(checkers: &mut [Box<dyn Checker>], judge: impl Fn(&mut dyn Checker) -> Judgement) -> Vec<Finding> {
     checkers
         .iter_mut()

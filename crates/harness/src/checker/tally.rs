@@ -5,6 +5,7 @@ use crate::checker::judgement::{Judgement, Violation};
 #[derive(Default, Debug)]
 pub struct Tally {
     pub judged: u64,
+    pub excused: u64,
     broken: u64,
     first: Option<Violation>,
 }

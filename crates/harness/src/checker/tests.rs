@@ -470,6 +470,7 @@ fn a_late_acknowledgement_breaks_a_kept_service() {
     assert!(judged(Keep::Service, ok, 52, 100));
     assert!(judged(Keep::Service, SendOutcome::Unknown(7), 20, 100));
     assert!(judged(Keep::Service, SendOutcome::Failed(19), 20, 100));
+    assert!(!judged(Keep::Service, SendOutcome::NOT_TAKEN, 20, 100), "it is a transactional load's");
     assert!(!judged(Keep::Service, ok, 52, 50), "the loads ended before");
     assert!(!judged(Keep::Committed, ok, 52, 100));
 }

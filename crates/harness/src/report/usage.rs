@@ -31,6 +31,9 @@ pub struct Usage {
     pub happened: Vec<(&'static str, u64)>,
     /// What became of the records on their way to the consumers, in all phases.
     pub delivery: Delivery,
+    /// The checks that have excused items: the slug, the number of items, and the event that excuses each.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub excused: Vec<(&'static str, u64, &'static str)>,
     pub work: Vec<WorkRow>,
     pub resources: Vec<ResourceRow>,
 }

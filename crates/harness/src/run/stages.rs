@@ -348,12 +348,14 @@ impl<'a> Stage<'a> {
             ended_ns: world.now().0,
         };
         watch.topics().rename_run_end(&mut end);
-        let mut findings = match &mut watch.take_checkers() {
+        let mut checkers = watch.take_checkers();
+        let mut findings = match &mut checkers {
             // Without a cluster there is nothing to judge.
             _ if self.setup.nodes.is_empty() => Vec::new(),
             checkers if stopped => checker::judge_stopped(checkers),
             checkers => checker::judge(checkers, &end),
         };
+        driver.usage.excused = checker::excused(&checkers);
         // Without groups their checks have nothing to judge. The report leaves them out unless the scenario names them.
         let asked = |slug: &str| self.scenario.expect.safety.iter().any(|wanted| wanted == slug);
         findings.retain(|it| scenario.groups().next().is_some() || !it.id.starts_with("C-GRP-") || asked(it.slug));

@@ -119,6 +119,7 @@ fn shown(offset: Option<Offset>) -> String {
 #[derive(Default)]
 pub struct CommitDurable {
     absences: Absences,
+    excused: u64,
 }
 
 impl Checker for CommitDurable {
@@ -138,6 +139,10 @@ impl Checker for CommitDurable {
         self.absences.observe(event);
     }
 
+    fn excused(&self) -> Option<(u64, &'static str)> {
+        Some((self.excused, "the group was seen without members until its offsets expired"))
+    }
+
     fn finish(&mut self, run: &RunEnd) -> Judgement {
         let mut tally = Tally::default();
         if may_have_forgotten(run) {
@@ -149,6 +154,7 @@ impl Checker for CommitDurable {
                     answer.offset.is_none() && self.absences.may_have_expired(run, group, last.sent_ns, answer.at_ns)
                 });
                 tally.judged += (register.answers.len() - expired.len()) as u64;
+                self.excused += expired.len() as u64;
                 let Some((answer, last)) = wrong.first() else { continue };
                 tally.breach(|| {
                     let partition = run.history.partitions[partition as usize].clone();

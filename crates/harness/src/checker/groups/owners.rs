@@ -242,6 +242,7 @@ pub struct OneOwner {
     /// The partition with the records of each group.
     groups: BTreeMap<String, TopicPartition>,
     rollbacks: Rollbacks,
+    excused: u64,
 }
 
 impl Checker for OneOwner {
@@ -255,6 +256,10 @@ impl Checker for OneOwner {
 
     fn unit(&self) -> &'static str {
         "assignments"
+    }
+
+    fn excused(&self) -> Option<(u64, &'static str)> {
+        Some((self.excused, "a power failure took the group back to an earlier generation"))
     }
 
     fn observe(&mut self, event: &Stamped) {
@@ -289,6 +294,7 @@ impl Checker for OneOwner {
                 }
                 let forgotten_ns = self.rollbacks.last_between(run, group, one.from_ns, two.from_ns);
                 if forgotten_ns.is_some_and(|at_ns| !was_confirmed(&steps, &one, at_ns)) {
+                    self.excused += 1;
                     continue;
                 }
                 tally.breach(|| {

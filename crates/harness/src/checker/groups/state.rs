@@ -192,6 +192,7 @@ fn set<K: Ord, V>(
 pub struct CoordinatorState {
     /// By group: the time of its last report, and its members then.
     reported: BTreeMap<String, (u64, u32)>,
+    excused: u64,
 }
 
 impl CoordinatorState {
@@ -219,6 +220,10 @@ impl Checker for CoordinatorState {
 
     fn unit(&self) -> &'static str {
         "groups"
+    }
+
+    fn excused(&self) -> Option<(u64, &'static str)> {
+        Some((self.excused, "a member was removed after the group was described"))
     }
 
     fn observe(&mut self, event: &Stamped) {
@@ -262,7 +267,9 @@ impl Checker for CoordinatorState {
         }
         for end in run.groups.iter().filter(|end| end.offsets.is_some() || end.answer != GroupAnswer::None) {
             tally.judged += 1;
-            if let Some(difference) = fold.difference(end, self.has_shrunk(end)) {
+            let difference = fold.difference(end, self.has_shrunk(end));
+            self.excused += u64::from(difference.is_none() && fold.difference(end, false).is_some());
+            if let Some(difference) = difference {
                 tally.breach(|| {
                     Violation::new("a coordinator answers something else than its log says")
                         .with("group", end.name.as_str())

@@ -47,10 +47,20 @@ fn committed(offset: i64, sent_ns: u64) -> GroupAct {
     GroupAct::Committed { offsets: vec![(0, Offset(offset))], sent_ns, outcome: CommitOutcome::Done }
 }
 
-fn holds(mut checker: impl Checker, run: &RunEnd) -> bool {
+fn holds(checker: impl Checker, run: &RunEnd) -> bool {
+    excused(checker, run).is_some()
+}
+
+/// Whether the promise holds by exactly one excuse. It must not hold without one.
+fn is_excused(checker: impl Checker, run: &RunEnd) -> bool {
+    excused(checker, run).inspect(|items| assert_eq!(*items, 1)).is_some()
+}
+
+/// The number of excused items, if the promise holds.
+fn excused(mut checker: impl Checker, run: &RunEnd) -> Option<u64> {
     match checker.finish(run) {
-        Judgement::Held { .. } => true,
-        Judgement::Violated(_) => false,
+        Judgement::Held { .. } => Some(checker.excused().map_or(0, |(items, _)| items)),
+        Judgement::Violated(_) => None,
         Judgement::NothingToJudge { why } => panic!("{why}"),
     }
 }
@@ -134,7 +144,7 @@ fn only_a_member_that_a_power_failure_made_the_group_forget_may_share_a_partitio
         checker.observe(&reported(9, 3, 2));
         checker.observe(&event(50, leads));
         checker.observe(&reported(59, generation, 1));
-        holds(checker, &run)
+        is_excused(checker, &run)
     };
     assert!(judge(0, 2, &|_| {}));
     assert!(!judge(0, 3, &|_| {}), "the group did not go back");
@@ -163,7 +173,7 @@ fn members_are_compared_with_the_log_unless_one_was_removed_after_the_answer() {
         });
         let mut checker = CoordinatorState::default();
         checker.observe(&report);
-        holds(checker, &run)
+        is_excused(checker, &run)
     };
     assert!(judge(reported(501, 2, 0), None));
     assert!(!judge(reported(499, 2, 0), None), "the member was removed before the request");
@@ -224,7 +234,7 @@ fn an_offset_expires_only_while_its_group_is_away_for_the_retention() {
                 Observation::GroupState { partition, group: "billing".into(), state: "", generation: 1, members };
             checker.observe(&event(at_ms * MS, state));
         }
-        holds(checker, &run)
+        is_excused(checker, &run)
     };
     assert!(judge(false, 50, 150, None));
     assert!(!judge(false, 50, 148, None), "a classic group must be away for the whole retention");

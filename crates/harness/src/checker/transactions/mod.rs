@@ -75,6 +75,11 @@ impl Checker for OfTransactions {
         }
     }
 
+    fn excused(&self) -> Option<(u64, &'static str)> {
+        let items = lock(&self.shared).1.as_mut()?.of(CHECKS[self.row].0).excused;
+        Some((items, "the pipeline's group was seen without members until its offsets expired"))
+    }
+
     fn finish(&mut self, run: &RunEnd) -> Judgement {
         if run.history.transactions.is_empty() {
             return Judgement::NothingToJudge { why: "no transaction began".to_owned() };

@@ -1,5 +1,5 @@
 //! C-EOS: a pipeline copies each record below its group's offset in exactly one committed transaction, and none beyond it.
-//! C-TXN-ATOM judges whether the copies are visible. The check is a black-box check. A group whose offsets have
+//! C-TXN-ATOM judges whether the copies are visible. A group whose offsets have
 //! expired begins again, and copies its records once more.
 
 use std::collections::BTreeMap;
@@ -39,9 +39,11 @@ fn judge_group(facts: &Facts<'_>, absences: &Absences, group: &GroupEnd, tallies
                 }
                 Some(true) => {
                     tallies.of(Check::Once).judged += 1;
-                    if let Some(Some(first)) = of_partition.insert(input.offset, Some(transaction))
-                        && !has_expired(first, transaction.began_ns)
-                    {
+                    if let Some(Some(first)) = of_partition.insert(input.offset, Some(transaction)) {
+                        if has_expired(first, transaction.began_ns) {
+                            tallies.of(Check::Once).excused += 1;
+                            continue;
+                        }
                         let violation = Violation::new("a pipeline copied a record twice")
                             .with_place("record", (&history.partitions[input.partition as usize], input.offset))
                             .with(
@@ -59,8 +61,10 @@ fn judge_group(facts: &Facts<'_>, absences: &Absences, group: &GroupEnd, tallies
         let Some(copied) = copied else { continue };
         let end = offsets.get(partition).map_or(Offset::ZERO, |(offset, _)| *offset);
         let place = format!("{} is at offset {end}", group.name);
-        let mut beyond = copied.range(end..).filter_map(|(offset, by)| Some((*offset, (*by)?)));
-        if let Some((offset, by)) = beyond.find(|(_, by)| !has_expired(by, u64::MAX)) {
+        let beyond = copied.range(end..).filter_map(|(offset, by)| Some((*offset, (*by)?)));
+        let (expired, wrong): (Vec<_>, Vec<_>) = beyond.partition(|(_, by)| has_expired(by, u64::MAX));
+        tallies.of(Check::Once).excused += expired.len() as u64;
+        if let Some(&(offset, by)) = wrong.first() {
             let violation =
                 Violation::new("a copy was committed without its offset").with_place("record", (partition, offset));
             tallies.breach(Check::Once, by, violation.with("group", &place));

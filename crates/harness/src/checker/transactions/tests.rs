@@ -1,9 +1,11 @@
 //! Histories that break one promise each.
 
-use protocol::{LeaderEpoch, Offset};
+use protocol::{LeaderEpoch, NodeId, Offset, TopicPartition};
+use runtime::Observation;
 
 use crate::checker::tests::{StreamFixture, orders};
-use crate::checker::{GroupAnswer, GroupEnd, Keep};
+use crate::checker::{GroupAnswer, GroupEnd, Judgement, Keep, Retention};
+use crate::event::Stamped;
 use crate::history::{GroupInfo, Input, Takeover, Transaction, Value};
 
 /// Two committed transactions of two records each, of which `read_committed` shows these in the end.
@@ -120,4 +122,44 @@ fn a_pipeline_copies_each_record_below_its_offset_once() {
     assert!(once(0, 1).contains("twice"));
     assert!(once(1, 1).contains("without its offset"));
     assert!(once(2, 3).contains("without a copy"));
+}
+
+#[test]
+fn a_pipeline_may_copy_again_only_after_its_group_was_away_for_the_retention() {
+    const MS: u64 = 1_000_000;
+    // The first transaction copies offset 0. The group is empty from 50 ms on, and its offsets are kept for 100 ms.
+    let excused = |back_ms: u64, second: u64, end: i64| {
+        let mut run = fixture(ALL).run;
+        let name = "copiers".to_owned();
+        run.ended_ns = 1_000 * MS;
+        run.setup.kept.insert("__consumer_offsets".to_owned(), Retention { ms: Some(100), bytes: None });
+        run.history.loads[0].group = Some(GroupInfo { name: name.clone(), is_modern: false, session_ns: 1 });
+        let offsets = Some([(orders(), (Offset(end), LeaderEpoch::NONE))].into());
+        run.groups.push(GroupEnd { name, asked_ns: 0, offsets, answer: GroupAnswer::None });
+        run.history.transactions[0].inputs = vec![input(0)];
+        run.history.transactions[1].inputs = (second < 4).then(|| input(second)).into_iter().collect();
+        run.history.transactions[1].began_ns = back_ms * MS;
+        let mut checkers: Vec<_> = super::checkers().collect();
+        for (at_ms, members) in [(0, 1), (50, 0), (back_ms, 1)] {
+            let partition = TopicPartition::new("__consumer_offsets", 0);
+            let what =
+                Observation::GroupState { partition, group: "copiers".into(), state: "", generation: 1, members };
+            checkers[0].observe(&Stamped {
+                id: 0,
+                at_ns: at_ms * MS,
+                host: "b1".into(),
+                node: NodeId(1),
+                cause: 0,
+                what,
+            });
+        }
+        let once = checkers.iter_mut().find(|checker| checker.id() == "C-EOS").unwrap();
+        matches!(once.finish(&run), Judgement::Held { .. }).then(|| once.excused().unwrap().0)
+    };
+    assert_eq!(excused(150, 1, 2), Some(0));
+    assert_eq!(excused(150, 0, 1), Some(1), "a second copy");
+    assert_eq!(excused(148, 0, 1), None);
+    assert_eq!(excused(150, 4, 0), Some(1), "a copy whose offset is gone");
+    assert_eq!(excused(148, 4, 0), None);
+    assert_eq!(excused(150, 1, 1), None, "a copy after the return needs its offset");
 }

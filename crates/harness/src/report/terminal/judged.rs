@@ -75,6 +75,11 @@ pub(super) fn checks(out: &mut String, result: &RunResult, style: Style) {
             }
         }
     }
+    for (slug, items, why) in &result.usage.excused {
+        for line in wrap("  excused  ", &words_of(&format!("{slug}: {}, as {why}", count(*items))), " ", WIDTH) {
+            push(out, &line);
+        }
+    }
     if !style.verbose && !idle.is_empty() {
         let names: Vec<String> = idle.iter().map(|why| why.split(':').next().unwrap_or_default().to_owned()).collect();
         idle = vec![format!("{} had nothing to judge (-v says why)", names.join(", "))];
