@@ -17,7 +17,8 @@ fn quorum(criterion: &mut Criterion) {
         VoterKey,
     };
 
-    let (config, mut out) = (Config::new(NodeId(1), (1..=3).map(NodeId)), Vec::new());
+    let config = Config::new(NodeId(1), (1..=3).map(NodeId));
+    let mut out = Vec::new();
     let restored = Restored {
         election: None,
         log: RestoredLog { end: Some(Offset::ZERO), flushed: Some(Offset::ZERO), ..RestoredLog::default() },
@@ -31,12 +32,14 @@ fn quorum(criterion: &mut Criterion) {
             quorum.step(NOW, Event::Response { correlation, result: Ok(Response::Vote(vote)) }, &mut out);
         }
     }
-    let (mut end, mut now) = (Offset::ZERO, NOW);
+    let mut end = Offset::ZERO;
+    let mut now = NOW;
     criterion.bench_function("quorum/commit of a record", |bench| {
         bench.iter(|| {
             end = end.plus(1);
             let fetch = |node: i32| {
-                let (replica, high_watermark) = (VoterKey::of(NodeId(node)), None);
+                let replica = VoterKey::of(NodeId(node));
+                let high_watermark = None;
                 let fetch = FetchRequest {
                     replica,
                     epoch: EPOCH,
@@ -76,9 +79,12 @@ fn quorum(criterion: &mut Criterion) {
 fn partition(criterion: &mut Criterion) {
     use replication::{BrokerState, Event, FollowerFetch, LogFacts, Partition, PartitionConfig, PartitionState, Token};
 
-    let (nodes, broker_epoch, mut out) = (|| (1..=3).map(NodeId), BrokerEpoch(1), Vec::new());
+    let nodes = || (1..=3).map(NodeId);
+    let broker_epoch = BrokerEpoch(1);
+    let mut out = Vec::new();
     let brokers = nodes().map(|node| (node, BrokerState { epoch: broker_epoch, fenced: false, shutting_down: false }));
-    let (log_start_offset, mut end) = (Offset::ZERO, Offset::ZERO);
+    let log_start_offset = Offset::ZERO;
+    let mut end = Offset::ZERO;
     let log = LogFacts {
         log_start_offset,
         log_end_offset: end,
@@ -126,7 +132,8 @@ fn partition(criterion: &mut Criterion) {
 fn group(criterion: &mut Criterion) {
     use coordinator::{Caller, Config, Coordinator, Effect, Event, Request, Response, Token};
 
-    let (image, mut out) = (Arc::new(metadata::Image::new()), Vec::new());
+    let image = Arc::new(metadata::Image::new());
+    let mut out = Vec::new();
     let mut machine = Coordinator::new(Config::default(), image, NOW, world::stream(1, "group"));
     machine
         .step(NOW, Event::Elected { epoch: EPOCH, start: Offset::ZERO, high_watermark: Offset::ZERO }, &mut out)
@@ -151,7 +158,8 @@ fn group(criterion: &mut Criterion) {
     let mut member = ConsumerGroupHeartbeatRequest { group_id: "g".into(), ..Default::default() };
     for number in 0..100 {
         member.member_id = format!("m{number}").into();
-        let (subscribed_topic_names, topic_partitions) = (Some(vec!["t".into()]), Some(Vec::new()));
+        let subscribed_topic_names = Some(vec!["t".into()]);
+        let topic_partitions = Some(Vec::new());
         member.member_epoch = beat(ConsumerGroupHeartbeatRequest {
             member_epoch: 0,
             rebalance_timeout_ms: 60_000,

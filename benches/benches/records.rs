@@ -23,7 +23,8 @@ fn batch(codec: Codec, records: usize, bytes: usize) -> Batch {
 fn validation(criterion: &mut Criterion) {
     let mut group = criterion.benchmark_group("batch validation");
     for (codec, records, bytes) in [(Codec::None, 160, 100), (Codec::None, 16, 1_024), (Codec::Lz4, 16, 1_024)] {
-        let (batch, rules) = (batch(codec, records, bytes), Rules::new(NOW));
+        let batch = batch(codec, records, bytes);
+        let rules = Rules::new(NOW);
         group.throughput(Throughput::Bytes((records * bytes) as u64));
         group.bench_function(format!("{records} of {bytes} B, {}", codec.name()), |bench| {
             bench.iter(|| validate(black_box(&batch), &rules).expect("a valid batch"));
@@ -35,7 +36,8 @@ fn validation(criterion: &mut Criterion) {
 /// A new log with [`APPENDS`] batches, each appended when the one before it was written.
 fn filled(batch: &Batch) -> Log {
     World::run(1, async |world| {
-        let (disk, (post, mut done)) = (world.start(world.add_host("a")).disk("data"), inbox(usize::MAX));
+        let disk = world.start(world.add_host("a")).disk("data");
+        let (post, mut done) = inbox(usize::MAX);
         let opened = Log::open(disk, "t-0", LogConfig::default(), OpenHow::UNKNOWN, move |token, result| {
             post.post((token, result))
         });
@@ -54,7 +56,8 @@ fn filled(batch: &Batch) -> Log {
 }
 
 fn log(criterion: &mut Criterion) {
-    let (mut group, batch) = (criterion.benchmark_group("log"), batch(Codec::None, 16, 1_024));
+    let mut group = criterion.benchmark_group("log");
+    let batch = batch(Codec::None, 16, 1_024);
     group.sample_size(20).throughput(Throughput::Elements(APPENDS));
     group.bench_function("appends of 16 KiB", |bench| bench.iter(|| filled(&batch)));
     let mut log = filled(&batch);

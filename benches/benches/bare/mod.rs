@@ -46,8 +46,10 @@ async fn echo(env: Env) {
 /// Makes `rounds` round trips of 1 KiB in total over `connections` connections.
 pub fn round_trips(connections: u64, rounds: u64) -> Counters {
     World::run(1, |world| async move {
-        let (a, b) = (world.add_host("a"), world.add_host("b"));
-        let (client, server) = (world.start(a), world.start(b));
+        let a = world.add_host("a");
+        let b = world.add_host("b");
+        let client = world.start(a);
+        let server = world.start(b);
         server.spawn_detached("server", echo(server.clone()));
         world.sleep(Duration::from_millis(1)).await;
         let mut all = Vec::new();
@@ -56,7 +58,8 @@ pub fn round_trips(connections: u64, rounds: u64) -> Counters {
             all.push(client.spawn("client", async move {
                 let mut connection = env.connect(Address::new("b", 9092)).await.expect("it listens");
                 let bytes = Bytes::from(vec![0; 1024]);
-                let (mut list, mut into) = (VecDeque::new(), VecDeque::new());
+                let mut list = VecDeque::new();
+                let mut into = VecDeque::new();
                 for _ in 0..rounds / connections {
                     list.push_back(bytes.clone());
                     connection.writer.write(&mut list).await.expect("room");

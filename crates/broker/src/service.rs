@@ -55,7 +55,8 @@ impl Common {
             let mut finalized: Vec<(Str, i16)> =
                 image.features().iter().map(|(name, level)| (name.clone(), *level)).collect();
             finalized.push((Str::from_static(KRAFT_VERSION), self.quorum.kraft_version()));
-            let (epoch, version) = (image.offset().0, context.api_version);
+            let epoch = image.offset().0;
+            let version = context.api_version;
             let response = handlers::api_versions::handle(&self.release, apis, &finalized, epoch, &request, version);
             context.answer(&response)
         })
@@ -125,7 +126,8 @@ impl Service for BrokerService {
                 context.answer(&handlers::describe_topic_partitions::handle(&image, listener, limit, &request))
             }),
             ApiKey::ListConfigResources => decoded(&context, &frame, |request| {
-                let (image, version) = (self.common.image.load(), context.api_version);
+                let image = self.common.image.load();
+                let version = context.api_version;
                 context.answer(&handlers::configs::describe::list(&image, &context.listener, &request, version))
             }),
             ApiKey::IncrementalAlterConfigs => self.alter::<IncrementalAlterConfigsRequest>(&context, &frame),
@@ -220,7 +222,8 @@ impl BrokerService {
 
     fn find_coordinator(&self, context: &RequestContext, request: &FindCoordinatorRequest) -> Answer {
         use handlers::find_coordinator::handle;
-        let (image, version) = (self.common.image.load(), context.api_version);
+        let image = self.common.image.load();
+        let version = context.api_version;
         let (response, missing) = handle(&image, &context.listener, request, version, self.broker.transactions);
         if let Some(missing) = missing {
             self.create_internal_topic(missing);

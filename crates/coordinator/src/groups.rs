@@ -216,6 +216,7 @@ pub(crate) fn subscribed_topics(group: &Group) -> Option<BTreeSet<Str>> {
 
 /// Whether a classic group may read a topic of which it should not lose its offsets.
 pub(crate) fn subscription(group: &Group) -> impl Fn(&Str) -> bool + use<> {
-    let (topics, is_consumer) = (subscribed_topics(group), group.protocol_type.as_deref() == Some(CONSUMER));
+    let topics = subscribed_topics(group);
+    let is_consumer = group.protocol_type.as_deref() == Some(CONSUMER);
     move |topic| topics.as_ref().map_or(is_consumer, |topics| topics.contains(topic))
 }

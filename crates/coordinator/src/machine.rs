@@ -280,7 +280,8 @@ impl Coordinator {
             core.reply_now(token, request.refused(error));
         };
         let core = &mut self.core;
-        let (name, bounds) = (&request.group_id, &core.config.classic);
+        let name = &request.group_id;
+        let bounds = &core.config.classic;
         if name.is_empty() {
             return refuse(core, ErrorCode::InvalidGroupId);
         }
@@ -355,7 +356,8 @@ impl Coordinator {
     fn delete_offsets(&mut self, token: Token, request: &OffsetDeleteRequest) {
         let exists = self.exists(&request.group_id);
         let Self { core, classic, consumer, .. } = self;
-        let (name, group) = (&request.group_id, classic.get(&request.group_id));
+        let name = &request.group_id;
+        let group = classic.get(&request.group_id);
         let is_busy = group.is_some_and(|it| it.phase != Phase::Empty && it.protocol_type.as_deref() != Some(CONSUMER));
         if !exists || is_busy {
             let error = if exists { ErrorCode::NonEmptyGroup } else { ErrorCode::GroupIdNotFound };

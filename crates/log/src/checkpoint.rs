@@ -50,7 +50,9 @@ impl OffsetCheckpoint {
     pub fn parse(bytes: &[u8]) -> Result<Self, CheckpointError> {
         let offsets = parse_lines(bytes, |text| {
             let mut words = text.split_ascii_whitespace();
-            let (topic, partition, offset) = (words.next()?, words.next()?, words.next()?);
+            let topic = words.next()?;
+            let partition = words.next()?;
+            let offset = words.next()?;
             let partition: i32 = partition.parse().ok().filter(|partition| *partition >= 0)?;
             let offset: i64 = offset.parse().ok().filter(|offset| *offset >= 0)?;
             words.next().is_none().then(|| (TopicPartition::new(topic, partition), Offset(offset)))

@@ -89,7 +89,8 @@ impl LeaderEpochCache {
     /// log's end, and an epoch below all others ends where the first one begins. `None` if `epoch` is above all epochs
     /// or is none, or if there are no entries.
     pub fn end_offset_for(&self, epoch: LeaderEpoch, log_end: Offset) -> Option<(LeaderEpoch, Offset)> {
-        let (first, latest) = (self.earliest()?, self.latest()?);
+        let first = self.earliest()?;
+        let latest = self.latest()?;
         if epoch.is_none() || epoch > latest.epoch {
             return None;
         }

@@ -196,7 +196,8 @@ pub fn read_header(bytes: &[u8], left: u64) -> Result<BatchHeader, BadBatch> {
     if size > left {
         return Err(BadBatch::Torn { left, size });
     }
-    let (base, last) = (header.base_offset, header.last_offset());
+    let base = header.base_offset;
+    let last = header.last_offset();
     if base.0 < 0 || header.last_offset_delta < 0 || last < base || last.0 == i64::MAX {
         return Err(BadBatch::Offsets { base, last, expected: Offset::ZERO });
     }

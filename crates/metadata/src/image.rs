@@ -173,7 +173,8 @@ impl Image {
                 Some(Change::Controller { new })
             }
             Record::Topic(record) => {
-                let (id, name) = (record.topic_id, record.name.detached());
+                let id = record.topic_id;
+                let name = record.name.detached();
                 let topic = TopicImage { id, name: name.clone(), partitions: BTreeMap::new() };
                 let before = Arc::make_mut(&mut self.topics).insert(id, Arc::new(topic));
                 let named = Arc::make_mut(&mut self.names).insert(name.clone(), id);
@@ -200,7 +201,8 @@ impl Image {
                     kind: ResourceKind::from_code(record.resource_type)?,
                     name: record.resource_name.detached(),
                 };
-                let (name, value) = (record.name.detached(), record.value.as_ref().map(Str::detached));
+                let name = record.name.detached();
+                let value = record.value.as_ref().map(Str::detached);
                 let all = Arc::make_mut(&mut self.configs);
                 let configs = Arc::make_mut(all.entry(resource.clone()).or_default());
                 match &value {
@@ -215,7 +217,8 @@ impl Image {
             // Kafka 3.9 left such records; the valid ones are in the quorum's log (KAFKA-18979).
             Record::FeatureLevel(record) if *record.name == *KRAFT_VERSION => None,
             Record::FeatureLevel(record) => {
-                let (name, level) = (record.name.detached(), record.feature_level);
+                let name = record.name.detached();
+                let level = record.feature_level;
                 let features = Arc::make_mut(&mut self.features);
                 if level == 0 {
                     features.remove(&name);

@@ -151,7 +151,8 @@ impl MetadataVersion {
     /// The record without the fields that this level does not have.
     #[must_use]
     pub fn fitted(self, mut record: Record) -> Record {
-        let (directories, elr) = (self.has_directories(), self.has_elr());
+        let directories = self.has_directories();
+        let elr = self.has_elr();
         match &mut record {
             Record::RegisterBroker(it) => {
                 it.cordoned_log_dirs.take_if(|_| !self.has_cordoned_directories());

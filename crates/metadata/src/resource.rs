@@ -59,7 +59,8 @@ impl ConfigResource {
 
     /// The record that sets or removes a value.
     pub(crate) fn record(&self, name: Str, value: Option<Str>) -> Record {
-        let (resource_type, resource_name) = (self.kind as i8, self.name.clone());
+        let resource_type = self.kind as i8;
+        let resource_name = self.name.clone();
         ConfigRecord { resource_type, resource_name, name, value, ..Default::default() }.into()
     }
 }

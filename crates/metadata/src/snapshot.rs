@@ -86,7 +86,8 @@ impl Image {
         }
         let brokers: BTreeSet<_> = former.brokers().chain(self.brokers()).map(|broker| broker.id).collect();
         for id in brokers {
-            let (old, new) = (former.broker(id).cloned(), self.broker(id).cloned());
+            let old = former.broker(id).cloned();
+            let new = self.broker(id).cloned();
             if old != new {
                 changes.push(Change::Broker { id, old, new });
             }
@@ -109,7 +110,8 @@ impl Image {
     /// The configuration of a removed topic is removed without a change of its own.
     fn configs_since(&self, former: &Self, changes: &mut Vec<Change>) {
         let gone = |of: &ConfigResource| of.kind == ResourceKind::Topic && self.topic_named(&of.name).is_none();
-        let (before, now) = (former.all_configs(), self.all_configs());
+        let before = former.all_configs();
+        let now = self.all_configs();
         for (resource, configs) in before.iter().filter(|(of, _)| !gone(of)) {
             let left = now.get(resource);
             for name in configs.keys().filter(|name| left.is_none_or(|left| !left.contains_key(*name))) {
@@ -121,7 +123,9 @@ impl Image {
             for (name, value) in
                 configs.iter().filter(|(name, value)| old.and_then(|old| old.get(*name)) != Some(value))
             {
-                let (resource, name, value) = (resource.clone(), name.clone(), Some(value.clone()));
+                let resource = resource.clone();
+                let name = name.clone();
+                let value = Some(value.clone());
                 changes.push(Change::Config { resource, name, value });
             }
         }

@@ -222,7 +222,8 @@ pub const fn index_of(name: &str) -> usize {
 /// Whether two names are equal, for tables whose names are looked up at compile time.
 #[must_use]
 pub const fn same(a: &str, b: &str) -> bool {
-    let (a, b) = (a.as_bytes(), b.as_bytes());
+    let a = a.as_bytes();
+    let b = b.as_bytes();
     if a.len() != b.len() {
         return false;
     }

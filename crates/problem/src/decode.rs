@@ -47,7 +47,8 @@ pub fn decode(bytes: &[u8]) -> Result<Decoded, String> {
     let is_odd = |letter: char| letter < ' ' && !matches!(letter, '\t' | '\n' | '\r' | '\u{c}');
     match decoded.text.find(is_odd) {
         Some(at) => {
-            let (line, code) = (decoded.text[..at].matches('\n').count() + 1, decoded.text.as_bytes()[at]);
+            let line = decoded.text[..at].matches('\n').count() + 1;
+            let code = decoded.text.as_bytes()[at];
             Err(format!("this is no text: line {line} has the control character {code}"))
         }
         None => Ok(decoded),

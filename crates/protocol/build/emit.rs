@@ -450,8 +450,12 @@ pub fn metadata_record(messages: &[Message]) -> String {
         .filter(|message| message.kind == Kind::Metadata)
         .filter_map(|message| Some((message.key?, message.root.name.as_str())))
         .collect();
-    let (mut variants, mut key, mut read, mut write, mut from, mut name_of) =
-        (String::new(), String::new(), String::new(), String::new(), String::new(), String::new());
+    let mut variants = String::new();
+    let mut key = String::new();
+    let mut read = String::new();
+    let mut write = String::new();
+    let mut from = String::new();
+    let mut name_of = String::new();
     for (id, name) in records {
         let variant = name.strip_suffix("Record").unwrap_or(name);
         let _ = writeln!(variants, "    /// Record id {id}.\n    {variant}(messages::{name}),");

@@ -24,9 +24,11 @@ pub fn converters(messages: &[Message]) -> String {
         let module = snake(&message.root.name);
         for scope in Scope::all(message) {
             let name = &scope.owner.name;
-            let (mut fields, mut tags) = (String::new(), String::new());
+            let mut fields = String::new();
+            let mut tags = String::new();
             for field in scope.fields() {
-                let (ident, key) = (ident(&field.name), lower(&field.name));
+                let ident = ident(&field.name);
+                let key = lower(&field.name);
                 let put = if field.ty == Type::Records {
                     format!("put_records(&mut o, {key:?}, &self.{ident});")
                 } else {

@@ -188,7 +188,9 @@ fn head(line: &Line) -> Result<Message, String> {
         return Err(format!("{place}: expected `message NAME kind=KIND …`"));
     };
     let mut kind = None;
-    let (mut key, mut valid, mut flexible) = (None, None, Versions::NONE);
+    let mut key = None;
+    let mut valid = None;
+    let mut flexible = Versions::NONE;
     for attribute in attributes {
         match attribute.split_once('=') {
             Some(("kind", value)) => {

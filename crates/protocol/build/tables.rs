@@ -59,7 +59,8 @@ pub fn api_keys(table: &Csv) -> Result<String, String> {
     for row in rows {
         let key = table.number(row, "key")?;
         let name = table.cell(row, "schema_name")?;
-        let (oldest, latest) = (table.number(row, "oldest")?, table.number(row, "latest")?);
+        let oldest = table.number(row, "oldest")?;
+        let latest = table.number(row, "latest")?;
         // An API whose only version is unstable has no stable version: the range is empty.
         let stable = match table.cell(row, "latest_stable")? {
             "" => oldest - 1,
@@ -112,7 +113,10 @@ pub fn any_request(apis: &[&str]) -> String {
 
 /// `enum ErrorCode`.
 pub fn error_codes(table: &Csv) -> Result<String, String> {
-    let (mut variants, mut from, mut facts, mut all) = (String::new(), String::new(), String::new(), String::new());
+    let mut variants = String::new();
+    let mut from = String::new();
+    let mut facts = String::new();
+    let mut all = String::new();
     for row in 0..table.rows.len() {
         let code = table.number(row, "code")?;
         let name = table.cell(row, "name")?;

@@ -204,7 +204,8 @@ impl Chunks {
         let mut out = Self::new();
         let mut at = 0;
         for chunk in self.list.iter() {
-            let (start, end) = (from.max(at), to.min(at + chunk.len()));
+            let start = from.max(at);
+            let end = to.min(at + chunk.len());
             if start < end {
                 out.push(chunk.slice(start - at..end - at));
             }

@@ -205,7 +205,8 @@ mod tests {
     fn uuids_are_ordered_as_their_bytes() {
         let ids = [(0, 0), (0, u64::MAX), (1, 0), (1, 1 << 63), (0x0102 << 48, 0), (0x0201 << 48, 0), (u64::MAX, 7)];
         for (one, other) in ids.iter().flat_map(|one| ids.iter().map(move |other| (one, other))) {
-            let (one, other) = (Uuid::from_halves(one.0, one.1), Uuid::from_halves(other.0, other.1));
+            let one = Uuid::from_halves(one.0, one.1);
+            let other = Uuid::from_halves(other.0, other.1);
             assert_eq!(one.cmp(&other), one.0.cmp(&other.0), "{one} {other}");
         }
     }

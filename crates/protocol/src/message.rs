@@ -104,7 +104,8 @@ impl RequestHeader {
     /// their newest version.
     pub fn decode_frame(input: &mut Decoder) -> Result<Self, DecodeError> {
         let [key0, key1, version0, version1] = input.peek().unwrap_or_default();
-        let (key, version) = (i16::from_be_bytes([key0, key1]), i16::from_be_bytes([version0, version1]));
+        let key = i16::from_be_bytes([key0, key1]);
+        let version = i16::from_be_bytes([version0, version1]);
         Self::decode(input, ApiKey::from_code(key).map_or(1, |key| key.request_header_version(version)))
     }
 

@@ -27,7 +27,8 @@ impl MetadataRecord {
         let version = input.uvarint()?;
         let narrow =
             |value: u32| i16::try_from(value).map_err(|_| input.error(DecodeProblem::Length(i64::from(value))));
-        let (id, version) = (narrow(id)?, narrow(version)?);
+        let id = narrow(id)?;
+        let version = narrow(version)?;
         let record = Self::decode_body(&mut input, id, version)?;
         input.finish()?;
         Ok((record, version))

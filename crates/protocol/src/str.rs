@@ -54,7 +54,8 @@ impl Str {
 impl Ord for Str {
     #[inline]
     fn cmp(&self, other: &Self) -> Ordering {
-        let (ours, theirs): (&[u8], &[u8]) = (&self.bytes, &other.bytes);
+        let ours: &[u8] = &self.bytes;
+        let theirs: &[u8] = &other.bytes;
         if std::ptr::eq(ours, theirs) {
             return Ordering::Equal;
         }

@@ -55,7 +55,8 @@ fn decode(key: ApiKey, version: i16, body: Vec<u8>) -> Option<bool> {
 fn tiny_elements_cannot_exhaust_the_memory() {
     let _alone = alone();
     const LEN: usize = 64 << 10;
-    let (mut good, mut worst) = (0, 0);
+    let mut good = 0;
+    let mut worst = 0;
     for key in ApiKey::ALL.iter().copied() {
         for version in key.min_version()..=key.latest_version() {
             // Empty strings and arrays, and the largest possible count wherever a count may stand.
@@ -149,7 +150,8 @@ const STREAMING: usize = 52 << 20;
 #[test]
 fn what_a_leader_accepts_every_reader_reads() {
     let _alone = alone();
-    let (within, beyond) = (expanding(7, EMPTY_BLOCK), expanding(8, EMPTY_BLOCK));
+    let within = expanding(7, EMPTY_BLOCK);
+    let beyond = expanding(8, EMPTY_BLOCK);
     assert_eq!(within.records().expect("within the limit").count(), 7);
     assert!(beyond.records().is_err() && beyond.expanded_bound() > EXPANDED_MAX);
     for (walk_records, compression) in [(true, None), (false, None), (true, Some(Codec::Lz4))] {
@@ -179,7 +181,8 @@ fn a_new_codec_stops_at_the_largest_batch() {
 #[test]
 fn a_stored_batch_beyond_the_limit_is_walked_and_filtered_as_a_stream() {
     let _alone = alone();
-    let (batch, mut offsets) = (expanding(10, EMPTY_BLOCK), Vec::new());
+    let batch = expanding(10, EMPTY_BLOCK);
+    let mut offsets = Vec::new();
     let memory = memory_of(|| {
         let kept = batch.retain(|index| index == 9, None).expect("it is readable");
         kept.walk(|record| offsets.push((record.offset_delta, record.value))).expect("it is readable");
@@ -232,7 +235,8 @@ fn damage() -> impl Strategy<Value = Vec<Damage>> {
 
 fn hurt(bytes: &mut Vec<u8>, damage: Vec<Damage>) {
     for one in damage {
-        let (len, place) = (bytes.len(), |at: Index| at.index(bytes.len().max(1)));
+        let len = bytes.len();
+        let place = |at: Index| at.index(bytes.len().max(1));
         match one {
             Damage::Set(at, byte) if len > 0 => {
                 let at = place(at);

@@ -112,7 +112,8 @@ fn appends_from_many_threads_never_overlap() {
         let file = disk.open("log", OpenMode::Create).await.unwrap();
         let tasks: Vec<_> = (0..8_u8)
             .map(|writer| {
-                let (disk, file) = (disk.clone(), file.clone());
+                let disk = disk.clone();
+                let file = file.clone();
                 env.spawn("writer", async move {
                     let mut places = Vec::new();
                     for _ in 0..200 {

@@ -202,9 +202,12 @@ impl Cluster {
         let mut child = command.spawn()?;
         self.processes[index] = child.id();
         let name = if self.plan.prefixed { format!("b{} | ", index + 1) } else { String::new() };
-        let (out, err) = (child.stdout.take(), child.stderr.take());
-        let (told, ready) = (events.clone(), events.clone());
-        let (of_out, of_err) = (name.clone(), name);
+        let out = child.stdout.take();
+        let err = child.stderr.take();
+        let told = events.clone();
+        let ready = events.clone();
+        let of_out = name.clone();
+        let of_err = name;
         let out = env.spawn("output", async move {
             pass_on(out, |line| if line == READY { ready.post(Event::Ready) } else { say(&format!("{of_out}{line}")) })
                 .await;

@@ -144,7 +144,9 @@ async fn serve(
 /// The name of the node, and how to connect to it.
 fn introduction(program: &Program, config: &Config, broker: &Broker) -> String {
     let Program { name, version, .. } = program;
-    let (node, cluster, data) = (config.node_id, broker.cluster_id(), &config.log_dir);
+    let node = config.node_id;
+    let cluster = broker.cluster_id();
+    let data = &config.log_dir;
     let client = config.advertised_listeners.iter().find(|listener| !config.is_for_controllers(&listener.name));
     match client.filter(|_| config.is_broker) {
         Some(client) => format!(

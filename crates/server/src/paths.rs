@@ -76,7 +76,9 @@ fn doubt_with(path: &str, variable: &dyn Fn(&str) -> Option<String>) -> Option<D
 
 /// The first variable that a path names, and the path with the values of all variables, if each has one.
 fn expanded(path: &str, variable: &dyn Fn(&str) -> Option<String>) -> Option<(String, Option<String>)> {
-    let (mut first, mut whole, mut rest) = (None, Some(String::new()), path);
+    let mut first = None;
+    let mut whole = Some(String::new());
+    let mut rest = path;
     while let Some(at) = rest.find(['$', '%']) {
         let named = &rest[at + 1..];
         let is_name = |letter: char| letter.is_ascii_alphanumeric() || letter == '_';

@@ -290,7 +290,8 @@ impl Settling {
 
     fn directories(&mut self) {
         for property in DIRECTORIES.iter().filter_map(|name| self.given.get(*name)) {
-            let (name, place) = (&property.name, Some(property.value_at.clone()));
+            let name = &property.name;
+            let place = Some(property.value_at.clone());
             if let Some(backslashes) = property.backslashes.as_ref().filter(|_| !paths::exists(&property.value)) {
                 let title = format!("`{name}` would be the directory `{}`", shown(&property.value));
                 let problem = self.problems.error(place, title);
@@ -454,7 +455,8 @@ impl Settling {
                 let place = self.at("advertised.listeners").or(self.at("listeners"));
                 let problem =
                     self.problems.error(place, format!("clients cannot connect to {}", listener.address.host));
-                let (name, port) = (&listener.name, listener.address.port);
+                let name = &listener.name;
+                let port = listener.address.port;
                 problem.label(format!("name what they can: `advertised.listeners={name}://HOST:{port}`"));
             }
         }

@@ -25,7 +25,8 @@ pub fn plant(name: Option<&str>, terminal: &mut Terminal) -> bool {
 /// Reads every file and reports the problems of all of them. `None` if any file has an error.
 pub fn read_all(files: &[PathBuf], sets: &[String], terminal: &mut Terminal) -> Option<Vec<Reading>> {
     let mut readings = Vec::new();
-    let (mut errors, mut warnings) = (0, 0);
+    let mut errors = 0;
+    let mut warnings = 0;
     for file in files {
         let (problems, source) = match load(file, sets) {
             Ok(reading) => {

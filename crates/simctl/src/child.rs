@@ -174,7 +174,8 @@ impl ChildRun {
             // A process that ends before it has read this has no result, which is reported.
             drop(input.write_all(text.as_bytes()));
         }
-        let (mut hung, mut dropped) = (false, false);
+        let mut hung = false;
+        let mut dropped = false;
         let bytes = loop {
             match words.recv_timeout(Duration::from_millis(200)) {
                 Ok(bytes) => break bytes?,

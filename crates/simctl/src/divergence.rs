@@ -111,7 +111,8 @@ fn compare(one: &[Recorded], two: &[Recorded]) -> Option<Divergence> {
     }
     const SHOWN: usize = 4;
     let rest = |list: &[Recorded]| list.iter().skip(same).take(SHOWN).cloned().collect::<Vec<_>>();
-    let (first, second) = (rest(one), rest(two));
+    let first = rest(one);
+    let second = rest(two);
     let within = match (first.first(), second.first()) {
         (Some(one), Some(two)) => one.before != two.before,
         _ => false,
@@ -137,7 +138,8 @@ impl Divergence {
                 };
                 let at = first.first().or(second.first());
                 let id = at.map_or(0, |event| event.id);
-                let (one, two) = (side(first), side(second));
+                let one = side(first);
+                let two = side(second);
                 if one == two {
                     let times = [first, second].map(|list| {
                         list.first().map_or(String::new(), |event| harness::report::seconds(event.at_ns) + "s")

@@ -231,7 +231,8 @@ pub fn within_limits(mut reading: Reading) -> Result<Reading, Box<Rejection>> {
             }
         };
         problem.label(format!("{} has the largest part", largest.value));
-        let (memory, cpu) = (show_size(limits.max_run_memory), show_duration(limits.max_run_cpu));
+        let memory = show_size(limits.max_run_memory);
+        let cpu = show_duration(limits.max_run_cpu);
         problem.note(format!("make it smaller, or raise {option}; the limits are {memory} and {cpu}"));
         break;
     }

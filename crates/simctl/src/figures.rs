@@ -120,10 +120,12 @@ pub fn of_json(result: &Value) -> Figures {
     fn rows(list: &Value) -> impl Iterator<Item = &Value> {
         list.as_array().into_iter().flatten()
     }
-    let (measured, usage) = (&result["measured"], &result["usage"]);
+    let measured = &result["measured"];
+    let usage = &result["usage"];
     let phases = Vec::<PhaseRow>::deserialize(&measured["phases"]).unwrap_or_default();
     let totals = Totals::of(phases.iter().filter(|row| row.measured));
-    let (latency, acked) = (totals.latency, totals.acked as f64);
+    let latency = totals.latency;
+    let acked = totals.acked as f64;
 
     let mut figures = Figures::new();
     let mut add = |key: &str, value: Option<f64>, by: f64| {

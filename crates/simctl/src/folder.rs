@@ -32,7 +32,8 @@ pub fn marked(name: &str, sets: &[String], plant: Option<&str>) -> String {
 pub fn write(out: &Path, result: &RunResult, files: &[(&str, Vec<u8>)]) -> io::Result<PathBuf> {
     let parent = out.join(&result.scenario);
     let name = marked(&result.seed.to_string(), &result.sets, result.plant.as_deref());
-    let (folder, new) = (parent.join(&name), parent.join(format!(".{name}-{}", std::process::id())));
+    let folder = parent.join(&name);
+    let new = parent.join(format!(".{name}-{}", std::process::id()));
     let save = |name: &str, bytes: &[u8]| {
         let path = new.join(name);
         let parent = path.parent().unwrap_or(&new);

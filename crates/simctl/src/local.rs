@@ -85,7 +85,8 @@ fn warm_memory(path: &Path, bytes: u64) -> io::Result<()> {
 impl<'a> Cluster<'a> {
     #[expect(clippy::disallowed_types, reason = "the system chooses free ports")]
     fn new(plan: &'a Scenario, warm: u64, dir: &Path) -> io::Result<Self> {
-        let (mut ports, mut held) = (BTreeMap::new(), Vec::new());
+        let mut ports = BTreeMap::new();
+        let mut held = Vec::new();
         for host in plan.cluster.hosts() {
             for port in [PORT, CONTROLLER_PORT] {
                 let listener = std::net::TcpListener::bind((LOOPBACK, 0))?;

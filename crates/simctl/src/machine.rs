@@ -121,7 +121,9 @@ pub fn now_utc() -> String {
 }
 
 fn utc(seconds: u64) -> String {
-    let (mut year, mut month, mut days) = (1970_u64, 0, seconds / 86_400);
+    let mut year = 1970_u64;
+    let mut month = 0;
+    let mut days = seconds / 86_400;
     loop {
         let is_leap = year.is_multiple_of(4) && (!year.is_multiple_of(100) || year.is_multiple_of(400));
         let length = [31, 28 + u64::from(is_leap), 31, 30, 31, 30, 31, 31, 30, 31, 30, 31][month];

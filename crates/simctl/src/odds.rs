@@ -13,7 +13,8 @@ fn at_most(finds: usize, seeds: usize, rate: f64) -> f64 {
 
 /// The rate at which at most `finds` finds have this probability.
 fn rate_at(finds: usize, seeds: usize, probability: f64) -> f64 {
-    let (mut low, mut high) = (0.0, 1.0);
+    let mut low = 0.0;
+    let mut high = 1.0;
     for _ in 0..45 {
         let middle = f64::midpoint(low, high);
         if at_most(finds, seeds, middle) > probability { low = middle } else { high = middle }

@@ -40,7 +40,8 @@ impl Axis<'_> {
         let is_logarithmic = unit == Unit::Micros && !has_bars;
         let ticks = ticks(is_logarithmic, series.iter().flat_map(|(_, values)| values).flatten().copied().collect());
         let scale = |value: f64| if is_logarithmic { value.max(1.0).ln() } else { value };
-        let (low, high) = (scale(ticks[0]), scale(ticks[ticks.len() - 1]));
+        let low = scale(ticks[0]);
+        let high = scale(ticks[ticks.len() - 1]);
         let y = |value: f64| BOTTOM - (BOTTOM - TOP) * (scale(value) - low) / (high - low);
         let x = |index: usize| LEFT + (RIGHT - LEFT) * (index as f64 + 0.5) / self.values.len() as f64;
         let text = |x: f64, y: f64, anchor: &str, text: &str| {
@@ -77,10 +78,12 @@ impl Axis<'_> {
             ));
             let mut points = String::new();
             for (index, value) in values.iter().enumerate().filter_map(|(index, value)| Some((index, (*value)?))) {
-                let (x, y, tip) =
-                    (x(index), y(value), escape(&format!("{}: {name} {}", self.values[index], unit.show(value))));
+                let x = x(index);
+                let y = y(value);
+                let tip = escape(&format!("{}: {name} {}", self.values[index], unit.show(value)));
                 if has_bars {
-                    let (x, height) = (x + BAR * (number - series.len() as f64 / 2.0), BOTTOM - y);
+                    let x = x + BAR * (number - series.len() as f64 / 2.0);
+                    let height = BOTTOM - y;
                     parts.push(format!(r#"<path d="M{x:.1} {y:.1}h{BAR}v{height:.1}h-{BAR}z" fill="{colour}"><title>{tip}</title></path>"#));
                     continue;
                 }

@@ -19,7 +19,9 @@ pub fn run<T: Send>(
 ) -> io::Result<()> {
     let (sender, results) = channel();
     std::thread::scope(|scope| {
-        let (mut next, mut active, mut goes_on) = (0, 0, true);
+        let mut next = 0;
+        let mut active = 0;
+        let mut goes_on = true;
         loop {
             while goes_on && next < count && active < at_once {
                 let sender = sender.clone();
@@ -51,7 +53,9 @@ pub fn in_order<T: Send>(
     work: &(dyn Fn(usize) -> io::Result<T> + Sync),
     step: &mut dyn FnMut(usize, T) -> bool,
 ) -> io::Result<()> {
-    let (mut early, mut next, mut goes_on) = (Vec::new(), 0, true);
+    let mut early = Vec::new();
+    let mut next = 0;
+    let mut goes_on = true;
     run(count, at_once, work, &mut |result| {
         early.extend(result);
         while goes_on && let Some(place) = early.iter().position(|(index, _)| *index == next) {

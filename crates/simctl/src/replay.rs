@@ -49,7 +49,8 @@ pub fn replay(arguments: &ReplayArguments, terminal: &mut Terminal) -> io::Resul
         terminal.say(&format!("\n{}", diagnosis.text(terminal.style(false))))?;
     }
     let result = &played.outcome.result;
-    let (word, why) = (result.verdict.word(), result.why.join(" "));
+    let word = result.verdict.word();
+    let why = result.why.join(" ");
     terminal.say(format!("{word}   {}  seed {}  {why}", result.scenario, result.seed).trim_end())?;
     if let Some(why) = subject.other_trace(&played) {
         terminal.error(&format!("error: {why}"));

@@ -23,9 +23,11 @@ pub fn write(
     diagnosis: Option<&Diagnosis>,
     cost: &Cost,
 ) -> io::Result<PathBuf> {
-    let (result, resolved) = (&played.outcome.result, played.plan.resolved());
+    let result = &played.outcome.result;
+    let resolved = played.plan.resolved();
     let summary = summary(result, diagnosis, Style { colour: false, verbose: true }, false);
-    let (token, timeline) = (Token::of(result, &resolved).to_string(), page::timeline(played, diagnosis));
+    let token = Token::of(result, &resolved).to_string();
+    let timeline = page::timeline(played, diagnosis);
     let page = page::of_run(
         result,
         diagnosis,

@@ -26,7 +26,8 @@ pub fn run(arguments: &RunArguments, terminal: &mut Terminal) -> io::Result<u8> 
         return Ok(USAGE);
     }
     if arguments.piped {
-        let (file, text) = (&arguments.files[0], io::read_to_string(io::stdin())?);
+        let file = &arguments.files[0];
+        let text = io::read_to_string(io::stdin())?;
         return match harness::scenario::read(&file.display().to_string(), text.as_bytes(), &arguments.sets) {
             Ok(reading) => {
                 one(arguments, &reading, file, arguments.seed.as_ref().and_then(Seeds::only).unwrap_or(0), terminal)
@@ -97,7 +98,8 @@ fn one(arguments: &RunArguments, reading: &Reading, file: &Path, seed: u64, term
     let show = loud && terminal.is_live();
     let played = {
         let terminal = &mut *terminal;
-        let (mut last, watch) = (0, Uptime::start());
+        let mut last = 0;
+        let watch = Uptime::start();
         let mut progress = move |at_ns: u64| {
             let second = at_ns / 1_000_000_000;
             if show && second != last {
@@ -140,7 +142,8 @@ fn one(arguments: &RunArguments, reading: &Reading, file: &Path, seed: u64, term
     let result = &played.outcome.result;
     let style = terminal.style(arguments.verbose);
     if arguments.quiet {
-        let (word, why) = (result.verdict.word(), result.why.join(" "));
+        let word = result.verdict.word();
+        let why = result.why.join(" ");
         terminal.surely(&format!("{word}   {}  seed {seed}  {why}", result.scenario));
     } else {
         terminal.surely(&report::summary(result, diagnosis.as_ref(), style, style.verbose));

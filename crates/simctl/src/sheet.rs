@@ -139,7 +139,8 @@ impl Sheet {
 
     /// Prints the sheet, and writes its files into a folder.
     pub fn publish(&self, out: &Path, terminal: &mut Terminal) -> io::Result<()> {
-        let (text, mut json) = (self.text(), serde_json::json!(self));
+        let text = self.text();
+        let mut json = serde_json::json!(self);
         terminal.surely(&text);
         json["schema_version"] = 1.into();
         json["build"] = serde_json::json!(machine::build());

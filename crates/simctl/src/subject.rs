@@ -92,7 +92,8 @@ impl Subject {
         };
         let plan = plan_of(&file, unapplied, seed)?;
         let mut differences = Vec::new();
-        let (own, now) = (build(), digest(&plan.resolved()));
+        let own = build();
+        let now = digest(&plan.resolved());
         if build_name(&own) != token.build {
             differences.push(format!(
                 "the build differs: {} made the run, and this is {}",
@@ -122,7 +123,8 @@ impl Subject {
 
     /// Makes the run in this process.
     pub fn play(&self, detail: Detail) -> io::Result<Played> {
-        let (path, sets) = (self.path.clone(), self.sets.clone());
+        let path = self.path.clone();
+        let sets = self.sets.clone();
         let options = Options { path, sets, seed: self.seed, trace: None, build: build(), record: None };
         Played::run(&self.plan, options, detail, &mut |_| {}).map_err(io::Error::other)
     }

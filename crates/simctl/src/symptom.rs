@@ -46,7 +46,8 @@ impl Symptom {
     fn of_violation(slug: &str, violation: &ViolationRow) -> Self {
         let step = violation.story.iter().find(|line| line.first_wrong);
         let at_ns = step.map(|line| line.at_ns).or(violation.at_ns.filter(|_| OF_ANSWERS.contains(&slug)));
-        let (site, claim) = (violation.site.clone(), violation.claim.clone());
+        let site = violation.site.clone();
+        let claim = violation.claim.clone();
         Self { check: slug.to_owned(), site, claim, at_ns }
     }
 

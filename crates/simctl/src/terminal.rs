@@ -24,7 +24,8 @@ pub struct Terminal {
 impl Terminal {
     /// The outputs of this process. There are no colours if `NO_COLOR` is set or the output is not a terminal.
     pub fn new() -> Self {
-        let (out, err) = (io::stdout(), io::stderr());
+        let out = io::stdout();
+        let err = io::stderr();
         let colours = std::env::var_os("NO_COLOR").is_none_or(|value| value.is_empty());
         let dumb = std::env::var_os("TERM").is_some_and(|term| term == "dumb");
         Self {

@@ -264,7 +264,8 @@ impl Cleaning {
                     none.insert(Scan::in_pieces(&self.disk, &file, 0, source.sizes.log, self.how.slice_bytes))
                 }
             };
-            let (at, unread) = (scan.position(), self.read_end..source.sizes.end);
+            let at = scan.position();
+            let unread = self.read_end..source.sizes.end;
             let stored = scan.next().await.map_err(failed(at))?;
             if scan.is_done() {
                 self.scan = None;
@@ -384,7 +385,8 @@ impl Cleaning {
     /// So no gap is left before the next segment.
     fn fill_gap(&mut self) {
         let output = self.output.as_mut().expect("a segment is being written");
-        let (from, end) = (output.end, output.segment.end);
+        let from = output.end;
+        let end = output.segment.end;
         if let Ok(delta) = i32::try_from(end.0 - 1 - from.0)
             && delta >= 0
         {

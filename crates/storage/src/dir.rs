@@ -146,7 +146,8 @@ impl LogDir {
             read => read?.map(|text| OffsetCheckpoint::parse(text.as_bytes()).unwrap_or_default()),
         };
         let is_claimed = cleaned.is_some() && dir.text(CLAIM).await.is_ok_and(|text| text.is_some());
-        let (mut partitions, mut to_delete) = (Vec::new(), Vec::new());
+        let mut partitions = Vec::new();
+        let mut to_delete = Vec::new();
         for entry in dir.disk.list("").await.map_err(|error| DiskError::new("list", "", None, error))? {
             match DirKind::parse(&entry.name).filter(|_| entry.is_dir) {
                 Some(DirKind::Partition(partition)) => {

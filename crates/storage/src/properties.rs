@@ -16,10 +16,14 @@ pub struct MetaProperties {
 impl MetaProperties {
     /// Reads Java properties: with comments, keys in any order, and unknown keys.
     pub fn parse(text: &str) -> Result<Self, String> {
-        let (mut version, mut cluster_id, mut node_id, mut directory_id) = (None, None, None, None);
+        let mut version = None;
+        let mut cluster_id = None;
+        let mut node_id = None;
+        let mut directory_id = None;
         for line in text.lines().map(str::trim).filter(|line| !line.is_empty() && !line.starts_with(['#', '!'])) {
             let (key, value) = line.split_once('=').ok_or_else(|| format!("`{line}` is no property"))?;
-            let (key, value) = (key.trim_end(), unescaped(value.trim_start()));
+            let key = key.trim_end();
+            let value = unescaped(value.trim_start());
             match key {
                 "version" => version = Some(value),
                 "cluster.id" => cluster_id = Some(value),

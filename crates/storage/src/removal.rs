@@ -7,7 +7,8 @@ use runtime::{Disk, Env};
 
 /// Removes `files` after `delay`, in a task of its own. The next start of the process removes those that are left at its end.
 pub fn remove_files(env: &Env, disk: &Disk, files: Vec<String>, delay: Duration) {
-    let (env_, disk) = (env.clone(), disk.clone());
+    let env_ = env.clone();
+    let disk = disk.clone();
     env.spawn_detached("remove-segments", async move {
         env_.sleep(delay).await;
         for file in files {

@@ -66,7 +66,8 @@ impl SnapshotFiles {
 
     /// Finishes a snapshot: makes its bytes durable, then gives the file its final name.
     pub async fn complete(&self, id: SnapshotId) -> Result<(), DiskError> {
-        let (part, path) = (self.part(id), self.path(id));
+        let part = self.part(id);
+        let path = self.path(id);
         let done = async {
             let file = self.disk.open(&part, OpenMode::Existing).await?;
             self.disk.sync(&file).await?;

@@ -10,7 +10,8 @@ const TOGETHER: usize = 2;
 
 /// All files that a file needs, directly or through others.
 fn needed<'a>(imports: &'a Imports, file: &'a Module) -> BTreeSet<&'a Module> {
-    let (mut found, mut left) = (BTreeSet::new(), vec![file]);
+    let mut found = BTreeSet::new();
+    let mut left = vec![file];
     while let Some(file) = left.pop() {
         left.extend(imports[file].keys().filter(|next| found.insert(*next)));
     }

@@ -103,7 +103,8 @@ impl HostClock {
 
     /// The first true time at which the monotonic clock shows `mono` or more.
     pub fn true_time(&self, mono: u64) -> u64 {
-        let (true_base, mono_base) = (self.true_base.load(Relaxed), self.mono_base.load(Relaxed));
+        let true_base = self.true_base.load(Relaxed);
+        let mono_base = self.mono_base.load(Relaxed);
         let ahead = mono.saturating_sub(mono_base);
         let drift = self.drift_ppm.load(Relaxed);
         if drift == 0 || mono == u64::MAX {
@@ -118,7 +119,8 @@ impl HostClock {
     }
 
     fn mono(&self, now: u64) -> u64 {
-        let (true_base, mono_base) = (self.true_base.load(Relaxed), self.mono_base.load(Relaxed));
+        let true_base = self.true_base.load(Relaxed);
+        let mono_base = self.mono_base.load(Relaxed);
         let passed = now - true_base;
         let drift = self.drift_ppm.load(Relaxed);
         if drift == 0 {

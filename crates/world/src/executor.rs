@@ -113,7 +113,9 @@ struct NodeState {
 impl Node {
     pub fn spawn(&self, name: &'static str, future: BoxFuture<()>, on_panic: Arc<dyn OnPanic>) -> TaskHandle {
         let number = self.state.spawned.fetch_add(1, Relaxed);
-        let (node, future, aborted) = (Arc::clone(&self.state), Mutex::new(Some(future)), AtomicBool::new(false));
+        let node = Arc::clone(&self.state);
+        let future = Mutex::new(Some(future));
+        let aborted = AtomicBool::new(false);
         let turn = Arc::new(Turn::new(&self.ready, Some(Task { name, number, future, node, aborted, on_panic })));
         self.ready.live.fetch_add(1, Relaxed);
         lock(&self.state.tasks).insert(number, Arc::clone(&turn));

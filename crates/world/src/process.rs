@@ -72,7 +72,8 @@ impl Process {
     ) -> Arc<Self> {
         let start = running.start;
         let on_panic = Arc::new(Crash { world: world.clone(), host, start });
-        let (alive, node) = (Arc::clone(&running.alive), Arc::clone(&running.node));
+        let alive = Arc::clone(&running.alive);
+        let node = Arc::clone(&running.node);
         let armed = Arc::clone(&running.armed);
         Arc::new(Self { world, host, start, alive, armed, node, clock, on_panic, has_cores })
     }

@@ -153,7 +153,8 @@ mod tests {
     fn clocks_stand_inside_and_go_on_outside() {
         let before = Instant::now();
         within(1, || {
-            let (instant, date) = (Instant::now(), SystemTime::now());
+            let instant = Instant::now();
+            let date = SystemTime::now();
             assert_eq!(date, SystemTime::UNIX_EPOCH + Duration::from_secs(1_577_836_800));
             assert_eq!((instant.elapsed(), SystemTime::now()), (Duration::ZERO, date));
         });

@@ -109,7 +109,8 @@ impl Trace {
     fn record(&mut self, at: u64, host: u32, kind: u8, size: u64) {
         let host = (host != NO_HOST).then_some(HostId(host));
         let text = words(kind, size);
-        let (id, before) = (self.events + 1, self.hash());
+        let id = self.events + 1;
+        let before = self.hash();
         self.recorded.push(Recorded { id, at: Time(at), host, text, what: None, cause: Cause::NONE, before });
     }
 
@@ -174,7 +175,8 @@ mod tests {
             });
             trace
         };
-        let (kept, plain) = (of(2..4), of(0..0));
+        let kept = of(2..4);
+        let plain = of(0..0);
         assert_eq!(kept.hash(), plain.hash());
         assert_eq!(kept.recorded.iter().map(|event| (event.id, event.at.0)).collect::<Vec<_>>(), [(2, 2), (3, 3)]);
         assert!(plain.recorded.is_empty());

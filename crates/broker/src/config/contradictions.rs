@@ -18,7 +18,8 @@ pub struct Contradiction {
 /// All contradictions. `is_given` says whether a property was set.
 pub(super) fn find(numbers: &Numbers, is_given: impl Fn(&str) -> bool) -> Vec<Contradiction> {
     let mut found = Vec::new();
-    let (name, other) = ("wavetank.eligible.leader.replicas.version", "wavetank.metadata.version");
+    let name = "wavetank.eligible.leader.replicas.version";
+    let other = "wavetank.metadata.version";
     let version = i16::try_from(numbers.metadata_version).ok().and_then(MetadataVersion::from_level);
     if version.is_some_and(|version| !version.has_elr()) && numbers.elr_version > 0 && is_given(name) {
         let problem = format!("they need `{other}` 23 (4.0-IV1)");

@@ -212,12 +212,14 @@ impl Config {
             errors.push(invalid("wavetank.transaction.version", &level, "there are the levels 0, 1 and 2"));
         }
         if numbers.elr_version > 1 {
-            let (name, level) = ("wavetank.eligible.leader.replicas.version", numbers.elr_version.to_string());
+            let name = "wavetank.eligible.leader.replicas.version";
+            let level = numbers.elr_version.to_string();
             errors.push(invalid(name, &level, "there are the levels 0 and 1"));
         }
         let version = i16::try_from(numbers.metadata_version).ok().and_then(MetadataVersion::from_level);
         if version.is_none() {
-            let (oldest, newest) = (MetadataVersion::OLDEST, MetadataVersion::NEWEST);
+            let oldest = MetadataVersion::OLDEST;
+            let newest = MetadataVersion::NEWEST;
             let levels = format!("there are the levels {} ({oldest}) to {} ({newest})", oldest.level(), newest.level());
             errors.push(invalid("wavetank.metadata.version", &numbers.metadata_version.to_string(), &levels));
         }
@@ -365,7 +367,8 @@ mod tests {
             let own = [("node.id", "1"), ("controller.quorum.voters", "1@b1:9093")];
             Config::from_properties(own.into_iter().chain(more.iter().copied())).map(|config| config.record_validation)
         };
-        let (present, former) = ("wavetank.record.validation", "record.validation");
+        let present = "wavetank.record.validation";
+        let former = "record.validation";
         assert_eq!(read(&[(present, "headers")]), Ok(RecordValidation::Headers));
         assert_eq!(read(&[(former, "headers")]), Ok(RecordValidation::Headers));
         assert_eq!(read(&[(former, "headers"), (present, "records")]), Ok(RecordValidation::Records));

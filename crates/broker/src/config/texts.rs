@@ -90,7 +90,8 @@ impl<'a> Texts<'a> {
 
     pub fn roles(&mut self) -> (bool, bool) {
         let text = self.text("process.roles").unwrap_or("broker,controller");
-        let (mut broker, mut controller) = (false, false);
+        let mut broker = false;
+        let mut controller = false;
         for role in words(text) {
             match role {
                 "broker" => broker = true,

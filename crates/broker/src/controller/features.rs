@@ -32,7 +32,8 @@ pub(super) async fn update(
         let request = UpdateFeaturesRequest { feature_updates: others.clone(), validate_only, ..request.clone() };
         controller.ask(Request::UpdateFeatures(request))
     };
-    let (present, wanted) = (quorum.kraft_version(), own.last().map_or(0, |it| it.max_version_level));
+    let present = quorum.kraft_version();
+    let wanted = own.last().map_or(0, |it| it.max_version_level);
     let refused = |why: &str| Some(Response::UpdateFeatures(level_refused(KRAFT_VERSION, wanted, why)));
     match wanted {
         _ if wanted == present => {}

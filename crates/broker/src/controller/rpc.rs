@@ -50,7 +50,8 @@ impl Rpc {
             },
             api => match Request::decode(api, &mut Decoder::new(frame.body()), context.api_version)? {
                 Ok(request) => {
-                    let (context, asked) = (context.clone(), self.ask(request));
+                    let context = context.clone();
+                    let asked = self.ask(request);
                     Answer::later(async move {
                         match asked.await {
                             Some(response) => reply(&context, &response),
@@ -112,7 +113,8 @@ impl Rpc {
             return failed(ErrorCode::UnsupportedVersion);
         };
         let Ok(request) = request else { return failed(ErrorCode::UnsupportedVersion) };
-        let (context, asked) = (context.clone(), self.ask(request));
+        let context = context.clone();
+        let asked = self.ask(request);
         Answer::later(async move {
             let Some(response) = asked.await else { return Reply::Close };
             let elsewhere = response.is_not_controller();
@@ -125,7 +127,8 @@ impl Rpc {
         let Ok(request) = DescribeQuorumRequest::decode(&mut Decoder::new(body), header.api_version) else {
             return context.answer(&envelope_failed(ErrorCode::UnsupportedVersion));
         };
-        let (context, asked) = (context.clone(), self.quorum.describe(&request, header.api_version));
+        let context = context.clone();
+        let asked = self.quorum.describe(&request, header.api_version);
         Answer::later(async move {
             let Some(response) = asked.await else { return Reply::Close };
             let mut partitions = response.topics.iter().flat_map(|topic| &topic.partitions);

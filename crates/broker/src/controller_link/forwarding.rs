@@ -118,7 +118,8 @@ pub struct AutoTopics {
 impl AutoTopics {
     /// A topic with these settings.
     pub fn topic(&self, name: Str) -> CreatableTopic {
-        let (num_partitions, replication_factor) = (self.num_partitions, self.replication_factor);
+        let num_partitions = self.num_partitions;
+        let replication_factor = self.replication_factor;
         CreatableTopic { name, num_partitions, replication_factor, ..Default::default() }
     }
 }

@@ -62,7 +62,8 @@ impl Handle {
         let (reply, answer) = oneshot::channel();
         let forward = forwarding::Forward::new(context, frame.whole().clone(), reply);
         self.forwards.post(forwarding::Message::Forward(Box::new(forward)));
-        let (context, frame) = (context.clone(), frame.clone());
+        let context = context.clone();
+        let frame = frame.clone();
         Answer::later(async move {
             let result = answer.await.unwrap_or(Err(forwarding::ForwardError::TimedOut));
             forwarding::reply(&context, &frame, result)
@@ -79,7 +80,8 @@ impl Handle {
         context: &RequestContext,
         request: &R,
     ) -> impl Future<Output = Result<R::Response, ErrorCode>> + Send + 'static {
-        let (version, client_id) = (context.api_version, Some(context.client_id.clone()));
+        let version = context.api_version;
+        let client_id = Some(context.client_id.clone());
         let frame = request.to_frame(version, context.correlation_id, client_id).expect("a part of what was read");
         let (reply, answer) = oneshot::channel();
         self.forwards.post(forwarding::Message::Forward(Box::new(forwarding::Forward::new(context, frame, reply))));

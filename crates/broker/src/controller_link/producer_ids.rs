@@ -98,7 +98,8 @@ pub async fn run(
         let not_controller = ErrorCode::NotController.code();
         let block = match channel.ask(&request, give_up, |it| it.error_code == not_controller).await {
             Ok(response) if response.error_code == 0 => {
-                let (first, len) = (response.producer_id_start, i64::from(response.producer_id_len));
+                let first = response.producer_id_start;
+                let len = i64::from(response.producer_id_len);
                 Some(first..first.saturating_add(len)).filter(|block| !block.is_empty())
             }
             Ok(response) => {

@@ -38,7 +38,9 @@ pub fn call(context: &RequestContext, frame: &RequestFrame) -> Option<Answer> {
             context.answer(&DeleteAclsResponse { filter_results, ..Default::default() })
         }),
         ApiKey::SaslHandshake => read::<SaslHandshakeRequest>(context, frame).map(|asked| {
-            let (listener, peer, mechanism) = (&context.listener, &context.peer, &asked.mechanism);
+            let listener = &context.listener;
+let peer = &context.peer;
+let mechanism = &asked.mechanism;
             tracing::warn!(%listener, %peer, %mechanism, "a client tried SASL, but this listener has no authentication: the client's security.protocol must be PLAINTEXT");
             let error_code = ErrorCode::IllegalSaslState.code();
             context.answer(&SaslHandshakeResponse { error_code, ..Default::default() })

@@ -19,8 +19,11 @@ const NAME_MAX: usize = 215;
 
 /// Starts an AlterReplicaLogDirs request. The shards report which logs they have.
 pub fn call(broker: &HandlerContext, context: &RequestContext, request: AlterReplicaLogDirsRequest) -> Answer {
-    let (sizes, own) = (log_sizes(broker), path(broker));
-    let (image, node, context) = (broker.image.load(), broker.config.node_id, context.clone());
+    let sizes = log_sizes(broker);
+    let own = path(broker);
+    let image = broker.image.load();
+    let node = broker.config.node_id;
+    let context = context.clone();
     Answer::later(async move {
         let Some(sizes) = sizes.await else { return Reply::Close };
         let replicas = Replicas { image: &image, node, online: sizes.into_iter().map(|size| size.name).collect() };

@@ -16,7 +16,8 @@ use crate::shard::requests::describe::LogSize;
 
 /// Starts a DescribeLogDirs request. Every shard reports its partitions.
 pub fn call(broker: &HandlerContext, context: &RequestContext, request: DescribeLogDirsRequest) -> Answer {
-    let (sizes, dir) = (log_sizes(broker), path(broker));
+    let sizes = log_sizes(broker);
+    let dir = path(broker);
     let disk = broker.env.disk(&broker.config.log_dir);
     let context = context.clone();
     Answer::later(async move {

@@ -53,7 +53,8 @@ pub fn handle(
             break;
         }
         let page: Vec<_> = topic.partitions.range(first..).take(left + 1).map(|(index, _)| *index).collect();
-        let (shown, next) = (page.len().min(left), page.get(left).copied());
+        let shown = page.len().min(left);
+        let next = page.get(left).copied();
         left -= shown;
         response.topics.push(described(image, listener, topic, &page[..shown]));
         if let Some(partition_index) = next {
@@ -162,7 +163,9 @@ mod tests {
 
     #[test]
     fn pages_together_list_all_topics_by_name() {
-        let (mut seen, mut cursor, mut pages) = (Vec::new(), None, 0);
+        let mut seen = Vec::new();
+        let mut cursor = None;
+        let mut pages = 0;
         loop {
             let (topics, next) =
                 ask(&[], 2, cursor.as_ref().map(|(name, index): &(String, i32)| (name.as_str(), *index)));

@@ -76,7 +76,8 @@ pub fn call(broker: &HandlerContext, context: &RequestContext, frame: &RequestFr
     if by_time.is_empty() {
         return respond_when_complete(context, partitions, answers, respond);
     }
-    let (shards, context) = (broker.shards.clone(), context.clone());
+    let shards = broker.shards.clone();
+    let context = context.clone();
     Answer::later(async move {
         let answered = async {
             look_up(&shards, &by_time, &mut partitions).await?;

@@ -100,7 +100,8 @@ fn in_order(
         let reply = if is_detached {
             work.await
         } else {
-            let (closed, work) = (pin!(sender.closed()), pin!(work));
+            let closed = pin!(sender.closed());
+            let work = pin!(work);
             let Either::Right((reply, _)) = select(closed, work).await else { return };
             reply
         };
@@ -161,7 +162,8 @@ impl Producing {
         let by_id = self.context.api_version >= 13;
         let mut indexes = BTreeMap::new();
         let mut transactional = false;
-        let (has_id, joins) = (request.transactional_id.is_some(), self.context.api_version >= 12);
+        let has_id = request.transactional_id.is_some();
+        let joins = self.context.api_version >= 12;
         self.transaction = request.transactional_id.and_then(|id| question(&self.broker, &image, id, joins));
         let count: usize = request.topic_data.iter().map(|topic| topic.partition_data.len()).sum();
         let mut batches = SmallVec::<[_; 1]>::with_capacity(count);
@@ -184,7 +186,8 @@ impl Producing {
                     transactional |= batch.header.attributes.is_transactional();
                 }
                 // If the request names a partition twice, the last batch counts.
-                let (key, next) = (|| (topic.topic_id, topic.name.clone(), data.index), self.partitions.len());
+                let key = || (topic.topic_id, topic.name.clone(), data.index);
+                let next = self.partitions.len();
                 let index = if count == 1 { next } else { *indexes.entry(key()).or_insert(next) };
                 if index == next {
                     self.partitions.push(part);
@@ -258,7 +261,8 @@ impl Producing {
 
     /// Passes the batches to the shards, which answer to the result.
     fn send(&self, questions: Questions<ProducePart>) -> Inbox<ProduceReply> {
-        let (acks, (reply, inbox)) = (self.acks, inbox(usize::MAX));
+        let acks = self.acks;
+        let (reply, inbox) = inbox(usize::MAX);
         questions
             .send(&self.broker.shards, |parts| ShardMessage::Produce(Produce { acks, parts, reply: reply.clone() }));
         inbox
@@ -292,7 +296,8 @@ impl Producing {
             return Err(ErrorCode::NotLeaderOrFollower);
         }
         let rules = rules::batch_rules(image, &self.broker.config, name, now);
-        let (records, bytes) = (usize::try_from(batch.header.last_offset_delta).unwrap_or(0) + 1, batch.bytes.len());
+        let records = usize::try_from(batch.header.last_offset_delta).unwrap_or(0) + 1;
+        let bytes = batch.bytes.len();
         self.broker.env.charge_for(Work::Check, records, bytes);
         if batch.header.codec() != Ok(Codec::None) {
             self.broker.env.charge_for(Work::Decompress, records, bytes);

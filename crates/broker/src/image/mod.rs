@@ -229,7 +229,8 @@ impl Publisher {
 
     /// Gives the image to the writer of a snapshot. A snapshot never contains half a metadata transaction.
     fn write(&mut self) {
-        let (last, epoch) = (self.image.offset(), self.image.epoch());
+        let last = self.image.offset();
+        let epoch = self.image.epoch();
         if self.image.in_transaction() || last.is_none() {
             return;
         }

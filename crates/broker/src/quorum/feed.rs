@@ -35,7 +35,9 @@ pub struct Feed {
 impl Feed {
     /// `state` is the content of the newest snapshot.
     pub fn new(host: Option<HostCallback>, image: ImageCallback, state: Option<State>) -> Self {
-        let (next, told, high_watermark) = (Offset::ZERO, Offset::ZERO, Offset::ZERO);
+        let next = Offset::ZERO;
+        let told = Offset::ZERO;
+        let high_watermark = Offset::ZERO;
         Self { host, image, state, next, told, high_watermark, leads: None }
     }
 
@@ -144,7 +146,8 @@ mod tests {
 
     fn feed() -> (Feed, Arc<Mutex<Vec<String>>>) {
         let told = Arc::new(Mutex::new(Vec::new()));
-        let (host, image) = (Arc::clone(&told), Arc::clone(&told));
+        let host = Arc::clone(&told);
+        let image = Arc::clone(&told);
         let host: HostCallback = Box::new(move |event| {
             let line = match event {
                 HostEvent::Load(state) => format!("load {}", state.snapshot.id.end),

@@ -138,7 +138,8 @@ pub async fn open(
     for warning in recovery.warnings() {
         tracing::warn!(partition = %partition, "{warning}");
     }
-    let (start, end) = (log.log_start_offset(), log.log_end_offset());
+    let start = log.log_start_offset();
+    let end = log.log_end_offset();
     env.observe(Observation::QuorumOpened { start, end });
     let files = SnapshotFiles::new(log_dir.disk().clone(), &dir);
     let (snapshots, newest) = snapshots::open(&files).await.map_err(storage::OpenError::from)?;
@@ -151,7 +152,9 @@ pub async fn open(
     if let Some(first) = snapshots::founders(&files).await.map_err(storage::OpenError::from)? {
         voters.note(Offset::NONE, first);
     }
-    let (mut state, mut has_level, mut from) = (None, false, start);
+    let mut state = None;
+    let mut has_level = false;
+    let mut from = start;
     let unknown = |what| OpenError::Unknown { dir: dir.clone(), what };
     if let Some(whole) = newest {
         let last = whole.state.snapshot.id.end.plus(-1);

@@ -12,7 +12,9 @@ use super::voters::Voters;
 
 /// A leader's batch in Kafka's format. If the log names the voters, `named` are written after the LeaderChange record.
 pub fn encode(batch: &raft::Batch, named: &Voters) -> Batch {
-    let (at, epoch, timestamp) = (batch.base, batch.epoch, batch.timestamp);
+    let at = batch.base;
+    let epoch = batch.epoch;
+    let timestamp = batch.timestamp;
     match &batch.content {
         Content::LeaderChange { leader, voters, granting } => {
             let voters_of = |nodes: &[NodeId]| {

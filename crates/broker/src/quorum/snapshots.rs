@@ -130,8 +130,11 @@ pub struct Whole {
 /// Reads a whole snapshot. `Err` describes the damage.
 pub fn read(id: SnapshotId, bytes: Chunks) -> Result<Whole, String> {
     let size = bytes.len() as u64;
-    let (mut timestamp, mut voters, mut complete) = (None, None, false);
-    let (mut next, mut records) = (Offset::ZERO, Vec::new());
+    let mut timestamp = None;
+    let mut voters = None;
+    let mut complete = false;
+    let mut next = Offset::ZERO;
+    let mut records = Vec::new();
     for batch in Batches::new(bytes) {
         let batch = batch.and_then(|batch| batch.verify_crc().map(|()| batch)).map_err(|error| error.to_string())?;
         let header = &batch.header;
@@ -176,7 +179,8 @@ fn control(batch: &Batch) -> Result<(Option<ControlType>, Option<Timestamp>), St
 /// Reads the snapshots of a node at its start, and the content of the newest one. Damaged snapshots are logged and left
 /// out.
 pub async fn open(files: &SnapshotFiles) -> Result<(Vec<Snapshot>, Option<Whole>), DiskError> {
-    let (mut snapshots, mut newest) = (Vec::new(), None);
+    let mut snapshots = Vec::new();
+    let mut newest = None;
     for (id, size) in files.list().await?.into_iter().rev().filter(|(id, _)| *id != SnapshotId::NOTHING) {
         // Only the header of the older ones is checked, because their content is no longer needed.
         let read = if newest.is_none() {

@@ -34,7 +34,8 @@ pub enum Unknown {
 }
 
 fn range() -> String {
-    let (oldest, newest) = (MetadataVersion::OLDEST, MetadataVersion::NEWEST);
+    let oldest = MetadataVersion::OLDEST;
+    let newest = MetadataVersion::NEWEST;
     format!("{} ({oldest}) to {} ({newest})", oldest.level(), newest.level())
 }
 
@@ -78,7 +79,8 @@ pub async fn survey(
     mut from: Offset,
     history: &mut History,
 ) -> Result<bool, Unknown> {
-    let (end, mut has_level) = (log.log_end_offset(), false);
+    let end = log.log_end_offset();
+    let mut has_level = false;
     while from < end {
         let unreadable = |why: String| Unknown::Record { offset: from, why };
         let data = match log.read(from, end, BYTES, true).map_err(|error| unreadable(error.to_string()))? {

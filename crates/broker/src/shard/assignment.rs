@@ -180,7 +180,8 @@ impl Shard {
         let image = Arc::clone(self.image.as_ref().expect("an image assigned the partition"));
         let config = rules::partition_config(&image, &self.ctx.config, &name.topic);
         let upkeep = rules::log_upkeep(&image, &self.ctx.config, &name.topic);
-        let (node, brokers) = (self.ctx.node, Arc::clone(&self.brokers));
+        let node = self.ctx.node;
+        let brokers = Arc::clone(&self.brokers);
         let make = |facts| Partition::new(node, config, brokers, facts);
         let mut hosted = HostedPartition::new(id, name, opening, log, upkeep, make, high_watermark);
         // The configuration may have changed since the opening began.

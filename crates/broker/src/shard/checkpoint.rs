@@ -85,7 +85,9 @@ impl Writer {
         while let Some(first) = inbox.recv().await {
             let mut next = Some(first);
             let mut is_last = false;
-            let (mut durable, mut begun, mut waiting) = (Vec::new(), Vec::new(), Vec::new());
+            let mut durable = Vec::new();
+            let mut begun = Vec::new();
+            let mut waiting = Vec::new();
             while let Some(report) = next {
                 match report {
                     Report::Ends { ends, shard } => {

@@ -117,7 +117,8 @@ impl Shards {
             });
             env.spawn_detached("shard", shard.run(inbox));
         }
-        let (requests, look_ups) = (AtomicU64::new(0), Semaphore::new(LOOK_UPS_MAX));
+        let requests = AtomicU64::new(0);
+        let look_ups = Semaphore::new(LOOK_UPS_MAX);
         let shared = Shared {
             posts: posts.into(),
             checkpoints,

@@ -38,9 +38,11 @@ pub struct Opening {
 impl Opening {
     /// Opens the log in a task of its own, which sends [`ShardMessage::Opened`] to the shard.
     pub fn start(self, env: &Env, storage: &Storage, post: Post<ShardMessage>) {
-        let (env_, storage) = (env.clone(), storage.clone());
+        let env_ = env.clone();
+        let storage = storage.clone();
         env.spawn_detached("open-log", async move {
-            let (partition, opening) = (self.partition, self.opening);
+            let partition = self.partition;
+            let opening = self.opening;
             let result = self.open(&env_, &storage, post.clone()).await;
             post.post(ShardMessage::Opened(Box::new(Opened { partition, opening, result })));
         });
@@ -64,7 +66,8 @@ impl Opening {
         } else {
             (OpenHow::UNKNOWN, Offset::ZERO)
         };
-        let (partition, opening) = (self.partition, self.opening);
+        let partition = self.partition;
+        let opening = self.opening;
         let completions = move |token, result| post.post(ShardMessage::Disk { partition, opening, token, result });
         let disk = storage.dir.disk().clone();
         let (log, recovery) = Log::open(disk, &dir, self.config.clone(), how, completions).await?;
@@ -104,7 +107,8 @@ impl Removal {
     /// Removes the directory in a task of its own, which sends [`ShardMessage::Removed`] to the shard.
     pub fn start(self, env: &Env, storage: &Storage, allowance: Allowance, post: Post<ShardMessage>) {
         let Self { name, id, delay, forgotten } = self;
-        let (clock, dir) = (env.clone(), storage.dir.clone());
+        let clock = env.clone();
+        let dir = storage.dir.clone();
         env.spawn_detached("remove-log", async move {
             let _ = forgotten.await;
             let turn = allowance.removals.acquire().await;

@@ -35,7 +35,8 @@ impl Stopping {
 impl Shard {
     pub fn stop(&mut self, done: oneshot::Sender<()>) {
         self.sources.clear();
-        let (mut queue, mut waiting) = (VecDeque::new(), Vec::new());
+        let mut queue = VecDeque::new();
+        let mut waiting = Vec::new();
         for (id, slot) in &mut self.slots {
             match slot {
                 Slot::Open(hosted, parts) => {

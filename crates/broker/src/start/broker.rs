@@ -62,7 +62,8 @@ impl std::fmt::Debug for Broker {
 impl Broker {
     /// Starts a node. Controllers can reach it when this returns; clients can when it is [ready](Self::ready).
     pub async fn start(env: Env, config: Config, release: Release) -> Result<Self, StartError> {
-        let (config, release) = (Arc::new(config), Arc::new(release));
+        let config = Arc::new(config);
+        let release = Arc::new(release);
         let node = config.node_id;
         let reserve = Reserve::open(&env, &config, env.disk(&config.log_dir)).await;
         let (dir, startup) = LogDir::open(reserve.disk()).await?;
@@ -112,7 +113,8 @@ impl Broker {
         }
         let (committed, leads) = image::start(&env, node, cell, subscribers);
         leads.ask(quorum.clone());
-        let (mut host, mut controllers) = (None, Vec::new());
+        let mut host = None;
+        let mut controllers = Vec::new();
         if config.is_controller {
             let found = controller::Found {
                 incarnation: broker.as_ref().map(|(lifecycle, _)| lifecycle.incarnation()),

@@ -101,7 +101,8 @@ impl Builder<'_> {
         shards: Shards,
     ) -> Result<Vec<Unopened>, StartError> {
         let transactions = common.release.has_transactions();
-        let (env, config) = (self.env.clone(), Arc::clone(self.config));
+        let env = self.env.clone();
+        let config = Arc::clone(self.config);
         let broker = HandlerContext { env, config, image, shards, transactions };
         let service: Arc<dyn Service> = Arc::new(BrokerService { common: common.clone(), broker, link: lifecycle });
         let apis = &common.release.broker_apis;

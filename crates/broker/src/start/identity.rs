@@ -48,7 +48,8 @@ impl Identity {
     pub async fn of(env: &Env, config: &Config, dir: &LogDir, startup: &Startup) -> Result<Self, IdentityError> {
         let mut rng = env.rng("identity");
         let mut fresh = || Uuid::from_halves(rng.next_u64(), rng.next_u64());
-        let (own, found) = (config.node_id, startup.properties.as_ref());
+        let own = config.node_id;
+        let found = startup.properties.as_ref();
         if let Some(found) = found.filter(|found| found.node_id != own) {
             return Err(IdentityError::OtherNode { found: found.node_id, own });
         }

@@ -61,7 +61,8 @@ pub fn names_idle_features(node: NodeId, release: Arc<Release>) -> image::Subscr
 pub fn names_single_replicas() -> image::Subscriber {
     let mut untold = vec![OFFSETS_TOPIC, TRANSACTIONS_TOPIC];
     Box::new(move |changed| {
-        let (image, brokers) = (&changed.image, changed.image.brokers().len());
+        let image = &changed.image;
+        let brokers = changed.image.brokers().len();
         let is_single = |name: &mut &str| {
             let first = image.topic_named(name).and_then(|topic| topic.partitions.get(&0));
             brokers > 1 && first.is_some_and(|partition| partition.replicas.len() == 1)

@@ -131,12 +131,15 @@ impl Tank {
         let env = self.world.start(self.host(id));
         let (stop, mut stopped) = inbox(1);
         self.stops.lock().expect("one thread").insert(id, stop);
-        let (world, host, layout) = (self.world.clone(), self.host(id), self.layout);
+        let world = self.world.clone();
+        let host = self.host(id);
+        let layout = self.layout;
         env.clone().spawn_detached("main", async move {
             let started = Broker::start(env.clone(), config(id, layout), Release::current()).await;
             let mut broker = started.unwrap_or_else(|error| panic!("broker {id}: {error}"));
             let asked = {
-                let (failed, asked) = (std::pin::pin!(broker.failed()), std::pin::pin!(stopped.recv()));
+                let failed = std::pin::pin!(broker.failed());
+                let asked = std::pin::pin!(stopped.recv());
                 match select(asked, failed).await {
                     Either::Left(_) => true,
                     Either::Right((why, _)) => panic!("broker {id} failed: {why}"),
@@ -190,7 +193,8 @@ impl Tank {
             told.lock().expect("one thread").insert(delivered.tag, delivered.outcome);
         });
         let (stop, mut stopped) = inbox::<()>(1);
-        let (env, topic) = (self.client.clone(), Str::from(topic));
+        let env = self.client.clone();
+        let topic = Str::from(topic);
         let task = self.client.spawn("load", async move {
             let mut tag = 0;
             while env.timeout(every, stopped.recv()).await.is_err() {
@@ -394,7 +398,8 @@ async fn chaos(tank: &Tank, seed: u64) {
     let mut faults = Vec::new();
     for _ in 0..10 {
         let id = ids[rng.random_range(0..ids.len())];
-        let (host, other) = (tank.host(id), tank.host(ids[rng.random_range(0..ids.len())]));
+        let host = tank.host(id);
+        let other = tank.host(ids[rng.random_range(0..ids.len())]);
         match rng.random_range(0..5) {
             0 if tank.world.is_running(host) => tank.kill(id),
             1 => faults.push(tank.world.apply(NetworkFault::Cut(Link::between(host, other)))),
@@ -446,7 +451,8 @@ fn power_failures_of_single_brokers_lose_nothing() {
             for _ in 0..4 {
                 tank.world.sleep(Duration::from_millis(rng.random_range(200..1_500))).await;
                 let id = rng.random_range(1..=3);
-                let (hosts, before) = (vec![tank.host(id)], tank.running(id));
+                let hosts = vec![tank.host(id)];
+                let before = tank.running(id);
                 tank.world.apply(ProcessFault::PowerOff { hosts, lose: Lose::Mix, torn_write: Some(512) });
                 tank.world.sleep(Duration::from_millis(rng.random_range(100..3_000))).await;
                 tank.start(id);

@@ -34,8 +34,9 @@ fn config(id: i32, more: &[(&str, &str)]) -> Config {
 /// Starts a broker that stops in good order when it is asked to. The second channel reports its end.
 async fn start(world: &World, id: i32, more: &[(&str, &str)]) -> (oneshot::Sender<()>, oneshot::Receiver<()>) {
     let env = world.start(world.add_host(&format!("b{id}")));
-    let ((stop, asked), (ended, end), (is_ready, ready)) =
-        (oneshot::channel(), oneshot::channel(), oneshot::channel::<()>());
+    let (stop, asked) = oneshot::channel();
+    let (ended, end) = oneshot::channel();
+    let (is_ready, ready) = oneshot::channel::<()>();
     let config = config(id, more);
     env.clone().spawn_detached("main", async move {
         let broker = Broker::start(env, config, Release::current()).await.expect("a good start");

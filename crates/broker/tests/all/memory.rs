@@ -135,7 +135,8 @@ fn waiting_fetches_of_many_partitions_take_turns() {
         let partition = |partition| FetchPartition { partition, partition_max_bytes: 1000, ..Default::default() };
         let topic =
             FetchTopic { topic: TOPIC.into(), partitions: (0..200).map(partition).collect(), ..Default::default() };
-        let (max_wait_ms, topics) = (10_000, vec![topic]);
+        let max_wait_ms = 10_000;
+        let topics = vec![topic];
         let request = FetchRequest { max_wait_ms, min_bytes: 1, session_epoch: -1, topics, ..Default::default() };
         let fetches = (0..10).map(|_| node.client.timeout(Duration::from_secs(1), node.ask(&request, 12)));
         let answered = join_all(fetches).await.iter().flatten().count();

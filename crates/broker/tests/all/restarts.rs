@@ -42,7 +42,8 @@ struct Cluster {
 
 impl Cluster {
     fn new(world: &World) -> Self {
-        let (node, client) = (world.add_host("b1"), world.add_host("client"));
+        let node = world.add_host("b1");
+        let client = world.add_host("client");
         let client = world.start(client);
         let options = ChannelOptions::new(ClientOptions::new("test"));
         let channel = Channel::new(&client, Address::new("b1", 9092), options);

@@ -31,7 +31,8 @@ struct Node {
 impl Node {
     fn new(world: &World, id: i32, descriptors_max: usize, more: &[(&str, &str)]) -> Self {
         let (roles, controller) = if id == 1 { ("broker,controller", ",CONTROLLER://b1:9093") } else { ("broker", "") };
-        let (number, listeners) = (id.to_string(), format!("PLAINTEXT://b{id}:9092{controller}"));
+        let number = id.to_string();
+        let listeners = format!("PLAINTEXT://b{id}:9092{controller}");
         let own = [
             ("node.id", number.as_str()),
             ("process.roles", roles),
@@ -50,7 +51,8 @@ impl Node {
 
     /// Starts the node, and returns whether it serves within half a minute.
     async fn start(&mut self) -> bool {
-        let (env, config) = (self.world.start(self.host), self.config.clone());
+        let env = self.world.start(self.host);
+        let config = self.config.clone();
         let (ready, mut is_ready) = oneshot::channel();
         let (stop, asked) = oneshot::channel();
         let (stopped, result) = oneshot::channel();
@@ -159,7 +161,8 @@ impl Client {
 
 /// A node with a record in each of the partitions of `small`, and a large one in `large`, whose id is returned.
 async fn with_records(world: &World, more: &[(&str, &str)]) -> (Node, Client, Uuid) {
-    let (mut node, client) = (Node::new(world, 1, usize::MAX, more), Client::new(world));
+    let mut node = Node::new(world, 1, usize::MAX, more);
+    let client = Client::new(world);
     // The reserve takes at most a sixteenth of the disk, so a larger file of somebody else makes it a disk of some size.
     let disk = world.start(node.host).disk("data");
     disk.replace("other", Bytes::from(vec![1; 16 << 20]).into()).await.expect("room");
@@ -284,7 +287,8 @@ fn an_idle_node_on_a_full_disk_keeps_its_reserve() {
 #[test]
 fn replicas_beyond_the_limit_of_open_files_are_refused() {
     World::run(1, |world| async move {
-        let (mut first, mut second) = (Node::new(&world, 1, 1_024, &[]), Node::new(&world, 2, 96, &[]));
+        let mut first = Node::new(&world, 1, 1_024, &[]);
+        let mut second = Node::new(&world, 2, 96, &[]);
         assert!(first.start().await && second.start().await);
         let client = Client::new(&world);
         let is_refused = |result: Result<(), AdminError>| {
@@ -306,7 +310,8 @@ fn replicas_beyond_the_limit_of_open_files_are_refused() {
 #[test]
 fn a_log_without_a_descriptor_is_offline_and_recovered_later() {
     World::run(1, |world| async move {
-        let (mut node, client) = (Node::new(&world, 1, 256, &[]), Client::new(&world));
+        let mut node = Node::new(&world, 1, 256, &[]);
+        let client = Client::new(&world);
         assert!(node.start().await);
         let mut topics = Vec::new();
         for name in ["first", "second"] {

@@ -70,7 +70,8 @@ impl Cluster {
         let voters: Vec<String> =
             (1..).zip(&self.ports).map(|(id, (_, port))| format!("{id}@127.0.0.1:{port}")).collect();
         let (port, controller) = self.ports[index(id)];
-        let (node, voters) = (id.to_string(), voters.join(","));
+        let node = id.to_string();
+        let voters = voters.join(",");
         let listeners = format!("PLAINTEXT://127.0.0.1:{port},CONTROLLER://127.0.0.1:{controller}");
         let own = [
             ("node.id", &*node),
@@ -83,7 +84,8 @@ impl Cluster {
 
     #[expect(clippy::disallowed_methods, reason = "a node of its own needs a runtime of its own, and that a thread")]
     fn start_node(&mut self, id: NodeId) {
-        let (root, config) = (self.root.path().join(id.to_string()), self.config(id));
+        let root = self.root.path().join(id.to_string());
+        let config = self.config(id);
         let (ask, asked) = oneshot::channel();
         let thread = std::thread::spawn(move || serve(root, config, asked));
         self.nodes[index(id)] = Some(Node { ask, thread });

@@ -28,7 +28,8 @@ impl Admin {
 
     /// The committed offset of one partition, once no open transaction has one for it.
     pub async fn group_offset(&self, group: &str, partition: &TopicPartition) -> Result<Option<Offset>, AdminError> {
-        let (name, partition_indexes) = (partition.topic.clone(), vec![partition.partition]);
+        let name = partition.topic.clone();
+        let partition_indexes = vec![partition.partition];
         let topic = OffsetFetchRequestTopics { name, partition_indexes, ..Default::default() };
         let found = self.stable_offsets(group, Some(vec![topic])).await?;
         Ok(found.get(partition).map(|(offset, _)| *offset).filter(|offset| !offset.is_none()))
@@ -41,7 +42,8 @@ impl Admin {
         partition: &TopicPartition,
         offset: Offset,
     ) -> Result<(), AdminError> {
-        let (partition_index, committed_offset) = (partition.partition, offset.0);
+        let partition_index = partition.partition;
+        let committed_offset = offset.0;
         let partitions = vec![OffsetCommitRequestPartition { partition_index, committed_offset, ..Default::default() }];
         let topics = vec![OffsetCommitRequestTopic { name: partition.topic.clone(), partitions, ..Default::default() }];
         let request = OffsetCommitRequest { group_id: group.into(), topics, ..Default::default() };

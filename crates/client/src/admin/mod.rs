@@ -338,7 +338,8 @@ impl<'a> Attempts<'a> {
     async fn again(&mut self, why: String) -> Result<(), AdminError> {
         self.last = why;
         self.failures += 1;
-        let (env, config) = (self.admin.cluster.env(), self.admin.cluster.config());
+        let env = self.admin.cluster.env();
+        let config = self.admin.cluster.config();
         let rest = {
             let mut random = lock(&self.admin.random);
             config.backoff().after(self.failures, &mut random)

@@ -172,7 +172,8 @@ impl Consumer {
         assigned.failures = 0;
         if answer.preferred_read_replica >= 0 {
             probe::sometimes!("consumer_sent_to_follower");
-            let (node, config) = (NodeId(answer.preferred_read_replica), self.cluster.config());
+            let node = NodeId(answer.preferred_read_replica);
+            let config = self.cluster.config();
             if self.cluster.metadata().brokers.contains_key(&node) {
                 assigned.follower = Some((node, self.cluster.env().mono() + config.metadata_max_age));
             } else {
@@ -183,7 +184,8 @@ impl Consumer {
         assigned.high_watermark = Offset(answer.high_watermark);
         let diverging = &answer.diverging_epoch;
         if diverging.end_offset >= 0 {
-            let (to, epoch) = (Offset(diverging.end_offset).min(from), LeaderEpoch(diverging.epoch));
+            let to = Offset(diverging.end_offset).min(from);
+            let epoch = LeaderEpoch(diverging.epoch);
             assigned.position = Position::At { offset: to, epoch };
             return self.tell(ConsumerEvent::Truncated { partition, from, to, epoch });
         }
@@ -197,7 +199,9 @@ impl Consumer {
         if !read.records.is_empty() {
             self.counters.records += read.records.len() as u64;
             let high_watermark = Offset(answer.high_watermark);
-            let (partition, records, next) = (partition.clone(), read.records, read.next);
+            let partition = partition.clone();
+            let records = read.records;
+            let next = read.next;
             self.tell(ConsumerEvent::Records { partition, topic_id, records, next, high_watermark });
         }
         if let Some(problem) = read.problem {

@@ -25,7 +25,8 @@ impl Aborted {
 
     /// Whether the next batch holds aborted records.
     pub(super) fn has(&mut self, batch: &Batch) -> bool {
-        let (last, id) = (batch.header.last_offset().0, batch.header.producer_id);
+        let last = batch.header.last_offset().0;
+        let id = batch.header.producer_id;
         while let Some((producer, _)) = self.ahead.pop_if(|(_, first)| *first <= last) {
             self.within.insert(producer);
         }

@@ -300,7 +300,8 @@ impl Consumer {
                 if let Ok(metadata) = result {
                     failed = self.partitions.keys().any(|it| metadata.leader(&it.topic, it.partition).is_none());
                 }
-                let (now, backoff) = (self.now(), self.cluster.config().backoff());
+                let now = self.now();
+                let backoff = self.cluster.config().backoff();
                 self.refresh.done(failed, now, backoff, &mut self.random);
             }
         }
@@ -366,7 +367,8 @@ impl Consumer {
         self.counters.refreshes += 1;
         let mut topics: Vec<Str> = self.partitions.keys().map(|partition| partition.topic.clone()).collect();
         topics.dedup();
-        let (cluster, events) = (self.cluster.clone(), self.events.clone());
+        let cluster = self.cluster.clone();
+        let events = self.events.clone();
         self.cluster.env().spawn_detached("consumer-metadata", async move {
             let result = cluster.refresh(&topics).await;
             events.post(Event::Refreshed(result));
@@ -399,7 +401,8 @@ impl Consumer {
 
     /// Delays the next request for this partition, which goes to its leader.
     fn rest(&mut self, partition: &TopicPartition) {
-        let (now, backoff) = (self.now(), self.cluster.config().backoff());
+        let now = self.now();
+        let backoff = self.cluster.config().backoff();
         self.counters.failures += 1;
         if let Some(assigned) = self.partitions.get_mut(partition) {
             assigned.failures += 1;

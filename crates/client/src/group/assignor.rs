@@ -84,7 +84,8 @@ impl<'a> Loads<'a> {
     }
 
     fn change(&mut self, member: usize, by: isize) {
-        let (before, after) = (self.of[member], self.of[member].saturating_add_signed(by));
+        let before = self.of[member];
+        let after = self.of[member].saturating_add_signed(by);
         self.of[member] = after;
         for topic in &self.members[member].topics {
             let readers = self.readers.get_mut(topic).expect("made from the same topics");

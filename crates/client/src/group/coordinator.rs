@@ -31,7 +31,8 @@ impl GroupConsumer {
             coordinator_keys: vec![self.config().group_id.clone()],
             ..Default::default()
         };
-        let (cluster, events) = (self.cluster().clone(), self.events.clone());
+        let cluster = self.cluster().clone();
+        let events = self.events.clone();
         self.cluster().env().spawn_detached("group-coordinator", async move {
             let result = cluster.ask_anybody(&request).await;
             events.post(Event::Found(result));
@@ -46,7 +47,8 @@ impl GroupConsumer {
         match ErrorCode::from_code(found.error_code) {
             ErrorCode::None => {
                 self.finds.succeeded();
-                let (env, options) = (self.cluster().env(), self.config().channel_options());
+                let env = self.cluster().env();
+                let options = self.config().channel_options();
                 self.coordinator = Some(Channel::new(env, address(&found.host, found.port), options));
             }
             error if error.is_retriable() => self.not_found(),
@@ -55,7 +57,8 @@ impl GroupConsumer {
     }
 
     fn not_found(&mut self) {
-        let (now, backoff) = (self.now(), self.config().backoff());
+        let now = self.now();
+        let backoff = self.config().backoff();
         self.finds.failed(now, backoff, &mut self.random);
     }
 

@@ -55,7 +55,8 @@ impl GroupConsumer {
         let new = target.into_iter().filter(|partition| !self.owned.contains_key(partition));
         self.starting = new.collect();
         if self.starting.is_empty() {
-            let (epoch, asked) = (self.epoch, self.now());
+            let epoch = self.epoch;
+            let asked = self.now();
             self.ready.push_back(GroupEvent::Assigned { partitions: Vec::new(), epoch, asked });
         }
         let gave = std::mem::take(&mut self.gave);

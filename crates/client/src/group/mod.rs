@@ -373,7 +373,8 @@ impl GroupConsumer {
         if std::mem::replace(&mut self.looking, true) {
             return;
         }
-        let (cluster, events) = (self.cluster().clone(), self.events.clone());
+        let cluster = self.cluster().clone();
+        let events = self.events.clone();
         self.cluster().env().spawn_detached("group-metadata", async move {
             let result = cluster.refresh(&topics).await;
             events.post(Event::Topics(result));
@@ -394,7 +395,8 @@ impl GroupConsumer {
 
     /// Delays the next request about the membership after a failure.
     fn wait_longer(&mut self) {
-        let (now, backoff) = (self.now(), self.config().backoff());
+        let now = self.now();
+        let backoff = self.config().backoff();
         self.attempts.failed(now, backoff, &mut self.random);
     }
 }

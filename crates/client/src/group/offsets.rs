@@ -77,7 +77,8 @@ impl GroupConsumer {
         let offsets = places.into_iter().map(|(partition, (offset, _))| (partition, offset)).collect();
         let commit = Commit { offsets, epoch: self.epoch, sent: now, outcome: CommitOutcome::Unknown };
         (self.commit_wanted, self.committing) = (false, Some(commit.clone()));
-        let (events, id) = (self.events.clone(), self.id.clone());
+        let events = self.events.clone();
+        let id = self.id.clone();
         channel.submit(request, move |result| events.post(Event::Committed(commit, id, result)));
         Monotonic::NEVER
     }
@@ -126,7 +127,8 @@ impl GroupConsumer {
             repeat |= self.judge_commit(code, is_present);
         }
         if repeat && self.epoch != NONE {
-            let (now, backoff) = (self.now(), self.config().backoff());
+            let now = self.now();
+            let backoff = self.config().backoff();
             self.commits.failed(now, backoff, &mut self.random);
             self.commit_wanted = true;
         } else {
@@ -187,7 +189,8 @@ impl GroupConsumer {
         // An open transaction of the former owner may still move the offset.
         let request = OffsetFetchRequest { groups: vec![group], require_stable: true, ..Default::default() };
         self.fetching = true;
-        let (events, epoch) = (self.events.clone(), self.epoch);
+        let events = self.events.clone();
+        let epoch = self.epoch;
         channel.submit(request, move |result| events.post(Event::Fetched(now, epoch, result)));
         Monotonic::NEVER
     }
@@ -209,7 +212,8 @@ impl GroupConsumer {
                     for found in topic.partitions.iter().filter(|found| found.error_code == 0) {
                         let partition = TopicPartition::new(name.clone(), found.partition_index);
                         if self.starting.remove(&partition) {
-                            let (offset, epoch) = (found.committed_offset, found.committed_leader_epoch);
+                            let offset = found.committed_offset;
+                            let epoch = found.committed_leader_epoch;
                             let known = Some((Offset(offset), LeaderEpoch(epoch))).filter(|_| offset >= 0);
                             self.begin(&partition, known);
                             partitions.push((partition, known.map(|(offset, _)| offset)));
@@ -232,7 +236,8 @@ impl GroupConsumer {
         if self.starting.is_empty() {
             self.fetches.succeeded();
         } else {
-            let (now, backoff) = (self.now(), self.config().backoff());
+            let now = self.now();
+            let backoff = self.config().backoff();
             self.fetches.failed(now, backoff, &mut self.random);
         }
     }

@@ -24,8 +24,10 @@ impl Sender {
             Ok(Produced::Handed(opened)) => {
                 for mut sent in batches {
                     sent.batch.connection = Some((node, opened));
-                    let (topic_id, partition) = (sent.topic_id, sent.partition);
-                    let (offset, log_append_time) = (Offset::NONE, Timestamp::NONE);
+                    let topic_id = sent.topic_id;
+                    let partition = sent.partition;
+                    let offset = Offset::NONE;
+                    let log_append_time = Timestamp::NONE;
                     let outcome = Outcome::Ok { topic_id, partition, offset, log_append_time };
                     self.finish(sent, &outcome);
                 }
@@ -74,8 +76,10 @@ impl Sender {
         // A leader may know that a batch is a repetition without knowing its offset. The batch is in the log all the
         // same.
         if code.is_ok() || code == ErrorCode::DuplicateSequenceNumber {
-            let (topic_id, partition) = (sent.topic_id, sent.partition);
-            let (offset, log_append_time) = (Offset(answer.base_offset), Timestamp(answer.log_append_time_ms));
+            let topic_id = sent.topic_id;
+            let partition = sent.partition;
+            let offset = Offset(answer.base_offset);
+            let log_append_time = Timestamp(answer.log_append_time_ms);
             return self.finish(sent, &Outcome::Ok { topic_id, partition, offset, log_append_time });
         }
         sent.batch.maybe_written |= !proves_absence(code, self.cluster.config().acks);
@@ -95,8 +99,8 @@ impl Sender {
             }
             _ => {}
         }
-        let (leader, epoch) =
-            (NodeId(answer.current_leader.leader_id), LeaderEpoch(answer.current_leader.leader_epoch));
+        let leader = NodeId(answer.current_leader.leader_id);
+        let epoch = LeaderEpoch(answer.current_leader.leader_epoch);
         let endpoint = endpoints.get(&leader).cloned();
         let news = self.cluster.learn_leader(&sent.topic, sent.partition, leader, epoch, endpoint);
         self.refresh.wanted |= code.is_invalid_metadata() && !news;
@@ -113,7 +117,8 @@ impl Sender {
 
     /// Puts a batch back to be sent after a wait, unless its time is over.
     fn retry(&mut self, sent: Sent) {
-        let (now, config) = (self.now(), self.cluster.config());
+        let now = self.now();
+        let config = self.cluster.config();
         if sent.batch.since + config.delivery_timeout <= now {
             probe::sometimes!("producer_gave_up");
             return self.give_up(sent);
@@ -166,7 +171,9 @@ impl Sender {
             {
                 *offset = offset.plus(index as i64);
             }
-            let (attempts, first_sent, connection) = (batch.attempts, batch.first_sent, batch.connection);
+            let attempts = batch.attempts;
+            let first_sent = batch.first_sent;
+            let connection = batch.connection;
             self.tell(completion, Delivered { tag: 0, outcome, attempts, first_sent, connection, done: self.now() });
         }
     }
@@ -181,7 +188,8 @@ impl Sender {
             if now < batch.since + timeout {
                 next = next.min(batch.since + timeout);
             } else if !matches!(batch.completions.first(), Some(Completion::Told)) {
-                let (attempts, first_sent) = (batch.attempts, batch.first_sent);
+                let attempts = batch.attempts;
+                let first_sent = batch.first_sent;
                 let told = batch.completions.iter_mut().map(|to| std::mem::replace(to, Completion::Told));
                 expired.extend(told.map(|to| (to, attempts, first_sent)));
             }

@@ -35,7 +35,8 @@ impl ProducerRecord {
 
     /// The most bytes that it takes in a batch.
     pub(super) fn size(&self) -> usize {
-        let (key, value) = (self.key.as_ref().map(Bytes::len), self.value.as_ref().map(Bytes::len));
+        let key = self.key.as_ref().map(Bytes::len);
+        let value = self.value.as_ref().map(Bytes::len);
         BatchBuilder::record_size_bound(key, value, &self.headers)
     }
 

@@ -215,7 +215,9 @@ impl Sender {
     /// Chooses the batches that are due, at most one of each partition.
     fn look(&mut self, now: Monotonic) -> Look {
         let cluster = self.cluster.clone();
-        let (config, metadata, rules) = (cluster.config(), cluster.metadata(), self.rules);
+        let config = cluster.config();
+        let metadata = cluster.metadata();
+        let rules = self.rules;
         let mut look = Look { ended: Vec::new(), more: false, again: Monotonic::NEVER };
         let mut unsent = Vec::new();
         let mut slots = std::mem::take(&mut self.slots);
@@ -275,7 +277,8 @@ impl Sender {
     /// Adds the next batch of a partition to the request for its leader, if it may be sent. Returns whether the
     /// partition may have a batch for another request.
     fn load(&mut self, accumulator: &mut Accumulator, slot: usize, metadata: &Metadata, why: Boarding) -> bool {
-        let (config, rules) = (self.cluster.config(), self.rules);
+        let config = self.cluster.config();
+        let rules = self.rules;
         let queue = &mut accumulator.partitions[slot];
         let Some((leader, _)) = metadata.leader(&queue.topic, queue.partition) else {
             self.refresh.wanted = true;
@@ -349,7 +352,8 @@ impl Sender {
             ..ProduceRequest::default()
         };
         let mut failed = Vec::new();
-        let (mut bytes, mut again) = (0, 0);
+        let mut bytes = 0;
+        let mut again = 0;
         batches.sort_by(|a, b| (&a.topic, a.partition).cmp(&(&b.topic, b.partition)));
         let mut index = 0;
         while let Some(sent) = batches.get_mut(index) {
@@ -445,7 +449,8 @@ impl Sender {
             return Monotonic::NEVER;
         }
         self.refresh.begin();
-        let (cluster, events) = (self.cluster.clone(), self.events.clone());
+        let cluster = self.cluster.clone();
+        let events = self.events.clone();
         self.cluster.env().spawn_detached("producer-metadata", async move {
             let result = cluster.refresh(&topics).await;
             events.post(Event::Refreshed(result));
@@ -455,7 +460,8 @@ impl Sender {
 
     fn refreshed(&mut self, result: &Result<Arc<Metadata>, ClusterError>) {
         let now = self.cluster.env().now();
-        let (mut failed, mut refused) = (false, Vec::new());
+        let mut failed = false;
+        let mut refused = Vec::new();
         match result {
             Ok(metadata) => with(&self.shared, |accumulator| {
                 for name in accumulator.topics() {
@@ -482,7 +488,8 @@ impl Sender {
             return due;
         }
         self.identity.asking.begin();
-        let (cluster, events) = (self.cluster.clone(), self.events.clone());
+        let cluster = self.cluster.clone();
+        let events = self.events.clone();
         self.cluster.env().spawn_detached("producer-id", async move {
             events.post(Event::Identified(identity::ask(&cluster).await));
         });
@@ -490,7 +497,8 @@ impl Sender {
     }
 
     fn identified(&mut self, answer: Result<i64, ClusterError>) {
-        let (now, backoff) = (self.now(), self.cluster.config().backoff());
+        let now = self.now();
+        let backoff = self.cluster.config().backoff();
         self.identity.asking.done(answer.is_err(), now, backoff, &mut self.random);
         if let Err(error) = self.identity.take(answer) {
             // Without an id nothing can be sent. Later records will lead to a new request.

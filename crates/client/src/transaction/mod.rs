@@ -220,7 +220,8 @@ impl TransactionalProducer {
         }
         self.added.clear();
         self.ended = self.ended.wrapping_add(1);
-        let (transactional_id, (producer_id, producer_epoch)) = (self.coordinator.key.clone(), self.identity);
+        let transactional_id = self.coordinator.key.clone();
+        let (producer_id, producer_epoch) = self.identity;
         let request = EndTxnRequest { transactional_id, producer_id, producer_epoch, committed, ..Default::default() };
         let response = self.coordinator.ask(request, |response| response.error_code).await?;
         if self.has_epoch_per_transaction() {
@@ -274,9 +275,11 @@ impl TransactionalProducer {
         member: &Membership,
         offsets: &[(TopicPartition, Offset, LeaderEpoch)],
     ) -> Result<(), SendError> {
-        let (id, (producer_id, producer_epoch)) = (self.coordinator.key.clone(), self.identity);
+        let id = self.coordinator.key.clone();
+        let (producer_id, producer_epoch) = self.identity;
         if !self.has_epoch_per_transaction() {
-            let (transactional_id, group_id) = (id.clone(), member.group.clone());
+            let transactional_id = id.clone();
+            let group_id = member.group.clone();
             let request = AddOffsetsToTxnRequest {
                 transactional_id,
                 producer_id,

@@ -116,7 +116,9 @@ fn a_diverging_log_is_reported_as_truncated() {
         });
         append(&fake, 0, &["C", "D"]);
         let event = consumer.next().await;
-        let (from, to, epoch) = (Offset(3), Offset(2), LeaderEpoch(0));
+        let from = Offset(3);
+        let to = Offset(2);
+        let epoch = LeaderEpoch(0);
         assert_eq!(event, ConsumerEvent::Truncated { partition: partition(0), from, to, epoch });
         assert_eq!(records(consumer.next().await), pairs(&[(2, "C"), (3, "D")]));
     });

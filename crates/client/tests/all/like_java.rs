@@ -37,7 +37,8 @@ fn the_wait_for_room_ends_after_max_block() {
         fake.script([Act::Silence]);
         let long = 2 * MAX_BLOCK;
         let config = ClientConfig { buffer_memory: 1_500, request_timeout: long, delivery_timeout: long, ..config(1) };
-        let (producer, start) = (Producer::new(&env, config).like_java(true), env.mono());
+        let producer = Producer::new(&env, config).like_java(true);
+        let start = env.mono();
         let [_stuck, blocked] = [1_000, 1_000].map(|size| producer.send(record(size)));
         let delivered = blocked.await;
         assert_eq!((delivered.outcome, delivered.done.since(start)), (FULL, MAX_BLOCK));
@@ -85,7 +86,8 @@ fn a_request_takes_along_the_batches_that_still_linger() {
 #[test]
 fn the_sticky_partition_holds_for_a_batch() {
     against(3, |env, _| async move {
-        let (producer, topic) = (Producer::new(&env, ClientConfig { batch_size: 10_000, ..config(3) }), Str::from("t"));
+        let producer = Producer::new(&env, ClientConfig { batch_size: 10_000, ..config(3) });
+        let topic = Str::from("t");
         let chosen: Vec<i32> = (0..300).map(|_| producer.sticky_partition(&topic, 1_000, 2)).collect();
         assert!(chosen.chunks(10).all(|batch| batch.iter().all(|partition| *partition == batch[0])), "{chosen:?}");
         assert!(chosen.contains(&0) && chosen.contains(&1) && !chosen.contains(&2), "{chosen:?}");

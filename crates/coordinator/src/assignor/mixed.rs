@@ -20,7 +20,8 @@ pub(super) fn mixed(input: &Input) -> Output {
     let mut topics = input.subscribed();
     topics.sort_by(|a, b| {
         let size = |topic: &usize| (input.topics[*topic], subscribers.of(*topic).len());
-        let ((partitions_a, members_a), (partitions_b, members_b)) = (size(a), size(b));
+        let (partitions_a, members_a) = size(a);
+        let (partitions_b, members_b) = size(b);
         // The quotients, without division.
         let by_share = (partitions_b * members_a).cmp(&(partitions_a * members_b));
         by_share.then(members_a.cmp(&members_b)).then(a.cmp(b))
@@ -88,7 +89,8 @@ impl Plan {
     fn balance(&mut self, topic: usize) -> bool {
         let members = self.subscribers.of(topic);
         let loads = members.iter().map(|member| self.loads[*member]);
-        let (least, most) = (loads.clone().min().unwrap_or(0), loads.max().unwrap_or(0));
+        let least = loads.clone().min().unwrap_or(0);
+        let most = loads.max().unwrap_or(0);
         if most <= least + 1 {
             return false;
         }

@@ -15,8 +15,10 @@ pub fn range(input: &Input) -> Output {
     let subscribers = input.subscribers(order);
     let mut output = vec![Vec::new(); input.members.len()];
     for topic in input.subscribed() {
-        let (members, count) = (subscribers.of(topic), input.topics[topic]);
-        let (quota, extra) = (count / members.len(), count % members.len());
+        let members = subscribers.of(topic);
+        let count = input.topics[topic];
+        let quota = count / members.len();
+        let extra = count % members.len();
         let mut next = 0;
         // Of more members than partitions only the first ones get something.
         for (rank, member) in members.iter().take(count).enumerate() {

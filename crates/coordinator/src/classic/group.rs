@@ -123,7 +123,8 @@ impl Group {
     pub fn enter(&mut self, core: &mut Core, phase: Phase) {
         self.phase = phase;
         self.since = core.now.wall;
-        let (state, members) = (self.state(), self.members.len());
+        let state = self.state();
+        let members = self.members.len();
         core.report(GroupChange { group: self.name.clone(), state, generation: self.generation, members });
     }
 

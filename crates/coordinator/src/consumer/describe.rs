@@ -110,7 +110,8 @@ fn assignment(core: &Core, partitions: impl Iterator<Item = TopicIdPartition>) -
             Some(last) => last.partitions.push(partition),
             None => {
                 let Some(topic) = core.image.topic(topic_id) else { continue };
-                let (topic_name, partitions) = (topic.name.clone(), vec![partition]);
+                let topic_name = topic.name.clone();
+                let partitions = vec![partition];
                 topics.push(TopicPartitions { topic_id, topic_name, partitions, ..Default::default() });
             }
         }

@@ -15,7 +15,8 @@ use crate::core::Core;
 impl Group {
     /// Whether the group can go on as a classic one.
     pub fn is_classic(&self, core: &Core) -> bool {
-        let (members, classic) = (self.index.members, self.index.classic);
+        let members = self.index.members;
+        let classic = self.index.classic;
         let is_allowed = core.config.consumer.migration.allows_downgrade() && members <= core.config.classic.size_max;
         let has_protocol = || self.index.protocols.values().any(|supporters| *supporters == members);
         members > 0 && classic == members && is_allowed && has_protocol()
@@ -29,7 +30,8 @@ impl Group {
             known.supported_protocols.iter().map(|it| (it.name.clone(), it.metadata.clone())).collect();
         let target = core.state.targets.get(&self.key(id));
         let topics = target.iter().flat_map(|target| &target.topic_partitions).filter_map(|topic| {
-            let (name, partitions) = (core.image.topic(topic.topic_id)?.name.clone(), topic.partitions.clone());
+            let name = core.image.topic(topic.topic_id)?.name.clone();
+            let partitions = topic.partitions.clone();
             Some(TopicPartition { topic: name, partitions, ..Default::default() })
         });
         let assignment = ConsumerProtocolAssignment { assigned_partitions: topics.collect(), ..Default::default() };

@@ -67,8 +67,10 @@ impl Groups {
     /// Whether the member's last record is committed.
     fn is_settled(&self, core: &Core, request: &Request) -> bool {
         let Some(group) = self.all.get(&request.group_id) else { return false };
-        let (key, assignments) = (group.key(&request.member_id), &core.state.assignments);
-        let (newest, committed) = (assignments.get(&key), assignments.get_committed(&key));
+        let key = group.key(&request.member_id);
+        let assignments = &core.state.assignments;
+        let newest = assignments.get(&key);
+        let committed = assignments.get_committed(&key);
         newest.zip(committed).is_some_and(|(newest, committed)| Arc::ptr_eq(newest, committed))
     }
 
@@ -82,8 +84,10 @@ impl Groups {
         request: &Request,
         compiled: &mut Option<(Str, Pattern)>,
     ) -> Result<(Response, bool), Refusal> {
-        let (name, joins) = (&request.group_id, request.member_epoch == JOINS);
-        let (group, old) = (self.all.get(name), classic.get(name));
+        let name = &request.group_id;
+        let joins = request.member_epoch == JOINS;
+        let group = self.all.get(name);
+        let old = classic.get(name);
         let mut converted = Vec::new();
         let (size, is_member) = match (group, old) {
             (Some(group), _) => (group.index.members, group.clocks.contains_key(&request.member_id)),
@@ -164,7 +168,9 @@ impl Groups {
 
 /// Checks that the request comes from the member that it names, in its present epoch.
 fn check_member(core: &Core, group: &Group, request: &Request) -> Result<(), Refusal> {
-    let (name, id, joins) = (&request.group_id, &request.member_id, request.member_epoch == JOINS);
+    let name = &request.group_id;
+    let id = &request.member_id;
+    let joins = request.member_epoch == JOINS;
     let owner = match &request.instance_id {
         None => group.clocks.contains_key(id).then_some(id),
         Some(instance) => match group.index.statics.get(instance) {
@@ -195,7 +201,8 @@ fn check_member(core: &Core, group: &Group, request: &Request) -> Result<(), Ref
 }
 
 fn check_epoch(current: &Assignment, request: &Request) -> Result<(), String> {
-    let (epoch, own) = (request.member_epoch, current.member_epoch);
+    let epoch = request.member_epoch;
+    let own = current.member_epoch;
     if epoch != JOINS && epoch != own {
         // The member has the epoch before if the last response was lost. Then it owns no more than what it was assigned.
         let has_missed = epoch < own && epoch == current.previous_member_epoch;
@@ -290,7 +297,8 @@ impl Group {
     ) -> Resubscribed {
         let old_names = before.map(|before| before.subscribed_topic_names.as_slice()).unwrap_or_default();
         let names = old_names != after.subscribed_topic_names;
-        let (old, new) = (before.and_then(regex).cloned(), regex(&after).cloned());
+        let old = before.and_then(regex).cloned();
+        let new = regex(&after).cloned();
         let is_last = old.as_ref().is_some_and(|old| self.index.regexes.get(old) == Some(&1));
         let is_first = new.as_ref().is_some_and(|new| !self.index.regexes.contains_key(new));
         if before != Some(&after) {

@@ -23,7 +23,8 @@ impl Groups {
         classic: &mut BTreeMap<Str, classic::Group>,
         request: &Request,
     ) -> Result<Response, Refusal> {
-        let (name, id) = (&request.group_id, &request.member_id);
+        let name = &request.group_id;
+        let id = &request.member_id;
         let group = self.all.get_mut(name).ok_or_else(|| Refusal::no_group(name))?;
         let owner = match &request.instance_id {
             None => group.clocks.get_key_value(id).map(|(id, _)| id),

@@ -102,7 +102,8 @@ impl Groups {
     /// Heartbeat: the member hears whether it must join again.
     pub fn classic_heartbeat(&mut self, core: &mut Core, request: &HeartbeatRequest) -> ErrorCode {
         let Some(group) = self.all.get_mut(&request.group_id) else { return ErrorCode::UnknownMemberId };
-        let (id, instance) = (&request.member_id, request.group_instance_id.as_ref());
+        let id = &request.member_id;
+        let instance = request.group_instance_id.as_ref();
         match group.classic_epoch(core, id, instance) {
             Err(error) => error,
             Ok(epoch) if epoch != request.generation_id => ErrorCode::IllegalGeneration,
@@ -122,7 +123,8 @@ impl Groups {
         members: &[MemberIdentity],
     ) -> Vec<MemberResponse> {
         let Some(group) = self.all.get(name) else { return Vec::new() };
-        let (mut answers, mut leaving) = (Vec::with_capacity(members.len()), Vec::new());
+        let mut answers = Vec::with_capacity(members.len());
+        let mut leaving = Vec::new();
         for member in members {
             let found = group.find(&member.member_id, member.group_instance_id.as_ref());
             answers.push(leave_answer(member, found.as_ref().map(|_| ()).map_err(|error| *error)));
@@ -206,7 +208,8 @@ impl Group {
             return Err(self.demand_join(core, id));
         }
         let topics = assignment.assigned_partitions.iter().filter_map(|topic| {
-            let (name, partitions) = (core.image.topic(topic.topic_id)?.name.clone(), topic.partitions.clone());
+            let name = core.image.topic(topic.topic_id)?.name.clone();
+            let partitions = topic.partitions.clone();
             Some(TopicPartition { topic: name, partitions, ..Default::default() })
         });
         let assigned = ConsumerProtocolAssignment { assigned_partitions: topics.collect(), ..Default::default() };

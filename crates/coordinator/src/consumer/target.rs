@@ -59,7 +59,8 @@ impl Group {
         let last = core.state.target_epochs.get(&self.name).map_or(0, |record| record.assignment_timestamp);
         let interval = settings::assignment_interval(core, &self.name);
         let interval_ms = i64::try_from(interval.as_millis()).unwrap_or(i64::MAX);
-        let (now, is_future) = (core.now.wall.0, core.now.wall.0 < last);
+        let now = core.now.wall.0;
+        let is_future = core.now.wall.0 < last;
         last == 0 || is_future || interval == Duration::ZERO || now >= last.saturating_add(interval_ms)
     }
 

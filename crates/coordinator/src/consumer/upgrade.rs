@@ -109,7 +109,8 @@ impl Groups {
     /// Turns a classic group into a consumer group with these members.
     pub fn upgrade(&mut self, core: &mut Core, mut old: classic::Group, members: Vec<Converted>) {
         old.refuse_all(core, ErrorCode::RebalanceInProgress);
-        let (name, epoch) = (old.name.clone(), old.generation);
+        let name = old.name.clone();
+        let epoch = old.generation;
         if core.state.classic.contains_key(&name) {
             core.write(Record::Classic(name.clone(), None));
         }

@@ -13,7 +13,8 @@ use crate::record::{OffsetKey, Record};
 
 /// Checks whether a member of a classic group may commit, and notes that it is alive.
 pub fn check_classic(core: &mut Core, group: &mut Group, request: &OffsetCommitRequest) -> Result<(), ErrorCode> {
-    let (id, instance) = (&request.member_id, request.group_instance_id.as_ref());
+    let id = &request.member_id;
+    let instance = request.group_instance_id.as_ref();
     let generation = request.generation_id_or_member_epoch;
     // Administrators, and consumers that chose their partitions themselves.
     if generation < 0 && group.phase == Phase::Empty {
@@ -39,7 +40,8 @@ pub fn check_classic(core: &mut Core, group: &mut Group, request: &OffsetCommitR
 
 /// The same for a commit in a transaction. Its producer need not be the member, and may say nothing of one.
 pub fn check_classic_in_transaction(group: &Group, request: &OffsetCommitRequest) -> Result<(), ErrorCode> {
-    let (id, instance) = (&request.member_id, request.group_instance_id.as_ref());
+    let id = &request.member_id;
+    let instance = request.group_instance_id.as_ref();
     let generation = request.generation_id_or_member_epoch;
     if generation < 0 && (group.phase == Phase::Empty || id.is_empty() && instance.is_none())
         || probe::planted!(zombie_txn_offsets)
@@ -93,7 +95,8 @@ pub fn write(
                 ..Default::default()
             });
         }
-        let (name, topic_id) = (topic.name.clone(), topic.topic_id);
+        let name = topic.name.clone();
+        let topic_id = topic.topic_id;
         topics.push(OffsetCommitResponseTopic { name, topic_id, partitions, ..Default::default() });
     }
     Ok(OffsetCommitResponse { topics, ..Default::default() })

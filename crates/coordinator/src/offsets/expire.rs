@@ -20,7 +20,8 @@ pub enum Since {
 
 /// Removes the expired offsets of a group. Returns whether none is left, also none in an open transaction.
 pub fn expire(core: &mut Core, group: &Str, since: Since, is_subscribed: impl Fn(&Core, &Str) -> bool) -> bool {
-    let (now, retention) = (core.now.wall, core.config.offsets_retention);
+    let now = core.now.wall;
+    let retention = core.config.offsets_retention;
     let is_expired = |found: &Committed| match (found.value.expire_timestamp, since) {
         // Old clients could choose a retention for each commit.
         (-1, Since::Commit) => is_over(Timestamp(found.value.commit_timestamp), retention, now),

@@ -44,7 +44,8 @@ pub fn class(ranges: impl IntoIterator<Item = (char, char)>) -> ClassUnicode {
 
 /// The characters from one code to another. Surrogates are none.
 pub fn between(first: u32, last: u32) -> ClassUnicode {
-    let (first, last) = (char::from_u32(first).unwrap_or('\u{e000}'), char::from_u32(last).unwrap_or('\u{d7ff}'));
+    let first = char::from_u32(first).unwrap_or('\u{e000}');
+    let last = char::from_u32(last).unwrap_or('\u{d7ff}');
     class((first <= last).then_some((first, last)))
 }
 

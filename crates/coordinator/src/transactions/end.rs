@@ -63,7 +63,8 @@ fn end_with_epoch(core: &mut Core, request: &EndTxnRequest) -> Result<(i64, i16)
         Found::Changing => return Err(ErrorCode::ConcurrentTransactions),
         Found::Settled(transaction) => transaction.clone(),
     };
-    let (producer, epoch) = (request.producer_id, request.producer_epoch);
+    let producer = request.producer_id;
+    let epoch = request.producer_epoch;
     let current = (transaction.producer_id, transaction.producer_epoch);
     let got_new_id = producer == transaction.previous_id && epoch == LAST_EPOCH && current.1 == 0;
     if producer != current.0 && !got_new_id {

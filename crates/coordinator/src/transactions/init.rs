@@ -33,7 +33,8 @@ pub fn init(core: &mut Core, token: Token, request: InitProducerIdRequest) {
     };
     let response = match next {
         Ok(next) => {
-            let (producer_id, producer_epoch) = (next.producer_id, next.producer_epoch);
+            let producer_id = next.producer_id;
+            let producer_epoch = next.producer_epoch;
             core.write(id, Some(next));
             Response::Init(InitProducerIdResponse { producer_id, producer_epoch, ..Default::default() })
         }
@@ -62,7 +63,8 @@ pub fn check(core: &Core, request: &InitProducerIdRequest) -> Result<(), ErrorCo
 /// Whether the request comes from a new producer, from the present one, or from one that has used up its epochs and has not
 /// heard of its new id (KIP-360).
 fn is_known(transaction: &Transaction, request: &InitProducerIdRequest) -> bool {
-    let (id, epoch) = (request.producer_id, request.producer_epoch);
+    let id = request.producer_id;
+    let epoch = request.producer_epoch;
     id == NO_ID || id == transaction.producer_id || id == transaction.previous_id && epoch >= LAST_EPOCH
 }
 
@@ -85,7 +87,8 @@ fn created(core: &mut Core, request: &InitProducerIdRequest) -> Result<Transacti
 
 /// The producer's next epoch, or its next id.
 fn renewed(core: &mut Core, before: Transaction, request: &InitProducerIdRequest) -> Result<Transaction, ErrorCode> {
-    let (current, is_new) = (before.producer_epoch, request.producer_id == NO_ID);
+    let current = before.producer_epoch;
+    let is_new = request.producer_id == NO_ID;
     let is_current = request.producer_epoch == current;
     let (producer_id, producer_epoch, last_epoch) = if current >= LAST_EPOCH && (is_new || is_current) {
         let id = core.spare_id.take().ok_or(ErrorCode::CoordinatorLoadInProgress)?;

@@ -34,7 +34,9 @@ pub type Open = BTreeMap<Str, ((i16, i64), Monotonic)>;
 /// Aborts the transactions that have been open for longer than their time-out, by the wall clock or by the monotonic one. So a
 /// transaction also ends if the clock that stamped its start was ahead.
 pub fn end_overdue(core: &mut Core, open: &mut Open) {
-    let (now, before, mut overdue) = (core.now, std::mem::take(open), Vec::new());
+    let now = core.now;
+    let before = std::mem::take(open);
+    let mut overdue = Vec::new();
     for (id, it) in core.table.settled().filter(|(_, it)| it.phase == Phase::Ongoing) {
         let which = (it.producer_epoch, it.started);
         let seen = before.get(id).filter(|(known, _)| *known == which).map_or(now.mono, |(_, seen)| *seen);

@@ -155,7 +155,9 @@ fn may_have_expired(run: &RunEnd, send: &Send, offset: Offset) -> bool {
         SendOutcome::Unknown(_) | SendOutcome::Unresolved => named(&other.partition) == named_so,
     };
     kept.bytes.is_some_and(|bytes| {
-        let (mut count, mut sum, mut largest) = (0, 0, 0);
+        let mut count = 0;
+        let mut sum = 0;
+        let mut largest = 0;
         for other in &run.history.sends {
             largest = u64::from(other.size).max(largest);
             if behind(&other) {

@@ -127,7 +127,8 @@ impl Checker for NoGapNoStepBack {
             }
             let partition = run.history.partition_of(read);
             // A truncation that the budget allows may move a reader back to the cut, or past it.
-            let (low, high) = (before.min(read.offset), before.max(read.offset));
+            let low = before.min(read.offset);
+            let high = before.max(read.offset);
             let sent_ns = run.history.sent_ns(value);
             if (low.0..=high.0 + 1).any(|offset| legally_lost(run, partition, Offset(offset), sent_ns)) {
                 continue;

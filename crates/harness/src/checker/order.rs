@@ -237,7 +237,8 @@ mod tests {
     fn lost_records_do_not_count_for_the_order() {
         let read = |values: Vec<(Offset, Value)>| {
             move |fixture: &mut StreamFixture| {
-                let (start, end) = (Offset(0), Offset(3));
+                let start = Offset(0);
+                let end = Offset(3);
                 let read = PartitionRead { records: values, ..PartitionRead::new(start, end) };
                 fixture.run.read_back.partitions.insert(orders(), read);
             }

@@ -81,7 +81,8 @@ impl Default for Replica {
 impl Replica {
     /// The batches that begin in `from..to`.
     pub fn batches(&self, from: Offset, to: Offset) -> impl Iterator<Item = (Offset, HeldBatch)> + '_ {
-        let (first, behind) = (self.before(from), self.before(to.max(from)));
+        let first = self.before(from);
+        let behind = self.before(to.max(from));
         self.batches[first..behind].iter().copied()
     }
 
@@ -317,7 +318,9 @@ mod tests {
         tell(appended(5));
         let (_, held, _) = tell(Observation::Truncating { partition: at(), to: Offset::ZERO }).unwrap();
         assert_eq!(held, Held::Unseen);
-        let (from, to, leader_epoch) = (Offset(10), Offset(20), LeaderEpoch(1));
+        let from = Offset(10);
+        let to = Offset(20);
+        let leader_epoch = LeaderEpoch(1);
         let begun = tell(Observation::Truncated { partition: at(), from, to, leader_epoch });
         assert_eq!(begun, Some((Offset(20), Held::Unseen, Held::Nothing)));
         assert_eq!(tell(appended(20)), Some((Offset(25), Held::Unseen, Held::Batch(mark(24)))));

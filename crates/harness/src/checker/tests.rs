@@ -40,7 +40,8 @@ impl StreamFixture {
         let mut run = RunEnd { setup: setup.clone(), ended_ns: 100, ..RunEnd::default() };
         run.history.partitions.push(orders());
         for (name, produces) in [("writers", true), ("readers", false)] {
-            let (name, topic) = (name.to_owned(), "orders".to_owned());
+            let name = name.to_owned();
+            let topic = "orders".to_owned();
             run.history.loads.push(LoadInfo {
                 name,
                 topic,
@@ -67,7 +68,8 @@ impl StreamFixture {
 
     /// Adds an event at the time of the last one.
     pub(super) fn at_the_same_instant(&mut self, node: i32, what: Observation) {
-        let (id, at_ns) = (self.next, self.next - 1);
+        let id = self.next;
+        let at_ns = self.next - 1;
         self.next += 1;
         let event = Stamped { id, at_ns, host: Arc::from(format!("b{node}")), node: NodeId(node), cause: 0, what };
         self.observe(&event);
@@ -88,14 +90,17 @@ impl StreamFixture {
     }
 
     pub(super) fn append(&mut self, node: i32, offset: i64, epoch: i32, crc: u32) {
-        let (base, last) = (Offset(offset), Offset(offset));
+        let base = Offset(offset);
+        let last = Offset(offset);
         let leader_epoch = LeaderEpoch(epoch);
         self.tell(node, Observation::Appended { partition: orders(), base, last, leader_epoch, crc, producer: None });
     }
 
     /// An idempotent producer's batch of one record is appended.
     pub(super) fn append_of(&mut self, node: i32, offset: i64, batch: ProducerBatch) {
-        let (base, last, leader_epoch) = (Offset(offset), Offset(offset), LeaderEpoch(1));
+        let base = Offset(offset);
+        let last = Offset(offset);
+        let leader_epoch = LeaderEpoch(1);
         let producer = Some(batch);
         self.tell(node, Observation::Appended { partition: orders(), base, last, leader_epoch, crc: 7, producer });
     }
@@ -154,7 +159,9 @@ impl StreamFixture {
 
     /// A leader answers a produce request.
     pub(super) fn answered(&mut self, node: i32, base: i64, last: i64, acks: i16, epoch: i32) {
-        let (base, last, leader_epoch) = (Offset(base), Offset(last), LeaderEpoch(epoch));
+        let base = Offset(base);
+        let last = Offset(last);
+        let leader_epoch = LeaderEpoch(epoch);
         self.tell(node, Observation::Acknowledged { partition: orders(), base, last, acks, leader_epoch });
     }
 
@@ -165,14 +172,17 @@ impl StreamFixture {
 
     /// A consumer gets a range while the high watermark is this one.
     pub(super) fn served_under(&mut self, node: i32, high_watermark: i64, from: i64, to: i64, epoch: i32) {
-        let (from, to, leader_epoch) = (Offset(from), Offset(to), LeaderEpoch(epoch));
+        let from = Offset(from);
+        let to = Offset(to);
+        let leader_epoch = LeaderEpoch(epoch);
         let high_watermark = Offset(high_watermark);
         self.tell(node, Observation::Served { partition: orders(), from, to, high_watermark, leader_epoch });
     }
 
     /// A client is told the end of the partition.
     pub(super) fn latest(&mut self, offset: i64, epoch: i32, asked_ns: u64, at_ns: u64) {
-        let (offset, leader_epoch) = (Offset(offset), LeaderEpoch(epoch));
+        let offset = Offset(offset);
+        let leader_epoch = LeaderEpoch(epoch);
         self.run.history.latest.push(Latest { partition: 0, offset, leader_epoch, asked_ns, at_ns });
     }
 
@@ -257,7 +267,8 @@ fn only_losses_within_the_budget_are_allowed() {
         fixture.acknowledged(0, 0);
         fixture.acknowledged(1, offset);
         fixture.read_back(&[0]);
-        let (node, partition) = (NodeId(1), orders());
+        let node = NodeId(1);
+        let partition = orders();
         fixture.run.losses.push(Loss { node, partition, from: Offset(1), to: Offset(2), at_ns: 5 });
         fixture.judge("C-ACK")
     };
@@ -276,7 +287,8 @@ fn with_elr_a_single_crash_loses_nothing() {
         for node in crashed {
             fixture.tell(*node, Observation::ProcessEnded { how: ProcessEnd::PowerLost, why: String::new() });
         }
-        let (node, partition) = (NodeId(1), orders());
+        let node = NodeId(1);
+        let partition = orders();
         fixture.run.losses.push(Loss { node, partition, from: Offset(0), to: Offset(1), at_ns: 5 });
         violated(&fixture.judge("C-ACK"))
     };

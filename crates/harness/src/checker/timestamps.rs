@@ -111,7 +111,8 @@ mod tests {
         fixture.read_back(&[0, 1, 2]);
         let read = fixture.run.read_back.partitions.get_mut(&orders()).expect("read back");
         read.times = times.map(Timestamp).to_vec();
-        let (offset, timestamp) = (Offset(told_offset), Timestamp(told_time));
+        let offset = Offset(told_offset);
+        let timestamp = Timestamp(told_time);
         read.lookups.push(Lookup { asked: asked.map(Timestamp), offset, timestamp });
         fixture.claim("C-TIME")
     }

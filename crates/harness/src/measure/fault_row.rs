@@ -111,7 +111,8 @@ impl<'a> FaultContext<'a> {
     fn dip_bp(&self, start: u64, stop: u64, calm: &Baseline) -> i64 {
         let usual = calm.rate * BIN_NS as f64 / 1e9;
         let shares = (0..(stop - start) / BIN_NS).filter_map(|bin| {
-            let (from, to) = (start + bin * BIN_NS, start + (bin + 1) * BIN_NS);
+            let from = start + bin * BIN_NS;
+            let to = start + (bin + 1) * BIN_NS;
             let acked = self.sends.acked_within(from, to).len();
             let sent = self.sends.intended_within(from, to).iter();
             let missing = sent.filter(|(_, latency, is_acked)| !is_acked || *latency > calm.late()).count();

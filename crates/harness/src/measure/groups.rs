@@ -102,7 +102,9 @@ fn rebalances(milestones: &[Stamped], name: &str, end_ns: u64) -> Vec<Rebalance>
         if *group != *name {
             continue;
         }
-        let (at_ns, generation, members) = (event.at_ns, *generation, *members);
+        let at_ns = event.at_ns;
+        let generation = *generation;
+        let members = *members;
         let is_over = matches!(*state, "Stable" | "Empty" | "Dead");
         if let Some((start_ns, _)) = open.take_if(|(_, node)| is_over || *node != event.node) {
             found.push(Rebalance { start_ns, end_ns: at_ns, generation, members });

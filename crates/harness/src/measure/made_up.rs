@@ -72,13 +72,16 @@ impl MadeUp {
     }
 
     pub fn fault(&mut self, label: &str, start_ns: u64) {
-        let (label, kind, what) = (label.to_owned(), "cut".to_owned(), "cut".to_owned());
+        let label = label.to_owned();
+        let kind = "cut".to_owned();
+        let what = "cut".to_owned();
         self.faults.push(FaultSpan { label, kind, what, start_ns, end_ns: END, hosts: vec![], partitions: 1, hits: 1 });
     }
 
     fn load(&mut self, name: &str, topic: &str, produces: bool) -> u16 {
         let group = (!produces).then(|| GroupInfo { name: name.into(), is_modern: false, session_ns: S });
-        let (name, topic) = (name.to_owned(), topic.to_owned());
+        let name = name.to_owned();
+        let topic = topic.to_owned();
         self.history.loads.push(LoadInfo { name, topic, produces, idempotent: true, in_flight: 1, group });
         self.history.loads.len() as u16 - 1
     }
@@ -161,7 +164,9 @@ impl MadeUp {
 
     pub fn measure_with(&self, logs: &Logs, is_paused: &dyn Fn(&str, &str) -> bool) -> Figures {
         let history = from_sources(&self.history, logs, END).into_owned();
-        let (windows, faults, gaps) = (&self.windows, &self.faults, &gaps(&history, END));
+        let windows = &self.windows;
+        let faults = &self.faults;
+        let gaps = &gaps(&history, END);
         let input = Input { history: &history, gaps, windows, faults, gauges: &[], end_ns: END };
         let ledger = Ledger::of(&input, logs, is_paused);
         let (measured, delivery) = measure_with(&input, &ledger);

@@ -100,7 +100,8 @@ pub(crate) fn measure_with(input: &Input<'_>, ledger: &Ledger) -> (Measured, Del
 
 fn unserved(input: &Input<'_>) -> Vec<String> {
     const LAST_NS: u64 = 5_000_000_000;
-    let (last, sends) = (input.end_ns.saturating_sub(LAST_NS)..input.end_ns, || input.history.sends.iter());
+    let last = input.end_ns.saturating_sub(LAST_NS)..input.end_ns;
+    let sends = || input.history.sends.iter();
     // A pipeline that stands still asks nothing of its partitions.
     let copying: Vec<usize> = pipelines(input.history).map(|(_, writes)| writes).collect();
     let asked_ns = |send: &Send| if copying.contains(&send.load.into()) { send.sent_ns } else { send.intended_ns };

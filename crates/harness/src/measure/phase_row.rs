@@ -87,7 +87,8 @@ impl Spilling {
 
     fn add(&mut self, send: &Send, times: &Times) {
         let age = self.fault_ns - send.intended_ns;
-        let (latency, e2e) = (times.latency.0, times.e2e.map_or(0, |(nanos, _)| nanos));
+        let latency = times.latency.0;
+        let e2e = times.e2e.map_or(0, |(nanos, _)| nanos);
         // A record that was held up before the fault began is not the fault's.
         let is_caught = |nanos: u64| age <= OUTAGE_NS && nanos > age;
         let spill = &mut self.spill;

@@ -48,7 +48,9 @@ pub struct RampRow {
 impl RampRow {
     /// Adds the step that has just ended. `sends` has at least those that were pending in it.
     pub(crate) fn add<'a>(&mut self, time: Range<u64>, offered_per_s: f64, sends: impl Iterator<Item = &'a Send>) {
-        let (mut acked, mut latency, mut lag) = (0, Samples::default(), Samples::default());
+        let mut acked = 0;
+        let mut latency = Samples::default();
+        let mut lag = Samples::default();
         let mut last = time.start;
         for send in sends {
             acked += u64::from(matches!(send.outcome, SendOutcome::Ok(_)) && time.contains(&send.done_ns));
@@ -59,8 +61,10 @@ impl RampRow {
                 lag.add(send.sent_ns.saturating_sub(send.intended_ns), false);
             }
         }
-        let (latency, lag) = (latency.summary(), lag.summary().p99_us);
-        let (first, length) = (self.steps.iter().find(|step| step.latency.samples > 0), (time.end - time.start) as f64);
+        let latency = latency.summary();
+        let lag = lag.summary().p99_us;
+        let first = self.steps.iter().find(|step| step.latency.samples > 0);
+        let length = (time.end - time.start) as f64;
         // Clients that are behind their schedule have not made the last records of the step yet.
         let behind_ns =
             first.map_or(0, |first| lag.saturating_sub(first.schedule_lag_p99_us) * 1_000).min(time.end - last);
@@ -78,7 +82,8 @@ impl RampRow {
             self.capacity_per_s = offered_per_s;
         }
         let acked_per_s = acked as f64 * 1e9 / length;
-        let (start_ns, end_ns) = (time.start, time.end);
+        let start_ns = time.start;
+        let end_ns = time.end;
         self.steps.push(StepRow {
             start_ns,
             end_ns,

@@ -109,7 +109,8 @@ impl Sends {
             && at + STEADY_NS <= stop
         {
             let until = (at + STEADY_NS).max(last + 1);
-            let (sent, acked) = (self.intended_within(at, until), self.acked_within(at, until));
+            let sent = self.intended_within(at, until);
+            let acked = self.acked_within(at, until);
             let served = sent.iter().filter(|(.., is_acked)| *is_acked).count();
             if (served + 1) as f64 >= 0.95 * calm.share * sent.len() as f64
                 && is_p99_normal(sent.iter().filter(|(_, latency, _)| *latency > slow).count(), sent.len())
@@ -124,7 +125,8 @@ impl Sends {
             return Recovery::NotBefore(seen, "not before the next fault or the end".to_owned());
         }
         let why = if start + STEADY_NS > stop {
-            let (had, takes) = ((stop - start) as f64 / 1e9, STEADY_NS as f64 / 1e9);
+            let had = (stop - start) as f64 / 1e9;
+            let takes = STEADY_NS as f64 / 1e9;
             format!("{had:.1}s up to the next fault or the end are too short, {takes:.1}s are needed")
         } else {
             let sent = self.intended_within(start, stop).len();

@@ -89,7 +89,8 @@ fn fault() -> FaultSpan {
 #[test]
 fn an_outage_counts_as_unavailable_until_its_end() {
     let history = history(10 * S..12 * S);
-    let (windows, faults) = (windows(), [fault()]);
+    let windows = windows();
+    let faults = [fault()];
     let gaps = gaps(&history, 20 * S);
     let input =
         Input { history: &history, gaps: &gaps, windows: &windows, faults: &faults, gauges: &[], end_ns: 20 * S };
@@ -174,7 +175,8 @@ fn slow_history(every: u64, outage: std::ops::Range<u64>, late: u64) -> History 
 }
 
 fn felt(history: &History) -> FaultRow {
-    let (windows, faults) = (windows(), [fault()]);
+    let windows = windows();
+    let faults = [fault()];
     let gaps = gaps(history, 20 * S);
     let input = Input { history, gaps: &gaps, windows: &windows, faults: &faults, gauges: &[], end_ns: 20 * S };
     measure(&input).faults.remove(0)

@@ -107,7 +107,8 @@ impl OverloadRow {
 
     /// The overload as a sentence with its figures.
     pub fn sentence(&self) -> String {
-        let (offered, acked) = (rate(self.offered_per_s), rate(self.acked_per_s));
+        let offered = rate(self.offered_per_s);
+        let acked = rate(self.acked_per_s);
         let mut text = format!("overloaded: {offered} offered, {acked} acknowledged, and no fault");
         if let Some(link) = self.link.as_ref().filter(|_| self.link_busy_bp >= FULL_BP) {
             let width = self.link_mbit_s.map_or(String::new(), |mbit_s| format!(" of {mbit_s} Mbit/s"));

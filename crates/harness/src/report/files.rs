@@ -286,8 +286,9 @@ fn resources(result: &RunResult) -> Vec<u8> {
     csv(
         &["phase", "machine", "resource", "busy_pct", "wait_s", "jobs", "bytes"],
         result.usage.resources.iter().map(|row| {
-            let (busy, jobs, bytes) =
-                (format!("{:.2}", row.busy_bp as f64 / 100.0), row.jobs.to_string(), row.bytes.to_string());
+            let busy = format!("{:.2}", row.busy_bp as f64 / 100.0);
+            let jobs = row.jobs.to_string();
+            let bytes = row.bytes.to_string();
             vec![row.phase.clone(), row.machine.clone(), row.resource.clone(), busy, seconds(row.wait_ns), jobs, bytes]
         }),
     )
@@ -307,7 +308,8 @@ fn rebalances(result: &RunResult) -> Vec<u8> {
     csv(
         &["group", "start_s", "end_s", "generation", "members"],
         rows.map(|(row, it)| {
-            let (generation, members) = (it.generation.to_string(), it.members.to_string());
+            let generation = it.generation.to_string();
+            let members = it.members.to_string();
             vec![row.group.clone(), seconds(it.start_ns), seconds(it.end_ns), generation, members]
         }),
     )

@@ -68,7 +68,8 @@ pub(super) fn sparkline(values: &[f64], width: usize) -> String {
     let max = values.iter().copied().fold(0.0, f64::max);
     (0..width)
         .map(|column| {
-            let (from, to) = (column * values.len() / width, ((column + 1) * values.len() / width).max(1));
+            let from = column * values.len() / width;
+            let to = ((column + 1) * values.len() / width).max(1);
             let slice = &values[from..to.max(from + 1)];
             // The mean hides a dip of a single bin, which is acceptable at this size.
             let value = slice.iter().sum::<f64>() / slice.len() as f64;

@@ -160,7 +160,8 @@ pub(super) fn latency(result: &RunResult) -> String {
     let ticks = (low as i32..=high as i32)
         .map(|exponent| (f64::from(exponent), short(libm::pow(10.0, f64::from(exponent)))))
         .collect();
-    let (title, unit) = ("Latency from the intended send", "ms (log)");
+    let title = "Latency from the intended send";
+    let unit = "ms (log)";
     Canvas { result, title, unit, y, ticks, right: None, series, missing: Vec::new(), note: String::new() }.draw()
 }
 
@@ -186,7 +187,8 @@ pub(super) fn lag(result: &RunResult) -> String {
     if !missing.is_empty() {
         series.push(PlotLine { name: "rebalance".to_owned(), colour: MISSING, width: 7, pieces: Vec::new() });
     }
-    let (title, unit) = ("Records that groups have still to read", "records");
+    let title = "Records that groups have still to read";
+    let unit = "records";
     Canvas { result, title, unit, y, ticks, right: None, series, missing, note: String::new() }.draw()
 }
 
@@ -267,8 +269,10 @@ impl Canvas<'_> {
         self.faults(area, false)?;
         self.grid(area)?;
         for (at, from, to) in &self.missing {
-            let (left, right) = (self.column(*at as f64 / 1e9), self.column((at + BIN_NS) as f64 / 1e9));
-            let (low, high) = (self.y.row_of(*from), self.y.row_of(*to));
+            let left = self.column(*at as f64 / 1e9);
+            let right = self.column((at + BIN_NS) as f64 / 1e9);
+            let low = self.y.row_of(*from);
+            let high = self.y.row_of(*to);
             area.draw(&Rectangle::new([(left, high), (right, low)], MISSING.filled()))?;
         }
         for series in &self.series {
@@ -299,7 +303,8 @@ impl Canvas<'_> {
 
     fn phases(&self, area: &Area<'_>) -> DrawResult {
         for (index, window) in self.result.windows.iter().enumerate() {
-            let (left, right) = (self.column(window.start_ns as f64 / 1e9), self.column(window.end_ns as f64 / 1e9));
+            let left = self.column(window.start_ns as f64 / 1e9);
+            let right = self.column(window.end_ns as f64 / 1e9);
             area.draw(&Rectangle::new([(left, BAND_TOP), (right, TOP - 4)], BAND[index % 2].filled()))?;
             let name = if window.measured { window.name.clone() } else { format!("({})", window.name) };
             if name.len() as i32 * 7 <= right - left {
@@ -359,7 +364,8 @@ impl Canvas<'_> {
             text(area, unit, (WIDTH - 10, TOP - 22), 12, FontStyle::Normal, FAINT, HPos::Right)?;
         }
         text(area, self.unit, (LEFT - 64, TOP - 22), 12, FontStyle::Normal, FAINT, HPos::Left)?;
-        let (begin, end) = (self.begin_s(), self.end_s());
+        let begin = self.begin_s();
+        let end = self.end_s();
         let step = nice((end - begin) / 10.0);
         let mut tick = (begin / step).ceil() * step;
         while tick <= end + step / 1_000.0 {

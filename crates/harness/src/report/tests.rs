@@ -225,7 +225,8 @@ fn the_summary_of_a_failing_run() {
 
 #[test]
 fn report_files_are_complete_and_reproducible() {
-    let (one, two) = (files(&result(), "schema = 1\n"), files(&result(), "schema = 1\n"));
+    let one = files(&result(), "schema = 1\n");
+    let two = files(&result(), "schema = 1\n");
     assert_eq!(one, two);
     let names: Vec<&str> = one.iter().map(|(name, _)| *name).collect();
     assert_eq!(

@@ -41,7 +41,8 @@ pub struct Usage {
 impl Usage {
     /// The description of a scenario's hardware, of which nothing is used yet.
     pub fn of(scenario: &Scenario) -> Self {
-        let (costs, machine) = (&scenario.hardware.costs, machine_of(scenario, ""));
+        let costs = &scenario.hardware.costs;
+        let machine = machine_of(scenario, "");
         let mut parts = vec![machine.cpu.map_or("CPU no time".to_owned(), |cpu| format!("{} cores", cpu.cores))];
         if let Some(drive) = machine.drive {
             parts.push(format!("p99 of syncs {}", duration(drive.sync.at(990_000))));

@@ -245,7 +245,8 @@ impl SimulatedCluster {
     }
 
     fn disk(&self, host: &str, id: HostId) -> HostDisk {
-        let (files, damage) = (self.world.files(id, DEVICE), self.world.damage(id, DEVICE));
+        let files = self.world.files(id, DEVICE);
+        let damage = self.world.damage(id, DEVICE);
         HostDisk { host: host.into(), node: node_id(host), files, damage }
     }
 }

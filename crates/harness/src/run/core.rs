@@ -90,7 +90,8 @@ pub(super) async fn phase(
     }
     let mut stuck = Vec::new();
     if took_ns.is_none() {
-        let (watch, nodes) = (watched(), hosts(&core));
+        let watch = watched();
+        let nodes = hosts(&core);
         let scene = StuckFacts { scenario, setup, watch: &watch, within: &nodes, up: &driver.up() };
         stuck = partitions
             .iter()

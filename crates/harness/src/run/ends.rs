@@ -64,7 +64,8 @@ impl EndsClient {
     /// Asks until the loads end.
     pub async fn run(mut self) {
         let env = self.cluster.env().clone();
-        let (mut from, mut good) = (0, REFRESH);
+        let mut from = 0;
+        let mut good = REFRESH;
         while !self.recorder.is_ended() && !self.partitions.is_empty() {
             if good >= REFRESH {
                 good = 0;

@@ -53,7 +53,8 @@ impl FreshSends {
         config.delivery_timeout = patience;
         let answers = Answers::default();
         let producer = Producer::with_sink(env, config, {
-            let (answers, recorder) = (Arc::clone(&answers), recorder.clone());
+            let answers = Arc::clone(&answers);
+            let recorder = recorder.clone();
             move |delivered| {
                 let (outcome, answer) = match &delivered.outcome {
                     Outcome::Ok { offset, topic_id, .. } => {

@@ -151,7 +151,8 @@ impl Records {
 
     /// Passes the outcomes of records to the recorder.
     pub fn sink(&self, recorder: &Recorder) -> Box<dyn FnMut(Delivered) + std::marker::Send> {
-        let (recorder, stamper) = (recorder.clone(), self.stamper.clone());
+        let recorder = recorder.clone();
+        let stamper = self.stamper.clone();
         Box::new(move |delivered| {
             if let Some(timestamp) = stamper.learn(&delivered) {
                 recorder.appended_at(delivered.tag, timestamp);

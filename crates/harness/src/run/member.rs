@@ -67,7 +67,8 @@ impl Member {
             auto_commit_interval: Duration::from_nanos(group.commit),
             ..config
         };
-        let (reads_as, reset_at) = (BTreeMap::new(), BTreeMap::new());
+        let reads_as = BTreeMap::new();
+        let reset_at = BTreeMap::new();
         Self { load, client, topic, partitions, config, conduct, reads_as, uncopied: Vec::new(), reset_at }
     }
 
@@ -90,7 +91,8 @@ impl Member {
             let mut member = GroupConsumer::new(&env, self.config.clone(), [self.topic.clone()])
                 .after_members(earlier)
                 .like_java(self.conduct.is_kafka());
-            let (mut leaves, mut noted) = (false, env.mono());
+            let mut leaves = false;
+            let mut noted = env.mono();
             let mut copy_at = noted;
             loop {
                 if let Some(pipeline) = pipeline.take_if(|_| recorder.is_ended()) {
@@ -141,7 +143,8 @@ impl Member {
         let inputs: Vec<_> = self.uncopied.iter().map(|(_, input, at_ns)| (*input, *at_ns)).collect();
         let mut ends = BTreeMap::new();
         ends.extend(self.uncopied.iter().map(|(partition, input, _)| (partition.clone(), input.offset.plus(1))));
-        let (ends, sent_ns) = (Vec::from_iter(ends), env.mono().0);
+        let ends = Vec::from_iter(ends);
+        let sent_ns = env.mono().0;
         let offsets: Vec<_> = ends.iter().map(|(of, end)| (of.clone(), *end, member.leader_epoch(of))).collect();
         let outcome = pipeline.copy(&inputs, &membership, &offsets).await;
         if !matches!(outcome, CommitOutcome::Refused(_)) {
@@ -208,7 +211,8 @@ impl Member {
     }
 
     fn note(&self, what: GroupAct, epoch: i32, heard: Monotonic, now: Monotonic, recorder: &Recorder) {
-        let (load, client) = (self.load, self.client);
+        let load = self.load;
+        let client = self.client;
         recorder.step(GroupStep { load, client, at_ns: now.0, heard_ns: heard.0, epoch, what });
     }
 
@@ -224,7 +228,8 @@ impl Member {
                 else {
                     return;
                 };
-                let (first, index) = (*index, recorder.index_of(*index, topic_id));
+                let first = *index;
+                let index = recorder.index_of(*index, topic_id);
                 let copied_below = self.reset_at.get(&partition).filter(|_| index == first).copied();
                 for record in records {
                     recorder.read(self.load, *client, index, record.offset, &written(&record), now.0);

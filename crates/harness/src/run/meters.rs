@@ -39,7 +39,8 @@ impl Meters {
     /// The resources that were used since `before`, the busiest first.
     fn resources(&self, phase: &str, before: &Self) -> Vec<ResourceRow> {
         let row = |machine: &str, resource: String, now: &Account, then: Account| {
-            let (jobs, whole) = (now.jobs - then.jobs, u128::from(self.at_ns - before.at_ns) * u128::from(now.servers));
+            let jobs = now.jobs - then.jobs;
+            let whole = u128::from(self.at_ns - before.at_ns) * u128::from(now.servers);
             ResourceRow {
                 phase: phase.to_owned(),
                 machine: machine.to_owned(),

@@ -41,7 +41,8 @@ pub(super) fn find(
     struck: bool,
 ) -> Option<OverloadRow> {
     let whole = to.at_ns.saturating_sub(from.at_ns);
-    let (from_ns, to_ns) = (from.at_ns + whole / 4, to.at_ns);
+    let from_ns = from.at_ns + whole / 4;
+    let to_ns = to.at_ns;
     let within = |at: u64| (from_ns..to_ns).contains(&at);
     let offered = history.sends.iter().filter(|send| within(send.intended_ns)).count() as u64;
     let answered = |outcome: SendOutcome| matches!(outcome, SendOutcome::Ok(_));

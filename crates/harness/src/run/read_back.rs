@@ -28,7 +28,8 @@ async fn ends(
         let answers = admin.cluster().env().timeout_at(deadline, admin.list_offsets(&all)).await;
         answers.ok().and_then(Result::ok).unwrap_or_default()
     };
-    let (starts, ends) = (ask(OffsetSpec::Earliest).await, ask(OffsetSpec::Latest).await);
+    let starts = ask(OffsetSpec::Earliest).await;
+    let ends = ask(OffsetSpec::Latest).await;
     let both = |(partition, start): (TopicPartition, client::OffsetAnswer)| {
         let end = ends.get(&partition)?.offset;
         Some((partition, (start.offset, end)))
@@ -61,7 +62,8 @@ pub async fn read_back(
     if !transacted.is_empty() {
         let stable = Admin::new(env, ClientConfig { isolation_level: IsolationLevel::ReadCommitted, ..config });
         let due = env.mono() + timers::transaction_bound(scenario);
-        let (mut called, expiry) = (env.mono(), timers::transaction_expiry(scenario));
+        let mut called = env.mono();
+        let expiry = timers::transaction_expiry(scenario);
         while env.mono() < due {
             if recorder.is_transacting() {
                 called = env.mono();
@@ -95,7 +97,8 @@ async fn read(
     has_gaps: bool,
     patience: Duration,
 ) -> ReadBack {
-    let (env, mut back) = (admin.cluster().env(), ReadBack::default());
+    let env = admin.cluster().env();
+    let mut back = ReadBack::default();
     let deadline = env.mono() + patience;
     let mut known = BTreeMap::new();
     if partitions.len() > ASKED_APART {

@@ -114,8 +114,8 @@ pub async fn play(
 ) -> Result<RealRun, String> {
     let recorder =
         &Recorder::new(start::load_infos(plan), setup::setup(plan).partitions().collect(), Topics::default());
-    let (admin, pacer) =
-        (Admin::new(env, load::config(plan, "admin", bootstrap.to_vec())), Pacer::new(plan, recorder.clone()));
+    let admin = Admin::new(env, load::config(plan, "admin", bootstrap.to_vec()));
+    let pacer = Pacer::new(plan, recorder.clone());
     let mut player =
         Player { env, plan, nodes, admin, pacer, todo: BTreeMap::new(), faults: Vec::new(), run: RealRun::default() };
     env.timeout(FORM, player.form(bootstrap)).await.map_err(|_| "the cluster did not form within 60s")??;
@@ -123,8 +123,9 @@ pub async fn play(
     recorder.reserve(RECORDS);
     player.nodes.prepare()?;
 
-    let (producers, of_phases, stream) =
-        (&RunningProducers::default(), &player.pacer.curve, &|name: &str| world::stream(seed, name));
+    let producers = &RunningProducers::default();
+    let of_phases = &player.pacer.curve;
+    let stream = &|name: &str| world::stream(seed, name);
     start::Loads { scenario: plan, recorder, producers, bootstrap, origin: env.mono().0, of_phases, stream }
         .start(&mut env.clone());
     for phase in &plan.phases {
@@ -136,9 +137,11 @@ pub async fn play(
         env.sleep(LOOK).await;
     }
 
-    let (history, Player { pacer, faults, run, .. }) = (recorder.copy(), player);
+    let history = recorder.copy();
+    let Player { pacer, faults, run, .. } = player;
     let history = from_sources(&history, &Logs::of(&history, &ReadBack::default()), end.0);
-    let (gaps, history) = (&gaps(&history, end.0), &history.by_commits());
+    let gaps = &gaps(&history, end.0);
+    let history = &history.by_commits();
     let measured =
         measure(&Input { history, gaps, windows: &run.windows, faults: &faults, gauges: &[], end_ns: end.0 });
     Ok(RealRun { measured: Measured { ramps: pacer.ramps, ..measured }, ..run })
@@ -165,7 +168,9 @@ impl<'a> Player<'a> {
     }
 
     async fn phase(&mut self, phase: &Phase) -> Result<(), String> {
-        let (cpu_before, start_ns, name) = (self.nodes.cpu_ns(), self.env.mono().0, phase.name.value.clone());
+        let cpu_before = self.nodes.cpu_ns();
+        let start_ns = self.env.mono().0;
+        let name = phase.name.value.clone();
         self.pacer.begin(phase, start_ns);
         for (index, fault) in self.plan.faults.iter().enumerate() {
             let after = match &fault.at.value {
@@ -211,7 +216,9 @@ impl<'a> Player<'a> {
         hosts.iter().for_each(|host| self.nodes.kill(host));
         let end_ns = start_ns.saturating_add(fault.restart_after.unwrap_or(u64::MAX));
         self.todo.insert((end_ns, index), Todo::Start(hosts.clone()));
-        let (label, kind, what) = (fault.label.clone(), "kill".to_owned(), format!("kill {}", hosts.join(", ")));
+        let label = fault.label.clone();
+        let kind = "kill".to_owned();
+        let what = format!("kill {}", hosts.join(", "));
         self.faults.push(FaultSpan { label, kind, what, start_ns, end_ns, hosts, partitions: 0, hits: 1 });
         Ok(())
     }

@@ -106,7 +106,8 @@ impl RecorderState {
 impl Recorder {
     /// An empty history of these loads and partitions.
     pub fn new(loads: Vec<LoadInfo>, partitions: Vec<TopicPartition>, topics: Topics) -> Self {
-        let (count, width) = (loads.len(), partitions.len());
+        let count = loads.len();
+        let width = partitions.len();
         let reads_as = (0..count).map(|index| {
             let same = |other: &LoadInfo| {
                 other.group.is_some() && (&other.group, &other.topic) == (&loads[index].group, &loads[index].topic)
@@ -536,7 +537,8 @@ impl Recorder {
     /// Takes the history out.
     pub fn take(&self) -> History {
         self.with(|state| {
-            let (paused, gone) = (state.paused.clone(), state.gone.iter().map(Option::is_some).collect());
+            let paused = state.paused.clone();
+            let gone = state.gone.iter().map(Option::is_some).collect();
             History { paused, gone, ..std::mem::take(&mut state.history) }
         })
     }

@@ -36,7 +36,8 @@ impl Reigns {
 
     /// The longest time within `from..to` without a leader.
     pub fn longest_without(&self, from: u64, to: u64) -> Option<(u64, u64)> {
-        let (mut since, mut longest) = (from, None);
+        let mut since = from;
+        let mut longest = None;
         let ends = [Reign { node: NodeId::NONE, from_ns: to, to_ns: to }];
         for reign in self.0.iter().chain(&ends) {
             let until = reign.from_ns.min(to);

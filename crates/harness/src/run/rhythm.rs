@@ -22,8 +22,11 @@ pub struct Rhythm {
 
 impl Rhythm {
     pub fn new(env: &Env, habits: &Habits) -> Self {
-        let (silence, lifetime, mut rng) = (habits.silence, habits.lifetime, env.rng("rhythm"));
-        let (silent_at, replaced_at) = (after(env, silence, &mut rng), after(env, lifetime, &mut rng));
+        let silence = habits.silence;
+        let lifetime = habits.lifetime;
+        let mut rng = env.rng("rhythm");
+        let silent_at = after(env, silence, &mut rng);
+        let replaced_at = after(env, lifetime, &mut rng);
         Self { silence, lifetime, silent_at, replaced_at, rng }
     }
 

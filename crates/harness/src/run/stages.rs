@@ -163,7 +163,9 @@ impl<'a> Stage<'a> {
         watched().ends_when_full = scenario.cluster.conduct().is_kafka();
         let fail_fast = FailFast::new(scenario, &watched());
         world.on_event(Box::new({
-            let (watch, world, fail_fast) = (Arc::clone(&watch), world.clone(), fail_fast.clone());
+            let watch = Arc::clone(&watch);
+            let world = world.clone();
+            let fail_fast = fail_fast.clone();
             move |event| {
                 let mut watch = lock(&watch);
                 if let (Observation::QuorumTrimmed { .. } | Observation::QuorumSnapshot { .. }, Some(host)) =
@@ -219,9 +221,13 @@ impl<'a> Stage<'a> {
             Ok(()) => {
                 busy = Busy::now(&self.world, self.scenario);
                 let of_phases = &self.driver.pacer.curve.clone();
-                let (world, scenario, hosts) = (&self.world, self.scenario, self.driver.cluster());
+                let world = &self.world;
+                let scenario = self.scenario;
+                let hosts = self.driver.cluster();
                 start::start_echo_loads(world, scenario, hosts, &self.recorder, origin);
-                let (recorder, producers, bootstrap) = (&self.recorder, &self.producers, &brokers::bootstrap(scenario));
+                let recorder = &self.recorder;
+                let producers = &self.producers;
+                let bootstrap = &brokers::bootstrap(scenario);
                 start::Loads {
                     scenario,
                     recorder,
@@ -250,7 +256,9 @@ impl<'a> Stage<'a> {
 
     /// The partitions of groups and transactions that can take no records now.
     fn without_coordinator(&self) -> Vec<String> {
-        let (up, watch, mut stopped) = (self.driver.up(), lock(&self.watch), Vec::new());
+        let up = self.driver.up();
+        let watch = lock(&self.watch);
+        let mut stopped = Vec::new();
         for (topic, least) in
             [("__consumer_offsets", "min.insync.replicas"), ("__transaction_state", "transaction.state.log.min.isr")]
         {
@@ -313,7 +321,9 @@ impl<'a> Stage<'a> {
 
     /// Gathers what was recorded, and lets the checkers judge it.
     fn collect(mut self, played: Played, ended: Ended) -> Collected {
-        let (world, scenario, driver) = (&self.world, self.scenario, &mut self.driver);
+        let world = &self.world;
+        let scenario = self.scenario;
+        let driver = &mut self.driver;
         let Played { loads_ended_ns, busy, struck, without_coordinator, .. } = played;
         let Ended { stopped, core, core_row, healed_ns, bound, read_back, mut stuck, groups, groups_ended_ns } = ended;
         let disks = if scenario.needs_cluster() { driver.cluster().disks() } else { Vec::new() };

@@ -216,13 +216,18 @@ impl Loads<'_> {
                         .under(conduct)
                 });
                 let transacting = records.clone().filter(|_| load.habits.transacts()).map(|records| {
-                    let (config, recorder, producers) = (config.clone(), recorder.clone(), producers.clone());
+                    let config = config.clone();
+                    let recorder = recorder.clone();
+                    let producers = producers.clone();
                     Transacting { load: index, client, records, config, conduct, recorder, producers }
                 });
                 match &load.work {
                     Work::Produce(produce) => {
-                        let (rate, arrivals) = ((produce.pace.rate / load.habits.burst).max(1), produce.pace.arrivals);
-                        let (curve, together, bursts) = (curve.clone(), load.habits.burst, load.habits.shape.bursts);
+                        let rate = (produce.pace.rate / load.habits.burst).max(1);
+                        let arrivals = produce.pace.arrivals;
+                        let curve = curve.clone();
+                        let together = load.habits.burst;
+                        let bursts = load.habits.shape.bursts;
                         let schedule =
                             move |origin, rng| {
                                 schedule::Schedule::new(origin, rate, clients.into(), client.into(), arrivals, rng)
@@ -235,10 +240,8 @@ impl Loads<'_> {
                             };
                             hosts.run_client(&host, Box::new(run));
                         } else if let Some(records) = records {
-                            let (producing, schedule) = (
-                                load::Producing { records, clients, config, conduct },
-                                schedule(origin, rng("arrivals")),
-                            );
+                            let producing = load::Producing { records, clients, config, conduct };
+                            let schedule = schedule(origin, rng("arrivals"));
                             env.spawn_detached(
                                 "producing",
                                 producing.run(env.clone(), recorder.clone(), schedule, producers.clone()),

@@ -71,7 +71,9 @@ impl Transacting {
 impl Transactor {
     /// Writes transactions by the schedule until the loads end.
     pub async fn write(mut self, mut schedule: Schedule) {
-        let (env, recorder, habits) = (self.env.clone(), self.own.recorder.clone(), self.own.records.habits.clone());
+        let env = self.env.clone();
+        let recorder = self.own.recorder.clone();
+        let habits = self.own.records.habits.clone();
         let admin = (habits.offsets > 0).then(|| Admin::new(&env, self.own.config.clone()));
         let mut rhythm = Rhythm::new(&env, &habits);
         while self.get_ready().await
@@ -178,7 +180,8 @@ impl Transactor {
 
     fn begin(&mut self, inputs: Vec<Input>) -> Option<Open> {
         let producer = self.producer.take()?;
-        let (identity, has_own_epoch) = (producer.identity(), producer.has_epoch_per_transaction());
+        let identity = producer.identity();
+        let has_own_epoch = producer.has_epoch_per_transaction();
         let index = self.own.recorder.begin(Transaction {
             load: self.own.load,
             client: self.own.client,
@@ -246,8 +249,10 @@ impl Transactor {
     /// A second producer takes the transactional id. The first one knows nothing of it, and goes on a moment later.
     async fn meet_twin(&mut self, mut open: Open) {
         open.producer.flush().await;
-        let (twin, env) = (self.own.clone(), self.env.clone());
-        let (delay, writes) = (Duration::from_millis(1 << self.rng.random_range(0..9)), self.rng.random_bool(0.5));
+        let twin = self.own.clone();
+        let env = self.env.clone();
+        let delay = Duration::from_millis(1 << self.rng.random_range(0..9));
+        let writes = self.rng.random_bool(0.5);
         let zombie = async {
             env.sleep(delay).await;
             if writes {
@@ -261,8 +266,10 @@ impl Transactor {
 
     /// Adds an offset of a new group to the transaction, which a plain commit follows in half of the cases.
     async fn end_with_bookmark(&mut self, mut open: Open, admin: &Admin) {
-        let (group, index) = (self.name_after(&open), open.index);
-        let (partition, written) = (TopicPartition::new(self.own.records.topic.clone(), 0), Offset(1));
+        let group = self.name_after(&open);
+        let index = open.index;
+        let partition = TopicPartition::new(self.own.records.topic.clone(), 0);
+        let written = Offset(1);
         let unanswered = open.producer.unanswered();
         let sent = open.producer.send_offsets(&Membership::none(group.clone()), &[(partition.clone(), written)]).await;
         // A request without an answer may write the offset again at any time.

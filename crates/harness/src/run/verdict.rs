@@ -164,7 +164,9 @@ fn decide(result: &mut RunResult, broken: usize, misses: Vec<String>) {
         .filter(|check| matches!(check.outcome, CheckOutcome::Held { .. } | CheckOutcome::Violated(_)))
         .count();
     let of = |verdict: SloVerdict| result.slo.iter().filter(|row| row.verdict == verdict).count();
-    let (missed, unsampled, met) = (of(SloVerdict::Missed), of(SloVerdict::NoSamples), of(SloVerdict::Met));
+    let missed = of(SloVerdict::Missed);
+    let unsampled = of(SloVerdict::NoSamples);
+    let met = of(SloVerdict::Met);
     let unreached = result.reached.iter().filter(|row| row.times == 0).count();
     let mut why = Vec::new();
     let plural = |number: usize, one: &str, many: &str| format!("{number} {}", if number == 1 { one } else { many });

@@ -412,7 +412,8 @@ impl Watch {
                     && (first || self.hurt.contains(&event.node))
                     && *end < before
                 {
-                    let (from, to) = (*end, before);
+                    let from = *end;
+                    let to = before;
                     // Uses the checkers' name, since another topic may have this name at the end.
                     let partition =
                         TopicPartition::new(self.topics.present_name(&partition.topic), partition.partition);
@@ -430,7 +431,8 @@ impl Watch {
                     self.lost_power.insert(event.node, BTreeSet::new());
                 }
                 ProcessEnd::Panicked => {
-                    let (host, message) = (event.host.to_string(), format!("panicked: {why}"));
+                    let host = event.host.to_string();
+                    let message = format!("panicked: {why}");
                     self.crashes.push(Crash { at_ns, host, message });
                 }
                 ProcessEnd::Killed | ProcessEnd::Exited => {}
@@ -456,7 +458,8 @@ impl Watch {
                 let crash = Crash { at_ns, host: event.host.to_string(), message: format!("gave up: {why}") };
                 let ends_when_full = self.ends_when_full;
                 let life = self.life(event.node);
-                let (failing, lacks_room) = (life.failing, life.full && (ends_when_full || !life.started));
+                let failing = life.failing;
+                let lacks_room = life.full && (ends_when_full || !life.started);
                 if std::mem::replace(&mut life.given_up, true) {
                     // The process itself and the process's end both report this.
                 } else if failing || self.hurt.contains(&event.node) || lacks_room {

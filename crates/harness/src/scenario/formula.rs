@@ -107,7 +107,8 @@ pub(super) fn distribution(text: &str, unit: Unit) -> Result<Quantiles, Refusal>
             let refusal = || whole.refuse("this takes a range that rises", "uniform(A..B)");
             let ends = arguments.first().filter(|_| arguments.len() == 1).and_then(|range| range.cut(".."));
             let (from, to) = ends.ok_or_else(refusal)?;
-            let (from, to) = (from.read(unit)?, to.read(unit)?);
+            let from = from.read(unit)?;
+            let to = to.read(unit)?;
             let width = to.checked_sub(from).ok_or_else(refusal)?;
             Quantiles::new((0..=20).map(|step| (step * 50_000, from + width * u64::from(step) / 20)).collect())
                 .ok_or_else(refusal)
@@ -122,7 +123,8 @@ pub(super) fn distribution(text: &str, unit: Unit) -> Result<Quantiles, Refusal>
 
 /// A distribution as [`distribution`] reads it.
 pub(super) fn show_distribution(table: &Quantiles, show: fn(u64) -> String) -> String {
-    let (p50, p99) = (table.median(), table.at(990_000));
+    let p50 = table.median();
+    let p99 = table.at(990_000);
     if table.points().len() == 1 {
         return show(p50);
     }
@@ -213,7 +215,8 @@ pub(super) fn show_phase_rate(rate: PhaseRate) -> String {
 /// `steps(0s: 100/s, 5s: 2k/s of 300B)`.
 pub(super) fn steps(text: &str) -> Result<Vec<RateStep>, Refusal> {
     const FORM: &str = "steps(0s: 100/s, 5s: 2k/s of 300B)";
-    let (whole, mut steps) = (Part::new(text, 0), Vec::<RateStep>::new());
+    let whole = Part::new(text, 0);
+    let mut steps = Vec::<RateStep>::new();
     for part in whole.arguments("steps").ok_or_else(|| whole.refuse("steps stand in parentheses", FORM))? {
         let (time, rest) = part.cut(":").ok_or_else(|| part.refuse("a step has a time and a rate", FORM))?;
         let (rate, size) = rest.cut(" of ").map_or((rest, None), |(rate, size)| (rate, Some(size)));

@@ -91,9 +91,12 @@ impl Habits {
 
 /// The lines of a load's keys that differ from their defaults.
 pub(super) fn lines(load: &Load) -> String {
-    let (mut own, mut usual, mut lines) = (load.habits.clone(), Habits::default(), String::new());
+    let mut own = load.habits.clone();
+    let mut usual = Habits::default();
+    let mut lines = String::new();
     for (name, habit) in Habit::all().filter(|(_, habit)| habit.obstacle(load).is_none()) {
-        let (key, value) = (Key::Habit(habit), own.get(habit));
+        let key = Key::Habit(habit);
+        let value = own.get(habit);
         if value != usual.get(habit) {
             let line = SwarmLine { path: Vec::new(), key, choice: Choice::Even(0, 0), span: 0..0 };
             let shown = line.show(&value);

@@ -41,7 +41,8 @@ pub fn disk_of(scenario: &Scenario, host: &str) -> DiskProfile {
 
 /// The times of a host's syncs.
 fn syncs_of(scenario: &Scenario, host: &str) -> Quantiles {
-    let (hardware, costs) = (&scenario.hardware, &scenario.hardware.costs);
+    let hardware = &scenario.hardware;
+    let costs = &scenario.hardware.costs;
     let of = |spec: &DiskSpec, figures: Option<&Figures>| {
         spec.fsync.map(Quantiles::fixed).or_else(|| {
             figures?.iter().find_map(|figure| {

@@ -106,7 +106,8 @@ pub fn node_properties(
 ) -> BTreeMap<String, String> {
     let mut properties = properties(scenario, host);
     let voters: Vec<String> = scenario.cluster.controller_hosts();
-    let (broker, controller) = (is_broker(host), voters.iter().any(|voter| voter == host));
+    let broker = is_broker(host);
+    let controller = voters.iter().any(|voter| voter == host);
     let mut listeners = Vec::new();
     let mut roles = Vec::new();
     if broker {

@@ -147,7 +147,8 @@ fn join_names(root: &[Entry], keys: &mut Vec<Key>, from: usize) -> bool {
         let whole = joined(&keys[parts.clone()]);
         keys.splice(parts, [whole]);
     };
-    let (table, name) = (keys.get(from).map_or(String::new(), |key| key.value.clone()), from + 1);
+    let table = keys.get(from).map_or(String::new(), |key| key.value.clone());
+    let name = from + 1;
     if table == "topics" || table == "load" {
         let known = tree::keys(root, &[&table]);
         let ends = || name + 1..=keys.len();

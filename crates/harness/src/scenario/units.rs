@@ -211,7 +211,8 @@ pub fn distribution(text: &str) -> Result<Distribution, Refusal> {
                     .label("like `uniform(1s..3s)`"));
             };
             let to_at = inner_at + from.len() + 2;
-            let (from, to) = (positive(from, inner_at)?, positive(to, to_at)?);
+            let from = positive(from, inner_at)?;
+            let to = positive(to, to_at)?;
             if from > to {
                 return Err(Refusal::new(
                     code::OUT_OF_RANGE,
@@ -324,7 +325,8 @@ pub fn show_duration(nanos: u64) -> String {
 
 /// A share in the form of a scenario. It is exact.
 pub fn show_share(parts_per_million: u32) -> String {
-    let (whole, rest) = (parts_per_million / 10_000, parts_per_million % 10_000);
+    let whole = parts_per_million / 10_000;
+    let rest = parts_per_million % 10_000;
     if rest == 0 {
         return format!("{whole}%");
     }

@@ -27,7 +27,8 @@ const FAST: &[(&str, &str)] = &[
 ];
 
 fn config(id: i32) -> Config {
-    let (node, listeners) = (id.to_string(), format!("PLAINTEXT://b{id}:9092,CONTROLLER://b{id}:19092"));
+    let node = id.to_string();
+    let listeners = format!("PLAINTEXT://b{id}:9092,CONTROLLER://b{id}:19092");
     let own = [
         ("node.id", node.as_str()),
         ("cluster.id", "AAAAAAAAAAAAAAAAAAAABQ"),
@@ -61,7 +62,8 @@ fn a_cluster_survives_the_loss_of_its_leader() {
         }
         let env = world.start(client_host);
         let servers: Vec<Address> = (1..=3).map(|id| Address::new(format!("b{id}"), 9092)).collect();
-        let (done, finished) = (env.clone(), world.clone());
+        let done = env.clone();
+        let finished = world.clone();
         let task = env.spawn("client", async move {
             let env = done;
             let admin = Admin::new(&env, ClientConfig::fast("admin", servers.clone()));

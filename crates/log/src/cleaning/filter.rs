@@ -33,7 +33,9 @@ impl Indexing {
     pub fn take(&mut self, batch: &AnyBatch) -> Result<bool, BatchError> {
         let mut fits = true;
         let hasher = self.keys.hasher();
-        let (keys, from, end) = (&mut self.keys, self.from, &mut self.end);
+        let keys = &mut self.keys;
+        let from = self.from;
+        let end = &mut self.end;
         let mut note = |key: Option<SipHasher13>, offset: Offset| {
             if let Some(key) = key.filter(|_| fits && offset >= from) {
                 fits = keys.put_hashed(&key, offset);
@@ -250,10 +252,12 @@ impl Filter {
         }
         let expired = header.delete_horizon().is_some_and(|horizon| horizon <= self.now);
         let expired = expired && self.unreadable.is_none() || probe::planted!(tombstones_at_once);
-        let (mut kept, mut tombstones) = (0, false);
+        let mut kept = 0;
+        let mut tombstones = false;
         self.staying.clear();
         let walked = batch.walk_keys(&self.keys.hasher(), |record, key| {
-            let (index, is_tombstone) = (record.index as usize, record.value.is_none());
+            let index = record.index as usize;
+            let is_tombstone = record.value.is_none();
             self.staying.resize(index / 64 + 1, 0);
             if self.stays(offset_in(header, record.offset_delta), record.key.map(|_| key), !(is_tombstone && expired)) {
                 kept += 1;

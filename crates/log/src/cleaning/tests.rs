@@ -434,7 +434,9 @@ impl Model {
         for (at, record) in self.records.range(..self.clean) {
             last.insert(record.key, *at);
         }
-        let (clean, now, batches) = (self.clean, self.now, &mut self.batches);
+        let clean = self.clean;
+        let now = self.now;
+        let batches = &mut self.batches;
         self.records.retain(|at, record| {
             let expired = batches[&record.batch].1.is_some_and(|horizon| horizon <= now);
             *at >= clean || last[&record.key] == *at && !(record.is_tombstone && expired)
@@ -449,7 +451,8 @@ impl Model {
 
     /// What a consumer gets that skips the records of aborted transactions.
     fn committed(&self) -> Vec<i64> {
-        let (mut seen, mut skipped) = (Vec::new(), BTreeSet::new());
+        let mut seen = Vec::new();
+        let mut skipped = BTreeSet::new();
         let mut aborted: Vec<_> = self.log.aborted.iter().copied().collect();
         aborted.sort_by_key(|aborted| std::cmp::Reverse(aborted.first));
         for batch in &self.log.batches {

@@ -140,7 +140,8 @@ impl ProducerStates {
             Entry::Vacant(unknown) => (unknown.insert(ProducerState::new(producer.epoch)), None),
         };
         state.take(span, producer);
-        let (was, is) = (start(before.as_ref()), state.transaction_start);
+        let was = start(before.as_ref());
+        let is = state.transaction_start;
         self.undo.push_back(Undo { base: span.base, id: producer.id, before });
         self.end = span.end();
         self.moved(was, is);

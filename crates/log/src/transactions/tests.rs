@@ -164,7 +164,8 @@ fn readers_get_the_aborted_transactions_of_their_range() {
 /// A consumer with `read_committed` that scans the whole log below `end`.
 fn naive(batches: &[BatchSpan], end: i64) -> (i64, Vec<(i64, i64)>) {
     let below: Vec<_> = batches.iter().filter(|span| span.end().0 <= end).collect();
-    let (mut stable, mut aborted) = (end, Vec::new());
+    let mut stable = end;
+    let mut aborted = Vec::new();
     for (at, span) in below.iter().enumerate() {
         let own = span.producer.expect("all have one");
         if !own.is_transactional || own.is_control {

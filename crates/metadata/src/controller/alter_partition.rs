@@ -71,7 +71,9 @@ impl Work<'_> {
         if checked == Err(ErrorCode::IneligibleReplica) {
             // The leader stops waiting for that replica. An earlier copy of its request may still be on its way, and arrive
             // when the replica is eligible again. This record raises the partition epoch, so that the copy is refused.
-            let (partition_id, topic_id, isr) = (id.partition, id.topic_id, Some(ids(&partition.isr)));
+            let partition_id = id.partition;
+            let topic_id = id.topic_id;
+            let isr = Some(ids(&partition.isr));
             self.push(PartitionChangeRecord { partition_id, topic_id, isr, ..Default::default() }.into());
         }
         checked?;

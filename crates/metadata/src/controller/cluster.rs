@@ -181,12 +181,14 @@ impl Work<'_> {
     }
 
     pub(super) fn heartbeat(&mut self, request: &BrokerHeartbeatRequest) -> BrokerHeartbeatResponse {
-        let (id, epoch) = (NodeId(request.broker_id), BrokerEpoch(request.broker_epoch));
+        let id = NodeId(request.broker_id);
+        let epoch = BrokerEpoch(request.broker_epoch);
         let Some(broker) = self.state.brokers.get(&id).filter(|broker| broker.epoch == epoch).cloned() else {
             probe::sometimes!("heartbeat_stale_epoch");
             return heartbeat_refused(ErrorCode::StaleBrokerEpoch);
         };
-        let (now, known_to) = (self.now.mono, Offset(request.current_metadata_offset));
+        let now = self.now.mono;
+        let known_to = Offset(request.current_metadata_offset);
         let session = self.active.sessions.entry(id).or_insert(Session::new(epoch, now));
         // A broker asks to stay fenced while it starts. Such a heartbeat may arrive on an abandoned connection, behind later ones.
         let want_fence = request.want_fence && known_to >= session.metadata_offset;

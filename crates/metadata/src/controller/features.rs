@@ -62,7 +62,9 @@ impl Work<'_> {
 
     /// Checks one update. `all` has the other updates of the request.
     fn check_level(&self, update: &FeatureUpdateKey, all: &[FeatureUpdateKey]) -> Result<(), String> {
-        let (feature, level, present) = (&*update.feature, update.max_version_level, self.level(&update.feature));
+        let feature = &*update.feature;
+        let level = update.max_version_level;
+        let present = self.level(&update.feature);
         let idle = IDLE_FEATURES.iter().find(|(name, _)| name == &feature).map(|(_, levels)| levels);
         let levels = feature::levels(feature).or(idle).filter(|_| feature != KRAFT_VERSION);
         let levels = levels.ok_or("this version does not know the feature")?;
@@ -122,7 +124,8 @@ impl Work<'_> {
     }
 
     fn check_version(&self, level: i16) -> Result<(), String> {
-        let (present, next) = (self.state.version(), MetadataVersion::from_level(level));
+        let present = self.state.version();
+        let next = MetadataVersion::from_level(level);
         let next = next.ok_or("this version does not know the level")?;
         if next < present && present.has_more_records_than(next) {
             return Err(format!("it is {} ({present}), and may have records that {next} cannot read", present.level()));
@@ -143,7 +146,8 @@ impl Work<'_> {
     /// Stores `min.insync.replicas` as one value for the whole cluster, like [`opening`](super::bootstrap::opening) for
     /// a new one.
     fn share_min_isr(&mut self) {
-        let (name, cluster) = (Str::from_static(configs::MIN_ISR), ConfigResource::cluster());
+        let name = Str::from_static(configs::MIN_ISR);
+        let cluster = ConfigResource::cluster();
         let has_own =
             |resource: &ConfigResource| self.state.configs.get(resource).is_some_and(|it| it.contains_key(&name));
         let brokers =

@@ -45,7 +45,8 @@ impl Work<'_> {
         let unknown = || (ErrorCode::UnknownTopicOrPartition, format!("no topic has the name '{}'", topic.name));
         let topic_id = *self.state.ids.get(&topic.name).ok_or_else(unknown)?;
         let present = self.state.partitions_of(topic_id);
-        let (first, count) = (present.first().copied().ok_or_else(unknown)?, present.len());
+        let first = present.first().copied().ok_or_else(unknown)?;
+        let count = present.len();
         let wanted = usize::try_from(topic.count).unwrap_or(0);
         if wanted <= count {
             let why = if wanted == count {

@@ -101,7 +101,8 @@ struct Racks {
 impl Racks {
     fn new(brokers: impl IntoIterator<Item = Usable>, rng: &mut ChaCha8Rng) -> Self {
         let mut by_name: BTreeMap<Option<Str>, Rack> = BTreeMap::new();
-        let (mut count, mut unfenced) = (0, 0);
+        let mut count = 0;
+        let mut unfenced = 0;
         for broker in brokers {
             let rack = by_name.entry(broker.rack).or_default();
             count += 1;

@@ -70,10 +70,8 @@ impl Assignment {
             return None;
         }
         let stays = |id: &NodeId| !self.removing.contains(id);
-        let (end, isr) = (
-            self.only(stays),
-            isr.iter().copied().filter(|id| stays(id) || probe::planted!(isr_keeps_removed)).collect::<Vec<_>>(),
-        );
+        let end = self.only(stays);
+        let isr = isr.iter().copied().filter(|id| stays(id) || probe::planted!(isr_keeps_removed)).collect::<Vec<_>>();
         let is_smaller = self.adding.len() < self.removing.len() && !probe::planted!(reassignment_ends_early);
         let is_complete = self.adding.iter().all(|id| isr.contains(id))
             && (!is_smaller || end.replicas.iter().all(|(id, _)| isr.contains(id)));
@@ -204,7 +202,8 @@ fn call_off(change: PartitionChange<'_>) -> Result<PartitionChange<'_>, Refusal>
         return Err((ErrorCode::NoReassignmentInProgress, "the partition keeps its replicas".to_owned()));
     }
     let stays = |id: &NodeId| !now.adding.contains(id);
-    let (assignment, isr) = (now.only(stays), change.target_isr.iter().copied().filter(stays).collect::<Vec<_>>());
+    let assignment = now.only(stays);
+    let isr = change.target_isr.iter().copied().filter(stays).collect::<Vec<_>>();
     // Only added replicas are in sync. One of the others becomes an unclean leader, or the partition has none.
     if isr.is_empty() && !change.target_isr.is_empty() {
         let has_candidate = assignment.replicas.iter().any(|(id, _)| (change.acceptable)(*id));

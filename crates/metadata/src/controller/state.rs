@@ -164,7 +164,8 @@ impl State {
                 self.controllers.insert(offset, new.id, Arc::new(new));
             }
             Record::Topic(record) => {
-                let (id, name) = (record.topic_id, record.name.detached());
+                let id = record.topic_id;
+                let name = record.name.detached();
                 assert!(!self.topics.contains_key(&id), "offset {offset}: topic id {id} exists");
                 assert!(!self.ids.contains_key(&name), "offset {offset}: topic {name} exists");
                 self.topics.insert(offset, id, name.clone());

@@ -18,7 +18,8 @@ fn verdicts() -> String {
 fn values_are_checked_and_printed_like_in_kafka() {
     let text = verdicts();
     let mut reader = csv::Reader::from_reader(text.as_bytes());
-    let (mut judged, mut wrong) = (0, Vec::new());
+    let mut judged = 0;
+    let mut wrong = Vec::new();
     for row in reader.records().map(|row| row.expect("a row")) {
         let [scope, name, value, taken, expected] = [0, 1, 2, 3, 4].map(|column| &row[column]);
         let (kind, verdict) = if scope == "topic" {

@@ -56,11 +56,13 @@ fn records(image: &Image, (kind, which, how): Step) -> Vec<Record> {
         }
         1 => Vec::from_iter(broker.map(|broker| {
             let fenced = if how % 2 == 0 { 1 } else { -1 };
-            let (broker_id, broker_epoch) = (which.into(), broker.epoch.0);
+            let broker_id = which.into();
+            let broker_epoch = broker.epoch.0;
             BrokerRegistrationChangeRecord { broker_id, broker_epoch, fenced, ..Default::default() }.into()
         })),
         2 => Vec::from_iter(broker.map(|broker| {
-            let (broker_id, broker_epoch) = (which.into(), broker.epoch.0);
+            let broker_id = which.into();
+            let broker_epoch = broker.epoch.0;
             UnregisterBrokerRecord { broker_id, broker_epoch, ..Default::default() }.into()
         })),
         3 if known.is_none() => {
@@ -98,7 +100,8 @@ fn records(image: &Image, (kind, which, how): Step) -> Vec<Record> {
                 _ if known.is_none() => return Vec::new(),
                 _ => (2, text("topic", which)),
             };
-            let (name, value) = (text("key", how % 2), (how > 1).then(|| text("value", how)));
+            let name = text("key", how % 2);
+            let value = (how > 1).then(|| text("value", how));
             vec![ConfigRecord { resource_type, resource_name, name, value, ..Default::default() }.into()]
         }
         9 => vec![
@@ -114,14 +117,17 @@ fn records(image: &Image, (kind, which, how): Step) -> Vec<Record> {
             vec![RegisterControllerRecord { controller_id: which.into(), incarnation_id, ..Default::default() }.into()]
         }
         12 => {
-            let (id, principal) = (Uuid::from_halves(9, which.into()), text("User:", how));
+            let id = Uuid::from_halves(9, which.into());
+            let principal = text("User:", how);
             match how % 2 {
                 0 => vec![AccessControlEntryRecord { id, principal, ..Default::default() }.into()],
                 _ => vec![RemoveAccessControlEntryRecord { id, ..Default::default() }.into()],
             }
         }
         13 => {
-            let (key, value, remove) = (text("quota", which), how.into(), how % 3 == 0);
+            let key = text("quota", which);
+            let value = how.into();
+            let remove = how % 3 == 0;
             vec![ClientQuotaRecord { key, value, remove, ..Default::default() }.into()]
         }
         _ => Vec::new(),

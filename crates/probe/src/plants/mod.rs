@@ -24,7 +24,8 @@ const PARTS: &[&[Plant]] = &[
 ];
 
 const COUNT: usize = {
-    let (mut part, mut count) = (0, 0);
+    let mut part = 0;
+    let mut count = 0;
     while part < PARTS.len() {
         count += PARTS[part].len();
         part += 1;
@@ -35,7 +36,8 @@ const COUNT: usize = {
 /// All bugs that can be planted.
 pub const PLANTS: &[Plant] = &{
     let mut all = [PARTS[0][0]; COUNT];
-    let (mut part, mut at) = (0, 0);
+    let mut part = 0;
+    let mut at = 0;
     while part < PARTS.len() {
         all.split_at_mut(at).1.split_at_mut(PARTS[part].len()).0.copy_from_slice(PARTS[part]);
         at += PARTS[part].len();

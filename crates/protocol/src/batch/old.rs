@@ -123,7 +123,8 @@ impl OldBatch {
             let length = input.i32().map_err(short)?;
             let end = input.position() + usize::try_from(length).map_err(|_| bad(index, "its length is impossible"))?;
             input.u32().map_err(short)?;
-            let (magic, attributes) = (input.i8().map_err(short)?, input.i8().map_err(short)?);
+            let magic = input.i8().map_err(short)?;
+            let attributes = input.i8().map_err(short)?;
             if !matches!(magic, 0 | 1) || Attributes(attributes.into()).codec()? != Codec::None {
                 return Err(bad(index, "it is no plain message of magic 0 or 1"));
             }

@@ -53,7 +53,8 @@ impl<'a> Rewrite<'a> {
     }
 
     pub(super) fn apply(self, batch: &Batch) -> Result<Batch, BatchError> {
-        let (codec, is_full) = (self.header.codec()?, Cell::new(false));
+        let codec = self.header.codec()?;
+        let is_full = Cell::new(false);
         let mut output =
             Output { bytes: vec![0; HEADER_SIZE], size_max: self.size_max.min(SIZE_MAX), is_full: &is_full };
         let mut records = Rewritten {
@@ -123,7 +124,8 @@ impl Rewritten<'_, '_> {
     fn next_record(&mut self) -> Result<bool, BatchError> {
         while self.input.index < self.old.count {
             let head = self.input.head()?;
-            let (index, rest) = (self.input.index, self.input.left_of(head.end)?);
+            let index = self.input.index;
+            let rest = self.input.left_of(head.end)?;
             self.input.index += 1;
             if !(self.rewrite.keeps)(index) {
                 self.input.pass(rest, |_| ())?;

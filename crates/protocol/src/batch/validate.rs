@@ -174,7 +174,8 @@ fn check_header(batch: &Batch, rules: &Rules) -> Result<(), Invalid> {
 
 /// The outer error says that the records cannot be read, or have more than `limit` bytes.
 fn check_records(batch: &Batch, rules: &Rules, limit: u64) -> Result<Result<Batch, Invalid>, BatchError> {
-    let (header, other) = (&batch.header, other_codec(batch, rules));
+    let header = &batch.header;
+    let other = other_codec(batch, rules);
     let codec = header.codec()?;
     if !rules.walk_records && other.is_none() {
         check_expansion(codec, batch.body(), limit)?;
@@ -206,7 +207,8 @@ fn unreadable(error: &BatchError) -> Invalid {
 }
 
 fn fits(batch: &Batch, rules: &Rules) -> Result<(), Invalid> {
-    let (size, most) = (batch.header.total_size(), rules.max_message_bytes);
+    let size = batch.header.total_size();
+    let most = rules.max_message_bytes;
     if size <= usize::try_from(most).unwrap_or(0) {
         return Ok(());
     }
@@ -287,7 +289,8 @@ fn bad_time(time: Timestamp, rules: &Rules, kind: TimestampType) -> Option<Strin
 
 /// The error that lists the records which break a rule.
 fn blame(batch: &Batch, rules: &Rules) -> Invalid {
-    let (mut records, mut error) = (Vec::new(), ErrorCode::InvalidRecord);
+    let mut records = Vec::new();
+    let mut error = ErrorCode::InvalidRecord;
     let walked = walk(batch, |facts| {
         if records.len() == BLAMED_MAX {
             return;

@@ -204,8 +204,10 @@ impl<R: BufRead> Walker<R> {
         };
         while self.index < header.count {
             // Reads all records that lie in one piece of the buffer at once.
-            let (mut index, room) = (self.index, self.limit.saturating_sub(self.read));
-            let (there, mut used) = (self.fill()?, 0);
+            let mut index = self.index;
+            let room = self.limit.saturating_sub(self.read);
+            let there = self.fill()?;
+            let mut used = 0;
             while index < header.count
                 && let Some((facts, key, size)) = whole(&there[used..])
                 && (used + size) as u64 <= room

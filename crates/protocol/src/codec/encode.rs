@@ -326,7 +326,8 @@ impl Encoder {
         self.uvarint(tag);
         // Most fields are so small that their size is one byte, which is filled in afterwards.
         self.i8(0);
-        let (at, outer) = (self.len(), self.field);
+        let at = self.len();
+        let outer = self.field;
         write(self)?;
         self.field = outer;
         let size = self.len() - at;

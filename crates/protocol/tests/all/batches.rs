@@ -70,7 +70,9 @@ fn rebuilt(batch: &Batch, records: &[Record], codec: Codec) -> Batch {
 
 #[test]
 fn kafkas_batches_are_read_and_written_alike() {
-    let (mut done, mut exact, mut decompressed) = (0, 0, 0);
+    let mut done = 0;
+    let mut exact = 0;
+    let mut decompressed = 0;
     for vector in golden::objects("tables/record_batches.jsonl") {
         let name = vector["name"].as_str().expect("a name");
         let bytes = unhex(vector["hex"].as_str().expect("hex"));
@@ -149,7 +151,8 @@ fn kafkas_batches_are_read_and_written_alike() {
 
 #[test]
 fn damaged_batches_are_judged_as_kafka_judges_them() {
-    let (mut done, mut bounded) = (0, 0);
+    let mut done = 0;
+    let mut bounded = 0;
     for vector in golden::objects("tables/record_batches_bad.jsonl") {
         let place = format!("#{} {} {} {}", vector["id"], vector["fromName"], vector["damage"], vector["field"]);
         let bytes = unhex(vector["hex"].as_str().expect("hex"));
@@ -278,7 +281,8 @@ fn topics_with_a_codec_recompress_other_batches() {
         let builder = || BatchBuilder::new(from).producer(7, 2, 40).transactional();
         let mut gaps = builder().last_offset_delta(1);
         gaps.append_at(0, NOW, None, None, &[]).append_at(2, NOW, None, None, &[]);
-        let (gaps, late) = (gaps.build().expect("a batch"), Timestamp(9));
+        let gaps = gaps.build().expect("a batch");
+        let late = Timestamp(9);
         let rules = Rules { timestamp_type: TimestampType::LogAppendTime, now: late, ..rules };
         let taken = validate(&gaps, &rules);
         if from == to {
@@ -452,7 +456,8 @@ fn records_are_removed_alike_from_a_stream_and_from_plain_bytes() {
         };
         assert_eq!(told(&kept), told(&batch).into_iter().skip(1).step_by(2).collect::<Vec<_>>(), "{codec}");
         assert_eq!((kept.header.delete_horizon(), kept.header.last_offset()), (horizon, batch.header.last_offset()));
-        let (plain, mut places) = (batch.plain().expect("records"), Vec::new());
+        let plain = batch.plain().expect("records");
+        let mut places = Vec::new();
         plain.walk(|record| places.extend((record.offset_delta % 2 == 1).then_some(record.place))).expect("records");
         assert_eq!(plain.keep(&places, horizon), Ok(kept), "{codec}");
     }

@@ -41,7 +41,8 @@ impl Visitor for Vector<'_> {
             list.sort_by_key(|tag| (tag["path"].as_str().map(str::to_owned), tag["tag"].as_u64()));
             list
         };
-        let (tags, wanted) = (sorted(tags), sorted(wanted));
+        let tags = sorted(tags);
+        let wanted = sorted(wanted);
         if tags != wanted {
             return Err(format!("{place}: unknown tagged fields {tags:?}, not {wanted:?}"));
         }
@@ -55,7 +56,9 @@ impl Visitor for Vector<'_> {
 
 #[test]
 fn golden_vectors_decode_and_encode_unchanged() {
-    let (mut done, mut unknown, mut wrong) = (BTreeMap::new(), BTreeMap::new(), Vec::new());
+    let mut done = BTreeMap::new();
+    let mut unknown = BTreeMap::new();
+    let mut wrong = Vec::new();
     for file in golden::names("messages") {
         for vector in golden::objects(&format!("messages/{file}")) {
             let name = vector["message"].as_str().expect("a message").to_owned();

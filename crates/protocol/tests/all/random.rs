@@ -55,7 +55,8 @@ where
     Theirs: TheirMessage + Encodable + Decodable,
 {
     let mut done = 0;
-    let (first, last) = (Theirs::VERSIONS.min, Theirs::VERSIONS.max);
+    let first = Theirs::VERSIONS.min;
+    let last = Theirs::VERSIONS.max;
     for version in Ours::VERSIONS.filter(|version| (first..=last).contains(version)) {
         let place = format!("{} v{version}", Ours::NAME);
         let message = Ours::random(&mut Generator::new(seed), version);

@@ -64,7 +64,8 @@ fn recorded_frames_are_read_and_written_alike() {
             let header = RequestHeader::decode_frame(&mut input).unwrap_or_else(|error| panic!("{file}: {error}"));
             assert_eq!(header.correlation_id, line["correlation"].as_i64().expect("a number") as i32);
             assert_eq!(header.client_id.as_deref(), line["clientId"].as_str());
-            let (key, version) = (header.request_api_key, header.request_api_version);
+            let key = header.request_api_key;
+            let version = header.request_api_version;
             let api = ApiKey::from_code(key).expect("a key");
             if !(api.min_version()..=api.latest_version()).contains(&version) {
                 tally.unknown_version += 1;
@@ -110,7 +111,9 @@ fn variable_length_integers_are_kafkas() {
     let text = |value: &Value| value.as_str().expect("text").to_owned();
     let mut done = 0;
     for row in golden::rows("tables/varint.csv") {
-        let (kind, value, bytes) = (text(&row["kind"]), text(&row["value"]), unhex(&text(&row["hex"])));
+        let kind = text(&row["kind"]);
+        let value = text(&row["value"]);
+        let bytes = unhex(&text(&row["hex"]));
         let mut out = Vec::new();
         let size = match kind.as_str() {
             "varint32" => {
@@ -134,7 +137,9 @@ fn variable_length_integers_are_kafkas() {
         done += 1;
     }
     for row in golden::rows("tables/varint_decode.csv") {
-        let (kind, bytes, result) = (text(&row["kind"]), unhex(&text(&row["hex"])), text(&row["result"]));
+        let kind = text(&row["kind"]);
+        let bytes = unhex(&text(&row["hex"]));
+        let result = text(&row["result"]);
         let wanted = match result.as_str() {
             "BufferUnderflowException" => Err(varint::VarintError::Short),
             "IllegalArgumentException" => Err(varint::VarintError::TooLong),

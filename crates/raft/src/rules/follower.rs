@@ -78,7 +78,8 @@ impl Quorum {
 
     fn cut_diverging(&mut self, theirs: EpochEnd, out: &mut Effects) {
         let to = if probe::planted!(quorum_cut_by_offset) { theirs.end } else { self.log.cut_for(theirs) };
-        let (asked, committed) = (theirs.end.min(to), self.committed());
+        let asked = theirs.end.min(to);
+        let committed = self.committed();
         if asked < committed {
             return self.fatal(format!("asked to truncate to {asked}, below the high watermark {committed}"), out);
         }

@@ -70,7 +70,8 @@ impl Quorum {
     /// Sends BeginQuorumEpoch to the voters that have not fetched for half a fetch time-out.
     fn tell_voters(&mut self, now: Now, out: &mut Effects) {
         let again = now.mono + self.config.fetch_timeout / 2;
-        let (epoch, leader) = (self.election.epoch, self.config.node);
+        let epoch = self.election.epoch;
+        let leader = self.config.node;
         let others: Vec<_> = self.config.others().collect();
         for addressee in others {
             let ready = self.peers.is_ready(addressee.id, now.mono);
@@ -84,8 +85,10 @@ impl Quorum {
 
     /// Tells the host that it is elected, once it has replayed everything up to the first record of this epoch.
     fn tell_host(&mut self, out: &mut Effects) {
-        let (epoch, replayed) = (self.election.epoch, self.replayed);
-        let (epoch_start, start) = (self.leader().epoch_start, self.leader().next_offset);
+        let epoch = self.election.epoch;
+        let replayed = self.replayed;
+        let epoch_start = self.leader().epoch_start;
+        let start = self.leader().next_offset;
         let is_early = probe::planted!(elected_before_replay) && self.leader().high_watermark.is_some();
         if self.elected.is_none() && (replayed > epoch_start || is_early) {
             assert!(start == replayed || is_early, "records were written before the host was elected");
@@ -120,7 +123,8 @@ impl Quorum {
 
     /// Appends the pending batches to the log if they have waited long enough or are large enough.
     fn drain(&mut self, now: Now, out: &mut Effects) {
-        let (bytes_max, batches_max) = (self.config.pending_bytes_max, self.config.pending_batches_max);
+        let bytes_max = self.config.pending_bytes_max;
+        let batches_max = self.config.pending_batches_max;
         let leader = self.leader();
         let due = leader.drain_at.is_some_and(|at| at <= now.mono);
         if due || leader.pending_bytes >= bytes_max || leader.pending.len() >= batches_max {
@@ -271,7 +275,8 @@ impl Quorum {
             LogMatch::Diverging(end) => (Some(end), None),
             LogMatch::Below(snapshot) => (None, Some(snapshot)),
         };
-        let (header, log_start) = (self.header(None), self.log.start().end);
+        let header = self.header(None);
+        let log_start = self.log.start().end;
         Response::Fetch(FetchResponse { header, high_watermark, diverging, snapshot, log_start, records })
     }
 

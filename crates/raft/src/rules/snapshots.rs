@@ -54,7 +54,8 @@ impl Quorum {
 
     /// Adds a durable snapshot. If the log does not reach it, the snapshot replaces the log.
     fn take_in(&mut self, snapshot: Snapshot, out: &mut Effects) {
-        let (id, start) = (snapshot.id, self.log.start());
+        let id = snapshot.id;
+        let start = self.log.start();
         if id.end < start.end {
             // The log has moved beyond this snapshot meanwhile, so it is removed.
             return out.push(Effect::Trim { start });
@@ -137,7 +138,8 @@ impl Quorum {
         if !fits || bytes.is_empty() || next > response.size {
             return self.on_snapshot_refused();
         }
-        let (snapshot, position) = (download.snapshot, download.position);
+        let snapshot = download.snapshot;
+        let position = download.position;
         download.position = next;
         self.storing = true;
         out.push(Effect::StorePiece { snapshot, position, bytes, last: next == response.size });

@@ -37,7 +37,8 @@ impl Source {
             source.follow(partition, 1, None);
         }
         for partition in 0..partitions {
-            let (leader_epoch, position) = (LeaderEpoch(1), Some(position(1, 0)));
+            let leader_epoch = LeaderEpoch(1);
+            let position = Some(position(1, 0));
             source.step(0, FetcherEvent::Follow { partition, leader_epoch, position });
         }
         source.step(0, FetcherEvent::Tick);

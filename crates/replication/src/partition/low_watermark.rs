@@ -71,7 +71,8 @@ impl Partition {
         let RoleState::Leader(leader) = &self.role else { return None };
         let has = |id: &NodeId| {
             let follower = leader.followers.get(id)?;
-            let (start, end) = (follower.log_start_offset?, follower.log_end_offset?);
+            let start = follower.log_start_offset?;
+            let end = follower.log_end_offset?;
             (self.replica.isr.contains(id) && start <= offset && offset <= end).then_some((end, follower.caught_up))
         };
         let mut candidates = among.iter().filter_map(|id| Some((has(id)?, *id)));

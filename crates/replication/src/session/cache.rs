@@ -84,7 +84,8 @@ impl<K: Clone + Ord> SessionCache<K> {
         session.epoch = next_epoch(session.epoch);
         session.broker_epoch = request.broker_epoch;
         let held = Held { id: request.id, next_epoch: session.epoch };
-        let (size, is_follower) = (session.len(), session.is_follower);
+        let size = session.len();
+        let is_follower = session.is_follower;
         self.shard(request.id).touch(request.id, now);
         if size > before && (size > SESSION_PARTITIONS_MAX || !self.has_room(now, is_follower, 0)) {
             self.close(request.id);

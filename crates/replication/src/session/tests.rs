@@ -301,7 +301,8 @@ impl Both {
 
     fn follow(&mut self, partition: usize) {
         let Some(position) = self.position(partition) else { return };
-        let (partition, leader_epoch) = (partition as u32, position.leader_epoch);
+        let partition = partition as u32;
+        let leader_epoch = position.leader_epoch;
         self.step(FetcherEvent::Follow { partition, leader_epoch, position: Some(position) });
     }
 
@@ -413,7 +414,8 @@ impl Both {
             assert_eq!(has.len(), wanted);
         }
         self.read = due.len();
-        let (mut answers, mut learnt) = (Vec::new(), Vec::new());
+        let mut answers = Vec::new();
+        let mut learnt = Vec::new();
         for Due { key, rank, asked } in due {
             let truth = &mut self.truth[key as usize];
             let current = asked.current_leader_epoch == LeaderEpoch(truth.epoch);

@@ -42,7 +42,9 @@ impl Apart {
         let permit = Arc::clone(&self.free).acquire_owned().await.expect("it is never closed");
         let (mut sender, result) = oneshot::channel();
         let thread = lock(&self.idle).pop().unwrap_or_else(start_thread);
-        let (runtime, idle, own) = (self.runtime.clone(), Arc::clone(&self.idle), thread.clone());
+        let runtime = self.runtime.clone();
+        let idle = Arc::clone(&self.idle);
+        let own = thread.clone();
         let job = Box::new(move || {
             let ended = runtime.block_on(async {
                 match select(pin!(sender.closed()), AssertUnwindSafe(work).catch_unwind()).await {
@@ -82,9 +84,11 @@ mod tests {
     #[test]
     fn computations_run_side_by_side_in_a_limited_number() {
         let most = crate::os::run(".", Some(1), |env| async move {
-            let (running, all_there) = (Arc::new(AtomicUsize::new(0)), Arc::new(Barrier::new(COMPUTE_THREADS)));
+            let running = Arc::new(AtomicUsize::new(0));
+            let all_there = Arc::new(Barrier::new(COMPUTE_THREADS));
             let work = (0..8 * COMPUTE_THREADS).map(|_| {
-                let (running, all_there) = (Arc::clone(&running), Arc::clone(&all_there));
+                let running = Arc::clone(&running);
+                let all_there = Arc::clone(&all_there);
                 env.compute(move || {
                     let now = running.fetch_add(1, SeqCst) + 1;
                     all_there.wait();

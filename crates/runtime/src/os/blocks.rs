@@ -63,7 +63,8 @@ mod tests {
         let second = fill();
         assert_ne!(first.as_ptr(), second.as_ptr());
         assert!(first.iter().all(|byte| *byte == 7));
-        let (kept, gone) = (first.slice(1..2), first.as_ptr());
+        let kept = first.slice(1..2);
+        let gone = first.as_ptr();
         drop(first);
         assert_ne!(fill().as_ptr(), gone);
         drop(kept);

@@ -263,7 +263,8 @@ impl OsFile {
 /// Writes all of `data` at a position, or else at the end. If that fails, the file keeps its length.
 fn write(file: &File, at: Option<u64>, data: Chunks) -> DiskResult {
     let before = file.metadata()?.len();
-    let (at, len) = (at.unwrap_or(before), data.len() as u64);
+    let at = at.unwrap_or(before);
+    let len = data.len() as u64;
     match write_pieces(file, at, data) {
         Ok(()) => Ok(DiskOutput::Written { at, len }),
         Err(error) => {

@@ -39,7 +39,8 @@ pub(super) async fn connect(to: &Address, blocks: &Arc<Blocks>) -> io::Result<Co
     for address in look_up(to).await? {
         match socket(address)?.connect(address).await {
             Ok(stream) => {
-                let (local, peer) = (stream.local_addr()?, stream.peer_addr()?);
+                let local = stream.local_addr()?;
+                let peer = stream.peer_addr()?;
                 return connection(stream, local, peer, blocks);
             }
             Err(error) => refusal = Some(error),
@@ -278,7 +279,8 @@ impl RawWriter for OsWriter {
         let half = self.half.as_ref().expect("taken only when dropped");
         while part.len > 0 {
             ready!(half.as_ref().poll_write_ready(cx))?;
-            let (at, len) = (part.at, part.len.min(SENT_MAX));
+            let at = part.at;
+            let len = part.len.min(SENT_MAX);
             if self.loading.is_none() && !shared.is_cached(at, len) {
                 let shared = Arc::clone(&shared);
                 self.loading = Some(tokio::task::spawn_blocking(move || shared.load(at, len)));

@@ -47,7 +47,8 @@ async fn accept(watcher: Watcher, mut listener: Listener) {
         let turn = Arc::clone(&turns).acquire_owned().await;
         match listener.accept().await {
             Ok(connection) => {
-                let (watcher, windows) = (watcher.clone(), Arc::clone(&windows));
+                let watcher = watcher.clone();
+                let windows = Arc::clone(&windows);
                 env.spawn_detached("scrape", async move {
                     let scrape = answer(&watcher, &windows, connection);
                     let _ = watcher.env().timeout(PATIENCE, scrape).await;

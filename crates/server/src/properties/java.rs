@@ -41,7 +41,8 @@ pub fn read(text: &str, source: usize, problems: &mut Problems) -> Vec<Property>
             continue;
         }
         let value_at = value_at..value_at + value.trim_end().len();
-        let (written, odd) = (&text[begin..value_at.end], oddities(&text[begin..value_at.end]));
+        let written = &text[begin..value_at.end];
+        let odd = oddities(&text[begin..value_at.end]);
         if let Some((at, _)) = odd.iter().find(|(_, odd)| *odd == Oddity::Malformed) {
             let place = Place::at(source, begin + at..begin + at + 2);
             let meant = match is_secret(&text[begin..name_end]) {

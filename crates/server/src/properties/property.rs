@@ -32,6 +32,7 @@ pub struct Backslashes {
 
 /// Makes a property from its name and value with their places in a source.
 pub fn property(source: usize, name: (String, Range<usize>), value: (String, Range<usize>)) -> Property {
-    let (name_at, value_at) = (Place::at(source, name.1), Place::at(source, value.1));
+    let name_at = Place::at(source, name.1);
+    let value_at = Place::at(source, value.1);
     Property { name: name.0, value: value.0, name_at, value_at, backslashes: None }
 }

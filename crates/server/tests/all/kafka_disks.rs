@@ -35,7 +35,9 @@ fn start(root: &Path, count: u16) -> Vec<Node> {
     let voters: Vec<_> = (0..count).map(|at| format!("{}@127.0.0.1:{}", at + 1, first + at + 10_000)).collect();
     let voters = format!("controller.quorum.voters={}", voters.join(","));
     let node = |at: u16| {
-        let (port, id, data) = (first + at, format!("node.id={}", at + 1), format!("data{}", at + 1));
+        let port = first + at;
+        let id = format!("node.id={}", at + 1);
+        let data = format!("data{}", at + 1);
         let listeners = format!("listeners=PLAINTEXT://127.0.0.1:{port},CONTROLLER://127.0.0.1:{}", port + 10_000);
         let program = Program::start(root, &["--data", &data, "--set", &id, "--set", &voters, "--set", &listeners]);
         Node { program, port }
@@ -100,7 +102,8 @@ impl Reader {
     async fn all(&self, partition: &str, end: i64) -> (Vec<Batch>, ErrorCode) {
         let at_end = self.committed(partition, end, end).await;
         assert_eq!((at_end.high_watermark, at_end.error_code), (end, 0), "{partition}");
-        let (mut batches, mut at) = (Vec::new(), at_end.log_start_offset);
+        let mut batches = Vec::new();
+        let mut at = at_end.log_start_offset;
         while at < end {
             let data = self.committed(partition, at, end).await;
             if data.error_code != 0 {
@@ -241,7 +244,8 @@ fn data_of_another_release_are_refused_with_their_level() {
 /// The offsets of the records that are in no transaction or in a committed one, and the start of the first open
 /// transaction.
 fn committed(records: &[Value], end: i64) -> (Vec<i64>, i64) {
-    let (mut offsets, mut stable) = (Vec::new(), end);
+    let mut offsets = Vec::new();
+    let mut stable = end;
     for (at, record) in records.iter().enumerate() {
         let ends = |later: &&Value| later["producerId"] == record["producerId"] && !later["control"].is_null();
         let marker = records[at..].iter().find(ends).map(|marker| &marker["control"]);
@@ -266,7 +270,8 @@ fn consumers_of_committed_records_get_no_others() {
     kafka::copy(&left.data, &root.path().join("data1"));
     let mut node = start(root.path(), 1).remove(0);
     node.program.until_ready();
-    let (mut open, mut passed_over) = (0, 0);
+    let mut open = 0;
+    let mut passed_over = 0;
     ask(root.path(), async |env| {
         for (partition, end) in left.ends() {
             let records = left.records(&partition);
@@ -308,7 +313,8 @@ fn only_a_damaged_batch_is_refused() {
     let mut node = start_damaged(root.path(), "flip-old");
     node.program.until_ready();
     let undamaged = kafka::undamaged();
-    let (records, noted) = (undamaged.records(CRASH), undamaged.batches(CRASH).expect("noted"));
+    let records = undamaged.records(CRASH);
+    let noted = undamaged.batches(CRASH).expect("noted");
     let end = records.last().expect("records")["offset"].as_i64().expect("an offset") + 1;
     ask(root.path(), async |env| {
         let reader = Reader::new(&env, node.port);

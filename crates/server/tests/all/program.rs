@@ -58,7 +58,8 @@ fn metrics(address: (&str, u16), question: &str) -> String {
 fn one_broker_keeps_acknowledged_records_and_reports_metrics() {
     let dir = tempfile::tempdir().expect("a temporary directory");
     let port = free_ports(2);
-    let (listen, scrape) = (format!("127.0.0.1:{port}"), format!("127.0.0.1:{}", port + 1));
+    let listen = format!("127.0.0.1:{port}");
+    let scrape = format!("127.0.0.1:{}", port + 1);
     let arguments = ["--listen", &listen, "--metrics", &scrape];
     let mut program = Program::start(dir.path(), &arguments);
     let said = program.until_ready();
@@ -93,8 +94,8 @@ fn one_broker_keeps_acknowledged_records_and_reports_metrics() {
         assert!(time("_count", r#"request="FetchConsumer""#) > 0.0);
         assert_eq!(time("_bucket", r#"request="CreateTopics",le="+Inf""#), 1.0);
         // The only request of its kind is each of its quantiles.
-        let (sum, median) =
-            (time("_sum", r#"request="CreateTopics""#), time("", r#"request="CreateTopics",quantile="0.50""#));
+        let sum = time("_sum", r#"request="CreateTopics""#);
+        let median = time("", r#"request="CreateTopics",quantile="0.50""#);
         assert!((median - sum).abs() <= sum / 15.0, "a median of {median} ms for {sum} ms");
         let head = ask("HEAD /metrics");
         assert!(head.starts_with("HTTP/1.1 200 OK") && head.ends_with("\r\n\r\n"), "{head}");
@@ -155,7 +156,8 @@ fn a_closing_terminal_stops_the_broker_unless_nohup() {
 fn three_processes_lose_nothing_when_one_is_killed() {
     let dir = tempfile::tempdir().expect("a temporary directory");
     let port = free_ports(6);
-    let (listen, scraped) = (format!("127.0.0.1:{port}"), format!("127.0.0.1:{}", port + 3));
+    let listen = format!("127.0.0.1:{port}");
+    let scraped = format!("127.0.0.1:{}", port + 3);
     let fast = ["--set", "broker.heartbeat.interval.ms=300", "--set", "broker.session.timeout.ms=1500"];
     let arguments = [["--listen", &listen, "--metrics", &scraped, "--brokers", "3"].as_slice(), &fast].concat();
     let mut program = Program::start(dir.path(), &arguments);

@@ -58,7 +58,9 @@ impl Ran {
 pub fn publish(mut sheet: Sheet, runs: &[Ran], out: &Path, terminal: &mut Terminal) -> Result<u8, Stop> {
     let broken: Vec<&Ran> = runs.iter().filter(|run| run.is_unsafe).collect();
     if let Some(first) = broken.first() {
-        let (count, why, command) = (broken.len(), &first.line.why, first.keep()?);
+        let count = broken.len();
+        let why = &first.line.why;
+        let command = first.keep()?;
         (sheet.verdict, sheet.tone) = ("FAIL".to_owned(), "bad");
         sheet.answer.insert(0, format!("A promise broke in {count} of the runs, first {why}: {command}"));
     }
@@ -92,7 +94,8 @@ pub fn warned(reading: Reading, terminal: &mut Terminal) -> Scenario {
 
 /// What the figures of a scenario depend on.
 pub fn conditions(scenario: &Scenario) -> String {
-    let (timers, hardware) = (scenario.cluster.timers.word(), scenario.hardware.costs.title());
+    let timers = scenario.cluster.timers.word();
+    let hardware = scenario.hardware.costs.title();
     let usage = Usage::of(scenario);
     let whose = usage.whose.map_or(String::new(), |whose| format!("conduct: {}; ", whose.sentence));
     format!("{whose}time-outs {timers}, hardware {hardware}; {}", usage.trust)
@@ -106,7 +109,8 @@ impl BatchArguments {
 
     /// Makes all runs, and returns them in their order.
     pub fn run(&self, children: &[ChildRun], terminal: &mut Terminal) -> Result<Vec<Ran>, Stop> {
-        let (mut runs, mut why) = (Vec::new(), String::new());
+        let mut runs = Vec::new();
+        let mut why = String::new();
         pool::in_order(
             children.len(),
             pool::jobs(self.jobs),

@@ -39,7 +39,8 @@ pub fn bench(arguments: &BenchArguments, terminal: &mut Terminal) -> Result<u8, 
     }
     let out = batch::folder_of(&batch.out.join(&scenario.name), &marked("bench", &sets, None))?;
 
-    let (mut real, mut ramp) = (Vec::new(), None);
+    let mut real = Vec::new();
+    let mut ramp = None;
     for seed in seeds(Target::Sim) {
         terminal.progress(&format!("  real brokers, run {seed} of {repeat}"));
         let run = local::play(&scenario.derive(seed), seed, WARM, &out).map_err(Stop::Unfit)?;

@@ -60,7 +60,8 @@ fn usual(sets: &[String], has_file: bool) -> Result<Reading, Stop> {
         rejection.problems.list.retain(|it| ![code::NO_RESERVE, code::NEVER_ACKNOWLEDGED].contains(&it.code));
     }
     let scenario = bare?.scenario;
-    let (cluster, partitions) = (&scenario.cluster, scenario.topics[0].partitions);
+    let cluster = &scenario.cluster;
+    let partitions = scenario.topics[0].partitions;
     let mut topic = format!("partitions = {}", partitions.max(cluster.brokers));
     if !cluster.config.contains_key("default.replication.factor") {
         topic.push_str(&format!(", replicas = {}", cluster.brokers.min(3)));
@@ -104,10 +105,12 @@ impl ClusterArguments {
 
 /// The hosts and topics in a sentence.
 pub fn describe(scenario: &Scenario) -> String {
-    let (cluster, topics) = (&scenario.cluster, scenario.topics.iter().take(5));
+    let cluster = &scenario.cluster;
+    let topics = scenario.topics.iter().take(5);
     let effective = Effective::of(scenario);
     let topics = topics.map(|topic| {
-        let (name, least) = (&topic.name.value, effective.min_isr(topic));
+        let name = &topic.name.value;
+        let least = effective.min_isr(topic);
         format!(
             "; {name}: {} partitions, {} replicas, min.insync.replicas {least}",
             topic.partitions, topic.replicas.value

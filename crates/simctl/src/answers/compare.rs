@@ -18,7 +18,8 @@ const ALLOWED: f64 = 0.01;
 const SIDES: [&str; 2] = ["A", "B"];
 
 pub fn compare(arguments: &CompareArguments, terminal: &mut Terminal) -> Result<u8, Stop> {
-    let (a, b) = (Side::read(&arguments.a).map_err(Stop::Usage)?, Side::read(&arguments.b).map_err(Stop::Usage)?);
+    let a = Side::read(&arguments.a).map_err(Stop::Usage)?;
+    let b = Side::read(&arguments.b).map_err(Stop::Usage)?;
     let pairs = a.pairs(&b);
     if pairs.is_empty() {
         let [a, b] = [&a, &b].map(|side| format!("seed {} of {}", side.runs[0].child.seed, side.runs[0].scenario));
@@ -76,7 +77,8 @@ pub fn compare(arguments: &CompareArguments, terminal: &mut Terminal) -> Result<
 fn gaps(sides: [&Side; 2], pairs: &[[&Run; 2]], arguments: &CompareArguments) -> Vec<String> {
     let mut gaps = Vec::new();
     for (index, side) in sides.iter().enumerate() {
-        let (own, other) = (SIDES[index], SIDES[1 - index]);
+        let own = SIDES[index];
+        let other = SIDES[1 - index];
         gaps.extend(side.gaps.iter().map(|gap| format!("In {own}, {gap}.")));
         let unpaired = side.runs.len() - pairs.len();
         gaps.extend((unpaired > 0).then(|| format!("Runs of {own} that {other} lacks: {unpaired}.")));
@@ -112,8 +114,8 @@ fn allowed(arguments: &CompareArguments, key: &str) -> Option<f64> {
 
 /// Adds the table and the sentences of one scenario, and the plot of the first. Returns the calls of its figures.
 fn add_scenario(sheet: &mut Sheet, runs: &[[&Run; 2]], arguments: &CompareArguments) -> Vec<Call> {
-    let (name, pairs): (_, Vec<Pair<'_>>) =
-        (&runs[0][0].scenario, runs.iter().map(|pair| pair.map(|run| &run.figures)).collect());
+    let name = &runs[0][0].scenario;
+    let pairs: Vec<Pair<'_>> = runs.iter().map(|pair| pair.map(|run| &run.figures)).collect();
     let differences = figures::kinds().filter(|kind| kind.key != "offered").filter_map(|kind| {
         let allowed = allowed(arguments, &kind.key);
         // For a single pair a limit of the user's is all there is to go by.

@@ -68,9 +68,11 @@ impl Difference {
             0.0.. => Call::Worse,
             _ => Call::Better,
         };
-        let (seeds, count) = (values.len(), values.len() as f64);
+        let seeds = values.len();
+        let count = values.len() as f64;
         let with = |wanted| values.iter().filter(move |(_, pair)| call(*pair) == wanted);
-        let (better, worse) = (with(Call::Better).count(), with(Call::Worse).count());
+        let better = with(Call::Better).count();
+        let worse = with(Call::Worse).count();
         let worst =
             with(Call::Worse).rev().max_by(|one, other| loss(one.1).total_cmp(&loss(other.1))).map(|(index, _)| *index);
 
@@ -90,8 +92,8 @@ impl Difference {
 
     /// `outage 9.1s -> 3.2s in 30 of 33 seeds`.
     pub fn phrase(&self) -> String {
-        let ([a, b], change) =
-            (self.means.map(|mean| self.kind.unit.show(mean)), Cell::change(self.means[0], self.means[1]).text);
+        let [a, b] = self.means.map(|mean| self.kind.unit.show(mean));
+        let change = Cell::change(self.means[0], self.means[1]).text;
         let seeds = if self.call == Call::Better { self.better } else { self.worse };
         let how = if self.seeds > 1 { format!("{change}, {seeds} of {} seeds", self.seeds) } else { change };
         format!("{} {a} -> {b} ({how})", self.kind.key)
@@ -106,8 +108,8 @@ impl Difference {
             Call::Mixed => ("no call", "dim"),
         };
         let [a, b] = self.means.map(|mean| Cell::number(Some(mean), self.kind.unit));
-        let (change, command) =
-            (Cell::change(self.means[0], self.means[1]), Cell::text(worst.command.as_deref().unwrap_or_default()));
+        let change = Cell::change(self.means[0], self.means[1]);
+        let command = Cell::text(worst.command.as_deref().unwrap_or_default());
         let [better, worse] = [self.better, self.worse].map(Cell::text);
         vec![
             Cell::text(&self.kind.key),
@@ -153,7 +155,8 @@ mod tests {
 
     fn call_from(key: &str, before: &[f64], after: &[f64], allowed: f64) -> (Call, Option<usize>) {
         let runs = |values: &[f64]| Vec::from_iter(values.iter().map(|it| Figures::from([(key.to_owned(), *it)])));
-        let (before, after) = (runs(before), runs(after));
+        let before = runs(before);
+        let after = runs(after);
         let pairs: Vec<Pair<'_>> = before.iter().cycle().zip(&after).map(Into::into).collect();
         Difference::of(figures::some(&[key]).remove(0), &pairs, allowed, 0.015).map(|it| (it.call, it.worst)).unwrap()
     }

@@ -94,7 +94,8 @@ impl Side {
     }
 
     fn of_run(folder: &Path) -> Result<Self, String> {
-        let (path, plan) = (folder.join("result.json"), folder.join("scenario.resolved.toml"));
+        let path = folder.join("result.json");
+        let plan = folder.join("scenario.resolved.toml");
         let damaged = |error: serde_json::Error| format!("{} is damaged: {error}", path.display());
         let result: Value =
             serde_json::from_str(folder::read(&path)?.trim_start_matches('\u{feff}')).map_err(damaged)?;
@@ -107,7 +108,8 @@ impl Side {
         let usage = &result["usage"];
         let about =
             about(&build, &options, &text("hardware"), usage["trust"].as_str(), usage["whose"]["sentence"].as_str());
-        let (has_passed, figures) = (result["verdict"] == "pass", figures::of_json(&result));
+        let has_passed = result["verdict"] == "pass";
+        let figures = figures::of_json(&result);
         let has_failed = is_failure(&text("verdict"));
         let run = Run { scenario: text("scenario"), trace: text("trace_hash"), has_passed, has_failed, figures, child };
         Ok(Self { about, runs: vec![run], plan: folder::read(&plan).ok(), gaps: Vec::new() })

@@ -85,7 +85,8 @@ fn plan(scenario: &Scenario, failure: &Failure, fault: &str) -> Result<Scenario,
 /// The values that make a cluster create the topic of groups, and that of transactions if it has a use for them. Each
 /// has a partition for every broker, as Kafka's fifty would.
 fn coordinated(scenario: &Scenario) -> Vec<String> {
-    let (cluster, topic) = (&scenario.cluster, quoted(&scenario.topics[0].name.value));
+    let cluster = &scenario.cluster;
+    let topic = quoted(&scenario.topics[0].name.value);
     let mut sets = vec![format!(r#"load.member={{ consume = {topic}, group = "probe" }}"#)];
     if scenario.transacting().next().is_some() || cluster.config.keys().any(|name| name.starts_with("transaction.")) {
         sets.push(format!(
@@ -129,7 +130,8 @@ pub fn survive(arguments: &SurviveArguments, terminal: &mut Terminal) -> Result<
             "this takes at most {HOSTS_MAX} hosts; ask about a smaller cluster with the same racks"
         )));
     }
-    let (failures, each) = (failures(&scenario), seeds.iter().count());
+    let failures = failures(&scenario);
+    let each = seeds.iter().count();
     batch::limit(failures.len() * each)?;
     let out = batch::folder_of(
         &batch.out,
@@ -138,7 +140,8 @@ pub fn survive(arguments: &SurviveArguments, terminal: &mut Terminal) -> Result<
     try_whole(&scenario, batch, &out, terminal)?;
     let mut children = Vec::new();
     for failure in &failures {
-        let (plan, file) = (plan(&scenario, failure, fault)?, out.join(format!("{}.toml", failure.file)));
+        let plan = plan(&scenario, failure, fault)?;
+        let file = out.join(format!("{}.toml", failure.file));
         children.extend(seeds.iter().map(|seed| batch.child(&file, &plan, seed)));
     }
     let runs = batch.run(&children, terminal)?;
@@ -184,7 +187,8 @@ fn add_kind(sheet: &mut Sheet, scenario: &Scenario, cases: &[(&Failure, &Ran)]) 
         ("seed", "The worst seed"),
         ("command", "Repeats the run"),
     ];
-    let (kind, voters) = (cases[0].0.kind, scenario.cluster.controller_hosts());
+    let kind = cases[0].0.kind;
+    let voters = scenario.cluster.controller_hosts();
     let mut table = Table { hidden: 1, ..Table::new(&kind.to_lowercase().replace(' ', "-"), kind, 4, &columns) };
     let mut borne = 0;
     for (failure, run) in cases {
@@ -200,8 +204,8 @@ fn add_kind(sheet: &mut Sheet, scenario: &Scenario, cases: &[(&Failure, &Ran)]) 
         });
         let internal = [("__consumer_offsets/", "groups"), ("__transaction_state/", "transactions")].into_iter();
         let internal = internal.filter(|(topic, _)| run.line.unserved.iter().any(|it| it.starts_with(topic)));
-        let (stopped, command) =
-            (stopped.chain(internal.map(|(_, word)| word.to_owned())).collect::<Vec<_>>().join(", "), run.keep()?);
+        let stopped = stopped.chain(internal.map(|(_, word)| word.to_owned())).collect::<Vec<_>>().join(", ");
+        let command = run.keep()?;
         let has_quorum = 2 * voters.iter().filter(|voter| !failure.hosts.contains(voter)).count() > voters.len();
         let goes_on = run.line.unserved.is_empty() && !run.is_unsafe;
         borne += usize::from(goes_on && has_quorum);

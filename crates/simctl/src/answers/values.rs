@@ -17,7 +17,8 @@ const VALUES_MAX: usize = 200;
 
 /// Splits a value at the commas outside of brackets and quotation marks.
 fn split(text: &str) -> Vec<&str> {
-    let (mut depth, mut quote) = (0, None);
+    let mut depth = 0;
+    let mut quote = None;
     let parts = text.split(|letter| {
         match (quote, letter) {
             (None, '"' | '\'') => quote = Some(letter),
@@ -91,7 +92,9 @@ pub fn values(arguments: &SweepArguments, terminal: &mut Terminal) -> Result<u8,
     plant.as_deref().map_or(Ok(()), probe::plant).map_err(Stop::Usage)?;
     let seeds: Vec<u64> = arguments.seeds.as_ref().map_or(vec![1], |seeds| seeds.iter().collect());
     batch::limit(seeds.len() * values.len())?;
-    let (mut children, mut notes, mut name) = (Vec::new(), Vec::new(), String::new());
+    let mut children = Vec::new();
+    let mut notes = Vec::new();
+    let mut name = String::new();
     for value in values {
         let mut sets = sets.clone();
         sets[*index] = format!("{key}={value}");
@@ -161,7 +164,8 @@ fn fill(sheet: &mut Sheet, key: &str, values: &[&str], runs: &[&[Ran]]) {
     };
     let mut table = Table { hidden: 1, ..Table::new("values", &title, 1, &columns) };
     for (index, (point, runs)) in points.iter().zip(runs).enumerate() {
-        let (command, passed) = (runs[0].child.command(), runs.iter().filter(|run| run.line.why.is_empty()).count());
+        let command = runs[0].child.command();
+        let passed = runs.iter().filter(|run| run.line.why.is_empty()).count();
         let mut row = vec![Cell::text(values[index]).of_run(&command)];
         row.extend(kinds.iter().map(|kind| Cell::number(point.get(&kind.key).copied(), kind.unit)));
         row.extend([

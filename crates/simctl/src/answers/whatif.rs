@@ -76,8 +76,10 @@ impl Weather {
     fn plan(&self, case: Case, side: &Scenario, seed: u64) -> Result<Scenario, Stop> {
         // Multiples of an irrational number spread evenly, whichever seeds a case has.
         let spread = |by: u64, below: u64| ((u128::from(seed.wrapping_mul(by)) * u128::from(below)) >> 64) as u64;
-        let (at, drawn) = (1_000 + spread(0x6a09_e667_f3bc_c909, 2_000), |below| spread(0x9e37_79b9_7f4a_7c15, below));
-        let (leader, long) = (&self.leader, self.session_ms * 5 / 3);
+        let at = 1_000 + spread(0x6a09_e667_f3bc_c909, 2_000);
+        let drawn = |below| spread(0x9e37_79b9_7f4a_7c15, below);
+        let leader = &self.leader;
+        let long = self.session_ms * 5 / 3;
         let line = |at: u64, fault: &str| format!(r#"{{ at = "hurt + {at}ms", {fault} }}"#);
         let mut faults = Vec::new();
         let (fault, length) = match case {
@@ -183,7 +185,8 @@ pub fn whatif(arguments: &WhatifArguments, terminal: &mut Terminal) -> Result<u8
 
     let notes = vec![format!("before: {}", describe(&sides[0])), batch::conditions(&sides[0])];
     let mut sheet = Sheet { title: format!("what if {}", sets.join(", ")), notes, ..Sheet::default() };
-    let (mut rest, mut all) = (runs.as_chunks::<2>().0, Vec::new());
+    let mut rest = runs.as_chunks::<2>().0;
+    let mut all = Vec::new();
     for (index, (name, case)) in CASES.into_iter().enumerate() {
         let own = rest.split_off(..seeds_of(index).count()).expect("each seed has two runs");
         all.extend(add_case(&mut sheet, name, case, own)?.into_iter().map(|difference| (name, difference)));
@@ -231,7 +234,8 @@ fn add_case(sheet: &mut Sheet, name: &str, case: Case, runs: &[[Ran; 2]]) -> Res
     for difference in differences.iter().filter(|it| it.call != Call::Same || main.contains(&it.kind.key.as_str())) {
         let mut worst = Cell::default();
         if let Some([before, after]) = difference.worst.map(|index| &runs[index]) {
-            let (_, command) = (before.keep()?, after.keep()?);
+            let _ = before.keep()?;
+            let command = after.keep()?;
             worst = Cell::text(after.child.seed).of_run(&command);
             if difference.worse > most {
                 (most, table.below) = (difference.worse, vec![format!("worst  {command}")]);

@@ -34,7 +34,8 @@ pub struct Devices {
 
 /// The times of a step in ns, sorted. It is repeated `most` times, or until `seconds` are over.
 fn times(most: usize, seconds: f64, step: &mut dyn FnMut(u64) -> io::Result<()>) -> io::Result<Vec<u64>> {
-    let (watch, mut all) = (Stopwatch::start(), Vec::new());
+    let watch = Stopwatch::start();
+    let mut all = Vec::new();
     while all.is_empty() || all.len() < most && watch.seconds() < seconds {
         let began = Instant::now();
         step(all.len() as u64)?;
@@ -50,7 +51,8 @@ fn per_second(times: &[u64]) -> f64 {
 
 /// The steps a second of several threads together.
 fn side_by_side(work: &(dyn Fn(usize) -> io::Result<Vec<u64>> + Sync)) -> io::Result<f64> {
-    let (watch, mut steps) = (Stopwatch::start(), 0);
+    let watch = Stopwatch::start();
+    let mut steps = 0;
     pool::in_order(THREADS, THREADS, work, &mut |_, times| {
         steps += times.len();
         true
@@ -81,7 +83,8 @@ pub fn measure(dir: &Path, seconds: f64) -> io::Result<Devices> {
     };
     let syncs = synced("sync", &block[..PAGE], SAMPLES, 2.0 * seconds)?;
     let together = side_by_side(&|thread| synced(&format!("sync-{thread}"), &block[..BATCH], SAMPLES, seconds))?;
-    let (writes, large) = (synced("large", &block, 32, seconds)?, dir.join("large"));
+    let writes = synced("large", &block, 32, seconds)?;
+    let large = dir.join("large");
     let mut file = uncached(&large)?;
     let reads = times(writes.len(), seconds, &mut |_| file.read_exact(&mut block))?;
     let pages = uncached(&large)?.metadata()?.len() / PAGE as u64;
@@ -95,7 +98,8 @@ pub fn measure(dir: &Path, seconds: f64) -> io::Result<Devices> {
     std::fs::remove_file(large)?;
 
     let wake_ups = wake_ups(2.0 * seconds)?;
-    let (cpus, kernel) = (machine::read("/proc/cpuinfo"), machine::read("/proc/sys/kernel/osrelease"));
+    let cpus = machine::read("/proc/cpuinfo");
+    let kernel = machine::read("/proc/sys/kernel/osrelease");
     let cpu = cpus
         .lines()
         .find_map(|line| line.strip_prefix("model name")?.split_once(": "))

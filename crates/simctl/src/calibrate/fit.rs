@@ -64,7 +64,8 @@ impl Sample {
 pub fn fit(usual: &Prices, samples: &[Sample]) -> (Prices, Vec<f64>) {
     let rows: Vec<[f64; GROUPS]> = samples.iter().map(|sample| sample.shares(usual)).collect();
     let mean = rows.len() as f64 / rows.iter().flatten().sum::<f64>();
-    let (mut factors, pull) = ([mean; GROUPS], PULL / (mean * mean));
+    let mut factors = [mean; GROUPS];
+    let pull = PULL / (mean * mean);
     let error = |row: &[f64; GROUPS], factors: &[f64; GROUPS]| {
         row.iter().zip(factors).map(|(share, factor)| share * factor).sum::<f64>() - 1.0
     };

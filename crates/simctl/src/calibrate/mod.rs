@@ -63,7 +63,8 @@ pub fn calibrate(arguments: &CalibrateArguments, terminal: &mut Terminal) -> Res
             .then(|| format!("the machine is unsteady: the CPU time of one load varies by {:.0} %", spread * 100.0)),
     );
 
-    let (mut prices, mut errors) = (usual, Vec::new());
+    let mut prices = usual;
+    let mut errors = Vec::new();
     for round in 1..=ROUNDS {
         terminal.progress(&format!("  the same loads simulated, round {round} of {ROUNDS}"));
         let plans = texts.iter().map(|text| plan(text, &profile(&devices, &prices))).collect::<Result<Vec<_>, _>>()?;
@@ -75,7 +76,8 @@ pub fn calibrate(arguments: &CalibrateArguments, terminal: &mut Terminal) -> Res
         })?;
         (prices, errors) = fit::fit(&usual, &samples);
     }
-    let (median, worst) = (errors[errors.len() / 2] * 100.0, errors[errors.len() - 1] * 100.0);
+    let median = errors[errors.len() / 2] * 100.0;
+    let worst = errors[errors.len() - 1] * 100.0;
     let mut text = format!("{HEAD}, {}.\n# {}\n", machine::now_utc(), devices.about);
     text.push_str(&format!(
         "# The prices miss the CPU time of {} loads by {median:.0} % (median), {worst:.0} % (worst).\n",

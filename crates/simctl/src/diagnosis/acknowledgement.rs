@@ -45,7 +45,8 @@ pub fn last_commit(history: &History, partition: &TopicPartition, before_ns: u64
 
 /// Which replicas have the record at `offset` after these events of its partition.
 fn copies(events: &[&Stamped], leader: NodeId, offset: Offset) -> String {
-    let (mut have, mut in_sync): (Vec<NodeId>, &[NodeId]) = (Vec::new(), &[]);
+    let mut have: Vec<NodeId> = Vec::new();
+    let mut in_sync: &[NodeId] = &[];
     for event in events {
         match &event.what {
             Observation::Appended { base, last, .. }

@@ -36,7 +36,8 @@ impl Diagnosis {
         };
         let mut root = violation_of(result, &first.check).unwrap_or(&failure).clone();
         if let Some(at_ns) = first.at_ns.filter(|_| root.story.iter().all(|line| !line.first_wrong)) {
-            let (host, text) = ("client".to_owned(), first.claim.clone());
+            let host = "client".to_owned();
+            let text = first.claim.clone();
             root.story.push(StoryRow { at_ns, host, text, first_wrong: true, id: 0, by_check: true });
         }
         if first.check != check && root.first_wrong != failure.first_wrong {

@@ -116,7 +116,8 @@ fn partition(failure: &ViolationRow, past: &[&Stamped], hosts: &[&str], at_ns: u
 }
 
 fn row(event: &Stamped) -> StoryRow {
-    let (host, text) = (event.host.to_string(), describe(&event.what));
+    let host = event.host.to_string();
+    let text = describe(&event.what);
     StoryRow { at_ns: event.at_ns, host, text, first_wrong: false, id: event.id, by_check: false }
 }
 

@@ -30,7 +30,8 @@ pub fn row(tally: &Tally, width: usize) -> String {
 /// The line below the table.
 pub fn totals(tallies: &[Tally]) -> String {
     let found = |rate: fn(&Tally) -> Rate| tallies.iter().filter(|tally| rate(tally).finds > 0).count();
-    let (all, black_box) = (found(Tally::all), found(Tally::black_box));
+    let all = found(Tally::all);
+    let black_box = found(Tally::black_box);
     let mut medians: Vec<u64> = tallies.iter().filter_map(|tally| tally.all().seeds_to_find(0.5)).collect();
     medians.sort_unstable();
     let middle = medians.get(tallies.len().saturating_sub(1) / 2);

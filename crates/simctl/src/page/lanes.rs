@@ -71,7 +71,8 @@ pub fn lanes(played: &Played, failure: Option<&ViolationRow>) -> (Vec<Lane>, usi
     history.transactions.iter().for_each(|transaction| lanes.transaction(transaction));
     lanes.high_watermarks(played);
     let failed = failure.and_then(|failure| failure.partition.as_ref());
-    let (all, mut list) = (lanes.list.len(), lanes.list);
+    let all = lanes.list.len();
+    let mut list = lanes.list;
     list.sort_by_cached_key(|lane| {
         let stem = lane.name.trim_end_matches(|letter: char| letter.is_ascii_digit()).to_owned();
         (lane.section, Some(&lane.name) != failed, stem.starts_with("__"), stem, lane.name.len(), lane.name.clone())
@@ -177,7 +178,8 @@ impl Lanes {
                 if Some(*offset) >= self.told =>
             {
                 self.told = Some(*offset);
-                let (name, led_by) = (partition.to_string(), node_name(*leader));
+                let name = partition.to_string();
+                let led_by = node_name(*leader);
                 let (tone, led_by) = if leader.is_none() { ("bad", "none") } else { (&*led_by, &*led_by) };
                 self.lane(Section::Partitions, &name, "leader").enter(
                     event,

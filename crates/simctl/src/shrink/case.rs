@@ -86,7 +86,8 @@ pub fn due(plan: &Scenario, fault: &FaultLine) -> u64 {
 /// fault. `None` if that gives no valid scenario.
 pub fn renamed(plan: &Scenario, only: Option<usize>, names: &[(&str, &str)]) -> Option<Scenario> {
     let is_gap = |letter: char| !letter.is_alphanumeric() && !"-_/.".contains(letter);
-    let (mut text, mut faults) = (String::new(), 0..);
+    let mut text = String::new();
+    let mut faults = 0..;
     for line in plan.resolved().split_inclusive('\n') {
         let is_meant =
             line.starts_with("  { at = ") && faults.next().is_some_and(|index| only.is_none_or(|only| only == index));

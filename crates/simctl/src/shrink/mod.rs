@@ -112,7 +112,8 @@ fn places(subject: &Subject, output: Option<&Path>) -> Result<(PathBuf, PathBuf)
 
 /// The case under a name of its own, and without the expectations that are not its failure. Its run stays the same.
 fn named(mut case: Case, subject: &Subject) -> Case {
-    let (plan, symptom) = (&mut case.plan, &case.line.symptoms[0]);
+    let plan = &mut case.plan;
+    let symptom = &case.line.symptoms[0];
     plan.about = format!("Shrunk from seed {} of {}: {}.", subject.seed, plan.name, symptom.claim);
     plan.name = format!("{}-{}-shrunk", plan.name.chars().take(32).collect::<String>(), subject.seed);
     plan.tags.clear();
@@ -175,7 +176,8 @@ fn verify(case: &Case, scenario: String, child: &ChildRun, terminal: &mut Termin
         child.out.join(&folder).join("report.html").display(),
         line.command
     ));
-    let (faults, brokers) = (case.plan.faults.len(), case.plan.cluster.brokers);
+    let faults = case.plan.faults.len();
+    let brokers = case.plan.cluster.brokers;
     let size = format!("faults {faults}, brokers {brokers}, phases {}", duration(case::length(&case.plan)));
     Ok(Ok(Shrunk { scenario, size, command: line.command, folder, diagnosis: line.diagnosis }))
 }

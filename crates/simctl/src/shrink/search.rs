@@ -47,7 +47,8 @@ pub struct Search<'a> {
 
 impl<'a> Search<'a> {
     pub fn new(best: Case, child: &'a ChildRun, at_once: usize, tell: &'a mut dyn FnMut(&Case)) -> Self {
-        let (spent_s, short_ns) = (best.line.cpu_s, best.line.virtual_ns / 5);
+        let spent_s = best.line.cpu_s;
+        let short_ns = best.line.virtual_ns / 5;
         Self { best, runs: 1, spent_s, limit_s: 0.0, short_ns, child, at_once, seeds: 1, tried: BTreeSet::new(), tell }
     }
 
@@ -182,7 +183,8 @@ impl<'a> Search<'a> {
             let seeds = (0..self.seeds).map(|more| self.best.line.seed.wrapping_add(more) % u64::MAX);
             jobs.extend(seeds.filter(|seed| !self.tried.contains(&key(index, *seed))).map(|seed| (index, text, seed)));
         }
-        let (child, before) = (self.child, self.best.clone());
+        let child = self.child;
+        let before = self.best.clone();
         let mut found = None;
         let work = |job: usize| attempt(child, &before, jobs[job].1, jobs[job].2);
         pool::in_order(jobs.len(), self.at_once, &work, &mut |job, (costs, case)| {

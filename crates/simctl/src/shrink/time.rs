@@ -103,7 +103,8 @@ pub fn faster(case: &Case) -> Vec<Scenario> {
 
 /// Everything happens twice as fast: first what runs by timer, then also the time-outs, or these alone.
 pub fn twice_as_fast(case: &Case) -> Vec<Scenario> {
-    let (mut work, mut time_outs) = (case.plan.clone(), case.plan.clone());
+    let mut work = case.plan.clone();
+    let mut time_outs = case.plan.clone();
     halve_work(&mut work);
     halve_time_outs(&mut time_outs);
     let mut both = work.clone();

@@ -30,7 +30,8 @@ pub enum Canary {
 impl Canary {
     /// Runs the canary. If it fires, `env.json` in `out` gets the time.
     pub fn run(out: &Path) -> io::Result<Self> {
-        let (file, env) = (Path::new(SCENARIO), out.join("env.json"));
+        let file = Path::new(SCENARIO);
+        let env = out.join("env.json");
         let text = shipped::find(file).map(|(_, text)| text.to_owned());
         for seed in 1..=SEEDS {
             let child = ChildRun {

@@ -50,7 +50,8 @@ pub struct Conclusion<'a> {
 impl Conclusion<'_> {
     /// Reports on sorted parts, and returns the exit code.
     pub fn draw(&self, parts: &[Part], ending: &Ending, terminal: &mut Terminal) -> u8 {
-        let (totals, mut overview) = (Totals::of(parts), Overview::of(parts));
+        let totals = Totals::of(parts);
+        let mut overview = Overview::of(parts);
         let mut errors: Vec<io::Error> = parts
             .iter()
             .filter_map(|part| table::finish(self.out, part, &overview.groups, &ending.absent).err())
@@ -89,8 +90,9 @@ impl Conclusion<'_> {
 
         let code = if code == 0 && !errors.is_empty() { BUG } else { code };
         data["groups"].as_array().into_iter().flatten().for_each(|group| terminal.event("group", group.clone()));
-        let (runs, not_passed, page) =
-            (totals.done(), totals.not_passed(), page.map(|page| page.display().to_string()));
+        let runs = totals.done();
+        let not_passed = totals.not_passed();
+        let page = page.map(|page| page.display().to_string());
         let end = json!({ "verdict": data["verdict"], "exit_code": code, "runs": runs, "not_passed": not_passed, "page": page });
         terminal.event("finished", end);
         code

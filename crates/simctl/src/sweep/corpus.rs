@@ -132,7 +132,8 @@ impl<'a> Corpus<'a> {
         // A plan that this build cannot read leaves the seed its own.
         let [plan, donor] = files.map(|file| load(&file, &[]).ok().map(|reading| reading.scenario));
         // Service is owed only for faults with enough time between them, which a change would not keep.
-        let (plan, donor) = (plan.filter(|plan| plan.expect.keep != Keep::Service)?, donor?);
+        let plan = plan.filter(|plan| plan.expect.keep != Keep::Service)?;
+        let donor = donor?;
         (0..ATTEMPTS).map(|_| mutate(&plan, &donor, window, &mut dice).resolved()).find(|text| valid(text).is_some())
     }
 
@@ -158,7 +159,8 @@ mod tests {
 
     #[test]
     fn only_new_plans_are_kept_and_a_later_sweep_changes_them() {
-        let (root, scenario) = (tempfile::tempdir().unwrap(), load(Path::new("swarm"), &[]).unwrap().scenario);
+        let root = tempfile::tempdir().unwrap();
+        let scenario = load(Path::new("swarm"), &[]).unwrap().scenario;
         let first = Corpus::open(root.path(), &scenario).unwrap();
         assert!((0..8).all(|seed| first.changed_plan(seed).is_none()));
         let runs = (0..ENOUGH).map(|branch| vec![branch]).chain([vec![3], vec![3, 4], vec![3, 4]]);

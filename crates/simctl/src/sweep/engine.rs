@@ -67,9 +67,13 @@ impl Engine<'_> {
     pub fn run(&self, parts: &mut [Part], files: &mut [Growing], terminal: &mut Terminal) -> io::Result<Ending> {
         let jobs = jobs(parts);
         let total = jobs.len();
-        let (watch, cpu_before) = (Stopwatch::start(), children_cpu_s());
-        let (mut ending, mut cost) = (Ending::default(), SweepCost::default());
-        let (mut ended, mut not_passed, mut told_s) = (0, 0, 0.0);
+        let watch = Stopwatch::start();
+        let cpu_before = children_cpu_s();
+        let mut ending = Ending::default();
+        let mut cost = SweepCost::default();
+        let mut ended = 0;
+        let mut not_passed = 0;
+        let mut told_s = 0.0;
         let has_failed = |not_passed: usize| self.max_fail.is_some_and(|most| not_passed >= most);
         let work = |index: usize| {
             let Job { part, seed, twice } = jobs[index];
@@ -146,6 +150,7 @@ fn progress(ended: usize, not_passed: usize, total: usize, seconds: f64) -> Stri
         return format!("  0 of {total}");
     }
     let rate = ended as f64 / seconds.max(1e-9);
-    let (passed, rest) = (ended - not_passed, clock((total - ended) as f64 / rate));
+    let passed = ended - not_passed;
+    let rest = clock((total - ended) as f64 / rate);
     format!("  {ended} of {total}  {rate:.1}/s  {passed} passed, {not_passed} not  {rest} to go")
 }

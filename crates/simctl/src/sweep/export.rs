@@ -164,7 +164,8 @@ mod tests {
 
     fn about() -> About {
         let build = Build { version: "1".into(), commit: "c".into(), profile: "release".into() };
-        let (timers, hardware) = ("fast".into(), "ideal".into());
+        let timers = "fast".into();
+        let hardware = "ideal".into();
         About {
             schema_version: 1,
             scenario: "echo".into(),

@@ -31,7 +31,8 @@ pub fn merge(arguments: &MergeArguments, terminal: &mut Terminal) -> io::Result<
             return Ok(terminal.refuse(&format!("cannot write reports to {}: {error}", out.display())));
         }
         for record in &part.records {
-            let (name, parent) = (part.run_name(record.seed), out.join(&part.head.scenario));
+            let name = part.run_name(record.seed);
+            let parent = out.join(&part.head.scenario);
             folder::copy(&path.with_file_name(&name), &parent.join(&name))?;
             if parent.join(&name).is_dir() && name != record.seed.to_string() {
                 folder::point(&parent.join(record.seed.to_string()), &name);
@@ -92,7 +93,8 @@ fn read_all(folders: &[PathBuf]) -> Result<Vec<(PathBuf, Part)>, String> {
 fn find(folder: &Path, depth: usize, found: &mut Vec<PathBuf>) -> io::Result<()> {
     for entry in std::fs::read_dir(folder)? {
         let entry = entry?;
-        let (kind, name) = (entry.file_type()?, entry.file_name().to_string_lossy().into_owned());
+        let kind = entry.file_type()?;
+        let name = entry.file_name().to_string_lossy().into_owned();
         if kind.is_dir() && depth > 0 {
             find(&entry.path(), depth - 1, found)?;
         } else if kind.is_file() && name.starts_with("sweep") && name.ends_with(".jsonl") {

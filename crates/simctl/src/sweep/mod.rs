@@ -62,7 +62,8 @@ pub fn sweep(arguments: &SweepArguments, terminal: &mut Terminal) -> io::Result<
         Ok(corpora) => corpora,
         Err(why) => return Ok(terminal.refuse(&why)),
     };
-    let (plant, corpus) = (arguments.plant.clone(), arguments.corpus.as_ref().map(|root| root.display().to_string()));
+    let plant = arguments.plant.clone();
+    let corpus = arguments.corpus.as_ref().map(|root| root.display().to_string());
     let order =
         Order { files: names(files), seeds: seeds.clone(), shard, sets: sets.clone(), plant, double_run, corpus };
     let mut parts = parts(&order, &readings, terminal);
@@ -112,9 +113,10 @@ fn open(parts: &mut [Part], out: &Path, resume: bool) -> Result<Vec<Growing>, St
 
 /// Prints what is going to run.
 fn announce(parts: &[Part], at_once: usize, quiet: bool, terminal: &mut Terminal) {
-    let (head, order) = (&parts[0].head, &parts[0].head.order);
-    let (resumed, planned) =
-        (parts.iter().map(|part| part.records.len()).sum::<usize>(), parts[0].planned() * parts.len());
+    let head = &parts[0].head;
+    let order = &parts[0].head.order;
+    let resumed = parts.iter().map(|part| part.records.len()).sum::<usize>();
+    let planned = parts[0].planned() * parts.len();
     let event = json!({ "command": order.command(), "build": head.build, "planned": planned, "resumed": resumed, "canary": head.canary });
     terminal.event("started", event);
     let what = if parts.len() == 1 { head.scenario.clone() } else { format!("{} scenarios", parts.len()) };
@@ -176,7 +178,8 @@ fn parts(order: &Order, readings: &[Reading], terminal: &mut Terminal) -> Vec<Pa
     let names: Vec<&str> = readings.iter().map(|reading| reading.scenario.name.as_str()).collect();
     for (index, name) in names.iter().enumerate() {
         if let Some(before) = names[..index].iter().position(|known| known == name) {
-            let (one, other) = (&order.files[before], &order.files[index]);
+            let one = &order.files[before];
+            let other = &order.files[index];
             terminal.error(&format!(
                 "warning: {one} and {other} are both called `{name}`: the report of the one replaces that of the other"
             ));

@@ -83,7 +83,8 @@ impl<'a> Overview<'a> {
             let head = format!("  {:>3} {:>4}x  ", format!("#{}", index + 1), group.members.len());
             let indent = " ".repeat(head.len());
             put(&head, &format!("{} — {}", group.cause.check, group.cause.claim));
-            let (simplest, common) = (group.simplest(), group.common_faults());
+            let simplest = group.simplest();
+            let common = group.common_faults();
             if !group.is_judged() {
                 put(&indent, &simplest.record.command);
                 continue;
@@ -143,7 +144,8 @@ impl<'a> Overview<'a> {
 fn group_json(group: &Group<'_>, shrunk: Option<&Shrunk>) -> Value {
     let run = |member: Member<'_>| {
         let folder = member.record.line.as_ref().filter(|line| !line.why.is_empty()).map(|_| member.folder());
-        let (scenario, faults) = (&member.part.head.scenario, member.faults().count());
+        let scenario = &member.part.head.scenario;
+        let faults = member.faults().count();
         json!({ "scenario": scenario, "seed": member.record.seed, "faults": faults, "folder": folder })
     };
     let simplest = group.simplest();
@@ -201,7 +203,9 @@ fn coverage(parts: &[Part]) -> Value {
     let words: Vec<&str> = fault_words().collect();
     let mut pairs = vec![vec![0_u64; words.len()]; words.len()];
     let mut branches: Vec<(u64, Option<(&str, u64)>)> = vec![(0, None); probe::PROBES.len()];
-    let (mut runs, mut reached, mut discovery) = (0_u64, 0_u64, Vec::new());
+    let mut runs = 0_u64;
+    let mut reached = 0_u64;
+    let mut discovery = Vec::new();
     // The runs count in the order in which a sweep starts them.
     for index in 0..parts.iter().map(|part| part.records.len()).max().unwrap_or(0) {
         for (part, line) in parts.iter().filter_map(|part| Some((part, part.records.get(index)?.line.as_ref()?))) {

@@ -98,7 +98,8 @@ impl Head {
 
     /// Why runs under the two heads do not belong into one table, if they do not.
     pub fn difference(&self, other: &Self) -> Option<String> {
-        let (one, two) = (build_name(&self.build), build_name(&other.build));
+        let one = build_name(&self.build);
+        let two = build_name(&other.build);
         if one != two {
             return Some(format!("the build differs ({one} and {two})"));
         }
@@ -244,7 +245,9 @@ pub mod tests {
         let order =
             Order { files: Vec::new(), seeds, shard: None, sets: Vec::new(), plant: None, double_run: 0, corpus: None };
         let record = |(seed, line)| {
-            let (verdict, why, command) = (SweepVerdict::Fail, String::new(), String::new());
+            let verdict = SweepVerdict::Fail;
+            let why = String::new();
+            let command = String::new();
             Record { seed, verdict, why, command, compared: false, mutated: false, wall_ms: None, line }
         };
         let scenario = crate::load::load(Path::new("echo"), &[]).unwrap().scenario;

@@ -110,7 +110,8 @@ impl Totals {
             let options = head.order.options();
             let is_shared = parts.iter().all(|other| other.head.order.options() == options);
             let name = head.scenario.clone() + if is_shared { "" } else { &options };
-            let (hardware, trust) = (head.hardware_name().to_owned(), head.hardware.clone().map(|(_, trust)| trust));
+            let hardware = head.hardware_name().to_owned();
+            let trust = head.hardware.clone().map(|(_, trust)| trust);
             let mut scenario =
                 OfScenario { name, hardware, trust, timers: head.timers.clone(), ..OfScenario::default() };
             records.iter().for_each(|record| totals.add(&mut scenario, record));
@@ -176,7 +177,8 @@ impl Totals {
     pub fn unavailable(&self) -> Option<String> {
         let [only] = &self.scenarios[..] else { return None };
         let spread = only.unavailable.spread(false)?;
-        let (median, worst) = (duration(spread.median as u64), duration(spread.worst as u64));
+        let median = duration(spread.median as u64);
+        let worst = duration(spread.worst as u64);
         Some(format!("outage after a fault: median {median}, worst {worst}  ({})", conditions(only)))
     }
 
@@ -245,7 +247,9 @@ impl Totals {
             return;
         }
         // The order is that of the vocabulary, in which the faults of one family are together.
-        let (mut fired, mut idle, mut never) = (Vec::new(), Vec::new(), Vec::new());
+        let mut fired = Vec::new();
+        let mut idle = Vec::new();
+        let mut never = Vec::new();
         for word in fault_words() {
             match self.faults.get(word) {
                 None => never.push(word.to_owned()),
@@ -255,7 +259,8 @@ impl Totals {
             }
         }
         if fired.len() > FAULTS && !with_never {
-            let (fired, others) = (fired.len(), idle.len() + never.len());
+            let fired = fired.len();
+            let others = idle.len() + never.len();
             return lines.push(format!("  faults   {fired} kinds had an effect, {others} had none (-v names them)"));
         }
         if !fired.is_empty() {

@@ -39,14 +39,16 @@ pub fn why(arguments: &WhyArguments, terminal: &mut Terminal) -> io::Result<u8> 
         return Ok(Verdict::Inconclusive.exit_code());
     };
     played.look_at(send.intended_ns..end_ns + 1, 1 << 20);
-    let (total, client) = (end_ns - send.intended_ns, played.evidence.history.member(send.load, send.client));
+    let total = end_ns - send.intended_ns;
+    let client = played.evidence.history.member(send.load, send.client);
     let (place, end) = match send.outcome {
         SendOutcome::Ok(offset) if offset.is_none() => (String::new(), "sent"),
         SendOutcome::Ok(offset) => (format!(" offset {}", grouped(offset.0)), "acknowledged"),
         SendOutcome::Failed(_) | SendOutcome::Unknown(_) => (String::new(), "given up"),
         SendOutcome::Unresolved => (String::new(), "still without an answer"),
     };
-    let (end, due) = (if read.is_some() { "read" } else { end }, story_time(send.intended_ns));
+    let end = if read.is_some() { "read" } else { end };
+    let due = story_time(send.intended_ns);
     terminal.say(&format!(
         "record {}{place} of {client}, due at {due}, {end} after {}\n\n",
         send.partition,
@@ -58,7 +60,8 @@ pub fn why(arguments: &WhyArguments, terminal: &mut Terminal) -> io::Result<u8> 
         terminal.say(&lines(&played, wait, total).join("\n"))?;
     }
     if let Some(Wait { time, .. }) = waits.iter().max_by_key(|wait| wait.time.end - wait.time.start) {
-        let (from, until) = (exact_time(time.start), exact_time(time.end + 999));
+        let from = exact_time(time.start);
+        let until = exact_time(time.end + 999);
         terminal
             .say(&format!("\nnext   simctl replay {} --from {from} --until {until} --trace net", subject.words()))?;
     }
@@ -67,7 +70,8 @@ pub fn why(arguments: &WhyArguments, terminal: &mut Terminal) -> io::Result<u8> 
 
 /// The slowest of the records that the arguments mean, its first read if that is asked for, and when its time ended.
 fn choose(played: &Played, arguments: &WhyArguments) -> Option<(Send, Option<Read>, u64)> {
-    let (history, result) = (&played.evidence.history, &played.outcome.result);
+    let history = &played.evidence.history;
+    let result = &played.outcome.result;
     let mut first_reads: Vec<Option<&Read>> = vec![None; history.sends.len()];
     for read in history.reads.iter().filter(|_| arguments.slowest == Slowest::E2e) {
         if let Some(send) = history.send_of(read.value) {

@@ -106,7 +106,8 @@ struct Way<'a> {
 impl<'a> Way<'a> {
     /// Takes an event of the partition. Returns a text if the record has waited for it.
     fn step(&mut self, event: &'a Stamped) -> Option<String> {
-        let (host, offset) = (&event.host, self.offset);
+        let host = &event.host;
+        let offset = self.offset;
         Some(match &event.what {
             Observation::PartitionCommitted { leader, leader_epoch, isr, offset: record, .. }
                 if *record > self.told =>

@@ -56,7 +56,8 @@ impl Loader<'_> {
         swaps.sort_by_key(|name| (name.base, std::cmp::Reverse(name.kind)));
         let swapped = !swaps.is_empty();
         for swap in swaps {
-            let (from, plain) = (swap.path(self.dir), swap.marked(Mark::None));
+            let from = swap.path(self.dir);
+            let plain = swap.marked(Mark::None);
             self.disk.rename(&from, &plain.path(self.dir)).await.map_err(failed("rename", &from))?;
             names.insert(plain);
         }

@@ -93,7 +93,8 @@ impl Loader<'_> {
 
     /// Sets a damaged swap aside, which cannot replace the segments that it was made of.
     pub(super) async fn set_swap_aside(&mut self, swap: FileName) -> Result<(), OpenError> {
-        let (path, name) = (swap.path(self.dir), self.cut_name(swap.base));
+        let path = swap.path(self.dir);
+        let name = self.cut_name(swap.base);
         self.disk.rename(&path, &name.path(self.dir)).await.map_err(failed("rename", &path))?;
         self.kept(name);
         for kind in BESIDE {

@@ -131,7 +131,8 @@ impl Loader<'_> {
         let (producers, met) = self.load_producers(&segments, end).await?;
         let aborted = self.load_aborted(&mut segments, met).await?;
         let checkpointed = self.how.recovery_point;
-        let (snapshots, cuts) = (std::mem::take(&mut self.snapshots), std::mem::take(&mut self.cuts));
+        let snapshots = std::mem::take(&mut self.snapshots);
+        let cuts = std::mem::take(&mut self.cuts);
         Ok(Loaded {
             segments,
             epochs,

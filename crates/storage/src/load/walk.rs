@@ -85,12 +85,14 @@ impl Loader<'_> {
     /// Restores the base offset of a batch if its neighbours determine it. `next` is that of the batch after it. In a
     /// compacted log they do not, because offsets are missing.
     async fn restore(&mut self, found: &Found, batch: &mut Stored, next: Option<Offset>) -> Result<(), OpenError> {
-        let (due, span) = (found.walk.end, &mut batch.span);
+        let due = found.walk.end;
+        let span = &mut batch.span;
         let end = due.plus(span.end().0 - span.base.0);
         if next != Some(end) || span.check_crc(checksum(&batch.bytes)).is_err() {
             return Ok(());
         }
-        let (path, position) = (found.segment.path(self.dir), found.walk.position);
+        let path = found.segment.path(self.dir);
+        let position = found.walk.position;
         let bytes = Chunks::from(due.0.to_be_bytes().to_vec());
         self.disk.write_at(&found.file, position, bytes).await.map_err(failed_at("write", &path, position))?;
         self.disk.sync(&found.file).await.map_err(failed("sync", &path))?;

@@ -59,7 +59,8 @@ impl Log {
             next = batch.header.next_offset();
             assigned.push((BatchSpan::of(&batch.header).with_marker(&batch.bytes), batch.bytes));
         }
-        let (bytes, segment_bytes) = (bytes_of(&assigned), self.config.segment_bytes);
+        let bytes = bytes_of(&assigned);
+        let segment_bytes = self.config.segment_bytes;
         if bytes > segment_bytes {
             return Err(AppendError::TooLarge { bytes, segment_bytes });
         }
@@ -118,7 +119,8 @@ impl Log {
         let ticket = self.ticket();
         let interval = self.config.index_interval_bytes;
         let segment = self.segments.last_mut().expect("there is always a segment");
-        let (id, from) = (segment.id, segment.size);
+        let id = segment.id;
+        let from = segment.size;
         segment.begun.get_or_insert(now);
         segment.touched = Some(now);
         // A cut may have made a finished segment the last one again.
@@ -126,7 +128,8 @@ impl Log {
         let mut spans = Vec::with_capacity(batches.len());
         let mut data = Chunks::new();
         for (span, batch) in batches {
-            let (span, batch) = (*span, std::mem::take(batch));
+            let span = *span;
+            let batch = std::mem::take(batch);
             segment.note(&span, segment.size, interval);
             self.tail.push(span, id, segment.size, batch.clone());
             segment.size += u64::from(span.size);
@@ -240,7 +243,8 @@ impl Log {
                 _ => {}
             };
         }
-        let (from, to) = (self.pending[range.start].from, self.pending[range.end - 1].to);
+        let from = self.pending[range.start].from;
+        let to = self.pending[range.end - 1].to;
         let error = match result {
             // The write begins later than `from` if an earlier write was partial. It ends behind `to` if a flush has
             // failed meanwhile together with the last of the submitted appends; the following cut removes their bytes.

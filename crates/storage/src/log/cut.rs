@@ -150,7 +150,9 @@ impl Log {
     /// Removes the last segment if it lies above the cut, otherwise cuts it.
     fn cut_next(&mut self) {
         let last = self.segments.last().expect("there is a segment");
-        let (id, base, end) = (last.id, last.base, last.end);
+        let id = last.id;
+        let base = last.base;
+        let end = last.end;
         let absent = last.new;
         let drop = match self.cut().goal {
             Goal::Truncate(to) => base > to,
@@ -187,7 +189,8 @@ impl Log {
             return self.segment_gone();
         }
         let log = FileName::new(last.base, Kind::Log);
-        let (from, to) = (log.path(&self.dir), log.marked(Mark::Deleted).path(&self.dir));
+        let from = log.path(&self.dir);
+        let to = log.marked(Mark::Deleted).path(&self.dir);
         self.cut().step = CutStep::Rename;
         self.io.submit(DiskOp::Rename { from, to }, OpKind::Cut);
     }
@@ -336,7 +339,10 @@ impl Log {
             },
             CutStep::Shorten { left, position, end, newest } => {
                 *left -= 1;
-                let (left, position, end, newest) = (*left, *position, *end, *newest);
+                let left = *left;
+                let position = *position;
+                let end = *end;
+                let newest = *newest;
                 if left == 0 {
                     self.shortened(position, end, newest);
                 }

@@ -47,7 +47,9 @@ impl Log {
             Goal::Reset(_) => unreachable!("an emptied log has no batch to find"),
         };
         let CutStep::Find { position, rest, newest } = &mut self.cut().step else { unreachable!("a step of finding") };
-        let (mut position, mut rest, mut newest) = (*position, std::mem::take(rest), *newest);
+        let mut position = *position;
+        let mut rest = std::mem::take(rest);
+        let mut newest = *newest;
         let (from, indexed, _) = self.find_from(to);
         let exhausted = chunks.is_empty();
         rest.append(chunks);

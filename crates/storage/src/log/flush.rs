@@ -257,7 +257,8 @@ impl Log {
         let Err(error) = result else { return };
         let segment = self.segment(id).expect("a segment is not dropped while a flush runs");
         // The file could not be created for lack of space, so nothing was written to it.
-        let (new, dir) = (segment.new, self.dir.clone());
+        let new = segment.new;
+        let dir = self.dir.clone();
         let path = self.segment(id).map_or_else(String::new, |segment| segment.path(&dir));
         if new && error.kind() == io::ErrorKind::StorageFull {
             self.flush_failed(DiskError::new("open", path, None, error));

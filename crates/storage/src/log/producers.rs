@@ -73,7 +73,8 @@ impl Log {
         let file = self.snapshots.files.range(..=end).next_back().copied();
         match (taken, file) {
             (Some((at, bytes)), file) if file.is_none_or(|file| file < *at) => {
-                let (at, snapshot) = (*at, ProducerSnapshot::parse(bytes).expect("printed by this log"));
+                let at = *at;
+                let snapshot = ProducerSnapshot::parse(bytes).expect("printed by this log");
                 self.rebuild_from(Some((at, snapshot)));
             }
             (_, Some(at)) => {
@@ -113,7 +114,8 @@ impl Log {
                 self.io.submit(DiskOp::Len { file }, OpKind::Cut);
             }
             (Stage::Measure(at, file), DiskOutput::Len(len)) => {
-                let (at, file) = (*at, file.clone());
+                let at = *at;
+                let file = file.clone();
                 self.rebuilding_at(Stage::Load(at));
                 self.io.submit(DiskOp::ReadAt { file, at: 0, len }, OpKind::Cut);
             }

@@ -93,7 +93,8 @@ impl Log {
         if let Some(error) = &self.broken {
             return Err(error.clone().into());
         }
-        let (start, end) = (self.log_start_offset, self.log_end_offset);
+        let start = self.log_start_offset;
+        let end = self.log_end_offset;
         if from < start || from > end {
             return Err(LogError::OutOfRange { asked: from, start, end });
         }
@@ -151,14 +152,16 @@ impl Log {
 
     pub(super) fn read_more(&mut self, ticket: Ticket, bytes: u64) {
         let read = &self.reads.0[&ticket];
-        let (id, at) = (read.segment, read.position);
+        let id = read.segment;
+        let at = read.position;
         let len = self.segment(id).map_or(0, |segment| bytes.min(segment.size - at));
         self.on_file(id, FileOp::ReadAt { at, len }, OpKind::Read(ticket));
     }
 
     pub(super) fn read_completed(&mut self, ticket: Ticket, result: DiskResult) {
         let Some(read) = self.reads.0.get_mut(&ticket) else { return };
-        let (id, at) = (read.segment, read.position);
+        let id = read.segment;
+        let at = read.position;
         let chunks = match result {
             Ok(DiskOutput::Read(chunks)) => chunks,
             Ok(other) => unreachable!("a disk answered ReadAt with {other:?}"),
@@ -211,7 +214,8 @@ impl Log {
             // librdkafka takes an answer with nothing but emptied batches for a sign that its fetch is too small, and reports an
             // error after ten of them.
             Some(next) if !read.has_records && read.rest.is_empty() && self.segments[next].base < read.bounds.upper => {
-                let (segment, bytes) = (self.segments[next].id, read.bounds.bytes.max(READ_BYTES_MIN));
+                let segment = self.segments[next].id;
+                let bytes = read.bounds.bytes.max(READ_BYTES_MIN);
                 self.reads.0.insert(ticket, Read { segment, position: 0, from_index: false, ..read });
                 self.read_more(ticket, bytes);
             }
@@ -240,7 +244,9 @@ impl Log {
     pub(super) fn read_again(&mut self, ticket: Ticket, part: FileUse, bounds: Bounds) {
         match self.segments.partition_point(|segment| segment.base <= bounds.from) {
             0 => {
-                let (asked, start, end) = (bounds.from, self.log_start_offset, self.log_end_offset);
+                let asked = bounds.from;
+                let start = self.log_start_offset;
+                let end = self.log_end_offset;
                 self.fail(ticket, LogError::OutOfRange { asked, start, end });
             }
             above => self.start_read(ticket, part, bounds, above - 1),

@@ -81,7 +81,8 @@ impl Log {
             self.io.adopt(file);
         }
         segment.after = self.segments[place.start].after;
-        let (base, end) = (segment.base, segment.end);
+        let base = segment.base;
+        let end = segment.end;
         let old: Vec<Segment> = self.segments.splice(place, [segment]).collect();
         self.tail.forget_below(end);
         self.aborted.replace(base..end, aborted);
@@ -92,7 +93,8 @@ impl Log {
         let bases: Vec<Offset> = old.iter().map(|segment| segment.base).collect();
         self.retired.extend(old.into_iter().filter(|segment| self.reads.any_of(segment.id)));
 
-        let (mut files, dir) = (Vec::new(), self.dir.to_string());
+        let mut files = Vec::new();
+        let dir = self.dir.to_string();
         let rename = |kind, from, to| {
             let name = FileName::new(base, kind);
             DiskOp::Rename { from: name.marked(from).path(&dir), to: name.marked(to).path(&dir) }

@@ -26,11 +26,13 @@ impl Log {
     /// end of the `first` batch, with which the unprocessed bytes of the read begin.
     pub(super) fn find_part(&mut self, ticket: Ticket, first: &BatchSpan) {
         let read = self.reads.0.get_mut(&ticket).expect("a read under way");
-        let (id, bounds) = (read.segment, read.bounds);
+        let id = read.segment;
+        let bounds = read.bounds;
         let begins = read.position - read.rest.len() as u64;
         let mut all = self.segments.iter().chain(&self.retired);
         let segment = all.find(|segment| segment.id == id).expect("the segment of a read");
-        let (most, first_end) = (begins.saturating_add(bounds.bytes), begins + u64::from(first.size));
+        let most = begins.saturating_add(bounds.bytes);
+        let first_end = begins + u64::from(first.size);
         let (to, end) = if segment.end <= bounds.upper && segment.size <= most {
             (segment.size, Some(segment.end))
         } else {
@@ -66,7 +68,8 @@ impl Log {
         let mut all = self.segments.iter_mut().chain(&mut self.retired);
         let segment = all.find(|segment| segment.id == read.segment).expect("the segment of a read");
         let checked = check(read, to, &mut segment.unchecked, segment.size);
-        let (found, end) = (read.found.clone(), read.data.end);
+        let found = read.found.clone();
+        let end = read.data.end;
         match checked {
             Ok(false) if !exhausted => self.read_more(ticket, CHECK_BYTES),
             _ if !found.is_empty() => self.send_until(ticket, found.end, Some(end)),

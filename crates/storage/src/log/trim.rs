@@ -93,7 +93,9 @@ impl Log {
             self.snapshots.trim(segment.base);
             for ticket in self.reads.of(segment.id) {
                 probe::sometimes!("log_read_outrun_by_retention");
-                let (asked, start, end) = (segment.base, self.log_start_offset, self.log_end_offset);
+                let asked = segment.base;
+                let start = self.log_start_offset;
+                let end = self.log_end_offset;
                 self.fail(ticket, LogError::OutOfRange { asked, start, end });
             }
         }

@@ -117,7 +117,8 @@ fn marked(disk: &MemDisk) -> Vec<String> {
 fn a_cleaned_log_has_fewer_and_larger_segments() {
     let mut random = Random::new(1);
     let mut driver = filled(&mut random);
-    let (before, segments) = (records(&mut driver, &mut random), driver.log.segment_bases().count());
+    let before = records(&mut driver, &mut random);
+    let segments = driver.log.segment_bases().count();
     let summary = clean(&mut driver, &mut random);
     let active = driver.log.segment_bases().last().expect("a segment");
     assert_eq!((summary.from, summary.to), (Offset(0), active));
@@ -156,7 +157,8 @@ fn a_crash_at_any_operation_loses_no_record() {
 
 /// `joins` is whether the cleaning joins segments that an earlier one has made small.
 fn crash_at_each_operation(joins: bool) {
-    let (mut crashes, mut step) = (0, 0);
+    let mut crashes = 0;
+    let mut step = 0;
     loop {
         step += 1;
         let mut random = Random::new(step);
@@ -164,7 +166,8 @@ fn crash_at_each_operation(joins: bool) {
         if joins {
             clean(&mut driver, &mut random);
         }
-        let (before, end) = (records(&mut driver, &mut random), driver.log.segment_bases().last().expect("one").0);
+        let before = records(&mut driver, &mut random);
+        let end = driver.log.segment_bases().last().expect("one").0;
         let after = cleaned(&before, end);
         let ops = driver.disk.ops() + step;
         let ended = clean_until(&mut driver, &mut random, 0, ops).is_some();
@@ -242,7 +245,8 @@ fn a_log_that_changes_meanwhile_takes_no_cleaned_segment() {
 /// Another process of Kafka's has removed the last batches of two segments, and all of a third.
 #[test]
 fn gaps_that_kafka_left_are_closed() {
-    let (disk, mut random) = (MemDisk::default(), Random::new(4));
+    let disk = MemDisk::default();
+    let mut random = Random::new(4);
     let put = |base: i64, batches: &[(i64, u8)]| {
         let bytes =
             batches.iter().flat_map(|(at, number)| batch(*number).assign(Offset(*at), LeaderEpoch(1)).bytes.to_vec());

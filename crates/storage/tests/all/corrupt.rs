@@ -52,7 +52,8 @@ fn spoil(disk: &MemDisk, random: &mut Random) {
 /// any more.
 #[test]
 fn index_entries_behind_the_end_are_ignored() {
-    let (disk, mut random) = (MemDisk::default(), Random::new(1));
+    let disk = MemDisk::default();
+    let mut random = Random::new(1);
     let first = [batch(0, 0, 2, 10, 1), batch(2, 0, 2, 10, 2)].map(|batch| batch.bytes.to_vec()).concat();
     let mut index = [0, 0, 0, 3].to_vec();
     index.extend((first.len() as u32 + 40).to_be_bytes());
@@ -70,7 +71,8 @@ fn index_entries_behind_the_end_are_ignored() {
 /// Batches of an earlier process are checked in steps, and then sent from their file.
 #[test]
 fn unchecked_batches_are_sent_from_the_file_up_to_the_damage() {
-    let (disk, mut random) = (MemDisk::default(), Random::new(1));
+    let disk = MemDisk::default();
+    let mut random = Random::new(1);
     let mut batches = [0, 1, 2, 3].map(|base| batch(base, 0, 1, 200_000, base as u64).bytes.to_vec());
     batches[2][150_000] ^= 1;
     disk.put(&format!("{DIR}/00000000000000000000.log"), &batches.concat());
@@ -92,7 +94,8 @@ fn unchecked_batches_are_sent_from_the_file_up_to_the_damage() {
 
 /// A log of four batches with two records each, one of them with another base offset, opened after a crash.
 fn with_base_offset(spoilt: usize, change: impl Fn(i64) -> i64, high_watermark: i64) -> Driver {
-    let (disk, mut random) = (MemDisk::default(), Random::new(1));
+    let disk = MemDisk::default();
+    let mut random = Random::new(1);
     let mut bytes = [0, 2, 4, 6].map(|base| batch(base, 0, 2, 10, base as u64).bytes.to_vec());
     let base = change(2 * spoilt as i64).to_be_bytes();
     bytes[spoilt][..8].copy_from_slice(&base);
@@ -133,7 +136,9 @@ fn gaps_before_the_last_batch_must_be_committed() {
 
 #[test]
 fn damaged_disks_never_cause_a_panic() {
-    let (mut opened, mut refused, mut unreadable) = (0, 0, 0);
+    let mut opened = 0;
+    let mut refused = 0;
+    let mut unreadable = 0;
     for seed in 0..1_500 {
         let mut random = Random::new(seed);
         let config = LogConfig {
@@ -180,7 +185,8 @@ fn damaged_disks_never_cause_a_panic() {
             driver.settle(&mut random);
         }
         if driver.log.available().is_ok() {
-            let (base, epoch) = (driver.log.next_offset().0, LeaderEpoch(9));
+            let base = driver.log.next_offset().0;
+            let epoch = LeaderEpoch(9);
             driver.log.assign_epoch(epoch);
             driver.log.append_as_leader(epoch, vec![batch(base, 9, 1, 20, seed)], support::NOW).expect("an open log");
             driver.settle(&mut random);

@@ -7,7 +7,8 @@ use crate::support::model::Model;
 /// Ten thousand crashes, a few during the life of each log.
 #[test]
 fn crashes_lose_no_synced_batches() {
-    let (mut crashes, mut failures) = (0, 0);
+    let mut crashes = 0;
+    let mut failures = 0;
     for seed in 0..2_000 {
         let outcome = std::panic::catch_unwind(|| life(seed));
         let (crashed, failed) = outcome.unwrap_or_else(|_| panic!("seed {seed}"));

@@ -88,7 +88,8 @@ fn missing_segments_are_reported() {
 fn torn_ends_are_kept_beside_the_log() {
     let mut random = Random::new(1);
     let disk = MemDisk::default();
-    let (whole, torn) = (bytes(0, 4), bytes(4, 2)[..70].to_vec());
+    let whole = bytes(0, 4);
+    let torn = bytes(4, 2)[..70].to_vec();
     for (number, kept) in ["cut-00000000000000000004", "cut-00000000000000000004.1"].into_iter().enumerate() {
         // A tail of zeros is not worth keeping.
         disk.put(&name(0), &[&whole[..], &torn, &[0; 500]].concat());
@@ -157,7 +158,8 @@ fn followers_copy_and_cut_logs_with_gaps() {
 fn damaged_swaps_do_not_replace_their_segments() {
     let how = OpenHow { cleaner: Cleaner::Present, ..OpenHow::UNKNOWN };
     for whole in [true, false] {
-        let (disk, mut random) = (compacted(), Random::new(1));
+        let disk = compacted();
+        let mut random = Random::new(1);
         let swap = [bytes(6, 2), bytes(24, 2)].concat();
         disk.put(&format!("{}.swap", name(0)), &swap[..swap.len() - usize::from(!whole)]);
         let mut driver = Driver::open(&disk, &mut random, &config(), how);

@@ -151,7 +151,8 @@ async fn every_partition(case: &str, node: &Left, dir: &LogDir, startup: &Startu
 
 /// Checks the positions of the batches against Kafka's.
 fn assert_places(opened: &Opened, batches: &[Batch], expected: &[Value], what: &str) {
-    let (mut file, mut position) = (String::new(), 0);
+    let mut file = String::new();
+    let mut position = 0;
     let first = batches.first().map_or(i64::MAX, |batch| batch.header.base_offset.0);
     let mut expected = expected.iter().skip_while(|batch| batch["baseOffset"].as_i64().expect("an offset") < first);
     for batch in batches {
@@ -178,7 +179,8 @@ fn assert_places(opened: &Opened, batches: &[Batch], expected: &[Value], what: &
 fn last_of_keys(opened: &Opened, batches: &[Batch], end: Offset) -> BTreeMap<Bytes, (Offset, Option<Bytes>)> {
     let mut last = BTreeMap::new();
     for batch in batches.iter().filter(|batch| !batch.header.is_control()) {
-        let (base, id) = (batch.header.base_offset, batch.header.producer_id);
+        let base = batch.header.base_offset;
+        let id = batch.header.producer_id;
         let mut aborted = opened.log.aborted().iter();
         let aborted = aborted.any(|it| it.producer == id && (it.first..it.last).contains(&base));
         if aborted && batch.header.is_transactional() {
@@ -197,7 +199,8 @@ fn last_of_keys(opened: &Opened, batches: &[Batch], end: Offset) -> BTreeMap<Byt
 /// transactions.
 #[test]
 fn logs_of_kafka_are_cleaned_on() {
-    let (mut gone, mut logs) = (0, 0);
+    let mut gone = 0;
+    let mut logs = 0;
     for (case, nodes) in kafka::clusters() {
         for node in nodes {
             let fill = |to: &Path| kafka::copy(&node.data, to);
@@ -226,7 +229,8 @@ async fn clean_on(dir: &LogDir, name: &str, how: OpenHow, what: &str) -> u64 {
     let dirty = opened.log.dirty(None, stable, now, &CleaningRules::default());
     let expected = last_of_keys(&opened, &before, dirty.to);
     let slice_bytes = 1000;
-    let (memory_bytes, secret) = (1 << 20, [3; 16]);
+    let memory_bytes = 1 << 20;
+    let secret = [3; 16];
     let clean = CleaningHow { now, delete_retention_ms: 5, slice_bytes, memory_bytes, load: 0.9, secret };
     let mut cleaning = Cleaning::new(dir.disk().clone(), opened.log.plan_cleaning(&dirty), clean);
     let summary = loop {
@@ -364,9 +368,11 @@ fn open(damaged: &Damaged, judge: impl AsyncFnOnce(Opened, LogDir)) {
 #[test]
 fn damaged_logs_keep_at_least_what_kafka_keeps() {
     let undamaged = kafka::undamaged();
-    let (records, batches) = (undamaged.records(CRASH), undamaged.batches(CRASH).expect("noted"));
+    let records = undamaged.records(CRASH);
+    let batches = undamaged.batches(CRASH).expect("noted");
     let end = records.last().expect("records")["offset"].as_i64().expect("an offset") + 1;
-    let (mut whole, mut spoilt) = (0, 0);
+    let mut whole = 0;
+    let mut spoilt = 0;
     for damaged in damaged_logs() {
         let name = &damaged.name;
         open(&damaged, async |mut opened: Opened, dir: LogDir| {
@@ -432,7 +438,8 @@ fn damaged_base_offsets_are_restored() {
 #[test]
 fn missing_segments_are_reported_and_the_others_stay() {
     let hole = named("hole");
-    let (there, all) = (hole.segments(), named("kill").segments());
+    let there = hole.segments();
+    let all = named("kill").segments();
     let missing = all.iter().position(|base| !there.contains(base)).expect("a segment is missing");
     open(&hole, async |mut opened: Opened, _| {
         let gap = (Offset(all[missing]), Offset(all[missing + 1]));

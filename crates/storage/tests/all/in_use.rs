@@ -44,7 +44,8 @@ fn every(case: &str, start: Start, judge: impl Fn(&str, &Recovery, &Log, &[Value
                 .await
                 .unwrap_or_else(|error| panic!("{what}: {error}"));
             let partition = &topic["partitions"][found.partition.partition.to_string()];
-            let (mut records, mut at) = (Vec::new(), log.log_start_offset());
+            let mut records = Vec::new();
+            let mut at = log.log_start_offset();
             while at < log.log_end_offset() {
                 let data = match log.read(at, Offset(i64::MAX), 700, true).expect("inside the log") {
                     Reading::Ready(data) => data,

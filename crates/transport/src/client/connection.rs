@@ -164,7 +164,8 @@ impl Connection {
 
     /// The newest version that both ends support.
     pub fn version(&self, key: ApiKey) -> Result<i16, RpcError> {
-        let (ours, theirs) = (self.shared.speaks.get(key), self.shared.peer_speaks.get(key));
+        let ours = self.shared.speaks.get(key);
+        let theirs = self.shared.peer_speaks.get(key);
         match (ours, theirs) {
             (Some(a), Some(b)) if a.0.max(b.0) <= a.1.min(b.1) => Ok(a.1.min(b.1)),
             _ => Err(RpcError::UnsupportedVersion { api: key, ours, theirs }),

@@ -125,7 +125,8 @@ impl Driver {
         self.next_correlation = correlation_id.checked_add(1).unwrap_or(0);
         let header = RequestHeader { api_key, api_version, correlation_id, client_id: self.client_id.clone() };
         let begins = self.queued;
-        let (len, mut pieces) = (body.len(), body.into_iter());
+        let len = body.len();
+        let mut pieces = body.into_iter();
         let first = pieces.next().unwrap_or_default();
         let bytes = header.begin(&mut self.out, len, first);
         self.writer.0.announce(Frame { api: api_key, is_answer: false, bytes });

@@ -287,7 +287,8 @@ impl ConnectionTask {
     /// holds for every request), and likewise after two listings: what they collect waits in memory, and a peer that
     /// sends requests and reads no responses would fill it. Nor may a request overtake a large one.
     fn may_take(&self) -> bool {
-        let (config, unwritten) = (&self.shared.config, self.output.unwritten);
+        let config = &self.shared.config;
+        let unwritten = self.output.unwritten;
         let response_bytes = self.ready_bytes + unwritten.bytes;
         self.reading
             && self.slots.back().is_none_or(|slot| slot.api_key != ApiKey::Fetch && !slot.is_large)
@@ -410,7 +411,8 @@ impl ConnectionTask {
 
 /// Calls the service on a thread for long computations.
 fn call_apart(shared: &Shared, context: RequestContext, frame: RequestFrame) -> Answer {
-    let (env, service) = (shared.env.clone(), Arc::clone(&shared.service));
+    let env = shared.env.clone();
+    let service = Arc::clone(&shared.service);
     Answer::later(async move {
         match env.compute(move || service.call(context, frame)).await {
             Answer::Now(reply) => reply,

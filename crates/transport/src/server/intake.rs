@@ -208,7 +208,9 @@ impl Intake {
         let mut share = self.arriving.take().expect("set above");
         self.opening = None;
         let (header, body_at) = RequestHeader::parse(&frame)?;
-        let (api, version, apis) = (header.api_key, header.api_version, &shared.config.apis);
+        let api = header.api_key;
+        let version = header.api_version;
+        let apis = &shared.config.apis;
         if !apis.contains(api, version) && (api != ApiKey::ApiVersions || apis.get(api).is_none()) {
             return Err(Refusal::Version(api, version, why_not_served(api, version, apis)));
         }

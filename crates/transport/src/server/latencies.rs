@@ -24,7 +24,8 @@ pub(super) fn step(micros: u64) -> usize {
 
 /// The least latency of a step in microseconds.
 fn begin(step: usize) -> u64 {
-    let (doublings, part) = (step / PARTS, (step % PARTS) as u64);
+    let doublings = step / PARTS;
+    let part = (step % PARTS) as u64;
     if doublings == 0 { part << 3 } else { (PARTS as u64 + part) << (doublings + 2) }
 }
 
@@ -105,7 +106,8 @@ mod tests {
         for unit in [1, 37, 1_000, 500_000] {
             let latencies = of((1..=1_000).map(|rank| rank * unit));
             for per_mille in [500, 750, 950, 990, 999] {
-                let (found, exact) = (latencies.quantile(per_mille).as_micros() as u64, per_mille * unit);
+                let found = latencies.quantile(per_mille).as_micros() as u64;
+                let exact = per_mille * unit;
                 assert!(found.abs_diff(exact) <= exact / 16, "{found} µs for {exact} µs");
             }
         }

@@ -62,7 +62,9 @@ pub fn serve_later(
     service: Arc<dyn Service>,
 ) -> Server {
     assert!(config.requests_in_flight_max > 0 && config.bytes_in_flight_max > 0, "no request could be taken");
-    let (counters, connections, gate) = (Arc::default(), Mutex::default(), Semaphore::new(BUSY_MAX));
+    let counters = Arc::default();
+    let connections = Mutex::default();
+    let gate = Semaphore::new(BUSY_MAX);
     let shared = Arc::new(Shared { env: env.clone(), config, service, counters, connections, gate });
     let (stop, stopped) = oneshot::channel();
     let accepting = env.spawn("accept", accept(Arc::clone(&shared), opening, stopped));
@@ -175,7 +177,8 @@ impl Crowd {
         self.since += 1;
         let now = shared.env.mono();
         if self.told.is_none_or(|told| now >= told + TOO_MANY_TOLD) {
-            let (listener, closed) = (&shared.config.listener, self.since);
+            let listener = &shared.config.listener;
+            let closed = self.since;
             tracing::warn!(%listener, %peer, %why, closed, "too many connections: closing new ones");
             *self = Self { told: Some(now), since: 0 };
         }

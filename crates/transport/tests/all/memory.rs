@@ -37,7 +37,10 @@ fn padded(correlation: i32, topic: &str, bytes: usize) -> Bytes {
 fn senders(env: &Env, server: &Server, count: usize, bytes: &Bytes) -> Arc<AtomicUsize> {
     let taken = Arc::new(AtomicUsize::new(0));
     for _ in 0..count {
-        let (own, to, bytes, taken) = (env.clone(), server.local().clone(), bytes.clone(), Arc::clone(&taken));
+        let own = env.clone();
+        let to = server.local().clone();
+        let bytes = bytes.clone();
+        let taken = Arc::clone(&taken);
         env.spawn_detached("sender", async move {
             let mut peer = Raw::connect(&own, &to).await;
             if peer.stream.writer.write(&mut VecDeque::from([bytes])).await.is_ok() {

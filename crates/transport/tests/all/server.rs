@@ -336,11 +336,14 @@ fn counting(
     now: &Arc<AtomicUsize>,
 ) -> impl Fn(transport::server::RequestContext, transport::server::RequestFrame) -> Answer + Send + Sync + 'static + use<>
 {
-    let (env, most, now) = (env.clone(), Arc::clone(most), Arc::clone(now));
+    let env = env.clone();
+    let most = Arc::clone(most);
+    let now = Arc::clone(now);
     move |context, request| {
         most.fetch_max(now.fetch_add(1, Ordering::SeqCst) + 1, Ordering::SeqCst);
         let topic = asked(&request, context.api_version);
-        let (env, now) = (env.clone(), Arc::clone(&now));
+        let env = env.clone();
+        let now = Arc::clone(&now);
         Answer::later(async move {
             env.sleep(Duration::from_millis(1)).await;
             now.fetch_sub(1, Ordering::SeqCst);

@@ -74,7 +74,8 @@ fn check_writable(file: &SimFile) -> io::Result<()> {
 
 impl Inner {
     pub fn device_mut(&mut self, host: HostId, device: &str) -> &mut Device {
-        let (profile, streams) = (self.disk_profile, self.streams);
+        let profile = self.disk_profile;
+        let streams = self.streams;
         let state = &mut self.hosts[host.index()];
         if !state.devices.contains_key(device) {
             let rng = streams.get(&format!("disk/{}/{device}", state.name));
@@ -95,7 +96,10 @@ impl Inner {
         let now = self.now;
         self.counters.disk_ops += 1;
         let device = self.device_mut(disk.host, &disk.device);
-        let (mut file, mut syncs, mut position, mut bytes) = (None, None, 0, 0);
+        let mut file = None;
+        let mut syncs = None;
+        let mut position = 0;
+        let mut bytes = 0;
         let open_file = |file: &mut Option<(OpenFile, Arc<SimFile>)>, open: OpenFile| {
             let sim = Arc::clone(&open.raw).downcast::<SimFile>().expect("a file that this world opened");
             let parts = (sim.file, Arc::clone(&sim));
@@ -203,7 +207,9 @@ impl Inner {
             let path = file.as_ref().map_or_else(|| Arc::from("the directory"), |(open, _)| Arc::clone(&open.path));
             self.tell_hits(disk, &path, result.as_ref().err());
         }
-        let (host, start, device) = (disk.host, disk.start, Arc::clone(&disk.device));
+        let host = disk.host;
+        let start = disk.start;
+        let device = Arc::clone(&disk.device);
         let event = DiskEvent { host, start, device, boot, syncs, code, bytes, done, result };
         self.heap.push(at, Scheduled::Disk(Box::new(event)));
         file

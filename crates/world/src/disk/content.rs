@@ -59,7 +59,8 @@ impl Extents {
         if first == last {
             return Self::default();
         }
-        let (mut taken, mut kept) = (Vec::with_capacity(last - first), Vec::new());
+        let mut taken = Vec::with_capacity(last - first);
+        let mut kept = Vec::new();
         for extent in &self.0[first..last] {
             if extent.at < from {
                 kept.push(extent.slice(extent.at, from));
@@ -100,7 +101,8 @@ impl Extents {
         out.reserve(inside.len());
         let mut at = from;
         for extent in inside {
-            let (start, end) = (extent.at.max(from), extent.end().min(to));
+            let start = extent.at.max(from);
+            let end = extent.end().min(to);
             zeros(&mut out, start - at);
             out.push(extent.slice(start, end).bytes);
             at = end;
@@ -161,7 +163,9 @@ impl Ranges {
         }
         let first = self.0.partition_point(|range| range.1 < from);
         let last = self.0.partition_point(|range| range.0 <= to).max(first);
-        let (mut start, mut end, mut at) = (from, to, from);
+        let mut start = from;
+        let mut end = to;
+        let mut at = from;
         for &(range_from, range_to) in &self.0[first..last] {
             if at < range_from {
                 fresh(at, range_from.min(to));
@@ -186,9 +190,11 @@ impl Ranges {
 
     /// Removes the positions `from..to`, and returns those that were included.
     pub fn take(&mut self, from: u64, to: u64) -> Vec<(u64, u64)> {
-        let (mut taken, mut kept) = (Vec::new(), Vec::with_capacity(self.0.len()));
+        let mut taken = Vec::new();
+        let mut kept = Vec::with_capacity(self.0.len());
         for (start, end) in self.0.drain(..) {
-            let (inner_start, inner_end) = (start.max(from), end.min(to));
+            let inner_start = start.max(from);
+            let inner_end = end.min(to);
             if inner_start >= inner_end {
                 kept.push((start, end));
                 continue;

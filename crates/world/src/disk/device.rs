@@ -162,7 +162,8 @@ impl Device {
     /// Changes names in one step. A sync of their directories makes the change durable.
     pub fn change(&mut self, now: u64, changes: Vec<(String, Option<Node>)>) {
         let op = self.names.change(now, changes);
-        let (mut gained, mut lost) = (Vec::new(), Vec::new());
+        let mut gained = Vec::new();
+        let mut lost = Vec::new();
         for (before, after) in op {
             gained.extend(after);
             lost.extend(before);

@@ -91,7 +91,8 @@ impl File {
 
     /// Whether writing `data` at `at` leaves `from..to` unchanged where the two overlap.
     fn repeats(&self, at: u64, data: &Chunks, from: u64, to: u64) -> bool {
-        let (from, to) = (from.max(at), to.min(at + data.len() as u64));
+        let from = from.max(at);
+        let to = to.min(at + data.len() as u64);
         from < to
             && self.read(from, to - from).to_vec() == data.slice((from - at) as usize, (to - at) as usize).to_vec()
     }
@@ -130,7 +131,9 @@ impl File {
                 layer.rest_on(from, to, &lost.covered);
             }
         }
-        let (content, covered, len) = (&self.content, &mut layer.covered, self.len);
+        let content = &self.content;
+        let covered = &mut layer.covered;
+        let len = self.len;
         layer.dirty.add(from, to, |from, to| {
             // There is nothing to save beyond the end.
             if from < len {
@@ -223,7 +226,8 @@ impl File {
 
     /// The durable content and its length.
     pub fn durable(&self) -> (Extents, u64) {
-        let (mut content, len) = (self.content.clone(), self.durable_len());
+        let mut content = self.content.clone();
+        let len = self.durable_len();
         let lost = self.lost.iter().map(|lost| (&lost.pages, &lost.covered));
         for (dirty, covered) in self.layers.iter().rev().map(|layer| (&layer.dirty, &layer.covered)).chain(lost) {
             for (from, to) in dirty.iter() {

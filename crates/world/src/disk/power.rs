@@ -48,7 +48,8 @@ impl Device {
         let paths: std::collections::BTreeMap<u64, String> =
             self.names.files().map(|(path, id)| (id, path.to_owned())).collect();
         let zero_tail = self.troubles.zero_tail();
-        let (files, rng) = (&mut self.files, &mut self.rng);
+        let files = &mut self.files;
+        let rng = &mut self.rng;
         let mut losses = Vec::new();
         for (id, file) in files.iter_mut() {
             if let Some(mut of_file) = file.power_loss(lose, torn_write, zero_tail.is_some(), rng) {
@@ -136,7 +137,8 @@ impl File {
         if self.layers.is_empty() && self.lost.is_none() {
             return None;
         }
-        let (durable_len, written_len) = (self.durable_len(), self.len);
+        let durable_len = self.durable_len();
+        let written_len = self.len;
         let layers = std::mem::take(&mut self.layers);
         let claimed = layers.iter().rposition(|layer| layer.claimed);
         let claimed_len = claimed.map(|last| layers.get(last + 1).map_or(written_len, |next| next.len_before));

@@ -108,7 +108,8 @@ impl Device {
         for (path, id) in matching {
             let file = self.file(id);
             for sector in 0..file.len.div_ceil(SECTOR) {
-                let (from, to) = (sector * SECTOR, ((sector + 1) * SECTOR).min(file.len));
+                let from = sector * SECTOR;
+                let to = ((sector + 1) * SECTOR).min(file.len);
                 if !strikes(rng, share) || file.is_dirty(from, to) {
                     continue;
                 }

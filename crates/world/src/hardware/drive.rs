@@ -45,8 +45,10 @@ pub(crate) struct Drive {
 
 impl Drive {
     pub fn new(profile: DriveProfile, rng: ChaCha8Rng) -> Self {
-        let (transfers, syncs) = (Station::new(1), Station::new(profile.queue));
-        let (files, aging) = (BTreeMap::new(), VecDeque::new());
+        let transfers = Station::new(1);
+        let syncs = Station::new(profile.queue);
+        let files = BTreeMap::new();
+        let aging = VecDeque::new();
         Self { profile, transfers, syncs, files, aging, taken: 0, written: 0, dirty: 0, now: 0, slower: 1.0, rng }
     }
 

@@ -101,7 +101,8 @@ impl Hardware {
     /// Counts work of a host, and returns its CPU time.
     pub fn count(&mut self, host: HostId, work: Work, records: u64, bytes: u64) -> u64 {
         let Some((cores, threads)) = self.cpu(host) else { return 0 };
-        let (time, done) = (cores.profile.prices[work as usize].of(records, bytes), &mut threads.done[work as usize]);
+        let time = cores.profile.prices[work as usize].of(records, bytes);
+        let done = &mut threads.done[work as usize];
         done.times += 1;
         done.records += records;
         done.bytes += bytes;

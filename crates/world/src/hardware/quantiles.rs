@@ -55,11 +55,13 @@ impl Quantiles {
     /// The value that so many of a million do not exceed.
     pub fn at(&self, share: u32) -> u64 {
         let above = self.0.partition_point(|(known, _)| *known <= share);
-        let ((from, low), (to, high)) = (self.0[above.saturating_sub(1)], self.0[above.min(self.0.len() - 1)]);
+        let (from, low) = self.0[above.saturating_sub(1)];
+        let (to, high) = self.0[above.min(self.0.len() - 1)];
         if low == high || share == from {
             return low;
         }
-        let (low, part) = (low.max(1) as f64, f64::from(share - from) / f64::from(to - from));
+        let low = low.max(1) as f64;
+        let part = f64::from(share - from) / f64::from(to - from);
         libm::round(low * libm::pow(high as f64 / low, part)) as u64
     }
 
@@ -78,7 +80,8 @@ mod tests {
 
     #[test]
     fn draws_have_the_quantiles_of_their_table() {
-        let (table, mut rng) = (Quantiles::lognormal(1_600, 9_000).unwrap(), crate::streams::stream(1, "table"));
+        let table = Quantiles::lognormal(1_600, 9_000).unwrap();
+        let mut rng = crate::streams::stream(1, "table");
         let mut drawn: Vec<u64> = (0..200_000).map(|_| table.draw(&mut rng)).collect();
         drawn.sort_unstable();
         assert!(drawn[100_000].abs_diff(1_600) < 16 && drawn[198_000].abs_diff(9_000) < 200);

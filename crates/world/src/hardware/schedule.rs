@@ -61,7 +61,8 @@ impl Inner {
         if let Some(lane @ Lane { state: LaneState::Asleep, woken_by: Some(_), .. }) = self.hardware.lanes.get_mut(&id)
         {
             lane.state = LaneState::Ready;
-            let (host, now) = (lane.host, self.now);
+            let host = lane.host;
+            let now = self.now;
             self.cpu(host).1.ready.push_back((id, now));
         }
     }
@@ -103,7 +104,8 @@ impl Inner {
             Some(id) => self.end_work(id),
             None => self.cpu(host).1.is_waking = false,
         }
-        let (now, is_paused) = (self.now, self.host(host).paused > 0);
+        let now = self.now;
+        let is_paused = self.host(host).paused > 0;
         let must_yield = lane.is_some() && now - since >= SLICE && !self.cpu(host).0.waiting.is_empty();
         if is_paused || must_yield || !self.choose_lane(host, since) {
             let (cores, threads) = self.cpu(host);

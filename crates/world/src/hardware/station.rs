@@ -78,7 +78,9 @@ mod tests {
         let mut exponential =
             |mean: f64| (-mean * libm::log((below(&mut rng, 1 << 40) + 1) as f64 / 2_f64.powi(40))) as u64;
         for (load, tolerance) in [(0.3, 0.02), (0.7, 0.02), (0.9, 0.05)] {
-            let (mut random, mut fixed, mut now) = (Station::new(1), Station::new(1), 0);
+            let mut random = Station::new(1);
+            let mut fixed = Station::new(1);
+            let mut now = 0;
             for _ in 0..JOBS {
                 now += exponential(SERVICE / load);
                 random.serve(now, exponential(SERVICE), 0);

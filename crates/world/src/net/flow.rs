@@ -64,7 +64,8 @@ impl Inner {
         let passed = self.hardware.pass(now, pipe.from, pipe.to, bytes_sent as u64);
         let depart = link.occupy(now, bytes_sent).max(passed) + self.hardware.spent();
         pipe.card_free = depart;
-        let (late, loss) = (link.late.draw(), link.loss.draw());
+        let late = link.late.draw();
+        let loss = link.loss.draw();
         let held = marks.iter().map(|mark| if let Blow::Late(by) = mark.blow { by } else { 0 }).max();
         let by = late.map_or(0, |(_, by)| by).saturating_add(held.unwrap_or(0));
         let latency = link.draw_latency();
@@ -84,7 +85,8 @@ impl Inner {
         if pipe.deliver.is_none() {
             pipe.deliver = Some(self.heap.push(arrive, Scheduled::Deliver(id)));
         }
-        let (from, to) = (pipe.from, pipe.to);
+        let from = pipe.from;
+        let to = pipe.to;
         marks.iter().for_each(|mark| self.struck(mark, from, to));
     }
 
@@ -129,7 +131,8 @@ impl Inner {
         let Some(conn) = self.net.get(id.conn) else { return };
         let pipe = &mut conn.pipes[id.side];
         pipe.deliver = None;
-        let (from, to) = (pipe.from, pipe.to);
+        let from = pipe.from;
+        let to = pipe.to;
         let Some((depart, lost)) = pipe.flights.front().map(|flight| (flight.depart, flight.lost)) else { return };
         if lost || self.is_lost(from, to, depart) {
             self.begin(Some(to), Kind::Deliver, 0);
@@ -209,7 +212,8 @@ impl Inner {
     /// Answers data for a closed socket with RST.
     fn refuse_data(&mut self, id: PipeId, depart: u64) {
         let Some(conn) = self.net.get(id.conn) else { return };
-        let (from, to) = (conn.pipes[id.side].from, conn.pipes[id.side].to);
+        let from = conn.pipes[id.side].from;
+        let to = conn.pipes[id.side].to;
         if self.drops(to, from) {
             self.lose_head(id, depart);
             return;
@@ -238,7 +242,8 @@ impl Inner {
         if conn.pipes[id.side].recovery.is_some() || conn.ends[id.side].is_lost() {
             return;
         }
-        let (from, to) = (conn.pipes[id.side].from, conn.pipes[id.side].to);
+        let from = conn.pipes[id.side].from;
+        let to = conn.pipes[id.side].to;
         let round_trip = self.latency(from, to) + self.latency(to, from);
         let rto = nanos(tcp.rto_min).max(2 * round_trip);
         let key = self.heap.push((depart + rto).max(self.now), Scheduled::Retransmit(id));
@@ -259,7 +264,8 @@ impl Inner {
         }
         let recovery = pipe.recovery.take();
         let lost = std::mem::take(&mut pipe.lost_credit);
-        let (from, to) = (pipe.from, pipe.to);
+        let from = pipe.from;
+        let to = pipe.to;
         if let Some(recovery) = recovery {
             self.heap.cancel(recovery.key);
         }
@@ -275,7 +281,9 @@ impl Inner {
         let Some(conn) = self.net.get(id.conn) else { return };
         let gone = conn.ends[1 - id.side].is_closed();
         let pipe = &mut conn.pipes[id.side];
-        let (from, to, resends) = (pipe.from, pipe.to, pipe.stalled);
+        let from = pipe.from;
+        let to = pipe.to;
+        let resends = pipe.stalled;
         let Some(recovery) = &mut pipe.recovery else { return };
         recovery.tries += 1;
         let tries = recovery.tries;
@@ -352,7 +360,8 @@ impl Inner {
         let Some(conn) = self.net.get(id.conn) else { return };
         let pipe = &mut conn.pipes[id.side];
         pipe.credit = None;
-        let (host, writer) = (pipe.from, pipe.writer.take());
+        let host = pipe.from;
+        let writer = pipe.writer.take();
         self.begin(Some(host), Kind::Credit, 0);
         self.wake(writer);
     }
@@ -364,7 +373,8 @@ impl Inner {
         if conn.ends[id.side].is_closed() {
             return;
         }
-        let (from, to) = (conn.pipes[id.side].from, conn.pipes[id.side].to);
+        let from = conn.pipes[id.side].from;
+        let to = conn.pipes[id.side].to;
         let cut = self.is_cut(to, from);
         if cut || self.is_struck(to, from) {
             let Some(conn) = self.net.get(id.conn) else { return };

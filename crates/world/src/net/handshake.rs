@@ -34,7 +34,10 @@ impl Inner {
 
     pub fn syn_arrives(&mut self, id: AttemptId) {
         let Some(attempt) = self.net.attempts.get(&id.0) else { return };
-        let (from, to, port, depart) = (attempt.from, attempt.to, attempt.port, attempt.depart);
+        let from = attempt.from;
+        let to = attempt.to;
+        let port = attempt.port;
+        let depart = attempt.depart;
         let client = Socket::new(from, attempt.start, attempt.local_port);
         self.begin(Some(to), Kind::Syn, u64::from(port));
         let backlog = self.net.tcp.backlog;
@@ -58,7 +61,8 @@ impl Inner {
             }
             Some(listening) => {
                 listening.half_open += 1;
-                let (server, number) = (Socket::new(to, listening.start, port), listening.number);
+                let server = Socket::new(to, listening.start, port);
+                let number = listening.number;
                 ConnectOutcome::Accepted(self.net.insert(Conn::new(client, server, number)))
             }
         };
@@ -71,7 +75,8 @@ impl Inner {
         let Some(attempt) = self.net.attempts.get_mut(&id.0) else { return };
         let wait = nanos(tcp.syn_rto) << attempt.tries.saturating_sub(tcp.syn_linear).min(30);
         let next = attempt.depart + wait;
-        let (from, to) = (attempt.from, attempt.to);
+        let from = attempt.from;
+        let to = attempt.to;
         // As in Linux there are two limits: a number of attempts, and the time that so many attempts would take with
         // back-off from the first one on.
         let patience = nanos(tcp.syn_rto).saturating_mul((2 << tcp.syn_retries.min(30)) - 1);
@@ -94,7 +99,9 @@ impl Inner {
             }
             return;
         };
-        let (from, to, port) = (attempt.from, attempt.to, attempt.local_port);
+        let from = attempt.from;
+        let to = attempt.to;
+        let port = attempt.local_port;
         let waker = attempt.waker.take();
         attempt.result = Some(match outcome {
             ConnectOutcome::Accepted(conn) => Ok(conn),
@@ -125,14 +132,17 @@ impl Inner {
 
     fn listening_of(&mut self, id: ConnId) -> Option<&mut Listening> {
         let conn = self.net.get(id)?;
-        let (host, port, number) = (conn.ends[1].host, conn.ends[1].port, conn.listener);
+        let host = conn.ends[1].host;
+        let port = conn.ends[1].port;
+        let number = conn.listener;
         self.host_mut(host).net.listeners.get_mut(&port).filter(|listening| listening.number == number)
     }
 
     pub fn established(&mut self, id: ConnId, tries: u32) {
         let Some(conn) = self.net.get(id) else { return };
         conn.handshake = None;
-        let (from, to) = (conn.ends[0].host, conn.ends[1].host);
+        let from = conn.ends[0].host;
+        let to = conn.ends[1].host;
         self.begin(Some(to), Kind::Established, 0);
         if self.drops(from, to) {
             // The ACK is lost. The listener's machine sends its SYN-ACK again five times (`tcp_synack_retries`) and
@@ -169,7 +179,8 @@ impl Inner {
     /// Sends RST to a client whose listener is gone.
     fn refuse(&mut self, id: ConnId) {
         let Some(conn) = self.net.get(id) else { return };
-        let (from, to) = (conn.ends[0].host, conn.ends[1].host);
+        let from = conn.ends[0].host;
+        let to = conn.ends[1].host;
         if !self.drops(to, from) {
             let at = self.now + self.latency(to, from);
             self.heap.push(at, Scheduled::Reset(id, 0));

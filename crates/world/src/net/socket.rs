@@ -22,7 +22,8 @@ fn no_connection() -> io::Error {
 
 impl Inner {
     pub fn poll_write(&mut self, id: PipeId, cx: &mut Context<'_>, list: &mut VecDeque<Bytes>) -> Poll<io::Result<()>> {
-        let (now, window) = (self.now, self.net.tcp.window);
+        let now = self.now;
+        let window = self.net.tcp.window;
         let Some(conn) = self.net.get(id.conn) else { return Poll::Ready(Err(no_connection())) };
         let end = &mut conn.ends[id.side];
         if let Some(error) = end.error.take() {
@@ -132,7 +133,8 @@ impl Inner {
         conn.ends[side].state = SocketState::Closed;
         let incoming = &mut conn.pipes[1 - side];
         let unread = !incoming.received.is_empty();
-        let (here, there) = (incoming.to, incoming.from);
+        let here = incoming.to;
+        let there = incoming.from;
         incoming.received.clear();
         let wakers = [incoming.reader.take(), conn.pipes[side].writer.take()];
         self.out.garbage.extend(wakers.into_iter().flatten().map(Garbage::Waker));
@@ -235,7 +237,8 @@ impl Inner {
             return false;
         }
         let Some(conn) = self.net.get(id) else { return false };
-        let (host, start) = (conn.ends[1].host, conn.ends[1].start);
+        let host = conn.ends[1].host;
+        let start = conn.ends[1].start;
         self.host(host).net.hung.iter().any(|(_, of)| *of == start)
     }
 
@@ -285,7 +288,8 @@ impl Inner {
     fn release_port(&mut self, id: ConnId, side: usize) {
         let Some(conn) = self.net.get(id) else { return };
         if side == 0 {
-            let (host, port) = (conn.ends[0].host, conn.ends[0].port);
+            let host = conn.ends[0].host;
+            let port = conn.ends[0].port;
             self.host_mut(host).net.ephemeral.remove(&port);
         }
     }

@@ -26,7 +26,8 @@ async fn send(connection: &mut Connection, frames: &[(ApiKey, bool)]) {
 
 /// When each of the next frames arrives, after now.
 async fn arrivals(world: &World, connection: &mut Connection, count: usize) -> Vec<u64> {
-    let (start, mut at) = (world.now(), Vec::new());
+    let start = world.now();
+    let mut at = Vec::new();
     for _ in 0..count {
         let frame = read(connection, LEN).await.expect("it arrives");
         assert_eq!(frame, vec![at.len() as u8; LEN], "once and in order");
@@ -49,7 +50,8 @@ fn a_late_message_holds_up_what_follows_it() {
         let of = requests(Link::one_way(pair.a, pair.b), ApiKey::Fetch, Some(2));
         let fault = world.apply(NetworkFault::LateMessage { of, by: Duration::from_millis(500) });
         send(&mut pair.near, &[PRODUCE, FETCH, PRODUCE, FETCH, PRODUCE]).await;
-        let (soon, late) = (100 * US, 500 * MS + 100 * US);
+        let soon = 100 * US;
+        let late = 500 * MS + 100 * US;
         assert_eq!(arrivals(&world, &mut pair.far, 5).await, [soon, soon, soon, late, late]);
         assert_eq!(world.fault(fault).hits, 1);
         send(&mut pair.near, &[FETCH, FETCH]).await;
@@ -96,7 +98,8 @@ fn a_lost_message_takes_its_connection_along() {
 fn other_messages_are_left_alone() {
     World::run(1, |world| async move {
         let mut pair = Pair::new(&world).await;
-        let (a, b) = (pair.a, pair.b);
+        let a = pair.a;
+        let b = pair.b;
         let kind = |api, port| vec![MessageKind { api, port }];
         let fetch = |link, answers, port| Messages { link, answers, kinds: kind(Some(ApiKey::Fetch), port), nth: None };
         let faults = [

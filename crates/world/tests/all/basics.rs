@@ -10,7 +10,8 @@ use world::{End, Stop, Time, World};
 const MS: u64 = 1_000_000;
 
 async fn read_all(connection: &mut runtime::Connection, len: usize) -> Vec<u8> {
-    let (mut list, mut got) = (VecDeque::new(), 0);
+    let mut list = VecDeque::new();
+    let mut got = 0;
     while got < len {
         let n = connection.reader.read(&mut list, len - got).await.expect("a read");
         if n == 0 {
@@ -39,12 +40,15 @@ async fn echo(env: Env, port: u16) {
 #[test]
 fn a_round_trip_takes_twice_the_latency() {
     World::run(1, |world| async move {
-        let (a, b) = (world.add_host("a"), world.add_host("b"));
-        let (client, server) = (world.start(a), world.start(b));
+        let a = world.add_host("a");
+        let b = world.add_host("b");
+        let client = world.start(a);
+        let server = world.start(b);
         server.spawn_detached("server", echo(server.clone(), 9092));
         world.sleep(Duration::from_millis(1)).await;
         let task = client.spawn("client", {
-            let (client, world) = (client.clone(), world.clone());
+            let client = client.clone();
+            let world = world.clone();
             async move {
                 let mut connection = client.connect(Address::new("b", 9092)).await.expect("a connection");
                 assert_eq!(world.now(), Time(MS + 200_000));

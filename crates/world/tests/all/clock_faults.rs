@@ -46,7 +46,8 @@ fn clock_offsets_add_up_until_healed() {
 fn a_clock_jump_stays_and_moves_no_timer() {
     on_a_host(|world, host, env, begin| async move {
         let sleep = env.spawn("sleeper", {
-            let (env, world) = (env.clone(), world.clone());
+            let env = env.clone();
+            let world = world.clone();
             async move {
                 env.sleep(Duration::from_secs(10)).await;
                 world.now()
@@ -66,13 +67,15 @@ fn a_clock_jump_stays_and_moves_no_timer() {
 fn a_drift_moves_both_clocks_and_timers() {
     on_a_host(|world, host, env, begin| async move {
         let sleeper = |after: u64| {
-            let (sleeps, world) = (env.clone(), world.clone());
+            let sleeps = env.clone();
+            let world = world.clone();
             env.spawn("sleeper", async move {
                 sleeps.sleep(Duration::from_secs(after)).await;
                 world.now()
             })
         };
-        let (soon, later) = (sleeper(10), sleeper(20));
+        let soon = sleeper(10);
+        let later = sleeper(20);
         world.sleep(Duration::from_secs(5)).await;
         let slow = world.apply(Fault::Clock(ClockFault::Drift { host, ppm: -500_000 }));
         // The first 5 s of true time took 5 s on this clock, and the next 10 s took 5 s.

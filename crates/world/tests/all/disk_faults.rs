@@ -55,7 +55,8 @@ fn a_stalled_disk_completes_operations_later_in_order() {
         let file = log(&disk).await;
         let (sender, done) = std::sync::mpsc::channel();
         let submit = |name: &'static str, op: DiskOp| {
-            let (sender, world) = (sender.clone(), world.clone());
+            let sender = sender.clone();
+            let world = world.clone();
             disk.submit(op, move |_| sender.send((name, world.now())).expect("the test waits"));
         };
         submit("under way", DiskOp::Append { file: file.clone(), data: chunks(b"abc") });
@@ -147,7 +148,8 @@ fn after_a_failed_sync(seed: u64, then: &'static [u8]) -> (Vec<u8>, Vec<u8>) {
 
 #[test]
 fn a_failed_sync_is_reported_once() {
-    let (mut kept, mut evicted) = (0, 0);
+    let mut kept = 0;
+    let mut evicted = 0;
     for seed in 1..40 {
         let (cached, after) = after_a_failed_sync(seed, b"");
         assert_eq!(after, b"old ", "the next sync wrote nothing");
@@ -335,7 +337,8 @@ fn a_misdirected_sector_goes_to_another_place() {
         let file = log(&disk).await;
         let fault = world.apply(DiskFault::MisdirectedWrite { disk: on(host), which: Which::Nth(1) });
         disk.append(&file, chunks(&[2; 2_048])).await.expect("nobody notices");
-        let (log, victim) = (content(&disk, "log").await, content(&disk, "victim").await);
+        let log = content(&disk, "log").await;
+        let victim = content(&disk, "victim").await;
         assert_eq!(hits(&world, fault), 1);
         assert_eq!((log.len(), victim.len()), (2_048, 20_480));
         assert_eq!(log.iter().filter(|byte| **byte == 0).count(), 512, "where it should be is what was");

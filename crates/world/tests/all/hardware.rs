@@ -38,21 +38,25 @@ fn tasks_wait_for_cores_as_the_laws_of_queues_say() {
     // The mean waits of M/M/1, M/D/1 and M/M/2 at half load, in service times.
     for (servers, is_random, wait) in [(1, true, 1.0), (1, false, 0.5), (2, true, 1.0 / 3.0)] {
         World::run(1, async |world| {
-            let (env, mut rng) = (start(&world, "a", "a", cores(servers)), world.rng("jobs"));
+            let env = start(&world, "a", "a", cores(servers));
+            let mut rng = world.rng("jobs");
             let mut exponential = |mean: f64| (-mean * ((below(&mut rng, S) + 1) as f64 / S as f64).ln()) as u64;
-            let (waiting, mut seen) = (Arc::new(AtomicU64::new(0)), 0);
+            let waiting = Arc::new(AtomicU64::new(0));
+            let mut seen = 0;
             for _ in 0..JOBS {
                 world.sleep(Duration::from_nanos(exponential(2.0 * SERVICE / f64::from(servers)))).await;
                 // Poisson arrivals see the mean length of the queue.
                 seen += waiting.fetch_add(1, Relaxed);
-                let (own, waiting, time) =
-                    (env.clone(), Arc::clone(&waiting), if is_random { exponential(SERVICE) } else { SERVICE as u64 });
+                let own = env.clone();
+                let waiting = Arc::clone(&waiting);
+                let time = if is_random { exponential(SERVICE) } else { SERVICE as u64 };
                 env.spawn_detached("job", async move {
                     waiting.fetch_sub(1, Relaxed);
                     own.charge(time);
                 });
             }
-            let (cpu, time) = (account(&world, "a", "cpu"), world.now().0 as f64);
+            let cpu = account(&world, "a", "cpu");
+            let time = world.now().0 as f64;
             let waited = cpu.waited_ns as f64 / JOBS as f64;
             assert_near(cpu.busy_ns as f64 / time / f64::from(servers), 0.5, 0.01);
             assert_near(waited, wait * SERVICE, 0.04);
@@ -112,7 +116,8 @@ fn a_drive_writes_every_byte_once_and_its_cache_hides_it_for_a_while() {
         };
         let disk =
             start(&world, "a", "a", MachineProfile { drive: Some(drive), ..MachineProfile::default() }).disk("data");
-        let (file, block) = (disk.open("log", OpenMode::Create).await.unwrap(), zeros(MIB as usize));
+        let file = disk.open("log", OpenMode::Create).await.unwrap();
+        let block = zeros(MIB as usize);
         let mut last = 0;
         let mut took_ms = || (world.now().0 - std::mem::replace(&mut last, world.now().0) + 500 * US) / MS;
         for (blocks, ms) in [(20, 0), (100, 1_000)] {
@@ -153,7 +158,8 @@ fn senders_share_the_card_of_their_receiver_and_no_byte_is_lost() {
     World::run(1, async |world| {
         let card = MachineProfile { card: Some(10 * MIB), ..MachineProfile::default() };
         let [a, b, c] = ["a", "b", "c"].map(|name| start(&world, name, name, card.clone()));
-        let (mut listener, mut readers) = (c.listen(Address::new("", 1)).await.unwrap(), Vec::new());
+        let mut listener = c.listen(Address::new("", 1)).await.unwrap();
+        let mut readers = Vec::new();
         for env in [a, b] {
             let mut near = env.connect(Address::new("c", 1)).await.unwrap();
             let mut far = listener.accept().await.unwrap();

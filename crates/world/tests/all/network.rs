@@ -143,8 +143,10 @@ fn connecting_without_a_listener_is_refused() {
 fn accepting_makes_room_in_a_full_backlog() {
     let config = Config { tcp: TcpProfile { backlog: 1, ..TcpProfile::default() }, ..Config::default() };
     World::run_with(1, config, |world| async move {
-        let (a, b) = (world.add_host("a"), world.add_host("b"));
-        let (client, server) = (world.start(a), world.start(b));
+        let a = world.add_host("a");
+        let b = world.add_host("b");
+        let client = world.start(a);
+        let server = world.start(b);
         let mut listener = server.listen(Address::new("", 9092)).await.expect("a free port");
         let mut kept = Vec::new();
         for _ in 0..2 {
@@ -271,7 +273,8 @@ fn slow_links_count_only_slowed_flights() {
     World::run(1, |world| async move {
         let mut pair = Pair::new(&world).await;
         let slow = |latency: u64, mbit_s: Option<u64>| {
-            let (link, latency) = (Link::one_way(pair.a, pair.b), Some(Duration::from_micros(latency)));
+            let link = Link::one_way(pair.a, pair.b);
+            let latency = Some(Duration::from_micros(latency));
             world.apply(NetworkFault::SlowLink { link, latency, jitter: None, mbit_s })
         };
         // The link takes 100 µs without a fault.
@@ -336,7 +339,8 @@ fn the_network_continues_while_a_process_is_paused() {
     World::run(1, |world| async move {
         let mut pair = Pair::new(&world).await;
         let ticks = pair.server.spawn("ticks", {
-            let (env, world) = (pair.server.clone(), world.clone());
+            let env = pair.server.clone();
+            let world = world.clone();
             async move {
                 env.sleep(Duration::from_millis(10)).await;
                 world.now()

@@ -18,7 +18,8 @@ fn loss(link: Link, share: u32) -> Fault {
 
 /// Sends one byte every 10 ms, and returns when each arrived, in the order in which they were sent.
 async fn arrivals(pair: &mut Pair, count: u64) -> Vec<u64> {
-    let (world, start) = (pair.world.clone(), pair.world.now());
+    let world = pair.world.clone();
+    let start = pair.world.now();
     let mut at = Vec::new();
     let Pair { near, far, .. } = pair;
     let send = async {
@@ -198,7 +199,8 @@ fn a_flapping_link_is_cut_and_restored_in_turn() {
     World::run(1, |world| async move {
         let mut pair = Pair::new(&world).await;
         pair.until(1.0).await;
-        let (link, every) = (Link::between(pair.a, pair.b), Duration::from_secs(1));
+        let link = Link::between(pair.a, pair.b);
+        let every = Duration::from_secs(1);
         let before = world.pending();
         let flap = world.apply(Fault::Network(NetworkFault::Flap { link, every }));
         // The link is cut from 1 to 2 s, from 3 to 4 s and from 5 to 6 s. The data are sent at 1.0 s, and again at 1.2,

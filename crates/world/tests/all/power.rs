@@ -171,7 +171,10 @@ fn a_torn_append_keeps_whole_units() {
 /// After overwrites, appends and a power loss, every byte is one that was at its place at some time since the sync.
 #[test]
 fn a_mixed_loss_leaves_synced_pages_whole() {
-    let (mut old, mut torn, mut new, mut shorter) = (0, 0, 0, 0);
+    let mut old = 0;
+    let mut torn = 0;
+    let mut new = 0;
+    let mut shorter = 0;
     for seed in 0..40 {
         let loss = on_a_disk(seed, |world, host, disk| async move {
             let file = disk.open("data", OpenMode::Create).await.expect("a file");
@@ -208,7 +211,8 @@ fn a_mixed_loss_leaves_synced_pages_whole() {
 /// Small files that must not be lost are replaced in this way: temporary file, sync, rename, sync of the directory.
 #[test]
 fn a_replaced_file_is_either_old_or_new() {
-    let (mut olds, mut news) = (0, 0);
+    let mut olds = 0;
+    let mut news = 0;
     for seed in 0..120 {
         let content = on_a_disk(seed, |world, host, disk| async move {
             disk.replace("state", chunks(b"old")).await.expect("a file");
@@ -260,7 +264,8 @@ fn disk_operations_take_their_time_in_order() {
             ("append", DiskOp::Append { file: file.clone(), data: chunks(b"d") }),
             ("len", DiskOp::Len { file: file.clone() }),
         ] {
-            let (sender, world) = (sender.clone(), world.clone());
+            let sender = sender.clone();
+            let world = world.clone();
             disk.submit(op, move |_| sender.send((name, world.now())).expect("the test waits"));
         }
         let start = world.now();

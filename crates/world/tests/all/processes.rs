@@ -12,7 +12,8 @@ use world::{End, HostId, ProcessFault, World};
 
 /// A driver that carries out an effect each millisecond, and counts them.
 fn drive(env: &Env, done: &Arc<AtomicU32>) {
-    let (env, done) = (env.clone(), Arc::clone(done));
+    let env = env.clone();
+    let done = Arc::clone(done);
     env.clone().spawn_detached("driver", async move {
         loop {
             env.sleep(Duration::from_millis(1)).await;
@@ -99,7 +100,8 @@ fn a_wiped_host_has_an_empty_disk() {
 #[test]
 fn a_twin_has_its_own_durable_copy() {
     World::run(1, |world| async move {
-        let (host, twin) = (world.add_host("a"), world.add_host("a-twin"));
+        let host = world.add_host("a");
+        let twin = world.add_host("a-twin");
         let disk = world.start(host).disk("data");
         disk.create_dir("t/0").await.expect("a directory");
         disk.replace("t/0/log", Bytes::from_static(b"both").into()).await.expect("a file");

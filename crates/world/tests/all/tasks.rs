@@ -187,7 +187,8 @@ fn timers_follow_the_drift_and_not_the_wall_clock() {
         let env = world.start(host);
         let begin = env.now().wall;
         let task = env.spawn("sleeper", {
-            let (env, world) = (env.clone(), world.clone());
+            let env = env.clone();
+            let world = world.clone();
             async move {
                 env.sleep(Duration::from_secs(10)).await;
                 world.now()
@@ -318,7 +319,8 @@ fn a_run_frees_its_memory() {
         async move {
             let pair = Pair::new(&world).await;
             for env in [&pair.client, &pair.server] {
-                let (held, env_inside) = (Arc::clone(&held), env.clone());
+                let held = Arc::clone(&held);
+                let env_inside = env.clone();
                 env.spawn_detached("holder", async move {
                     let disk = env_inside.disk("data");
                     let file = disk.open("log", runtime::OpenMode::Create).await.expect("a file");

@@ -104,7 +104,8 @@ fn process() -> impl Iterator<Item = Fault> {
 
 fn disk() -> impl Iterator<Item = Fault> {
     let disk = Drive::all_of(HostId(0));
-    let (on, which) = (|| disk.clone(), Which::Nth(1));
+    let on = || disk.clone();
+    let which = Which::Nth(1);
     let faults = vec![
         DiskFault::Slow { disk: on(), read: None, write: None, fsync: None, x: 2 },
         DiskFault::Stall { disk: on() },

@@ -284,7 +284,8 @@ mod tests {
             .iter()
             .map(|(name, operation, value)| Change { name, operation: Some(*operation), value: value.as_ref() })
             .collect();
-        let (image, config) = (Image::new(), config());
+        let image = Image::new();
+        let config = config();
         let values = BrokerValues::new(&image, &config);
         check(&values, kind, name, &changes).map_or_else(|(code, _)| code, |()| ErrorCode::None)
     }
@@ -298,7 +299,8 @@ mod tests {
     #[test]
     fn a_broker_checks_the_values_for_itself() {
         use Operation::{Append, Delete, Set};
-        let (invalid, none) = (ErrorCode::InvalidRequest, ErrorCode::None);
+        let invalid = ErrorCode::InvalidRequest;
+        let none = ErrorCode::None;
         for (expected, name, key, operation, value) in [
             (none, "1", "log.retention.ms", Set, Some("5")),
             (none, "", "log.retention.ms", Set, Some("5")),

@@ -216,7 +216,8 @@ impl Fetching {
     /// Adds the partitions of the session that have to be read.
     fn add_due(&mut self) {
         let Some(hold) = &self.session else { return };
-        let (id, all) = (hold.held.id, self.min_bytes > 1);
+        let id = hold.held.id;
+        let all = self.min_bytes > 1;
         let mut due = SmallVec::<[_; 2]>::new();
         hold.sessions.cache(|cache| cache.visit(id, all, |part| due.push(part)));
         if due.is_empty() {
@@ -291,7 +292,8 @@ impl Fetching {
 
     /// Sends the questions to the shards. `arrives` is true the first time, and false for a repeated read.
     fn post(&mut self, reply: &Post<FetchReply>, arrives: bool) {
-        let (may_wait, watches) = (self.may_wait(), !self.waits_for_session());
+        let may_wait = self.may_wait();
+        let watches = !self.waits_for_session();
         let max_bytes = self.reserve();
         for (shard, parts) in self.questions.by_shard() {
             if arrives && may_wait && watches {
@@ -321,7 +323,8 @@ impl Fetching {
     fn reserve(&mut self) -> usize {
         let in_memory_max =
             if self.broker.env.sends_from_files() { Log::SENT_FROM_MEMORY_MAX as usize } else { usize::MAX };
-        let (mut wanted, mut shards) = (0, 0);
+        let mut wanted = 0;
+        let mut shards = 0;
         for (_, parts) in self.questions.by_shard() {
             wanted += parts.iter().map(|part| part.max_bytes.min(in_memory_max)).sum::<usize>().min(self.max_bytes);
             shards += 1;
@@ -350,7 +353,8 @@ impl Fetching {
             let event = match next {
                 Ok(None) => return None,
                 Ok(Some(FetchReply::Read(data))) => {
-                    let (part, read) = (data.part, data.read);
+                    let part = data.part;
+                    let read = data.read;
                     self.keep(data);
                     FetchGatherEvent::Read { part, read }
                 }

@@ -26,7 +26,8 @@ impl Fetching {
         {
             return self.context.reply(&refused(error, hold.held.id));
         }
-        let (mut room, version) = (ResponseRoom::new(self.max_bytes), self.context.api_version);
+        let mut room = ResponseRoom::new(self.max_bytes);
+        let version = self.context.api_version;
         let mut response = FetchResponse::default();
         if let Some(hold) = &mut self.session {
             hold.answered = true;

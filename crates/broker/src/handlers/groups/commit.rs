@@ -66,7 +66,8 @@ fn answer(
     topic: &OffsetCommitRequestTopic,
     partitions: Vec<OffsetCommitResponsePartition>,
 ) -> OffsetCommitResponseTopic {
-    let (name, topic_id): (Str, Uuid) = (topic.name.clone(), topic.topic_id);
+    let name: Str = topic.name.clone();
+    let topic_id: Uuid = topic.topic_id;
     OffsetCommitResponseTopic { name, topic_id, partitions, ..Default::default() }
 }
 

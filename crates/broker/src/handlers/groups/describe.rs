@@ -38,7 +38,8 @@ fn filter(words: &[Str]) -> Vec<String> {
 /// Lists the groups of all coordinators on this broker.
 pub fn list(broker: &HandlerContext, context: &RequestContext, request: &ListGroupsRequest) -> Answer {
     let image = broker.image.load();
-    let (states, types) = (filter(&request.states_filter), filter(&request.types_filter));
+    let states = filter(&request.states_filter);
+    let types = filter(&request.types_filter);
     let Some(topic) = image.topic_named(OFFSETS_TOPIC) else { return context.answer(&ListGroupsResponse::default()) };
     let led = topic.partitions.iter().filter(|(_, partition)| partition.leader == broker.config.node_id);
     let asked: Vec<_> = led

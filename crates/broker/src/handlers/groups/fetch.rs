@@ -126,7 +126,8 @@ fn refusal(topic: &OffsetFetchRequestTopics, error_code: i16) -> OffsetFetchResp
         error_code,
         ..Default::default()
     };
-    let (name, topic_id): (Str, Uuid) = (topic.name.clone(), topic.topic_id);
+    let name: Str = topic.name.clone();
+    let topic_id: Uuid = topic.topic_id;
     let partitions = topic.partition_indexes.iter().map(partition).collect();
     OffsetFetchResponseTopics { name, topic_id, partitions, ..Default::default() }
 }

@@ -23,7 +23,8 @@ where
     R: Send + 'static,
     F: Fn(&HandlerContext, &Image, T) -> Asked<R>,
 {
-    let (broker, mut parts) = (broker.clone(), parts.into_iter());
+    let broker = broker.clone();
+    let mut parts = parts.into_iter();
     let mut responses = Vec::with_capacity(parts.len());
     let mut next_turn = move || -> Vec<Asked<R>> {
         let image = broker.image.load();
@@ -56,7 +57,8 @@ impl Repeats {
 
 /// The names that are answered.
 pub fn admitted<K: Ord + Clone>(mut names: Vec<K>) -> Vec<K> {
-    let (mut repeats, mut seen) = (Repeats::default(), BTreeSet::new());
+    let mut repeats = Repeats::default();
+    let mut seen = BTreeSet::new();
     names.retain(|name| repeats.admit(&mut seen, name.clone()));
     names
 }

@@ -70,7 +70,8 @@ pub fn leave(broker: &HandlerContext, context: &RequestContext, request: LeaveGr
         let error_code = ErrorCode::InvalidGroupId.code();
         return context.answer(&LeaveGroupResponse { error_code, ..Default::default() });
     }
-    let (group, mut members) = (request.group_id, request.members);
+    let group = request.group_id;
+    let mut members = request.members;
     if context.api_version < LEAVES_MANY_FROM {
         members = vec![MemberIdentity { member_id: request.member_id, ..Default::default() }];
     }

@@ -42,7 +42,9 @@ pub fn list(broker: &HandlerContext, context: &RequestContext, request: &ListTra
             ask_partition(broker, partition, Request::List(by_age.clone()))
         })
         .collect();
-    let (env, context, request) = (broker.env.clone(), context.clone(), request.clone());
+    let env = broker.env.clone();
+    let context = context.clone();
+    let request = request.clone();
     Answer::later(async move {
         let mut all = Vec::new();
         for asked in asked {

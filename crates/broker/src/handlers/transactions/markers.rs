@@ -61,7 +61,8 @@ pub fn call(broker: &HandlerContext, context: &RequestContext, request: &WriteTx
     }
     let (reply, mut answers) = inbox(usize::MAX);
     let mut of_groups = send(broker, &mut targets, 0, &reply);
-    let (broker, context) = (broker.clone(), context.clone());
+    let broker = broker.clone();
+    let context = context.clone();
     let producers: Vec<i64> = request.markers.iter().map(|marker| marker.producer_id).collect();
     let until = broker.env.mono() + Config::ms(broker.config.numbers.request_timeout_ms);
     Answer::later(async move {

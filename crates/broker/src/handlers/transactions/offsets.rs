@@ -25,7 +25,8 @@ const JOINS_FROM: i16 = 5;
 
 pub fn call(broker: &HandlerContext, context: &RequestContext, request: TxnOffsetCommitRequest) -> Answer {
     let image = broker.image.load();
-    let (producer_id, producer_epoch) = (request.producer_id, request.producer_epoch);
+    let producer_id = request.producer_id;
+    let producer_epoch = request.producer_epoch;
     let transaction = question(broker, &image, request.transactional_id, context.api_version >= JOINS_FROM);
     let mut request = OffsetCommitRequest {
         group_id: request.group_id,
@@ -51,7 +52,8 @@ pub fn call(broker: &HandlerContext, context: &RequestContext, request: TxnOffse
         (Some(partition), Some(transaction)) => {
             let (reply, response) = oneshot::channel();
             let shard = broker.shards.owner(OFFSETS_TOPIC, partition.partition);
-            let (producer, request) = ((producer_id, producer_epoch), Box::new(request));
+            let producer = (producer_id, producer_epoch);
+            let request = Box::new(request);
             let message = ShardMessage::CommitInTransaction { partition, transaction, producer, request, reply };
             broker.shards.post(shard, message);
             Asked::Soon(response)

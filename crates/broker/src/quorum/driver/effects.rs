@@ -35,7 +35,9 @@ impl Driver {
                 if self.ended.is_some() {
                     return;
                 }
-                let (epoch, leader, voted) = (state.epoch, state.leader, state.voted);
+                let epoch = state.epoch;
+                let leader = state.leader;
+                let voted = state.voted;
                 self.env.observe(Observation::QuorumPersisted { epoch, leader, voted });
             }
             Effect::Truncate { to } => {
@@ -65,7 +67,8 @@ impl Driver {
                 let _ = self.log.assign_epoch(epoch);
             }
             Effect::Append { generation, batches } => {
-                let (base, epoch) = (batches[0].base, batches[0].epoch);
+                let base = batches[0].base;
+                let epoch = batches[0].epoch;
                 let voters = self.name_again(&batches[0]);
                 let batches = batches.iter().map(|batch| records::encode(batch, &voters)).collect();
                 self.append(generation, base, Appending::Led(epoch, batches));
@@ -112,7 +115,8 @@ impl Driver {
     /// Applies a change of the voters that the log names.
     pub fn voters_changed(&mut self) {
         let voters = self.history.latest();
-        let (keys, in_log) = (voters.keys(), voters.kraft_version() > 0);
+        let keys = voters.keys();
+        let in_log = voters.kraft_version() > 0;
         tracing::info!(voters = ?keys.iter().map(|key| key.id.0).collect::<Vec<_>>(), in_log, "the voters of the quorum");
         self.voters.set(voters);
         self.events.push_back(Event::Voters { voters: keys, in_log });

@@ -26,7 +26,10 @@ impl Driver {
         match event {
             LogEvent::Appended { ticket, end, batches, .. } => {
                 for batch in batches {
-                    let (base, last, epoch, crc) = (batch.base, batch.last, batch.epoch, batch.crc);
+                    let base = batch.base;
+                    let last = batch.last;
+                    let epoch = batch.epoch;
+                    let crc = batch.crc;
                     self.env.observe(Observation::QuorumAppended { base, last, epoch, crc });
                 }
                 let generation = self.writing.remove(&ticket).expect("only the quorum appends");

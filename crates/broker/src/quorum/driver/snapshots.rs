@@ -22,7 +22,8 @@ const LOOK: Duration = Duration::from_secs(60);
 impl Driver {
     /// Asks the image to write a snapshot.
     pub fn write_snapshot(&mut self) {
-        let (files, post) = (self.snapshots.files.clone(), self.post.clone());
+        let files = self.snapshots.files.clone();
+        let post = self.post.clone();
         let writer = StateWriter::new(self.env.clone(), files, post, self.history.clone());
         self.feed.write(writer);
     }
@@ -40,7 +41,8 @@ impl Driver {
 
     /// Stores a piece of the leader's snapshot.
     pub fn store_piece(&self, id: SnapshotId, position: u64, bytes: Chunks, last: bool) {
-        let (files, post) = (self.snapshots.files.clone(), self.post.clone());
+        let files = self.snapshots.files.clone();
+        let post = self.post.clone();
         self.env.spawn_detached("snapshot-piece", async move {
             post.post(Message::PieceStored(store(&files, id, position, bytes, last).await));
         });
@@ -117,7 +119,8 @@ impl Driver {
     pub fn reply_piece(&self, reply: oneshot::Sender<Replied>, response: Response) {
         let Response::FetchSnapshot(fetch) = &response else { unreachable!("a piece of a snapshot") };
         let Piece::Read(len) = fetch.piece else { return answer(reply, response, Chunks::new()) };
-        let (id, position) = (fetch.snapshot, fetch.position);
+        let id = fetch.snapshot;
+        let position = fetch.position;
         let files = self.snapshots.files.clone();
         self.env.spawn_detached("snapshot-read", async move {
             match files.read(id, position, len).await {

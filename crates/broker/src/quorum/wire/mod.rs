@@ -367,7 +367,8 @@ impl Identity {
         };
         let (partition, error) = partition_of(top, partition, |partition| partition.error_code)?;
         let leader = &partition.current_leader;
-        let (diverging, snapshot) = (&partition.diverging_epoch, &partition.snapshot_id);
+        let diverging = &partition.diverging_epoch;
+        let snapshot = &partition.snapshot_id;
         let known = |offset: i64| Some(Offset(offset)).filter(|offset| offset.0 >= 0);
         Ok(raft::Response::Fetch(raft::FetchResponse {
             header: header(error, leader.leader_epoch, leader.leader_id),

@@ -93,7 +93,8 @@ impl Identity {
             _ => Err(ErrorCode::InvalidRequest),
         };
         let (partition, error) = partition_of(top, partition, |partition| partition.error_code)?;
-        let (leader, of) = (&partition.current_leader, &partition.snapshot_id);
+        let leader = &partition.current_leader;
+        let of = &partition.snapshot_id;
         Ok(raft::Response::FetchSnapshot(raft::FetchSnapshotResponse {
             header: header(error, leader.leader_epoch, leader.leader_id),
             snapshot: SnapshotId { end: Offset(of.end_offset), epoch: LeaderEpoch(of.epoch) },

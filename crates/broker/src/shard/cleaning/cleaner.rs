@@ -103,7 +103,8 @@ impl Cleaner {
 
     /// Waits after so many bytes were read and written.
     async fn throttle(&self, bytes: u64) {
-        let (changed, now) = (self.changed.notified(), self.env.mono());
+        let changed = self.changed.notified();
+        let now = self.env.mono();
         let until = {
             let mut shared = lock(&self.shared);
             let cost = Duration::try_from_secs_f64(bytes as f64 / shared.settings.bytes_a_second);
@@ -191,7 +192,8 @@ impl Cleaner {
                 Ok(CleaningStep::Worked(bytes)) => self.throttle(bytes).await,
                 Ok(CleaningStep::Done(summary)) => return Ok(Some(summary)),
                 Ok(CleaningStep::Segment(segment)) => {
-                    let (files, (reply, answer)) = (segment.files(), oneshot::channel());
+                    let files = segment.files();
+                    let (reply, answer) = oneshot::channel();
                     self.ask(CleaningRequest::Replace(chosen.log, segment, reply), &chosen.name);
                     if !answer.await.unwrap_or(false) {
                         for file in files {
@@ -218,7 +220,9 @@ impl Cleaner {
 
     fn tell(&self, partition: &TopicPartition, summary: &CleaningSummary, took: Duration) {
         let CleaningSummary { from, to, bytes_read, bytes_written, filtered, utilization } = *summary;
-        let (kept, records, seconds) = (filtered.kept, filtered.records, took.as_secs_f64());
+        let kept = filtered.kept;
+        let records = filtered.records;
+        let seconds = took.as_secs_f64();
         tracing::info!(%partition, %from, %to, bytes_read, bytes_written, seconds, "log cleaned: {kept} of {records} records stay");
         if filtered.unkeyed > 0 {
             tracing::warn!(%partition, "{} records without a key removed", filtered.unkeyed);

@@ -23,7 +23,8 @@ impl Shard {
             }
             CleaningRequest::Replace(log, segment, reply) => {
                 let Some(hosted) = hosted(&mut self.slots, log) else { return };
-                let (partition, end) = (hosted.name.clone(), segment.end());
+                let partition = hosted.name.clone();
+                let end = segment.end();
                 self.ctx.env.observe(Observation::LogCleaned { partition, end });
                 self.ctx.env.before(effect!("partition.replace"));
                 let ticket = hosted.log.replace(segment);

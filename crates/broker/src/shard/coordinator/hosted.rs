@@ -240,7 +240,8 @@ impl HostedPartition {
         hosted.reading = false;
         let Some(from) = hosted.load_from else { return };
         let read = read.and_then(|data| {
-            let (next, is_last) = (data.end.max(from), data.records.is_empty());
+            let next = data.end.max(from);
+            let is_last = data.records.is_empty();
             let batches = AnyBatches::new(data.records).collect::<Result<Vec<_>, _>>().map_err(|it| it.to_string())?;
             Ok((if is_last { end } else { next }, batches))
         });
@@ -249,7 +250,8 @@ impl HostedPartition {
             Err(why) => {
                 probe::sometimes!("group_log_unreadable");
                 hosted.retry_at = Some(ctx.now.mono + LOAD_PAUSE);
-                let (partition, what) = (&self.name, M::WHAT);
+                let partition = &self.name;
+                let what = M::WHAT;
                 tracing::error!(%partition, %why, "the log of these {what} cannot be read; the next try is in {LOAD_PAUSE:?}");
                 return;
             }
@@ -257,7 +259,8 @@ impl HostedPartition {
         hosted.load_from = Some(next);
         if let Err(error) = hosted.machine.step(ctx.now, M::event(Event::Load(batches)), &mut hosted.effects) {
             hosted.load_from = None;
-            let (partition, what) = (&self.name, M::WHAT);
+            let partition = &self.name;
+            let what = M::WHAT;
             tracing::error!(%partition, %error, "the {what} of this partition have no coordinator: its log cannot be loaded");
         }
     }
@@ -265,7 +268,8 @@ impl HostedPartition {
     fn serve<M: Machine>(&mut self, ctx: &mut Context) {
         let Some(hosted) = M::of(self) else { return };
         hosted.load_from = None;
-        let (epoch, end) = (self.view.leader_epoch, self.view.next_offset);
+        let epoch = self.view.leader_epoch;
+        let end = self.view.next_offset;
         tracing::info!(partition = %self.name, %epoch, %end, "{} loaded", M::WHAT);
         self.tell_elected::<M>(ctx);
         if self.coordinates == Some(Coordinated::Groups) {
@@ -274,7 +278,9 @@ impl HostedPartition {
     }
 
     fn tell_elected<M: Machine>(&mut self, ctx: &mut Context) {
-        let (epoch, start, high_watermark) = (self.view.leader_epoch, self.view.next_offset, self.view.high_watermark);
+        let epoch = self.view.leader_epoch;
+        let start = self.view.next_offset;
+        let high_watermark = self.view.high_watermark;
         self.tell::<M>(ctx, Event::Elected { epoch, start, high_watermark });
     }
 
@@ -294,7 +300,8 @@ impl HostedPartition {
         }
         let effects = std::mem::take(&mut hosted.effects);
         if let Some(Oversized { name, size, limit, .. }) = hosted.machine.take_oversized() {
-            let (partition, what) = (&self.name, M::WHAT);
+            let partition = &self.name;
+            let what = M::WHAT;
             tracing::warn!(
                 %partition, name = ?&*name, bytes_at_least = size, limit,
                 "a change of one of these {what} is refused: its records are too large; raise max.message.bytes of the topic"

@@ -50,7 +50,8 @@ impl Shard {
                 let channel = leader.and_then(|leader| self.coordinator_channel(leader));
                 groups.push((group, offsets, channel));
             }
-            let (env, post) = (self.ctx.env.clone(), self.ctx.post.clone());
+            let env = self.ctx.env.clone();
+            let post = self.ctx.post.clone();
             self.ctx.env.spawn_detached("group-mover", async move {
                 let mut is_done = true;
                 for (group, offsets, channel) in groups {

@@ -74,7 +74,8 @@ impl Shard {
                 together.push(next);
             }
             let coordinator = self.image.as_ref().and_then(|image| coordinator(image, &together[0].asker.0.id));
-            let (post, request) = (self.ctx.post.clone(), request(&together));
+            let post = self.ctx.post.clone();
+            let request = request(&together);
             // Kafka's coordinators let no request wait. Its leaders ask again for a Produce request that joins.
             let repeats = together[0].asker.0.joins
                 && together[0].name.topic != OFFSETS_TOPIC

@@ -54,7 +54,8 @@ impl Shard {
                 return source.step(self.ctx.now, FetcherEvent::Failed);
             }
         };
-        let (session, mut parts) = (response.session_id, std::mem::take(&mut self.fetched));
+        let session = response.session_id;
+        let mut parts = std::mem::take(&mut self.fetched);
         source.parts(response, &mut parts);
         let mut answers = Vec::with_capacity(parts.len());
         let address = |id: &TopicIdPartition| match self.slots.get(id) {

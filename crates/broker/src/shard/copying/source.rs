@@ -126,7 +126,8 @@ impl Source {
 
     pub fn channel(&mut self, context: &SourceContext<'_>) -> Option<(Channel, MetadataVersion)> {
         if self.channel.is_none() {
-            let (address, version) = (address(context.image, context.config, self.node)?, context.image.version());
+            let address = address(context.image, context.config, self.node)?;
+            let version = context.image.version();
             let mut options = ClientOptions {
                 request_timeout: rules::fetch_timeout(context.config),
                 ..ClientOptions::new(format!("replica-{}", context.node))
@@ -172,7 +173,8 @@ impl Source {
         let (replica_id, replica_state) = match version.fetch_version() {
             ..15 => (context.node.0, ReplicaState::default()),
             _ => {
-                let (replica_id, replica_epoch) = (context.node.0, context.broker_epoch.0);
+                let replica_id = context.node.0;
+                let replica_epoch = context.broker_epoch.0;
                 (-1, ReplicaState { replica_id, replica_epoch, ..Default::default() })
             }
         };
@@ -188,7 +190,9 @@ impl Source {
             forgotten_topics_data: forgotten(context, &order.forgotten),
             ..Default::default()
         };
-        let (post, source, generation) = (context.post.clone(), self.node, self.generation);
+        let post = context.post.clone();
+        let source = self.node;
+        let generation = self.generation;
         channel.submit(request, move |result| post.post(ShardMessage::Fetched { source, generation, result }));
     }
 
@@ -211,7 +215,9 @@ impl Source {
                 }],
                 ..Default::default()
             };
-            let (post, source, generation) = (context.post.clone(), self.node, self.generation);
+            let post = context.post.clone();
+            let source = self.node;
+            let generation = self.generation;
             let leader_epoch = position.leader_epoch;
             channel.submit(request, move |result| {
                 post.post(ShardMessage::Ranged { source, generation, partition, leader_epoch, which, result });

@@ -26,7 +26,8 @@ impl HostedPartition {
         }
         self.refuse_ended(&mark.end);
         let acks = if probe::planted!(marker_acks_one) { 1 } else { -1 };
-        let (token, base) = (ctx.token(), self.view.next_offset);
+        let token = ctx.token();
+        let base = self.view.next_offset;
         let wait = ProduceWait {
             part: mark.part,
             acks,

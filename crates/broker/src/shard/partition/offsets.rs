@@ -29,14 +29,16 @@ impl HostedPartition {
         if let ListOffsetsPlan::Answer(answer) = plan {
             return reply.post((ask.part, Ok(answer)));
         }
-        let (start, end) = (self.view.log_start_offset, self.view.log_end_offset);
+        let start = self.view.log_start_offset;
+        let end = self.view.log_end_offset;
         let at_least = match (ask.what, self.log.newest()) {
             (ListOffsets::AtTimestamp(time), _) => Some(time),
             (_, Newest::Nowhere) => return reply.post((ask.part, plan.found(None))),
             (_, Newest::At { timestamp, .. }) => Some(timestamp),
             (_, Newest::Hidden) => None,
         };
-        let (part, reply) = (ask.part, reply.clone());
+        let part = ask.part;
+        let reply = reply.clone();
         let wants_newest = !matches!(ask.what, ListOffsets::AtTimestamp(_));
         self.scan(ctx, Scan { part, plan, at_least, wants_newest, start, next: start, end, largest: None, reply });
     }
@@ -81,8 +83,10 @@ impl HostedPartition {
             Looked::Answer(found) => scan.answer(found),
             Looked::More => return Some(scan),
             Looked::Slow(batch) => {
-                let (env, log) = (ctx.env.clone(), (self.id, self.opening));
-                let (unfinished, shard) = (ctx.scans.0.clone(), ctx.post.clone());
+                let env = ctx.env.clone();
+                let log = (self.id, self.opening);
+                let unfinished = ctx.scans.0.clone();
+                let shard = ctx.post.clone();
                 ctx.env.spawn_detached("scan", async move {
                     let (found, scan) = env.compute(move || (scan.look_slowly(batch), scan)).await;
                     if let Some(found) = found {

@@ -64,10 +64,12 @@ impl HostedPartition {
                     probe::sometimes!("produce_out_of_order");
                     if ctx.env.observed() {
                         let header = &batch.header;
-                        let (id, epoch, base_sequence) =
-                            (header.producer_id, header.producer_epoch, header.base_sequence);
+                        let id = header.producer_id;
+                        let epoch = header.producer_epoch;
+                        let base_sequence = header.base_sequence;
                         let batch = ProducerBatch { id, epoch, base_sequence };
-                        let (partition, next) = (self.name.clone(), self.view.next_offset);
+                        let partition = self.name.clone();
+                        let next = self.view.next_offset;
                         ctx.env.observe(Observation::OutOfOrder { partition, batch, next });
                     }
                 }

@@ -82,7 +82,9 @@ impl HostedPartition {
                 ctx.isr_shrinks += u64::from(self.view.isr.len() < before.isr.len());
                 ctx.isr_expands += u64::from(self.view.isr.len() > before.isr.len());
                 if before.isr != self.view.isr {
-                    let (partition, from, to) = (&self.name, Ids(&before.isr), Ids(&self.view.isr));
+                    let partition = &self.name;
+                    let from = Ids(&before.isr);
+                    let to = Ids(&self.view.isr);
                     tracing::info!(%partition, %from, %to, "in-sync replicas changed");
                 }
             }
@@ -177,8 +179,10 @@ impl HostedPartition {
     }
 
     pub fn alter_partition(&self, ctx: &Context, change: AlterPartition) {
-        let (partition, post) = (self.id, ctx.post.clone());
-        let (leader_epoch, partition_epoch) = (change.leader_epoch, change.partition_epoch);
+        let partition = self.id;
+        let post = ctx.post.clone();
+        let leader_epoch = change.leader_epoch;
+        let partition_epoch = change.partition_epoch;
         ctx.lifecycle.alter_partition(IsrChange {
             partition,
             change,

@@ -57,7 +57,8 @@ impl HostedPartition {
 
     /// Whether the log may take a batch of this transaction at once.
     pub fn is_verified(&self, header: &BatchHeader) -> bool {
-        let (id, epoch) = (header.producer_id, header.producer_epoch);
+        let id = header.producer_id;
+        let epoch = header.producer_epoch;
         let known = self.log.producers().get(id);
         let is_open = known.is_some_and(|known| known.epoch == epoch && !known.transaction_start.is_none());
         is_open && !self.verifications.waiting.contains_key(&id) || self.verifications.confirmed == Some((id, epoch))
@@ -73,7 +74,8 @@ impl HostedPartition {
         reply: &Post<ProduceReply>,
     ) {
         let header = &part.batch.as_ref().expect("only good batches are verified").header;
-        let (id, epoch) = (header.producer_id, header.producer_epoch);
+        let id = header.producer_id;
+        let epoch = header.producer_epoch;
         if self.is_fenced((id, epoch)) {
             return reply.post(ProduceReply::refused(
                 part.part,
@@ -97,7 +99,8 @@ impl HostedPartition {
         let batches = vec![(acks, part, reply.clone())];
         let leader_epoch = self.view.leader_epoch;
         self.verifications.waiting.insert(id, Verification { number, epoch, leader_epoch, batches });
-        let (name, asker) = (self.name.clone(), (transaction, (id, epoch)));
+        let name = self.name.clone();
+        let asker = (transaction, (id, epoch));
         ctx.verifications.push(Verify { partition: self.id, number, name, asker });
     }
 
@@ -110,7 +113,8 @@ impl HostedPartition {
         let number = self.verifications.number;
         let (id, epoch) = commit.producer;
         self.verifications.commits.insert(number, commit);
-        let (name, asker) = (self.name.clone(), (transaction, (id, epoch)));
+        let name = self.name.clone();
+        let asker = (transaction, (id, epoch));
         ctx.verifications.push(Verify { partition: self.id, number, name, asker });
     }
 

@@ -96,7 +96,8 @@ impl Cluster {
 
     pub fn start(&self, id: i32) {
         let env: Env = self.world.start(self.hosts[id as usize - 1]);
-        let (release, (config, stop)) = (self.release.clone(), self.nodes[id as usize - 1].clone());
+        let release = self.release.clone();
+        let (config, stop) = self.nodes[id as usize - 1].clone();
         env.clone().spawn_detached("node", async move {
             let mut broker = Broker::start(env, config, release).await.expect("a good start");
             let is_asked = matches!(select(pin!(stop.notified()), pin!(broker.failed())).await, Either::Left(_));

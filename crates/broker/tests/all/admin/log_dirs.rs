@@ -11,7 +11,8 @@ fn a_replica_can_be_moved_only_to_the_directory_that_it_is_in() {
     run(1, |cluster| async move {
         cluster.create(&[1, 2]).await;
         let own = cluster.ask(1, &DescribeLogDirsRequest::default()).await.results.remove(0).log_dir;
-        let (own, long) = (own.as_str(), "t".repeat(214));
+        let own = own.as_str();
+        let long = "t".repeat(214);
         let cases: [(i32, &[&str], &str, i32, ErrorCode); 11] = [
             (1, &[own], TOPIC, 0, ErrorCode::None),
             (2, &[own], TOPIC, 0, ErrorCode::None),

@@ -65,13 +65,15 @@ impl<'a> Producer<'a> {
         };
         let answer = until(cluster, coordinator, &request, None, |answer| answer.error_code).await;
         assert_eq!(answer.error_code, 0);
-        let (id, epoch) = (answer.producer_id, answer.producer_epoch);
+        let id = answer.producer_id;
+        let epoch = answer.producer_epoch;
         Self { cluster, topic_id, coordinator, id, epoch, sequence: 0, epoch_each }
     }
 
     async fn add(&self) -> ErrorCode {
         let topic = AddPartitionsToTxnTopic { name: TOPIC.into(), partitions: vec![0], ..Default::default() };
-        let (id, epoch) = (self.id, self.epoch);
+        let id = self.id;
+        let epoch = self.epoch;
         let request = if self.epoch_each {
             let transaction = AddPartitionsToTxnTransaction {
                 transactional_id: ID.into(),
@@ -288,7 +290,8 @@ fn offsets_move_with_the_transaction() {
         let topic_id = cluster.create(&[1, 2, 3]).await;
         let of_group = group_coordinator(&cluster, 1).await;
         let mut producer = Producer::new(&cluster, topic_id, 1, false).await;
-        let (producer_id, producer_epoch) = (producer.id, producer.epoch);
+        let producer_id = producer.id;
+        let producer_epoch = producer.epoch;
         let committed = async || {
             let topic = OffsetFetchRequestTopics { topic_id, partition_indexes: vec![0], ..Default::default() };
             let group = OffsetFetchRequestGroup { group_id: GROUP, topics: Some(vec![topic]), ..Default::default() };

@@ -187,13 +187,16 @@ fn transactions_are_whole_while_brokers_fail() {
             };
             let request = CreateTopicsRequest { topics: vec![topic], timeout_ms: 10_000, ..Default::default() };
             assert_eq!(cluster.ask(1, &request).await.topics[0].error_code, 0);
-            let (id, epoch, sequences) = (-1, -1, BTreeMap::new());
+            let id = -1;
+            let epoch = -1;
+            let sequences = BTreeMap::new();
             let mut producer = Producer { cluster: &cluster, id, epoch, epoch_each, sequences };
             producer.init().await;
             let mut expected = BTreeSet::new();
             let mut down: Option<usize> = None;
             for number in 0..24_usize {
-                let (commits, values) = (number % 3 != 2, [format!("{number}a"), format!("{number}b")]);
+                let commits = number % 3 != 2;
+                let values = [format!("{number}a"), format!("{number}b")];
                 for (part, value) in values.iter().enumerate() {
                     let written = producer.write(((number + part) % 3) as i32, value.clone()).await;
                     assert_eq!(written, ErrorCode::None, "transaction {number}");

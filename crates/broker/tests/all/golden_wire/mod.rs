@@ -241,7 +241,8 @@ fn recorded_requests_get_responses_of_kafkas_shape() {
     let mut done: BTreeMap<&'static str, usize> = BTreeMap::new();
     for (file, frames) in recorded() {
         run(|env| {
-            let (wrong, done) = (&mut wrong, &mut done);
+            let wrong = &mut wrong;
+            let done = &mut done;
             async move {
                 let node = Node::start(&env).await;
                 node.formatted_as_kafkas(&env).await;

@@ -119,7 +119,8 @@ fn joining(member: &str) -> ConsumerGroupHeartbeatRequest {
 }
 
 async fn heartbeat(rig: &Rig, joined: &ConsumerGroupHeartbeatResponse) {
-    let (member_id, member_epoch) = (joined.member_id.clone().expect("an id"), joined.member_epoch);
+    let member_id = joined.member_id.clone().expect("an id");
+    let member_epoch = joined.member_epoch;
     let request = ConsumerGroupHeartbeatRequest { group_id: GROUP, member_id, member_epoch, ..Default::default() };
     assert_eq!(rig.ask(1, &request).await.error_code, 0);
 }
@@ -156,7 +157,8 @@ async fn ms_until_second_assignment(rig: &Rig) -> u128 {
 /// The writes in 15 s for a member that subscribes by a pattern. Each refresh records its result.
 async fn writes_of_a_stable_group(rig: &Rig) -> usize {
     one(rig, &[]).await;
-    let (subscribed_topic_names, subscribed_topic_regex) = (None, Some("nothing.*".into()));
+    let subscribed_topic_names = None;
+    let subscribed_topic_regex = Some("nothing.*".into());
     let request = ConsumerGroupHeartbeatRequest { subscribed_topic_names, subscribed_topic_regex, ..joining("a") };
     rig.ask(1, &request).await;
     rig.sleep(2_000).await;

@@ -82,8 +82,8 @@ fn the_listed_properties_are_those_with_a_test() {
     let elsewhere = ELSEWHERE.iter().flat_map(|(_, tests)| *tests).flat_map(|(_, names)| names.iter().copied());
     let tested: BTreeSet<&str> = keys.chain(rows.iter().copied()).chain(elsewhere).collect();
     let listed: BTreeSet<&str> = acted_of_node().chain(acted_of_topic()).collect();
-    let (untested, unlisted): (Vec<_>, Vec<_>) =
-        (listed.difference(&tested).collect(), tested.difference(&listed).collect());
+    let untested: Vec<_> = listed.difference(&tested).collect();
+    let unlisted: Vec<_> = tested.difference(&listed).collect();
     assert!(untested.is_empty(), "no test shows an effect of {untested:?}");
     assert!(unlisted.is_empty(), "{unlisted:?} have a test, but are not listed as effective");
 }

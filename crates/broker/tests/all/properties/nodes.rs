@@ -84,7 +84,8 @@ async fn metadata(rig: &Rig) -> MetadataResponse {
 
 async fn level(rig: &Rig, feature: &str) -> i16 {
     rig.one(&[]).await;
-    let (client_software_name, client_software_version) = ("test".into(), "1".into());
+    let client_software_name = "test".into();
+    let client_software_version = "1".into();
     let request = ApiVersionsRequest { client_software_name, client_software_version, ..Default::default() };
     let features = rig.ask(1, &request).await.finalized_features;
     features.iter().find(|it| it.name.as_str() == feature).map_or(0, |it| it.max_version_level)

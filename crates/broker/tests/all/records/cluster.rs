@@ -358,7 +358,9 @@ const TOPICS: i8 = 2;
 const BROKERS: i8 = 4;
 
 fn config(resource_type: i8, resource: &str, name: &str, value: &str) -> Record {
-    let (resource_name, name, value) = (resource.into(), name.into(), Some(value.into()));
+    let resource_name = resource.into();
+    let name = name.into();
+    let value = Some(value.into());
     Record::Config(ConfigRecord { resource_type, resource_name, name, value, ..Default::default() })
 }
 

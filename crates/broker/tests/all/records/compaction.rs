@@ -61,7 +61,8 @@ impl Node {
 
     /// The offsets of the records in partition 0.
     async fn offsets(&self) -> Vec<i64> {
-        let (mut offsets, mut next) = (Vec::new(), 0);
+        let mut offsets = Vec::new();
+        let mut next = 0;
         loop {
             let data = fetch(&self.connection, 0, next, 0).await;
             assert_eq!(data.error_code, 0);
@@ -135,7 +136,8 @@ fn the_cleanup_policy_turns_compaction_on() {
 
 #[test]
 fn the_largest_lag_closes_a_segment_and_cleans_it_whatever_its_dirty_share() {
-    let (name, of_topic) = ("log.cleaner.max.compaction.lag.ms", Some("max.compaction.lag.ms"));
+    let name = "log.cleaner.max.compaction.lag.ms";
+    let of_topic = Some("max.compaction.lag.ms");
     let others = &[COMPACT, EAGER, ("log.cleaner.min.cleanable.ratio", "1")];
     let story = |node: Node| async move {
         node.put("aA").await;
@@ -149,7 +151,8 @@ fn the_largest_lag_closes_a_segment_and_cleans_it_whatever_its_dirty_share() {
 
 #[test]
 fn the_least_lag_keeps_young_records() {
-    let (name, of_topic) = ("log.cleaner.min.compaction.lag.ms", Some("min.compaction.lag.ms"));
+    let name = "log.cleaner.min.compaction.lag.ms";
+    let of_topic = Some("min.compaction.lag.ms");
     let story = |node: Node| async move {
         node.put("aa").await;
         node.sleep(5_000).await;
@@ -163,7 +166,8 @@ fn the_least_lag_keeps_young_records() {
 
 #[test]
 fn tombstones_go_after_their_retention() {
-    let (name, of_topic) = ("log.cleaner.delete.retention.ms", Some("delete.retention.ms"));
+    let name = "log.cleaner.delete.retention.ms";
+    let of_topic = Some("delete.retention.ms");
     let story = |node: Node| async move {
         for keys in ["aAb", "Bc", "d"] {
             node.put(keys).await;
@@ -177,7 +181,8 @@ fn tombstones_go_after_their_retention() {
 
 #[test]
 fn a_log_is_cleaned_from_its_dirty_ratio_on() {
-    let (name, of_topic) = ("log.cleaner.min.cleanable.ratio", Some("min.cleanable.dirty.ratio"));
+    let name = "log.cleaner.min.cleanable.ratio";
+    let of_topic = Some("min.cleanable.dirty.ratio");
     let story = |node: Node| async move {
         for keys in ["abcde", "af"] {
             node.put(keys).await;
@@ -197,7 +202,8 @@ fn the_cleaner_looks_again_after_its_backoff() {
 
 #[test]
 fn the_cleaner_keeps_its_bytes_a_second() {
-    let (name, others) = ("log.cleaner.io.max.bytes.per.second", &[COMPACT, SEGMENTS, EAGER]);
+    let name = "log.cleaner.io.max.bytes.per.second";
+    let others = &[COMPACT, SEGMENTS, EAGER];
     Property { name, of_topic: None, value: "10", others }.changes(one_key_twice, &[1, 2], &[0, 1, 2]);
 }
 

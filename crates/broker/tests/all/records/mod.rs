@@ -454,7 +454,8 @@ fn a_log_needs_no_recovery_after_an_orderly_stop() {
         for n in 0..5 {
             assert_eq!(produce(&connection, 0, -1, &batch(&n.to_string())).await.error_code, 0);
         }
-        let (cluster, env) = (three.cluster.clone(), three.client.clone());
+        let cluster = three.cluster.clone();
+        let env = three.client.clone();
         env.spawn("stop", async move { cluster.stop(3).await }).join().await.expect("it stops");
         let files = three.world.files(three.world.host("b3").unwrap(), "data");
         let text = |name: &str| String::from_utf8(files[name].to_vec()).unwrap();

@@ -34,7 +34,8 @@ impl Three {
         let name = format!("b{id}");
         let host = self.world.host(&name).expect("a host");
         let env = self.world.start(host);
-        let (cluster, properties) = (self.cluster.clone(), self.properties.clone());
+        let cluster = self.cluster.clone();
+        let properties = self.properties.clone();
         let started = env.clone().spawn("start", async move { cluster.start(&env, id, &name, &properties).await });
         started.join().await.expect("the broker starts");
     }

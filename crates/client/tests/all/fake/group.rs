@@ -99,7 +99,8 @@ impl Group {
                     ..Default::default()
                 });
             }
-            let (name, topic_id) = (topic.name, topic.topic_id);
+            let name = topic.name;
+            let topic_id = topic.topic_id;
             topics.push(OffsetCommitResponseTopic { name, topic_id, partitions, ..Default::default() });
         }
         OffsetCommitResponse { topics, ..Default::default() }

@@ -233,7 +233,9 @@ impl Broker {
         let version = context.api_version;
         match act {
             Act::CloseAndAppendLate(after) => {
-                let (fake, env, node) = (self.fake.clone(), self.env.clone(), self.node);
+                let fake = self.fake.clone();
+                let env = self.env.clone();
+                let node = self.node;
                 self.env.spawn_detached("late", async move {
                     env.sleep(Duration::from_millis(after)).await;
                     fake.with(|state| carry_out(state, node, Act::Accept, &request, version));
@@ -253,7 +255,8 @@ impl Broker {
                     Act::Close | Act::AppendAndClose => Answer::CLOSE,
                     Act::Silence => Answer::later(std::future::pending()),
                     Act::AnswerLate(after) => {
-                        let (env, context) = (self.env.clone(), context.clone());
+                        let env = self.env.clone();
+                        let context = context.clone();
                         Answer::later(async move {
                             env.sleep(Duration::from_millis(after)).await;
                             context.reply(&response)
@@ -320,7 +323,9 @@ impl Broker {
     }
 
     fn fetch(&self, context: RequestContext, request: FetchRequest) -> Answer {
-        let (fake, env, node) = (self.fake.clone(), self.env.clone(), self.node);
+        let fake = self.fake.clone();
+        let env = self.env.clone();
+        let node = self.node;
         Answer::later(async move {
             let deadline = env.now().mono + Duration::from_millis(request.max_wait_ms as u64);
             loop {

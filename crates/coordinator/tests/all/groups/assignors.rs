@@ -20,7 +20,8 @@ impl Case {
         let counts = row["topics"].as_object().expect("topics");
         let topics: Vec<String> = counts.keys().cloned().collect();
         let number = |name: &str| topics.iter().position(|topic| topic == name);
-        let (mut subscriptions, mut members) = (Vec::new(), Vec::new());
+        let mut subscriptions = Vec::new();
+        let mut members = Vec::new();
         for member in row["members"].as_array().expect("members") {
             let names = member["subscribed"].as_array().expect("a subscription").iter();
             let mut list: Vec<usize> = names.filter_map(|name| number(name.as_str()?)).collect();
@@ -105,7 +106,8 @@ fn kafkas_cases_have_its_results() {
                     imbalance(ours.iter()) <= imbalance(theirs.iter()),
                     "{name} is less balanced: {line}\n{ours:?}"
                 );
-                let (our_kept, their_kept) = (kept(&case.input, ours.iter()), kept(&case.input, theirs.iter()));
+                let our_kept = kept(&case.input, ours.iter());
+                let their_kept = kept(&case.input, theirs.iter());
                 assert!(our_kept >= their_kept, "{name} keeps {our_kept}, Kafka {their_kept}: {line}\n{ours:?}");
             }
         }

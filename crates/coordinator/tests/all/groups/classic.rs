@@ -78,7 +78,8 @@ impl Host {
     }
 
     pub fn beat(&mut self, member: &Str, generation: i32) -> ErrorCode {
-        let (group_id, member_id) = ("g".into(), member.clone());
+        let group_id = "g".into();
+        let member_id = member.clone();
         let request = HeartbeatRequest { group_id, member_id, generation_id: generation, ..Default::default() };
         match self.ask(Request::Heartbeat(request)) {
             Response::Heartbeat(response) => ErrorCode::from_code(response.error_code),
@@ -97,9 +98,11 @@ impl Host {
 
     /// A stable group of two members, the first of which leads. Returns them and the generation.
     pub fn pair(&mut self) -> (Str, Str, i32) {
-        let ((a, join_a), (b, join_b)) = (self.arrive(), self.arrive());
+        let (a, join_a) = self.arrive();
+        let (b, join_b) = self.arrive();
         self.pass(7 * SECOND);
-        let (answer_a, answer_b) = (self.joined(join_a), self.joined(join_b));
+        let answer_a = self.joined(join_a);
+        let answer_b = self.joined(join_b);
         assert_eq!((answer_a.members.len(), answer_b.members.len()), (2, 0), "only the leader hears of all");
         assert_eq!(answer_a.leader, a);
         let generation = answer_a.generation_id;
@@ -153,7 +156,8 @@ fn a_new_member_makes_the_others_join_again() {
     assert_eq!(host.beat(&a, generation), ErrorCode::RebalanceInProgress);
     // The last commit before joining again is accepted.
     assert_eq!(commit_errors(host.ask(commit("g", &b, generation, 0, 5))), [0]);
-    let (join_a, join_b) = (host.join(&a, None), host.join(&b, None));
+    let join_a = host.join(&a, None);
+    let join_b = host.join(&b, None);
     let generations = [join_a, join_b, join_c].map(|token| host.joined(token).generation_id);
     assert_eq!(generations, [generation + 1; 3]);
     assert_eq!(commit_errors(host.ask(commit("g", &b, generation, 0, 6))), [ErrorCode::IllegalGeneration.code()]);
@@ -192,7 +196,8 @@ fn a_member_that_does_not_join_again_is_left_behind() {
 #[test]
 fn a_member_that_does_not_sync_is_removed() {
     let mut host = Host::new(Config::default());
-    let ((a, join_a), (b, join_b)) = (host.arrive(), host.arrive());
+    let (a, join_a) = host.arrive();
+    let (b, join_b) = host.arrive();
     host.pass(7 * SECOND);
     let generation = host.joined(join_a).generation_id;
     host.joined(join_b);

@@ -23,7 +23,8 @@ fn kinds(host: &Host, from: usize) -> Vec<i16> {
 
 /// Two members that share the eight partitions of `t0` and `t1`.
 fn pair(host: &mut Host) -> (Client, Client) {
-    let (mut a, mut b) = (Client::new("a", &["t0", "t1"]), Client::new("b", &["t0", "t1"]));
+    let mut a = Client::new("a", &["t0", "t1"]);
+    let mut b = Client::new("b", &["t0", "t1"]);
     host.settle(&mut [&mut a, &mut b]);
     assert_eq!((a.owned.len(), b.owned.len()), (4, 4));
     assert!(a.owned.is_disjoint(&b.owned));
@@ -48,7 +49,8 @@ fn the_first_member_gets_everything_at_once() {
 #[test]
 fn a_partition_changes_hands_when_its_owner_has_given_it_up() {
     let mut host = Host::new(Config::default());
-    let (mut a, mut b) = (Client::new("a", &["t0", "t1"]), Client::new("b", &["t0", "t1"]));
+    let mut a = Client::new("a", &["t0", "t1"]);
+    let mut b = Client::new("b", &["t0", "t1"]);
     host.round(&mut a);
     host.pass(SECOND);
     host.round(&mut b);
@@ -94,7 +96,8 @@ fn a_partition_that_comes_back_to_its_owner_is_not_free() {
 #[test]
 fn a_member_that_gives_up_nothing_is_removed() {
     let mut host = Host::new(Config::default());
-    let (mut a, mut b) = (Client::new("a", &["t0"]), Client::new("b", &["t0"]));
+    let mut a = Client::new("a", &["t0"]);
+    let mut b = Client::new("b", &["t0"]);
     host.round(&mut a);
     host.pass(SECOND);
     host.round(&mut b);
@@ -146,7 +149,8 @@ fn members_leave_an_empty_group_behind() {
 #[test]
 fn a_clock_that_was_set_back_delays_no_assignment() {
     let mut host = Host::new(Config::default());
-    let (mut a, mut b) = (Client::new("a", &["t0"]), Client::new("b", &["t0"]));
+    let mut a = Client::new("a", &["t0"]);
+    let mut b = Client::new("b", &["t0"]);
     host.settle(&mut [&mut a]);
     host.now.wall.0 -= 3_600_000;
     host.settle(&mut [&mut a, &mut b]);
@@ -156,9 +160,11 @@ fn a_clock_that_was_set_back_delays_no_assignment() {
 #[test]
 fn a_static_member_returns_without_a_rebalance() {
     let mut host = Host::new(Config::default());
-    let (mut a, mut b) = (Client::fixed("a", "one", &["t0", "t1"]), Client::new("b", &["t0", "t1"]));
+    let mut a = Client::fixed("a", "one", &["t0", "t1"]);
+    let mut b = Client::new("b", &["t0", "t1"]);
     host.settle(&mut [&mut a, &mut b]);
-    let (epoch, owned) = (a.epoch, a.owned.clone());
+    let epoch = a.epoch;
+    let owned = a.owned.clone();
     let mut c = Client::fixed("c", "one", &["t0", "t1"]);
     assert_eq!(host.round(&mut c), ErrorCode::UnreleasedInstanceId, "its place is not free");
 
@@ -287,8 +293,10 @@ fn a_group_has_times_of_its_own_within_the_bounds() {
     let mut a = Client::new("a", &["t0"]);
     assert_eq!(host.heartbeat(a.request()).heartbeat_interval_ms, 5_000);
     let set = |(name, value): (&str, &str)| {
-        let (resource_type, resource_name) = (32, "g".into());
-        let (name, value) = (name.into(), Some(value.into()));
+        let resource_type = 32;
+        let resource_name = "g".into();
+        let name = name.into();
+        let value = Some(value.into());
         ConfigRecord { resource_type, resource_name, name, value, ..Default::default() }.into()
     };
     let values = [
@@ -382,7 +390,8 @@ fn too_large_an_assignment_is_refused_and_changes_nothing() {
 #[test]
 fn an_older_epoch_commits_what_the_member_has_kept() {
     let mut host = Host::new(Config::default());
-    let (mut a, mut b) = (Client::new("a", &["t0"]), Client::new("b", &["t0"]));
+    let mut a = Client::new("a", &["t0"]);
+    let mut b = Client::new("b", &["t0"]);
     host.settle(&mut [&mut a]);
     let old = a.epoch;
     host.settle(&mut [&mut a, &mut b]);

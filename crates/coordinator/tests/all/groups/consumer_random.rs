@@ -119,7 +119,8 @@ impl Run {
     }
 
     fn commit(&mut self, index: usize, partition: i32, lag: i32, offset: i64) {
-        let (id, epoch) = (self.clients[index].id.clone(), self.clients[index].epoch);
+        let id = self.clients[index].id.clone();
+        let epoch = self.clients[index].epoch;
         let errors = commit_errors(self.host.ask(commit("g", &id, (epoch - lag).max(0), partition, offset)));
         if errors == [0] {
             // In its present epoch a member may commit the offsets of any partition, as in Kafka.
@@ -219,7 +220,8 @@ impl Run {
             return;
         }
         self.host.settle(&mut clients.iter_mut().collect::<Vec<_>>());
-        let (partitions, mut owners) = (self.partitions, BTreeMap::new());
+        let partitions = self.partitions;
+        let mut owners = BTreeMap::new();
         for client in &clients {
             let wants = |topic: &str| wants(&client.topics, client.regex.as_deref(), topic);
             for owned in &client.owned {

@@ -22,7 +22,8 @@ fn loaded(end: i64) -> Host {
     let rows = rows.take_while(|row| row["offset"].as_i64().expect("an offset") < end);
     let records = rows.filter(|row| row["producer"].is_null()).filter_map(|row| {
         let value = |name: &str| row[name].as_str().map(bytes);
-        let (key, value): (Bytes, Option<Bytes>) = (value("key").expect("a key"), value("value"));
+        let key: Bytes = value("key").expect("a key");
+        let value: Option<Bytes> = value("value");
         let record = Record::decode(key.clone(), value.clone()).expect("a good record")?;
         assert_eq!(record.encode().expect("what was read"), (key, value), "{row}");
         Some(record)
@@ -42,7 +43,8 @@ fn described(host: &mut Host, group: &str) -> DescribedGroup {
 }
 
 fn beat(host: &mut Host, member: &str, epoch: i32) -> ConsumerGroupHeartbeatResponse {
-    let (group_id, member_id) = (Str::from_static("consumer-1"), member.into());
+    let group_id = Str::from_static("consumer-1");
+    let member_id = member.into();
     host.heartbeat(ConsumerGroupHeartbeatRequest { group_id, member_id, member_epoch: epoch, ..Default::default() })
 }
 

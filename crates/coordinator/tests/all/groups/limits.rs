@@ -40,7 +40,8 @@ fn a_commit_fits_if_its_batch_does() {
 
 #[test]
 fn a_long_name_is_not_copied_for_each_partition() {
-    let (mut host, group) = (Host::new(Config::default()), "g".repeat(32_000));
+    let mut host = Host::new(Config::default());
+    let group = "g".repeat(32_000);
     assert_eq!(commit_errors(host.ask(commit_many(&group, 2_000))), [-1; 2_000]);
     assert!(host.machine.take_oversized().is_some_and(|it| it.size < it.limit + 33_000));
     let many = fetch(&group, &[0; 50_000], false);

@@ -121,7 +121,8 @@ fn classic_group(host: &mut Host) -> Classic {
 
 /// The group after a consumer of the new protocol has joined and both have two partitions.
 fn mixed(host: &mut Host) -> (Classic, Client) {
-    let (mut old, mut new) = (classic_group(host), Client::new("new", &["t0"]));
+    let mut old = classic_group(host);
+    let mut new = Client::new("new", &["t0"]);
     assert_eq!(host.round(&mut new), ErrorCode::None);
     for _ in 0..5 {
         host.pass(SECOND);

@@ -81,7 +81,8 @@ fn step(host: &mut Host, members: &mut [Known], sent: &mut Vec<(usize, Token)>, 
             sent.push((who, host.send(Request::Join(caller(9), join))));
         }
         Op::Sync { who: Who(who), assigned: partitions } => {
-            let (id, epoch) = (members[who].id.clone(), members[who].epoch);
+            let id = members[who].id.clone();
+            let epoch = members[who].epoch;
             sent.push((who, host.sync_with(&id, epoch, assigned(&partitions))));
         }
         Op::Beat(Who(who)) => {

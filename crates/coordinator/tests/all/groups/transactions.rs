@@ -18,7 +18,8 @@ fn in_transaction(producer: (i64, i16), member: &str, generation: i32, partition
 
 fn end(producer: (i64, i16), committed: bool) -> Request {
     let (producer_id, producer_epoch) = producer;
-    let (coordinator_epoch, epoch_each) = (5, false);
+    let coordinator_epoch = 5;
+    let epoch_each = false;
     Request::EndTransaction(TransactionEnd { producer_id, producer_epoch, coordinator_epoch, committed, epoch_each })
 }
 

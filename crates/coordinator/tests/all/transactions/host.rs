@@ -65,7 +65,8 @@ pub fn image(level: i16, topics: Topics<'_>) -> Arc<Image> {
         let topic_id = Uuid::from_halves(7, number);
         records.push(TopicRecord { name: Str::from(*name), topic_id, ..Default::default() }.into());
         for partition_id in 0..*partitions {
-            let (replicas, isr) = (vec![1], vec![1]);
+            let replicas = vec![1];
+            let isr = vec![1];
             records.push(
                 PartitionRecord { partition_id, topic_id, replicas, isr, leader: 1, ..Default::default() }.into(),
             );
@@ -104,7 +105,9 @@ impl Host {
     }
 
     fn elect(&mut self) {
-        let (epoch, start, high_watermark) = (self.epoch, self.end, self.high_watermark);
+        let epoch = self.epoch;
+        let start = self.end;
+        let high_watermark = self.high_watermark;
         self.tell(Event::Elected { epoch, start, high_watermark });
     }
 

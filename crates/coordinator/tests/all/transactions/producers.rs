@@ -116,7 +116,8 @@ fn a_transaction_with_the_last_epoch_ends_with_a_new_id() {
 fn without_a_producer_id_the_client_must_wait() {
     let mut host = Host::new(2);
     let ask = |host: &mut Host, token| {
-        let (token, request) = (coordinator::Token(token), Box::new(init("t", NEW)));
+        let token = coordinator::Token(token);
+        let request = Box::new(init("t", NEW));
         host.tell(Event::Request { token, request });
         host.run();
         crate::transactions::host::outcome(&host.answer(token))

@@ -146,7 +146,8 @@ impl Memory {
                 Value::Of(send) => Some((*offset, *send)),
                 Value::Foreign => None,
             });
-            let (whose, records) = ("the final read-back".to_owned(), sends.collect());
+            let whose = "the final read-back".to_owned();
+            let records = sends.collect();
             self.judge_view(run, &keyed, &View { partition, whose, start: read.start, end: read.end, records });
         }
         let down = std::mem::take(&mut self.down);
@@ -156,8 +157,11 @@ impl Memory {
                 let Some(read) = run.read_back.partitions.get(&log.partition) else { continue };
                 // A replica that lags may not have the later record of a key yet.
                 let Some(records) = records::sends(&log, &disk.files).filter(|_| log.end >= read.end) else { continue };
-                let (partition, whose, start) = (&log.partition, format!("the disk of {}", disk.host), read.start);
-                let (start, end) = (start.max(log.first), log.end);
+                let partition = &log.partition;
+                let whose = format!("the disk of {}", disk.host);
+                let start = read.start;
+                let start = start.max(log.first);
+                let end = log.end;
                 self.judge_view(run, &keyed, &View { partition, whose, start, end, records });
             }
         }

@@ -71,7 +71,9 @@ fn a_replica_may_miss_a_tombstone_that_is_gone() {
     let story = |at: u64| {
         let mut fixture = run(&[(1, 0, false, 1), (1, 1, true, 20), (2, 2, false, 3)], &[0, 2]);
         fixture.next = at * S;
-        let (base, last, leader_epoch) = (Offset(1), Offset(2), LeaderEpoch(1));
+        let base = Offset(1);
+        let last = Offset(2);
+        let leader_epoch = LeaderEpoch(1);
         fixture
             .tell(3, Observation::Appended { partition: orders(), base, last, leader_epoch, crc: 7, producer: None });
         fixture.claim("C-CMP-TOMB")

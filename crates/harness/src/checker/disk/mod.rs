@@ -96,7 +96,9 @@ impl RecoverySound {
 
     fn opened(&mut self, event: &Stamped, partition: &TopicPartition, start: Option<Offset>, end: Offset) {
         let known = self.known(event.node, partition);
-        let (durable, damaged, checkpointed) = (known.durable.take(), known.damaged, known.start.take());
+        let durable = known.durable.take();
+        let damaged = known.damaged;
+        let checkpointed = known.start.take();
         let stray = known.stray.take();
         known.cutting = None;
         let Some((first, found)) = known.found.take() else { return };

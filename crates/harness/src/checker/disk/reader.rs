@@ -73,7 +73,8 @@ impl ReplicaLog {
         };
         let first = self.segments[number].1;
         let last = self.segments.get(number + 1).map_or(self.batches.len(), |next| next.1);
-        let (mut end, mut at) = (base, 0);
+        let mut end = base;
+        let mut at = 0;
         for batch in &self.batches[first..last] {
             at += batch.size as u64;
             if at > position {
@@ -122,7 +123,8 @@ impl Segments<'_> {
     fn swap(&mut self) -> BTreeSet<Offset> {
         let mut swapped = BTreeSet::new();
         for (base, content) in std::mem::take(&mut self.swaps) {
-            let (mut rest, mut end) = (content.clone(), base + 1);
+            let mut rest = content.clone();
+            let mut end = base + 1;
             while let Some((batch, _)) = batch(&mut rest) {
                 end = batch.last.0 + 1;
             }
@@ -157,7 +159,8 @@ pub fn logs(files: &BTreeMap<String, Chunks>, setup: &Setup) -> Vec<ReplicaLog> 
     }
     dirs.into_iter()
         .filter_map(|(dir, mut segments)| {
-            let (partition, swapped) = (partition_of(dir)?, segments.swap());
+            let partition = partition_of(dir)?;
+            let swapped = segments.swap();
             let compacted = setup.compacted(&partition).is_some();
             let segments: Vec<_> = segments.plain.into_iter().collect();
             let first = Offset(segments.first()?.0);
@@ -275,7 +278,8 @@ fn batch(rest: &mut Chunks) -> Option<(DiskBatch, Numbered)> {
     let header = header(rest)?;
     let number = |at: usize| i32::from_be_bytes([header[at], header[at + 1], header[at + 2], header[at + 3]]);
     let size = usize::try_from(number(8)).ok()?.checked_add(12).filter(|size| (61..=rest.len()).contains(size))?;
-    let (mut crc, mut at) = (0, 0);
+    let mut crc = 0;
+    let mut at = 0;
     for piece in rest.iter() {
         let covered = 21usize.saturating_sub(at)..piece.len().min(size - at);
         if !covered.is_empty() {
@@ -298,7 +302,9 @@ fn batch(rest: &mut Chunks) -> Option<(DiskBatch, Numbered)> {
         epoch: i16::from_be_bytes([header[51], header[52]]),
         first: number(53),
     };
-    let (base, last, epoch) = (Offset(base), Offset(last), LeaderEpoch(number(12)));
+    let base = Offset(base);
+    let last = Offset(last);
+    let epoch = LeaderEpoch(number(12));
     Some((DiskBatch { base, last, epoch, crc, newest, size }, numbered))
 }
 
@@ -315,7 +321,8 @@ fn time_entries(base: i64, bytes: &[u8], batches: &[DiskBatch], wrong: &mut Vec<
             wrong.push(format!("segment {base}: {} bytes at the end of its time index", entry.len()));
             return;
         };
-        let (time, offset) = (i64::from_be_bytes(*time), base + i64::from(u32::from_be_bytes(relative)));
+        let time = i64::from_be_bytes(*time);
+        let offset = base + i64::from(u32::from_be_bytes(relative));
         let first = batches.iter().find(|batch| batch.newest >= time);
         if time <= last || first.is_none_or(|first| first.newest != time || first.last.0 != offset) {
             wrong.push(format!("segment {base}, time entry {number}: {time} at offset {offset}"));
@@ -378,6 +385,7 @@ pub fn difference(a: &ReplicaLog, b: &ReplicaLog, from: Offset) -> Option<String
     }
     let end = a.batches[shared].base;
     let count = |log: &ReplicaLog| log.batches.iter().filter(|batch| batch.base >= first && batch.base <= end).count();
-    let (here, there) = (count(a), count(b));
+    let here = count(a);
+    let there = count(b);
     (here != there).then(|| format!("{here} batches against {there} in offsets {first} to {end}"))
 }

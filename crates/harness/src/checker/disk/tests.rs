@@ -54,7 +54,10 @@ fn restart(bytes: Vec<u8>, durable: i64, cut: Option<i64>, end: i64) -> Option<S
 
 /// The claim after a broker has recovered the log of the last disk and reports that it ends at `end`.
 fn claim_when_opened(mut checker: RecoverySound, end: i64) -> Option<String> {
-    let (partition, start, end, producers) = (t(), Offset(0), Offset(end), Vec::new());
+    let partition = t();
+    let start = Offset(0);
+    let end = Offset(end);
+    let producers = Vec::new();
     tell(&mut checker, Observation::LogOpened { partition, start, end, clean: false, producers });
     claim(checker.finish(&RunEnd::default()))
 }
@@ -117,7 +120,8 @@ fn damage_may_be_cut_before_it_is_reported() {
     let mut checker = RecoverySound::default();
     tell(&mut checker, Observation::LogFlushed { partition: t(), end: Offset(5) });
     let [first, second] = [batch(0, 3, 1, 7), batch(3, 2, 1, 8)];
-    let (from, path) = (first.len() as u64 + 61, format!("t-0/{SEGMENT}"));
+    let from = first.len() as u64 + 61;
+    let path = format!("t-0/{SEGMENT}");
     let mut rotten = disk(1, &[(SEGMENT, [first.clone(), second].concat())]);
     rotten.damage.push(Damage { path, from, to: from + 1, word: "bit_rot" });
     checker.before_start(&rotten);
@@ -145,7 +149,8 @@ fn a_log_damaged_during_its_opening_is_not_judged() {
     let story = |path: &str| {
         let mut checker = RecoverySound::default();
         checker.before_start(&disk(1, &[(SEGMENT, [batch(0, 3, 1, 7), batch(3, 2, 1, 8)].concat())]));
-        let (fault, path) = ("misdirected_write".to_owned(), path.to_owned());
+        let fault = "misdirected_write".to_owned();
+        let path = path.to_owned();
         tell(&mut checker, Observation::DiskFault { fault, path, error: false });
         claim_when_opened(checker, 3)
     };
@@ -161,7 +166,9 @@ fn end(disks: Vec<HostDisk>) -> Option<String> {
 
 #[test]
 fn final_disks_must_be_whole_and_replicas_equal() {
-    let (a, b, c) = (batch(0, 3, 1, 7), batch(3, 2, 1, 8), batch(5, 1, 2, 9));
+    let a = batch(0, 3, 1, 7);
+    let b = batch(3, 2, 1, 8);
+    let c = batch(5, 1, 2, 9);
     let all = [a.clone(), b.clone(), c.clone()].concat();
     assert_eq!(end(Vec::new()).as_deref(), Some("no disk was read"));
     let behind = [a.clone(), b].concat();
@@ -171,7 +178,8 @@ fn final_disks_must_be_whole_and_replicas_equal() {
     let differ = "two replicas differ before a batch that both hold";
     assert_eq!(end(vec![disk(1, &[(SEGMENT, all.clone())]), disk(2, &[(SEGMENT, other)])]).as_deref(), Some(differ));
     let d = batch(6, 1, 2, 10);
-    let (gap, all) = ([a.clone(), c, d.clone()].concat(), [all, d].concat());
+    let gap = [a.clone(), c, d.clone()].concat();
+    let all = [all, d].concat();
     assert_eq!(end(vec![disk(1, &[(SEGMENT, gap)]), disk(2, &[(SEGMENT, all.clone())])]).as_deref(), Some(differ));
     // A tail of another epoch that is not cut yet is no contradiction.
     let tail = [a, batch(3, 9, 0, 1)].concat();
@@ -224,7 +232,9 @@ fn a_start_finishes_a_compaction() {
         (logs[0].end.0, logs[0].batches.len())
     };
     let second = "00000000000000000003.log";
-    let (a, b, c) = (batch(0, 3, 1, 7), batch(3, 2, 1, 8), batch(5, 1, 2, 9));
+    let a = batch(0, 3, 1, 7);
+    let b = batch(3, 2, 1, 8);
+    let c = batch(5, 1, 2, 9);
     let swap = (concat!("00000000000000000000.log", ".swap"), batch(3, 2, 1, 80));
     let plain = [(SEGMENT, a.clone()), (second, [b.clone(), c.clone()].concat())];
     assert_eq!(ends(&plain, true), (6, 3));
@@ -253,9 +263,13 @@ fn the_last_batch_of_a_producer_stays() {
         let setup = Setup { compacted: [("t".to_owned(), 0)].into(), ..Setup::default() };
         let mut checker = RecoverySound::new(&setup);
         for at in 0..2 {
-            let (offset, leader_epoch) = (Offset(at), LeaderEpoch(1));
+            let offset = Offset(at);
+            let leader_epoch = LeaderEpoch(1);
             let producer = ProducerBatch { id: 5, epoch: 0, base_sequence: at as i32 };
-            let (partition, base, last, producer) = (t(), offset, offset, Some(producer));
+            let partition = t();
+            let base = offset;
+            let last = offset;
+            let producer = Some(producer);
             tell(&mut checker, Observation::Appended { partition, base, last, leader_epoch, crc: 7, producer });
         }
         if let Some(to) = cut {

@@ -60,7 +60,8 @@ fn registers(run: &RunEnd, group: &str, steps: &[&GroupStep]) -> BTreeMap<u32, R
     // Since when a client has a partition.
     let mut had: BTreeMap<(u16, u16, u32), u64> = BTreeMap::new();
     for step in steps {
-        let (load, client) = (step.load, step.client);
+        let load = step.load;
+        let client = step.client;
         match &step.what {
             // A commit may have been under way when the client's earlier process ended.
             GroupAct::Started => {
@@ -200,7 +201,8 @@ impl Checker for ZombieCommitRejected {
     }
 
     fn finish(&mut self, run: &RunEnd) -> Judgement {
-        let (history, mut tally) = (&run.history, Tally::default());
+        let history = &run.history;
+        let mut tally = Tally::default();
         if may_have_forgotten(run) {
             return Judgement::NothingToJudge { why: "the faults may have taken generations".to_owned() };
         }

@@ -48,8 +48,11 @@ fn eight(bytes: &[u8], at: usize) -> i64 {
 
 /// Adds the records of a batch. `None` if it is compressed or wrong.
 pub fn batch_records(batch: &Bytes, out: &mut Vec<LogRecord>) -> Option<()> {
-    let (base, attributes, count) = (eight(batch, 0), batch[22], four(batch, 57));
-    let (is_transactional, is_control) = (attributes & 0x10 != 0, attributes & 0x20 != 0);
+    let base = eight(batch, 0);
+    let attributes = batch[22];
+    let count = four(batch, 57);
+    let is_transactional = attributes & 0x10 != 0;
+    let is_control = attributes & 0x20 != 0;
     if attributes & 0x07 != 0 {
         return None;
     }

@@ -143,7 +143,8 @@ struct Reigns {
 
 impl Reigns {
     fn of(steps: &[&GroupStep], session_ns: u64, end_ns: u64, mut membership: Membership<'_>) -> Self {
-        let (mut reigns, mut silences) = (Self::default(), Silences::default());
+        let mut reigns = Self::default();
+        let mut silences = Silences::default();
         for step in steps {
             let owner = (step.load, step.client);
             // A request's time-out is at least a third of a session.
@@ -277,7 +278,8 @@ impl Checker for OneOwner {
     }
 
     fn finish(&mut self, run: &RunEnd) -> Judgement {
-        let (mut tally, none) = (Tally::default(), Coordinators::default());
+        let mut tally = Tally::default();
+        let none = Coordinators::default();
         for (group, steps) in by_group(&run.history) {
             let coordinators = self.groups.get(group).and_then(|partition| self.coordinators.get(partition));
             let coordinators = coordinators.unwrap_or(&none);
@@ -331,7 +333,8 @@ impl Checker for AllOwned {
     }
 
     fn finish(&mut self, run: &RunEnd) -> Judgement {
-        let (history, mut tally) = (&run.history, Tally::default());
+        let history = &run.history;
+        let mut tally = Tally::default();
         if run.overloaded || run.stuck.iter().any(|stuck| !stuck.in_core) {
             return Judgement::NothingToJudge { why: "the cluster had not recovered".to_owned() };
         }

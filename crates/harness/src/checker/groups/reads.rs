@@ -47,7 +47,8 @@ impl Checker for AtLeastOnce {
     }
 
     fn finish(&mut self, run: &RunEnd) -> Judgement {
-        let (history, mut tally) = (&run.history, Tally::default());
+        let history = &run.history;
+        let mut tally = Tally::default();
         let keyed = Keyed::new(run);
         for (group, steps) in by_group(history) {
             let is_of_group = |load: u16| {

@@ -42,7 +42,8 @@ impl RebalanceEnds {
     fn left(&mut self, since: &Stamped, at_ns: u64) {
         self.tally.judged += 1;
         if since.at_ns >= self.calm_since_ns && at_ns - since.at_ns > self.most_ns {
-            let (took, most) = ((at_ns - since.at_ns) as f64 / 1e9, self.most_ns as f64 / 1e9);
+            let took = (at_ns - since.at_ns) as f64 / 1e9;
+            let most = self.most_ns as f64 / 1e9;
             self.tally.breach(|| {
                 Violation::new("a group waited too long for its members")
                     .with("took", format!("{took:.3}s, the time-outs allow {most:.3}s"))

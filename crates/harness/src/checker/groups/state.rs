@@ -59,7 +59,8 @@ impl Fold {
         let text = |key: &mut Decoder| key.string(false).ok();
         match kind {
             0 | 1 => {
-                let (group, topic) = (text(&mut key)?, text(&mut key)?);
+                let group = text(&mut key)?;
+                let topic = text(&mut key)?;
                 let key = (group, TopicPartition::new(topic, key.i32().ok()?));
                 match record.value {
                     None => {
@@ -159,7 +160,8 @@ impl Fold {
                     .collect();
                 let of = |list: &[Answered]| listed(list.iter().map(|topic| (topic.topic_id, &topic.partitions)));
                 let answered = answered.members.iter().map(|it| {
-                    let (own, target) = (&it.assignment.topic_partitions, &it.target_assignment.topic_partitions);
+                    let own = &it.assignment.topic_partitions;
+                    let target = &it.target_assignment.topic_partitions;
                     (it.member_id.clone(), (it.member_epoch, of(own), of(target)))
                 });
                 let answered: BTreeMap<_, _> = answered.collect();

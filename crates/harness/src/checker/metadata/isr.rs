@@ -165,7 +165,8 @@ impl IsrSound {
         said.maximal = maximal.to_vec();
         said.joining =
             maximal.iter().filter(|node| !committed.contains(node)).map(|node| (*node, since(*node))).collect();
-        let (leader_epoch, partition_epoch) = (said.leader_epoch, said.partition_epoch);
+        let leader_epoch = said.leader_epoch;
+        let partition_epoch = said.partition_epoch;
         let joins = said.joining.iter().map(|(node, since_ns)| Join {
             leader_epoch,
             partition_epoch,
@@ -252,7 +253,9 @@ impl Checker for IsrSound {
             Observation::PartitionCommitted { partition, leader, leader_epoch, partition_epoch, isr, .. }
                 if self.known.get(partition).is_none_or(|known| known.partition_epoch < *partition_epoch) =>
             {
-                let (leader, leader_epoch, partition_epoch) = (*leader, *leader_epoch, *partition_epoch);
+                let leader = *leader;
+                let leader_epoch = *leader_epoch;
+                let partition_epoch = *partition_epoch;
                 let known = CommittedPartition { leader, leader_epoch, partition_epoch, isr: isr.clone() };
                 self.known.insert(partition.clone(), known);
                 self.superset(event, partition, leader);
@@ -370,7 +373,8 @@ impl IsrSound {
         for (partition, states) in history {
             let Some(joins) = self.joins.get(partition) else { continue };
             for pair in states.windows(2) {
-                let (before, after) = (&pair[0], &pair[1]);
+                let before = &pair[0];
+                let after = &pair[1];
                 if before.leader_epoch != after.leader_epoch {
                     continue;
                 }

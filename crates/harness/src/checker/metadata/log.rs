@@ -86,7 +86,9 @@ pub fn snapshots(disk: &HostDisk) -> impl Iterator<Item = Snapshot> {
 
 /// Reads batches that are numbered from 0; the first and the last hold control records.
 fn snapshot(mut bytes: Bytes, epoch: i32) -> Result<Vec<MetadataRecord>, String> {
-    let (mut next, mut last_is_control, mut records) = (0, false, Vec::new());
+    let mut next = 0;
+    let mut last_is_control = false;
+    let mut records = Vec::new();
     while let Some(size) = whole(&bytes, next) {
         let bytes = bytes.split_to(size);
         if i32_at(&bytes, 12) != epoch {
@@ -132,7 +134,8 @@ fn batch(bytes: &Bytes) -> Result<Batch, String> {
     let attributes = i16::from_be_bytes([bytes[21], bytes[22]]);
     let last = Offset(base + i64::from(i32_at(bytes, 23)));
     let mut batch = Batch { base: Offset(base), last, records: Vec::new() };
-    let (compressed, control) = (attributes & 7 != 0, attributes & 0x20 != 0);
+    let compressed = attributes & 7 != 0;
+    let control = attributes & 0x20 != 0;
     if compressed {
         return Err(format!("the batch at offset {base} is compressed"));
     }
@@ -179,7 +182,8 @@ impl Reader<'_> {
 
     /// A varint in zigzag encoding.
     fn varint(&mut self) -> Option<i64> {
-        let (mut value, mut shift) = (0u64, 0);
+        let mut value = 0u64;
+        let mut shift = 0;
         loop {
             let byte = *self.bytes.get(self.at)?;
             self.at += 1;

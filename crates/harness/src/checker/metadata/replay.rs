@@ -134,7 +134,9 @@ impl MetadataState {
     fn change(&mut self, record: &Record) -> Result<(), String> {
         match record {
             Record::RegisterBroker(it) => {
-                let (epoch, fenced, leaving) = (it.broker_epoch, it.fenced, it.in_controlled_shutdown);
+                let epoch = it.broker_epoch;
+                let fenced = it.fenced;
+                let leaving = it.in_controlled_shutdown;
                 let broker = MetadataBroker { epoch, fenced, leaving, record: it.clone() };
                 if let Some(former) = self.brokers.get(&it.broker_id).filter(|former| former.epoch != epoch) {
                     self.returned.push((it.broker_id, former.epoch, epoch));
@@ -219,7 +221,8 @@ impl MetadataState {
                 self.replace(old.and_then(hash), hash(it.feature_level));
             }
             Record::ProducerIds(it) => {
-                let (before, next) = (self.next_producer_id, it.next_producer_id);
+                let before = self.next_producer_id;
+                let next = it.next_producer_id;
                 if next <= before {
                     return Err(format!("producer ids below {next} are given out, after those below {before}"));
                 }

@@ -127,7 +127,8 @@ impl MetadataFixture {
 
     fn tell(&mut self, node: i32, what: Observation) -> &mut Self {
         self.clock += 1;
-        let (id, host) = (self.clock, Arc::from(format!("b{node}")));
+        let id = self.clock;
+        let host = Arc::from(format!("b{node}"));
         let event = Stamped { id, at_ns: id, host, node: NodeId(node), cause: 0, what };
         self.checkers.iter_mut().for_each(|checker| checker.observe(&event));
         self
@@ -135,7 +136,8 @@ impl MetadataFixture {
 
     /// A node reports its metadata at the end of the log.
     fn image(&mut self, wrong: u64) -> &mut Self {
-        let (offset, digest) = (Offset(self.next - 1), self.state.digest() + wrong);
+        let offset = Offset(self.next - 1);
+        let digest = self.state.digest() + wrong;
         self.tell(2, Observation::ImageApplied { offset, digest })
     }
 
@@ -235,7 +237,8 @@ fn metadata_that_differ_from_the_replay_are_found() {
     let differs = "a node's metadata do not match the log";
     assert_eq!(MetadataFixture::new().image(1).meta().as_deref(), Some(differs));
     let mut fixture = MetadataFixture::new();
-    let (offset, digest) = (Offset(fixture.next - 1), fixture.state.digest() ^ 1);
+    let offset = Offset(fixture.next - 1);
+    let digest = fixture.state.digest() ^ 1;
     fixture.tell(101, Observation::ControllerApplied { offset, digest });
     assert_eq!(fixture.meta().as_deref(), Some(differs));
     let mut fixture = MetadataFixture::new();

@@ -41,7 +41,8 @@ impl Ballots {
 
     /// Takes an event, and returns the violation if it is one.
     pub fn observe(&mut self, event: &Stamped) -> Option<Violation> {
-        let (node, mut violation) = (event.node, None);
+        let node = event.node;
+        let mut violation = None;
         match event.what {
             Observation::QuorumPersisted { epoch, voted, .. } => self.add(node, (voted, epoch), self.log_of(node)),
             Observation::QuorumOpened { .. } => {

@@ -40,7 +40,8 @@ impl PreVotes {
             (voter.is_attached, voter.since_ns) = (is_attached, event.at_ns);
         }
         // A process that starts may continue the candidacy of the one before.
-        let (before, lost_ns) = (std::mem::replace(&mut voter.role, role), voter.since_ns);
+        let before = std::mem::replace(&mut voter.role, role);
+        let lost_ns = voter.since_ns;
         if role != Some(QuorumRole::Candidate) || before.is_none() {
             return None;
         }

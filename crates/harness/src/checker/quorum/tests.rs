@@ -35,12 +35,14 @@ impl QuorumFixture {
     }
 
     fn state(&mut self, node: i32, role: QuorumRole, epoch: i32, leader: i32, voted: i32) -> &mut Self {
-        let (leader, voted) = (NodeId(leader), NodeId(voted));
+        let leader = NodeId(leader);
+        let voted = NodeId(voted);
         self.tell(node, Observation::QuorumState { role, epoch: LeaderEpoch(epoch), leader, voted })
     }
 
     fn append(&mut self, node: i32, base: i64, last: i64, epoch: i32, crc: u32) -> &mut Self {
-        let (base, last) = (Offset(base), Offset(last));
+        let base = Offset(base);
+        let last = Offset(last);
         self.tell(node, Observation::QuorumAppended { base, last, epoch: LeaderEpoch(epoch), crc })
     }
 

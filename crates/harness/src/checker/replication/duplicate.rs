@@ -63,7 +63,8 @@ impl Memory {
             };
             let forgotten = |offset| may_be_forgotten(run, send, partition, offset);
             if known != offset && !forgotten(known) && !forgotten(offset) {
-                let (first, second) = (known.min(offset), known.max(offset));
+                let first = known.min(offset);
+                let second = known.max(offset);
                 tally.breach(|| tell(run, send, partition, first, second));
             }
         };
@@ -140,7 +141,9 @@ mod tests {
                 fixture.append_of(1, i64::from(number), batch(number));
             }
             if let Some(to) = cut {
-                let (from, to, leader_epoch) = (Offset(8), Offset(to), LeaderEpoch(1));
+                let from = Offset(8);
+                let to = Offset(to);
+                let leader_epoch = LeaderEpoch(1);
                 fixture.tell(1, Observation::Truncated { partition: orders(), from, to, leader_epoch });
             }
             let next = Offset(cut.unwrap_or(8) + on_the_way);
@@ -200,7 +203,8 @@ mod tests {
     #[test]
     fn a_leader_may_forget_lost_and_expired_producers() {
         let lost = |fixture: &mut StreamFixture| {
-            let (node, partition) = (NodeId(1), orders());
+            let node = NodeId(1);
+            let partition = orders();
             fixture.run.losses.push(Loss { node, partition, from: Offset(0), to: Offset(1), at_ns: 5 });
         };
         assert_eq!(judge(Keep::Nothing, &[0, 1, 0], lost), None);

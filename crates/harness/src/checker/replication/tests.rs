@@ -15,7 +15,8 @@ fn held(fixture: StreamFixture, id: &str) -> bool {
 }
 
 fn truncated(fixture: &mut StreamFixture, node: i32, from: i64, to: i64) {
-    let (from, to) = (Offset(from), Offset(to));
+    let from = Offset(from);
+    let to = Offset(to);
     fixture.tell(node, Observation::Truncated { partition: orders(), from, to, leader_epoch: LeaderEpoch(2) });
 }
 
@@ -29,7 +30,8 @@ fn only_a_removed_replica_may_lack_its_log() {
         fixture.append(2, 1, 1, 0xbb);
         fixture.commit(1, 1, isr);
         if is_deleted {
-            let (topic, topic_id) = (orders().topic, protocol::Uuid::ZERO);
+            let topic = orders().topic;
+            let topic_id = protocol::Uuid::ZERO;
             fixture.tell(3, Observation::TopicDeleted { topic, topic_id, offset: Offset(9) });
         }
         fixture.tell(3, Observation::LogRemoved { partition: orders() });
@@ -236,7 +238,8 @@ fn a_record_with_acks_one_is_lost_only_with_its_leader() {
 // C-START
 
 fn opened(fixture: &mut StreamFixture, start: i64, clean: bool) {
-    let (start, end) = (Offset(start), Offset(9));
+    let start = Offset(start);
+    let end = Offset(9);
     fixture.tell(1, Observation::LogOpened { partition: orders(), start, end, clean, producers: Vec::new() });
 }
 
@@ -313,7 +316,8 @@ fn only_an_unclean_stop_may_forget_a_log_start() {
 fn deleted(then: impl FnOnce(&mut StreamFixture)) -> Option<String> {
     let mut fixture = committed(Keep::Committed);
     fixture.commit(1, 0, &[1, 2]);
-    let (partition, below) = (orders(), Offset(2));
+    let partition = orders();
+    let below = Offset(2);
     fixture.run.history.deletions.push(Deletion { partition, below, answered_ns: Some(50) });
     for id in 0..4 {
         fixture.acknowledged(id, id.cast_signed());

@@ -92,7 +92,8 @@ pub struct Facts<'a> {
 impl<'a> Facts<'a> {
     pub fn new(run: &'a RunEnd) -> Self {
         let history = &run.history;
-        let (seen, of_sends) = (vec![Seen::default(); history.transactions.len()], history.transaction_of_sends());
+        let seen = vec![Seen::default(); history.transactions.len()];
+        let of_sends = history.transaction_of_sends();
         let mut facts = Self { run, keyed: Keyed::new(run), seen, acknowledged: BTreeMap::new(), of_sends };
         let live = history.reads.iter().filter(|read| history.reading_committed.contains(&read.load));
         let live = live.map(|read| (history.partition_of(read), read.offset, read.value, Some(read.at_ns)));
@@ -131,7 +132,8 @@ impl<'a> Facts<'a> {
 
     /// Whether a transaction is committed: as its producer knows, or else as consumers saw. `None` if nothing tells.
     pub fn is_committed(&self, index: usize) -> Option<bool> {
-        let (transaction, seen) = (&self.run.history.transactions[index], &self.seen[index]);
+        let transaction = &self.run.history.transactions[index];
+        let seen = &self.seen[index];
         match (transaction.asked_ns, transaction.committed_ns) {
             (None, _) => Some(false),
             (_, Some(_)) => Some(true),

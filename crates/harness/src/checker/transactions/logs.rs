@@ -70,8 +70,9 @@ fn markers(facts: &Facts<'_>, disk: &HostDisk, log: &ReplicaLog, must_end: bool,
     let mut producers: BTreeMap<i64, Written> = BTreeMap::new();
     for (batch, bytes) in log.contents(&disk.files) {
         let header = bytes.slice(0, 61).to_vec();
-        let (is_transactional, is_marker, is_empty) =
-            (header[22] & 0x10 != 0, header[22] & 0x20 != 0, header[57..] == [0; 4]);
+        let is_transactional = header[22] & 0x10 != 0;
+        let is_marker = header[22] & 0x20 != 0;
+        let is_empty = header[57..] == [0; 4];
         if !is_transactional {
             continue;
         }

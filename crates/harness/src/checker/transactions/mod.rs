@@ -89,7 +89,8 @@ impl Checker for OfTransactions {
         }
         let (absences, tallies) = &mut *lock(&self.shared);
         let tallies = tallies.get_or_insert_with(|| {
-            let (facts, mut tallies) = (Facts::new(run), Tallies::default());
+            let facts = Facts::new(run);
+            let mut tallies = Tallies::default();
             for judge in [outcomes::judge, reads::judge, logs::judge] {
                 judge(&facts, &mut tallies);
             }

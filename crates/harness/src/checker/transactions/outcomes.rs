@@ -58,7 +58,8 @@ fn records(transaction: &Transaction, seen: Seen<'_>) -> Option<Violation> {
 
 /// The offset of the later record counts, whenever the transaction ends.
 fn offset(facts: &Facts<'_>, transaction: &Transaction, is_committed: bool) -> Option<Violation> {
-    let (history, bookmark) = (&facts.run.history, transaction.bookmark.as_ref()?);
+    let history = &facts.run.history;
+    let bookmark = transaction.bookmark.as_ref()?;
     let found = bookmark.found?;
     let is_deleted = history.partitions.iter().zip(&history.gone).any(|(it, gone)| *gone && *it == bookmark.partition);
     let may_have_expired = facts.run.setup.clocks_lie && found.is_none();

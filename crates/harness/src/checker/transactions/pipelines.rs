@@ -21,7 +21,8 @@ pub fn judge(facts: &Facts<'_>, absences: &Absences, tallies: &mut Tallies) {
 }
 
 fn judge_group(facts: &Facts<'_>, absences: &Absences, group: &GroupEnd, tallies: &mut Tallies) {
-    let (run, history) = (facts.run, &facts.run.history);
+    let run = facts.run;
+    let history = &facts.run.history;
     // The offsets of a deleted topic are deleted with it.
     let is_judged = |index: usize| !history.gone[index] && is_first_of_its_name(&history.partitions[index].topic);
     let has_expired = |by: &Transaction, until_ns| absences.may_have_expired(run, &group.name, by.began_ns, until_ns);

@@ -51,7 +51,8 @@ fn too_early<'a>(facts: &Facts<'a>, read: &Read) -> Option<Wrong<'a>> {
 /// or reads it too early.
 fn skipped<'a>(facts: &Facts<'a>, before: Offset, read: &Read) -> Option<Wrong<'a>> {
     let history = &facts.run.history;
-    let (partition, reads_committed) = (history.partition_of(read), history.reading_committed.contains(&read.load));
+    let partition = history.partition_of(read);
+    let reads_committed = history.reading_committed.contains(&read.load);
     let mut between = facts.acknowledged.get(partition)?.range(before.plus(1).min(read.offset)..read.offset);
     between.find_map(|(offset, send)| {
         let writer = facts.writer(Value::Of(send.id)).filter(|_| reads_committed);

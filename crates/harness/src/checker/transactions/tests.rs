@@ -21,7 +21,9 @@ fn fixture(visible: &[u64]) -> StreamFixture {
     view.records.retain(|(offset, _)| visible.contains(&offset.0.cast_unsigned()));
     run.read_back.committed.insert(orders(), view);
     for (epoch, sends) in [(0, vec![0, 1]), (1, vec![2, 3])] {
-        let (producer, asked_ns, committed_ns) = ((7, epoch), Some(0), Some(0));
+        let producer = (7, epoch);
+        let asked_ns = Some(0);
+        let committed_ns = Some(0);
         run.history.transactions.push(Transaction {
             producer,
             sends,
@@ -110,7 +112,8 @@ fn no_transaction_reads_what_depends_on_it() {
 fn a_pipeline_copies_each_record_below_its_offset_once() {
     let once = |second: u64, end| {
         let mut fixture = fixture(ALL);
-        let (run, name) = (&mut fixture.run, "copiers".to_owned());
+        let run = &mut fixture.run;
+        let name = "copiers".to_owned();
         run.history.loads[0].group = Some(GroupInfo { name: name.clone(), is_modern: false, session_ns: 1 });
         let offsets = Some([(orders(), (Offset(end), LeaderEpoch::NONE))].into());
         run.groups.push(GroupEnd { name, asked_ns: 0, offsets, answer: GroupAnswer::None });

@@ -11,8 +11,8 @@ pub(super) fn ramps(out: &mut String, result: &RunResult) {
     for ramp in &result.measured.ramps {
         let rows = ramp.steps.iter().zip(1..).map(|(step, number): (_, u32)| {
             let [p50, p99] = [step.latency.p50_us, step.latency.p99_us].map(|value| micros(value, &step.latency));
-            let (busiest, saturated) =
-                (step.busiest.clone().unwrap_or_default(), step.saturated.unwrap_or_default().to_owned());
+            let busiest = step.busiest.clone().unwrap_or_default();
+            let saturated = step.saturated.unwrap_or_default().to_owned();
             vec![
                 format!("step {number}"),
                 rate(step.offered_per_s),

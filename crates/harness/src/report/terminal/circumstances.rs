@@ -36,8 +36,10 @@ pub(super) fn outages(out: &mut String, result: &RunResult, style: Style) {
     let least = if style.verbose { 0 } else { lengths.get(OUTAGES - 1).copied().unwrap_or(0) };
     let shown = result.outages.iter().filter(|outage| outage.longest_ns >= least);
     for outage in shown {
-        let (from, to) = (seconds(outage.from_ns), seconds(outage.to_ns));
-        let (partitions, of) = (outage.partitions, outage.of);
+        let from = seconds(outage.from_ns);
+        let to = seconds(outage.to_ns);
+        let partitions = outage.partitions;
+        let of = outage.of;
         push(
             out,
             &format!(

@@ -31,7 +31,8 @@ pub(super) fn phases(out: &mut String, result: &RunResult, several: bool) {
 }
 
 fn spilled(row: &PhaseRow, spill: &Spill) -> Option<String> {
-    let (own, own_e2e) = (spill.own_max_us, spill.own_e2e_max_us);
+    let own = spill.own_max_us;
+    let own_e2e = spill.own_e2e_max_us;
     let columns = [
         ("p50", row.latency.p50_us, own),
         ("p99", row.latency.p99_us, own),

@@ -193,7 +193,8 @@ impl Impact {
     fn cut(&mut self, sides: Option<&(Vec<String>, Vec<String>)>, one_way: bool, cluster: &Cluster) {
         let Some((from, to)) = sides else { return };
         let ids = |side: &[String]| side.iter().map(|host| node_id(host)).collect::<BTreeSet<_>>();
-        let (from, to) = (ids(from), ids(to));
+        let from = ids(from);
+        let to = ids(to);
         let voters: BTreeSet<NodeId> = cluster.controller_hosts().iter().map(|host| node_id(host)).collect();
         let rules = |side: &BTreeSet<NodeId>| 2 * side.intersection(&voters).count() > voters.len();
         let divides = !one_way && from.is_disjoint(&to) && from.len() + to.len() == cluster.hosts().len();

@@ -228,7 +228,8 @@ impl Budget {
             for partition in
                 self.partitions.values_mut().filter(|it| it.replicas.contains(&id) || it.target.contains(&id))
             {
-                let (owes, shows) = (Offset::ZERO, true);
+                let owes = Offset::ZERO;
+                let shows = true;
                 let damage = partition.damaged.entry(id).or_insert(Damage { by: BTreeSet::new(), starts, owes, shows });
                 damage.by.insert(key);
                 damage.starts = starts;
@@ -336,7 +337,8 @@ impl Budget {
         let controller = self.controller.and_then(|(_, leader)| self.nodes.get(&leader));
         let controller = controller.filter(|node| node.running);
         let undisturbed = |node: &BudgetNode| node.away.is_empty() && node.disturbed.is_empty();
-        let (leads, deaf) = (controller.is_some_and(undisturbed), controller.is_some_and(|node| !undisturbed(node)));
+        let leads = controller.is_some_and(undisturbed);
+        let deaf = controller.is_some_and(|node| !undisturbed(node));
         self.led_since = leads.then(|| self.led_since.unwrap_or(now));
         if self.deaf && !deaf {
             self.deaf_until = Some(now);

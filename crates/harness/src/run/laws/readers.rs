@@ -9,7 +9,8 @@ use crate::run::laws::books::Books;
 /// The acknowledgements are those of the phases' rows, the reads are counted in the history, and the lag is the last
 /// point of the series. The other terms count records for which the ledger has evidence.
 pub(super) fn records_add_up(books: &Books<'_>) -> Result<(), String> {
-    let (history, measured) = (books.history, books.measured);
+    let history = books.history;
+    let measured = books.measured;
     let mut lag_of_groups: BTreeMap<&str, u64> = BTreeMap::new();
     for (reader, row) in books.ledger.readers.iter().zip(&books.delivery.readers) {
         let acked: u64 = measured.phases.iter().filter(|it| it.topic == row.topic).map(|it| it.acked_within).sum();
@@ -42,7 +43,8 @@ pub(super) fn records_add_up(books: &Books<'_>) -> Result<(), String> {
         }
     }
     for group in &measured.groups {
-        let (shown, lag) = (group.lag.last().map_or(0, |(_, lag)| *lag), lag_of_groups[group.group.as_str()]);
+        let shown = group.lag.last().map_or(0, |(_, lag)| *lag);
+        let lag = lag_of_groups[group.group.as_str()];
         if shown != lag {
             return Err(format!("{} has a lag of {lag} at the end, and {shown} in lag.csv", group.group));
         }

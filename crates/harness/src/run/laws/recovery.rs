@@ -35,7 +35,8 @@ pub(super) fn nothing_stands_still(books: &Books<'_>) -> Result<(), String> {
     for (row, more, recovered) in &rows {
         let longest = row.unavailable_ns.max(more.no_progress_ns.unwrap_or(0));
         if longest > more.standstill_ns.max(*recovered) {
-            let (recovered, longest) = (duration(*recovered), duration(longest));
+            let recovered = duration(*recovered);
+            let longest = duration(longest);
             return Err(format!("{} recovered after {recovered}, beside a standstill of {longest}", row.span.label));
         }
     }

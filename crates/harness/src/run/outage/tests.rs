@@ -35,7 +35,8 @@ fn committed(at_ns: u64, partition: i32, epoch: i32, leader: i32, isr: &[i32]) -
 }
 
 fn quorum(at_ns: u64, host: &str, role: QuorumRole) -> Stamped {
-    let (leader, voted) = (NodeId::NONE, NodeId::NONE);
+    let leader = NodeId::NONE;
+    let voted = NodeId::NONE;
     event(at_ns, host, Observation::QuorumState { role, epoch: LeaderEpoch(1), leader, voted })
 }
 

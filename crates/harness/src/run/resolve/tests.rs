@@ -59,7 +59,8 @@ fn in_sync_followers_are_preferred() {
 
 #[test]
 fn terms_without_a_match_are_empty() {
-    let (watch, cluster) = (watch(&[2]), cluster(0));
+    let watch = watch(&[2]);
+    let cluster = cluster(0);
     for term in
         [NodeTerm::Leader("orders".to_owned(), 7), NodeTerm::Follower("payments".to_owned(), 0), NodeTerm::Controller]
     {
@@ -100,7 +101,8 @@ fn except_means_all_brokers_but_those() {
 
 #[test]
 fn several_terms_name_each_host_once() {
-    let (watch, cluster) = (watch(&[2]), cluster(0));
+    let watch = watch(&[2]);
+    let cluster = cluster(0);
     let mut resolver = Resolver { cluster: &cluster, watch: &watch, rng: ChaCha8Rng::seed_from_u64(1), there: None };
     let terms = [
         NodeTerm::Host("b4".to_owned()),

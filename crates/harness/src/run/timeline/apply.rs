@@ -21,7 +21,8 @@ use crate::scenario::{
 impl Driver<'_> {
     /// Applies a fault to these hosts or links. `index` is its index in [`Driver::faults`].
     pub(super) fn apply(&mut self, line: &FaultLine, hosts: &[String], links: Option<&Sides>, index: usize) -> Active {
-        let (mut down, mut resting) = (Vec::new(), Vec::new());
+        let mut down = Vec::new();
+        let mut resting = Vec::new();
         let faults = match &line.action {
             Action::Network(action) => self.network(action, line, hosts, links),
             Action::Process(action) => self.process(action, line, hosts, index, &mut down),

@@ -155,7 +155,8 @@ impl Driver<'_> {
 
     pub(super) fn skip(&mut self, line: &FaultLine, what: String, reason: &str, why: String) {
         self.world.observe(None, Observation::Note { what: format!("{} is left out ({reason}): {why}", line.label) });
-        let (label, at_ns) = (line.label.clone(), self.now());
+        let label = line.label.clone();
+        let at_ns = self.now();
         self.skipped.push(SkippedRow { label, what, at_ns, reason: reason.to_owned(), why });
     }
 }

@@ -126,8 +126,10 @@ impl<'a> Driver<'a> {
 
     /// Waits until this time, until a process cannot go on, or until an event comes that a fault follows.
     pub(super) async fn rest_until(&self, at: u64) {
-        let (failures, events) = (self.cluster.failures(), self.with_watch(|watch| watch.triggers.bell()));
-        let (failed, come) = (pin!(failures.notified()), pin!(events.notified()));
+        let failures = self.cluster.failures();
+        let events = self.with_watch(|watch| watch.triggers.bell());
+        let failed = pin!(failures.notified());
+        let come = pin!(events.notified());
         let slept = pin!(self.world.sleep_until(Time(at)));
         select(select(failed, come), slept).await;
     }

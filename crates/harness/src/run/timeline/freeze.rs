@@ -131,7 +131,8 @@ impl Driver<'_> {
         let node = node_id(host);
         let harm = harm.map(|harm| (node, harm)).into_iter().collect();
         let impact = Impact { away: BTreeSet::from([node]), harm, ..Impact::default() };
-        let (now, key) = (self.now(), FROM + self.frozen.len());
+        let now = self.now();
+        let key = FROM + self.frozen.len();
         self.with_watch(|watch| watch.budget.begin(now, key, &impact));
         let id = self.world.apply_as(label.to_owned(), fault);
         self.frozen.push((host.to_owned(), Some(id)));

@@ -67,7 +67,8 @@ allow = [{{ what = "quorum-loss", why = "there is none" }}]
             names.insert(id, name.to_owned());
         });
         world.on_event(Box::new({
-            let (watch, told) = (Arc::clone(&watch), Arc::clone(&told));
+            let watch = Arc::clone(&watch);
+            let told = Arc::clone(&told);
             move |event| {
                 lock(&watch).event(event);
                 let what = match event.what {

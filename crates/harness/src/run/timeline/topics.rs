@@ -216,7 +216,8 @@ impl Driver<'_> {
         if asks.iter().any(|ask| matches!(ask, TopicRequest::Delete(_))) {
             self.recorder.forget(&job.topic, self.now());
         }
-        let (topic, done) = (Str::from(job.topic.as_str()), Arc::clone(&ended));
+        let topic = Str::from(job.topic.as_str());
+        let done = Arc::clone(&ended);
         let recorder = self.recorder.clone();
         env.spawn_detached("administrator", async move {
             let result = carry_out(&admin, &topic, asks, &recorder).await;

@@ -62,7 +62,8 @@ impl Targets {
     /// One time in three messages of transactions, if a load has any.
     fn messages_of_transactions(&self, dice: &mut Dice) -> Option<MessageTerm> {
         let (producer, mut brokers) = self.transactor(dice).filter(|_| dice.one_in(3))?;
-        let ((api, of_broker), answers) = (*dice.pick(OF_TRANSACTIONS), dice.one_in(3));
+        let (api, of_broker) = *dice.pick(OF_TRANSACTIONS);
+        let answers = dice.one_in(3);
         let asks = if of_broker { dice.pick(&brokers).clone() } else { producer };
         brokers.retain(|broker| *broker != asks);
         brokers.first()?;

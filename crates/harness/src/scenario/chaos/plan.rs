@@ -75,7 +75,8 @@ fn strike(plan: &mut Plan, chaos: &Chaos, seed: u64) {
     let mut lines = Lines { chaos, length, drawn: Vec::new() };
     if dice("out/service").share(chaos.service) {
         service::owe(&mut plan.scenario);
-        let (timers, targets) = (plan.scenario.cluster.timers, Targets::new(&plan.scenario));
+        let timers = plan.scenario.cluster.timers;
+        let targets = Targets::new(&plan.scenario);
         lines.add_steps(0, service::draw(timers, length, &targets, &mut dice("service")));
     } else {
         storm(&mut lines, plan, &weights, &dice);
@@ -102,9 +103,12 @@ fn strike(plan: &mut Plan, chaos: &Chaos, seed: u64) {
 
 /// Draws single faults and chains, at random times of the window. `weights` are those of the words that the seed uses.
 fn storm(lines: &mut Lines<'_>, plan: &Plan, weights: &[u64], dice: &dyn Fn(&str) -> Dice) {
-    let (chaos, length) = (lines.chaos, lines.length);
-    let (mut when, mut which, mut of_events, mut of_chains) =
-        (dice("when"), dice("which"), dice("event"), dice("chain"));
+    let chaos = lines.chaos;
+    let length = lines.length;
+    let mut when = dice("when");
+    let mut which = dice("which");
+    let mut of_events = dice("event");
+    let mut of_chains = dice("chain");
     let mut of_words: Vec<Dice> = plan.taken.iter().map(|word| dice(&format!("word/{}", word.word()))).collect();
     let targets = Targets::new(&plan.scenario);
     // Half of the seeds let no single fault follow an event.
@@ -164,7 +168,8 @@ impl Lines<'_> {
                 let Some(known) = &last_of_messages else { continue };
                 label.clone_from(known);
             }
-            let (before, is_of_messages) = (self.drawn.len(), on.is_none() && !fault.action.before_link().is_empty());
+            let before = self.drawn.len();
+            let is_of_messages = on.is_none() && !fault.action.before_link().is_empty();
             self.add(at + after, on, fault);
             if is_of_messages {
                 last_of_messages = self.drawn.get(before).map(|line| line.label.clone());

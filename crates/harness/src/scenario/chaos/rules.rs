@@ -44,15 +44,18 @@ impl ChaosWord {
                 lasting(action, dice.log(500 * MS, 15 * S))
             }
             Self::Loss => {
-                let (link, share) = (placeless(targets.link(dice)?), share(dice, 10, 3_000));
+                let link = placeless(targets.link(dice)?);
+                let share = share(dice, 10, 3_000);
                 lasting(NetworkAction::Loss { link, share }, dice.log(500 * MS, 15 * S))
             }
             Self::Flap => {
-                let (link, every) = (placeless(targets.link(dice)?), dice.log(20 * MS, 3 * S));
+                let link = placeless(targets.link(dice)?);
+                let every = dice.log(20 * MS, 3 * S);
                 lasting(NetworkAction::Flap { link, every }, dice.log(500 * MS, 15 * S))
             }
             Self::DelayMessages => {
-                let (link, share) = (placeless(targets.link(dice)?), share(dice, 1, 1_000));
+                let link = placeless(targets.link(dice)?);
+                let share = share(dice, 1, 1_000);
                 let by = dice.log(20 * MS, 5 * S);
                 lasting(NetworkAction::DelayMessages { link, share, by }, dice.log(500 * MS, 15 * S))
             }
@@ -77,26 +80,30 @@ impl ChaosWord {
                 lasting(NetworkAction::LostMessage { of, nth }, lasts)
             }
             Self::ClockOffset => {
-                let (hosts, by) = (targets.some(dice), either_way(dice, MS, 24 * 3_600 * S));
+                let hosts = targets.some(dice);
+                let by = either_way(dice, MS, 24 * 3_600 * S);
                 lasting(ClockAction::Offset { hosts, by }, dice.log(500 * MS, 15 * S))
             }
             Self::ClockJump => {
                 // A jump is not corrected later, and a broker whose clock is an hour late refuses the timestamps of
                 // its producers (`message.timestamp.after.max.ms`). The sum of several jumps must stay far below
                 // that.
-                let (hosts, by) = (targets.some(dice), either_way(dice, MS, 600 * S));
+                let hosts = targets.some(dice);
+                let by = either_way(dice, MS, 600 * S);
                 at_once(ClockAction::Jump { hosts, by })
             }
             Self::ClockDrift => {
                 // From a bad crystal to a virtual machine that gets four fifths of its time.
-                let (hosts, ppm) = (targets.some(dice), either_way(dice, 10, 200_000));
+                let hosts = targets.some(dice);
+                let ppm = either_way(dice, 10, 200_000);
                 lasting(ClockAction::Drift { hosts, ppm }, dice.log(500 * MS, 15 * S))
             }
             Self::ClockFreeze => lasting(ClockAction::Freeze(targets.some(dice)), dice.log(500 * MS, 15 * S)),
             Self::Kill => returning(ProcessAction::Kill(targets.some_or_member(dice)), dice.log(100 * MS, 10 * S)),
             Self::Stop => returning(ProcessAction::Stop(targets.some(dice)), dice.log(100 * MS, 10 * S)),
             Self::Roll => {
-                let (hosts, pause) = (targets.several(dice), dice.log(50 * MS, 3 * S));
+                let hosts = targets.several(dice);
+                let pause = dice.log(50 * MS, 3 * S);
                 at_once(ProcessAction::Roll { hosts, pause })
             }
             Self::CrashAt => {
@@ -174,7 +181,8 @@ impl ChaosWord {
                     _ if files == "*" => (targets.one(dice), "*.*"),
                     _ => (targets.one(dice), files),
                 };
-                let (host, files) = (placeless(host), files.to_owned());
+                let host = placeless(host);
+                let files = files.to_owned();
                 let restart_after = Some(dice.log(100 * MS, 10 * S));
                 DrawnFault { action: DiskAction::BitRot { host, files, share }.into(), lasts: None, restart_after }
             }
@@ -282,7 +290,8 @@ impl ChaosWord {
                 let after = after(dice, 500 * MS);
                 let fsync = Some(Slower::Takes(dice.log(300 * MS, 3 * S)));
                 let slow = DiskAction::Slow { host: host.clone(), read: None, write: None, fsync };
-                let (slow, off) = (lasting(slow, after + 100 * MS), power_off(dice));
+                let slow = lasting(slow, after + 100 * MS);
+                let off = power_off(dice);
                 vec![(0, slow), (after, off)]
             }
             _ => Vec::new(),
@@ -297,7 +306,8 @@ fn share(dice: &mut Dice, from: u64, to: u64) -> u32 {
 
 /// A value in this range, positive or negative.
 fn either_way(dice: &mut Dice, from: u64, to: u64) -> i64 {
-    let (back, by) = (dice.one_in(2), dice.log(from, to).cast_signed());
+    let back = dice.one_in(2);
+    let by = dice.log(from, to).cast_signed();
     if back { -by } else { by }
 }
 

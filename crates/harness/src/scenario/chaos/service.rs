@@ -28,7 +28,8 @@ pub(super) fn owe(scenario: &mut Scenario) {
 /// The faults of a window of this length.
 pub(super) fn draw(timers: Timers, length: u64, targets: &Targets, dice: &mut Dice) -> Vec<Step> {
     let lasts = if timers == Timers::Fast { 8 * S } else { 90 * S };
-    let (mut steps, mut after) = (Vec::new(), dice.even(0, 500) * MS);
+    let mut steps = Vec::new();
+    let mut after = dice.even(0, 500) * MS;
     while after < length {
         steps.extend(fault(lasts, targets, dice).map(|fault| Step { after, on: None, fault }));
         after += lasts + lasts / 2;
@@ -38,7 +39,8 @@ pub(super) fn draw(timers: Timers, length: u64, targets: &Targets, dice: &mut Di
 
 fn fault(lasts: u64, targets: &Targets, dice: &mut Dice) -> Option<DrawnFault> {
     let (topic, partition, _) = targets.partition(dice)?;
-    let (leader, follower) = (NodeTerm::Leader(topic.clone(), partition), NodeTerm::Follower(topic, partition));
+    let leader = NodeTerm::Leader(topic.clone(), partition);
+    let follower = NodeTerm::Follower(topic, partition);
     let host = placeless(dice.pick(&[leader.clone(), follower.clone(), NodeTerm::Controller]).clone());
     let lost = |of| lasting(NetworkAction::LostMessage { of, nth: None }, lasts);
     let voters = || targets.voters().iter().cloned().map(NodeTerm::Host).collect();

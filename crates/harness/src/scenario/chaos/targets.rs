@@ -219,7 +219,8 @@ impl Targets {
                 (vec![NodeTerm::Controller], except(&NodeTerm::Controller))
             }
             (4..=5, _) => {
-                let (one, two) = (dice.pick(&side).clone(), dice.pick(&other).clone());
+                let one = dice.pick(&side).clone();
+                let two = dice.pick(&other).clone();
                 (vec![NodeTerm::Host(one)], vec![NodeTerm::Host(two)])
             }
             _ => (named(side), named(other)),

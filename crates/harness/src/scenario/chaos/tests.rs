@@ -166,9 +166,11 @@ fn every_fault_word_may_be_drawn_or_is_excused() {
 #[test]
 fn a_new_word_changes_no_other_draw() {
     let few = GOOD.replacen("cut = 5, isolate = 1, ", "", 1).replacen("topics.orders.partitions = \"1..8\"\n", "", 1);
-    let (all, few) = (good(GOOD), good(&few));
+    let all = good(GOOD);
+    let few = good(&few);
     for seed in 0..50 {
-        let (mut all, few) = (all.plan(seed), few.plan(seed));
+        let mut all = all.plan(seed);
+        let few = few.plan(seed);
         all.drawn.retain(|(place, _)| place != "topics.orders.partitions");
         assert_eq!(all.drawn, few.drawn, "the topology of seed {seed}");
         all.left_out.retain(|word| !matches!(word, ChaosWord::Cut | ChaosWord::Isolate));

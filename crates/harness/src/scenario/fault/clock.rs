@@ -79,7 +79,8 @@ pub(super) fn read(
         "clock_offset" | "clock_jump" => {
             let by = fields.read("by", problems, source, units::signed_duration);
             let by = fields.require("by", by, problems);
-            let (hosts, by) = (hosts(name, fields, problems, source)?, by?.value);
+            let hosts = hosts(name, fields, problems, source)?;
+            let by = by?.value;
             if name == "clock_jump" { ClockAction::Jump { hosts, by } } else { ClockAction::Offset { hosts, by } }
         }
         "clock_drift" => {

@@ -187,7 +187,8 @@ pub(super) fn read(
         "lost_rename" => DiskAction::LostRename(fields.read(name, problems, source, disk)?),
         "zero_tail" => DiskAction::ZeroTail(fields.read(name, problems, source, disk)?),
         "disk_full" => {
-            let (given, after) = (fields.has("after"), fields.read("after", problems, source, units::size));
+            let given = fields.has("after");
+            let after = fields.read("after", problems, source, units::size);
             let host = fields.read(name, problems, source, disk)?;
             if given && after.is_none() {
                 return None;
@@ -221,7 +222,8 @@ fn which(
     source: &Source,
     default: Option<Which>,
 ) -> Option<Which> {
-    let (has_share, has_nth) = (fields.has("share"), fields.has("nth"));
+    let has_share = fields.has("share");
+    let has_nth = fields.has("nth");
     let share = fields.read("share", problems, source, units::share);
     let nth = fields.integer("nth", 1..=1_000_000_000, problems);
     if let (Some(_), Some(nth)) = (&share, &nth) {

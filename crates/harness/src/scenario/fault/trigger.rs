@@ -74,7 +74,8 @@ pub(super) fn read(fields: &mut Fields<'_>, problems: &mut Problems, source: &So
         }
     }
     let Spanned { value: (event, delay), span } = event?;
-    let (skip, times) = (skip.unwrap_or(0), times.unwrap_or(1));
+    let skip = skip.unwrap_or(0);
+    let times = times.unwrap_or(1);
     Some(Trigger { event: Spanned::new(event, span), delay, skip, times, wait: wait.map(|wait| wait.value) })
 }
 

@@ -83,7 +83,8 @@ impl<'a> Description<'a> {
         // One name often stands for several hosts, and a quorum has an odd number of them.
         let named = self.count(if is_zookeepers { "zookeeper.connect" } else { SERVERS });
         let quorum = voters.or(named.filter(|names| [3, 5, 7, 9].contains(names))).unwrap_or(USUAL);
-        let (own_brokers, own_controllers) = (self.own_number("brokers"), self.own_number("controllers"));
+        let own_brokers = self.own_number("brokers");
+        let own_controllers = self.own_number("controllers");
         let controllers = own_controllers.unwrap_or(if is_apart { quorum } else { 0 });
         let brokers = own_brokers.unwrap_or(if is_apart { USUAL } else { quorum });
 
@@ -105,7 +106,8 @@ impl<'a> Description<'a> {
         let voting = if controllers == 0 { brokers } else { controllers };
         if let Some(voters) = voters.filter(|voters| *voters != voting || is_apart == (controllers == 0)) {
             let kind = |is_apart| if is_apart { "on hosts of their own" } else { "that are brokers" };
-            let (theirs, ours) = (kind(is_apart), kind(controllers > 0));
+            let theirs = kind(is_apart);
+            let ours = kind(controllers > 0);
             self.replaced.push(format!(
                 "the file has {voters} voters {theirs}, and the cluster {voting} {ours}; \
                  `--brokers` and `cluster.controllers` set them"
@@ -131,7 +133,8 @@ impl<'a> Description<'a> {
             return None;
         }
         let count = brokers.clamp(1, USUAL);
-        let (mut racks, mut shown) = (Vec::new(), Vec::new());
+        let mut racks = Vec::new();
+        let mut shown = Vec::new();
         for number in 1..=count {
             let of =
                 |letter, all: i64| (number..=all.min(99)).step_by(count as usize).map(move |n| format!("{letter}{n}"));
@@ -161,7 +164,8 @@ impl<'a> Description<'a> {
         if self.settings.is_empty() {
             problems.warning(code::IN_VAIN, 0..0, "this file has no properties");
         }
-        let (mut entries, mut idle) = (Vec::new(), Vec::new());
+        let mut entries = Vec::new();
+        let mut idle = Vec::new();
         for (name, value) in self.settings.iter().filter(|(name, _)| name.value != "broker.rack").cloned() {
             match property::check(PropertyOf::Node, &name.value, &value.value) {
                 Err(PropertyProblem::Ours) => {}

@@ -71,7 +71,8 @@ impl Lint<'_> {
                 let healed = heals(heal, &mut acts, index);
                 if healed || is_drawn { None } else { heals_nothing(heal, &acts, index) }
             } else {
-                let (before, now) = (&acts[..index], &acts[index]);
+                let before = &acts[..index];
+                let now = &acts[index];
                 on_who_is_down(before, now)
                     .or_else(|| does_it_already(before, now))
                     .or_else(|| makes_no_link_slower(scenario, now))
@@ -107,7 +108,8 @@ impl Lint<'_> {
         };
         let LinkTerm { from, to, one_way } = &of.link.value;
         let cluster = &self.scenario.cluster;
-        let (brokers, controllers) = (cluster.broker_hosts(), cluster.controller_hosts());
+        let brokers = cluster.broker_hosts();
+        let controllers = cluster.controller_hosts();
         let only_theirs = !of.apis.is_empty() && of.apis.iter().all(|api| !api.on_broker_listener());
         let to_controllers = of.controller || only_theirs;
         let clients = self.scenario.client_hosts();
@@ -146,7 +148,8 @@ impl Lint<'_> {
         } else {
             return;
         };
-        let (begins, end) = (show_duration(*from), show_duration(end));
+        let begins = show_duration(*from);
+        let end = show_duration(end);
         let why = format!("`{}` begins at {begins}, the last phase ends at {end}", line.label);
         self.problems.warning(code::BEYOND_THE_END, line.span.clone(), title).label(why);
     }

@@ -133,7 +133,8 @@ impl Lint<'_> {
             self.partition(topic, Some(partition), place);
         }
         if let Some(rack) = term.rack().filter(|rack| self.scenario.cluster.rack(rack).is_empty()) {
-            let (place, known) = (self.inside(&span, rack), self.scenario.cluster.racks());
+            let place = self.inside(&span, rack);
+            let known = self.scenario.cluster.racks();
             self.problems
                 .error(code::NO_SUCH_HOST, place, format!("`racks` of [cluster] has no rack `{rack}`"))
                 .suggest(rack, "racks", known.keys().map(String::as_str));

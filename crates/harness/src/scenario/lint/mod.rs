@@ -80,7 +80,8 @@ impl Lint<'_> {
     }
 
     pub(super) fn topics(&mut self) {
-        let (brokers, effective) = (self.scenario.cluster.brokers, Effective::of(self.scenario));
+        let brokers = self.scenario.cluster.brokers;
+        let effective = Effective::of(self.scenario);
         for topic in &self.scenario.topics {
             let replicas = topic.replicas.value;
             if replicas > brokers {
@@ -173,7 +174,8 @@ impl Lint<'_> {
 
     /// Reports a rack without a broker. A broker's rack is the name of its host unless `broker.rack` is set.
     fn rack_of_load(&mut self, load: &Load) {
-        let (cluster, rack) = (&self.scenario.cluster, load.habits.rack.as_str());
+        let cluster = &self.scenario.cluster;
+        let rack = load.habits.rack.as_str();
         let hosts = cluster.broker_hosts();
         let set = |host: &String| {
             cluster.host_config.get(host).into_iter().chain([&cluster.config]).find_map(|it| it.get("broker.rack"))

@@ -178,7 +178,8 @@ impl Node<'_> {
     }
 
     fn has_room(&mut self) {
-        let (scenario, hosts) = (self.scenario, self.scenario.cluster.hosts().len() as i64);
+        let scenario = self.scenario;
+        let hosts = self.scenario.cluster.hosts().len() as i64;
         let clients = scenario.loads.iter().map(|load| i64::from(load.clients)).sum::<i64>();
         let why = "the other nodes and the clients may need so many connections";
         self.at_least("max.connections", 2 * (hosts + clients) + 4, why);
@@ -191,7 +192,8 @@ impl Node<'_> {
     }
 
     fn internal_topics(&mut self) {
-        let (scenario, brokers) = (self.scenario, i64::from(self.scenario.cluster.brokers));
+        let scenario = self.scenario;
+        let brokers = i64::from(self.scenario.cluster.brokers);
         let has_groups = scenario.groups().next().is_some() || scenario.transacting().any(|it| it.habits.offsets > 0);
         let transacts = scenario.transacting().next().is_some();
         const TRANSACTION_REPLICAS: &str = "transaction.state.log.replication.factor";
@@ -213,7 +215,8 @@ impl Node<'_> {
                 self.at_least(segment, 1 << 20, "a controller creates no topic with smaller segments");
             }
         }
-        let (name, replicas) = ("transaction.state.log.min.isr", self.number(TRANSACTION_REPLICAS));
+        let name = "transaction.state.log.min.isr";
+        let replicas = self.number(TRANSACTION_REPLICAS);
         if transacts && self.is_named(name) && self.number(name) > replicas {
             let label = format!("`{TRANSACTION_REPLICAS}` is {replicas}; the smaller counts, so no replica may fail");
             self.report(Severity::Warning, &[name, TRANSACTION_REPLICAS], label);
@@ -282,7 +285,8 @@ fn topics(scenario: &Scenario, found: &mut Vec<Obstacle>) {
     let effective = Effective::of(scenario);
     for topic in &scenario.topics {
         let mut report = |severity, keys: &[&'static str], value: u64, label: String| {
-            let (key, name) = (keys[0], &topic.name.value);
+            let key = keys[0];
+            let name = &topic.name.value;
             let shown = if topic.config.contains_key(key) { key } else { inheritance::sources(key)[0] };
             found.push(Obstacle {
                 code: code::CANNOT_WORK,
@@ -295,7 +299,8 @@ fn topics(scenario: &Scenario, found: &mut Vec<Obstacle>) {
         };
         for load in &scenario.loads {
             let Work::Produce(produce) = &load.work else { continue };
-            let (name, least) = (&load.name.value, smallest_batch(load, produce));
+            let name = &load.name.value;
+            let least = smallest_batch(load, produce);
             for key in ["max.message.bytes", "segment.bytes"] {
                 match effective.limits(topic, key).max().filter(|_| produce.topic.value == topic.name.value) {
                     Some(limit) if limit < least => {

@@ -15,7 +15,8 @@ impl Lint<'_> {
                 .label(label);
         }
         for (index, phase) in phases.iter().enumerate() {
-            let (rate, ramp) = (phase.pacing.rate.as_ref(), phase.pacing.ramp());
+            let rate = phase.pacing.rate.as_ref();
+            let ramp = phase.pacing.ramp();
             let follows_ramp = || phases[..index].iter().any(|it| it.pacing.ramp().is_some());
             let (title, label) = match rate.map(|rate| rate.value) {
                 Some(_) if paced.is_none() => ("no load takes its rate from the phases", "give one `rate = \"phase\"`"),

@@ -44,7 +44,9 @@ pub(super) fn check_swarm(scenario: &Scenario, problems: &mut Problems) {
         if put(&mut copy, line, &line.least()).is_some() {
             continue;
         }
-        let (what, owner, key) = (line.path[0].as_str(), line.owner(), line.path[2].as_str());
+        let what = line.path[0].as_str();
+        let owner = line.owner();
+        let key = line.path[2].as_str();
         let topics: Vec<&str> = scenario.topics.iter().map(|topic| topic.name.value.as_str()).collect();
         let loads: Vec<&str> = scenario.loads.iter().map(|load| load.name.value.as_str()).collect();
         if what == "topics" {

@@ -11,7 +11,8 @@ impl Lint<'_> {
             self.problems.error(code::NOT_TOGETHER, fault.span.clone(), "features need a cluster, an echo has none");
         }
         let Action::Topic(action) = &fault.action else { return };
-        let (name, span) = (action.topic.value.as_str(), action.topic.span.clone());
+        let name = action.topic.value.as_str();
+        let span = action.topic.span.clone();
         let is_there = self.scenario.topic(name).is_some();
         match action.order {
             TopicOrder::Create { .. } if is_there => {

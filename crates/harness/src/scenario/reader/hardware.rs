@@ -20,7 +20,8 @@ pub(in crate::scenario) fn read(
     problems: &mut Problems,
     source: &Source,
 ) -> Hardware {
-    let (mut fields, cx) = (Fields::new("[hardware]", span, entries), &mut Context { problems, source });
+    let mut fields = Fields::new("[hardware]", span, entries);
+    let cx = &mut Context { problems, source };
     fields.later(&["links"]);
     let presets = PRESETS.iter().map(|(word, _)| (*word, Some(*word)));
     let profiles: Vec<_> = presets.chain([(IDEAL, None), ("file:PATH", None)]).collect();
@@ -77,7 +78,9 @@ fn times(text: &str) -> Result<Figure, Refusal> {
 }
 
 fn parts(fields: &mut Fields<'_>, cx: &mut Context<'_>) -> (LinkSpec, DiskSpec, Figures) {
-    let (mut link, mut disk, mut figures) = (LinkSpec::default(), DiskSpec::default(), Figures::new());
+    let mut link = LinkSpec::default();
+    let mut disk = DiskSpec::default();
+    let mut figures = Figures::new();
     let mut read = |name: &'static str, title: &str, keys: &mut dyn FnMut(&mut Part<'_, '_>)| {
         if let Some((entry, entries)) = fields.table(name, cx.problems) {
             let mut part =

@@ -75,7 +75,8 @@ impl Reader<'_> {
                 (values.len() == list.len()).then_some(Choice::OneOf(values))
             }
             TomlValue::Text(text) if text.contains("..") => {
-                let (key, name) = (self.key, self.name);
+                let key = self.key;
+                let name = self.name;
                 read_at(text, node.span.clone(), self.problems, self.source, |text| range(text, key, name))
                     .map(|found| found.value)
             }
@@ -119,7 +120,8 @@ impl Reader<'_> {
                 return None;
             }
         };
-        let (key, name) = (self.key, self.name);
+        let key = self.key;
+        let name = self.name;
         read_at(&text, node.span.clone(), self.problems, self.source, |text| value(text, key, name))
             .map(|found| found.value)
     }
@@ -148,7 +150,8 @@ fn range(text: &str, key: Key, name: &str) -> Result<Choice, Refusal> {
             Err(refusal) => Err(refusal.shifted(at + (text.len() - text.trim_start().len()))),
         }
     };
-    let (from, to) = (end(from, at)?, end(to, to_at)?);
+    let from = end(from, at)?;
+    let to = end(to, to_at)?;
     if from > to {
         return Err(Refusal::new(code::OUT_OF_RANGE, whole(), "the range ends before it begins"));
     }

@@ -13,7 +13,8 @@ fn the_next_leader_is_killed_as_soon_as_it_leads() {
     let first = r#"at = "storm", kill = "leader(orders/0)", restart_after = "500ms", label = "first""#;
     let next = r#"at = "storm", on = "leader_changed(orders/0) + 20ms", kill = "there", restart_after = "500ms", label = "next""#;
     let run = small(&[first, next], &["leader_changed(orders/0)"], 8, 1);
-    let (first, next) = (begins(&run, "first"), begins(&run, "next"));
+    let first = begins(&run, "first");
+    let next = begins(&run, "next");
     let ([(before, killed)], [(after, leader)]) = (&first[..], &next[..]) else { panic!("{first:?} {next:?}") };
     assert!(before + 20_000_000 < *after && killed != leader, "{first:?} {next:?}");
     assert!(run.reached("leader_changed(orders/0)") >= 2);

@@ -80,7 +80,8 @@ fn a_ramp_finds_the_capacity_that_a_resource_allows_and_names_it() {
         [("hardware.b1.nic.mbit_s=9", "b1 nic-in"), ("hardware.cpu.append=1ms/record", "b1 task shard")]
     {
         let (result, _) = play(&["load.writers.rate=phase", phases, limit]);
-        let (ramp, half) = (&result.measured.ramps[0], result.measured.phases.last().unwrap());
+        let ramp = &result.measured.ramps[0];
+        let half = result.measured.phases.last().unwrap();
         assert_eq!((result.verdict, ramp.capacity_per_s, ramp.steps.len()), (Verdict::Pass, 900.0, 5), "{ramp:#?}");
         assert!(ramp.steps[4].busiest.as_ref().is_some_and(|it| it.starts_with(resource)), "{ramp:#?}");
         assert!(half.offered.abs_diff(900) <= 2, "{half:?}");

@@ -38,7 +38,9 @@ fn a_changed_configuration_applies_and_is_restored() {
         r#"at = "storm", alter_config = "orders", config = { "flush.messages" = 1 }, for = "4s", label = "config""#;
     let run = small(&[config], &[], 4, 1);
     assert_eq!(run.hits("config"), 1);
-    let (calm, storm, after) = (run.median_us("calm"), run.median_us("storm"), run.median_us("after"));
+    let calm = run.median_us("calm");
+    let storm = run.median_us("storm");
+    let after = run.median_us("after");
     assert!(storm > calm + 900, "each record waits for a sync of a millisecond: {calm} and {storm} us");
     assert!(after < calm + 500, "{calm} and {after} us");
 }

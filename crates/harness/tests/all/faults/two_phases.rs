@@ -107,7 +107,8 @@ fn a_rotten_only_voter_may_stay_stuck() {
 #[test]
 fn faults_end_only_in_the_core() {
     let isolate = r#"at = "storm", isolate = "b3", for = "10m", label = "isolate""#;
-    let (mut in_core, mut outside) = (0, 0);
+    let mut in_core = 0;
+    let mut outside = 0;
     for seed in 1..=6 {
         let run = core_first("", 2, "", &[isolate], seed);
         let core = run.0.core.as_ref().expect("a core was healed first");

@@ -21,8 +21,8 @@ fn every_check_has_its_row() {
 #[test]
 fn every_planted_bug_has_its_row_and_its_scenario() {
     let page = sections(PAGE);
-    let (bugs, disorder) =
-        (&section(&page, "Planted bugs").tables[0], &section(&page, "Planted non-determinism").tables[0]);
+    let bugs = &section(&page, "Planted bugs").tables[0];
+    let disorder = &section(&page, "Planted non-determinism").tables[0];
     let told = first_column(bugs).into_iter().chain(first_column(disorder));
     assert_same("planted bugs", told, PLANTS.iter().map(|plant| plant.name));
     let scenario = bugs.head.iter().position(|title| title == "scenario").expect("a column");

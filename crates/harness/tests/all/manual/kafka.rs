@@ -15,7 +15,8 @@ fn served_apis_and_their_versions_are_the_releases() {
     let mut known: BTreeMap<i16, (String, &str)> = BTreeMap::new();
     for (listener, apis) in [("brokers", &release.broker_apis), ("controllers", &release.controller_apis)] {
         for api in apis {
-            let (key, name) = (api.key.code(), api.key.name());
+            let key = api.key.code();
+            let name = api.key.name();
             let versions = match (api.served.start(), api.served.end()) {
                 (first, last) if first == last => first.to_string(),
                 (first, last) => format!("{first} to {last}"),

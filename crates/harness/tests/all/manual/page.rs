@@ -77,6 +77,7 @@ pub fn assert_same<'p, 'c>(
 ) {
     let page: BTreeSet<String> = page.into_iter().map(str::to_owned).collect();
     let code: BTreeSet<String> = code.into_iter().map(str::to_owned).collect();
-    let (missing, unknown): (Vec<_>, Vec<_>) = (code.difference(&page).collect(), page.difference(&code).collect());
+    let missing: Vec<_> = code.difference(&page).collect();
+    let unknown: Vec<_> = page.difference(&code).collect();
     assert!(missing.is_empty() && unknown.is_empty(), "{what}: the page lacks {missing:?}, the code lacks {unknown:?}");
 }

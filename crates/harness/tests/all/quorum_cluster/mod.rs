@@ -69,7 +69,8 @@ impl Service for Controllers {
 
 fn config(id: i32) -> Config {
     let voters: Vec<String> = (1..=VOTERS).map(|id| format!("{id}@c{id}:9093")).collect();
-    let (node, voters) = (id.to_string(), voters.join(","));
+    let node = id.to_string();
+    let voters = voters.join(",");
     Config::from_properties([
         ("node.id", node.as_str()),
         ("process.roles", if id <= VOTERS { "controller" } else { "broker" }),
@@ -112,7 +113,8 @@ async fn node(env: Env, id: i32, seen: Arc<Mutex<Seen>>) {
     let (post, inbox) = inbox(usize::MAX);
     env.spawn_detached("host", host(env.clone(), id, inbox, handle, Arc::clone(&seen)));
     let committed = {
-        let (seen, id) = (Arc::clone(&seen), config.node_id);
+        let seen = Arc::clone(&seen);
+        let id = config.node_id;
         Box::new(move |event: ImageEvent| {
             let ImageEvent::Replay { batches, .. } = event else { unreachable!("too little for a snapshot") };
             let mut seen = seen.lock().unwrap();
@@ -144,7 +146,8 @@ async fn host(env: Env, id: i32, mut inbox: runtime::Inbox<HostEvent>, handle: q
     let mut random = env.rng("host");
     let mut leads: Option<LeaderEpoch> = None;
     // Everything below `applied` is applied. Pending values were proposed and have no answer yet.
-    let (mut applied, mut next) = (Offset::ZERO, Offset::ZERO);
+    let mut applied = Offset::ZERO;
+    let mut next = Offset::ZERO;
     let mut pending: Vec<(Offset, Bytes)> = Vec::new();
     let mut count = 0_u64;
     loop {
@@ -217,7 +220,9 @@ impl Cluster {
     }
 
     fn listener(&self) -> impl FnMut(&world::Event) + Send + use<> {
-        let (events, seen, hosts) = (Arc::clone(&self.events), Arc::clone(&self.seen), self.hosts.clone());
+        let events = Arc::clone(&self.events);
+        let seen = Arc::clone(&self.seen);
+        let hosts = self.hosts.clone();
         let names = self.setup.nodes.clone();
         move |event| {
             let node = hosts.iter().find(|(_, host)| Some(*host) == event.host).map_or(NodeId::NONE, |(id, _)| *id);

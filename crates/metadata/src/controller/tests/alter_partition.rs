@@ -58,8 +58,8 @@ fn every_check_has_its_code() {
         let request = cluster.wish(orders, &[2, 3], change);
         let before = cluster.partition(orders);
         assert_eq!(code(&cluster.alter(request)), expected);
-        let (after, is_written) =
-            (cluster.partition(orders), matches!(expected, ErrorCode::None | ErrorCode::IneligibleReplica));
+        let after = cluster.partition(orders);
+        let is_written = matches!(expected, ErrorCode::None | ErrorCode::IneligibleReplica);
         assert_eq!(
             (after != before, after.isr != before.isr),
             (is_written, expected == ErrorCode::None),

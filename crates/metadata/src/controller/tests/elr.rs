@@ -189,8 +189,8 @@ fn update(
         ..Default::default()
     };
     let feature_updates = vec![update("metadata.version", 30, 1), update(feature, level, upgrade_type)];
-    let (request, before) =
-        (UpdateFeaturesRequest { feature_updates, validate_only, ..Default::default() }, cluster.log.len());
+    let request = UpdateFeaturesRequest { feature_updates, validate_only, ..Default::default() };
+    let before = cluster.log.len();
     let id = cluster.ask(Request::UpdateFeatures(request));
     let Response::UpdateFeatures(response) = cluster.answer(id) else { panic!("another answer") };
     let code = ErrorCode::from_code(response.error_code);
@@ -203,7 +203,8 @@ fn elr_can_be_enabled_but_not_disabled() {
     let mut cluster = Cluster::new(2);
     let orders = cluster.topic_on("orders", &[1, 2]);
     assert_eq!(cluster.set_min_isr(BROKER, "1", Some("2")), ErrorCode::None);
-    let (elr, refused) = ("eligible.leader.replicas.version", (ErrorCode::InvalidUpdateVersion, false));
+    let elr = "eligible.leader.replicas.version";
+    let refused = (ErrorCode::InvalidUpdateVersion, false);
     for (feature, level, upgrade_type) in [
         ("no.such.feature", 1, 1),
         ("metadata.version", 29, 2),

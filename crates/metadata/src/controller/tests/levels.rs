@@ -90,7 +90,8 @@ fn missing_features_get_levels_only_with_a_release() {
         upgrade_type: 1,
         ..Default::default()
     };
-    let (version, share) = (update(METADATA_VERSION, 25), update("share.version", 1));
+    let version = update(METADATA_VERSION, 25);
+    let share = update("share.version", 1);
     for (feature_updates, expected) in [
         (vec![share.clone()], ErrorCode::InvalidUpdateVersion),
         (vec![update(ELR_VERSION, 1)], ErrorCode::InvalidUpdateVersion),

@@ -262,7 +262,8 @@ fn run(ops: Vec<Op>, elr: bool) {
     });
     cluster.commits_at_once = false;
     cluster.commit(Offset(cluster.log.len() as i64));
-    let (mut epochs, mut complete) = (Epochs::default(), Complete::default());
+    let mut epochs = Epochs::default();
+    let mut complete = Complete::default();
     let mut names = 0;
     for op in ops {
         match op {

@@ -29,7 +29,9 @@ pub struct Disk {
 
 impl Disk {
     pub fn new() -> Self {
-        let (file, durable, snapshots) = (Vec::new(), Vec::new(), Vec::new());
+        let file = Vec::new();
+        let durable = Vec::new();
+        let snapshots = Vec::new();
         Self { election: None, file, durable, common: 0, start: Offset::ZERO, snapshots }
     }
 
@@ -126,7 +128,9 @@ impl Disk {
         for entry in &self.file {
             epochs.assign(entry.header.epoch, entry.header.base);
         }
-        let (start, end, snapshots) = (Some(self.start), Some(self.end()), self.snapshots.clone());
+        let start = Some(self.start);
+        let end = Some(self.end());
+        let snapshots = self.snapshots.clone();
         Restored { election: self.election, log: RestoredLog { start, end, flushed: None, epochs, snapshots } }
     }
 }

@@ -30,7 +30,8 @@ impl Cluster {
             5..8 => {
                 let other = ids[self.rng.random_range(0..ids.len())];
                 let both = self.rng.random_bool(0.7);
-                let (forth, back) = (self.micros(0..3_000_000), self.micros(0..3_000_000));
+                let forth = self.micros(0..3_000_000);
+                let back = self.micros(0..3_000_000);
                 self.cut.insert((victim, other));
                 self.at(forth, Happening::Heal(victim, other));
                 if both {

@@ -123,7 +123,8 @@ impl Simulation {
 
     fn produce(&mut self, index: usize, arg: u8) {
         self.next_value += 1;
-        let (value, records) = (self.next_value, 1 + u32::from(arg % 2));
+        let value = self.next_value;
+        let records = 1 + u32::from(arg % 2);
         let token = Token(value);
         let node = &mut self.nodes[index];
         if !node.is_alive() {
@@ -153,7 +154,8 @@ impl Simulation {
             return;
         }
         let Some(position) = node.view().fetch else { return };
-        let (replica, broker_epoch) = (node.id, node.broker_epoch);
+        let replica = node.id;
+        let broker_epoch = node.broker_epoch;
         let leader = (position.leader.0 - 1) as usize;
         if !self.nodes[leader].is_alive() {
             return;
@@ -240,7 +242,8 @@ impl Simulation {
 
     fn alter_arrives(&mut self, index: usize) {
         let node = &mut self.nodes[index];
-        let (id, broker_epoch) = (node.id, node.broker_epoch);
+        let id = node.id;
+        let broker_epoch = node.broker_epoch;
         if let Some((request, answer @ None)) = &mut node.alter {
             *answer = Some(self.controller.alter_partition(id, broker_epoch, request));
         }
@@ -253,7 +256,8 @@ impl Simulation {
         }
         let Some((request, Some(answer))) = node.alter.take() else { return };
         let answer = if lost { AlterAnswer::Unknown } else { answer };
-        let (leader_epoch, partition_epoch) = (request.leader_epoch, request.partition_epoch);
+        let leader_epoch = request.leader_epoch;
+        let partition_epoch = request.partition_epoch;
         self.step(index, Event::Altered { leader_epoch, partition_epoch, answer });
     }
 
@@ -340,7 +344,8 @@ impl Simulation {
     /// equal in any case.
     fn judge_logs(&self) -> Verdict {
         for (one, other) in [(0, 1), (0, 2), (1, 2)] {
-            let (one, other) = (&self.nodes[one], &self.nodes[other]);
+            let one = &self.nodes[one];
+            let other = &self.nodes[other];
             let same = |(a, b): &(&Batch, &Batch)| a == b;
             let agree = one.log.iter().zip(&other.log).take_while(same).count();
             if let (Some(a), Some(b)) = (one.log.get(agree), other.log.get(agree)) {

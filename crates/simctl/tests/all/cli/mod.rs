@@ -61,7 +61,8 @@ fn one_seed_gives_equal_traces_and_files() {
     let one = run(folders[0].path(), &[]);
     let two = run(folders[1].path(), &["--trace"]);
     assert_eq!(one.status.code(), Some(0), "{}", text(&one.stderr));
-    let (one, two) = (text(&one.stdout), text(&two.stdout));
+    let one = text(&one.stdout);
+    let two = text(&two.stdout);
     assert_eq!(one.lines().last(), two.lines().last(), "the command that repeats the run names its hash");
     assert!(one.lines().last().unwrap().starts_with("again  simctl run scenarios/echo.toml --seed 7 --expect trace:"));
     assert_eq!(files(&folders[0].path().join("echo/7")), files(&folders[1].path().join("echo/7")));
@@ -331,7 +332,8 @@ fn every_scenario_in_the_repository_is_good() {
 fn an_explained_plan_gives_the_same_run() {
     let out = tempfile::tempdir().unwrap();
     let plan = out.path().join("plan.toml");
-    let (out, plan) = (out.path().to_str().unwrap(), plan.to_str().unwrap());
+    let out = out.path().to_str().unwrap();
+    let plan = plan.to_str().unwrap();
     // A random plan for the echo scenario, in which hosts are killed and links are cut, without brokers.
     let mut sets = vec!["--set", "chaos.window=\"storm\"", "--set", "chaos.every=\"exp(1s)\""];
     sets.extend(["--set", "chaos.menu={ cut = 1, kill = 1, pause = 1 }", "--set", "chaos.swarm=false"]);

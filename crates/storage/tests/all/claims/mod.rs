@@ -196,7 +196,8 @@ fn a_cut_ends_only_the_reads_above_it() {
         Ok(Reading::Pending(ticket)) => ticket,
         other => panic!("{other:?}"),
     };
-    let (below, above) = (pending(0, 2), pending(0, 4));
+    let below = pending(0, 2);
+    let above = pending(0, 4);
     bench.driver.log.truncate(Offset(2));
     let event = bench.driver.wait(&mut bench.random, above);
     assert!(matches!(event, LogEvent::Failed { error: LogError::Truncated, .. }), "{event:?}");
@@ -303,7 +304,8 @@ fn a_log_survives_a_full_disk() {
     bench.append(1);
     let whole = bench.file("00000000000000000000.log");
     bench.driver.disk.set_space(Some(50));
-    let (first, second) = (bench.submit(1), bench.submit(1));
+    let first = bench.submit(1);
+    let second = bench.submit(1);
     for ticket in [first, second] {
         let event = bench.driver.wait(&mut bench.random, ticket);
         let LogEvent::Failed { error: LogError::Disk(error), .. } = event else { panic!("{event:?}") };
@@ -387,6 +389,7 @@ fn unclean_starts_check_only_above_the_recovery_point() {
         assert_eq!(bench.driver.log.log_end_offset(), Offset(batches as i64));
         bench.driver.disk.syncs() - before
     };
-    let (few, many) = (syncs(20), syncs(200));
+    let few = syncs(20);
+    let many = syncs(200);
     assert!(many <= few + 1, "{few} syncs for 20 batches, {many} for 200");
 }

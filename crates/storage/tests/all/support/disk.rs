@@ -54,7 +54,8 @@ impl File {
     }
 
     fn lose_power(&mut self, random: &mut Random) {
-        let (old, new) = (self.durable.len(), self.cached.len());
+        let old = self.durable.len();
+        let new = self.cached.len();
         let len = match random.below(3) {
             0 => old,
             1 => new,
@@ -332,7 +333,8 @@ impl State {
 
     fn write(&mut self, file: &OpenFile, at: usize, mut data: Chunks) -> DiskOutput {
         self.writes += 1;
-        let (len, writes) = (data.len(), self.writes);
+        let len = data.len();
+        let writes = self.writes;
         if len > 1 && self.short.is_some_and(|every| writes.is_multiple_of(every)) {
             let kept = 1 + (writes as usize * 37) % (len - 1);
             let written = data.split_to(kept);

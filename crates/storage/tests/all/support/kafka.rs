@@ -168,7 +168,8 @@ fn lines(path: &Path) -> Vec<Value> {
 pub fn copy(from: &Path, to: &Path) {
     std::fs::create_dir_all(to).expect("a directory for a test's input");
     for name in names(from) {
-        let (from, to) = (from.join(&name), to.join(&name));
+        let from = from.join(&name);
+        let to = to.join(&name);
         if from.is_dir() { copy(&from, &to) } else { write(&to, &read(&from)) }
     }
 }

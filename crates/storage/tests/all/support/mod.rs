@@ -62,7 +62,8 @@ pub fn batch_at(time: i64, base: i64, epoch: i32, records: usize, bytes: usize, 
     let mut builder = BatchBuilder::new(Codec::None).at(Offset(base), LeaderEpoch(epoch));
     let mut chosen = Random::new(!seed);
     if !chosen.chance(3) {
-        let (id, epoch) = (chosen.below(3), u64::from(chosen.chance(8)));
+        let id = chosen.below(3);
+        let epoch = u64::from(chosen.chance(8));
         builder = builder.producer(id as i64, epoch as i16, (chosen.next() >> 33) as i32);
     }
     for _ in 0..records {

@@ -26,7 +26,9 @@ pub fn longest_prefix(disk: &MemDisk) -> Option<(i64, Vec<Seen>)> {
         .collect();
     bases.sort_unstable();
     let first = *bases.first()?;
-    let (mut seen, mut expected, mut epoch) = (Vec::new(), first, -1);
+    let mut seen = Vec::new();
+    let mut expected = first;
+    let mut epoch = -1;
     for (number, base) in bases.iter().copied().enumerate() {
         if base != expected {
             break;

@@ -60,7 +60,8 @@ pub fn overlapping(log: &storage::Log, range: Range<i64>) -> (Vec<Aborted>, Vec<
 /// A batch in a transaction of one of a few producers, the end of a transaction, or a batch without one.
 pub fn batch(base: i64, epoch: i32, records: usize, bytes: usize, seed: u64) -> Batch {
     let mut random = Random::new(seed);
-    let (id, place) = (random.below(3) as i64, (Offset(base), LeaderEpoch(epoch)));
+    let id = random.below(3) as i64;
+    let place = (Offset(base), LeaderEpoch(epoch));
     let epoch = i16::from(random.chance(8));
     if random.chance(3) {
         let marker = EndTxnMarker { coordinator_epoch: 1, ..Default::default() };

@@ -67,7 +67,8 @@ impl Faults {
 
 impl Inner {
     pub(super) fn apply_disk(&mut self, id: FaultId, fault: DiskFault) {
-        let (host, streams) = (fault.disk().host, self.streams);
+        let host = fault.disk().host;
+        let streams = self.streams;
         let mut rotten = Vec::new();
         let devices = self.host(host).devices.keys();
         let names: BTreeMap<String, String> =

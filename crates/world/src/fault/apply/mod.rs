@@ -81,7 +81,8 @@ impl Inner {
             return;
         }
         report.ended = Some(Time(now));
-        let (fault, label) = (report.fault.clone(), report.label.clone());
+        let fault = report.fault.clone();
+        let label = report.label.clone();
         let cause = Cause(self.begin(None, Kind::Healed, u64::from(id.0)));
         self.observe(None, cause, Observation::FaultEnded { label });
         match fault {

@@ -66,7 +66,8 @@ pub fn on_the_os<F: Future<Output = ()> + Send + 'static>(body: impl FnOnce(Arm)
 
 pub fn in_the_world<F: Future<Output = ()> + Send + 'static>(body: impl FnOnce(Arm) -> F) {
     World::run(1, |world| async move {
-        let (a, b) = (world.add_host("a"), world.add_host("b"));
+        let a = world.add_host("a");
+        let b = world.add_host("b");
         let arm =
             Arm { a: world.start(a), b: world.start(b), b_host: "b", world: Some(world.clone()), root: "".into() };
         let body = arm.a.clone().spawn("body", body(arm));
@@ -116,7 +117,8 @@ pub async fn read_to_end(reader: &mut ReadHalf) -> Vec<u8> {
 
 /// Reads exactly `len` bytes.
 pub async fn read_exactly(reader: &mut ReadHalf, len: usize) -> Vec<u8> {
-    let (mut list, mut missing) = (VecDeque::new(), len);
+    let mut list = VecDeque::new();
+    let mut missing = len;
     while missing > 0 {
         match reader.read(&mut list, missing).await.expect("no error before the end") {
             0 => panic!("the stream ended {missing} bytes early"),

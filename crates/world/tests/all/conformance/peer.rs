@@ -216,8 +216,10 @@ pub fn on_the_os<F: Future<Output = ()> + Send + 'static>(body: impl FnOnce(Peer
 
 pub fn in_the_world<F: Future<Output = ()> + Send + 'static>(body: impl FnOnce(Peer) -> F) {
     World::run(1, |world| async move {
-        let (a, b) = (world.add_host("a"), world.add_host("b"));
-        let (near, far) = (world.start(a), world.start(b));
+        let a = world.add_host("a");
+        let b = world.add_host("b");
+        let near = world.start(a);
+        let far = world.start(b);
         far.spawn_detached("main", program(far.clone(), Address::new("", 9000), |_| ()));
         let kind = Kind::World { world: world.clone(), host: b, stops: Mutex::default() };
         // Gives the process time to listen.

@@ -79,7 +79,8 @@ const PLACES: &[&str] = &[
 
 #[test]
 fn the_table_and_the_tests_agree() {
-    let (rows, bodies) = (rows(), bodies());
+    let rows = rows();
+    let bodies = bodies();
     assert!(rows.len() > 60 && bodies.len() > 60, "{} rows, {} tests", rows.len(), bodies.len());
     let mut named = BTreeSet::new();
     for row in &rows {

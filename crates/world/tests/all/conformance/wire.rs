@@ -81,7 +81,8 @@ impl Wire {
         let (tell, mut told) = inbox(1);
         let (ask, mut asked) = inbox::<()>(1);
         let (post, accepted) = inbox(1);
-        let (env, at) = (self.b.clone(), Address::new(self.b_host, 0));
+        let env = self.b.clone();
+        let at = Address::new(self.b_host, 0);
         self.b.spawn_detached("doorman", async move {
             let mut listener = env.listen(at).await.expect("a free port");
             tell.post(listener.local().port);

@@ -15,7 +15,8 @@ pub const S: u64 = 1_000_000_000;
 
 /// Reads `len` bytes, or fewer at the end of the stream.
 pub async fn read(connection: &mut Connection, len: usize) -> io::Result<Vec<u8>> {
-    let (mut list, mut got) = (VecDeque::new(), 0);
+    let mut list = VecDeque::new();
+    let mut got = 0;
     while got < len {
         let n = connection.reader.read(&mut list, len - got).await?;
         if n == 0 {
@@ -64,8 +65,10 @@ pub struct Pair {
 
 impl Pair {
     pub async fn new(world: &World) -> Self {
-        let (a, b) = (world.add_host("a"), world.add_host("b"));
-        let (client, server) = (world.start(a), world.start(b));
+        let a = world.add_host("a");
+        let b = world.add_host("b");
+        let client = world.start(a);
+        let server = world.start(b);
         let mut listener = server.listen(Address::new("", 9092)).await.expect("a free port");
         let near = client.connect(Address::new("b", 9092)).await.expect("b listens");
         let far = listener.accept().await.expect("a has connected");

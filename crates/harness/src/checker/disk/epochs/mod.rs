@@ -124,7 +124,8 @@ impl Epochs {
             log.cut(base);
         }
         log.certain &= log.end >= base;
-        let (before, role) = (log.last, log.role);
+        let before = log.last;
+        let role = log.role;
         if epoch > log.last {
             if log.entries.last().is_none_or(|(known, _)| *known != epoch) {
                 log.assign(epoch, base);
@@ -151,7 +152,9 @@ impl Epochs {
     fn leads(&mut self, event: &Stamped, partition: &TopicPartition, epoch: LeaderEpoch, start: Offset) {
         self.tally.judged += 1;
         let log = self.log(event.node, partition);
-        let (last, end, certain) = (log.last, log.end, log.certain);
+        let last = log.last;
+        let end = log.end;
+        let certain = log.certain;
         log.assign(epoch, start);
         if last >= epoch || certain && start != end {
             self.tally.breach(|| {
@@ -187,7 +190,8 @@ impl Epochs {
     fn reconciles(&mut self, event: &Stamped, partition: &TopicPartition, is_idle: bool) {
         let log = self.log(event.node, partition);
         log.idle_cuts = if is_idle && std::mem::take(&mut log.is_asked) { log.idle_cuts + 1 } else { 0 };
-        let (cuts, epochs) = (log.idle_cuts, log.role.0 + 1);
+        let cuts = log.idle_cuts;
+        let epochs = log.role.0 + 1;
         if cuts > epochs + 1 {
             self.tally.breach(|| {
                 Violation::new("a follower truncates again and again, and cuts nothing")

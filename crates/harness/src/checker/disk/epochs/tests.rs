@@ -20,7 +20,9 @@ impl EpochFixture {
     }
 
     fn append(&mut self, base: i64, last: i64, epoch: i32) -> &mut Self {
-        let (partition, base, last) = (orders(), Offset(base), Offset(last));
+        let partition = orders();
+        let base = Offset(base);
+        let last = Offset(last);
         let leader_epoch = LeaderEpoch(epoch);
         self.tell(Observation::Appended { partition, base, last, leader_epoch, crc: 0, producer: None })
     }
@@ -37,7 +39,9 @@ impl EpochFixture {
     }
 
     fn answered(&mut self, asked: i32, epoch: i32, end: i64) -> &mut Self {
-        let (asked, epoch, end) = (LeaderEpoch(asked), LeaderEpoch(epoch), Offset(end));
+        let asked = LeaderEpoch(asked);
+        let epoch = LeaderEpoch(epoch);
+        let end = Offset(end);
         self.tell(Observation::EpochEnd { partition: orders(), asked, epoch, end })
     }
 
@@ -74,7 +78,9 @@ fn a_batch_with_an_impossible_epoch_is_found() {
     assert_eq!(leader().append(10, 10, 2).claim().as_deref(), Some(wrong));
     assert_eq!(leader().append(10, 10, 6).claim().as_deref(), Some(wrong));
     let mut cut = leader();
-    let (partition, from, to) = (orders(), Offset(10), Offset(5));
+    let partition = orders();
+    let from = Offset(10);
+    let to = Offset(5);
     cut.tell(Observation::Truncated { partition, from, to, leader_epoch: LeaderEpoch(5) }).append(5, 6, 2);
     assert_eq!(cut.claim(), None, "what was above has been cut");
 }

@@ -127,13 +127,16 @@ impl BudgetFixture {
     fn controller(&mut self, leader: i32, epoch: i32) {
         for node in 1..=self.brokers {
             let role = if node == leader { QuorumRole::Leader } else { QuorumRole::Follower };
-            let (epoch, leader, voted) = (LeaderEpoch(epoch), NodeId(leader), NodeId::NONE);
+            let epoch = LeaderEpoch(epoch);
+            let leader = NodeId(leader);
+            let voted = NodeId::NONE;
             self.tell(node, Observation::QuorumState { role, epoch, leader, voted });
         }
     }
 
     fn quorum_appends(&mut self, node: i32, end: i64) {
-        let (base, last) = (Offset(end - 1), Offset(end - 1));
+        let base = Offset(end - 1);
+        let last = Offset(end - 1);
         self.tell(node, Observation::QuorumAppended { base, last, epoch: LeaderEpoch(1), crc: 0 });
         self.tell(node, Observation::QuorumFlushed { end: Offset(end) });
     }

@@ -222,7 +222,9 @@ fn a_rotten_voter_must_not_end_unpredictably() {
 fn no_vote_may_be_forgotten_during_an_election() {
     let mut fixture = BudgetFixture::new(Keep::Committed);
     fixture.isr(1, 1, &[1, 3]);
-    let (role, epoch, leader) = (QuorumRole::Candidate, LeaderEpoch(2), NodeId::NONE);
+    let role = QuorumRole::Candidate;
+    let epoch = LeaderEpoch(2);
+    let leader = NodeId::NONE;
     fixture.tell(3, Observation::QuorumState { role, epoch, leader, voted: NodeId(3) });
     assert!(matches!(fixture.ask(&harm(2, Harm::Wiped)), Err(BudgetRefusal::Quorum { .. })));
 }

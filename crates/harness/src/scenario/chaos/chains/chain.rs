@@ -94,14 +94,16 @@ impl<'a> Chain<'a> {
     /// One or two of these hosts are struck, each after one of these events.
     pub fn follow(&mut self, events: &[ReachKind], hosts: &[NodeTerm]) {
         for _ in 0..self.dice.even(1, 2) {
-            let (on, host) = (self.on(events), self.pick(hosts));
+            let on = self.on(events);
+            let host = self.pick(hosts);
             self.strike(host, Some(on));
         }
     }
 
     /// These messages are late for a while.
     pub fn hold(&mut self, of: MessageTerm, on: Option<Trigger>) {
-        let (by, lasts) = (self.dice.log(200 * MS, 5 * S), self.dice.log(500 * MS, 4 * S));
+        let by = self.dice.log(200 * MS, 5 * S);
+        let lasts = self.dice.log(500 * MS, 4 * S);
         self.push(on, lasting(NetworkAction::LateMessage { of, nth: None, by }, lasts));
     }
 
@@ -153,7 +155,8 @@ impl<'a> Chain<'a> {
     pub fn crash_at(&mut self, host: NodeTerm, part: &str) {
         let rows: Vec<u64> =
             (0..).zip(EFFECTS).filter(|(_, effect)| effect.name.starts_with(part)).map(|(row, _)| row).collect();
-        let (effect, side) = (EffectPoint::of_row(self.pick(&rows)), self.pick(&[Side::Before, Side::After]));
+        let effect = EffectPoint::of_row(self.pick(&rows));
+        let side = self.pick(&[Side::Before, Side::After]);
         let action =
             ProcessAction::CrashAt { hosts: vec![placeless(host)], effect, side, nth: self.pick(&[1, 1, 2, 3, 5]) }
                 .into();
@@ -165,7 +168,8 @@ impl<'a> Chain<'a> {
     pub fn lose_member(&mut self, member: NodeTerm, on: Option<Trigger>) {
         // Every third time for longer than its session.
         let (from, to) = self.pick(&[(20 * MS, S), (200 * MS, 3 * S), (3_500 * MS, 6 * S)]);
-        let (member, time) = (placeless(member), self.dice.log(from, to));
+        let member = placeless(member);
+        let time = self.dice.log(from, to);
         let fault = match self.dice.below(7) {
             0 | 1 => lasting(ClientAction::Rest(vec![member]), time),
             2 | 3 => returning(ProcessAction::Kill(vec![member]), time),

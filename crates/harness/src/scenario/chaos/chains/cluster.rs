@@ -13,7 +13,8 @@ use crate::scenario::term::{LinkTerm, NodeTerm};
 
 /// A leader is replaced, and so may its successor be.
 pub fn failover(chain: &mut Chain<'_>) -> Option<()> {
-    let (leader, follower) = (chain.leader(), chain.follower());
+    let leader = chain.leader();
+    let follower = chain.follower();
     match chain.dice.below(5) {
         0 | 1 => chain.hold_records(&leader, None),
         2 => chain.hold_metadata(leader.clone()),
@@ -33,12 +34,14 @@ pub fn failover(chain: &mut Chain<'_>) -> Option<()> {
 
 /// A follower leaves the ISR and joins it again.
 pub fn rejoin(chain: &mut Chain<'_>) -> Option<()> {
-    let (leader, follower) = (chain.leader(), chain.follower());
+    let leader = chain.leader();
+    let follower = chain.follower();
     chain.remove(follower.clone());
     if chain.dice.one_in(3) {
         // The follower is started again before the controller hears that it may join.
         let of = messages(&[ApiKey::AlterPartition], false, leader, NodeTerm::Controller);
-        let (by, back) = (chain.dice.log(2 * S, 4 * S), chain.dice.log(20 * MS, 300 * MS));
+        let by = chain.dice.log(2 * S, 4 * S);
+        let back = chain.dice.log(20 * MS, 300 * MS);
         chain.push(None, lasting(NetworkAction::LateMessage { of, nth: None, by }, WAIT));
         let end = chain.pick(&[ProcessAction::Stop, ProcessAction::Kill]);
         let on = chain.on(&[ReachKind::IsrJoining]);
@@ -116,7 +119,8 @@ pub fn rebalance(chain: &mut Chain<'_>) -> Option<()> {
         let of = messages(apis, chain.dice.one_in(3), member(chain), coordinator.clone());
         chain.hold(of, None);
         if chain.dice.one_in(2) {
-            let (delay, member) = (delay(chain.dice), member(chain));
+            let delay = delay(chain.dice);
+            let member = member(chain);
             chain.lose_member(member, Some(chain.struck(delay)));
         }
     }

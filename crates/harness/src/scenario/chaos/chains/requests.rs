@@ -110,7 +110,8 @@ fn outlive_time_out(chain: &mut Chain<'_>, of: MessageTerm) {
 /// From the next of these requests on, nothing of `writer` reaches its followers, and then it is away.
 fn lose_write(chain: &mut Chain<'_>, of: MessageTerm, writer: NodeTerm) {
     chain.delay_next(of, 20 * MS);
-    let (delay, time) = (chain.dice.log(100 * MS, 700 * MS), chain.dice.log(1_500 * MS, 4 * S));
+    let delay = chain.dice.log(100 * MS, 700 * MS);
+    let time = chain.dice.log(1_500 * MS, 4 * S);
     let of = messages(&[ApiKey::Fetch], true, NodeTerm::Except(Box::new(writer.clone())), writer.clone());
     chain.push(Some(chain.struck(0)), lasting(NetworkAction::LostMessage { of, nth: None }, delay + 100 * MS));
     chain.take_away(writer, Some(chain.struck(delay)), time);

@@ -92,7 +92,8 @@ fn step(row: &Row, from: u64, columns: &Columns, notation: Notation) -> Result<O
 
 /// Refuses a column that counts records, since a start or in the time of each row, and so has no rate.
 fn refuse_counts(grid: &Grid, column: &Column, steps: &[RateStep]) -> Result<(), Mistake> {
-    let (name, unit) = (&column.name, &column.unit);
+    let name = &column.name;
+    let unit = &column.unit;
     if unit.seconds.is_some() || unit.has(&["rate", "irate"]) {
         return Ok(());
     }

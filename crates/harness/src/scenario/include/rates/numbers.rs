@@ -19,7 +19,8 @@ pub(super) struct Notation {
 /// The decimal mark that a number proves. `None` if it has no mark, or is like `1.200`.
 fn decimal_mark(number: &str) -> Option<char> {
     let at = number.rfind(['.', ','])?;
-    let (whole, rest) = (&number[..at], &number[at + 1..]);
+    let whole = &number[..at];
+    let rest = &number[at + 1..];
     let (mark, other) = if number[at..].starts_with('.') { ('.', ',') } else { (',', '.') };
     if whole.contains(mark) {
         // So many marks may also be a date.

@@ -35,7 +35,8 @@ impl Model {
             found.aborted.retain(|(_, _, marker)| *marker >= first);
             found
         };
-        let (known, least) = (expected(&all), expected(&self.batches));
+        let known = expected(&all);
+        let least = expected(&self.batches);
         if !self.blurred {
             assert_eq!(told, known, "{:?}", self.driver.recovery);
             return;
@@ -44,7 +45,9 @@ impl Model {
         let markers = |list: &[transactions::Aborted]| -> BTreeSet<(i64, i64)> {
             list.iter().map(|(id, _, marker)| (*id, *marker)).collect()
         };
-        let (told_, known_, least_) = (markers(&told.aborted), markers(&known.aborted), markers(&least.aborted));
+        let told_ = markers(&told.aborted);
+        let known_ = markers(&known.aborted);
+        let least_ = markers(&least.aborted);
         assert!(least_.is_subset(&told_) && told_.is_subset(&known_), "{told:?}, not {known:?} or {least:?}");
         for (id, at) in &least.open {
             assert!(told.open.get(id).is_some_and(|told| told <= at), "{told:?}, not {known:?} or {least:?}");

@@ -143,7 +143,9 @@ impl Model {
         let batches = 1 + random.below(3);
         let sized = |random: &mut Random| (1 + random.below(4) as usize, random.below(90) as usize, random.next());
         let leader = self.driver.log.epochs().latest_epoch().0 == self.epoch && self.epoch >= 0 && random.chance(2);
-        let (mut seen, mut records, mut list) = (Vec::new(), Chunks::new(), Vec::new());
+        let mut seen = Vec::new();
+        let mut records = Chunks::new();
+        let mut list = Vec::new();
         let mut base = self.end();
         let mut epoch = self.epoch.max(0);
         for _ in 0..batches {
@@ -285,14 +287,17 @@ impl Model {
         let upper = from + random.below(30) as i64;
         let (told, expected) = transactions::overlapping(&self.driver.log, from..upper);
         assert_eq!(told, expected, "aborted transactions for {from}..{upper}");
-        let (bytes, min_one) = (random.below(800), random.chance(2));
+        let bytes = random.below(800);
+        let min_one = random.chance(2);
         let outcome = self.driver.read(random, Offset(from), Offset(upper), bytes, min_one);
         let data = match outcome {
             Err(LogError::OutOfRange { .. }) => return assert!(from > log_end),
             Err(error) => panic!("read: {error}"),
             Ok(data) => data,
         };
-        let (mut expected, mut start, mut end) = (Vec::new(), from, from);
+        let mut expected = Vec::new();
+        let mut start = from;
+        let mut end = from;
         for batch in self.batches.iter().filter(|batch| batch.last >= from && batch.last < upper.min(log_end)) {
             let crosses = end > from && self.driver.log.segment_bases().any(|base| base.0 == batch.base);
             let fits = expected.len() + batch.bytes.len() <= bytes as usize || (expected.is_empty() && min_one);

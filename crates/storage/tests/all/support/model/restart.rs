@@ -77,7 +77,8 @@ impl Model {
 
         // A cut under way may have removed everything above.
         let mut floor = self.synced;
-        let (mut begun_anew, mut begins_anew) = (false, false);
+        let mut begun_anew = false;
+        let mut begins_anew = false;
         for asked in self.asked.values() {
             match asked {
                 Asked::Truncate { to } if *to >= self.first => {
