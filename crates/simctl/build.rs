@@ -32,7 +32,8 @@ fn main() -> Result<(), Box<dyn std::error::Error>> {
     // Without git, as in a source archive, the commit stays unknown.
     let commit = git(&["rev-parse", "--short=7", "HEAD"]).unwrap_or_default();
     println!("cargo:rustc-env=WAVETANK_COMMIT={commit}");
-    // PROFILE knows `release` and `debug` only; the folder has the name of every profile: target/PROFILE/build/PACKAGE/out.
+    // PROFILE knows `release` and `debug` only; the folder has the name of every profile:
+    // target/PROFILE/build/PACKAGE/out.
     let out = PathBuf::from(std::env::var("OUT_DIR")?);
     let profile = out.ancestors().nth(3).and_then(Path::file_name).unwrap_or_default();
     println!("cargo:rustc-env=WAVETANK_PROFILE={}", profile.display());

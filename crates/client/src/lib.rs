@@ -3,12 +3,12 @@
 //! All of them are made from an [`Env`](runtime::Env) and a [`ClientConfig`], whose fields have the names of Kafka's
 //! client properties. [`Producer`] sends batches of each partition, and gives each record one of three [`Outcome`]s,
 //! which takes all attempts into account. [`Consumer`] reads assigned partitions with one fetch in flight for each
-//! leader, and reports truncated logs and missing offsets as events. [`GroupConsumer`] reads what its group assigns to it,
-//! and commits how far it has read. [`Admin`] makes single requests and repeats them.
-//! [`TransactionalProducer`] writes records and the offsets of a group as a whole or not at all.
+//! leader, and reports truncated logs and missing offsets as events. [`GroupConsumer`] reads what its group assigns to
+//! it, and commits how far it has read. [`Admin`] makes single requests and repeats them. [`TransactionalProducer`]
+//! writes records and the offsets of a group as a whole or not at all.
 //!
-//! A producer has one task, and the others have none; no record and no request of theirs has a task. Consumers have no fetch
-//! sessions, and a send to a full buffer fails at once, unless a client is told to be like Java's
+//! A producer has one task, and the others have none; no record and no request of theirs has a task. Consumers have no
+//! fetch sessions, and a send to a full buffer fails at once, unless a client is told to be like Java's
 //! ([`Producer::like_java`], [`Consumer::like_java`]).
 
 #![warn(missing_docs)]

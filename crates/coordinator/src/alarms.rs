@@ -1,7 +1,7 @@
 //! The times at which groups need attention.
 //!
-//! An alarm is a reminder, not a decision. When it rings, the group looks at its own deadline, which may have moved: then
-//! it sets the alarm again. So a heartbeat only writes the new end of the session and leaves the queue alone.
+//! An alarm is a reminder, not a decision. When it rings, the group looks at its own deadline, which may have moved:
+//! then it sets the alarm again. So a heartbeat only writes the new end of the session and leaves the queue alone.
 
 use std::collections::BTreeSet;
 

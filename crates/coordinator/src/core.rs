@@ -126,8 +126,8 @@ impl Core {
         self.journal.out.push(Effect::Report(change));
     }
 
-    /// Ends the operation: its records join the batch. If they are too large, the state is again what it was before, and
-    /// the responses say UNKNOWN_SERVER_ERROR.
+    /// Ends the operation: its records join the batch. If they are too large, the state is again what it was before,
+    /// and the responses say UNKNOWN_SERVER_ERROR.
     pub fn end_operation(&mut self) -> Result<(), TooLarge> {
         let ended = self.journal.end_operation(self.now);
         if ended.is_err() {

@@ -1,8 +1,8 @@
 //! The way of an operation into the log, and of its responses out of it.
 //!
 //! An operation writes records and answers requests. Its records lie in one batch, so that no reader of the log sees a
-//! part of them. Several operations share a batch until the host asks for it; one that belongs to a producer's transaction
-//! has its own. A response leaves when everything that the operation may have read is committed.
+//! part of them. Several operations share a batch until the host asks for it; one that belongs to a producer's
+//! transaction has its own. A response leaves when everything that the operation may have read is committed.
 
 use std::collections::VecDeque;
 use std::time::Duration;

@@ -1,9 +1,9 @@
 //! Groups of consumers and their committed offsets, and transactions.
 //!
 //! [`Coordinator`] is a replicated machine. There is one for each partition of `__consumer_offsets`, at the broker that
-//! leads it. It turns requests into records of that partition, and all that must outlast the broker is the fold of these
-//! records ([`State`]). What is not in the log (sessions, requests that wait) is made anew after an election, and every
-//! member gets a new session then.
+//! leads it. It turns requests into records of that partition, and all that must outlast the broker is the fold of
+//! these records ([`State`]). What is not in the log (sessions, requests that wait) is made anew after an election, and
+//! every member gets a new session then.
 //!
 //! Its host loads the log, passes requests, appends the batches and tells what is committed: see [`Event`] and
 //! [`Effect`].
@@ -55,8 +55,8 @@ pub use record::{MemberKey, OffsetKey, Record, RegexKey};
 pub use request::{Caller, Request, Response, TransactionEnd, commit_response};
 pub use state::{Committed, State};
 
-/// The partition of `__consumer_offsets` that has the records of a group: Java's hash of the name, without its sign. The
-/// partitions of `__transaction_state` have transactional ids by the same rule.
+/// The partition of `__consumer_offsets` that has the records of a group: Java's hash of the name, without its sign.
+/// The partitions of `__transaction_state` have transactional ids by the same rule.
 pub fn partition_of(group: &str, partitions: i32) -> i32 {
     let hash = group.encode_utf16().fold(0_i32, |hash, unit| hash.wrapping_mul(31).wrapping_add(i32::from(unit)));
     // The least number has no positive counterpart, and counts as 0.

@@ -162,8 +162,8 @@ impl Coordinator {
         self.phase = Serving::Loading;
     }
 
-    /// The disk refused an append. What the groups did since then has not happened, so they begin again with what the log
-    /// has, as after an election.
+    /// The disk refused an append. What the groups did since then has not happened, so they begin again with what the
+    /// log has, as after an election.
     fn append_failed(&mut self, from: Offset) {
         let Serving::In(epoch) = self.phase else { return };
         probe::sometimes!("group_append_failed");

@@ -40,8 +40,8 @@ pub enum Request {
     ConsumerHeartbeat(Caller, ConsumerGroupHeartbeatRequest),
     /// All topics exist and have both name and id.
     Commit(Caller, OffsetCommitRequest),
-    /// TxnOffsetCommit: offsets that count when the transaction of a producer is committed. The request says the same in
-    /// the words of OffsetCommit.
+    /// TxnOffsetCommit: offsets that count when the transaction of a producer is committed. The request says the same
+    /// in the words of OffsetCommit.
     CommitInTransaction {
         producer_id: i64,
         producer_epoch: i16,

@@ -1,7 +1,7 @@
 //! The replicated state of a coordinator: what the records of its partition say.
 //!
-//! There is one table for each type of record. [`State::replay`] is the only way in which it changes, so the state is at
-//! every offset the fold of the log, also of a compacted one. All other state of a coordinator follows from it or is
+//! There is one table for each type of record. [`State::replay`] is the only way in which it changes, so the state is
+//! at every offset the fold of the log, also of a compacted one. All other state of a coordinator follows from it or is
 //! lost with the leader.
 
 use std::sync::Arc;

@@ -191,7 +191,8 @@ pub struct Transaction {
     pub producer: (i64, i16),
     /// Whether the producer speaks version 2 of the protocol (KIP-890).
     pub has_own_epoch: bool,
-    /// Whether it has the epoch of the transaction before it, so that brokers cannot tell the requests of the two apart.
+    /// Whether it has the epoch of the transaction before it, so that brokers cannot tell the requests of the two
+    /// apart.
     pub shares_epoch: bool,
     /// Its records, by [`Send::id`].
     pub sends: Vec<u64>,
@@ -222,7 +223,8 @@ pub struct Bookmark {
     pub written: Offset,
     /// The offset of a plain commit that followed before the transaction ended.
     pub overwritten: Option<Offset>,
-    /// What the group had at the end of the run, if its coordinator answered. Before, a former coordinator might answer.
+    /// What the group had at the end of the run, if its coordinator answered. Before, a former coordinator might
+    /// answer.
     pub found: Option<Option<Offset>>,
 }
 
@@ -377,7 +379,8 @@ impl PartitionRead {
 #[derive(Clone, Default, PartialEq, Eq, Debug)]
 pub struct ReadBack {
     pub partitions: BTreeMap<TopicPartition, PartitionRead>,
-    /// The partitions of topics with transactions, read before with `read_committed`. They end at the last stable offset.
+    /// The partitions of topics with transactions, read before with `read_committed`. They end at the last stable
+    /// offset.
     pub committed: BTreeMap<TopicPartition, PartitionRead>,
     /// When the reading began.
     pub began_ns: Option<u64>,

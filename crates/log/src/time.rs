@@ -42,7 +42,8 @@ impl TimeIndex {
     /// Reads the bytes of a file, or their beginning: all entries up to the first one that does not rise.
     pub fn parse(base: Offset, bytes: &[u8]) -> (Self, IndexTail) {
         let mut index = Self::new(base);
-        // Twelve zeros can be the first entry: that of one record with the timestamp 0. More zeros are a preallocated file.
+        // Twelve zeros can be the first entry: that of one record with the timestamp 0. More zeros are a preallocated
+        // file.
         let preallocated = bytes.len() > Self::ENTRY && bytes.iter().take(2 * Self::ENTRY).all(|byte| *byte == 0);
         let (records, rest) = bytes.as_chunks::<{ Self::ENTRY }>();
         for record in records {

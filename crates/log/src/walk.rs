@@ -226,8 +226,8 @@ impl Walk {
         if span.base < self.end || span.last < span.base {
             return Err(BadBatch::Offsets { base: span.base, last: span.last, expected: self.end });
         }
-        // Batches of older formats have no epoch, nor do those that compaction has made of them. They may occur anywhere,
-        // because a topic could be set back to an older format.
+        // Batches of older formats have no epoch, nor do those that compaction has made of them. They may occur
+        // anywhere, because a topic could be set back to an older format.
         if span.epoch < self.epoch && !span.epoch.is_none() {
             return Err(BadBatch::Epoch { epoch: span.epoch, before: self.epoch });
         }

@@ -16,8 +16,8 @@ pub const ELR_VERSION: &str = "eligible.leader.replicas.version";
 /// The feature for groups whose coordinator assigns the partitions (KIP-848), which are on from level 1.
 pub const GROUP_VERSION: &str = "group.version";
 
-/// The feature for the protocol of transactions. Level 1 has flexible records. From level 2 on a producer may get an epoch
-/// for each transaction (KIP-890). Transactions work at every level.
+/// The feature for the protocol of transactions. Level 1 has flexible records. From level 2 on a producer may get an
+/// epoch for each transaction (KIP-890). Transactions work at every level.
 pub const TRANSACTION_VERSION: &str = "transaction.version";
 
 /// The feature that tells where the quorum's voters are named: at level 0 in the file of every node, at level 1 in the

@@ -339,7 +339,8 @@ impl Image {
 
     /// The values that topics inherit at one broker, including those in its file.
     pub fn inherited<'a>(&'a self, node: NodeId, file: &'a Configs) -> Inherited<'a> {
-        // Each batch of a producer needs this. The key of a broker is allocated, and few brokers have values of their own.
+        // Each batch of a producer needs this. The key of a broker is allocated, and few brokers have values of their
+        // own.
         let cluster = ConfigResource::cluster();
         let mut brokers =
             self.configs.range(&cluster..).take_while(|(resource, _)| resource.kind == cluster.kind).peekable();

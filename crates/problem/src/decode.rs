@@ -116,8 +116,8 @@ pub fn look_alike(text: &str) -> Option<String> {
     })
 }
 
-/// The title of a syntax error at this byte of a TOML file, and a note. If the character there is not what it looks like,
-/// that is the error, whatever the parser has made of it.
+/// The title of a syntax error at this byte of a TOML file, and a note. If the character there is not what it looks
+/// like, that is the error, whatever the parser has made of it.
 pub fn toml_error(text: &str, at: usize, message: &str) -> (String, Option<String>) {
     let letter = text.get(at..).and_then(|rest| rest.chars().next());
     match letter.and_then(|letter| look_alike(&letter.to_string())) {

@@ -6,8 +6,8 @@ use bytes::Bytes;
 
 use crate::spare;
 
-/// Pieces in order, none of them empty. The first two have fields of their own: most ropes have no more, because a batch
-/// in a log is a prefix of its own and the shared rest. They then need no list on the heap.
+/// Pieces in order, none of them empty. The first two have fields of their own: most ropes have no more, because a
+/// batch in a log is a prefix of its own and the shared rest. They then need no list on the heap.
 #[derive(Clone, Default)]
 pub(crate) struct Pieces {
     /// Invariant: `None` only if there are no pieces.

@@ -215,8 +215,9 @@ pub enum Observation {
     },
     /// A leader acknowledged the records `base..=last` to their producer.
     Acknowledged { partition: TopicPartition, base: Offset, last: Offset, acks: i16, leader_epoch: LeaderEpoch },
-    /// A group of consumers entered this state (Kafka's name for it) at its coordinator, the leader of this partition of
-    /// `__consumer_offsets`. `generation` is the epoch of the group if its coordinator assigns the partitions (KIP-848).
+    /// A group of consumers entered this state (Kafka's name for it) at its coordinator, the leader of this partition
+    /// of `__consumer_offsets`. `generation` is the epoch of the group if its coordinator assigns the partitions
+    /// (KIP-848).
     GroupState { partition: TopicPartition, group: Str, state: &'static str, generation: i32, members: u32 },
     /// A consumer received the batches that hold `from..to`, where `from` is the first offset of the first batch. The
     /// high watermark is the one at which the leader looked when it read them.
@@ -243,6 +244,7 @@ pub enum Observation {
     /// the new ones from now on.
     LogCleaned { partition: TopicPartition, end: Offset },
 
-    /// A fault that is aimed at messages has struck one: `what` is that message with its way (`Fetch request b1 -> b2`).
+    /// A fault that is aimed at messages has struck one: `what` is that message with its way
+    /// (`Fetch request b1 -> b2`).
     FaultStruck { label: String, what: String },
 }

@@ -1,4 +1,5 @@
-//! `simctl explain`: tells why a run failed, or prints a scenario with all defaults or the plan that a seed makes of it.
+//! `simctl explain`: tells why a run failed, or prints a scenario with all defaults or the plan that a seed makes of
+//! it.
 
 use std::io;
 use std::path::Path;

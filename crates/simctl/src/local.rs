@@ -62,7 +62,8 @@ struct Cluster<'a> {
     scratch: Scratch,
 }
 
-/// Plays a plan against real brokers whose data are below `dir`. It first uses `warm` bytes of memory; see [`warm_memory`].
+/// Plays a plan against real brokers whose data are below `dir`. It first uses `warm` bytes of memory; see
+/// [`warm_memory`].
 pub fn play(plan: &Scenario, seed: u64, warm: u64, dir: &Path) -> Result<RealRun, String> {
     let mut cluster = Cluster::new(plan, warm, dir).map_err(|error| error.to_string())?;
     let bootstrap: Vec<Address> = plan.cluster.broker_hosts().iter().map(|host| cluster.address(host, PORT)).collect();

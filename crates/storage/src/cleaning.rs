@@ -1,8 +1,9 @@
 //! Compacts a log: reads its finished segments in slices and writes cleaned ones beside them.
 //!
-//! This happens in a task that may wait for the disk, apart from the log's owner. The owner makes a [`CleaningPlan`], and
-//! takes each [`CleanedSegment`] with [`Log::replace`](crate::Log::replace). The files of a cleaned segment are durable
-//! under names that end with `.cleaned`, which the next start removes. `log::cleaning` decides which records stay.
+//! This happens in a task that may wait for the disk, apart from the log's owner. The owner makes a [`CleaningPlan`],
+//! and takes each [`CleanedSegment`] with [`Log::replace`](crate::Log::replace). The files of a cleaned segment are
+//! durable under names that end with `.cleaned`, which the next start removes. `log::cleaning` decides which records
+//! stay.
 
 use std::collections::VecDeque;
 use std::io;
@@ -211,8 +212,8 @@ impl Cleaning {
                 while self.bytes_read < slice && self.output.as_ref().is_none_or(|it| it.data.len() < UNWRITTEN_MAX) {
                     match self.next().await? {
                         Some(batch) => {
-                            // A replica that copies the log learns from this batch where the epoch begins. As a leader it
-                            // could not tell others otherwise that their records there are of an older epoch.
+                            // A replica that copies the log learns from this batch where the epoch begins. As a leader
+                            // it could not tell others otherwise that their records there are of an older epoch.
                             let begins_epoch = matches!(&batch, AnyBatch::Now(batch)
                                 if batch.header.leader_epoch > self.epoch.max(LeaderEpoch(0)));
                             let fate = filter.take(&batch, begins_epoch || self.reading.is_empty());

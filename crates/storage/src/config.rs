@@ -18,8 +18,8 @@ pub struct LogConfig {
     pub segment_jitter_ms: i64,
     /// `retention.ms`, `retention.bytes` and `cleanup.policy`, which [`Log::expired`](crate::Log::expired) applies.
     pub retention: Retention,
-    /// Whether `cleanup.policy` contains `compact`. Offsets may then be missing inside segments, and Kafka's cleaner may
-    /// have left gaps between them.
+    /// Whether `cleanup.policy` contains `compact`. Offsets may then be missing inside segments, and Kafka's cleaner
+    /// may have left gaps between them.
     pub compacted: bool,
     /// `flush.messages`: an append that leaves this many records unflushed completes only when they are durable.
     pub flush_messages: Option<u64>,

@@ -12,7 +12,8 @@ use std::sync::{Arc, Mutex, Weak};
 
 use runtime::{OpenFile, lock};
 
-/// The descriptors that logs share beyond one each; see [`Log::limit_files`](crate::Log::limit_files). Clones are cheap.
+/// The descriptors that logs share beyond one each; see [`Log::limit_files`](crate::Log::limit_files). Clones are
+/// cheap.
 #[derive(Clone)]
 pub struct Descriptors {
     segments: Arc<Pool>,

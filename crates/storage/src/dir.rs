@@ -220,8 +220,8 @@ impl LogDir {
     /// Notes that no gap in a log above its recovery point can come from Kafka's cleaner. This must happen before
     /// [`Checkpoint::Cleaner`] is first written, and after the recovery points were.
     ///
-    /// The note is a file in the directory of the metadata log whose name ends with `.deleted`. Kafka removes such files
-    /// when it opens a log, so the note is gone once Kafka has used the directory again.
+    /// The note is a file in the directory of the metadata log whose name ends with `.deleted`. Kafka removes such
+    /// files when it opens a log, so the note is gone once Kafka has used the directory again.
     pub async fn claim_cleaner(&self) -> Result<(), DiskError> {
         match self.replace(CLAIM, String::new()).await {
             // Without a metadata log a gap is taken for one of compaction.

@@ -104,8 +104,8 @@ pub enum LogEvent {
     Closed {
         ticket: Ticket,
     },
-    /// Segments were removed from the log, because they lie below its start or because cleaned ones replace them. The owner must remove their files when nothing reads
-    /// them any more.
+    /// Segments were removed from the log, because they lie below its start or because cleaned ones replace them. The
+    /// owner must remove their files when nothing reads them any more.
     Trimmed {
         /// Paths of `.deleted` files, some of which may not exist.
         files: Vec<String>,

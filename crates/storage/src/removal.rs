@@ -5,7 +5,8 @@ use std::time::Duration;
 
 use runtime::{Disk, Env};
 
-/// Removes `files` after `delay`, in a task of its own. The next start of the process removes those that are left at its end.
+/// Removes `files` after `delay`, in a task of its own. The next start of the process removes those that are left at
+/// its end.
 pub fn remove_files(env: &Env, disk: &Disk, files: Vec<String>, delay: Duration) {
     let env_ = env.clone();
     let disk = disk.clone();

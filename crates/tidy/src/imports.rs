@@ -1,8 +1,8 @@
 //! Which files of a crate import which others.
 //!
-//! A path counts as an import of the file that its modules lead to. `crate::disk::Device` is an import of `disk/mod.rs`,
-//! even if that file only re-exports an item of `disk/device.rs`. So import from the file that defines an item. The
-//! imports of test modules do not count.
+//! A path counts as an import of the file that its modules lead to. `crate::disk::Device` is an import of
+//! `disk/mod.rs`, even if that file only re-exports an item of `disk/device.rs`. So import from the file that defines
+//! an item. The imports of test modules do not count.
 
 use std::collections::BTreeMap;
 use std::path::Path;

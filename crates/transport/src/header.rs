@@ -86,8 +86,9 @@ impl RequestHeader {
 /// The largest piece that is copied behind a header.
 const COPIED_MAX: usize = 512;
 
-/// Adds the beginning of a frame to `out`: its size, its header and the first piece of its body. A small piece is copied
-/// behind the header, so that most frames are written and read as one piece. Returns the length of the whole frame.
+/// Adds the beginning of a frame to `out`: its size, its header and the first piece of its body. A small piece is
+/// copied behind the header, so that most frames are written and read as one piece. Returns the length of the whole
+/// frame.
 fn begin_frame(
     out: &mut VecDeque<Bytes>,
     header_len: usize,

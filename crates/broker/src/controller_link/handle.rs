@@ -101,7 +101,8 @@ impl Handle {
         }
     }
 
-    /// Creates a topic with settings of its own, like [`create_topics_in_background`](Self::create_topics_in_background).
+    /// Creates a topic with settings of its own, like
+    /// [`create_topics_in_background`](Self::create_topics_in_background).
     pub fn create_topic_in_background(&self, topic: CreatableTopic) {
         if !self.creating.begin(vec![topic.name.clone()]).is_empty() {
             self.forwards.post(forwarding::Message::Create(vec![topic]));

@@ -1,8 +1,9 @@
 //! FindCoordinator: the broker that coordinates a group or a transactional id.
 //!
-//! The coordinator of a group leads the group's partition of `__consumer_offsets`, that of a transactional id its partition
-//! of `__transaction_state`. The first request creates the topic. A broker that serves no transactions gives the answer that
-//! Kafka gives while a coordinator's partition has no leader: COORDINATOR_NOT_AVAILABLE, which clients retry.
+//! The coordinator of a group leads the group's partition of `__consumer_offsets`, that of a transactional id its
+//! partition of `__transaction_state`. The first request creates the topic. A broker that serves no transactions gives
+//! the answer that Kafka gives while a coordinator's partition has no leader: COORDINATOR_NOT_AVAILABLE, which clients
+//! retry.
 
 use metadata::Image;
 use protocol::messages::create_topics_request::{CreatableTopic, CreatableTopicConfig};

@@ -1,7 +1,7 @@
 //! Decides when the logs of a shard open: a few at a time, and only with a descriptor for each.
 //!
-//! A log for which there is no descriptor, or no room on the disk, is postponed. Its partition is offline on this broker
-//! until another attempt succeeds.
+//! A log for which there is no descriptor, or no room on the disk, is postponed. Its partition is offline on this
+//! broker until another attempt succeeds.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::fmt::Display;

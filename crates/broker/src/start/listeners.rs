@@ -120,7 +120,8 @@ impl Quotas {
         };
         let budget = Arc::new(Budget::new(requests, responses));
         let brokers = (config.client_listeners().count() > 1).then(|| quota(&budget));
-        // A forwarded request holds memory of its broker while it waits for the controller, which therefore has its own.
+        // A forwarded request holds memory of its broker while it waits for the controller, which therefore has its
+        // own.
         let controllers = quota(&Arc::new(Budget::new(requests / 8, responses / 8)));
         let quotas = Self { config: Arc::clone(config), clients: quota(&budget), brokers, controllers };
         quotas.limit(config.numbers.max_connections, config.numbers.max_connections_per_ip);

@@ -109,8 +109,8 @@ impl Reserve {
         Arc::clone(&self.state.is_short)
     }
 
-    /// From now on partitions get no room from the reserve for indexes and producer snapshots, and at most half of it for
-    /// their other files.
+    /// From now on partitions get no room from the reserve for indexes and producer snapshots, and at most half of it
+    /// for their other files.
     pub fn stopping(&self) {
         self.state.is_stopping.store(true, Relaxed);
     }
@@ -159,7 +159,8 @@ impl Guarded {
         self.disk.submit(op, move |result| done(if is_full(&result) { Err(NoRoomToSpare::error()) } else { result }));
     }
 
-    /// Submits an append, which may draw down to `floor` files if there is one. It cannot be repeated here, because a sync may have been submitted behind it.
+    /// Submits an append, which may draw down to `floor` files if there is one. It cannot be repeated here, because a
+    /// sync may have been submitted behind it.
     fn append(&self, op: DiskOp, floor: Option<usize>, done: Completion) {
         let pieces = self.state.pieces.load(Relaxed);
         let Some(floor) = floor.filter(|floor| *floor == 0 || pieces > *floor) else {

@@ -163,7 +163,8 @@ impl Client {
 async fn with_records(world: &World, more: &[(&str, &str)]) -> (Node, Client, Uuid) {
     let mut node = Node::new(world, 1, usize::MAX, more);
     let client = Client::new(world);
-    // The reserve takes at most a sixteenth of the disk, so a larger file of somebody else makes it a disk of some size.
+    // The reserve takes at most a sixteenth of the disk, so a larger file of somebody else makes it a disk of some
+    // size.
     let disk = world.start(node.host).disk("data");
     disk.replace("other", Bytes::from(vec![1; 16 << 20]).into()).await.expect("room");
     world.stop(node.host, Stop::Exit);

@@ -19,7 +19,8 @@ use crate::metadata::{Metadata, address};
 
 /// The epoch of a full fetch without a session (KIP-227).
 const NO_SESSION: i32 = -1;
-/// How often a consumer looks for a leader with the epoch of its committed offset. A topic that was made again has none.
+/// How often a consumer looks for a leader with the epoch of its committed offset. A topic that was made again has
+/// none.
 const DOUBTS_MAX: u32 = 10;
 
 /// What the complete batches of an answer contain.

@@ -189,8 +189,8 @@ impl Consumer {
         }
     }
 
-    /// With `true`, the same consumer with the fetches of Java's: it has a fetch session with each broker (KIP-227), and
-    /// asks a broker again only when all records of the last response have been taken.
+    /// With `true`, the same consumer with the fetches of Java's: it has a fetch session with each broker (KIP-227),
+    /// and asks a broker again only when all records of the last response have been taken.
     #[must_use]
     pub const fn like_java(mut self, is_like_java: bool) -> Self {
         self.is_like_java = is_like_java;
@@ -238,8 +238,8 @@ impl Consumer {
         self.refresh.wanted = true;
     }
 
-    /// Reads a partition from this offset on. If the leader's log diverges from the epoch before it, that is reported as
-    /// [`ConsumerEvent::Truncated`].
+    /// Reads a partition from this offset on. If the leader's log diverges from the epoch before it, that is reported
+    /// as [`ConsumerEvent::Truncated`].
     pub(crate) fn resume(&mut self, partition: &TopicPartition, offset: Offset, epoch: LeaderEpoch) {
         self.seek(partition, Start::At(offset));
         if let Some(assigned) = self.partitions.get_mut(partition) {

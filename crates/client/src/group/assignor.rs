@@ -1,7 +1,7 @@
 //! How the leader of a classic group shares out partitions.
 //!
-//! Both assignors depend only on what the members say and on the numbers of partitions, so every leader that knows these
-//! assigns the same.
+//! Both assignors depend only on what the members say and on the numbers of partitions, so every leader that knows
+//! these assigns the same.
 
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -1,4 +1,5 @@
-//! The classic protocol: members join a generation, its leader assigns the partitions, and all get theirs when they sync.
+//! The classic protocol: members join a generation, its leader assigns the partitions, and all get theirs when they
+//! sync.
 
 use std::collections::BTreeMap;
 

@@ -1,7 +1,8 @@
-//! The protocol `consumer` (KIP-848): the coordinator assigns, and members hear of it in the answers to their heartbeats.
+//! The protocol `consumer` (KIP-848): the coordinator assigns, and members hear of it in the answers to their
+//! heartbeats.
 //!
-//! A member acknowledges what it gave up and took by naming all its partitions in the next heartbeat. After an error the
-//! next heartbeat repeats everything.
+//! A member acknowledges what it gave up and took by naming all its partitions in the next heartbeat. After an error
+//! the next heartbeat repeats everything.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -21,8 +22,9 @@ const JOINS: i32 = 0;
 const LEAVES: i32 = -1;
 /// The epoch with which a static member leaves that may come back.
 const LEAVES_FOR_A_WHILE: i32 = -2;
-/// A heartbeat that was given up may arrive at any later time, and the coordinator names a new assignment only once: in its
-/// answer to that one. So from then on one heartbeat of so many has every field, which makes the coordinator repeat it.
+/// A heartbeat that was given up may arrive at any later time, and the coordinator names a new assignment only once: in
+/// its answer to that one. So from then on one heartbeat of so many has every field, which makes the coordinator repeat
+/// it.
 const FULL_EVERY: u8 = 8;
 
 /// What the coordinator and a member told each other.

@@ -9,19 +9,19 @@ use crate::consumer::ConsumerEvent;
 pub enum GroupEvent {
     /// An event of an assigned partition.
     Read(ConsumerEvent),
-    /// The group gave partitions to this member. The list may be empty: then the member has taken part in a rebalance and
-    /// got nothing new.
+    /// The group gave partitions to this member. The list may be empty: then the member has taken part in a rebalance
+    /// and got nothing new.
     Assigned {
-        /// The new partitions, each with its committed offset, at which reading begins. Where there is none, it begins as
-        /// `auto.offset.reset` says.
+        /// The new partitions, each with its committed offset, at which reading begins. Where there is none, it begins
+        /// as `auto.offset.reset` says.
         partitions: Vec<(TopicPartition, Option<Offset>)>,
         /// The generation of a classic group, or the member's epoch.
         epoch: i32,
         /// When the coordinator was asked for the offsets.
         asked: Monotonic,
     },
-    /// The member gives up these partitions. Before the next call of [`GroupConsumer::next`](super::GroupConsumer::next),
-    /// the user can still commit.
+    /// The member gives up these partitions. Before the next call of
+    /// [`GroupConsumer::next`](super::GroupConsumer::next), the user can still commit.
     Revoked {
         /// The partitions, which are no longer read.
         partitions: Vec<TopicPartition>,
@@ -66,7 +66,8 @@ pub enum CommitOutcome {
     Unknown,
 }
 
-/// The member in whose name a transaction commits offsets. The group refuses them if it has gone on without it (KIP-447).
+/// The member in whose name a transaction commits offsets. The group refuses them if it has gone on without it
+/// (KIP-447).
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Membership {
     /// `group.id`.

@@ -1,7 +1,7 @@
 //! The way from the partitions that a member has to those that it should have.
 //!
-//! First it stops reading what it gives up, commits, and tells the user, who may commit as well. Only then the partitions
-//! are given up. New ones are taken after that.
+//! First it stops reading what it gives up, commits, and tells the user, who may commit as well. Only then the
+//! partitions are given up. New ones are taken after that.
 
 use std::collections::BTreeSet;
 
@@ -65,7 +65,8 @@ impl GroupConsumer {
 
     /// The member has everything that it should have and nothing else.
     fn settled(&mut self, gave: bool) {
-        // In a cooperative rebalance others wait for what was given up. The leader assigns it when all have joined again.
+        // In a cooperative rebalance others wait for what was given up. The leader assigns it when all have joined
+        // again.
         if gave && self.config().group_protocol == GroupProtocol::Classic && !self.is_eager() {
             self.join_again();
         }

@@ -247,8 +247,8 @@ impl GroupConsumer {
         Self { consumer: self.consumer.like_java(is_like_java), ..self }
     }
 
-    /// Says how many members with this `client.id` the process has had before. Each needs a member id of its own, because a
-    /// late request with which an earlier one left would remove it.
+    /// Says how many members with this `client.id` the process has had before. Each needs a member id of its own,
+    /// because a late request with which an earlier one left would remove it.
     #[must_use]
     pub fn after_members(mut self, earlier: u32) -> Self {
         if earlier > 0 && self.config().group_protocol == GroupProtocol::Consumer {

@@ -136,8 +136,8 @@ impl GroupConsumer {
         }
     }
 
-    /// Acts on the error of a commit. Returns whether another attempt may succeed. `is_present`: the commit belongs to the
-    /// present membership.
+    /// Acts on the error of a commit. Returns whether another attempt may succeed. `is_present`: the commit belongs to
+    /// the present membership.
     fn judge_commit(&mut self, error: ErrorCode, is_present: bool) -> bool {
         use ErrorCode as E;
         match error {
@@ -254,8 +254,8 @@ impl GroupConsumer {
     }
 }
 
-/// What an error code says about a commit. A coordinator that gives up waiting, or loses its partition, may have written
-/// the offsets.
+/// What an error code says about a commit. A coordinator that gives up waiting, or loses its partition, may have
+/// written the offsets.
 fn outcome(code: ErrorCode) -> CommitOutcome {
     use ErrorCode as E;
     match code {

@@ -1,8 +1,8 @@
 //! A producer whose records and offsets become visible together or not at all (KIP-98).
 //!
-//! A transaction begins with its first record or offset. In version 2 of the protocol (KIP-890) the brokers add partitions
-//! to it, and its end gives the producer the next epoch. In version 1 the producer adds them, and gets a new epoch only after
-//! a failure (KIP-360).
+//! A transaction begins with its first record or offset. In version 2 of the protocol (KIP-890) the brokers add
+//! partitions to it, and its end gives the producer the next epoch. In version 1 the producer adds them, and gets a new
+//! epoch only after a failure (KIP-360).
 
 mod coordinator;
 
@@ -30,13 +30,14 @@ pub enum TransactionError {
     /// The transaction is not committed and cannot be. The producer goes on after [`TransactionalProducer::abort`].
     #[error("the transaction must be aborted: {0}")]
     Abortable(SendError),
-    /// The producer cannot go on: it is fenced, or does not know how its transaction ended. A new producer with the same
-    /// transactional id ends what is open.
+    /// The producer cannot go on: it is fenced, or does not know how its transaction ended. A new producer with the
+    /// same transactional id ends what is open.
     #[error("the producer cannot go on: {0}")]
     Fatal(SendError),
 }
 
-/// See the module's documentation. Its calls are not cancel-safe: a producer whose call was dropped must be dropped too.
+/// See the module's documentation. Its calls are not cancel-safe: a producer whose call was dropped must be dropped
+/// too.
 #[derive(Debug)]
 pub struct TransactionalProducer {
     producer: Producer,
@@ -54,8 +55,8 @@ pub struct TransactionalProducer {
 }
 
 impl TransactionalProducer {
-    /// Takes over `transactional.id`: fences its earlier producers and ends their transaction. `sink` gets the outcomes of
-    /// records, as with [`Producer::with_sink`].
+    /// Takes over `transactional.id`: fences its earlier producers and ends their transaction. `sink` gets the outcomes
+    /// of records, as with [`Producer::with_sink`].
     pub async fn init(
         env: &Env,
         mut config: ClientConfig,

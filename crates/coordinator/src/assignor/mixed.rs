@@ -1,8 +1,8 @@
 //! `uniform` for members with different subscriptions.
 //!
-//! Members keep what they have. What is free goes to the subscriber with the fewest partitions, topic by topic, beginning
-//! with those that have the most partitions for each subscriber. Then each topic moves partitions from its subscribers
-//! with the most to those with the fewest, until nothing is left to improve or the rounds are over.
+//! Members keep what they have. What is free goes to the subscriber with the fewest partitions, topic by topic,
+//! beginning with those that have the most partitions for each subscriber. Then each topic moves partitions from its
+//! subscribers with the most to those with the fewest, until nothing is left to improve or the rounds are over.
 
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet, BinaryHeap};

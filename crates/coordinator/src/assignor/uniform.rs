@@ -1,4 +1,5 @@
-//! `uniform`: each member gets the same number of partitions, give or take one, and keeps what it has up to that number.
+//! `uniform`: each member gets the same number of partitions, give or take one, and keeps what it has up to that
+//! number.
 
 use super::input::{Input, Output};
 use super::mixed::mixed;

@@ -245,8 +245,8 @@ impl Group {
         core.write(Record::Classic(self.name.clone(), Some(value)));
     }
 
-    /// Checks that this coordinator would notice the loss of each member, and that the next one would know the members of
-    /// a stable group. `sessions` are the alarms of all groups.
+    /// Checks that this coordinator would notice the loss of each member, and that the next one would know the members
+    /// of a stable group. `sessions` are the alarms of all groups.
     pub fn check_members(&self, core: &Core, sessions: &[((&Str, &Str), Monotonic)]) {
         for (id, member) in self.members.iter().filter(|(_, member)| member.join.is_none() && member.sync.is_none()) {
             let alarm = sessions.binary_search_by_key(&(&self.name, id), |(of, _)| *of).map(|at| sessions[at].1);

@@ -53,8 +53,8 @@ impl Group {
 }
 
 impl Groups {
-    /// Turns a group for which [`Group::is_classic`] holds into a classic one. It is stable in the generation that was the
-    /// group's epoch.
+    /// Turns a group for which [`Group::is_classic`] holds into a classic one. It is stable in the generation that was
+    /// the group's epoch.
     pub fn downgrade<'a>(
         &mut self,
         core: &mut Core,

@@ -204,7 +204,8 @@ fn check_epoch(current: &Assignment, request: &Request) -> Result<(), String> {
     let epoch = request.member_epoch;
     let own = current.member_epoch;
     if epoch != JOINS && epoch != own {
-        // The member has the epoch before if the last response was lost. Then it owns no more than what it was assigned.
+        // The member has the epoch before if the last response was lost. Then it owns no more than what it was
+        // assigned.
         let has_missed = epoch < own && epoch == current.previous_member_epoch;
         if !has_missed || !owns_only_assigned(current, request) {
             return Err(format!("its epoch is {own}, not {epoch}"));

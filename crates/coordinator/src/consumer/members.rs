@@ -1,7 +1,8 @@
 //! Classic members of a consumer group: their JoinGroup, SyncGroup, Heartbeat and LeaveGroup.
 //!
-//! The coordinator assigns for them, too. A classic member that must move hears REBALANCE_IN_PROGRESS, joins again, says
-//! in its subscription what it still owns, and gets its assignment with SyncGroup. Its generation is its member epoch.
+//! The coordinator assigns for them, too. A classic member that must move hears REBALANCE_IN_PROGRESS, joins again,
+//! says in its subscription what it still owns, and gets its assignment with SyncGroup. Its generation is its member
+//! epoch.
 
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -1,9 +1,10 @@
-//! Consumer groups (KIP-848): the coordinator assigns the partitions, and each member moves to its assignment by itself.
+//! Consumer groups (KIP-848): the coordinator assigns the partitions, and each member moves to its assignment by
+//! itself.
 //!
-//! Everything that matters is in the log: who is a member and what it is subscribed to (records of type 5), the epoch of
-//! the group (3), what each member should own (7) and since which epoch (6), what it owns (8), and the topics that regular
-//! expressions match (16). A change of members, subscriptions or topics begins a new epoch. The next heartbeat assigns
-//! for it, and each member moves at its own heartbeats.
+//! Everything that matters is in the log: who is a member and what it is subscribed to (records of type 5), the epoch
+//! of the group (3), what each member should own (7) and since which epoch (6), what it owns (8), and the topics that
+//! regular expressions match (16). A change of members, subscriptions or topics begins a new epoch. The next heartbeat
+//! assigns for it, and each member moves at its own heartbeats.
 //!
 //! | state | what is true |
 //! |---|---|

@@ -1,8 +1,8 @@
 //! The way of a member to its target assignment.
 //!
-//! A partition never has two owners. A member first gives up what the target assignment takes from it, and keeps its epoch
-//! until it has said so. Then it moves to the epoch of the target assignment and gets what no member owns. It gets the
-//! rest when the others have given it up.
+//! A partition never has two owners. A member first gives up what the target assignment takes from it, and keeps its
+//! epoch until it has said so. Then it moves to the epoch of the target assignment and gets what no member owns. It
+//! gets the rest when the others have given it up.
 //!
 //! | state | leaves it when |
 //! |---|---|

@@ -1,8 +1,8 @@
 //! Which topics the regular expressions of a group match.
 //!
-//! All expressions of a group are resolved together, at most every ten seconds: so topics that appear together cause one
-//! rebalance. The result is an operation of its own, behind the heartbeat that asked for it. What is too much work for one
-//! turn goes on after a pause, in turns with the other groups.
+//! All expressions of a group are resolved together, at most every ten seconds: so topics that appear together cause
+//! one rebalance. The result is an operation of its own, behind the heartbeat that asked for it. What is too much work
+//! for one turn goes on after a pause, in turns with the other groups.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;

@@ -47,8 +47,8 @@ impl Topics {
         names
     }
 
-    /// The hash of these topics, which come in the order of their names: their ids, names and partitions, with the racks
-    /// of the replicas. It is 0 if none exists.
+    /// The hash of these topics, which come in the order of their names: their ids, names and partitions, with the
+    /// racks of the replicas. It is 0 if none exists.
     pub fn hash<'a>(&mut self, image: &Image, names: impl Iterator<Item = &'a Str>) -> i64 {
         let mut all = Vec::new();
         for name in names {

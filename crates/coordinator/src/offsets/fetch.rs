@@ -1,7 +1,8 @@
 //! OffsetFetch for one group.
 //!
-//! A request without RequireStable reads what is committed, and is answered at once. One with it reads the newest state:
-//! then a partition with an offset in an open transaction has no answer yet, and the response waits for its commit.
+//! A request without RequireStable reads what is committed, and is answered at once. One with it reads the newest
+//! state: then a partition with an offset in an open transaction has no answer yet, and the response waits for its
+//! commit.
 
 use protocol::messages::offset_fetch_request::OffsetFetchRequestGroup;
 use protocol::messages::offset_fetch_response::{

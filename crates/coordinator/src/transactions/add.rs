@@ -36,8 +36,8 @@ pub fn add(core: &mut Core, token: Token, request: &AddPartitionsToTxnTransactio
     core.reply(token, Response::Add(response));
 }
 
-/// The open transaction to which the request adds a partition. Its last record need not be committed: the leaders of several
-/// partitions ask at the same time, and each response waits for a record of its own.
+/// The open transaction to which the request adds a partition. Its last record need not be committed: the leaders of
+/// several partitions ask at the same time, and each response waits for a record of its own.
 pub fn growing<'a>(core: &'a Core, request: &AddPartitionsToTxnTransaction) -> Option<&'a Transaction> {
     let open = core.table.newest(&request.transactional_id).filter(|it| it.phase == Phase::Ongoing)?;
     let grows = partitions(request).any(|partition| !open.partitions.contains(&partition));
@@ -77,8 +77,8 @@ fn join(core: &mut Core, request: &AddPartitionsToTxnTransaction, epoch_each: bo
     Ok(())
 }
 
-/// The transaction as of what is committed. A change that is under way does not matter, because the log of the partition
-/// decides when the data is appended.
+/// The transaction as of what is committed. A change that is under way does not matter, because the log of the
+/// partition decides when the data is appended.
 fn verified<'a>(core: &'a Core, request: &AddPartitionsToTxnTransaction) -> Result<&'a Transaction, ErrorCode> {
     let transaction = core.table.committed(&request.transactional_id).ok_or(ErrorCode::InvalidProducerIdMapping)?;
     check_producer(transaction, request)?;

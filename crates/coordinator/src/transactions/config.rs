@@ -7,7 +7,8 @@ use std::time::Duration;
 pub struct Config {
     /// `transaction.max.timeout.ms`: the longest time-out that a producer may ask for.
     pub timeout_max: Duration,
-    /// `transaction.abort.timed.out.transaction.cleanup.interval.ms`: how often transactions are checked for their time-out.
+    /// `transaction.abort.timed.out.transaction.cleanup.interval.ms`: how often transactions are checked for their
+    /// time-out.
     pub timeout_check: Duration,
     /// `transactional.id.expiration.ms`: how long an id without transactions is kept.
     pub id_expiration: Duration,
@@ -15,8 +16,8 @@ pub struct Config {
     pub expiration_check: Duration,
     /// `request.timeout.ms`: how long a response waits for its commit.
     pub append_timeout: Duration,
-    /// `add.partitions.to.txn.retry.backoff.max.ms`: how long a request waits while its transactional id changes. With 0, the
-    /// default here, it gets CONCURRENT_TRANSACTIONS at once.
+    /// `add.partitions.to.txn.retry.backoff.max.ms`: how long a request waits while its transactional id changes. With
+    /// 0, the default here, it gets CONCURRENT_TRANSACTIONS at once.
     pub hold: Duration,
     /// How long after a failure markers are sent again, and refused records appended again.
     pub retry_backoff: Duration,

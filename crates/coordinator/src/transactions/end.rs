@@ -1,9 +1,9 @@
-//! EndTxn: the producer commits or aborts its transaction. The response leaves when the decision is committed, before any
-//! marker is written.
+//! EndTxn: the producer commits or aborts its transaction. The response leaves when the decision is committed, before
+//! any marker is written.
 //!
-//! With an epoch for each transaction (KIP-890) a request that is repeated after its response was lost has the epoch before
-//! the present one. A request with the present epoch ends the next transaction, which may have no data yet: its abort is
-//! answered with a further epoch.
+//! With an epoch for each transaction (KIP-890) a request that is repeated after its response was lost has the epoch
+//! before the present one. A request with the present epoch ends the next transaction, which may have no data yet: its
+//! abort is answered with a further epoch.
 
 use protocol::ErrorCode;
 use protocol::messages::{EndTxnRequest, EndTxnResponse};
@@ -86,8 +86,8 @@ fn end_with_epoch(core: &mut Core, request: &EndTxnRequest) -> Result<(i64, i16)
     }
 }
 
-/// Decides the outcome of a transaction, and gives its producer the next epoch. Returns the producer's id and epoch for the
-/// next transaction.
+/// Decides the outcome of a transaction, and gives its producer the next epoch. Returns the producer's id and epoch for
+/// the next transaction.
 pub fn prepare(core: &mut Core, id: &str, before: Transaction, phase: Phase) -> Result<(i64, i16), ErrorCode> {
     let next_id = if before.producer_epoch >= LAST_EPOCH {
         core.spare_id.take().ok_or(ErrorCode::CoordinatorLoadInProgress)?

@@ -33,8 +33,8 @@ pub enum Event {
     },
     /// Everything below the high watermark of this leader is committed.
     Committed { high_watermark: Offset },
-    /// The log refused the records from this offset on, and they will never be in it. An append that was accepted and is
-    /// not committed in time is none of these: its fate is open until the high watermark passes it.
+    /// The log refused the records from this offset on, and they will never be in it. An append that was accepted and
+    /// is not committed in time is none of these: its fate is open until the high watermark passes it.
     AppendFailed { from: Offset },
     /// The replica does not lead any more, or the broker stops.
     Lost,
@@ -55,7 +55,8 @@ pub enum Event {
 /// What the host must do, in this order.
 #[derive(Clone, Debug)]
 pub enum Effect {
-    /// Append a batch with `acks=all`, whose first record has the offset `base` and whose last one the offset before `end`.
+    /// Append a batch with `acks=all`, whose first record has the offset `base` and whose last one the offset before
+    /// `end`.
     Append { base: Offset, end: Offset, batch: Batch },
     /// Send the response.
     Reply { token: Token, response: Response },
@@ -93,7 +94,7 @@ pub struct View {
     pub high_watermark: Offset,
     /// The requests that wait for their commit.
     pub waiting: usize,
-    /// Whether it has no id for a new producer. The next request that needs one gets COORDINATOR_LOAD_IN_PROGRESS unless
-    /// the host tells it an id before.
+    /// Whether it has no id for a new producer. The next request that needs one gets COORDINATOR_LOAD_IN_PROGRESS
+    /// unless the host tells it an id before.
     pub wants_producer_id: bool,
 }

@@ -1,5 +1,5 @@
-//! InitProducerId with a transactional id: the producer gets its id and a new epoch, which fences earlier producers with
-//! the same transactional id.
+//! InitProducerId with a transactional id: the producer gets its id and a new epoch, which fences earlier producers
+//! with the same transactional id.
 
 use std::time::Duration;
 
@@ -60,8 +60,8 @@ pub fn check(core: &Core, request: &InitProducerIdRequest) -> Result<(), ErrorCo
     }
 }
 
-/// Whether the request comes from a new producer, from the present one, or from one that has used up its epochs and has not
-/// heard of its new id (KIP-360).
+/// Whether the request comes from a new producer, from the present one, or from one that has used up its epochs and has
+/// not heard of its new id (KIP-360).
 fn is_known(transaction: &Transaction, request: &InitProducerIdRequest) -> bool {
     let id = request.producer_id;
     let epoch = request.producer_epoch;

@@ -18,8 +18,8 @@ use super::{add, admin, end, init, upkeep};
 use crate::event::Token;
 use crate::journal::Oversized;
 
-/// The coordinator of the transactional ids whose records are in one partition of `__transaction_state`. See the module's
-/// documentation.
+/// The coordinator of the transactional ids whose records are in one partition of `__transaction_state`. See the
+/// module's documentation.
 #[derive(Debug)]
 pub struct Coordinator {
     core: Core,

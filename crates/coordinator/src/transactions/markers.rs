@@ -1,8 +1,8 @@
 //! Markers on their way to the leaders of partitions.
 //!
-//! A transaction whose outcome is committed needs a marker in each of its partitions. There is one request at a time to each
-//! broker, with all markers that were due for it. A partition that no longer exists counts as done. When every partition
-//! is done, the transaction is complete, and its record says so.
+//! A transaction whose outcome is committed needs a marker in each of its partitions. There is one request at a time to
+//! each broker, with all markers that were due for it. A partition that no longer exists counts as done. When every
+//! partition is done, the transaction is complete, and its record says so.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -22,8 +22,8 @@ type Targets = BTreeMap<Str, BTreeSet<TopicPartition>>;
 pub struct Markers {
     epoch: LeaderEpoch,
     flights: u64,
-    /// The partitions without a marker. Invariant: each of them is in exactly one of the fields below, and each transaction
-    /// here is prepared and committed.
+    /// The partitions without a marker. Invariant: each of them is in exactly one of the fields below, and each
+    /// transaction here is prepared and committed.
     open: Targets,
     /// Partitions whose markers will be in the next request to a broker.
     due: BTreeMap<NodeId, Targets>,
@@ -178,8 +178,8 @@ impl Markers {
                     Some(ErrorCode::InvalidProducerEpoch) if probe::planted!(tv2_strict_marker_epoch) => {
                         failed.insert(partition);
                     }
-                    // With INVALID_PRODUCER_EPOCH the partition has a later epoch of the producer: this transaction is not
-                    // open there any more.
+                    // With INVALID_PRODUCER_EPOCH the partition has a later epoch of the producer: this transaction is
+                    // not open there any more.
                     Some(
                         ErrorCode::None
                         | ErrorCode::InvalidProducerEpoch

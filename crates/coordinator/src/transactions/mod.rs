@@ -8,21 +8,23 @@
 //!              └──────► PrepareAbort  ──► markers to all partitions ──► CompleteAbort
 //! ```
 //!
-//! The record of a Prepare state decides. Markers leave only when it is committed, and again after each election, so every
-//! partition gets one in the end. A transactional id whose last record is not committed yet, or whose markers are under
-//! way, lets requests wait a little, and then answers CONCURRENT_TRANSACTIONS, which clients retry.
-//! So no response shows what may still be lost.
+//! The record of a Prepare state decides. Markers leave only when it is committed, and again after each election, so
+//! every partition gets one in the end. A transactional id whose last record is not committed yet, or whose markers are
+//! under way, lets requests wait a little, and then answers CONCURRENT_TRANSACTIONS, which clients retry. So no
+//! response shows what may still be lost.
 //!
 //! Imports run downwards:
 //!
 //! 1. `machine`: passes events on
 //! 2. `init`, `add`, `end`, `admin`: the requests; `upkeep`: time-outs and expiry
-//! 3. `markers`: markers on their way to the leaders of partitions; `held`: requests that wait for them; `listing`: filters
+//! 3. `markers`: markers on their way to the leaders of partitions; `held`: requests that wait for them; `listing`:
+//!    filters
 //! 4. `core`: what each of them reads and writes; `load`: the log after an election
 //! 5. `table`: the replicated state
 //! 6. `record`, `event`, `request`, `config`: the types
 //!
-//! Deliberately absent: two-phase commit with an outer coordinator (KIP-939), which Kafka 4.3 announces but does not serve.
+//! Deliberately absent: two-phase commit with an outer coordinator (KIP-939), which Kafka 4.3 announces but does not
+//! serve.
 
 mod add;
 mod admin;

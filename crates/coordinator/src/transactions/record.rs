@@ -77,8 +77,8 @@ impl Phase {
 pub struct Transaction {
     pub producer_id: i64,
     pub producer_epoch: i16,
-    /// The epoch before the last change, if the producer may still name it: it has perhaps not heard of the new one. The
-    /// log does not keep it.
+    /// The epoch before the last change, if the producer may still name it: it has perhaps not heard of the new one.
+    /// The log does not keep it.
     pub last_epoch: i16,
     /// The producer's id before the last change.
     pub previous_id: i64,
@@ -148,8 +148,8 @@ pub fn decode(key: Bytes, value: Option<Bytes>) -> Result<Option<Change>, Record
     Ok(Some((id, Some(transaction))))
 }
 
-/// The bytes of the key and of the value. `version` is that of the value: 0 if the cluster's `transaction.version` is 0,
-/// else 1.
+/// The bytes of the key and of the value. `version` is that of the value: 0 if the cluster's `transaction.version` is
+/// 0, else 1.
 pub fn encode(
     id: &Str,
     transaction: Option<&Transaction>,

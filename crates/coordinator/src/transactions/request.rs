@@ -1,7 +1,7 @@
 //! The requests about transactions, each about one transactional id, and their responses.
 //!
-//! The handlers of a broker check rights first, divide requests about several ids, and assign ids to producers without a
-//! transactional one.
+//! The handlers of a broker check rights first, divide requests about several ids, and assign ids to producers without
+//! a transactional one.
 
 use std::collections::BTreeMap;
 

@@ -1,7 +1,7 @@
 //! The replicated state: the transaction of each transactional id, as the records of the partition say it.
 //!
-//! [`Table::replay`] is the only way in which it changes, so it is at every offset the fold of the log, also of a compacted
-//! one.
+//! [`Table::replay`] is the only way in which it changes, so it is at every offset the fold of the log, also of a
+//! compacted one.
 
 use std::collections::BTreeSet;
 

@@ -111,7 +111,8 @@ impl Checker for NoGapNoStepBack {
         let keyed = Keyed::new(run);
         let mut positions: BTreeMap<(u16, u16, u32), (Offset, Value)> = BTreeMap::new();
         let mut tally = Tally::default();
-        // A consumer has one position for all topics of a name. A broker with old metadata may still serve a deleted one.
+        // A consumer has one position for all topics of a name. A broker with old metadata may still serve a deleted
+        // one.
         let mut last_of_name: BTreeMap<(u16, u16, &str, i32), u32> = BTreeMap::new();
         for read in &run.history.reads {
             let reader = (read.load, read.client, read.partition);

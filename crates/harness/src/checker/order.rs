@@ -4,9 +4,9 @@
 //!
 //! Without idempotence only acknowledged offsets are judged: a request that was stuck on an abandoned connection may
 //! be appended once more, later, and records with unknown outcomes may lie anywhere. With idempotence every record
-//! that is there lies in its order, whatever its client was told. Two exceptions hold: expiry, or a loss that the budget allows,
-//! may have made leaders forget earlier records, and the leader of a topic that was created again does not know the
-//! producer, so it accepts whichever of several requests arrives first.
+//! that is there lies in its order, whatever its client was told. Two exceptions hold: expiry, or a loss that the
+//! budget allows, may have made leaders forget earlier records, and the leader of a topic that was created again does
+//! not know the producer, so it accepts whichever of several requests arrives first.
 //!
 //! With acks=0 no request is repeated, so records that went over one connection lie in their order. The checker is a
 //! black-box checker.

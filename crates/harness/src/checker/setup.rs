@@ -88,7 +88,8 @@ pub struct Retention {
 }
 
 impl Setup {
-    /// Whether a partition may hold transactions. Their markers have offsets and timestamps, but no consumer returns them.
+    /// Whether a partition may hold transactions. Their markers have offsets and timestamps, but no consumer returns
+    /// them.
     pub fn is_transacted(&self, partition: &TopicPartition) -> bool {
         self.transacted.iter().any(|topic| topic == name_of(&partition.topic))
     }

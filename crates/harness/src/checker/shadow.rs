@@ -1,9 +1,9 @@
 //! The content that every replica's log must have, derived from what the brokers report: the memory of the white-box
 //! checkers.
 //!
-//! For each node and partition [`Shadow`] keeps the batches that were appended and not cut since ([`HeldBatch`]), the role
-//! and the high watermark. A batch may be on a disk when a process dies although its completion was never reported.
-//! It is [`Held::Unseen`] and contradicts nothing. This module never looks into a broker.
+//! For each node and partition [`Shadow`] keeps the batches that were appended and not cut since ([`HeldBatch`]), the
+//! role and the high watermark. A batch may be on a disk when a process dies although its completion was never
+//! reported. It is [`Held::Unseen`] and contradicts nothing. This module never looks into a broker.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 

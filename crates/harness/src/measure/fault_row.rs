@@ -106,8 +106,8 @@ impl<'a> FaultContext<'a> {
         (row, delivery)
     }
 
-    /// The lowest rate of 250 ms, compared with the rate before. Only records that were late or failed count as missing,
-    /// since a load that sends nothing for a while has no dip.
+    /// The lowest rate of 250 ms, compared with the rate before. Only records that were late or failed count as
+    /// missing, since a load that sends nothing for a while has no dip.
     fn dip_bp(&self, start: u64, stop: u64, calm: &Baseline) -> i64 {
         let usual = calm.rate * BIN_NS as f64 / 1e9;
         let shares = (0..(stop - start) / BIN_NS).filter_map(|bin| {

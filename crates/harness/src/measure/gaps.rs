@@ -123,7 +123,8 @@ impl Stretch<'_> {
         self.parts(gaps).map(|part| part.within(self.from_ns, u64::MAX)).max().unwrap_or(0)
     }
 
-    /// Whether a gap was an outage before the end, or became one under a fault of the stretch with no later fault begun.
+    /// Whether a gap was an outage before the end, or became one under a fault of the stretch with no later fault
+    /// begun.
     fn has_caused(&self, gap: &Gap) -> bool {
         let outage_ns = gap.from_ns + OUTAGE_NS;
         let last = self.faults.iter().rfind(|fault| fault.start_ns <= outage_ns);

@@ -117,8 +117,8 @@ impl Logs {
         Some(self.kept[send]).filter(|offset| *offset != Offset::NONE)
     }
 
-    /// By send: the offset that its answer told, or at which it was found. Records with acks=0 that nobody found get, in
-    /// order, the offsets that were removed unseen, as far as there are such offsets.
+    /// By send: the offset that its answer told, or at which it was found. Records with acks=0 that nobody found get,
+    /// in order, the offsets that were removed unseen, as far as there are such offsets.
     pub(crate) fn offsets(&self, history: &History) -> Vec<Option<Offset>> {
         let known = history.sends.iter().enumerate().map(|(id, send)| match send.outcome {
             SendOutcome::Ok(Offset::NONE) => self.kept(id),

@@ -64,8 +64,8 @@ pub struct Measured {
     pub groups: Vec<GroupRow>,
     /// One row for each phase whose rate is a ramp.
     pub ramps: Vec<RampRow>,
-    /// The partitions that had acknowledged nothing for a while when the loads ended, although records were sent; and those
-    /// of internal topics that could take none.
+    /// The partitions that had acknowledged nothing for a while when the loads ended, although records were sent; and
+    /// those of internal topics that could take none.
     pub unserved: Vec<String>,
     /// Acknowledged records that are not there at the end, even if no promise covers them.
     pub lost: u64,

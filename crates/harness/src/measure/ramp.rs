@@ -41,7 +41,8 @@ pub struct RampRow {
     pub steps: Vec<StepRow>,
     /// The rate of the last step that was not saturated, before the ramp was; 0 if there is none.
     pub capacity_per_s: f64,
-    /// Whether two steps in a row were saturated. A single one may be a hiccup. Without that the capacity may be higher.
+    /// Whether two steps in a row were saturated. A single one may be a hiccup. Without that the capacity may be
+    /// higher.
     pub is_saturated: bool,
 }
 

@@ -93,8 +93,8 @@ impl Sends {
     }
 
     /// Finds the first time from `earliest` on after which the service is normal for 2 s and 20 records, before `stop`.
-    /// It is normal if 95 % of what is sent is acknowledged, and if p99 is at most 150 % of the earlier p99, both for the
-    /// records that are sent in that time and for those that are acknowledged in it, which include the backlog.
+    /// It is normal if 95 % of what is sent is acknowledged, and if p99 is at most 150 % of the earlier p99, both for
+    /// the records that are sent in that time and for those that are acknowledged in it, which include the backlog.
     pub(super) fn recovery(&self, start: u64, earliest: u64, stop: u64, calm: &Baseline) -> Recovery {
         let known = calm.latencies.len();
         if known < ENOUGH {

@@ -45,8 +45,8 @@ pub struct Bin {
 }
 
 impl Bin {
-    /// Whether its lag counts for a phase: it ends in the phase, or the phase lies within it. The last bin ends with the
-    /// loads, at `end_ns`.
+    /// Whether its lag counts for a phase: it ends in the phase, or the phase lies within it. The last bin ends with
+    /// the loads, at `end_ns`.
     pub(crate) fn has_lag_of(&self, phase: Range<u64>, end_ns: u64) -> bool {
         let until = (self.at_ns + BIN_NS).min(end_ns);
         phase.start < until && (until <= phase.end || self.at_ns <= phase.start)

@@ -99,8 +99,8 @@ pub struct OverloadRow {
 const FULL_BP: u64 = 7_000;
 
 impl OverloadRow {
-    /// Whether a resource was busy for most of the time, which is a sufficient reason. A full link is never busy all the
-    /// time, since clients and brokers wait for late answers.
+    /// Whether a resource was busy for most of the time, which is a sufficient reason. A full link is never busy all
+    /// the time, since clients and brokers wait for late answers.
     pub const fn is_certain(&self) -> bool {
         self.link_busy_bp >= FULL_BP || matches!(&self.resource, Some(row) if row.busy_bp >= FULL_BP)
     }

@@ -1,4 +1,5 @@
-//! The plots: throughput, latency and the lag of groups over time, with phases as a labelled band and faults as labelled, shaded spans.
+//! The plots: throughput, latency and the lag of groups over time, with phases as a labelled band and faults as
+//! labelled, shaded spans.
 //!
 //! They are drawn with the SVG backend of plotters, which needs neither fonts nor a network. [`Canvas`] is the layout
 //! of all plots, so that they line up when they are stacked.

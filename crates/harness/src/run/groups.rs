@@ -1,5 +1,5 @@
-//! The end of consumer groups: they get the time that a rebalance may take, their members end, and then the coordinators
-//! are asked what they know.
+//! The end of consumer groups: they get the time that a rebalance may take, their members end, and then the
+//! coordinators are asked what they know.
 
 use std::collections::BTreeMap;
 use std::time::Duration;

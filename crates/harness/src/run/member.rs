@@ -130,7 +130,8 @@ impl Member {
         }
     }
 
-    /// Copies what was read in one transaction, if the member is in its group. After an abort the records stay for the next one.
+    /// Copies what was read in one transaction, if the member is in its group. After an abort the records stay for the
+    /// next one.
     async fn copy(
         &mut self,
         pipeline: &mut Transactor,

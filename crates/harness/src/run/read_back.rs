@@ -42,8 +42,8 @@ const QUIET: Duration = Duration::from_millis(100);
 /// The time between two looks at open transactions.
 const TICK: Duration = Duration::from_millis(500);
 
-/// Reads every partition from its start to its end with a new consumer, for at most `patience`. Before that, open transactions
-/// get the time to end, and their topics are read with `read_committed`.
+/// Reads every partition from its start to its end with a new consumer, for at most `patience`. Before that, open
+/// transactions get the time to end, and their topics are read with `read_committed`.
 pub async fn read_back(
     scenario: &Scenario,
     env: &Env,
@@ -88,8 +88,8 @@ pub async fn read_back(
     ReadBack { committed, ..back }
 }
 
-/// Reads partitions with the settings of `admin`. If the logs have gaps, their last batches may have no records, and then the
-/// consumer reports nothing.
+/// Reads partitions with the settings of `admin`. If the logs have gaps, their last batches may have no records, and
+/// then the consumer reports nothing.
 async fn read(
     admin: &Admin,
     recorder: &Recorder,

@@ -73,8 +73,8 @@ impl RecorderState {
         }
     }
 
-    /// A client was told the end of a partition. That is all that is known of records with acks=0. It does not help in a
-    /// topic with transactions, whose last offset may be a marker that no consumer returns.
+    /// A client was told the end of a partition. That is all that is known of records with acks=0. It does not help in
+    /// a topic with transactions, whose last offset may be a marker that no consumer returns.
     fn ends_at(&mut self, index: usize, end: Offset) {
         let topic = &self.history.partitions[index].topic;
         let mut writers = self.history.loads.iter().zip(0u16..).filter(|(it, _)| it.produces && *topic == *it.topic);
@@ -265,8 +265,8 @@ impl Recorder {
         self.with(|state| state.history.reading_committed.push(load));
     }
 
-    /// The process of a transactional client starts, whose sends count for the load `writes_as`. What its last process has
-    /// sent will get no answer.
+    /// The process of a transactional client starts, whose sends count for the load `writes_as`. What its last process
+    /// has sent will get no answer.
     pub fn transactor_started(&self, load: u16, client: u16, writes_as: u16, at_ns: u64) {
         self.with(|state| {
             state.transacting.insert((load, client));
@@ -524,7 +524,8 @@ impl Recorder {
         self.with(|state| state.gone.clone())
     }
 
-    /// Gets address space for so many sends and reads, if there is that much. Real clients would wait while a list moves.
+    /// Gets address space for so many sends and reads, if there is that much. Real clients would wait while a list
+    /// moves.
     pub fn reserve(&self, records: usize) {
         self.with(|state| drop(state.history.sends.try_reserve(records).and(state.history.reads.try_reserve(records))));
     }

@@ -1,4 +1,5 @@
-//! Follows what brokers remove from their logs: by retention and DeleteRecords, by compaction, by truncation, in elections.
+//! Follows what brokers remove from their logs: by retention and DeleteRecords, by compaction, by truncation, in
+//! elections.
 
 use std::collections::BTreeMap;
 

@@ -74,8 +74,8 @@ impl Schedule {
         }
     }
 
-    /// Lets the rate follow a curve, and adds bursts of so many records so often. The client sends `together` records at
-    /// each of its times.
+    /// Lets the rate follow a curve, and adds bursts of so many records so often. The client sends `together` records
+    /// at each of its times.
     pub fn varied(mut self, curve: Option<Curve>, together: u64, bursts: Option<(u64, u64)>) -> Self {
         if curve.is_some() || bursts.is_some() {
             let curve = curve
@@ -173,8 +173,8 @@ impl Schedule {
         None
     }
 
-    /// The sends that were due before the loads ended at `end` and are still to be made, if the first of them had waited
-    /// for longer than a send may in a healthy run.
+    /// The sends that were due before the loads ended at `end` and are still to be made, if the first of them had
+    /// waited for longer than a send may in a healthy run.
     pub fn overdue(&mut self, end: u64) -> Vec<u64> {
         let next = || self.due_at(end).unwrap_or_else(|| Ok(self.next())).ok().filter(|intended| *intended < end);
         let mut times: Vec<u64> = std::iter::from_fn(next).collect();

@@ -63,8 +63,8 @@ pub(super) fn load_infos(scenario: &Scenario) -> Vec<LoadInfo> {
         .collect()
 }
 
-/// The index in the history of what a load writes. A pipeline reads under its own index, and writes under one behind all
-/// others.
+/// The index in the history of what a load writes. A pipeline reads under its own index, and writes under one behind
+/// all others.
 fn writes_as(scenario: &Scenario, load: u16) -> u16 {
     let (before, rest) = scenario.loads.split_at(load.into());
     let pipelines = before.iter().filter(|load| load.habits.copies_to.is_some()).count();

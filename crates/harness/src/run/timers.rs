@@ -60,8 +60,8 @@ pub fn group_session(scenario: &Scenario, protocol: GroupProtocol) -> u64 {
     }
 }
 
-/// How long a group may take after everything has healed: a member may wait for the answer of a coordinator that is gone,
-/// and then the session of a former member may have to end.
+/// How long a group may take after everything has healed: a member may wait for the answer of a coordinator that is
+/// gone, and then the session of a former member may have to end.
 pub fn group_bound(scenario: &Scenario) -> u64 {
     let client = client_config(scenario.cluster.timers, "", Vec::new());
     let sessions = scenario.groups().map(|group| group_session(scenario, group.protocol));
@@ -75,8 +75,8 @@ pub fn rebalance(scenario: &Scenario) -> u64 {
     nanos(client.max_poll_interval * 2 + client.session_timeout)
 }
 
-/// How long transactions may stay open after the cluster has recovered: a producer may be in a call that it repeats, and a new
-/// coordinator may count the time-out from its first check.
+/// How long transactions may stay open after the cluster has recovered: a producer may be in a call that it repeats,
+/// and a new coordinator may count the time-out from its first check.
 pub fn transaction_bound(scenario: &Scenario) -> std::time::Duration {
     let client = client_config(scenario.cluster.timers, "", Vec::new());
     let timeout = scenario
@@ -164,8 +164,9 @@ pub fn bound(scenario: &Scenario, controller_lost: bool) -> Bound {
     Bound { total_ns: terms.iter().map(|(_, nanos)| nanos).sum(), terms }
 }
 
-/// The longest time until a record is acknowledged while enough replicas can be reached, in ns: a failover, or the removal
-/// of a follower that keeps its session and does not fetch. A leader looks for those twice in `replica.lag.time.max.ms`.
+/// The longest time until a record is acknowledged while enough replicas can be reached, in ns: a failover, or the
+/// removal of a follower that keeps its session and does not fetch. A leader looks for those twice in
+/// `replica.lag.time.max.ms`.
 pub fn service_bound(scenario: &Scenario) -> u64 {
     let without_session = bound(scenario, false).total_ns - ms(scenario, "broker.session.timeout.ms");
     bound(scenario, true).total_ns.max(without_session + ms(scenario, "replica.lag.time.max.ms") * 3 / 2)

@@ -1,7 +1,7 @@
 //! A client that writes in transactions, and notes each step in the history before it takes it.
 //!
-//! The transactional id is the name of the client's host. A producer that cannot go on is replaced by a new one with the same
-//! id, as an application would do it.
+//! The transactional id is the name of the client's host. A producer that cannot go on is replaced by a new one with
+//! the same id, as an application would do it.
 
 use std::time::Duration;
 
@@ -124,8 +124,8 @@ impl Transactor {
         }
     }
 
-    /// Writes a record for each input, and commits the offsets behind the inputs with them. Each input has the time at which
-    /// it was read.
+    /// Writes a record for each input, and commits the offsets behind the inputs with them. Each input has the time at
+    /// which it was read.
     pub async fn copy(
         &mut self,
         inputs: &[(Input, u64)],

@@ -121,8 +121,8 @@ impl Triggers {
     }
 }
 
-/// The event that an observation is by itself, with its partition and its node. The other events are differences between
-/// two observations.
+/// The event that an observation is by itself, with its partition and its node. The other events are differences
+/// between two observations.
 pub fn event_of(event: &Stamped) -> Option<(ReachKind, Option<&TopicPartition>, NodeId)> {
     let here = |kind| Some((kind, None, event.node));
     match &event.what {

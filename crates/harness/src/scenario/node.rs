@@ -43,7 +43,8 @@ pub const FAST: &[(&str, i64)] = &[
     ("transaction.abort.timed.out.transaction.cleanup.interval.ms", 700),
 ];
 
-/// The number of partitions of `__consumer_offsets` unless the scenario sets it. Kafka has 50, and a coordinator for each.
+/// The number of partitions of `__consumer_offsets` unless the scenario sets it. Kafka has 50, and a coordinator for
+/// each.
 const OFFSETS_PARTITIONS: u32 = 3;
 /// The same for `__transaction_state`.
 const TRANSACTION_PARTITIONS: u32 = 2;

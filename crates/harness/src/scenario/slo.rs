@@ -18,7 +18,8 @@ pub struct Slo {
 }
 
 impl Slo {
-    /// Whether it is about records that expired unread. They share [`Metric::Lag`] with those that are still to be read.
+    /// Whether it is about records that expired unread. They share [`Metric::Lag`] with those that are still to be
+    /// read.
     pub(crate) fn counts_expired(&self) -> bool {
         self.text.value.trim_start().starts_with("expired")
     }

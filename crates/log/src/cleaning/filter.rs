@@ -166,8 +166,8 @@ impl Filter {
         }
     }
 
-    /// Whether markers stay beyond their horizon. A replica that has the data of a transaction and never gets its marker
-    /// would end it with the producer's next marker, or never.
+    /// Whether markers stay beyond their horizon. A replica that has the data of a transaction and never gets its
+    /// marker would end it with the producer's next marker, or never.
     #[must_use]
     pub const fn keeping_markers(mut self, keeps: bool) -> Self {
         self.keeps_markers = keeps;
@@ -332,8 +332,8 @@ impl Filter {
     }
 }
 
-/// The offset of a record. Produce does not check the deltas of plain records, so one may point out of its batch. It must
-/// not make records behind the batch count as clean.
+/// The offset of a record. Produce does not check the deltas of plain records, so one may point out of its batch. It
+/// must not make records behind the batch count as clean.
 fn offset_in(header: &BatchHeader, delta: i32) -> Offset {
     header.base_offset.plus(delta.min(header.last_offset_delta).max(0).into())
 }

@@ -35,8 +35,8 @@ impl Transactions {
         Self { ahead: ahead.into(), ..Self::default() }
     }
 
-    /// Goes on to a batch. The offsets of an aborted transaction say where it ends, because its marker need not be read:
-    /// a pass may begin behind it.
+    /// Goes on to a batch. The offsets of an aborted transaction say where it ends, because its marker need not be
+    /// read: a pass may begin behind it.
     fn reach(&mut self, header: &BatchHeader) {
         let reached = self.ahead.iter().take_while(|next| next.first <= header.last_offset()).count();
         for next in self.ahead.drain(..reached) {

@@ -1,7 +1,7 @@
 //! The configuration of groups: the 17 keys of Kafka 4.3.1. Those of consumer groups act, the others are only kept.
 //!
-//! Most keys have the name of a broker's property without `group.` at its beginning. They inherit its value, and its type
-//! and range are theirs.
+//! Most keys have the name of a broker's property without `group.` at its beginning. They inherit its value, and its
+//! type and range are theirs.
 
 use crate::broker_configs::{ConfigType, broker_config};
 use crate::config_value::{read, trimmed};
@@ -91,8 +91,8 @@ fn check_value(config: &GroupConfig, value: &str) -> Result<(), String> {
     }
 }
 
-/// Checks a value against the bounds that a broker's properties `group.*.min.*` and `group.*.max.*` set. `broker` has the
-/// values of its properties.
+/// Checks a value against the bounds that a broker's properties `group.*.min.*` and `group.*.max.*` set. `broker` has
+/// the values of its properties.
 pub fn check_bounds<'a>(name: &str, value: &str, broker: impl Fn(&str) -> Option<&'a str>) -> Result<(), String> {
     let (Some((kind, rest)), Ok(value)) = (name.split_once('.'), trimmed(value).parse::<i64>()) else { return Ok(()) };
     let bound = |which: &str| {

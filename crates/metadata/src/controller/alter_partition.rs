@@ -69,8 +69,9 @@ impl Work<'_> {
         let members = members(wish);
         let checked = self.check(&partition, sender, wish, &members);
         if checked == Err(ErrorCode::IneligibleReplica) {
-            // The leader stops waiting for that replica. An earlier copy of its request may still be on its way, and arrive
-            // when the replica is eligible again. This record raises the partition epoch, so that the copy is refused.
+            // The leader stops waiting for that replica. An earlier copy of its request may still be on its way, and
+            // arrive when the replica is eligible again. This record raises the partition epoch, so that the copy is
+            // refused.
             let partition_id = id.partition;
             let topic_id = id.topic_id;
             let isr = Some(ids(&partition.isr));

@@ -37,8 +37,8 @@ pub fn levels_of_new(version: MetadataVersion, elr_version: i16) -> Vec<Record> 
     levels.into_iter().filter(|(_, level)| *level > 0).map(record).collect()
 }
 
-/// The record with which a new cluster gets this level of `transaction.version`. As in Kafka, a cluster that begins below
-/// 4.0-IV2 has level 0.
+/// The record with which a new cluster gets this level of `transaction.version`. As in Kafka, a cluster that begins
+/// below 4.0-IV2 has level 0.
 pub fn transaction_level(version: MetadataVersion, feature_level: i16) -> Option<Record> {
     let record =
         FeatureLevelRecord { name: Str::from_static(TRANSACTION_VERSION), feature_level, ..Default::default() };

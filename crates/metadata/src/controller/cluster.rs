@@ -190,7 +190,8 @@ impl Work<'_> {
         let now = self.now.mono;
         let known_to = Offset(request.current_metadata_offset);
         let session = self.active.sessions.entry(id).or_insert(Session::new(epoch, now));
-        // A broker asks to stay fenced while it starts. Such a heartbeat may arrive on an abandoned connection, behind later ones.
+        // A broker asks to stay fenced while it starts. Such a heartbeat may arrive on an abandoned connection, behind
+        // later ones.
         let want_fence = request.want_fence && known_to >= session.metadata_offset;
         *session = Session { contact: now, metadata_offset: known_to, limit: ReplicaLimit::of(request), ..*session };
         let shutdown_offset = session.shutdown_offset;

@@ -1,4 +1,5 @@
-//! Planted bugs: historical mistakes that a build with the feature `planted` can repeat, to prove that a check finds them.
+//! Planted bugs: historical mistakes that a build with the feature `planted` can repeat, to prove that a check finds
+//! them.
 
 mod controllers;
 mod groups;

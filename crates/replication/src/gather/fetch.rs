@@ -195,8 +195,8 @@ impl ResponseRoom {
     /// How many of the `bytes` that were read the next partition may return.
     ///
     /// Each partition returns at most its `limit` and what is left. The first partition with data returns at least its
-    /// whole first batch, even beyond the limits. A later one whose first batch does not fit returns nothing. Data behind
-    /// the first batch may be cut at any byte.
+    /// whole first batch, even beyond the limits. A later one whose first batch does not fit returns nothing. Data
+    /// behind the first batch may be cut at any byte.
     pub fn give(&mut self, bytes: usize, first_batch: usize, limit: usize) -> usize {
         let fits = bytes.min(limit).min(self.left);
         let given = match (bytes, self.given_any) {

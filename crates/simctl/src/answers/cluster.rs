@@ -6,8 +6,8 @@ use super::batch::Stop;
 use crate::cli::ClusterArguments;
 use crate::load;
 
-/// The cluster without a scenario. Its load is light, so that many seeds are quick, and goes to the partitions in turn, so
-/// that it notices each outage. It lacks its brokers and its topic.
+/// The cluster without a scenario. Its load is light, so that many seeds are quick, and goes to the partitions in turn,
+/// so that it notices each outage. It lacks its brokers and its topic.
 const USUAL: &str = r#"schema = 2
 name = "cluster"
 about = "Brokers with one topic, a producer and a consumer."

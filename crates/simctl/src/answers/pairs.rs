@@ -57,8 +57,8 @@ pub fn chance(kind: &Kind, pairs: &[Pair<'_>]) -> f64 {
 }
 
 impl Difference {
-    /// `allowed` is the share by which a figure may differ and count as the same. Seeds that agree decide by themselves if
-    /// each differs by more than `chance`, too. `None` if no pair has the figure.
+    /// `allowed` is the share by which a figure may differ and count as the same. Seeds that agree decide by themselves
+    /// if each differs by more than `chance`, too. `None` if no pair has the figure.
     pub fn of(kind: Kind, pairs: &[Pair<'_>], allowed: f64, chance: f64) -> Option<Self> {
         let of_pair = |(index, [a, b]): (usize, &Pair<'_>)| Some((index, [*a.get(&kind.key)?, *b.get(&kind.key)?]));
         let values: Vec<(usize, [f64; 2])> = pairs.iter().enumerate().filter_map(of_pair).collect();

@@ -198,7 +198,8 @@ pub fn whatif(arguments: &WhatifArguments, terminal: &mut Terminal) -> Result<u8
     batch::publish(sheet, &runs, &out, terminal)
 }
 
-/// Refuses a cluster that acknowledges nothing without a fault, before or after. The latencies of refusals are no answer.
+/// Refuses a cluster that acknowledges nothing without a fault, before or after. The latencies of refusals are no
+/// answer.
 fn refuse_idle(calm: &[Ran]) -> Result<(), Stop> {
     let Some((run, side)) = calm.iter().zip(SIDES).find(|(run, _)| run.line.acked == 0) else { return Ok(()) };
     let why = if run.line.why.is_empty() { String::new() } else { format!(": {}", run.line.why) };

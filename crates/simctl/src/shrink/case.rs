@@ -82,8 +82,8 @@ pub fn due(plan: &Scenario, fault: &FaultLine) -> u64 {
     }
 }
 
-/// The plan with another text in place of a whole word in its faults: a host, or a partition. `only` is the index of one
-/// fault. `None` if that gives no valid scenario.
+/// The plan with another text in place of a whole word in its faults: a host, or a partition. `only` is the index of
+/// one fault. `None` if that gives no valid scenario.
 pub fn renamed(plan: &Scenario, only: Option<usize>, names: &[(&str, &str)]) -> Option<Scenario> {
     let is_gap = |letter: char| !letter.is_alphanumeric() && !"-_/.".contains(letter);
     let mut text = String::new();

@@ -59,7 +59,8 @@ pub fn merge(arguments: &MergeArguments, terminal: &mut Terminal) -> io::Result<
     Ok(Conclusion { out, shrink: *shrink, jobs: None, verbose: *verbose }.draw(&parts, &ending, terminal))
 }
 
-/// The parts of a journal, or of those in a folder with their shards joined, and the scenarios that such a folder lacks.
+/// The parts of a journal, or of those in a folder with their shards joined, and the scenarios that such a folder
+/// lacks.
 pub fn journals(path: &Path) -> Result<(Vec<Part>, Vec<String>), String> {
     if path.is_file() {
         return Ok((vec![Part::read(path)?], Vec::new()));

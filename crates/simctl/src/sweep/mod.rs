@@ -1,8 +1,8 @@
 //! Many runs, each in its own process, and one report of them.
 //!
-//! [`sweep`] is the command, and [`several`] is the short form, `simctl run` with several seeds or files. The [`engine`]
-//! adds a [`record`] of each run to the [`part`] of its scenario. The [`conclusion`] makes every report from the parts
-//! alone, so it is the same for parts that were resumed, or merged from shards.
+//! [`sweep`] is the command, and [`several`] is the short form, `simctl run` with several seeds or files. The
+//! [`engine`] adds a [`record`] of each run to the [`part`] of its scenario. The [`conclusion`] makes every report from
+//! the parts alone, so it is the same for parts that were resumed, or merged from shards.
 
 mod canary;
 mod conclusion;

@@ -57,8 +57,8 @@ impl Order {
         text
     }
 
-    /// The name of one of the sweep's files: `sweep.csv` may become `sweep-MARK-2of8.csv`. Sweeps with other options and
-    /// other shards can therefore share a folder.
+    /// The name of one of the sweep's files: `sweep.csv` may become `sweep-MARK-2of8.csv`. Sweeps with other options
+    /// and other shards can therefore share a folder.
     pub fn file_name(&self, plain: &str) -> String {
         let (stem, extension) = plain.split_once('.').expect("a file has an extension");
         let shard = self.shard.map_or(String::new(), |shard| format!("-{shard}").replace('/', "of"));

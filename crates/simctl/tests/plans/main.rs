@@ -1,5 +1,6 @@
-//! Plans of `swarm` that reach a rare order of events. Each scenario in this folder is what `simctl explain swarm --seed N` printed,
-//! and is named after its seed. Unlike the seed alone, it keeps its meaning when the swarm draws other plans.
+//! Plans of `swarm` that reach a rare order of events. Each scenario in this folder is what
+//! `simctl explain swarm --seed N` printed, and is named after its seed. Unlike the seed alone, it keeps its meaning
+//! when the swarm draws other plans.
 
 use std::path::Path;
 use std::process::Command;

@@ -7,8 +7,8 @@
 //! base offset is restored if the batches around it tell its value. The log is durable when it is open.
 //!
 //! Offsets may be missing between two segments because of Kafka's compaction, which leaves no note. Kafka assumes
-//! compaction for every gap. Here a gap ends the log if it may come from a segment that lost its end: if it is not known
-//! to be durable, and Kafka's cleaner has not run.
+//! compaction for every gap. Here a gap ends the log if it may come from a segment that lost its end: if it is not
+//! known to be durable, and Kafka's cleaner has not run.
 
 use std::collections::BTreeSet;
 use std::io;

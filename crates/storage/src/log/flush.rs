@@ -291,8 +291,8 @@ impl Log {
         }
     }
 
-    /// The log closes without a file. What exists of it is stale or partial, so it is removed. The sync of the directory
-    /// that ends the close makes that durable.
+    /// The log closes without a file. What exists of it is stale or partial, so it is removed. The sync of the
+    /// directory that ends the close makes that durable.
     pub(super) fn omit(&mut self, path: String) {
         self.io.submit(DiskOp::Remove { path }, OpKind::Omitted);
     }

@@ -64,8 +64,8 @@ use state::trim::Trims;
 /// - Segments at the start are removed one after the other, the oldest first, each durably before the next, and only if
 ///   they are durable, so that a power loss leaves no gap.
 ///
-/// - A cleaned segment takes the place of others at once for new readers; readers of the old ones go on. On the disk the
-///   log is at any time the old one or the new one.
+/// - A cleaned segment takes the place of others at once for new readers; readers of the old ones go on. On the disk
+///   the log is at any time the old one or the new one.
 ///
 /// Deliberately absent: decoding of records, and waiting.
 pub struct Log {

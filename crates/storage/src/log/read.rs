@@ -40,8 +40,8 @@ impl Log {
     pub const SENT_FROM_MEMORY_MAX: u64 = 1 << 20;
 
     /// Reads whole batches of one segment, beginning with the one that contains `from`. They end at or below `upper`
-    /// and the log's end, and have at most `bytes` together. With `min_one` the first batch may be larger. If compaction
-    /// has emptied all of them, those of the next segment follow.
+    /// and the log's end, and have at most `bytes` together. With `min_one` the first batch may be larger. If
+    /// compaction has emptied all of them, those of the next segment follow.
     ///
     /// Recent appends are read from memory. The error is [`LogError::OutOfRange`], or that the log is broken or is
     /// being emptied.
@@ -211,8 +211,8 @@ impl Log {
             Some(next) if read.data.records.is_empty() && self.segments[next].base < read.bounds.upper => {
                 self.start_read(ticket, read.part, read.bounds, next);
             }
-            // librdkafka takes an answer with nothing but emptied batches for a sign that its fetch is too small, and reports an
-            // error after ten of them.
+            // librdkafka takes an answer with nothing but emptied batches for a sign that its fetch is too small, and
+            // reports an error after ten of them.
             Some(next) if !read.has_records && read.rest.is_empty() && self.segments[next].base < read.bounds.upper => {
                 let segment = self.segments[next].id;
                 let bytes = read.bounds.bytes.max(READ_BYTES_MIN);

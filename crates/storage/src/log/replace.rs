@@ -1,7 +1,7 @@
 //! Puts a cleaned segment in the place of those that it was made of.
 //!
-//! In memory this happens at once. On the disk the names change in steps, each durable before the next one where a power
-//! loss could otherwise mix old and new segments:
+//! In memory this happens at once. On the disk the names change in steps, each durable before the next one where a
+//! power loss could otherwise mix old and new segments:
 //!
 //! 1. The new files are complete, and their names change from `.cleaned` to `.swap`. From now on a start finishes the
 //!    replacement; before, it removes them.

@@ -60,7 +60,8 @@ impl Log {
         self.progress_trims();
     }
 
-    /// The base offset of the first segment that the next process may find. Segments leave the disk later than the memory.
+    /// The base offset of the first segment that the next process may find. Segments leave the disk later than the
+    /// memory.
     pub fn first_segment_on_disk(&self) -> Offset {
         self.trims.going.front().copied().unwrap_or(self.first_segment())
     }

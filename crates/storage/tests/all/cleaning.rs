@@ -1,5 +1,5 @@
-//! A log is compacted while it is used. A crash between any two disk operations leaves the old log, the cleaned one, or a
-//! part of each that lacks no record.
+//! A log is compacted while it is used. A crash between any two disk operations leaves the old log, the cleaned one, or
+//! a part of each that lacks no record.
 
 use std::collections::BTreeMap;
 

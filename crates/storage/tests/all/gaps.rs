@@ -56,8 +56,8 @@ fn gaps_of_compaction_lose_no_records() {
     }
 }
 
-/// This project's cleaner leaves no gap between segments, so a segment must have lost its end. Readers would take the batches behind the gap
-/// for all that there are.
+/// This project's cleaner leaves no gap between segments, so a segment must have lost its end. Readers would take the
+/// batches behind the gap for all that there are.
 #[test]
 fn unexplained_gaps_end_the_log() {
     let mut random = Random::new(1);

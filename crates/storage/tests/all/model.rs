@@ -171,8 +171,8 @@ fn an_append_is_answered_whatever_failed_around_it() {
     run(2901993632441373239, steps);
 }
 
-/// The append for which a segment was to be created failed. The flush that closed the log created its file nevertheless,
-/// without indexes, and the next start reported them as rebuilt after a clean stop.
+/// The append for which a segment was to be created failed. The flush that closed the log created its file
+/// nevertheless, without indexes, and the next start reported them as rebuilt after a clean stop.
 #[test]
 fn a_segment_that_no_append_needs_is_not_created() {
     let steps = [

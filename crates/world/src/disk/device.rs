@@ -250,8 +250,8 @@ impl Device {
         (time, slowed_by)
     }
 
-    /// How many times as long faults make the work of the drive, and a sync. The drive itself is slower only by a factor
-    /// that several kinds of operations share; a fault that gives each a time delays them without a queue.
+    /// How many times as long faults make the work of the drive, and a sync. The drive itself is slower only by a
+    /// factor that several kinds of operations share; a fault that gives each a time delays them without a queue.
     pub fn slower(&self) -> (f64, f64) {
         let DiskProfile { read, write, sync } = self.profile;
         let factors = [(Cost::Read, read), (Cost::Write, write), (Cost::Sync, sync)]

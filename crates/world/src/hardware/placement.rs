@@ -40,8 +40,8 @@ impl World {
         })
     }
 
-    /// The tasks that run on cores, in the order of their numbers. A task uses one core at a time, so it may be what limits
-    /// a machine with idle cores.
+    /// The tasks that run on cores, in the order of their numbers. A task uses one core at a time, so it may be what
+    /// limits a machine with idle cores.
     pub fn task_accounts(&self) -> Vec<(u64, HostId, &'static str, Account)> {
         self.with(|inner| {
             inner.hardware.lanes.iter().map(|(id, lane)| (*id, lane.host, lane.name, lane.account)).collect()

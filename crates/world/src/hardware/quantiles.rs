@@ -20,8 +20,8 @@ const NORMAL: [(u32, f64); 8] = [
 ];
 const P99: f64 = 2.326_348;
 
-/// A distribution of times or sizes. Between two quantiles the logarithm of the value is interpolated, and no value lies
-/// outside the first and the last one.
+/// A distribution of times or sizes. Between two quantiles the logarithm of the value is interpolated, and no value
+/// lies outside the first and the last one.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Quantiles(
     /// Shares in parts per million, and their values. Invariant: not empty, shares rise and values do not fall.

@@ -150,7 +150,8 @@ pub fn call<R: Alter>(
     }
     let sent: Vec<ResourceId> = rest.iter().map(R::id).collect();
     request.put(rest);
-    let (context, asked) = (context.clone(), link.forward_instead(context, &request));
+    let asked = link.forward_instead(context, &request);
+    let context = context.clone();
     Answer::later(async move {
         match asked.await {
             Ok(response) => outcomes.extend(R::outcomes(response)),

@@ -55,7 +55,8 @@ impl Fetching {
             let key = &mut part.key;
             let same = |known: &&mut FetchableTopicResponse| known.topic == key.topic && known.topic_id == key.topic_id;
             if response.responses.last_mut().filter(same).is_none() {
-                // Most responses have one topic with few partitions, and a list that grows by itself takes room for four.
+                // Most responses have one topic with few partitions, and a list that grows by itself takes room for
+                // four.
                 response.responses.reserve_exact(usize::from(response.responses.is_empty()));
                 response.responses.push(FetchableTopicResponse {
                     topic: std::mem::take(&mut key.topic),

@@ -32,7 +32,8 @@ pub fn call(broker: &HandlerContext, context: &RequestContext, mut request: Offs
     })
 }
 
-/// Gives all topics their names and ids, and takes unknown partitions out of the request. Returns the answers for these.
+/// Gives all topics their names and ids, and takes unknown partitions out of the request. Returns the answers for
+/// these.
 pub fn take_unknown(image: &Image, request: &mut OffsetCommitRequest, by_id: bool) -> Vec<OffsetCommitResponseTopic> {
     let mut refused = Vec::new();
     request.topics.retain_mut(|topic| {

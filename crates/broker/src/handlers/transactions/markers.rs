@@ -1,5 +1,5 @@
-//! WriteTxnMarkers: the coordinator of a transaction tells the leaders of its partitions how it ended. The answer waits until
-//! the markers are replicated.
+//! WriteTxnMarkers: the coordinator of a transaction tells the leaders of its partitions how it ended. The answer waits
+//! until the markers are replicated.
 
 use std::time::Duration;
 
@@ -72,7 +72,8 @@ pub fn call(broker: &HandlerContext, context: &RequestContext, request: &WriteTx
         }
         drop(reply);
         let mut alarm = Alarm::new(&broker.env);
-        // The first answer for a partition says that the marker is in the leader's log, the last one has no more to wait for.
+        // The first answer for a partition says that the marker is in the leader's log, the last one has no more to
+        // wait for.
         while let Ok(Some(answer)) = alarm.timeout_at(until, answers.recv()).await {
             targets[answer.part].error = answer.error.or(targets[answer.part].error);
         }
@@ -115,7 +116,8 @@ fn send(
     of_groups
 }
 
-/// The answer of a group's coordinator. Those of transactions look for the leader again after any error but those of the log.
+/// The answer of a group's coordinator. Those of transactions look for the leader again after any error but those of
+/// the log.
 async fn answer_of_group(asked: Asked) -> Option<ErrorCode> {
     Some(match asked.response().await? {
         Response::EndTransaction(

@@ -1,5 +1,5 @@
-//! TxnOffsetCommit: a group's offsets become part of a transaction. The group's coordinator keeps them until it gets the
-//! marker.
+//! TxnOffsetCommit: a group's offsets become part of a transaction. The group's coordinator keeps them until it gets
+//! the marker.
 
 use coordinator::{Request, Response};
 use protocol::messages::offset_commit_request::{OffsetCommitRequestPartition, OffsetCommitRequestTopic};

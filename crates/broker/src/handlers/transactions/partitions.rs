@@ -1,5 +1,5 @@
-//! AddPartitionsToTxn and AddOffsetsToTxn. The offsets of a group are in one partition of `__consumer_offsets`, which joins
-//! the transaction like any other.
+//! AddPartitionsToTxn and AddOffsetsToTxn. The offsets of a group are in one partition of `__consumer_offsets`, which
+//! joins the transaction like any other.
 
 use coordinator::transactions::{Request, Response};
 use protocol::messages::add_partitions_to_txn_request::{AddPartitionsToTxnTopic, AddPartitionsToTxnTransaction};

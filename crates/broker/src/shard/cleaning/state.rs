@@ -14,8 +14,8 @@ pub struct CleaningState {
     pub is_running: bool,
     /// Whether a cleaning has failed.
     pub has_failed: bool,
-    /// Whether the checkpoint has a higher first dirty offset, and must be written at once. A start would otherwise take
-    /// the records that are appended below it for clean, and remove their tombstones without the older values.
+    /// Whether the checkpoint has a higher first dirty offset, and must be written at once. A start would otherwise
+    /// take the records that are appended below it for clean, and remove their tombstones without the older values.
     pub is_lowered: bool,
     alive: Option<Arc<()>>,
 }

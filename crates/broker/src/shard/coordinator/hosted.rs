@@ -1,7 +1,7 @@
 //! The coordinator of one partition.
 //!
-//! It exists while this replica leads. First it reads the log, then it serves. What it writes during a batch of messages
-//! is appended afterwards, in one batch where that fits.
+//! It exists while this replica leads. First it reads the log, then it serves. What it writes during a batch of
+//! messages is appended afterwards, in one batch where that fits.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

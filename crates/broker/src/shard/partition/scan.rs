@@ -37,7 +37,8 @@ pub struct Scan {
     pub next: Offset,
     /// The log end when the scan began.
     pub end: Offset,
-    /// Whether the first record with the largest timestamp is wanted. Then `at_least` is that timestamp, if it is known.
+    /// Whether the first record with the largest timestamp is wanted. Then `at_least` is that timestamp, if it is
+    /// known.
     pub wants_newest: bool,
     /// The largest timestamp so far, and its batch.
     pub largest: Option<(Timestamp, AnyBatch)>,

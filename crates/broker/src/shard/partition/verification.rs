@@ -1,9 +1,9 @@
-//! Transactional batches, and offsets that are committed in a transaction, wait until the transaction's coordinator confirms
-//! that the partition has joined (KIP-890).
+//! Transactional batches, and offsets that are committed in a transaction, wait until the transaction's coordinator
+//! confirms that the partition has joined (KIP-890).
 //!
-//! Otherwise a late batch of a transaction that has ended would begin one that no marker ever ends. A transaction that is
-//! open in the log needs no further question. A marker that arrives meanwhile ends the wait, because the answer may be older
-//! than the marker.
+//! Otherwise a late batch of a transaction that has ended would begin one that no marker ever ends. A transaction that
+//! is open in the log needs no further question. A marker that arrives meanwhile ends the wait, because the answer may
+//! be older than the marker.
 
 use std::collections::BTreeMap;
 
@@ -19,7 +19,8 @@ use crate::shard::context::Context;
 use crate::shard::requests::produce::{ProducePart, ProduceReply};
 use crate::shard::requests::verification::{Transactional, Verified, Verify};
 
-/// The most producers in [`Verifications::first`](super::waiting::Verifications::first). The oldest ids are dropped first.
+/// The most producers in [`Verifications::first`](super::waiting::Verifications::first). The oldest ids are dropped
+/// first.
 const UNKNOWN_PRODUCERS_MAX: usize = 1_024;
 
 impl HostedPartition {
@@ -28,7 +29,8 @@ impl HostedPartition {
         self.log.producers().get(id).is_some_and(|known| known.epoch > epoch)
     }
 
-    /// Whether a verified batch may be the first one of its producer in the log. The log checks those of known producers.
+    /// Whether a verified batch may be the first one of its producer in the log. The log checks those of known
+    /// producers.
     pub fn may_begin(&mut self, header: &BatchHeader, joins: bool) -> bool {
         let id = header.producer_id;
         let lowest = if joins { Some(0) } else { self.verifications.first.get(&id).map(|(_, sequence)| *sequence) };
@@ -151,8 +153,8 @@ impl HostedPartition {
         self.verifications.confirmed = None;
     }
 
-    /// Refuses what waits of a transaction that has ended. What belongs to the producer's next transaction, which has an epoch
-    /// of its own, goes on waiting.
+    /// Refuses what waits of a transaction that has ended. What belongs to the producer's next transaction, which has
+    /// an epoch of its own, goes on waiting.
     pub fn refuse_ended(&mut self, end: &TransactionEnd) {
         let id = end.producer_id;
         let has_ended = |epoch: i16| epoch < end.producer_epoch || epoch == end.producer_epoch && !end.epoch_each;

@@ -16,8 +16,8 @@ impl HostedPartition {
                 let (error, base, end) = match why {
                     Fired::Reached => (ErrorCode::None, wait.base, wait.end),
                     Fired::NotEnoughReplicas => (ErrorCode::NotEnoughReplicasAfterAppend, wait.base, wait.end),
-                    // The append is under way, and its records may stay. With acks=1 Kafka's NOT_LEADER_OR_FOLLOWER says that
-                    // nothing was written.
+                    // The append is under way, and its records may stay. With acks=1 Kafka's NOT_LEADER_OR_FOLLOWER
+                    // says that nothing was written.
                     Fired::NotLeader if wait.acks == 1 => (ErrorCode::RequestTimedOut, Offset::NONE, Offset::NONE),
                     Fired::NotLeader | Fired::Changed => (ErrorCode::NotLeaderOrFollower, Offset::NONE, Offset::NONE),
                     Fired::Deleted => (ErrorCode::UnknownTopicOrPartition, Offset::NONE, Offset::NONE),

@@ -67,8 +67,9 @@ pub fn answers(questions: &[Verify], response: Option<AddPartitionsToTxnResponse
     })
 }
 
-/// What the answer of a coordinator says about a partition, in the words of a Produce response. Producers repeat a request
-/// that got NOT_ENOUGH_REPLICAS. Those whose partitions join with the data know CONCURRENT_TRANSACTIONS as well.
+/// What the answer of a coordinator says about a partition, in the words of a Produce response. Producers repeat a
+/// request that got NOT_ENOUGH_REPLICAS. Those whose partitions join with the data know CONCURRENT_TRANSACTIONS as
+/// well.
 fn outcome(code: Option<i16>, joins: bool) -> ErrorCode {
     match code.map(ErrorCode::from_code) {
         None

@@ -1,7 +1,7 @@
 //! The records of groups that Apache Kafka 4.3.1 left in its log open here, and its members stay.
 //!
-//! The log begins with classic groups. From offset 18 on `consumer-1` has a dynamic member, then a static one that leaves
-//! for a while, and from offset 46 on `consumer-re` has a member with a regular expression.
+//! The log begins with classic groups. From offset 18 on `consumer-1` has a dynamic member, then a static one that
+//! leaves for a while, and from offset 46 on `consumer-re` has a member with a regular expression.
 
 use coordinator::{Record, Request, Response};
 use protocol::messages::consumer_group_describe_response::DescribedGroup;

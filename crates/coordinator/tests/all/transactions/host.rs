@@ -205,7 +205,8 @@ impl Host {
         self.now = Now { mono: at, wall: Timestamp(self.now.wall.0 + passed) };
     }
 
-    /// The coordinator is gone, with what it has not committed above this offset. Another one loads the log and takes over.
+    /// The coordinator is gone, with what it has not committed above this offset. Another one loads the log and takes
+    /// over.
     pub fn fail_over(&mut self, kept: Offset) {
         self.tell(Event::Lost);
         self.sent.clear();

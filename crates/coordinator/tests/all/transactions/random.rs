@@ -222,8 +222,8 @@ impl World {
         self.hear();
     }
 
-    /// A broker writes the markers and answers. Or it writes only those of partitions with the number 0, and says so or is
-    /// not heard.
+    /// A broker writes the markers and answers. Or it writes only those of partitions with the number 0, and says so or
+    /// is not heard.
     fn mark(&mut self, sent: &Sent, answer: Option<bool>) {
         let is_written = |partition: i32| answer == Some(true) || partition == 0;
         for marker in &sent.request.markers {
@@ -343,8 +343,8 @@ impl World {
         }
     }
 
-    /// A committed decision reached all partitions that exist. The other outcome reached none, if the epoch is that of one
-    /// transaction only.
+    /// A committed decision reached all partitions that exist. The other outcome reached none, if the epoch is that of
+    /// one transaction only.
     fn check_decided(&self, id: &str, transaction: &Transaction) {
         let outcome = transaction.phase == Phase::PrepareCommit;
         for partition in transaction.partitions.iter().filter(|partition| *partition.topic == *"a") {

@@ -97,7 +97,8 @@ impl<'a> Keyed<'a> {
         self.of_key(send).any(|other| is_over(other) && follows(other))
     }
 
-    /// Whether a record of `other` may lie behind an offset. A producer that is not idempotent may write it again later.
+    /// Whether a record of `other` may lie behind an offset. A producer that is not idempotent may write it again
+    /// later.
     fn may_follow(&self, other: &Send, partition: &TopicPartition, offset: Offset) -> bool {
         match other.outcome {
             SendOutcome::Failed(_) => false,

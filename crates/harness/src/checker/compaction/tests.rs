@@ -9,8 +9,8 @@ use crate::history::{PartitionRead, SendOutcome};
 
 const S: u64 = 1_000_000_000;
 
-/// A run of 60 s in a topic that keeps tombstones for 10 s. The sends are (key, offset, whether it is a tombstone, time in
-/// seconds), and `left` are the offsets that the final read-back finds.
+/// A run of 60 s in a topic that keeps tombstones for 10 s. The sends are (key, offset, whether it is a tombstone, time
+/// in seconds), and `left` are the offsets that the final read-back finds.
 fn run(sends: &[(u64, i64, bool, u64)], left: &[i64]) -> StreamFixture {
     let mut fixture = StreamFixture::compacted(10_000);
     fixture.run.ended_ns = 60 * S;

@@ -5,7 +5,8 @@
 //! durable before. At the end of the run every log on every disk must be whole, its offset indexes must give the
 //! answers of a full scan, and two replicas that share a batch must be equal, byte for byte, in everything before it.
 //! What a broker knows about idempotent producers must follow from its log ([`producers`]), and so must its snapshots
-//! of that. No log holds a batch that a leader may not append. What a replica has compacted is not compared with others.
+//! of that. No log holds a batch that a leader may not append. What a replica has compacted is not compared with
+//! others.
 //!
 //! Logs that a fault has damaged ([`HostDisk::damage`], as the world counts it, whatever a broker says) are exempt:
 //! rotten bits, misdirected sectors, and what a lying sync did not keep. A broker need not find such damage, since it
@@ -225,7 +226,8 @@ impl RecoverySound {
     }
 }
 
-/// Where a partition begins at the end. A leader has no epochs below that, so a follower's segment may keep other records there.
+/// Where a partition begins at the end. A leader has no epochs below that, so a follower's segment may keep other
+/// records there.
 fn log_start(run: &RunEnd, partition: &TopicPartition) -> Offset {
     run.read_back.partitions.get(partition).map_or(Offset::ZERO, |read| read.start)
 }

@@ -92,13 +92,14 @@ impl Producers {
         }
     }
 
-    /// Whether expiry explains what a broker knows of a producer: nothing, or a marker without a `sequence` before it. In
-    /// a compacted log the batches of a producer that was forgotten are in no order.
+    /// Whether expiry explains what a broker knows of a producer: nothing, or a marker without a `sequence` before it.
+    /// In a compacted log the batches of a producer that was forgotten are in no order.
     fn may_be_forgotten(&self, sequence: Option<i32>) -> bool {
         self.expire && (self.compacted || sequence.is_none_or(|sequence| sequence < 0))
     }
 
-    /// Whether the last batch of a producer ends at this offset or later. A process may end before it reports an append.
+    /// Whether the last batch of a producer ends at this offset or later. A process may end before it reports an
+    /// append.
     pub fn ends(&self, id: i64, at: Offset) -> bool {
         self.last.get(&id).is_some_and(|last| last.offset >= at || last.sequence < 0)
     }

@@ -215,8 +215,8 @@ impl Checker for ZombieCommitRejected {
                     let is_modern = history.loads[usize::from(step.load)].group.as_ref().is_some_and(|it| it.is_modern);
                     let own = assigned.iter().rfind(|own| (own.load, own.client) == member).map_or(0, |own| own.at_ns);
                     let emptied = self.emptied.get(group).into_iter().flatten().rfind(|at_ns| **at_ns < own);
-                    // A member may commit with an older epoch what it still has (KIP-1251). Generations of classic groups
-                    // have no such rule.
+                    // A member may commit with an older epoch what it still has (KIP-1251). Generations of classic
+                    // groups have no such rule.
                     let newer = assigned.iter().rev().find(|newer| {
                         let GroupAct::Assigned { partitions, .. } = &newer.what else { return false };
                         let moved = || partitions.iter().any(|(it, _)| offsets.iter().any(|(own, _)| own == it));

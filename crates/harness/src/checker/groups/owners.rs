@@ -1,14 +1,16 @@
-//! C-GRP-EXCL and C-GRP-COVER: at any time a partition has at most one member that reads it, and in the end exactly one.
+//! C-GRP-EXCL and C-GRP-COVER: at any time a partition has at most one member that reads it, and in the end exactly
+//! one.
 //!
 //! A member certainly owns a partition from the time at which it hears of it until it gives it up, or until its session
 //! ends: that is a session after it sent the last request that the coordinator answered as to a member. What it does
 //! after that is its own affair. The group cannot know of it.
 //!
 //! A coordinator that was replaced and does not know it yet still answers heartbeats. The new one may have removed the
-//! member meanwhile, as in Kafka. Only what a coordinator writes into the group's log proves that it was the present one.
+//! member meanwhile, as in Kafka. Only what a coordinator writes into the group's log proves that it was the present
+//! one.
 //!
-//! With KIP-848 a heartbeat says which partitions its member has. One that the member gave up may arrive behind later ones,
-//! and release a partition that the member has got since, as in Kafka.
+//! With KIP-848 a heartbeat says which partitions its member has. One that the member gave up may arrive behind later
+//! ones, and release a partition that the member has got since, as in Kafka.
 //!
 //! A coordinator that has lost a group's records does not know what a member owns, until that member has reached it.
 

@@ -5,8 +5,8 @@ use protocol::TopicPartition;
 use crate::checker::judgement::Violation;
 use crate::checker::metadata::replay::MetadataPartition;
 
-/// The violation if the step from one state to the next ends a reassignment too early: the new replicas must be in sync,
-/// and all of them if there are fewer than before.
+/// The violation if the step from one state to the next ends a reassignment too early: the new replicas must be in
+/// sync, and all of them if there are fewer than before.
 pub(super) fn ended_early(
     partition: &TopicPartition,
     before: &MetadataPartition,

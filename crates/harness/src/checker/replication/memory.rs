@@ -37,13 +37,15 @@ pub(super) struct PartitionMemory {
     pub(super) acknowledged_end: Offset0,
     /// The highest high watermark that any leader ever had, regardless of later losses.
     pub(super) readable_end: Offset0,
-    /// The last epoch whose leader was replaced by a twin. The former process may lead on, and its events reach no check.
+    /// The last epoch whose leader was replaced by a twin. The former process may lead on, and its events reach no
+    /// check.
     pub(super) unwatched: Option<LeaderEpoch>,
     /// For a base offset and epoch: the first node with the batch, the batch's last offset and CRC, and the time.
     pub(super) first_seen: BTreeMap<(Offset, LeaderEpoch), (NodeId, Offset, u32, u64)>,
     /// The last ISR that the controller committed, with the leader epoch and the partition epoch.
     pub(super) controller_isr: Option<(LeaderEpoch, i32, Vec<NodeId>)>,
-    /// The highest partition epoch that a leader has heard of. A controller may be stopped between a commit and its report.
+    /// The highest partition epoch that a leader has heard of. A controller may be stopped between a commit and its
+    /// report.
     pub(super) heard_epoch: i32,
     /// All ISRs that the controller committed, with their times.
     pub(super) isrs: Vec<(u64, Vec<NodeId>)>,

@@ -59,8 +59,8 @@ impl Memory {
         }
     }
 
-    /// Checks that a member of the ISR cuts nothing that is committed, since it may be elected before it has copied that
-    /// again.
+    /// Checks that a member of the ISR cuts nothing that is committed, since it may be elected before it has copied
+    /// that again.
     pub(super) fn cut_keeps_committed(&mut self, event: &Stamped, partition: &TopicPartition, to: Offset) {
         let (Some(replica), Some(known)) = (self.shadow.replica(partition, event.node), self.partitions.get(partition))
         else {

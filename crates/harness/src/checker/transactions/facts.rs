@@ -36,8 +36,8 @@ impl Tallies {
         &mut self.0[check as usize]
     }
 
-    /// Counts a breach by a transaction. In version 1 of the protocol a late EndTxn or marker ends the next transaction of
-    /// its epoch, in any broker. So the breaches of such a transaction count for C-TXN-V1.
+    /// Counts a breach by a transaction. In version 1 of the protocol a late EndTxn or marker ends the next transaction
+    /// of its epoch, in any broker. So the breaches of such a transaction count for C-TXN-V1.
     pub fn breach(&mut self, check: Check, by: &Transaction, mut violation: Violation) {
         let seconds = |at_ns: u64| format!("{:.3}s", at_ns as f64 / 1e9);
         let told = match (by.asked_ns, by.committed_ns) {

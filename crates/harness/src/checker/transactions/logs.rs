@@ -1,8 +1,8 @@
 //! C-TXN-MARK, C-CMP-TXN and C-TXN-LSO: the transactions in the logs of all replicas at the end.
 //!
-//! The next marker of its producer decides about a batch. It must say what the producer was told, or what consumers saw:
-//! C-CMP-TXN judges that in compacted topics, C-TXN-MARK in the others. C-TXN-MARK also judges the epochs of markers and the
-//! order of states in `__transaction_state`. C-TXN-LSO demands that no transaction is left open.
+//! The next marker of its producer decides about a batch. It must say what the producer was told, or what consumers
+//! saw: C-CMP-TXN judges that in compacted topics, C-TXN-MARK in the others. C-TXN-MARK also judges the epochs of
+//! markers and the order of states in `__transaction_state`. C-TXN-LSO demands that no transaction is left open.
 
 use std::collections::BTreeMap;
 

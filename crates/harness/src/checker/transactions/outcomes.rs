@@ -1,5 +1,5 @@
-//! C-TXN-ATOM: all records and offsets of a transaction count, or none. C-TXN-FENCE: a producer that was replaced writes and
-//! commits no more. Both are black-box checks.
+//! C-TXN-ATOM: all records and offsets of a transaction count, or none. C-TXN-FENCE: a producer that was replaced
+//! writes and commits no more. Both are black-box checks.
 
 use std::collections::BTreeMap;
 

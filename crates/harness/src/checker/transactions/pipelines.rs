@@ -1,6 +1,6 @@
-//! C-EOS: a pipeline copies each record below its group's offset in exactly one committed transaction, and none beyond it.
-//! C-TXN-ATOM judges whether the copies are visible. A group whose offsets have
-//! expired begins again, and copies its records once more.
+//! C-EOS: a pipeline copies each record below its group's offset in exactly one committed transaction, and none beyond
+//! it. C-TXN-ATOM judges whether the copies are visible. A group whose offsets have expired begins again, and copies
+//! its records once more.
 
 use std::collections::BTreeMap;
 

@@ -1,8 +1,8 @@
 //! C-TXN-ISO and C-TXN-CYCLE: black-box checks of what consumers got from topics with transactions.
 //!
-//! In Jepsen's words C-TXN-ISO finds aborted reads (G1a), reads before the commit and skips of a poll, and C-TXN-CYCLE finds
-//! circular information flow (G1c). The writes of two transactions may interleave in Kafka (G0), so the order of offsets is
-//! no dependency.
+//! In Jepsen's words C-TXN-ISO finds aborted reads (G1a), reads before the commit and skips of a poll, and C-TXN-CYCLE
+//! finds circular information flow (G1c). The writes of two transactions may interleave in Kafka (G0), so the order of
+//! offsets is no dependency.
 
 use std::collections::BTreeMap;
 
@@ -47,8 +47,8 @@ fn too_early<'a>(facts: &Facts<'a>, read: &Read) -> Option<Wrong<'a>> {
     Some((Some(writer), violation))
 }
 
-/// A record between two reads that the consumer had to get. A consumer that passes the last stable offset either skips one,
-/// or reads it too early.
+/// A record between two reads that the consumer had to get. A consumer that passes the last stable offset either skips
+/// one, or reads it too early.
 fn skipped<'a>(facts: &Facts<'a>, before: Offset, read: &Read) -> Option<Wrong<'a>> {
     let history = &facts.run.history;
     let partition = history.partition_of(read);
@@ -64,8 +64,8 @@ fn skipped<'a>(facts: &Facts<'a>, before: Offset, read: &Read) -> Option<Wrong<'
     })
 }
 
-/// A transaction depends on those whose records it has read, and on the one before it of its client. A search in depth finds
-/// a transaction that depends on itself.
+/// A transaction depends on those whose records it has read, and on the one before it of its client. A search in depth
+/// finds a transaction that depends on itself.
 fn cycles(facts: &Facts<'_>, tallies: &mut Tallies) {
     let transactions = &facts.run.history.transactions;
     let mut last = BTreeMap::new();

@@ -88,7 +88,8 @@ impl Budget {
                 why: "its leader might be back, knowing nothing, before it is missed",
             });
         }
-        // A cleaned segment that loses its bytes looks like one with nothing to keep, so its replica would stay in sync.
+        // A cleaned segment that loses its bytes looks like one with nothing to keep, so its replica would stay in
+        // sync.
         for (id, _) in impact.harm.iter().filter(|(_, harm)| matches!(harm, Harm::Unsynced | Harm::DropsPages)) {
             if let Some(node) = self.nodes.get(id).filter(|node| !node.lies.is_empty())
                 && let Some(partition) = node.compacted.clone()

@@ -15,8 +15,8 @@ struct Waited {
     is_progress: bool,
 }
 
-/// The longest time around `at_ns` in which one record waited and none was served. It is taken from the records, not from
-/// the gaps that the row was computed from.
+/// The longest time around `at_ns` in which one record waited and none was served. It is taken from the records, not
+/// from the gaps that the row was computed from.
 fn silence(records: &[Waited], at_ns: u64) -> Range<u64> {
     let progress = || records.iter().filter(|it| it.is_progress).map(|it| it.to_ns);
     let before = progress().filter(|at| *at <= at_ns).max().unwrap_or(0);

@@ -177,8 +177,8 @@ impl Lines<'_> {
         }
     }
 
-    /// Adds a fault if it lies in the window and the menu has its word. A fault that belongs to another one is added even
-    /// if this seed leaves out its word.
+    /// Adds a fault if it lies in the window and the menu has its word. A fault that belongs to another one is added
+    /// even if this seed leaves out its word.
     fn add(&mut self, at: u64, on: Option<Trigger>, hit: DrawnFault) {
         let word = ChaosWord::of(&hit.action).expect("a drawn fault has a word");
         if at >= self.length || self.chaos.menu.iter().all(|(known, _)| *known != word) {

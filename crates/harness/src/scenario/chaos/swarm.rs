@@ -78,8 +78,9 @@ pub fn least(scenario: &Scenario) -> Scenario {
     scenario
 }
 
-/// The scenarios that show whether the cluster works for every seed: the one with the smallest values and all loads, and
-/// for each line that decides about that, the same with its other ends. Without `[swarm]` it is the scenario itself.
+/// The scenarios that show whether the cluster works for every seed: the one with the smallest values and all loads,
+/// and for each line that decides about that, the same with its other ends. Without `[swarm]` it is the scenario
+/// itself.
 pub fn corners(scenario: &Scenario) -> impl Iterator<Item = Scenario> {
     let mut base = Scenario { swarm: Vec::new(), chaos: None, ..scenario.clone() };
     for line in &scenario.swarm {

@@ -212,7 +212,8 @@ fn meaning(part: &Table) -> String {
     format!("{}\n{:?}", lines.collect::<Vec<_>>().join("\n"), world_config(&scenario))
 }
 
-/// Compares the values and the default of one row with the reader's. `with` gives the scenario where the key has this value.
+/// Compares the values and the default of one row with the reader's. `with` gives the scenario where the key has this
+/// value.
 fn assert_row(key: &str, values: &str, default: &str, with: &dyn Fn(Option<&str>) -> Table) {
     let nonsense = with(Some(&format!("{IMPOSSIBLE:?}")));
     if let Some(known) = named(&nonsense, "words here") {

@@ -1,5 +1,5 @@
-//! What a log remembers of its operations under way: appends, cuts, flushes, reads, the removal and replacement of segments, and writes
-//! of other files.
+//! What a log remembers of its operations under way: appends, cuts, flushes, reads, the removal and replacement of
+//! segments, and writes of other files.
 
 pub(crate) mod cut;
 pub(crate) mod epochs;

@@ -299,8 +299,8 @@ impl MemDisk {
         state.names = names;
     }
 
-    /// Runs a future that waits only for this disk, until so many operations have happened since the start. `None` if the
-    /// future has not ended by then.
+    /// Runs a future that waits only for this disk, until so many operations have happened since the start. `None` if
+    /// the future has not ended by then.
     pub fn block_until<F: Future>(&self, random: &mut Random, future: F, ops: u64) -> Option<F::Output> {
         let mut future = pin!(future);
         let mut cx = Context::from_waker(Waker::noop());

@@ -135,7 +135,8 @@ fn instant(text: &str, format: &str) -> Option<f64> {
     Some(micros as f64 / 1e6 - f64::from(parsed.offset().unwrap_or(0)))
 }
 
-/// Reads all rows in each format that fits the first. Day and month may stand either way round, if that does not matter.
+/// Reads all rows in each format that fits the first. Day and month may stand either way round, if that does not
+/// matter.
 fn dates(grid: &Grid, text: &dyn Fn(&Row) -> String) -> Result<Vec<f64>, Mistake> {
     let mut readings: Vec<Vec<f64>> = Vec::new();
     let mut furthest = 0;
