@@ -45,6 +45,6 @@ mod start;
 mod throttle;
 pub mod vitals;
 
-pub use config::{Config, ConfigError};
+pub use self::config::{Config, ConfigError};
 pub use release::Release;
 pub use start::{Broker, Identity, IdentityError, StartError, StopError};

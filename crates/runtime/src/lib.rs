@@ -14,6 +14,7 @@
 
 mod alarm;
 pub mod cause;
+mod damage;
 mod disk;
 pub mod effect;
 mod env;
@@ -29,6 +30,7 @@ mod turn;
 mod work;
 
 pub use alarm::{Alarm, Elapsed};
+pub use damage::Damage;
 pub use disk::{Completion, DirEntry, Disk, DiskOp, DiskOutput, DiskResult, DiskSpace, OpenFile, OpenMode, RawDisk};
 pub use effect::{EffectPoint, Side};
 pub use env::Env;

@@ -1,5 +1,6 @@
 //! What a member of a group tells its user.
 
+pub use protocol::CommitOutcome;
 use protocol::{ErrorCode, Monotonic, Offset, Str, TopicPartition};
 
 use crate::consumer::ConsumerEvent;
@@ -53,17 +54,6 @@ pub struct Commit {
     pub sent: Monotonic,
     /// What became of it. A commit that may succeed later is repeated with the offsets of that time.
     pub outcome: CommitOutcome,
-}
-
-/// What became of a commit.
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub enum CommitOutcome {
-    /// The group has these offsets.
-    Done,
-    /// The coordinator certainly did not take them.
-    Refused(ErrorCode),
-    /// The group may have these offsets, or get them later.
-    Unknown,
 }
 
 /// The member in whose name a transaction commits offsets. The group refuses them if it has gone on without it

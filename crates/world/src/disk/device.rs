@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use protocol::Chunks;
 use rand_chacha::ChaCha8Rng;
+pub use runtime::Damage;
 use runtime::{DiskOutput, DiskSpace, OpenMode};
 
 use crate::disk::event::DiskEvent;
@@ -15,19 +16,6 @@ use crate::disk::profile::{Cost, DiskProfile, SlowDisk};
 use crate::disk::trouble::Troubles;
 use crate::ids::FaultId;
 use crate::time::nanos;
-
-/// Bytes of a file that differ from what was written and called durable, and that have not been written again since.
-#[derive(Clone, PartialEq, Eq, Debug)]
-pub struct Damage {
-    /// The path of the file. If the file is gone, all of it counts as damaged.
-    pub path: String,
-    /// The first byte.
-    pub from: u64,
-    /// The byte after the last one.
-    pub to: u64,
-    /// The word of the fault that caused it.
-    pub word: &'static str,
-}
 
 /// One disk of a host. It survives the processes that use it.
 pub(crate) struct Device {

@@ -1,0 +1,58 @@
+//! The trait of a check that follows a simulated run.
+
+use check::{Check, Judgement, Violation};
+
+use crate::event::Stamped;
+use crate::run_end::{HostDisk, RunEnd};
+
+/// A checker judges one promise.
+pub trait Checker: Send {
+    /// Its id in the documentation (`docs/checks.md`): `C-ACK`. The defaults of slug and unit are in its row of the table.
+    fn id(&self) -> &'static str;
+
+    /// Its name in scenarios and reports: `acked-durable`.
+    fn slug(&self) -> &'static str {
+        Check::of(self.id()).map_or(self.id(), |check| check.slug)
+    }
+
+    /// What [`Judgement::Held`] counts: `acknowledged records`.
+    fn unit(&self) -> &'static str {
+        Check::of(self.id()).map_or("items", |check| check.unit)
+    }
+
+    /// A process is about to start on a host. `disk` is what its disk holds at this moment.
+    fn before_start(&mut self, disk: &HostDisk) {
+        let _ = disk;
+    }
+
+    /// A node is about to delete the beginning of its metadata log, or has a new snapshot, which lets it delete older
+    /// ones. `disk` is what its disk holds of that log at this moment.
+    fn before_trim(&mut self, disk: &HostDisk) {
+        let _ = disk;
+    }
+
+    /// Whether [`Self::observe`] needs the events that each batch of records causes: `Appended`, `HighWatermark`,
+    /// `Acknowledged` and `Served`. They are most of a run's events.
+    fn follows_records(&self) -> bool {
+        false
+    }
+
+    /// Takes an event. This is called for the events of the run, in order of time.
+    fn observe(&mut self, event: &Stamped) {
+        let _ = event;
+    }
+
+    /// The first breach that the events so far have shown. [`Self::finish`] reports it too, whatever follows. A checker
+    /// that needs the end of the run has none.
+    fn breach(&self) -> Option<Violation> {
+        None
+    }
+
+    /// Judges the whole run. This is called once.
+    fn finish(&mut self, run: &RunEnd) -> Judgement;
+
+    /// How many items [`Self::finish`] has excused, and the event that excuses each.
+    fn excused(&self) -> Option<(u64, &'static str)> {
+        None
+    }
+}

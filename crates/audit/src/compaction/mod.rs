@@ -1,0 +1,242 @@
+//! C-CMP-KEY and C-CMP-TOMB: what a compacted topic keeps.
+//!
+//! C-CMP-KEY: the last record of each key is there, and nothing above the high watermark is compacted, since a record
+//! that is cut later must not have removed another one. C-CMP-TOMB: a tombstone stays for `delete.retention.ms`, and a
+//! key that it has deleted does not get its old value back.
+//!
+//! Both promises are judged in the final read-back and in the logs on the disks, because every replica compacts its log
+//! by itself. [`records`] reads the records.
+//!
+//! A key comes back only after a long chain of events, which few runs have. So each disk is also judged, before each
+//! start and at the end, by the first link: [`leftovers`] finds older records of a key in the clean part of a log.
+//!
+//! Kafka breaks the last promise for a replica that fetches the offset of a tombstone only after its time: it may keep
+//! the old value. Such replicas excuse their partition.
+
+mod leftovers;
+mod records;
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::{Arc, Mutex};
+
+use check::compaction::{Judge, NO_KEY, NO_TOMBSTONE, View};
+use check::{Judgement, Tally, Violation};
+use history::topics::named;
+use history::{Send, Setup, grouped};
+use protocol::{Bytes, NodeId, Offset, TopicPartition};
+use runtime::{Observation, lock};
+
+use crate::checker::Checker;
+use crate::disk::reader::checkpointed;
+use crate::disk::sound_logs;
+use crate::event::{self, Stamped};
+use crate::groups::log::batch_records;
+use crate::known::{self, Offset0};
+use crate::run_end::{HostDisk, RunEnd};
+use leftovers::{Leftover, leftovers};
+
+#[cfg(test)]
+mod tests;
+
+/// The file in which a broker says up to where its logs are clean.
+const CLEANED: &str = "cleaner-offset-checkpoint";
+
+/// The checkers. The first one feeds and judges both, so it must be the first to see events and to finish.
+pub fn checkers(setup: &Setup) -> [Box<dyn Checker>; 2] {
+    let memory = Memory { setup: setup.clone(), ..Memory::default() };
+    let memory = Arc::new(Mutex::new(memory));
+    [Box::new(KeepsLast(Arc::clone(&memory))), Box::new(Tombstones(memory))]
+}
+
+struct KeepsLast(Arc<Mutex<Memory>>);
+
+struct Tombstones(Arc<Mutex<Memory>>);
+
+/// When replicas got offsets: from, to, time.
+type Got = BTreeMap<TopicPartition, Vec<(Offset, Offset, u64)>>;
+
+#[derive(Default)]
+struct Memory {
+    setup: Setup,
+    /// The highest high watermark of any replica.
+    committed: BTreeMap<TopicPartition, Offset0>,
+    /// The highest log start of any replica. No cleaning need read the keys below it.
+    starts: BTreeMap<TopicPartition, Offset0>,
+    ends: BTreeMap<(NodeId, TopicPartition), Offset>,
+    got: Got,
+    /// Nodes whose process does not run. Their disks may hold anything that a start would repair.
+    down: BTreeSet<NodeId>,
+    keeps_last: Tally,
+    tombstones: Tally,
+}
+
+impl Memory {
+    fn observe(&mut self, event: &Stamped) {
+        let node = event.node;
+        match &event.what {
+            Observation::ProcessStarted => drop(self.down.remove(&node)),
+            Observation::ProcessEnded { .. } => drop(self.down.insert(node)),
+            Observation::DiskReplaced => self.ends.retain(|(of, _), _| *of != node),
+            _ => {}
+        }
+        if self.setup.compacted.is_empty() {
+            return;
+        }
+        let Some(partition) = event::partition_of(&event.what) else { return };
+        if self.setup.compacted(partition).is_none() {
+            return;
+        }
+        match &event.what {
+            Observation::HighWatermark { to, .. } => self.commit(partition, *to),
+            Observation::ReplicaRole { high_watermark, .. } => self.commit(partition, *high_watermark),
+            Observation::LogStart { to, .. } => {
+                let start = known::of(&mut self.starts, partition);
+                *start = (*start).max(Offset0(*to));
+            }
+            Observation::LogCleaned { end, .. } => {
+                self.keeps_last.judged += 1;
+                let committed = known::of(&mut self.committed, partition).0;
+                if *end > committed {
+                    self.keeps_last.breach(|| {
+                        Violation::new("a log was compacted above the high watermark")
+                            .with("log", format!("{partition} on {}, below {}", event.host, grouped(end.0)))
+                            .with("committed", format!("below {}", grouped(committed.0)))
+                            .at(event)
+                    });
+                }
+            }
+            Observation::Appended { last, .. } => {
+                let end = last.plus(1);
+                let before = self.ends.insert((node, partition.clone()), end).unwrap_or(Offset::ZERO);
+                known::of(&mut self.got, partition).push((before.min(*last), end, event.at_ns));
+            }
+            Observation::LogOpened { end, .. } | Observation::Truncated { to: end, .. } => {
+                self.ends.insert((node, partition.clone()), *end);
+            }
+            Observation::LogRemoved { .. } => drop(self.ends.remove(&(node, partition.clone()))),
+            _ => {}
+        }
+    }
+
+    fn commit(&mut self, partition: &TopicPartition, end: Offset) {
+        let committed = known::of(&mut self.committed, partition);
+        *committed = (*committed).max(Offset0(end));
+    }
+
+    fn judge(&mut self, run: &RunEnd) {
+        if run.setup.compacted.is_empty() {
+            return;
+        }
+        let down = std::mem::take(&mut self.down);
+        let disks = || run.disks.iter().filter(|disk| !down.contains(&disk.node));
+        let black_box = run.black_box();
+        let may_have_missed = |tombstone: &Send, offset| may_have_missed(&self.got, run, tombstone, offset);
+        let mut judge = Judge::new(&black_box, &mut self.keeps_last, &mut self.tombstones, &may_have_missed);
+        judge.read_back();
+        for disk in disks() {
+            for log in sound_logs(&compacted(disk, &run.setup), &run.setup) {
+                let Some(read) = run.read_back.partitions.get(&log.partition) else { continue };
+                // A replica that lags may not have the later record of a key yet.
+                let Some(records) = records::sends(&log, &disk.files).filter(|_| log.end >= read.end) else { continue };
+                let partition = &log.partition;
+                let whose = format!("the disk of {}", disk.host);
+                let start = read.start.max(log.first);
+                let end = log.end;
+                judge.view(&View { partition, whose, start, end, records });
+            }
+        }
+        disks().for_each(|disk| self.judge_clean_parts(disk));
+    }
+
+    fn judge_clean_parts(&mut self, disk: &HostDisk) {
+        let cleaned = checkpointed(&disk.files, CLEANED);
+        if cleaned.is_empty() || disk.damage.iter().any(|damage| damage.path.starts_with(CLEANED)) {
+            return;
+        }
+        for log in sound_logs(&compacted(disk, &self.setup), &self.setup) {
+            let Some(end) = cleaned.get(&named(&log.partition)) else { continue };
+            let mut records = Vec::new();
+            for (_, bytes) in log.contents(&disk.files) {
+                // A compressed batch adds none. The others are judged among themselves.
+                batch_records(&Bytes::from(bytes.to_vec()), &mut records);
+            }
+            self.keeps_last.judged += 1;
+            let start = known::of(&mut self.starts, &log.partition).0;
+            for Leftover { offset, later, is_deleted } in leftovers(&records, start.0..end.0) {
+                let (tally, violation) = if is_deleted {
+                    (&mut self.tombstones, Violation::new("compaction has left the old value of a deleted key"))
+                } else {
+                    (&mut self.keeps_last, Violation::new("compaction has left a record that a later one replaces"))
+                };
+                tally.breach(|| Violation {
+                    partition: Some(log.partition.clone()),
+                    ..violation
+                        .with("record", format!("{} offset {}", log.partition, grouped(offset)))
+                        .with("later", format!("offset {}, committed, with the same key", grouped(later)))
+                        .with("clean", format!("below {} on the disk of {}", grouped(end.0), disk.host))
+                });
+            }
+        }
+    }
+}
+
+/// Whether a replica may have got no tombstone at this offset, because its time was over.
+fn may_have_missed(got: &Got, run: &RunEnd, tombstone: &Send, offset: Offset) -> bool {
+    let kept_ns = run.setup.compacted(&tombstone.partition).unwrap_or(0).saturating_mul(1_000_000);
+    let over_ns = tombstone.sent_ns.saturating_add(kept_ns);
+    let got = got.get(&tombstone.partition).into_iter().flatten();
+    run.setup.clocks_lie || got.into_iter().any(|(from, to, at)| (*from..*to).contains(&offset) && *at >= over_ns)
+}
+
+/// The disk with the logs of compacted topics only.
+fn compacted(disk: &HostDisk, setup: &Setup) -> HostDisk {
+    let is_compacted = |path: &str| {
+        let partition = history::hosts::partition_of_file(path);
+        partition.is_some_and(|partition| setup.compacted(&partition).is_some())
+    };
+    let files = disk.files.iter().filter(|(path, _)| is_compacted(path));
+    let files = files.map(|(path, content)| (path.clone(), content.clone())).collect();
+    HostDisk { host: Arc::clone(&disk.host), node: disk.node, files, damage: disk.damage.clone() }
+}
+
+impl Checker for KeepsLast {
+    fn id(&self) -> &'static str {
+        "C-CMP-KEY"
+    }
+
+    fn follows_records(&self) -> bool {
+        true
+    }
+
+    fn before_start(&mut self, disk: &HostDisk) {
+        lock(&self.0).judge_clean_parts(disk);
+    }
+
+    fn observe(&mut self, event: &Stamped) {
+        lock(&self.0).observe(event);
+    }
+
+    fn breach(&self) -> Option<Violation> {
+        lock(&self.0).keeps_last.first()
+    }
+
+    fn finish(&mut self, run: &RunEnd) -> Judgement {
+        let mut memory = lock(&self.0);
+        memory.judge(run);
+        memory.keeps_last.verdict(NO_KEY)
+    }
+}
+
+impl Checker for Tombstones {
+    fn id(&self) -> &'static str {
+        "C-CMP-TOMB"
+    }
+
+    fn breach(&self) -> Option<Violation> {
+        lock(&self.0).tombstones.first()
+    }
+
+    fn finish(&mut self, _run: &RunEnd) -> Judgement {
+        lock(&self.0).tombstones.verdict(NO_TOMBSTONE)
+    }
+}

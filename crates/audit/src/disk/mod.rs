@@ -1,0 +1,365 @@
+//! C-DISK for logs of partitions: a broker recovers exactly what its disk holds.
+//!
+//! Before a process starts, a [reader] of this module's own finds the longest valid prefix of each log on the disk.
+//! When the broker then reports that it has opened the log, the log must end exactly there, and not below what was
+//! durable before. At the end of the run every log on every disk must be whole, its offset indexes must give the
+//! answers of a full scan, and two replicas that share a batch must be equal, byte for byte, in everything before it.
+//! What a broker knows about idempotent producers must follow from its log ([`producers`]), and so must its snapshots
+//! of that. No log holds a batch that a leader may not append. What a replica has compacted is not compared with
+//! others.
+//!
+//! Logs that a fault has damaged ([`HostDisk::damage`], as the world counts it, whatever a broker says) are exempt:
+//! rotten bits, misdirected sectors, and what a lying sync did not keep. A broker need not find such damage, since it
+//! does not read again what lies below its recovery point, but it must not lose what lies before the damage. How far
+//! it gets behind the damage depends on what it reads: no CRC covers a base offset, and a rotten one reads as a valid
+//! batch after a gap in the offsets, so no bound follows from it.
+
+pub mod epochs;
+pub mod producers;
+pub mod reader;
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::{Arc, Mutex};
+
+use check::{Judgement, Tally, Violation};
+use history::topics::named;
+use history::{Setup, grouped, hosts};
+use producers::Producers;
+use protocol::{NodeId, Offset, TopicPartition};
+use reader::ReplicaLog;
+use runtime::observation::ProducerEnd;
+use runtime::{Damage, Observation, lock};
+
+use crate::checker::Checker;
+use crate::event::Stamped;
+use crate::run_end::{HostDisk, RunEnd};
+
+#[cfg(test)]
+mod tests;
+
+/// What is known about one partition's log on one node.
+#[derive(Debug, Default)]
+struct KnownLog {
+    /// What was on the disk before the process started: start and end. `None` once the broker has opened the log.
+    found: Option<(Offset, Offset)>,
+    /// Why the log ends there, if more bytes follow.
+    stray: Option<String>,
+    /// What that disk says about producers.
+    producers: Producers,
+    /// The log start in the checkpoint of that disk.
+    start: Option<Offset>,
+    /// The broker reported everything below as durable, and has not cut it since.
+    durable: Option<Offset>,
+    /// Where a cut that is under way will end the log. A flush that began before it may still report more.
+    cutting: Option<Offset>,
+    /// Whether a fault has damaged the log. `found` ends before the damage.
+    damaged: bool,
+    /// In a compacted log: where the last batch of each producer ends.
+    written: BTreeMap<i64, Offset>,
+}
+
+impl KnownLog {
+    /// Releases the broker from what it had reported. It may cut the damage off and end before it reports that.
+    fn spoil(&mut self) {
+        self.damaged = true;
+        self.durable = None;
+    }
+}
+
+#[derive(Debug, Default)]
+pub struct RecoverySound {
+    known: BTreeMap<(NodeId, TopicPartition), KnownLog>,
+    /// Nodes whose process ended and has not started again. Their disks may hold torn writes.
+    down: BTreeSet<NodeId>,
+    /// Everything below may have been compacted by a replica.
+    cleaned: BTreeMap<TopicPartition, Offset>,
+    setup: Setup,
+    tally: Tally,
+    /// Gets what the disks hold, so that they are read only once.
+    epochs: Arc<Mutex<epochs::Epochs>>,
+}
+
+impl RecoverySound {
+    pub fn new(setup: &Setup) -> Self {
+        Self { setup: setup.clone(), ..Self::default() }
+    }
+
+    /// The checker C-EPOCH, which shares the disks that this one reads.
+    pub fn epochs(&self) -> epochs::EpochSound {
+        epochs::EpochSound(Arc::clone(&self.epochs))
+    }
+
+    fn known(&mut self, node: NodeId, partition: &TopicPartition) -> &mut KnownLog {
+        self.known.entry((node, partition.clone())).or_default()
+    }
+
+    fn opened(&mut self, event: &Stamped, partition: &TopicPartition, start: Option<Offset>, end: Offset) {
+        let known = self.known(event.node, partition);
+        let durable = known.durable.take();
+        let damaged = known.damaged;
+        let checkpointed = known.start.take();
+        let stray = known.stray.take();
+        known.cutting = None;
+        let Some((first, found)) = known.found.take() else { return };
+        self.tally.judged += 1;
+        // A broker drops a log that ends before it begins, and begins a new one at the log start.
+        let expected = start.filter(|start| found < *start && first < *start).unwrap_or(found);
+        // A log begins with its first segment, or at the checkpointed log start if that is higher.
+        let begins = checkpointed.map_or(first, |checkpointed| checkpointed.max(first));
+        if let Some(start) = start.filter(|start| *start != begins && !damaged) {
+            self.tally.breach(|| {
+                Violation::new("a log does not begin where its disk says")
+                    .with("log", format!("{partition} on {}", event.host))
+                    .with("first segment", grouped(first.0))
+                    .with("checkpoint", checkpointed.map_or_else(|| "no entry".to_owned(), |at| grouped(at.0)))
+                    .with("opened", format!("from {}", grouped(start.0)))
+                    .at(event)
+            });
+        }
+        if if damaged { end < expected } else { end != expected } {
+            self.tally.breach(|| {
+                Violation::new("a recovered log is not the longest valid prefix of what its disk held")
+                    .with("log", format!("{partition} on {}", event.host))
+                    .with("on disk", format!("offsets {} to {}", grouped(first.0), grouped(found.0)))
+                    .with("behind them", stray.unwrap_or_else(|| "nothing".to_owned()))
+                    .with("recovered", format!("up to {}", grouped(end.0)))
+                    .at(event)
+            });
+        }
+        if let Some(durable) = durable.filter(|durable| end < *durable && !damaged) {
+            self.tally.breach(|| {
+                Violation::new("a recovered log lacks bytes that were synced")
+                    .with("log", format!("{partition} on {}", event.host))
+                    .with("durable", format!("below {}", grouped(durable.0)))
+                    .with("recovered", format!("up to {}", grouped(end.0)))
+                    .at(event)
+            });
+        }
+    }
+
+    /// Compares the producers that a broker knows after opening a log. This must be called before [`Self::opened`].
+    fn producers(&mut self, event: &Stamped, partition: &TopicPartition, known_now: &[ProducerEnd], end: Offset) {
+        let known = self.known(event.node, partition);
+        let producers = std::mem::take(&mut known.producers);
+        let Some((first, _)) = known.found.filter(|(_, found)| *found == end && !known.damaged) else { return };
+        if let Some(difference) = producers.differ(known_now, first == Offset::ZERO) {
+            self.tally.breach(|| {
+                Violation::new("a broker's producers are not those of its log")
+                    .with("log", format!("{partition} on {}", event.host))
+                    .with("differs", difference)
+                    .at(event)
+            });
+        }
+    }
+
+    /// A fault damages a file of a running process. If the log was not opened yet, nothing is known about it from now
+    /// on.
+    fn spoil(&mut self, node: NodeId, path: &str) {
+        let partition = hosts::partition_of_file(path);
+        if partition.is_none() && path.contains('/') {
+            return;
+        }
+        for (_, known) in
+            self.known.iter_mut().filter(|((at, of), _)| *at == node && partition.as_ref().is_none_or(|p| p == of))
+        {
+            known.spoil();
+            known.found = None;
+        }
+    }
+
+    fn whole(&mut self, disk: &HostDisk, log: &ReplicaLog, run: &RunEnd) {
+        self.tally.judged += 1;
+        let host = &disk.host;
+        let written = self.known.get(&(disk.node, log.partition.clone())).map(|known| &known.written);
+        let gone = written.into_iter().flatten().find(|(id, at)| **at >= log.first && !log.producers.ends(**id, **at));
+        if let Some((id, at)) = gone.filter(|_| self.setup.producers_expire_ms.is_none()) {
+            self.tally.breach(|| {
+                Violation::new("a compacted log lacks the last batch of a producer")
+                    .with("log", format!("{} on {host}", log.partition))
+                    .with("batch", format!("of producer {id}, up to offset {}", grouped(at.0)))
+            });
+        }
+        if let Some(stray) = &log.stray {
+            self.tally.breach(|| {
+                Violation::new("a log holds bytes behind its last valid batch at the end")
+                    .with("log", format!("{} on {host}", log.partition))
+                    .with("bytes", stray.clone())
+            });
+        }
+        // The coordinator of groups numbers each batch from 0.
+        if let Some(wrong) = log.producers.wrong.as_ref().filter(|_| log.partition.topic != "__consumer_offsets")
+            && log.producers.wrong_after.is_none_or(|after| after >= log_start(run, &log.partition))
+        {
+            self.tally.breach(|| {
+                Violation::new("a log holds a batch of a producer that does not follow the one before")
+                    .with("log", format!("{} on {host}", log.partition))
+                    .with("batch", wrong.clone())
+            });
+        }
+        if let Some(wrong) = &log.wrong_snapshot {
+            self.tally.breach(|| {
+                Violation::new("a snapshot of producers is not what its log says")
+                    .with("log", format!("{} on {host}", log.partition))
+                    .with("snapshot", wrong.clone())
+            });
+        }
+        if let Some(wrong) = log.wrong_index.first() {
+            self.tally.breach(|| {
+                Violation::new("an index gives another answer than a scan of its segment")
+                    .with("log", format!("{} on {host}", log.partition))
+                    .with("entry", wrong.clone())
+            });
+        }
+    }
+
+    fn equal(&mut self, a: (&str, &ReplicaLog), b: (&str, &ReplicaLog), run: &RunEnd) {
+        let cleaned = self.cleaned.get(&a.1.partition).copied().unwrap_or(Offset::ZERO);
+        let start = log_start(run, &a.1.partition);
+        let Some(difference) = reader::difference(a.1, b.1, cleaned.max(start)) else { return };
+        self.tally.breach(|| {
+            Violation::new("two replicas differ before a batch that both hold")
+                .with("log", format!("{} on {} and {}", a.1.partition, a.0, b.0))
+                .with("differ", difference)
+        });
+    }
+}
+
+/// Where a partition begins at the end. A leader has no epochs below that, so a follower's segment may keep other
+/// records there.
+fn log_start(run: &RunEnd, partition: &TopicPartition) -> Offset {
+    run.read_back.partitions.get(partition).map_or(Offset::ZERO, |read| read.start)
+}
+
+/// The partitions with a damaged file. What a failed sync dropped does not count: the broker knew of the error and
+/// must not have reported the data as durable.
+fn spoilt(disk: &HostDisk) -> BTreeSet<TopicPartition> {
+    untold(disk).filter_map(|damage| hosts::partition_of_file(&damage.path)).collect()
+}
+
+/// Damage that no error reported to the broker.
+fn untold(disk: &HostDisk) -> impl Iterator<Item = &Damage> {
+    disk.damage.iter().filter(|damage| damage.word != "fsync_error")
+}
+
+/// The logs that no fault has damaged.
+pub fn sound_logs(disk: &HostDisk, setup: &Setup) -> Vec<ReplicaLog> {
+    let spoilt = spoilt(disk);
+    let logs = reader::logs(&disk.files, setup);
+    logs.into_iter().filter(|log| !spoilt.contains(&log.partition)).collect()
+}
+
+impl Checker for RecoverySound {
+    fn id(&self) -> &'static str {
+        "C-DISK"
+    }
+
+    fn before_start(&mut self, disk: &HostDisk) {
+        // The process before may have ended before it opened a log, and a power failure may have taken that since.
+        for (_, known) in self.known.iter_mut().filter(|((node, _), _)| *node == disk.node) {
+            (known.damaged, known.found) = (false, None);
+        }
+        let starts = reader::checkpointed(&disk.files, "log-start-offset-checkpoint");
+        for log in reader::logs(&disk.files, &self.setup) {
+            let damage = untold(disk).map(|damage| log.end_before(&damage.path, damage.from));
+            let end = damage.fold(log.end, Offset::min);
+            let start = starts.get(&named(&log.partition)).copied();
+            let known = self.known(disk.node, &log.partition);
+            (known.found, known.start, known.producers) = (Some((log.first, end)), start, log.producers);
+            known.stray = log.stray;
+        }
+        for damage in untold(disk) {
+            let Some(partition) = hosts::partition_of_file(&damage.path) else { continue };
+            let known = self.known(disk.node, &partition);
+            known.spoil();
+            // Without this file the topic of a log is unknown: the broker sets the log aside and begins a new one
+            // under its name.
+            if damage.path.ends_with("/partition.metadata") {
+                known.found = None;
+            }
+        }
+        // Checkpoints say where a log begins and which part is not read again.
+        if disk.damage.iter().any(|damage| !damage.path.contains('/')) {
+            for (key, known) in &mut self.known {
+                if key.0 == disk.node {
+                    known.spoil();
+                    known.found = None;
+                }
+            }
+        }
+        lock(&self.epochs).before_start(disk, &sound_logs(disk, &self.setup));
+    }
+
+    fn follows_records(&self) -> bool {
+        true
+    }
+
+    fn observe(&mut self, event: &Stamped) {
+        match &event.what {
+            Observation::LogOpened { partition, start, end, producers, clean } => {
+                self.producers(event, partition, producers, *end);
+                self.known(event.node, partition).written.retain(|_, last| *last < *end);
+                self.opened(event, partition, Some(*start), *end);
+                // Recovery moves the recovery point to the end, so what it found must be durable.
+                self.known(event.node, partition).durable = (!clean).then_some(*end);
+            }
+            Observation::QuorumOpened { end, .. } => self.opened(event, &reader::metadata(), None, *end),
+            Observation::Appended { partition, last, producer: Some(producer), .. }
+                if self.setup.compacted(partition).is_some() =>
+            {
+                let written = &mut self.known(event.node, partition).written;
+                // After a marker, and for a coordinator's batches, there may be no sequence number to keep.
+                if producer.base_sequence < 0 {
+                    written.remove(&producer.id);
+                } else {
+                    written.insert(producer.id, *last);
+                }
+            }
+            Observation::LogFlushed { partition, end } => {
+                let known = self.known(event.node, partition);
+                known.durable = known.durable.max(Some(known.cutting.map_or(*end, |to| to.min(*end))));
+            }
+            // From the request on, a crash may find the log cut or not.
+            Observation::Truncating { partition, to } | Observation::Truncated { partition, to, .. } => {
+                let known = self.known(event.node, partition);
+                known.durable = known.durable.map(|durable| durable.min(*to));
+                known.written.retain(|_, last| *last < *to);
+                known.cutting = matches!(event.what, Observation::Truncating { .. }).then_some(*to);
+            }
+            Observation::DiskFault { path, error: false, .. } => self.spoil(event.node, path),
+            Observation::LogCleaned { partition, end } => {
+                let cleaned = self.cleaned.entry(partition.clone()).or_insert(*end);
+                *cleaned = (*cleaned).max(*end);
+            }
+            Observation::LogRemoved { partition } => {
+                self.known.remove(&(event.node, partition.clone()));
+            }
+            Observation::DiskReplaced => self.known.retain(|(node, _), _| *node != event.node),
+            Observation::ProcessStarted => drop(self.down.remove(&event.node)),
+            Observation::ProcessEnded { .. } => drop(self.down.insert(event.node)),
+            _ => {}
+        }
+    }
+
+    fn breach(&self) -> Option<Violation> {
+        self.tally.first()
+    }
+
+    fn finish(&mut self, run: &RunEnd) -> Judgement {
+        let up = run.disks.iter().filter(|disk| !self.down.contains(&disk.node));
+        let logs: Vec<(&HostDisk, Vec<ReplicaLog>)> = up.map(|disk| (disk, sound_logs(disk, &self.setup))).collect();
+        let mut replicas: BTreeMap<&TopicPartition, Vec<(&str, &ReplicaLog)>> = BTreeMap::new();
+        for (disk, logs) in &logs {
+            for log in logs {
+                self.whole(disk, log, run);
+                replicas.entry(&log.partition).or_default().push((&disk.host, log));
+            }
+            lock(&self.epochs).at_end(disk, logs);
+        }
+        for list in replicas.values() {
+            for pair in list.windows(2) {
+                self.equal(pair[0], pair[1], run);
+            }
+        }
+        self.tally.verdict("no disk was read")
+    }
+}

@@ -1,0 +1,100 @@
+//! The checks of a simulated run, which also read the events of the nodes and the bytes on their disks.
+//!
+//! A [`Checker`] judges one promise of Kafka's. It follows the stream of [`event`]s and judges the [`RunEnd`]; [`all`]
+//! has every one, also the black-box checks of the crate `check`. A checker never calls the code that it judges: this
+//! crate has its own readers of batches and files, and does not know the broker.
+
+mod checker;
+mod compaction;
+mod crashes;
+pub mod disk;
+pub mod event;
+mod fields;
+mod groups;
+mod known;
+mod metadata;
+mod of_clients;
+mod producer_id;
+mod progress;
+mod quorum;
+mod renamed;
+mod replication;
+mod run_end;
+mod shadow;
+pub mod topics;
+mod transactions;
+
+use check::{Finding, Judgement};
+use history::{Run, Setup};
+
+pub use checker::Checker;
+pub use crashes::Crashes;
+pub use run_end::{HostDisk, RunEnd};
+
+use crate::event::Stamped;
+use crate::groups::witness::Witness;
+use crate::of_clients::{Acknowledged, OfClients};
+
+#[cfg(test)]
+mod tests;
+
+/// Every checker, in the order of the report.
+pub fn all(setup: &Setup) -> Vec<Box<dyn Checker>> {
+    let mut checkers: Vec<Box<dyn Checker>> = vec![Box::<Acknowledged>::default()];
+    checkers.extend(["C-OFF", "C-CONT", "C-PHANTOM", "C-ORD"].map(OfClients::boxed));
+    checkers.push(Box::<producer_id::ProducerIdUnique>::default());
+    checkers.push(OfClients::boxed("C-TIME"));
+    checkers.extend(replication::checkers(setup));
+    checkers.extend(metadata::checkers());
+    let recovery_sound = disk::RecoverySound::new(setup);
+    let epochs = recovery_sound.epochs();
+    checkers.push(Box::new(recovery_sound));
+    checkers.push(Box::new(epochs));
+    checkers.extend(compaction::checkers(setup));
+    checkers.push(Box::<progress::Progress>::default());
+    checkers.extend(quorum::checkers(setup));
+    checkers.extend(["C-GRP-EXCL", "C-GRP-COVER", "C-GRP-OFF", "C-GRP-FENCE", "C-GRP-LOSS"].map(OfClients::boxed));
+    checkers.push(Box::new(groups::rebalance::RebalanceEnds::new(setup)));
+    checkers.push(Box::<groups::state::CoordinatorState>::default());
+    checkers.extend(transactions::checkers());
+    checkers
+}
+
+pub fn judge(checkers: &mut [Box<dyn Checker>], run: &RunEnd) -> Vec<Finding> {
+    findings(checkers, |checker| checker.finish(run))
+}
+
+/// Judges a run that was stopped before its end: only the breaches that its events have shown count.
+pub fn judge_stopped(checkers: &mut [Box<dyn Checker>]) -> Vec<Finding> {
+    findings(checkers, |checker| match checker.breach() {
+        Some(violation) => Judgement::Violated(Box::new(violation)),
+        None => Judgement::NothingToJudge { why: "the run stopped at its first failure".to_owned() },
+    })
+}
+
+/// The slug of each checker that has excused items, with their number and the reason.
+pub fn excused(checkers: &[Box<dyn Checker>]) -> Vec<(&'static str, u64, &'static str)> {
+    let all = checkers.iter().filter_map(|checker| checker.excused().map(|(items, why)| (checker.slug(), items, why)));
+    all.filter(|(_, items, _)| *items > 0).collect()
+}
+
+/// The history of a run with the facts that the black-box checks need, for a file. `milestones` are its rare events.
+pub fn history_of<'a>(end: &'a RunEnd, milestones: &[Stamped]) -> Run<'a> {
+    let mut witness = Witness::default();
+    milestones.iter().for_each(|event| witness.observe(event));
+    let mut run = end.black_box();
+    run.group_facts = witness.facts(&end.losses);
+    run
+}
+
+fn findings(checkers: &mut [Box<dyn Checker>], judge: impl Fn(&mut dyn Checker) -> Judgement) -> Vec<Finding> {
+    checkers
+        .iter_mut()
+        .map(|checker| Finding {
+            id: checker.id(),
+            slug: checker.slug(),
+            unit: checker.unit(),
+            judgement: judge(checker.as_mut()),
+        })
+        .collect()
+}

@@ -1,0 +1,87 @@
+//! The committed part of the metadata log, read from the disks.
+
+use std::collections::BTreeMap;
+use std::sync::{Arc, Mutex, MutexGuard, OnceLock};
+
+use protocol::{NodeId, Offset};
+use runtime::lock;
+
+use crate::metadata::log::{self, Batch, Snapshot};
+use crate::run_end::{HostDisk, RunEnd};
+
+/// The committed batches of the metadata log, and whether these are all. `Err` says why they cannot be read.
+pub(super) type CommittedLog = Result<(Vec<Batch>, bool), String>;
+
+/// What was read of metadata logs before nodes deleted it.
+#[derive(Default, Debug)]
+pub(super) struct Archive {
+    /// The batches from offset 0 on, without gaps.
+    pub(super) batches: Vec<Batch>,
+    /// By host and path.
+    pub(super) snapshots: BTreeMap<(Arc<str>, String), Snapshot>,
+}
+
+impl Archive {
+    pub(super) fn end(&self) -> Offset {
+        end(&self.batches)
+    }
+
+    /// Adds what the disk holds. Everything below `below` is committed.
+    pub(super) fn take(&mut self, disk: &HostDisk, below: Offset) {
+        let from = self.end();
+        // The judgement at the end reports a log that cannot be read.
+        let found = log::read(disk, from).unwrap_or_default();
+        if found.first().is_some_and(|first| first.base == from) {
+            self.batches.extend(found.into_iter().take_while(|batch| batch.last < below));
+        }
+        self.take_snapshots(disk);
+    }
+
+    pub(super) fn take_snapshots(&mut self, disk: &HostDisk) {
+        for snapshot in log::snapshots(disk) {
+            self.snapshots.insert((Arc::clone(&disk.host), snapshot.path.clone()), snapshot);
+        }
+    }
+}
+
+fn end(batches: &[Batch]) -> Offset {
+    batches.last().map_or(Offset::ZERO, |batch| batch.last.plus(1))
+}
+
+/// Reads the log from the disk that has most of it, behind what the archive has.
+fn committed(run: &RunEnd, high_watermark: Offset, archive: &Archive) -> CommittedLog {
+    let voters: Vec<NodeId> = run.setup.nodes.iter().filter(|node| node.controller).map(|node| node.id).collect();
+    let mut longest: Vec<Batch> = archive.batches.clone();
+    for disk in run.disks.iter().filter(|disk| voters.is_empty() || voters.contains(&disk.node)) {
+        let batches =
+            log::read(disk, archive.end()).map_err(|why| format!("the metadata log of {}: {why}", disk.host))?;
+        let follows = batches.first().is_some_and(|first| first.base == archive.end());
+        if follows && end(&batches) > end(&longest) {
+            longest.truncate(archive.batches.len());
+            longest.extend(batches);
+        }
+        if end(&longest) >= high_watermark {
+            break;
+        }
+    }
+    longest.retain(|batch| batch.last < high_watermark);
+    let all = end(&longest) == high_watermark;
+    Ok((longest, all))
+}
+
+/// The result of [`committed`]. Both checkers see the same high watermark and share it, so the log is read once.
+#[derive(Clone, Default, Debug)]
+pub(super) struct Committed {
+    pub(super) archive: Arc<Mutex<Archive>>,
+    pub(super) log: Arc<OnceLock<CommittedLog>>,
+}
+
+impl Committed {
+    pub(super) fn archive(&self) -> MutexGuard<'_, Archive> {
+        lock(&self.archive)
+    }
+
+    pub(super) fn of(&self, run: &RunEnd, high_watermark: Offset) -> &CommittedLog {
+        self.log.get_or_init(|| committed(run, high_watermark, &self.archive()))
+    }
+}

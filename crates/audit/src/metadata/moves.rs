@@ -1,0 +1,30 @@
+//! A part of C-ISR: a reassignment removes replicas only when those that replace them are in sync (KIP-455).
+
+use check::Violation;
+use protocol::TopicPartition;
+
+use crate::metadata::replay::MetadataPartition;
+
+/// The violation if the step from one state to the next ends a reassignment too early: the new replicas must be in
+/// sync, and all of them if there are fewer than before.
+pub(super) fn ended_early(
+    partition: &TopicPartition,
+    before: &MetadataPartition,
+    after: &MetadataPartition,
+) -> Option<Violation> {
+    // A cancellation removes the replicas that were to be added, and no others.
+    let old: Vec<i32> = before.replicas.iter().copied().filter(|id| !before.adding.contains(id)).collect();
+    if old.iter().all(|id| after.replicas.contains(id)) {
+        return None;
+    }
+    let is_planned = before.replicas.iter().all(|id| after.replicas.contains(id) != before.removing.contains(id));
+    let is_smaller = after.replicas.len() < old.len();
+    let members = after.members();
+    let behind =
+        after.replicas.iter().find(|id| (is_smaller || is_planned && !old.contains(id)) && !members.contains(id))?;
+    let mut violation = Violation::new("a reassignment ended before its replicas were in sync")
+        .with("partition", format!("{partition}: from {old:?} to {:?}", after.replicas))
+        .with("behind", format!("node {behind}; the ISR is {members:?}"));
+    violation.partition = Some(partition.clone());
+    Some(violation)
+}

@@ -1,0 +1,199 @@
+//! C-META: every node builds the same metadata from the log.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use check::{Judgement, Tally, Violation};
+use history::grouped;
+use history::topics::name_of;
+use protocol::{Offset, Uuid};
+use runtime::Observation;
+
+use crate::checker::Checker;
+use crate::event::Stamped;
+use crate::known::Offset0;
+use crate::metadata::committed::Committed;
+use crate::metadata::log::{self, Batch, Snapshot};
+use crate::metadata::replay::{self, MetadataState};
+use crate::run_end::{HostDisk, RunEnd};
+
+/// The metadata that a node reported.
+#[derive(Debug)]
+struct Claim {
+    offset: Offset,
+    digest: u64,
+    what: &'static str,
+    event: Stamped,
+}
+
+/// The checker C-META.
+#[derive(Default, Debug)]
+pub struct SameMetadata {
+    log: Committed,
+    high_watermark: Offset0,
+    claims: Vec<Claim>,
+    /// For the end of each snapshot, the event in which it became durable.
+    written: Vec<(Offset, Stamped)>,
+}
+
+impl SameMetadata {
+    /// A checker that shares what is read from the log.
+    pub fn reading(log: Committed) -> Self {
+        Self { log, ..Self::default() }
+    }
+}
+
+impl Checker for SameMetadata {
+    fn id(&self) -> &'static str {
+        "C-META"
+    }
+
+    /// Archives the log: everything below the newest snapshot is committed.
+    fn before_trim(&mut self, disk: &HostDisk) {
+        let covered = log::snapshots(disk).map(|snapshot| snapshot.end).max().unwrap_or(Offset::ZERO);
+        self.log.archive().take(disk, covered);
+    }
+
+    fn observe(&mut self, event: &Stamped) {
+        let (offset, digest, what) = match event.what {
+            Observation::QuorumHighWatermark { offset } => {
+                self.high_watermark = self.high_watermark.max(Offset0(offset));
+                return;
+            }
+            Observation::QuorumSnapshot { end, .. } => return self.written.push((end, event.clone())),
+            Observation::ImageApplied { offset, digest } => (offset, digest, "image"),
+            Observation::ControllerApplied { offset, digest } => (offset, digest, "controller's state"),
+            _ => return,
+        };
+        self.claims.push(Claim { offset, digest, what, event: event.clone() });
+    }
+
+    fn finish(&mut self, run: &RunEnd) -> Judgement {
+        let nothing = "no node put up an image of the metadata";
+        let mut tally = Tally::default();
+        if self.claims.is_empty() || run.disks.is_empty() {
+            return tally.verdict(nothing);
+        }
+        let log = self.log.clone();
+        let batches = match log.of(run, self.high_watermark.0) {
+            Ok((batches, _)) => batches,
+            Err(why) => {
+                tally.breach(|| Violation::new("the metadata log cannot be read").with("log", why.clone()));
+                return tally.verdict(nothing);
+            }
+        };
+        let mut claims: BTreeMap<Offset, Vec<&Claim>> = BTreeMap::new();
+        for claim in &self.claims {
+            claims.entry(claim.offset).or_default().push(claim);
+        }
+        run.disks.iter().for_each(|disk| log.archive().take_snapshots(disk));
+        let mut snapshots: BTreeMap<Offset, Vec<(Arc<str>, Snapshot)>> = BTreeMap::new();
+        for ((host, _), snapshot) in std::mem::take(&mut log.archive().snapshots) {
+            snapshots.entry(snapshot.end.plus(-1)).or_default().push((host, snapshot));
+        }
+        let mut state = MetadataState::default();
+        // Outside a metadata transaction, nodes report their state at the end of a batch.
+        for batch in batches {
+            state.begin();
+            for (offset, record) in &batch.records {
+                if let Err(why) = state.apply(record) {
+                    tally.breach(|| {
+                        Violation::new("a metadata record contradicts those before it")
+                            .with("record", format!("offset {}: {why}", grouped(offset.0)))
+                    });
+                    return tally.verdict(nothing);
+                }
+            }
+            half_created(&state, batch, run, &mut tally);
+            if state.in_transaction() {
+                continue;
+            }
+            // Snapshots come first: a node that loads a wrong one has wrong metadata at the same offset.
+            for (host, snapshot) in snapshots.remove(&batch.last).into_iter().flatten() {
+                tally.judged += 1;
+                if let Err(why) = holds(&snapshot, &state) {
+                    tally.breach(|| {
+                        let violation = Violation::new("a snapshot does not hold what the log says")
+                            .with("snapshot", format!("{} on {host}", snapshot.path))
+                            .with("but", why);
+                        match self.written.iter().find(|(end, _)| *end == snapshot.end) {
+                            Some((_, event)) => violation.at(event),
+                            None => violation,
+                        }
+                    });
+                }
+            }
+            for claim in claims.remove(&batch.last).into_iter().flatten() {
+                tally.judged += 1;
+                if claim.digest != state.digest() {
+                    tally.breach(|| differs(claim));
+                }
+            }
+        }
+        let end = batches.last().map_or(Offset::NONE, |batch| batch.last);
+        for claim in claims.into_values().flatten().filter(|claim| claim.offset <= end) {
+            tally.breach(|| {
+                Violation::new("a node's metadata end inside a batch")
+                    .with(
+                        "node",
+                        format!("{}: its {} ends at offset {}", claim.event.host, claim.what, grouped(claim.offset.0)),
+                    )
+                    .at(&claim.event)
+            });
+        }
+        tally.verdict(nothing)
+    }
+}
+
+/// Checks that a snapshot's records build this state.
+fn holds(snapshot: &Snapshot, state: &MetadataState) -> Result<(), String> {
+    let mut built = MetadataState::default();
+    snapshot.records()?.iter().try_for_each(|record| built.apply(record))?;
+    if built.digest() == state.digest() {
+        return Ok(());
+    }
+    Err(format!("it builds {}, the log below its end {}", built.summary(), state.summary()))
+}
+
+fn differs(claim: &Claim) -> Violation {
+    Violation::new("a node's metadata do not match the log")
+        .with("node", format!("{}: its {} at offset {}", claim.event.host, claim.what, grouped(claim.offset.0)))
+        .with("not", "the replay of the log up to there".to_owned())
+        .at(&claim.event)
+}
+
+/// Checks that a topic is created with all its partitions in one batch.
+fn half_created(state: &MetadataState, batch: &Batch, run: &RunEnd, tally: &mut Tally) {
+    let mut touched: Vec<Uuid> = state.touched.iter().map(|(id, _)| *id).collect();
+    touched.dedup();
+    for id in &touched {
+        let Some(topic) = state.topics.get(id) else { continue };
+        tally.judged += 1;
+        let wanted = run.setup.topics.iter().find(|wanted| name_of(&wanted.name) == topic.name);
+        let numbered = topic.partitions.keys().copied().eq(0..topic.partitions.len() as i32);
+        let all = wanted.is_none_or(|wanted| topic.partitions.len() as i32 >= wanted.partitions);
+        if !numbered || !all {
+            tally.breach(|| {
+                Violation::new("a topic is half created").with(
+                    "topic",
+                    format!(
+                        "{} has partitions {:?} at offset {}",
+                        topic.name,
+                        topic.partitions.keys().collect::<Vec<_>>(),
+                        grouped(batch.last.0)
+                    ),
+                )
+            });
+        }
+    }
+    let empty = |topic: &&replay::MetadataTopic| topic.partitions.is_empty();
+    if batch.records.iter().any(|(_, record)| matches!(record, protocol::MetadataRecord::Topic(_)))
+        && !state.in_transaction()
+        && let Some(topic) = state.topics.values().find(empty)
+    {
+        tally.breach(|| {
+            Violation::new("a topic is half created")
+                .with("topic", format!("{} has no partition at offset {}", topic.name, grouped(batch.last.0)))
+        });
+    }
+}

@@ -1,0 +1,85 @@
+//! The black-box checks as checkers of a simulated run.
+
+use check::{Judgement, StoryLine, Tally, Violation};
+use history::{Seconds, Send, grouped};
+use protocol::Offset;
+use runtime::Observation;
+
+use crate::checker::Checker;
+use crate::event::Stamped;
+use crate::groups::witness::Witness;
+use crate::run_end::RunEnd;
+
+/// A check that needs nothing but the history, and perhaps the facts about groups.
+pub(crate) struct OfClients {
+    id: &'static str,
+    witness: Option<Witness>,
+    tally: Tally,
+}
+
+impl OfClients {
+    pub fn boxed(id: &'static str) -> Box<dyn Checker> {
+        Box::new(Self { id, witness: id.starts_with("C-GRP-").then(Witness::default), tally: Tally::default() })
+    }
+}
+
+impl Checker for OfClients {
+    fn id(&self) -> &'static str {
+        self.id
+    }
+
+    fn observe(&mut self, event: &Stamped) {
+        self.witness.iter_mut().for_each(|witness| witness.observe(event));
+    }
+
+    fn finish(&mut self, end: &RunEnd) -> Judgement {
+        let mut run = end.black_box();
+        run.group_facts = self.witness.as_ref().map(|witness| witness.facts(&end.losses)).unwrap_or_default();
+        check::judge_of(self.id).expect("a black-box check")(&run, &mut self.tally)
+    }
+
+    fn excused(&self) -> Option<(u64, &'static str)> {
+        self.tally.excused
+    }
+}
+
+/// C-ACK, which also names the truncation that took a lost record.
+#[derive(Default)]
+pub(crate) struct Acknowledged {
+    truncations: Vec<Stamped>,
+}
+
+impl Checker for Acknowledged {
+    fn id(&self) -> &'static str {
+        "C-ACK"
+    }
+
+    fn observe(&mut self, event: &Stamped) {
+        if matches!(event.what, Observation::Truncated { .. }) {
+            self.truncations.push(event.clone());
+        }
+    }
+
+    fn finish(&mut self, end: &RunEnd) -> Judgement {
+        check::acknowledged::judge_and_explain(&end.black_box(), |violation, send, offset| {
+            self.explain(violation, send, offset)
+        })
+    }
+}
+
+impl Acknowledged {
+    fn explain(&self, mut violation: Violation, send: &Send, offset: Offset) -> Violation {
+        for event in self.truncations.iter().filter(|event| event.at_ns >= send.sent_ns) {
+            if let Observation::Truncated { partition, from, to, .. } = &event.what
+                && *partition == send.partition
+                && (*to..*from).contains(&offset)
+            {
+                violation.first_wrong = Some(event.id);
+                violation.story.push(StoryLine::of(event));
+                let cut = format!("{} truncated to {} at {}", event.host, grouped(to.0), Seconds(event.at_ns));
+                return violation.with("cut", cut);
+            }
+        }
+        violation
+    }
+}

@@ -1,0 +1,67 @@
+//! C-PID: each producer id is given to one client only. The blocks of ids that controllers hand out never overlap,
+//! whichever node leads the quorum and however often it restarts.
+
+use std::collections::BTreeMap;
+
+use check::{Judgement, StoryLine, Tally, Violation};
+use history::Seconds;
+use runtime::Observation;
+
+use crate::checker::Checker;
+use crate::event::Stamped;
+use crate::run_end::RunEnd;
+
+#[derive(Default)]
+pub struct ProducerIdUnique {
+    given: BTreeMap<i64, Stamped>,
+    tally: Tally,
+}
+
+impl Checker for ProducerIdUnique {
+    fn id(&self) -> &'static str {
+        "C-PID"
+    }
+
+    fn observe(&mut self, event: &Stamped) {
+        let Observation::ProducerIdGiven { id } = event.what else { return };
+        self.tally.judged += 1;
+        let Some(first) = self.given.insert(id, event.clone()) else { return };
+        self.tally.breach(|| {
+            let mut violation = Violation::new("two clients were given one producer id")
+                .with("id", id.to_string())
+                .with("first", format!("by {} at {}", first.host, Seconds(first.at_ns)))
+                .at(event);
+            violation.story.insert(0, StoryLine::of(&first));
+            violation
+        });
+    }
+
+    fn breach(&self) -> Option<Violation> {
+        self.tally.first()
+    }
+
+    fn finish(&mut self, _run: &RunEnd) -> Judgement {
+        self.tally.verdict("no client asked for a producer id")
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use history::Keep;
+
+    use super::*;
+    use crate::tests::StreamFixture;
+
+    #[test]
+    fn a_producer_id_given_twice_is_found() {
+        let judge = |ids: [i64; 3]| {
+            let mut fixture = StreamFixture::new(Keep::Committed);
+            for (node, id) in (1..).zip(ids) {
+                fixture.tell(node, Observation::ProducerIdGiven { id });
+            }
+            fixture.claim("C-PID")
+        };
+        assert_eq!(judge([0, 1_000, 2_000]), None);
+        assert_eq!(judge([0, 1_000, 0]).as_deref(), Some("two clients were given one producer id"));
+    }
+}

@@ -1,0 +1,86 @@
+//! What C-LIVE reads in the events: every partition has a leader and a full ISR within the bound. Nodes that refuse to
+//! start because a fault has damaged their disks need not be in an ISR.
+
+use std::collections::BTreeMap;
+
+use check::Judgement;
+use history::Seconds;
+use protocol::{NodeId, TopicPartition};
+use runtime::Observation;
+
+use crate::checker::Checker;
+use crate::event::{Stamped, nodes};
+use crate::run_end::RunEnd;
+
+struct CommittedState {
+    at_ns: u64,
+    leader: NodeId,
+    isr: Vec<NodeId>,
+    replicas: Vec<NodeId>,
+}
+
+impl CommittedState {
+    /// Whether the partition has a leader, and all replicas on undamaged nodes are in sync.
+    fn is_well(&self, unbootable: &[NodeId]) -> bool {
+        !self.leader.is_none() && self.replicas.iter().all(|id| self.isr.contains(id) || unbootable.contains(id))
+    }
+}
+
+/// Since when a partition has been well without a break. A change of leaders is no break: the balancer may choose
+/// another leader at any time (`leader.imbalance.check.interval.seconds`).
+fn well_since(states: &[CommittedState], unbootable: &[NodeId]) -> Option<u64> {
+    states.iter().rev().take_while(|state| state.is_well(unbootable)).last().map(|state| state.at_ns)
+}
+
+#[derive(Default)]
+pub struct Progress {
+    /// All committed states, in order.
+    states: BTreeMap<TopicPartition, Vec<CommittedState>>,
+    /// The partition epoch of the last state. Every controller reports its own commits, so an older state may arrive
+    /// late.
+    epochs: BTreeMap<TopicPartition, i32>,
+}
+
+impl Checker for Progress {
+    fn id(&self) -> &'static str {
+        "C-LIVE"
+    }
+
+    fn observe(&mut self, event: &Stamped) {
+        if let Observation::PartitionCommitted { partition, leader, partition_epoch, isr, replicas, .. } = &event.what {
+            let known = self.epochs.get(partition).copied().unwrap_or(-1);
+            if partition_epoch.0 > known {
+                self.epochs.insert(partition.clone(), partition_epoch.0);
+                let state = CommittedState {
+                    at_ns: event.at_ns,
+                    leader: *leader,
+                    isr: isr.clone(),
+                    replicas: replicas.clone(),
+                };
+                self.states.entry(partition.clone()).or_default().push(state);
+            }
+        }
+    }
+
+    fn finish(&mut self, run: &RunEnd) -> Judgement {
+        check::progress::judge_with(&run.black_box(), |partition| self.problem(run, partition))
+    }
+}
+
+impl Progress {
+    /// What the committed states of a partition say against its recovery.
+    fn problem(&self, run: &RunEnd, partition: &TopicPartition) -> Option<String> {
+        let states = self.states.get(partition).map_or(&[][..], Vec::as_slice);
+        let Some(state) = states.last() else { return Some("was never created".to_owned()) };
+        if state.leader.is_none() {
+            return Some(format!("has had no leader since {}", Seconds(state.at_ns)));
+        }
+        match well_since(states, &run.spoilt) {
+            None => Some(format!("has ISR {} of replicas {}", nodes(&state.isr), nodes(&state.replicas))),
+            Some(at_ns) if at_ns > run.healed_ns + run.progress_bound_ns => {
+                Some(format!("recovered only at {}", Seconds(at_ns)))
+            }
+            Some(_) => None,
+        }
+    }
+}

@@ -1,0 +1,121 @@
+//! C-RAFT-MATCH: the logs of the quorum are equal up to the lower high watermark. An epoch and offset never stand for
+//! two batches, committed or not, on whichever node, before or after a restart.
+
+use std::collections::BTreeMap;
+
+use check::{Judgement, StoryLine, Tally, Violation};
+use protocol::{LeaderEpoch, NodeId, Offset};
+use runtime::Observation;
+
+use crate::checker::Checker;
+use crate::event::Stamped;
+use crate::quorum::shadow::{QuorumBatch, QuorumShadow};
+use crate::run_end::RunEnd;
+
+#[derive(Debug, Default)]
+pub struct LogsEqual {
+    shadow: QuorumShadow,
+    /// Every batch ever seen, and where it was seen first.
+    written: BTreeMap<(LeaderEpoch, Offset), (QuorumBatch, StoryLine)>,
+    /// Every batch that a node called committed, by base offset, and which node was first.
+    committed: BTreeMap<Offset, (QuorumBatch, StoryLine)>,
+    /// How far each node's log was compared with `committed`.
+    compared: BTreeMap<NodeId, Offset>,
+    tally: Tally,
+}
+
+impl LogsEqual {
+    /// The known batch of this epoch that shares an offset with `batch`.
+    fn overlapping(&self, batch: QuorumBatch) -> Option<&(QuorumBatch, StoryLine)> {
+        let (_, known) = self.written.range(..=(batch.epoch, batch.last)).next_back()?;
+        (known.0.epoch == batch.epoch && known.0.last >= batch.base).then_some(known)
+    }
+
+    fn appended(&mut self, event: &Stamped, batch: QuorumBatch) {
+        self.tally.judged += 1;
+        match self.overlapping(batch) {
+            None => {
+                self.written.insert((batch.epoch, batch.base), (batch, StoryLine::of(event)));
+            }
+            Some((known, _)) if *known == batch => {}
+            Some((known, line)) => {
+                let mut violation = Violation::new("one offset and epoch of the metadata log holds two batches")
+                    .with("first", format!("{known} on {}", line.host))
+                    .with("then", format!("{batch} on {}", event.host));
+                violation.story.push(line.clone());
+                self.tally.breach(|| violation.at(event));
+            }
+        }
+    }
+
+    fn committed_to(&mut self, event: &Stamped, offset: Offset) {
+        let from = self.compared.get(&event.node).copied().unwrap_or(Offset::ZERO);
+        let Some(log) = self.shadow.node(event.node) else { return };
+        let batches: Vec<QuorumBatch> = log.between(from, offset).collect();
+        for batch in batches {
+            self.tally.judged += 1;
+            match self.committed_overlapping(batch) {
+                None => {
+                    self.committed.insert(batch.base, (batch, StoryLine::of(event)));
+                }
+                Some((known, _)) if *known == batch => {}
+                Some((known, line)) => {
+                    let mut violation = Violation::new("two logs of the quorum differ below both high watermarks")
+                        .with("first", format!("{known} committed on {}", line.host))
+                        .with("then", format!("{batch} committed on {}", event.host));
+                    violation.story.push(line.clone());
+                    self.tally.breach(|| violation.at(event));
+                }
+            }
+        }
+        self.compared.insert(event.node, offset.max(from));
+    }
+
+    fn committed_overlapping(&self, batch: QuorumBatch) -> Option<&(QuorumBatch, StoryLine)> {
+        let (_, known) = self.committed.range(..=batch.last).next_back()?;
+        (known.0.last >= batch.base).then_some(known)
+    }
+
+    /// A node's log was cut. Nothing committed may be lost, and what the node appends next is compared again.
+    fn cut(&mut self, event: &Stamped, end: Offset) {
+        if let Some(compared) = self.compared.get_mut(&event.node) {
+            *compared = (*compared).min(end);
+        }
+    }
+}
+
+impl Checker for LogsEqual {
+    fn id(&self) -> &'static str {
+        "C-RAFT-MATCH"
+    }
+
+    fn observe(&mut self, event: &Stamped) {
+        if let Observation::QuorumTruncated { end } = event.what {
+            let known = self.shadow.node(event.node).map_or(Offset::NONE, |log| log.high_watermark);
+            if end < known {
+                let violation = Violation::new("a node cut its metadata log below its own high watermark")
+                    .with("node", format!("{} cut to {end}, its high watermark was {known}", event.host));
+                self.tally.breach(|| violation.at(event));
+            }
+        }
+        if !self.shadow.observe(event) {
+            return;
+        }
+        match event.what {
+            Observation::QuorumAppended { base, last, epoch, crc } => {
+                self.appended(event, QuorumBatch { base, last, epoch, crc });
+            }
+            Observation::QuorumTruncated { end } | Observation::QuorumOpened { end, .. } => self.cut(event, end),
+            Observation::QuorumHighWatermark { offset } => self.committed_to(event, offset),
+            _ => {}
+        }
+    }
+
+    fn breach(&self) -> Option<Violation> {
+        self.tally.first()
+    }
+
+    fn finish(&mut self, _run: &RunEnd) -> Judgement {
+        self.tally.verdict("no node wrote a metadata log")
+    }
+}

@@ -1,0 +1,102 @@
+//! A part of C-RAFT-ELECT: a leader has the durable votes of a majority, and none of them from a voter with a newer log
+//! (Raft §5.4.1).
+//!
+//! The votes are counted when the leader has appended its first batch, because that shows where its log ended.
+
+use check::Violation;
+use protocol::{LeaderEpoch, NodeId, Offset};
+use runtime::observation::{Observation, QuorumRole};
+
+use crate::event::Stamped;
+use crate::quorum::shadow::QuorumShadow;
+
+/// The epoch of a log's last batch, and the log's end.
+type LogEnd = (LeaderEpoch, Offset);
+
+#[derive(Debug, Default)]
+pub struct Ballots {
+    voters: usize,
+    shadow: QuorumShadow,
+    /// The durable votes that were not counted yet.
+    votes: Vec<Vote>,
+    /// Nodes that have started and not yet said what their disk holds.
+    starting: Vec<NodeId>,
+    /// The last leader, until its first batch.
+    elected: Option<(NodeId, LeaderEpoch)>,
+}
+
+#[derive(Debug)]
+struct Vote {
+    voter: NodeId,
+    /// The candidate and its epoch.
+    given: (NodeId, LeaderEpoch),
+    /// The voter's log at that time, if it is known.
+    log: Option<LogEnd>,
+}
+
+impl Ballots {
+    pub fn new(voters: usize) -> Self {
+        Self { voters, ..Self::default() }
+    }
+
+    /// Takes an event, and returns the violation if it is one.
+    pub fn observe(&mut self, event: &Stamped) -> Option<Violation> {
+        let node = event.node;
+        let mut violation = None;
+        match event.what {
+            Observation::QuorumPersisted { epoch, voted, .. } => self.add(node, (voted, epoch), self.log_of(node)),
+            Observation::QuorumOpened { .. } => {
+                self.starting.push(node);
+                // A candidate may have lost a part of the log for which it got votes.
+                self.votes.iter_mut().filter(|vote| vote.given.0 == node).for_each(|vote| vote.log = None);
+            }
+            Observation::QuorumState { role, epoch, voted, .. } => {
+                if self.starting.extract_if(.., |starting| *starting == node).count() > 0 {
+                    self.add(node, (voted, epoch), None);
+                }
+                if role == QuorumRole::Leader {
+                    self.elected = Some((node, epoch));
+                }
+            }
+            Observation::QuorumAppended { epoch, .. } if self.elected == Some((node, epoch)) => {
+                self.elected = None;
+                violation = self.count(node, epoch).map(|violation| violation.at(event));
+                self.votes.retain(|vote| vote.given.1 > epoch);
+            }
+            _ => {}
+        }
+        self.shadow.observe(event);
+        violation
+    }
+
+    fn add(&mut self, voter: NodeId, given: (NodeId, LeaderEpoch), log: Option<LogEnd>) {
+        if !given.0.is_none() && !self.votes.iter().any(|vote| (vote.voter, vote.given) == (voter, given)) {
+            self.votes.push(Vote { voter, given, log });
+        }
+    }
+
+    fn log_of(&self, node: NodeId) -> Option<LogEnd> {
+        let log = self.shadow.node(node)?;
+        Some((log.at(log.end.plus(-1))?.epoch, log.end))
+    }
+
+    fn count(&self, leader: NodeId, epoch: LeaderEpoch) -> Option<Violation> {
+        let votes = || self.votes.iter().filter(|vote| vote.given == (leader, epoch));
+        // Without its own vote the election is older than one that was counted already.
+        votes().find(|vote| vote.voter == leader)?;
+        let election = format!("node {leader} leads epoch {epoch}");
+        if 2 * votes().count() <= self.voters {
+            let violation = Violation::new("the quorum elected a leader with votes that were not durable");
+            return Some(
+                violation.with("election", election).with("durable", format!("{} of {}", votes().count(), self.voters)),
+            );
+        }
+        let own = self.log_of(leader)?;
+        let (voter, newer) = votes().find_map(|vote| Some((vote.voter, vote.log.filter(|log| *log > own)?)))?;
+        Some(
+            Violation::new("a voter elected a leader whose log is older than its own")
+                .with("election", format!("{election}; its log ended at {} in epoch {}", own.1, own.0))
+                .with("voter", format!("node {voter}, whose log ended at {} in epoch {}", newer.1, newer.0)),
+        )
+    }
+}

@@ -1,0 +1,151 @@
+//! C-RAFT-ELECT: each epoch has one leader, a node's epoch never decreases, and a vote survives a restart.
+
+use std::collections::BTreeMap;
+
+use check::{Judgement, StoryLine, Tally, Violation};
+use protocol::{LeaderEpoch, NodeId};
+use runtime::Observation;
+use runtime::observation::QuorumRole;
+
+use crate::checker::Checker;
+use crate::event::Stamped;
+use crate::quorum::ballots::Ballots;
+use crate::quorum::pre_vote::PreVotes;
+use crate::run_end::{HostDisk, RunEnd};
+
+#[derive(Debug, Default)]
+pub struct OneLeader {
+    /// The leader of each epoch, and where it was first seen.
+    leaders: BTreeMap<LeaderEpoch, (NodeId, StoryLine)>,
+    /// What each node reported last, in memory or durably.
+    nodes: BTreeMap<NodeId, VoterView>,
+    /// Each vote given: (voter, epoch) → candidate.
+    votes: BTreeMap<(NodeId, LeaderEpoch), (NodeId, StoryLine)>,
+    pre_votes: PreVotes,
+    ballots: Ballots,
+    /// The leaders that have written in their epoch.
+    written: Vec<(NodeId, LeaderEpoch)>,
+    /// Counts epochs with a leader.
+    tally: Tally,
+}
+
+#[derive(Clone, Debug)]
+struct VoterView {
+    epoch: LeaderEpoch,
+    line: StoryLine,
+}
+
+impl OneLeader {
+    pub fn new(voters: &[NodeId]) -> Self {
+        Self { pre_votes: PreVotes::new(voters), ballots: Ballots::new(voters.len()), ..Self::default() }
+    }
+
+    fn epoch(&mut self, event: &Stamped, epoch: LeaderEpoch) {
+        let line = StoryLine::of(event);
+        if let Some(before) = self.nodes.insert(event.node, VoterView { epoch, line })
+            && before.epoch > epoch
+        {
+            let mut violation = Violation::new("a node's quorum epoch went back")
+                .with("node", format!("{} was in epoch {}, now {epoch}", event.host, before.epoch));
+            violation.story.push(before.line);
+            self.tally.breach(|| violation.at(event));
+        }
+    }
+
+    /// Takes a vote. `leads`: a leader no longer writes its own vote once it leads.
+    fn vote(&mut self, event: &Stamped, epoch: LeaderEpoch, voted: NodeId, leads: bool) {
+        let known = self.votes.get(&(event.node, epoch));
+        match known {
+            None if voted.is_none() => {}
+            None => {
+                self.votes.insert((event.node, epoch), (voted, StoryLine::of(event)));
+            }
+            Some((former, _)) if *former == voted || (voted.is_none() && leads) => {}
+            Some((former, line)) => {
+                let claim = if voted.is_none() { "a vote was forgotten" } else { "a node voted twice in one epoch" };
+                let mut violation = Violation::new(claim)
+                    .with("vote", format!("{} voted for {former} in epoch {epoch}, now for {voted}", event.host));
+                violation.story.push(line.clone());
+                self.tally.breach(|| violation.at(event));
+            }
+        }
+    }
+
+    fn forgets(&mut self, node: NodeId) {
+        self.nodes.remove(&node);
+        self.votes.retain(|(voter, _), _| *voter != node);
+    }
+
+    fn leads(&mut self, event: &Stamped, epoch: LeaderEpoch) {
+        // The process before may have written records in this epoch that are lost here, and that others have.
+        if self.written.contains(&(event.node, epoch)) {
+            self.tally.breach(|| {
+                Violation::new("a node leads an epoch of the quorum again after a restart")
+                    .with("epoch", format!("{epoch} on {}", event.host))
+                    .at(event)
+            });
+        }
+        let line = StoryLine::of(event);
+        let (leader, first) = self.leaders.entry(epoch).or_insert_with(|| {
+            self.tally.judged += 1;
+            (event.node, line)
+        });
+        if *leader != event.node {
+            let mut violation = Violation::new("two nodes lead one epoch of the quorum")
+                .with("epoch", format!("{epoch}: nodes {leader} and {}", event.node));
+            violation.story.push(first.clone());
+            self.tally.breach(|| violation.at(event));
+        }
+    }
+}
+
+impl Checker for OneLeader {
+    fn id(&self) -> &'static str {
+        "C-RAFT-ELECT"
+    }
+
+    /// Forgets the votes of a node whose disk lied or has rotten sectors: no voter can remember what its disk has
+    /// lost, and the fault budget ensures that a majority does. Two leaders in one epoch are found all the same.
+    fn before_start(&mut self, disk: &HostDisk) {
+        if disk.damage.iter().any(|damage| damage.path.ends_with("/quorum-state")) {
+            self.forgets(disk.node);
+        }
+    }
+
+    fn observe(&mut self, event: &Stamped) {
+        if let Some(violation) = self.pre_votes.observe(event).or(self.ballots.observe(event)) {
+            self.tally.breach(|| violation);
+        }
+        match event.what {
+            Observation::QuorumState { role, epoch, leader, voted } => {
+                self.epoch(event, epoch);
+                self.vote(event, epoch, voted, leader == event.node);
+                if role == QuorumRole::Leader {
+                    self.leads(event, epoch);
+                }
+            }
+            Observation::QuorumPersisted { epoch, leader, voted } => {
+                self.epoch(event, epoch);
+                self.vote(event, epoch, voted, leader == event.node);
+            }
+            // An epoch counts from its first batch on: before that, the leadership may not be durable.
+            Observation::QuorumAppended { epoch, .. }
+                if self.written.last() != Some(&(event.node, epoch))
+                    && self.leaders.get(&epoch).is_some_and(|(leader, _)| *leader == event.node) =>
+            {
+                self.written.push((event.node, epoch))
+            }
+            // The node remembers nothing. If it votes twice, two leaders in one epoch show that.
+            Observation::DiskReplaced => self.forgets(event.node),
+            _ => {}
+        }
+    }
+
+    fn breach(&self) -> Option<Violation> {
+        self.tally.first()
+    }
+
+    fn finish(&mut self, _run: &RunEnd) -> Judgement {
+        self.tally.verdict("no quorum elected a leader")
+    }
+}

@@ -1,0 +1,35 @@
+//! Checkers of the metadata quorum: each epoch has one leader and votes last ([`elect`]), logs agree ([`agree`]),
+//! committed batches are on the disks of a majority ([`durable`]), the high watermark is true ([`high_watermark`]),
+//! and a snapshot covers what a log does not have ([`starts`]).
+//!
+//! Each checker derives its own shadow of the logs from the stream ([`shadow`]). [`durable`] also reads the disks at
+//! the end ([`disk`]).
+
+mod agree;
+mod ballots;
+mod disk;
+mod durable;
+mod elect;
+mod high_watermark;
+mod pre_vote;
+mod shadow;
+mod starts;
+
+use history::Setup;
+use protocol::NodeId;
+
+use crate::checker::Checker;
+
+#[cfg(test)]
+mod tests;
+
+pub fn checkers(setup: &Setup) -> Vec<Box<dyn Checker>> {
+    let voters: Vec<NodeId> = setup.nodes.iter().filter(|node| node.controller).map(|node| node.id).collect();
+    vec![
+        Box::new(elect::OneLeader::new(&voters)),
+        Box::new(high_watermark::TrueHighWatermark::new(voters.clone())),
+        Box::<agree::LogsEqual>::default(),
+        Box::new(durable::Durable::new(voters)),
+        Box::<starts::SnapshotAtStart>::default(),
+    ]
+}

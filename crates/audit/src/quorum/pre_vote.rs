@@ -1,0 +1,58 @@
+//! A part of C-RAFT-ELECT: a voter begins a new epoch only if a majority has lost the leader (KIP-996). Otherwise one
+//! voter with a bad link ends the epoch of a sound leader again and again.
+
+use check::Violation;
+use history::Seconds;
+use protocol::NodeId;
+use runtime::observation::{Observation, QuorumRole};
+
+use crate::event::Stamped;
+
+#[derive(Debug, Default)]
+pub struct PreVotes(Vec<Voter>);
+
+#[derive(Debug)]
+struct Voter {
+    id: NodeId,
+    /// `None` while its process is down, or has not taken a role.
+    role: Option<QuorumRole>,
+    /// Whether it leads, or has fetched from its leader. Then it refuses every pre-vote.
+    is_attached: bool,
+    /// When `is_attached` changed last.
+    since_ns: u64,
+}
+
+impl PreVotes {
+    pub fn new(voters: &[NodeId]) -> Self {
+        Self(voters.iter().map(|id| Voter { id: *id, role: None, is_attached: false, since_ns: 0 }).collect())
+    }
+
+    /// Takes an event, and returns the violation if it is one.
+    pub fn observe(&mut self, event: &Stamped) -> Option<Violation> {
+        let voter = self.0.iter_mut().find(|voter| voter.id == event.node)?;
+        let (role, is_attached) = match event.what {
+            Observation::QuorumState { role, .. } => (Some(role), role == QuorumRole::Leader),
+            // A follower learns the high watermark from its leader only.
+            Observation::QuorumHighWatermark { .. } if voter.role == Some(QuorumRole::Follower) => (voter.role, true),
+            Observation::ProcessEnded { .. } => (None, false),
+            _ => return None,
+        };
+        if voter.is_attached != is_attached {
+            (voter.is_attached, voter.since_ns) = (is_attached, event.at_ns);
+        }
+        // A process that starts may continue the candidacy of the one before.
+        let before = std::mem::replace(&mut voter.role, role);
+        let lost_ns = voter.since_ns;
+        if role != Some(QuorumRole::Candidate) || before.is_none() {
+            return None;
+        }
+        let attached: Vec<NodeId> =
+            self.0.iter().filter(|it| it.is_attached && it.since_ns < lost_ns).map(|it| it.id).collect();
+        (2 * attached.len() >= self.0.len()).then(|| {
+            Violation::new("a voter began a new epoch although no majority had lost the leader")
+                .with("voter", format!("{} lost it at {}", event.host, Seconds(lost_ns)))
+                .with("others", format!("nodes {attached:?} have had it all the time"))
+                .at(event)
+        })
+    }
+}

@@ -1,0 +1,95 @@
+//! C-RAFT-CFG for quorums whose voters never change: a metadata log that does not begin at 0 begins where a snapshot
+//! on that disk ends, and a leader never replaces its log by a snapshot.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use check::{Judgement, Tally, Violation};
+use history::grouped;
+use protocol::{NodeId, Offset};
+use runtime::Observation;
+use runtime::observation::QuorumRole;
+
+use crate::checker::Checker;
+use crate::event::Stamped;
+use crate::quorum::disk;
+use crate::run_end::{HostDisk, RunEnd};
+
+#[derive(Debug, Default)]
+pub struct SnapshotAtStart {
+    /// The ends of the snapshots of each node.
+    snapshots: BTreeMap<NodeId, BTreeSet<Offset>>,
+    leads: BTreeSet<NodeId>,
+    /// Nodes whose disk was replaced. A process that takes over from its twin may have written snapshots unseen.
+    replaced: BTreeSet<NodeId>,
+    tally: Tally,
+}
+
+impl SnapshotAtStart {
+    /// Judges the start of a log. If `exactly`, the log begins at the end of the snapshot, not only at a segment
+    /// below it.
+    fn begins(&mut self, event: &Stamped, start: Offset, exactly: bool) {
+        if start == Offset::ZERO {
+            return;
+        }
+        self.tally.judged += 1;
+        let known = self.snapshots.entry(event.node).or_default();
+        let stands = if exactly { known.contains(&start) } else { known.last().is_some_and(|last| *last >= start) };
+        if !stands {
+            let violation = Violation::new("no snapshot stands for what a metadata log has not")
+                .with("log", format!("that of {} begins at {}", event.host, grouped(start.0)))
+                .with("snapshots", format!("end at {known:?}"));
+            self.tally.breach(|| violation.at(event));
+        }
+    }
+}
+
+impl Checker for SnapshotAtStart {
+    fn id(&self) -> &'static str {
+        "C-RAFT-CFG"
+    }
+
+    fn before_start(&mut self, disk: &HostDisk) {
+        self.snapshots.insert(disk.node, disk::snapshots(disk).map(|(end, _)| end).collect());
+        self.leads.remove(&disk.node);
+    }
+
+    fn observe(&mut self, event: &Stamped) {
+        match event.what {
+            Observation::QuorumState { role: QuorumRole::Leader, .. } => drop(self.leads.insert(event.node)),
+            Observation::QuorumState { .. } => drop(self.leads.remove(&event.node)),
+            Observation::QuorumSnapshot { end, .. } => {
+                self.snapshots.entry(event.node).or_default().insert(end);
+            }
+            Observation::QuorumOpened { start, .. } => self.begins(event, start, false),
+            Observation::DiskReplaced => drop(self.replaced.insert(event.node)),
+            Observation::QuorumTrimmed { start } => self.begins(event, start, !self.replaced.contains(&event.node)),
+            Observation::QuorumReset { start } => {
+                self.begins(event, start, true);
+                if self.leads.contains(&event.node) {
+                    let violation = Violation::new("a leader of the quorum replaced its log by a snapshot")
+                        .with("leader", format!("{}, log from {}", event.host, grouped(start.0)));
+                    self.tally.breach(|| violation.at(event));
+                }
+            }
+            _ => {}
+        }
+    }
+
+    fn breach(&self) -> Option<Violation> {
+        self.tally.first()
+    }
+
+    fn finish(&mut self, run: &RunEnd) -> Judgement {
+        for disk in run.disks.iter().filter(|disk| disk.damage.is_empty()) {
+            let Some(first) = disk::first_segment(disk).filter(|first| *first > Offset::ZERO) else { continue };
+            self.tally.judged += 1;
+            if disk::snapshots(disk).all(|(end, _)| end < first) {
+                self.tally.breach(|| {
+                    Violation::new("no snapshot stands for what a metadata log has not at the end")
+                        .with("log", format!("that of {} begins at {}", disk.host, grouped(first.0)))
+                });
+            }
+        }
+        self.tally.verdict("every metadata log was whole")
+    }
+}

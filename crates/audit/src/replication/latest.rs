@@ -1,0 +1,34 @@
+//! What C-HWMONO reads in the events: a leader's high watermark never goes back within its epoch.
+
+use check::Violation;
+use history::grouped;
+use protocol::{LeaderEpoch, Offset, TopicPartition};
+use runtime::observation::ReplicaRole;
+
+use crate::event::Stamped;
+use crate::replication::memory::Memory;
+
+impl Memory {
+    /// Judges a leader's high watermark. This is called before the shadow takes the event.
+    pub(super) fn leader_never_back(
+        &mut self,
+        event: &Stamped,
+        partition: &TopicPartition,
+        epoch: LeaderEpoch,
+        from: Offset,
+        to: Offset,
+    ) {
+        self.latest.judged += 1;
+        let known = self.shadow.replica(partition, event.node);
+        let known = known.filter(|replica| replica.role == ReplicaRole::Leader && replica.leader_epoch == epoch);
+        let before = known.map_or(from, |replica| replica.high_watermark.max(from));
+        if to < before {
+            self.latest.breach(|| {
+                Violation::new("a leader's high watermark went back within its epoch")
+                    .with("leader", format!("{partition} at {}, epoch {epoch}", event.host))
+                    .with("high watermark", format!("{} -> {}", grouped(before.0), grouped(to.0)))
+                    .at(event)
+            });
+        }
+    }
+}

@@ -1,0 +1,78 @@
+//! C-LOGMATCH: two replicas agree on all offsets that both know to be committed, and equal offset and epoch always
+//! mean equal bytes. Offsets that a replica has compacted are not compared.
+
+use check::Violation;
+use history::grouped;
+use protocol::{Offset, TopicPartition};
+
+use crate::event::Stamped;
+use crate::replication::memory::{Memory, shown};
+use crate::shadow::{Held, HeldBatch};
+
+impl Memory {
+    /// Checks that equal offset and epoch mean equal bytes, on whichever replica and at any time.
+    pub(super) fn first_seen(&mut self, event: &Stamped, partition: &TopicPartition, base: Offset, mark: HeldBatch) {
+        let known = self.partition(partition);
+        if base < known.cleaned.0 {
+            known.first_seen.insert((base, mark.epoch), (event.node, mark.last, mark.crc, event.at_ns));
+            return;
+        }
+        let (node, last, crc, _) =
+            *known.first_seen.entry((base, mark.epoch)).or_insert((event.node, mark.last, mark.crc, event.at_ns));
+        if node == event.node && (last, crc) == (mark.last, mark.crc) {
+            return;
+        }
+        self.matching.judged += 1;
+        if (last, crc) != (mark.last, mark.crc) {
+            self.matching.breach(|| {
+                Violation::new("two batches have the same offset and the same leader epoch but different bytes")
+                    .with("batch", format!("{partition} offset {} epoch {}", grouped(base.0), mark.epoch))
+                    .with("first", format!("on node {node}: up to {}, crc {crc:08x}", grouped(last.0)))
+                    .with(
+                        "then",
+                        format!("on node {}: up to {}, crc {:08x}", event.node, grouped(mark.last.0), mark.crc),
+                    )
+                    .at(event)
+            });
+        }
+    }
+
+    /// Checks that what a follower learns to be committed is what the leader committed.
+    pub(super) fn follower_matches(&mut self, event: &Stamped, partition: &TopicPartition, from: Offset, to: Offset) {
+        let (Some(replica), Some(known)) = (self.shadow.replica(partition, event.node), self.partitions.get(partition))
+        else {
+            return;
+        };
+        if replica.unreconciled {
+            return;
+        }
+        let to = to.min(known.committed_end.0);
+        let mut wrong = None;
+        for (base, mark) in known.committed.range(from.min(to)..to) {
+            if mark.last >= to {
+                break;
+            }
+            self.matching.judged += 1;
+            match replica.held(*base) {
+                Held::Batch(held) if held == *mark => {}
+                Held::Unseen => {}
+                held => {
+                    wrong = Some((*base, *mark, held));
+                    break;
+                }
+            }
+        }
+        if let Some((base, mark, held)) = wrong {
+            self.matching.breach(|| {
+                Violation::new("two replicas differ below the high watermark of both")
+                    .with("batch", format!("{partition} offset {}", grouped(base.0)))
+                    .with(
+                        "committed",
+                        format!("up to {}, epoch {}, crc {:08x}", grouped(mark.last.0), mark.epoch, mark.crc),
+                    )
+                    .with("held", format!("node {}: {}", event.node, shown(held)))
+                    .at(event)
+            });
+        }
+    }
+}

@@ -1,0 +1,60 @@
+//! What C-READ-HW reads in the events: consumers get only records below the high watermark.
+//!
+//! The response to a fetch ends below the high watermark that the replica named, its process really had that high
+//! watermark, and some leader had one at least as high; the response contains the committed batches.
+
+use std::ops::Range;
+
+use check::Violation;
+use history::grouped;
+use protocol::{Offset, TopicPartition};
+
+use crate::event::Stamped;
+use crate::replication::memory::{Memory, committed, shown};
+
+impl Memory {
+    /// Judges a fetch: a consumer got the batches with these offsets while the high watermark was this one.
+    pub(super) fn served(
+        &mut self,
+        event: &Stamped,
+        partition: &TopicPartition,
+        Range { start: from, end: to }: Range<Offset>,
+        high_watermark: Offset,
+    ) {
+        self.readable.judged += 1;
+        let Some(replica) = self.shadow.replica(partition, event.node) else { return };
+        let known = self.partitions.get(partition);
+        let readable_end = known.map_or(Offset::ZERO, |known| known.readable_end.0);
+        let fetch = || format!("{partition} offsets {} to {} from {}", grouped(from.0), grouped(to.0 - 1), event.host);
+        let own = high_watermark.min(replica.peak);
+        if to > own {
+            return self.readable.breach(|| {
+                Violation::new("a consumer was given records above the high watermark of who served it")
+                    .with("fetch", fetch())
+                    .with("high watermark", grouped(own.0))
+                    .at(event)
+            });
+        }
+        // What the replica found on its disk when it started is not judged.
+        let unwatched = known.and_then(|known| known.unwatched);
+        let is_watched = || replica.batches(readable_end, to).all(|(_, batch)| Some(batch.epoch) != unwatched);
+        if to > readable_end && !replica.unreconciled && is_watched() {
+            return self.readable.breach(|| {
+                Violation::new("a consumer got records that no leader has committed")
+                    .with("fetch", fetch())
+                    .with("committed", format!("below {}", grouped(readable_end.0)))
+                    .at(event)
+            });
+        }
+        let Some(known) = known else { return };
+        if let Some((base, mark, held)) = known.contradicts(replica, from..to) {
+            self.readable.breach(|| {
+                Violation::new("a consumer got other records than those that were committed")
+                    .with("fetch", fetch())
+                    .with("committed", committed(base, mark))
+                    .with("given", shown(held))
+                    .at(event)
+            });
+        }
+    }
+}

@@ -1,0 +1,122 @@
+//! C-HWSAFE: a batch that a leader calls committed is on every replica that may be elected.
+
+use check::Violation;
+use history::{Keep, grouped};
+use protocol::{LeaderEpoch, NodeId, Offset, TopicPartition};
+use runtime::observation::ReplicaRole;
+
+use crate::event::Stamped;
+use crate::replication::memory::Memory;
+
+impl Memory {
+    /// Checks that every member of the maximal ISR has what the high watermark passes, and that there are enough
+    /// members.
+    pub(super) fn high_watermark_is_safe(
+        &mut self,
+        event: &Stamped,
+        partition: &TopicPartition,
+        epoch: LeaderEpoch,
+        to: Offset,
+        claimed: &[NodeId],
+        min_isr: u32,
+    ) {
+        self.safe.judged += 1;
+        // A replica may be elected if it is in the leader's ISR or in the controller's ISR of the same epoch.
+        let known = self.partitions.get(partition);
+        let controller = known.and_then(|known| known.controller_isr.as_ref());
+        let heard = known.map_or(0, |known| known.heard_epoch);
+        let present = controller.filter(|(of_leader, of_partition, _)| *of_leader == epoch && *of_partition >= heard);
+        let others = present.iter().flat_map(|(.., isr)| isr).filter(|node| !claimed.contains(node));
+        let members = claimed.iter().chain(others);
+        let behind = members.clone().find_map(|node| {
+            let replica = self.shadow.replica(partition, *node);
+            let end = replica.map_or(Offset::ZERO, |replica| replica.end);
+            // A replica that was removed, or learns earlier that the topic is deleted, may have removed a log that
+            // the leader has counted.
+            let has_left = replica.is_none()
+                && (self.deleted.contains(&partition.topic) || controller.is_some_and(|(.., isr)| !isr.contains(node)));
+            let excused = has_left || replica.is_some_and(|replica| replica.unreconciled);
+            (end < to && !excused).then_some((*node, end))
+        });
+        if let Some((node, end)) = behind {
+            self.safe.breach(|| {
+                Violation::new("the high watermark passed what a member of the maximal ISR does not have")
+                    .with(
+                        "advance",
+                        format!("{partition} to {} at node {} in epoch {epoch}", grouped(to.0), event.node),
+                    )
+                    .with("member", format!("node {node}, whose log ends at {}", grouped(end.0)))
+                    .at(event)
+            });
+        } else if members.clone().count() < min_isr as usize {
+            let members: Vec<NodeId> = members.copied().collect();
+            self.safe.breach(|| {
+                Violation::new("the high watermark advanced with fewer in-sync replicas than min.insync.replicas")
+                    .with("advance", format!("{partition} to {} in epoch {epoch}", grouped(to.0)))
+                    .with("isr", format!("{members:?}, min.insync.replicas {min_isr}"))
+                    .at(event)
+            });
+        }
+    }
+
+    /// Checks that a member of the ISR cuts nothing that is committed, since it may be elected before it has copied
+    /// that again.
+    pub(super) fn cut_keeps_committed(&mut self, event: &Stamped, partition: &TopicPartition, to: Offset) {
+        let (Some(replica), Some(known)) = (self.shadow.replica(partition, event.node), self.partitions.get(partition))
+        else {
+            return;
+        };
+        let is_member = |(epoch, _, isr): &(LeaderEpoch, i32, Vec<NodeId>)| {
+            *epoch == replica.leader_epoch && isr.contains(&event.node)
+        };
+        if self.setup.keep == Keep::Nothing
+            || replica.unreconciled
+            || !known.controller_isr.as_ref().is_some_and(is_member)
+        {
+            return;
+        }
+        let committed = known.committed_end.0;
+        if to < committed.min(replica.end) {
+            self.safe.breach(|| {
+                Violation::new("a member of the ISR cut committed records")
+                    .with("member", format!("{partition}: node {} in epoch {}", event.node, replica.leader_epoch))
+                    .with("log", format!("cut to {}, committed is all below {}", grouped(to.0), grouped(committed.0)))
+                    .at(event)
+            });
+        }
+    }
+
+    /// Checks that a replica that joins the ISR has everything that was ever committed, since it may be elected from
+    /// now on.
+    pub(super) fn joiners_have_all(
+        &mut self,
+        event: &Stamped,
+        partition: &TopicPartition,
+        epoch: LeaderEpoch,
+        isr: &[NodeId],
+        before: &[NodeId],
+    ) {
+        let Some(known) = self.partitions.get(partition) else { return };
+        let committed = known.committed_end.0;
+        for node in isr.iter().filter(|node| !before.contains(node)) {
+            let Some(replica) = self.shadow.replica(partition, *node) else { continue };
+            // A replica whose process has ended since, or lost power, is not the one that the controller added.
+            if replica.unreconciled || replica.role != ReplicaRole::Follower || replica.leader_epoch != epoch {
+                continue;
+            }
+            self.safe.judged += 1;
+            let end = replica.end;
+            if end < committed {
+                self.safe.breach(|| {
+                    Violation::new("a replica came into the ISR without all that is committed")
+                        .with("member", format!("{partition}: node {node} in epoch {epoch}"))
+                        .with(
+                            "log",
+                            format!("ends at {}, committed is all below {}", grouped(end.0), grouped(committed.0)),
+                        )
+                        .at(event)
+                });
+            }
+        }
+    }
+}

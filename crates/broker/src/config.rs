@@ -1,0 +1,3 @@
+//! The crate `config` under its path of earlier releases.
+
+pub use ::config::*;

@@ -1,0 +1,133 @@
+//! C-CMP-KEY and C-CMP-TOMB: what a compacted log keeps.
+//!
+//! C-CMP-KEY: the last record of each key is there. C-CMP-TOMB: a tombstone stays for `delete.retention.ms`, and a key
+//! that it has deleted does not get its old value back.
+//!
+//! Kafka breaks the last promise for a replica that fetches the offset of a tombstone only after its time. A history
+//! does not say when replicas fetched, so that promise is judged only with the events of the nodes.
+
+use std::collections::BTreeMap;
+
+use history::{Keep, Run, Seconds, Send, Value, grouped};
+use protocol::{Offset, TopicPartition};
+
+use crate::judgement::{Judgement, Violation};
+use crate::keyed::Keyed;
+use crate::tally::Tally;
+
+pub const NO_KEY: &str = "no record with a key was acknowledged in a compacted topic";
+pub const NO_TOMBSTONE: &str = "no tombstone was acknowledged as the last record of its key";
+
+pub(crate) fn keeps_last(run: &Run<'_>, tally: &mut Tally) -> Judgement {
+    Judge::new(run, tally, &mut Tally::default(), &|_, _| true).read_back();
+    tally.verdict(NO_KEY)
+}
+
+pub(crate) fn tombstones(run: &Run<'_>, tally: &mut Tally) -> Judgement {
+    Judge::new(run, &mut Tally::default(), tally, &|_, _| true).read_back();
+    tally.verdict(NO_TOMBSTONE)
+}
+
+/// A log as clients or a disk show it.
+pub struct View<'a> {
+    pub partition: &'a TopicPartition,
+    pub whose: String,
+    pub start: Offset,
+    pub end: Offset,
+    /// The send of each record.
+    pub records: BTreeMap<Offset, u64>,
+}
+
+/// Whether a replica may have got no tombstone at this offset, because its time was over.
+pub type MayHaveMissed<'a> = &'a dyn Fn(&Send, Offset) -> bool;
+
+/// Judges both promises in logs.
+pub struct Judge<'a> {
+    run: &'a Run<'a>,
+    keyed: Keyed<'a>,
+    keeps_last: &'a mut Tally,
+    tombstones: &'a mut Tally,
+    may_have_missed: MayHaveMissed<'a>,
+}
+
+impl<'a> Judge<'a> {
+    pub fn new(
+        run: &'a Run<'a>,
+        keeps_last: &'a mut Tally,
+        tombstones: &'a mut Tally,
+        may_have_missed: MayHaveMissed<'a>,
+    ) -> Self {
+        Self { run, keyed: Keyed::new(run), keeps_last, tombstones, may_have_missed }
+    }
+
+    pub fn read_back(&mut self) {
+        let run = self.run;
+        for (partition, read) in &run.read_back.partitions {
+            if run.setup.compacted(partition).is_none() || read.incomplete.is_some() {
+                continue;
+            }
+            let sends = read.records.iter().filter_map(|(offset, value)| match value {
+                Value::Of(send) => Some((*offset, *send)),
+                Value::Foreign => None,
+            });
+            let whose = "the final read-back".to_owned();
+            let records = sends.collect();
+            self.view(&View { partition, whose, start: read.start, end: read.end, records });
+        }
+    }
+
+    pub fn view(&mut self, view: &View<'_>) {
+        let run = self.run;
+        let keyed = &self.keyed;
+        let partition = view.partition;
+        if run.setup.keep == Keep::Nothing && run.losses.iter().any(|loss| loss.partition == *partition) {
+            return;
+        }
+        let key_of = |send: u64| run.history.send_of(Value::Of(send))?.key;
+        let newest: BTreeMap<u64, (Offset, u64)> =
+            view.records.iter().filter_map(|(offset, send)| Some((key_of(*send)?, (*offset, *send)))).collect();
+        for (key, (offset, send)) in keyed.last(partition) {
+            if offset < view.start || offset >= view.end {
+                continue;
+            }
+            let tally = if send.is_tombstone { &mut *self.tombstones } else { &mut *self.keeps_last };
+            tally.judged += 1;
+            let there = newest.get(&key).copied();
+            if there.is_some_and(|(at, _)| at >= offset) {
+                continue;
+            }
+            let claim = match there {
+                _ if !keyed.may_be_deleted(send, offset, run.ended_ns) && send.is_tombstone => {
+                    "a tombstone is gone before its time"
+                }
+                _ if !keyed.may_be_deleted(send, offset, run.ended_ns) => "the last record of a key is gone",
+                Some(_) if send.is_tombstone && !(self.may_have_missed)(send, offset) => {
+                    "a deleted key has its old value again"
+                }
+                _ => continue,
+            };
+            let tally = if send.is_tombstone { &mut *self.tombstones } else { &mut *self.keeps_last };
+            tally.breach(|| {
+                let age = Seconds(run.ended_ns.saturating_sub(send.sent_ns));
+                let older = there.map_or_else(
+                    || "no record of the key".to_owned(),
+                    |(at, other)| format!("only {} at offset {}", run.show(Value::Of(other)), grouped(at.0)),
+                );
+                let mut violation = Violation::new(claim)
+                    .with(
+                        "record",
+                        format!(
+                            "{partition} offset {}, key {key}, {}",
+                            grouped(offset.0),
+                            run.show(Value::Of(send.id))
+                        ),
+                    )
+                    .with("age", format!("{age} at the end"))
+                    .with("held", format!("by {}: {older}", view.whose));
+                violation.partition = Some(partition.clone());
+                violation.at_ns = Some(send.done_ns);
+                violation
+            });
+        }
+    }
+}

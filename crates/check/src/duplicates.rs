@@ -1,0 +1,153 @@
+//! C-DUP: a record of an idempotent producer is in the log at most once, whatever its client was told (KIP-98). The
+//! same holds for records sent with acks=0, which are never sent again.
+//!
+//! It compares the places of each value in the final read-back and in what consumers read before. (C-ACK
+//! judges whether an acknowledged record is there at all.) Topics that had one name after each other are judged
+//! separately, and only topics that still exist, since losses of a deleted topic are not known.
+//!
+//! Two places are legal where a leader may have forgotten the producer: after a loss that the budget allows, after
+//! `producer.id.expiration.ms`, and if one of the places is below the present start of the log, since a replica that
+//! was copied from there does not know earlier producers.
+
+use std::collections::BTreeMap;
+
+use history::{Run, Seconds, Send, Value, grouped};
+use protocol::{Offset, TopicPartition};
+
+use crate::judgement::{Judgement, Violation};
+use crate::lost::legally_lost;
+use crate::tally::Tally;
+
+pub fn judge(run: &Run<'_>, tally: &mut Tally) -> Judgement {
+    let once = |send: &&Send| {
+        send.acks == 0 || run.history.loads.get(usize::from(send.load)).is_some_and(|load| load.idempotent)
+    };
+    let mut places: BTreeMap<&TopicPartition, BTreeMap<u64, Offset>> =
+        run.read_back.partitions.keys().map(|partition| (partition, BTreeMap::new())).collect();
+    let mut see = |partition: &TopicPartition, offset: Offset, value: Value| {
+        let Some(send) = run.history.send_of(value).filter(once) else { return };
+        let Some(places) = places.get_mut(partition) else { return };
+        let Some(known) = places.get(&send.id).copied() else {
+            tally.judged += 1;
+            places.insert(send.id, offset);
+            return;
+        };
+        let forgotten = |offset| may_be_forgotten(run, send, partition, offset);
+        if known != offset && !forgotten(known) && !forgotten(offset) {
+            let first = known.min(offset);
+            let second = known.max(offset);
+            tally.breach(|| twice(run, send, partition, first, second));
+        }
+    };
+    for (partition, read) in &run.read_back.partitions {
+        read.records.iter().for_each(|(offset, value)| see(partition, *offset, *value));
+    }
+    for read in &run.history.reads {
+        see(run.history.partition_of(read), read.offset, read.value);
+    }
+    tally.verdict("no record was read that may be there only once")
+}
+
+/// Whether a leader may have forgotten that it has a record at this offset.
+fn may_be_forgotten(run: &Run<'_>, send: &Send, partition: &TopicPartition, offset: Offset) -> bool {
+    let start = run.read_back.partitions.get(partition).map_or(Offset::ZERO, |read| read.start);
+
+    offset < start || run.may_have_expired(send) || legally_lost(run, partition, offset, send.sent_ns)
+}
+
+fn twice(run: &Run<'_>, send: &Send, partition: &TopicPartition, first: Offset, second: Offset) -> Violation {
+    let whose = if send.acks == 0 { "with acks=0" } else { "of an idempotent producer" };
+    let mut violation = Violation::new(format!("a record {whose} was written twice"))
+        .with(
+            "record",
+            format!(
+                "{} of {}, handed over at {}: {:?}",
+                run.show(Value::Of(send.id)),
+                run.history.client(send.load, send.client),
+                Seconds(send.sent_ns),
+                send.outcome
+            ),
+        )
+        .with("offsets", format!("{partition} {} and {}", grouped(first.0), grouped(second.0)));
+    violation.partition = Some(partition.clone());
+    violation.at_ns = Some(send.done_ns.min(run.ended_ns));
+    violation
+}
+
+#[cfg(test)]
+mod tests {
+    use history::sample::orders;
+    use history::{Keep, Loss, SendOutcome};
+    use protocol::NodeId;
+
+    use super::*;
+    use crate::tests::Fixture;
+
+    fn judge(keep: Keep, values: &[u64], change: impl FnOnce(&mut Fixture)) -> Option<String> {
+        let mut fixture = Fixture::new(keep);
+        fixture.run.history.to_mut().loads[0].idempotent = true;
+        fixture.acknowledged(0, 0);
+        fixture.sent(1, -1, SendOutcome::Unknown(7));
+        fixture.read_back(values);
+        change(&mut fixture);
+        fixture.claim("C-DUP")
+    }
+
+    const BROKEN: Option<&str> = Some("a record of an idempotent producer was written twice");
+
+    #[test]
+    fn a_record_has_at_most_one_place() {
+        assert_eq!(judge(Keep::Committed, &[0, 1], |_| {}), None);
+        assert_eq!(judge(Keep::Committed, &[0, 1, 0], |_| {}).as_deref(), BROKEN);
+        assert_eq!(judge(Keep::Committed, &[0, 1, 1], |_| {}).as_deref(), BROKEN);
+        assert_eq!(judge(Keep::Committed, &[0, 1], |fixture| fixture.read(7, 1)).as_deref(), BROKEN);
+    }
+
+    #[test]
+    fn records_with_acks_zero_are_written_once() {
+        let judge = |values: &[u64]| {
+            let mut fixture = Fixture::new(Keep::Committed);
+            fixture.sent(0, 0, SendOutcome::Ok(Offset::NONE));
+            fixture.sent(1, 0, SendOutcome::Ok(Offset::NONE));
+            fixture.read_back(values);
+            fixture.claim("C-DUP")
+        };
+        assert_eq!(judge(&[1]), None, "it may be lost");
+        assert_eq!(judge(&[0, 1, 0]).as_deref(), Some("a record with acks=0 was written twice"));
+    }
+
+    #[test]
+    fn without_idempotence_records_may_be_duplicated() {
+        let change = |fixture: &mut Fixture| fixture.run.history.to_mut().loads[0].idempotent = false;
+        assert_eq!(judge(Keep::Committed, &[0, 1, 0], change), None);
+    }
+
+    #[test]
+    fn a_recreated_topic_may_take_the_same_record() {
+        let again = |values: &[u64]| {
+            let values = values.to_vec();
+            move |fixture: &mut Fixture| {
+                let read = fixture.run.read_back.to_mut().partitions.remove(&orders()).expect("read back");
+                let records = (0..).map(Offset).zip(values.into_iter().map(Value::Of)).collect();
+                let called = TopicPartition::new("orders~2", 0);
+                fixture.run.read_back.to_mut().partitions.insert(called, history::PartitionRead { records, ..read });
+                // The value is seen in the first topic, at another offset.
+                fixture.read(7, 1);
+            }
+        };
+        assert_eq!(judge(Keep::Committed, &[0, 1], again(&[0, 1])), None);
+        assert_eq!(judge(Keep::Committed, &[0, 1], again(&[0, 1, 0])).as_deref(), BROKEN);
+    }
+
+    #[test]
+    fn a_leader_may_forget_lost_and_expired_producers() {
+        let lost = |fixture: &mut Fixture| {
+            let node = NodeId(1);
+            let partition = orders();
+            fixture.run.losses.push(Loss { node, partition, from: Offset(0), to: Offset(1), at_ns: 5 });
+        };
+        assert_eq!(judge(Keep::Nothing, &[0, 1, 0], lost), None);
+        assert_eq!(judge(Keep::Committed, &[0, 1, 0], lost).as_deref(), BROKEN);
+        assert_eq!(judge(Keep::Committed, &[0, 1, 0], |fixture| fixture.run.setup.producers_expire_ms = Some(0)), None);
+    }
+}

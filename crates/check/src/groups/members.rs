@@ -1,0 +1,37 @@
+//! C-GRP-LIVE: in the end every client has its place in its group.
+
+use std::collections::BTreeMap;
+
+use history::{GroupAct, Run, Seconds};
+
+use crate::groups::steps::NO_GROUP;
+use crate::judgement::{Judgement, Violation};
+use crate::tally::Tally;
+
+pub fn judge(run: &Run<'_>, tally: &mut Tally) -> Judgement {
+    if run.is_stuck() {
+        return tally.verdict(NO_GROUP);
+    }
+    let history = &run.history;
+    let last: BTreeMap<_, _> = history.groups.iter().map(|step| (step.client_id(), step)).collect();
+    for (client, step) in last {
+        let Some(group) = history.group_of(client.load) else { continue };
+        if history.paused[usize::from(client.load)] {
+            continue;
+        }
+        tally.judged += 1;
+        let why = match step.what {
+            GroupAct::Failed(code) => format!("the group refused it with error {code}"),
+            _ if step.heard_ns + group.session_ns >= run.groups_ended_ns => continue,
+            _ => format!("it was a member for certain at {}", Seconds(step.heard_ns)),
+        };
+        tally.breach(|| {
+            let mut violation = Violation::new("a client has no place in its group in the end")
+                .with("member", history.host(client))
+                .with("last", why);
+            violation.at_ns = Some(step.heard_ns);
+            violation
+        });
+    }
+    tally.verdict(NO_GROUP)
+}

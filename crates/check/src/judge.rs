@@ -1,0 +1,105 @@
+//! Judges a history with all black-box checks.
+
+use history::{Run, SendOutcome};
+use protocol::TopicPartition;
+use std::collections::BTreeSet;
+
+use crate::groups::{commits, members, owners, reads};
+use crate::judgement::{Finding, Judgement};
+use crate::table::Check;
+use crate::tally::Tally;
+use crate::transactions::{self, Judged};
+use crate::{acknowledged, compaction, duplicates, latest, observed, order, progress, timestamps, vanished};
+
+/// A black-box check. It adds to a tally that may already hold what the events of the nodes have shown.
+pub type Judge = fn(&Run<'_>, &mut Tally) -> Judgement;
+
+/// The checks besides those of transactions, in the order of the report.
+const JUDGES: &[(&str, Judge)] = &[
+    ("C-ACK", acknowledged::judge),
+    ("C-OFF", observed::one_value_per_offset),
+    ("C-CONT", observed::no_gap_no_step_back),
+    ("C-PHANTOM", observed::no_phantom),
+    ("C-ORD", order::judge),
+    ("C-TIME", timestamps::judge),
+    ("C-READ-HW", vanished::judge),
+    ("C-HWMONO", latest::judge),
+    ("C-DUP", duplicates::judge),
+    ("C-CMP-KEY", compaction::keeps_last),
+    ("C-CMP-TOMB", compaction::tombstones),
+    ("C-LIVE", progress::judge),
+    ("C-GRP-EXCL", owners::one_owner),
+    ("C-GRP-COVER", owners::all_owned),
+    ("C-GRP-OFF", commits::commit_durable),
+    ("C-GRP-FENCE", commits::zombie_commit_rejected),
+    ("C-GRP-LOSS", reads::at_least_once),
+    ("C-GRP-LIVE", members::judge),
+];
+
+/// The black-box check with this id, unless it is one of transactions.
+pub fn judge_of(id: &str) -> Option<Judge> {
+    JUDGES.iter().find(|(known, _)| *known == id).map(|(_, judge)| *judge)
+}
+
+/// What the black-box checks have found in a history.
+#[derive(Clone, PartialEq, Eq, Debug, Default)]
+#[non_exhaustive]
+pub struct Findings {
+    /// The result of each check.
+    pub checks: Vec<Finding>,
+    /// The slug of each check that has excused items, with their number and the reason.
+    pub excused: Vec<(&'static str, u64, &'static str)>,
+    /// The partitions with acknowledged records that were not read back to their end. Records may be lost there.
+    pub unread: Vec<TopicPartition>,
+}
+
+impl Findings {
+    /// The checks whose promise was broken.
+    pub fn broken(&self) -> impl Iterator<Item = &Finding> {
+        self.checks.iter().filter(|check| matches!(check.judgement, Judgement::Violated(_)))
+    }
+
+    /// Whether no promise was broken, something was judged, and all that was acknowledged was read back.
+    pub fn passed(&self) -> bool {
+        let has_judged = self.checks.iter().any(|check| matches!(check.judgement, Judgement::Held { .. }));
+        has_judged && self.broken().next().is_none() && self.unread.is_empty()
+    }
+
+    fn add(&mut self, id: &str, judgement: Judgement, excused: Option<(u64, &'static str)>) {
+        let Check { id, slug, unit, .. } = *Check::of(id).expect("a row of the table");
+        self.checks.push(Finding { id, slug, unit, judgement });
+        self.excused.extend(excused.map(|(items, why)| (slug, items, why)));
+    }
+}
+
+/// Runs all black-box checks on a history.
+pub fn judge(run: &Run<'_>) -> Findings {
+    let mut findings = Findings { unread: unread(run), ..Findings::default() };
+    for (id, judge) in JUDGES {
+        let mut tally = Tally::default();
+        let judgement = judge(run, &mut tally);
+        findings.add(id, judgement, tally.excused);
+    }
+    let mut judged = Judged::new(run, |_, _| {});
+    let needs_disks = [transactions::Check::Markers, transactions::Check::Compaction];
+    for row in transactions::Check::ALL.into_iter().filter(|(check, _)| !needs_disks.contains(check)) {
+        let (judgement, excused) = judged.take(row);
+        findings.add(row.1, judgement, excused);
+    }
+    findings
+}
+
+fn unread(run: &Run<'_>) -> Vec<TopicPartition> {
+    let history = &run.history;
+    let acknowledged = history.sends.iter().filter(|send| matches!(send.outcome, SendOutcome::Ok(_)));
+    let mut partitions: BTreeSet<&TopicPartition> = acknowledged.map(|send| &send.partition).collect();
+    for (deleted, _) in history.partitions.iter().zip(&history.gone).filter(|(_, gone)| **gone) {
+        partitions.remove(deleted);
+    }
+    let is_unread = |partition: &&TopicPartition| {
+        let committed = run.setup.is_transacted(partition).then_some(&run.read_back.committed);
+        let mut views = committed.into_iter().chain([&run.read_back.partitions]);
+        views.any(|view| view.get(*partition).is_none_or(|read| read.incomplete.is_some()))
+    };
+    partitions.into_iter().filter(is_unread).cloned().collect()
+}

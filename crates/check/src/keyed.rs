@@ -1,0 +1,111 @@
+//! The sends to compacted topics, by key: whether a record may be gone because a later one has its key.
+
+use std::collections::BTreeMap;
+
+use history::topics::named;
+use history::{Run, Send, SendOutcome, Transaction, Value};
+use protocol::{Offset, TopicPartition};
+
+pub struct Keyed<'a> {
+    run: &'a Run<'a>,
+    by_key: BTreeMap<(TopicPartition, u64), Vec<&'a Send>>,
+    /// Records that were acknowledged with acks=all.
+    acknowledged: BTreeMap<&'a TopicPartition, BTreeMap<Offset, &'a Send>>,
+    /// By send: the index of its transaction.
+    transactions: Vec<Option<usize>>,
+}
+
+impl<'a> Keyed<'a> {
+    pub fn new(run: &'a Run<'a>) -> Self {
+        let mut keyed = Self {
+            run,
+            by_key: BTreeMap::new(),
+            acknowledged: BTreeMap::new(),
+            transactions: run.history.transaction_of_sends(),
+        };
+        if run.setup.compacted.is_empty() {
+            return keyed;
+        }
+        for send in run.history.sends.iter().filter(|send| run.setup.compacted(&send.partition).is_some()) {
+            // An aborted record replaces no other.
+            if keyed.transaction(send).is_some_and(|it| it.asked_ns.is_none() && !it.shares_epoch) {
+                continue;
+            }
+            if let Some(key) = send.key {
+                keyed.by_key.entry((named(&send.partition), key)).or_default().push(send);
+            }
+            if let SendOutcome::Ok(offset) = send.outcome
+                && send.acks == -1
+                && !keyed.may_be_aborted(send)
+            {
+                keyed.acknowledged.entry(&send.partition).or_default().insert(offset, send);
+            }
+        }
+        keyed
+    }
+
+    fn transaction(&self, send: &Send) -> Option<&'a Transaction> {
+        self.run.history.transactions.get((*self.transactions.get(send.id as usize)?)?)
+    }
+
+    /// Whether the logs may count a record as aborted. The checks of transactions judge whether they are right.
+    fn may_be_aborted(&self, send: &Send) -> bool {
+        self.transaction(send).is_some_and(|it| it.committed_ns.is_none() || it.shares_epoch)
+    }
+
+    /// The last acknowledged record of each key.
+    pub fn last(&self, partition: &TopicPartition) -> BTreeMap<u64, (Offset, &'a Send)> {
+        let sends = self.acknowledged.get(partition).into_iter().flatten();
+        sends.filter_map(|(offset, send)| Some((send.key?, (*offset, *send)))).collect()
+    }
+
+    fn of_key(&self, send: &Send) -> impl Iterator<Item = &'a Send> + '_ {
+        let key = send.key.and_then(|key| self.by_key.get(&(named(&send.partition), key)));
+        key.into_iter().flatten().copied()
+    }
+
+    /// Whether compaction may have removed the record of `send` at this offset by a time.
+    pub fn may_be_gone(&self, send: &Send, offset: Offset, by_ns: u64) -> bool {
+        self.may_be_deleted(send, offset, by_ns)
+            || self.may_be_aborted(send) && self.run.setup.compacted(&send.partition).is_some()
+            || self.of_key(send).any(|other| other.sent_ns < by_ns && self.may_follow(other, &send.partition, offset))
+    }
+
+    /// Whether a record of the final read-back may have been gone from the replica that a consumer read before.
+    pub fn may_be_gone_elsewhere(&self, value: Value, offset: Offset) -> bool {
+        self.run.history.send_of(value).is_some_and(|send| self.may_be_gone(send, offset, self.run.ended_ns))
+    }
+
+    /// Whether a tombstone at this offset or behind it may have been removed, too, so that nothing is left of the key.
+    pub fn may_be_deleted(&self, send: &Send, offset: Offset, by_ns: u64) -> bool {
+        let Some(kept_ms) = self.run.setup.compacted(&send.partition) else { return false };
+        let is_over = |tombstone: &Send| {
+            let age_ms = by_ns.saturating_sub(tombstone.sent_ns) / 1_000_000;
+            tombstone.is_tombstone && (self.run.setup.clocks_lie || age_ms >= kept_ms)
+        };
+        let follows = |other: &Send| other.id == send.id || self.may_follow(other, &send.partition, offset);
+        self.of_key(send).any(|other| is_over(other) && follows(other))
+    }
+
+    /// Whether a record of `other` may lie behind an offset. A producer that is not idempotent may write it again
+    /// later.
+    fn may_follow(&self, other: &Send, partition: &TopicPartition, offset: Offset) -> bool {
+        match other.outcome {
+            SendOutcome::Failed(_) => false,
+            SendOutcome::Ok(at) if !at.is_none() => {
+                let load = self.run.history.loads.get(usize::from(other.load));
+                other.partition == *partition && at > offset || load.is_some_and(|load| !load.idempotent)
+            }
+            _ => true,
+        }
+    }
+
+    /// Whether a consumer may have found no record between two others.
+    pub fn may_skip(&self, partition: &TopicPartition, before: Offset, next: Offset, by_ns: u64) -> bool {
+        if self.run.setup.compacted(partition).is_none() || next <= before {
+            return false;
+        }
+        let between = self.acknowledged.get(partition).map(|known| known.range(before.plus(1)..next));
+        between.into_iter().flatten().all(|(offset, send)| self.may_be_gone(send, *offset, by_ns))
+    }
+}

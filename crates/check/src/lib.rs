@@ -1,0 +1,34 @@
+//! The black-box checks: each judges one promise of Kafka's from what clients saw, on any cluster.
+//!
+//! [`judge`] runs them all on a `history::Run`. They cannot see events or disks, since this crate does not know them.
+//! The crate `audit` adds those to some of the checks, through the public modules. [`CHECKS`] lists the checks of both.
+//!
+//! A check that found nothing to judge says so: an empty check never passes. A check never calls the code that it
+//! judges, and it does not know planted bugs.
+
+pub mod acknowledged;
+pub mod compaction;
+pub mod duplicates;
+pub mod groups;
+mod judge;
+mod judgement;
+pub mod keyed;
+pub mod latest;
+pub mod lost;
+mod observed;
+mod order;
+pub mod progress;
+pub mod shown;
+mod table;
+mod tally;
+mod timestamps;
+pub mod transactions;
+pub mod vanished;
+
+pub use judge::{Findings, Judge, judge, judge_of};
+pub use judgement::{Event, Finding, Judgement, StoryLine, Violation};
+pub use table::{CHECKS, Check, Input, NAMES};
+pub use tally::Tally;
+
+#[cfg(test)]
+mod tests;

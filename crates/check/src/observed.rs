@@ -1,0 +1,173 @@
+//! C-OFF, C-CONT and C-PHANTOM: what clients read, compared with what clients sent.
+
+use std::collections::BTreeMap;
+
+use history::topics::{name_of, named};
+use history::{ClientId, PartitionIndex, Run, Seconds, SendOutcome, Value, grouped};
+use protocol::{Offset, TopicPartition};
+
+use crate::judgement::{Judgement, Violation};
+use crate::keyed::Keyed;
+use crate::lost::{legally_lost, legally_lost_within};
+use crate::tally::Tally;
+
+/// Where a value was seen at an offset.
+#[derive(Clone, Copy)]
+enum Sighting {
+    Acknowledged,
+    Read { at_ns: u64 },
+    ReadBack,
+}
+
+impl Sighting {
+    fn shown(self) -> String {
+        match self {
+            Self::Acknowledged => "an acknowledgement".to_owned(),
+            Self::Read { at_ns } => format!("a read at {}", Seconds(at_ns)),
+            Self::ReadBack => "the final read-back".to_owned(),
+        }
+    }
+}
+
+/// C-OFF: each offset of a partition has one value for ever, whichever client reads it. An acknowledgement with
+/// acks=1 is no proof of a commit: after a change of leaders another record may have its offset (C-ACK1 judges when).
+pub fn one_value_per_offset(run: &Run<'_>, tally: &mut Tally) -> Judgement {
+    let mut seen: BTreeMap<&TopicPartition, BTreeMap<Offset, (Value, Sighting)>> = BTreeMap::new();
+    let mut look = |partition, offset: Offset, value: Value, source: Sighting| {
+        if legally_lost(run, partition, offset, run.history.sent_ns(value)) {
+            return;
+        }
+        tally.judged += 1;
+        let (known, where_from) = *seen.entry(partition).or_default().entry(offset).or_insert((value, source));
+        if known != value {
+            tally.breach(|| {
+                let mut violation = Violation::new("two different records were seen at one offset")
+                    .with("offset", format!("{partition} offset {}", grouped(offset.0)))
+                    .with("first", format!("{} by {}", run.show(known), where_from.shown()))
+                    .with("then", format!("{} by {}", run.show(value), source.shown()));
+                violation.partition = Some(partition.clone());
+                violation
+            });
+        }
+    };
+    for send in &run.history.sends {
+        if let SendOutcome::Ok(offset) = send.outcome
+            && offset >= Offset::ZERO
+            && send.acks == -1
+        {
+            look(&send.partition, offset, Value::Of(send.id), Sighting::Acknowledged);
+        }
+    }
+    for read in &run.history.reads {
+        look(run.history.partition_of(read), read.offset, read.value, Sighting::Read { at_ns: read.at_ns });
+    }
+    for (partition, read) in &run.read_back.partitions {
+        for (offset, value) in &read.records {
+            look(partition, *offset, *value, Sighting::ReadBack);
+        }
+    }
+    tally.verdict("nothing was acknowledged or read")
+}
+
+/// C-CONT: a consumer that is not reset sees every offset, in order. In a compacted topic it may miss records if later
+/// ones may have had their keys by then.
+pub fn no_gap_no_step_back(run: &Run<'_>, tally: &mut Tally) -> Judgement {
+    let keyed = Keyed::new(run);
+    let mut positions: BTreeMap<(ClientId, PartitionIndex), (Offset, Value)> = BTreeMap::new();
+    // A consumer has one position for all topics of a name. A broker with old metadata may still serve a deleted
+    // one.
+    let mut last_of_name: BTreeMap<(ClientId, &str, i32), u32> = BTreeMap::new();
+    for (index, read) in run.history.reads.iter().enumerate() {
+        let reader = read.reader();
+        let TopicPartition { topic, partition } = run.history.partition_of(read);
+        let last = last_of_name.insert((read.client_id(), name_of(topic), *partition), read.partition);
+        if last != Some(read.partition) || run.seeks.contains(&index) {
+            positions.remove(&reader);
+        }
+        let Some((before, value)) = positions.insert(reader, (read.offset, read.value)) else { continue };
+        tally.judged += 1;
+        if read.offset == before.plus(1) {
+            continue;
+        }
+        let partition = run.history.partition_of(read);
+        // A truncation that the budget allows may move a reader back to the cut, or past it.
+        let low = before.min(read.offset);
+        let high = before.max(read.offset);
+        let sent_ns = run.history.sent_ns(value);
+        if legally_lost_within(run, partition, low..=high.plus(1), sent_ns) {
+            continue;
+        }
+        // C-TXN-ISO judges the gaps between transactions.
+        let is_transacted = before < read.offset && run.setup.is_transacted(partition);
+        if is_transacted || keyed.may_skip(partition, before, read.offset, read.at_ns) {
+            continue;
+        }
+        tally.breach(|| {
+            let step = if read.offset <= before { "stepped back" } else { "left a gap" };
+            let mut violation = Violation::new(format!("a consumer {step}"))
+                .with("reader", run.history.client(read.load, read.client))
+                .with("offsets", format!("{partition}: {} after {}", grouped(read.offset.0), grouped(before.0)));
+            violation.partition = Some(partition.clone());
+            violation.at_ns = Some(read.at_ns);
+            violation
+        });
+    }
+    let whole =
+        |partition: &&TopicPartition| run.setup.compacted(partition).is_none() && !run.setup.is_transacted(partition);
+    for (partition, read) in run.read_back.partitions.iter().filter(|(partition, _)| whole(partition)) {
+        for pair in read.records.windows(2) {
+            tally.judged += 1;
+            if pair[1].0 != pair[0].0.plus(1) {
+                tally.breach(|| {
+                    let mut violation = Violation::new("the final read-back has a gap").with(
+                        "offsets",
+                        format!("{partition}: {} after {}", grouped(pair[1].0.0), grouped(pair[0].0.0)),
+                    );
+                    violation.partition = Some(partition.clone());
+                    violation
+                });
+            }
+        }
+    }
+    tally.verdict("no consumer read two records")
+}
+
+/// C-PHANTOM: consumers read no record that was never sent or whose send certainly failed.
+pub fn no_phantom(run: &Run<'_>, tally: &mut Tally) -> Judgement {
+    let mut look = |partition: &TopicPartition, offset: Offset, value: Value, at_ns: Option<u64>| {
+        tally.judged += 1;
+        let wrong = match run.history.send_of(value) {
+            None => Some("no load sent these bytes".to_owned()),
+            // The topic may have been created again while the record was on its way.
+            Some(send) if send.partition != *partition && named(&send.partition) != named(partition) => {
+                Some(format!("it was sent to {}", send.partition))
+            }
+            Some(send) if at_ns.is_some_and(|at| at < send.sent_ns) => {
+                Some("it was read before it was sent".to_owned())
+            }
+            Some(send) => match send.outcome {
+                SendOutcome::Failed(code) => Some(format!("its send failed for certain, error {code}")),
+                _ => None,
+            },
+        };
+        if let Some(why) = wrong {
+            tally.breach(|| {
+                let mut violation = Violation::new("a record was read that must not be there")
+                    .with("record", format!("{partition} offset {}: {}", grouped(offset.0), run.show(value)))
+                    .with("why", why);
+                violation.partition = Some(partition.clone());
+                violation.at_ns = at_ns;
+                violation
+            });
+        }
+    };
+    for read in &run.history.reads {
+        look(run.history.partition_of(read), read.offset, read.value, Some(read.at_ns));
+    }
+    for (partition, read) in &run.read_back.partitions {
+        for (offset, value) in &read.records {
+            look(partition, *offset, *value, None);
+        }
+    }
+    tally.verdict("nothing was read")
+}

@@ -1,0 +1,232 @@
+//! C-ORD: the acknowledged records of one producer lie in a partition in the order in which they were sent.
+//!
+//! Kafka promises this to a producer with one request in flight, and to an idempotent producer with up to five.
+//!
+//! Without idempotence only acknowledged offsets are judged: a request that was stuck on an abandoned connection may
+//! be appended once more, later, and records with unknown outcomes may lie anywhere. With idempotence every record
+//! that is there lies in its order, whatever its client was told. Two exceptions hold: expiry, or a loss that the
+//! budget allows, may have made leaders forget earlier records, and the leader of a topic that was created again does
+//! not know the producer, so it accepts whichever of several requests arrives first.
+//!
+//! With acks=0 no request is repeated, so records that went over one connection lie in their order.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use history::topics::name_of;
+use history::{ClientId, Keep, LoadInfo, Run, Seconds, Send, SendOutcome, Value, grouped};
+use protocol::{Offset, TopicPartition};
+
+use crate::judgement::{Judgement, Violation};
+use crate::lost::legally_lost;
+use crate::tally::Tally;
+
+/// Whether the producers of a load are promised an order.
+fn ordered(load: &LoadInfo) -> bool {
+    load.produces && (load.in_flight == 1 || load.idempotent && load.in_flight <= 5)
+}
+
+/// Whether the promise of an order covers this topic.
+fn ordered_in(load: &LoadInfo, partition: &TopicPartition) -> bool {
+    ordered(load) && (load.in_flight == 1 || name_of(&partition.topic) == &*partition.topic)
+}
+
+type Session<'a> = (ClientId, &'a TopicPartition);
+
+fn session(send: &Send) -> Session<'_> {
+    (send.client_id(), &send.partition)
+}
+
+pub fn judge(run: &Run<'_>, tally: &mut Tally) -> Judgement {
+    let sends = || {
+        let load = |send: &Send| run.history.loads.get(usize::from(send.load));
+        let of = move |send: &&Send| {
+            load(send).is_some_and(|load| {
+                ordered_in(load, &send.partition) && (load.in_flight == 1 || !run.may_have_expired(send))
+            })
+        };
+        run.history.sends.iter().filter(of).filter_map(|send| match send.outcome {
+            SendOutcome::Ok(offset) if offset >= Offset::ZERO => Some((send, offset)),
+            _ => None,
+        })
+    };
+    let mut last: BTreeMap<Session<'_>, Offset> = BTreeMap::new();
+    let mut suspects = BTreeSet::new();
+    for (send, offset) in sends() {
+        tally.judged += 1;
+        if last.insert(session(send), offset).is_some_and(|before| before >= offset) {
+            suspects.insert(session(send));
+        }
+    }
+    // A lost record has no place in any order. C-ACK and C-ACK1 judge whether it was allowed to be lost.
+    let is_there = |send: &Send, offset: Offset| match run
+        .read_back
+        .partitions
+        .get(&send.partition)
+        .filter(|read| read.incomplete.is_none())
+    {
+        Some(read) if offset >= read.start => read.at(offset) == Some(Value::Of(send.id)),
+        _ => send.acks == -1 && !legally_lost(run, &send.partition, offset, send.sent_ns),
+    };
+    let mut last: BTreeMap<Session<'_>, (&Send, Offset)> = BTreeMap::new();
+    if !suspects.is_empty() {
+        for (send, offset) in sends().filter(|(send, _)| suspects.contains(&session(send))) {
+            if !is_there(send, offset) {
+                continue;
+            }
+            if let Some((first, before)) = last.insert(session(send), (send, offset))
+                && before >= offset
+            {
+                tally.breach(|| out_of_order(run, (first, before), (send, offset)));
+            }
+        }
+    }
+    for (partition, read) in &run.read_back.partitions {
+        if run.setup.keep == Keep::Nothing
+            && run.losses.iter().any(|loss| loss.partition == *partition)
+            && run.setup.may_vanish(partition, run.crashed_since(0))
+        {
+            continue;
+        }
+        let mut last = BTreeMap::new();
+        for (offset, value) in &read.records {
+            let Some(send) = run.history.send_of(*value) else { continue };
+            let load = run.history.loads.get(usize::from(send.load));
+            let Some(load) = load.filter(|load| ordered_in(load, partition)) else { continue };
+            if (!load.idempotent || run.may_have_expired(send)) && send.connection.is_none() {
+                continue;
+            }
+            tally.judged += u64::from(send.connection.is_some());
+            if let Some(first) = last.insert((send.client_id(), send.connection), (send, *offset))
+                && first.0.id > send.id
+            {
+                tally.breach(|| out_of_order(run, (send, *offset), first));
+            }
+        }
+    }
+    tally.verdict("no producer with a promised order got an acknowledgement")
+}
+
+fn out_of_order(run: &Run<'_>, first: (&Send, Offset), then: (&Send, Offset)) -> Violation {
+    let line = |(send, offset): (&Send, Offset)| {
+        let seen = if matches!(send.outcome, SendOutcome::Ok(_)) { "acknowledged" } else { "found" };
+        format!("at {}, {seen} at offset {}", Seconds(send.sent_ns), grouped(offset.0))
+    };
+    let mut violation = Violation::new("records of one producer lie in another order than they were sent in")
+        .with("producer", format!("{} to {}", run.history.client(first.0.load, first.0.client), first.0.partition))
+        .with("first sent", line(first))
+        .with("then sent", line(then));
+    violation.partition = Some(first.0.partition.clone());
+    violation.at_ns = Some(then.0.done_ns);
+    violation
+}
+
+#[cfg(test)]
+mod tests {
+    use history::PartitionRead;
+    use history::sample::orders;
+    use protocol::NodeId;
+
+    use super::*;
+    use crate::tests::Fixture;
+
+    fn judge(offsets: &[i64], change: impl FnOnce(&mut Fixture)) -> Option<String> {
+        let mut fixture = Fixture::new(Keep::Committed);
+        for (id, offset) in (0..).zip(offsets) {
+            fixture.acknowledged(id, *offset);
+        }
+        change(&mut fixture);
+        fixture.claim("C-ORD")
+    }
+
+    const BROKEN: Option<&str> = Some("records of one producer lie in another order than they were sent in");
+
+    #[test]
+    fn rising_offsets_are_in_order() {
+        assert_eq!(judge(&[0, 1, 5], |_| {}), None);
+        assert_eq!(judge(&[0, 2, 1], |_| {}).as_deref(), BROKEN);
+        assert_eq!(judge(&[0, 1, 1], |_| {}).as_deref(), BROKEN);
+    }
+
+    #[test]
+    fn different_producers_have_no_common_order() {
+        assert_eq!(judge(&[1, 0], |fixture| fixture.run.history.to_mut().sends[1].client = 1), None);
+        let unknown = |fixture: &mut Fixture| fixture.run.history.to_mut().sends[1].outcome = SendOutcome::Unknown(7);
+        assert_eq!(judge(&[0, 5, 1], unknown), None);
+    }
+
+    #[test]
+    fn idempotence_orders_unknown_outcomes() {
+        let read = |idempotent, values: [u64; 3]| {
+            move |fixture: &mut Fixture| {
+                fixture.run.history.to_mut().loads[0].idempotent = idempotent;
+                fixture.run.history.to_mut().sends[1].outcome = SendOutcome::Unknown(7);
+                fixture.read_back(&values);
+            }
+        };
+        assert_eq!(judge(&[0, 1, 2], read(true, [0, 1, 2])), None);
+        assert_eq!(judge(&[0, 1, 1], read(true, [0, 2, 1])).as_deref(), BROKEN);
+        assert_eq!(judge(&[0, 1, 1], read(false, [0, 2, 1])), None);
+    }
+
+    #[test]
+    fn acks_zero_keeps_the_order_of_a_connection() {
+        let judge = |values: [u64; 3], connections: [u64; 3], in_flight| {
+            let mut fixture = Fixture::new(Keep::Committed);
+            fixture.run.history.to_mut().loads[0].in_flight = in_flight;
+            for (id, opened) in (0..).zip(connections) {
+                fixture.sent(id, 0, SendOutcome::Ok(Offset::NONE));
+                fixture.run.history.to_mut().sends[id as usize].connection = Some((NodeId(1), opened));
+            }
+            fixture.read_back(&values);
+            fixture.claim("C-ORD")
+        };
+        assert_eq!(judge([0, 1, 2], [7, 7, 7], 1), None);
+        assert_eq!(judge([0, 2, 1], [7, 7, 7], 1).as_deref(), BROKEN);
+        assert_eq!(judge([0, 2, 1], [7, 7, 8], 1), None, "the last one came over another");
+        assert_eq!(judge([0, 2, 1], [7, 7, 7], 2), None, "the second may have been handed over last");
+    }
+
+    #[test]
+    fn without_idempotence_requests_in_flight_have_no_order() {
+        let promise = |in_flight, idempotent| {
+            judge(&[1, 0], |fixture| {
+                (fixture.run.history.to_mut().loads[0].in_flight, fixture.run.history.to_mut().loads[0].idempotent) =
+                    (in_flight, idempotent);
+            })
+        };
+        assert_eq!(promise(2, false), None);
+        assert_eq!(promise(5, true).as_deref(), BROKEN);
+        assert_eq!(promise(6, true), None);
+    }
+
+    #[test]
+    fn a_recreated_topic_takes_whichever_request_comes_first() {
+        let judge = |in_flight| {
+            judge(&[1, 0], |fixture| {
+                (fixture.run.history.to_mut().loads[0].in_flight, fixture.run.history.to_mut().loads[0].idempotent) =
+                    (in_flight, true);
+                let again = TopicPartition::new("orders~2", 0);
+                fixture.run.history.to_mut().sends.iter_mut().for_each(|send| send.partition = again.clone());
+            })
+        };
+        assert_eq!(judge(5), None);
+        assert_eq!(judge(1).as_deref(), BROKEN);
+    }
+
+    #[test]
+    fn lost_records_do_not_count_for_the_order() {
+        let read = |values: Vec<(Offset, Value)>| {
+            move |fixture: &mut Fixture| {
+                let start = Offset(0);
+                let end = Offset(3);
+                let read = PartitionRead { records: values, ..PartitionRead::new(start, end) };
+                fixture.run.read_back.to_mut().partitions.insert(orders(), read);
+            }
+        };
+        // Send 1 was acknowledged at offset 2 and lost; sends 2 and 3 were then written at offsets 1 and 2.
+        let records = vec![(Offset(0), Value::Of(0)), (Offset(1), Value::Of(2)), (Offset(2), Value::Of(3))];
+        assert_eq!(judge(&[0, 2, 1, 2], read(records)), None);
+        let records = vec![(Offset(0), Value::Of(0)), (Offset(1), Value::Of(2)), (Offset(2), Value::Of(1))];
+        assert_eq!(judge(&[0, 2, 1], read(records)).as_deref(), BROKEN);
+    }
+}

@@ -1,0 +1,28 @@
+//! Records what clients were told to be committed.
+
+use std::collections::BTreeMap;
+
+use protocol::{LeaderEpoch, Offset};
+
+/// By leader epoch: times and ends, both rising.
+#[derive(Default, Debug)]
+pub struct Shown(BTreeMap<LeaderEpoch, Vec<(u64, Offset)>>);
+
+impl Shown {
+    /// A client is told that everything below `end` is committed.
+    pub fn note(&mut self, epoch: LeaderEpoch, at_ns: u64, end: Offset) {
+        let told = self.0.entry(epoch).or_default();
+        if told.last().is_none_or(|(_, known)| *known < end) {
+            told.push((at_ns, end));
+        }
+    }
+
+    /// The highest end that leaders of epochs up to `epoch` had told by `at_ns`.
+    pub fn highest(&self, epoch: LeaderEpoch, at_ns: u64) -> Option<(LeaderEpoch, u64, Offset)> {
+        let shown = self.0.range(..=epoch).filter_map(|(epoch, told)| {
+            let count = told.partition_point(|(at, _)| *at <= at_ns);
+            told[..count].last().map(|(at, end)| (*epoch, *at, *end))
+        });
+        shown.max_by_key(|(_, _, end)| *end)
+    }
+}

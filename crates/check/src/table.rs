@@ -1,0 +1,109 @@
+//! The table of all checks, also of those that read events and disks.
+
+use Input::{Clients, Disks, Events, MetadataLog};
+
+/// A row of [`CHECKS`].
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+#[non_exhaustive]
+pub struct Check {
+    /// Its id in docs/checks.md: `C-ACK`.
+    pub id: &'static str,
+    /// Its name in scenarios and reports: `acked-durable`.
+    pub slug: &'static str,
+    /// What it counts as judged: `acknowledged records`.
+    pub unit: &'static str,
+    /// What it reads in a simulated run.
+    pub inputs: &'static [Input],
+}
+
+/// Something that a check reads.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+#[non_exhaustive]
+pub enum Input {
+    /// The history and the read-back.
+    Clients,
+    /// What nodes report.
+    Events,
+    MetadataLog,
+    Disks,
+}
+
+impl Input {
+    pub const fn word(self) -> &'static str {
+        match self {
+            Clients => "clients",
+            Events => "events",
+            MetadataLog => "metadata log",
+            Disks => "disks",
+        }
+    }
+}
+
+const fn check(id: &'static str, slug: &'static str, unit: &'static str, inputs: &'static [Input]) -> Check {
+    Check { id, slug, unit, inputs }
+}
+
+/// All checks.
+pub const CHECKS: &[Check] = &[
+    check("C-ACK", "acked-durable", "acknowledged records", &[Clients]),
+    check("C-OFF", "one-value-per-offset", "sightings", &[Clients]),
+    check("C-CONT", "no-gap-no-step-back", "reads", &[Clients]),
+    check("C-PHANTOM", "no-phantom", "records read", &[Clients]),
+    check("C-HWSAFE", "high-watermark-safe", "high watermark advances", &[Events]),
+    check("C-LOGMATCH", "log-matching", "batches", &[Events]),
+    check("C-LEADERCOMP", "leader-complete", "elections", &[Events]),
+    check("C-DISK", "recovery-sound", "logs read from disks", &[Events, Disks]),
+    check("C-LIVE", "progress", "partitions and sends", &[Clients, Events]),
+    check("C-ORD", "producer-order", "records of producers with an order", &[Clients]),
+    check("C-PID", "producer-id-unique", "producer ids given", &[Events]),
+    check("C-TIME", "timestamps", "timestamps and lookups", &[Clients]),
+    check("C-ACK1", "acks-one", "records acknowledged with acks=1", &[Clients, Events]),
+    check("C-READ-HW", "reads-below-high-watermark", "fetches and records read", &[Clients, Events]),
+    check("C-HWMONO", "latest-never-back", "ends told and moved", &[Clients, Events]),
+    check("C-START", "log-start-monotone", "log starts", &[Clients, Events]),
+    check("C-DUP", "no-duplicate", "records that may be there once", &[Clients, Events]),
+    check("C-ISR", "isr-sound", "states of partitions", &[Events, MetadataLog]),
+    check("C-EPOCH", "epoch-cache-sound", "epochs and files", &[Events, Disks]),
+    check("C-META", "metadata-same", "images, states and snapshots", &[Events, MetadataLog]),
+    check("C-CMP-KEY", "compaction-keeps-last", "cleanings and last records of keys", &[Clients, Events, Disks]),
+    check("C-CMP-TOMB", "tombstones", "last records of deleted keys", &[Clients, Events, Disks]),
+    check("C-RAFT-ELECT", "one-quorum-leader", "epochs with a leader", &[Events]),
+    check("C-RAFT-HW", "quorum-high-watermark", "moves of a leader's high watermark", &[Events]),
+    check("C-RAFT-MATCH", "quorum-logs-equal", "batches compared", &[Events]),
+    check("C-RAFT-DUR", "quorum-durable", "commits", &[Events, Disks]),
+    check("C-RAFT-CFG", "snapshot-at-start", "beginnings of logs", &[Events, Disks]),
+    check("C-GRP-EXCL", "one-owner", "assignments", &[Clients, Events]),
+    check("C-GRP-COVER", "all-owned", "partitions", &[Clients]),
+    check("C-GRP-OFF", "commit-durable", "answers about committed offsets", &[Clients, Events]),
+    check("C-GRP-FENCE", "zombie-commit-rejected", "accepted commits", &[Clients]),
+    check("C-GRP-LOSS", "at-least-once", "records", &[Clients]),
+    check("C-GRP-LIVE", "rebalance-ends", "states of rebalances, and members", &[Clients, Events]),
+    check("C-GRP-FOLD", "coordinator-state", "groups", &[Disks]),
+    check("C-TXN-ATOM", "txn-atomic", "transactions", &[Clients]),
+    check("C-TXN-ISO", "read-committed", "reads of topics with transactions", &[Clients]),
+    check("C-TXN-LSO", "lso-advances", "partitions and logs", &[Clients, Disks]),
+    check("C-TXN-FENCE", "producer-fenced", "transactions", &[Clients]),
+    check("C-TXN-MARK", "markers", "markers and states", &[Clients, Disks]),
+    check("C-TXN-CYCLE", "no-cycle", "dependencies of transactions", &[Clients]),
+    check("C-TXN-V1", "version-1-hole", "transactions that share an epoch", &[Clients, Disks]),
+    check("C-EOS", "exactly-once", "records of pipelines", &[Clients, Events]),
+    check("C-CMP-TXN", "compaction-keeps-view", "batches of compacted logs", &[Clients, Disks]),
+];
+
+/// Ids and slugs of the checks that scenarios may name.
+pub const NAMES: &[(&str, &str)] = &{
+    let mut names = [("", ""); CHECKS.len()];
+    let mut row = 0;
+    while row < CHECKS.len() {
+        names[row] = (CHECKS[row].id, CHECKS[row].slug);
+        row += 1;
+    }
+    names
+};
+
+impl Check {
+    /// The check with this id.
+    pub fn of(id: &str) -> Option<&'static Self> {
+        CHECKS.iter().find(|check| check.id == id)
+    }
+}

@@ -1,0 +1,170 @@
+//! Each check finds a breach that is made for it, and reports nothing where there is none.
+
+use std::borrow::Cow;
+
+use history::sample::{self, orders};
+use history::{History, Keep, Loss, Recovery, Run, SendOutcome, Setup};
+use protocol::{NodeId, Offset};
+
+use crate::judge::judge;
+use crate::judgement::Judgement;
+
+/// A history that is given operation by operation.
+pub(crate) struct Fixture {
+    pub(crate) run: Run<'static>,
+}
+
+impl Fixture {
+    pub(crate) fn new(keep: Keep) -> Self {
+        let mut fixture = Self::of(sample::history());
+        fixture.run.setup.keep = keep;
+        fixture
+    }
+
+    pub(crate) fn of(history: History) -> Self {
+        let mut run = Run::default();
+        run.setup = Setup { topics: vec![sample::topic()], ..Setup::default() };
+        run.history = Cow::Owned(history);
+        run.ended_ns = 100;
+        Self { run }
+    }
+
+    pub(crate) fn acknowledged(&mut self, id: u64, offset: i64) {
+        self.sent(id, -1, SendOutcome::Ok(Offset(offset)));
+    }
+
+    pub(crate) fn sent(&mut self, id: u64, acks: i16, outcome: SendOutcome) {
+        self.run.history.to_mut().sends.push(sample::send(id, acks, outcome));
+    }
+
+    pub(crate) fn read(&mut self, offset: i64, id: u64) {
+        self.run.history.to_mut().reads.push(sample::read(offset, id));
+    }
+
+    pub(crate) fn read_back(&mut self, values: &[u64]) {
+        self.run.read_back.to_mut().partitions.insert(orders(), sample::read_back(values));
+    }
+
+    /// The claim of the check `id`, if it found a breach.
+    pub(crate) fn claim(&self, id: &str) -> Option<String> {
+        match self.judge(id) {
+            Judgement::Violated(violation) => Some(violation.claim),
+            _ => None,
+        }
+    }
+
+    pub(crate) fn judge(&self, id: &str) -> Judgement {
+        judge(&self.run).checks.into_iter().find(|finding| finding.id == id).expect("a check of this id").judgement
+    }
+}
+
+pub(crate) fn violated(judgement: &Judgement) -> bool {
+    matches!(judgement, Judgement::Violated(_))
+}
+
+#[test]
+fn an_empty_history_does_not_pass() {
+    let findings = judge(&Fixture::new(Keep::Committed).run);
+    assert!(findings.checks.iter().all(|check| matches!(check.judgement, Judgement::NothingToJudge { .. })));
+    assert!(!findings.passed());
+}
+
+#[test]
+fn acknowledged_records_that_were_not_read_back_do_not_pass() {
+    let mut fixture = Fixture::new(Keep::Committed);
+    fixture.acknowledged(0, 0);
+    let findings = judge(&fixture.run);
+    assert_eq!((findings.passed(), findings.broken().count(), findings.unread), (false, 0, vec![orders()]));
+    fixture.read_back(&[0]);
+    assert!(judge(&fixture.run).passed());
+    fixture.run.setup.transacted.push("orders".to_owned());
+    assert!(!judge(&fixture.run).passed(), "it was not read with read_committed");
+}
+
+#[test]
+fn a_consumer_may_skip_only_at_a_seek() {
+    let mut fixture = Fixture::new(Keep::Committed);
+    [0, 5, i64::MAX / 2].into_iter().for_each(|offset| fixture.read(offset, 0));
+    fixture.run.seeks.insert(1);
+    assert!(violated(&fixture.judge("C-CONT")));
+    fixture.run.seeks.insert(2);
+    assert!(!violated(&fixture.judge("C-CONT")));
+}
+
+#[test]
+fn a_send_without_an_outcome_after_the_bound_breaks_c_live() {
+    let claim = |bound_ns, outcome| {
+        let mut fixture = Fixture::new(Keep::Committed);
+        fixture.run.recovery = Some(Recovery::new(0, bound_ns, 0));
+        fixture.sent(0, -1, outcome);
+        fixture.read_back(&[]);
+        fixture.claim("C-LIVE")
+    };
+    assert!(claim(98, SendOutcome::Unresolved).is_some());
+    assert_eq!(claim(99, SendOutcome::Unresolved), None);
+    assert_eq!(claim(98, SendOutcome::Unknown(7)), None);
+}
+
+#[test]
+fn a_lost_acknowledged_record_breaks_c_ack() {
+    let mut fixture = Fixture::new(Keep::Committed);
+    fixture.acknowledged(0, 0);
+    fixture.acknowledged(1, 1);
+    fixture.read_back(&[0]);
+    assert!(violated(&fixture.judge("C-ACK")));
+}
+
+#[test]
+fn only_losses_within_the_budget_are_allowed() {
+    let lossy = |keep, offset| {
+        let mut fixture = Fixture::new(keep);
+        fixture.acknowledged(0, 0);
+        fixture.acknowledged(1, offset);
+        fixture.read_back(&[0]);
+        let node = NodeId(1);
+        let partition = orders();
+        fixture.run.losses.push(Loss { node, partition, from: Offset(1), to: Offset(2), at_ns: 5 });
+        fixture.judge("C-ACK")
+    };
+    assert!(!violated(&lossy(Keep::Nothing, 1)));
+    assert!(violated(&lossy(Keep::Nothing, 2)));
+    assert!(violated(&lossy(Keep::Committed, 1)));
+}
+
+#[test]
+fn two_records_at_one_offset_break_c_off() {
+    let mut fixture = Fixture::new(Keep::Committed);
+    fixture.acknowledged(0, 0);
+    fixture.acknowledged(1, 1);
+    fixture.read(0, 0);
+    fixture.read(0, 1);
+    assert!(violated(&fixture.judge("C-OFF")));
+}
+
+#[test]
+fn records_with_acks_one_may_share_an_offset() {
+    let mut fixture = Fixture::new(Keep::Committed);
+    fixture.sent(0, 1, SendOutcome::Ok(Offset(0)));
+    fixture.sent(1, 1, SendOutcome::Ok(Offset(0)));
+    fixture.read(0, 1);
+    assert!(!violated(&fixture.judge("C-OFF")));
+}
+
+#[test]
+fn a_consumer_that_skips_or_repeats_breaks_c_cont() {
+    for offsets in [[0, 2], [1, 0], [1, 1]] {
+        let mut fixture = Fixture::new(Keep::Committed);
+        fixture.read(offsets[0], 0);
+        fixture.read(offsets[1], 0);
+        assert!(violated(&fixture.judge("C-CONT")), "{offsets:?}");
+    }
+}
+
+#[test]
+fn a_record_of_a_failed_send_breaks_c_phantom() {
+    let mut fixture = Fixture::new(Keep::Committed);
+    fixture.acknowledged(0, 0);
+    fixture.run.history.to_mut().sends[0].outcome = SendOutcome::Failed(19);
+    fixture.read(0, 0);
+    assert!(violated(&fixture.judge("C-PHANTOM")));
+}

@@ -1,0 +1,135 @@
+//! C-TIME: a record keeps its producer's timestamp, or has the time of its append if the topic says so; a lookup by
+//! time finds the first record in offset order that is new enough.
+//!
+//! It compares the responses of the leaders ([`Lookup`]) with the final read-back,
+//! right after which they were asked.
+
+use history::{Lookup, PartitionRead, Run, Send, SendOutcome, grouped};
+use protocol::{Offset, Timestamp, TopicPartition};
+
+use crate::judgement::{Judgement, Violation};
+use crate::tally::Tally;
+
+pub fn judge(run: &Run<'_>, tally: &mut Tally) -> Judgement {
+    for (partition, read) in &run.read_back.partitions {
+        for ((offset, value), time) in read.records.iter().zip(&read.times) {
+            // A copy that was not acknowledged, for example in a topic that was created again, may have the time
+            // of its own append.
+            let copy = |send: &Send| match send.outcome {
+                SendOutcome::Ok(at) => !at.is_none() && (at, &send.partition) != (*offset, partition),
+                _ => false,
+            };
+            let send = run.history.send_of(*value).filter(|send| !copy(send));
+            let stamped = send.map_or(Timestamp::NONE, |send| send.timestamp);
+            if stamped == Timestamp::NONE {
+                continue;
+            }
+            tally.judged += 1;
+            if *time != stamped {
+                tally.breach(|| {
+                    let mut violation = Violation::new("a record does not have the timestamp that it was given")
+                        .with("record", format!("{partition} offset {}: {}", grouped(offset.0), run.show(*value)))
+                        .with("given", format!("{} ms", stamped.0))
+                        .with("read", format!("{} ms", time.0));
+                    violation.partition = Some(partition.clone());
+                    violation
+                });
+            }
+        }
+        // A log may be compacted between the reading and the lookup. A lookup may find a marker.
+        let is_known = read.incomplete.is_none()
+            && run.setup.compacted(partition).is_none()
+            && !run.setup.is_transacted(partition);
+        for lookup in read.lookups.iter().filter(|lookup| is_known && !is_too_new(run, partition, lookup)) {
+            tally.judged += 1;
+            let right = right_lookup(read, lookup.asked);
+            if (lookup.offset, lookup.timestamp) != right {
+                tally.breach(|| wrong_lookup(partition, lookup, right));
+            }
+        }
+    }
+    tally.verdict("nothing was read back with its timestamp")
+}
+
+/// Whether the newest record of a log may be an uncommitted one. Then the leader names no record at all.
+fn is_too_new(run: &Run<'_>, partition: &TopicPartition, lookup: &Lookup) -> bool {
+    let open = |send: &Send| matches!(send.outcome, SendOutcome::Unknown(_) | SendOutcome::Unresolved);
+    let asked_for_newest = lookup.asked.is_none() && lookup.offset.is_none();
+    asked_for_newest && run.history.sends.iter().any(|send| send.partition == *partition && open(send))
+}
+
+/// The first record that is new enough, or the first of the newest ones.
+fn right_lookup(read: &PartitionRead, asked: Option<Timestamp>) -> (Offset, Timestamp) {
+    let wanted = asked.or_else(|| read.times.iter().max().copied());
+    let found = read.records.iter().zip(&read.times).find(|(_, time)| Some(**time) >= wanted);
+    found.map_or((Offset::NONE, Timestamp::NONE), |((offset, _), time)| (*offset, *time))
+}
+
+fn wrong_lookup(partition: &TopicPartition, lookup: &Lookup, right: (Offset, Timestamp)) -> Violation {
+    let shown = |(offset, time): (Offset, Timestamp)| format!("offset {}, of {} ms", grouped(offset.0), time.0);
+    let asked = lookup.asked.map_or_else(|| "the newest".to_owned(), |time| format!("{} ms or later", time.0));
+    let mut violation = Violation::new("a lookup by time did not find the first record that is new enough")
+        .with("asked", format!("{partition}: {asked}"))
+        .with("returned", shown((lookup.offset, lookup.timestamp)))
+        .with("right", shown(right));
+    violation.partition = Some(partition.clone());
+    violation
+}
+
+#[cfg(test)]
+mod tests {
+    use history::Keep;
+    use history::sample::orders;
+
+    use super::*;
+    use crate::tests::Fixture;
+
+    fn judge(times: [i64; 3], asked: Option<i64>, told_offset: i64, told_time: i64) -> Option<String> {
+        let mut fixture = Fixture::new(Keep::Committed);
+        for id in 0..3 {
+            fixture.acknowledged(id, id as i64);
+            fixture.run.history.to_mut().sends[id as usize].timestamp = Timestamp([5, 9, 7][id as usize]);
+        }
+        fixture.read_back(&[0, 1, 2]);
+        let read = fixture.run.read_back.to_mut().partitions.get_mut(&orders()).expect("read back");
+        read.times = times.map(Timestamp).to_vec();
+        let offset = Offset(told_offset);
+        let timestamp = Timestamp(told_time);
+        read.lookups.push(Lookup { asked: asked.map(Timestamp), offset, timestamp });
+        fixture.claim("C-TIME")
+    }
+
+    #[test]
+    fn records_keep_their_timestamps() {
+        assert_eq!(judge([5, 9, 7], None, 1, 9), None);
+        let claim = judge([5, 9, 8], None, 1, 9);
+        assert_eq!(claim.as_deref(), Some("a record does not have the timestamp that it was given"));
+    }
+
+    #[test]
+    fn a_newest_record_is_missing_only_while_uncommitted() {
+        let judge = |outcome: SendOutcome| {
+            let mut fixture = Fixture::new(Keep::Committed);
+            (0..2).for_each(|id| fixture.acknowledged(id, id.cast_signed()));
+            fixture.run.history.to_mut().sends[1].outcome = outcome;
+            fixture.read_back(&[0]);
+            let read = fixture.run.read_back.to_mut().partitions.get_mut(&orders()).expect("read back");
+            read.times = vec![Timestamp(5)];
+            read.lookups.push(Lookup { asked: None, offset: Offset::NONE, timestamp: Timestamp::NONE });
+            fixture.claim("C-TIME")
+        };
+        assert_eq!(judge(SendOutcome::Unknown(7)), None);
+        assert!(judge(SendOutcome::Failed(7)).is_some());
+    }
+
+    #[test]
+    fn a_lookup_finds_the_first_in_offset_order() {
+        for (asked, offset, time) in
+            [(Some(0), 0, 5), (Some(6), 1, 9), (Some(7), 1, 9), (Some(10), -1, -1), (None, 1, 9)]
+        {
+            assert_eq!(judge([5, 9, 7], asked, offset, time), None, "{asked:?}");
+        }
+        let claim = judge([5, 9, 7], Some(6), 2, 7);
+        assert_eq!(claim.as_deref(), Some("a lookup by time did not find the first record that is new enough"));
+    }
+}

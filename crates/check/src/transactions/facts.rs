@@ -1,0 +1,150 @@
+//! What the history and the final read-back say about each transaction.
+
+use std::collections::BTreeMap;
+
+use history::{Run, Seconds, Send, SendOutcome, Transaction, Value};
+use protocol::{Offset, TopicPartition};
+
+use crate::judgement::Violation;
+use crate::keyed::Keyed;
+use crate::tally::Tally;
+
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+#[non_exhaustive]
+pub enum Check {
+    Atomic,
+    Isolation,
+    Stable,
+    Fence,
+    Markers,
+    Cycle,
+    Hole,
+    Once,
+    Compaction,
+}
+
+impl Check {
+    /// Each with its id, in the order of the report.
+    pub const ALL: [(Self, &str); 9] = [
+        (Self::Atomic, "C-TXN-ATOM"),
+        (Self::Isolation, "C-TXN-ISO"),
+        (Self::Stable, "C-TXN-LSO"),
+        (Self::Fence, "C-TXN-FENCE"),
+        (Self::Markers, "C-TXN-MARK"),
+        (Self::Cycle, "C-TXN-CYCLE"),
+        (Self::Hole, "C-TXN-V1"),
+        (Self::Once, "C-EOS"),
+        (Self::Compaction, "C-CMP-TXN"),
+    ];
+}
+
+#[derive(Default)]
+pub struct Tallies([Tally; Check::ALL.len()]);
+
+impl Tallies {
+    pub const fn of(&mut self, check: Check) -> &mut Tally {
+        &mut self.0[check as usize]
+    }
+
+    /// Counts a breach by a transaction. In version 1 of the protocol a late EndTxn or marker ends the next transaction
+    /// of its epoch, in any broker. So the breaches of such a transaction count for C-TXN-V1.
+    pub fn breach(&mut self, check: Check, by: &Transaction, mut violation: Violation) {
+        let outcome = match (by.asked_ns, by.committed_ns) {
+            (_, Some(at_ns)) => format!("heard at {} that it is committed", Seconds(at_ns)),
+            (Some(at_ns), None) => format!("asked to commit at {}, and heard of no success", Seconds(at_ns)),
+            (None, None) => "never asked to commit".to_owned(),
+        };
+        let (id, epoch) = by.producer;
+        violation.at_ns = violation.at_ns.or(by.asked_ns).or(Some(by.began_ns));
+        let violation = violation
+            .with("transaction", format!("of {}, begun at {}", by.id, Seconds(by.began_ns)))
+            .with("producer", format!("{id} in epoch {epoch} {outcome}"));
+        if by.shares_epoch && !by.has_own_epoch && check != Check::Fence {
+            let cause = "allows this in version 1: a late EndTxn or marker ends the next transaction. Version 2 does not (KIP-890)";
+            self.of(Check::Hole).breach(|| violation.with("the protocol", cause));
+        } else {
+            self.of(check).breach(|| violation);
+        }
+    }
+}
+
+/// The place of a record.
+pub type Place<'a> = (&'a TopicPartition, Offset);
+
+/// What `read_committed` has shown of a transaction.
+#[derive(Clone, Copy, Default)]
+pub struct Seen<'a> {
+    /// A record that a consumer got, and when. It has no time if only the final read-back got it.
+    pub shown: Option<(Place<'a>, Option<u64>)>,
+    /// An acknowledged record that the final read-back passed over, although neither retention nor compaction took it.
+    pub hidden: Option<Place<'a>>,
+}
+
+pub struct Facts<'a> {
+    pub run: &'a Run<'a>,
+    pub keyed: Keyed<'a>,
+    /// By transaction.
+    pub seen: Vec<Seen<'a>>,
+    /// The records of topics with transactions that were acknowledged with acks=all.
+    pub acknowledged: BTreeMap<&'a TopicPartition, BTreeMap<Offset, &'a Send>>,
+    of_sends: Vec<Option<usize>>,
+}
+
+impl<'a> Facts<'a> {
+    pub fn new(run: &'a Run<'a>) -> Self {
+        let history = &run.history;
+        let seen = vec![Seen::default(); history.transactions.len()];
+        let of_sends = history.transaction_of_sends();
+        let mut facts = Self { run, keyed: Keyed::new(run), seen, acknowledged: BTreeMap::new(), of_sends };
+        let live = history.reads.iter().filter(|read| history.reading_committed.contains(&read.load));
+        let live = live.map(|read| (history.partition_of(read), read.offset, read.value, Some(read.at_ns)));
+        let views = run.read_back.committed.iter();
+        let last = views.flat_map(|(partition, view)| {
+            view.records.iter().map(move |(offset, value)| (partition, *offset, *value, None))
+        });
+        for (partition, offset, value, shown_ns) in live.chain(last) {
+            if let Some((index, _)) = facts.writer(value) {
+                facts.seen[index].shown.get_or_insert(((partition, offset), shown_ns));
+            }
+        }
+        for send in history.sends.iter().filter(|send| send.acks == -1 && run.setup.is_transacted(&send.partition)) {
+            let SendOutcome::Ok(offset) = send.outcome else { continue };
+            facts.acknowledged.entry(&send.partition).or_default().insert(offset, send);
+            if let Some((index, _)) = facts.writer(Value::Of(send.id))
+                && let Some(view) = run.read_back.committed.get(&send.partition)
+                && let Some(later) = run.read_back.partitions.get(&send.partition)
+                && view.incomplete.is_none()
+                && (later.start.max(view.start)..view.end).contains(&offset)
+                && view.at(offset).is_none()
+                && !facts.keyed.may_be_gone(send, offset, run.ended_ns)
+            {
+                facts.seen[index].hidden.get_or_insert((&send.partition, offset));
+            }
+        }
+        facts
+    }
+
+    /// Whether every transaction had to end. One cannot while one of its partitions, or that of its coordinator, takes
+    /// no records.
+    pub fn must_end(&self) -> bool {
+        self.run.stuck.is_empty() && self.run.unbootable.is_empty() && !self.run.overloaded
+    }
+
+    /// The transaction that wrote a value, with its index.
+    pub fn writer(&self, value: Value) -> Option<(usize, &'a Transaction)> {
+        let Value::Of(id) = value else { return None };
+        let index = (*self.of_sends.get(id as usize)?)?;
+        Some((index, &self.run.history.transactions[index]))
+    }
+
+    /// Whether a transaction is committed: as its producer knows, or else as consumers saw. `None` if nothing shows it.
+    pub fn is_committed(&self, index: usize) -> Option<bool> {
+        let transaction = &self.run.history.transactions[index];
+        let seen = &self.seen[index];
+        match (transaction.asked_ns, transaction.committed_ns) {
+            (None, _) => Some(false),
+            (_, Some(_)) => Some(true),
+            _ => seen.shown.map(|_| true).or(seen.hidden.map(|_| false)),
+        }
+    }
+}

@@ -1,0 +1,61 @@
+//! Checks of transactions. They include the analyses of Jepsen's Kafka workload that concern transactions.
+//!
+//! | file | judges |
+//! |---|---|
+//! | `outcomes` | what became of each transaction: C-TXN-ATOM, C-TXN-FENCE, and whether it ended: C-TXN-LSO |
+//! | `reads` | what consumers got, and when: C-TXN-ISO, C-TXN-CYCLE |
+//! | `pipelines` | whether each record was copied once: C-EOS |
+//! | `facts` | what the others share, and which breaches count for C-TXN-V1 |
+
+mod facts;
+mod outcomes;
+mod pipelines;
+mod reads;
+
+#[cfg(test)]
+mod tests;
+
+use history::{Keep, Run};
+
+pub use facts::{Check, Facts, Tallies};
+
+use crate::judgement::Judgement;
+use crate::table;
+
+/// Whether a check has something to judge only in runs with transactions.
+pub fn is_of_transactions(id: &str) -> bool {
+    Check::ALL.iter().any(|(_, known)| *known == id)
+}
+
+/// The result of all checks of transactions, which are judged together. `Err` says why there was nothing to judge.
+pub struct Judged(Result<Tallies, &'static str>);
+
+impl Judged {
+    /// Judges a run. `more` may add what else is known.
+    pub fn new(run: &Run<'_>, more: impl FnOnce(&Facts<'_>, &mut Tallies)) -> Self {
+        if run.history.transactions.is_empty() {
+            return Self(Err("no transaction began"));
+        }
+        if run.setup.keep == Keep::Nothing && !run.losses.is_empty() {
+            return Self(Err("the faults may have taken parts of transactions"));
+        }
+        let facts = Facts::new(run);
+        let mut tallies = Tallies::default();
+        for judge in [outcomes::judge, outcomes::judge_stable, reads::judge, pipelines::judge] {
+            judge(&facts, &mut tallies);
+        }
+        more(&facts, &mut tallies);
+        Self(Ok(tallies))
+    }
+
+    /// Takes the judgement of a row of [`Check::ALL`], and what it has excused.
+    pub fn take(&mut self, (check, id): (Check, &str)) -> (Judgement, Option<(u64, &'static str)>) {
+        match &mut self.0 {
+            Ok(tallies) => {
+                let unit = table::Check::of(id).expect("a row of the table").unit;
+                (tallies.of(check).verdict(&format!("there were no {unit}")), tallies.of(check).excused)
+            }
+            Err(why) => (Judgement::NothingToJudge { why: (*why).to_owned() }, None),
+        }
+    }
+}

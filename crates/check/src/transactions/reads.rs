@@ -1,0 +1,103 @@
+//! C-TXN-ISO and C-TXN-CYCLE: what consumers got from topics with transactions.
+//!
+//! In Jepsen's words C-TXN-ISO finds aborted reads (G1a), reads before the commit and skips of a poll, and C-TXN-CYCLE
+//! finds circular information flow (G1c). The writes of two transactions may interleave in Kafka (G0), so the order of
+//! offsets is no dependency.
+
+use std::collections::BTreeMap;
+
+use history::{ClientId, PartitionIndex, Read, Seconds, Transaction, Value};
+use protocol::Offset;
+
+use super::facts::{Check, Facts, Tallies};
+use crate::judgement::Violation;
+
+pub fn judge(facts: &Facts<'_>, tallies: &mut Tallies) {
+    let history = &facts.run.history;
+    let mut positions: BTreeMap<(ClientId, PartitionIndex), (Offset, Value)> = BTreeMap::new();
+    let reads = history.reads.iter().enumerate();
+    for (index, read) in reads.filter(|(_, read)| facts.run.setup.is_transacted(history.partition_of(read))) {
+        tallies.of(Check::Isolation).judged += 1;
+        let before = positions.insert(read.reader(), (read.offset, read.value));
+        let before = before.filter(|_| !facts.run.seeks.contains(&index));
+        let wrong = too_early(facts, read).or_else(|| skipped(facts, before?.0, read));
+        let Some((writer, violation)) = wrong else { continue };
+        let reader = format!("{} at {}", history.client(read.load, read.client), Seconds(read.at_ns));
+        let mut violation =
+            violation.with_place("read", (history.partition_of(read), read.offset)).with("reader", reader);
+        violation.at_ns = Some(read.at_ns);
+        match writer {
+            Some(writer) => tallies.breach(Check::Isolation, writer, violation),
+            None => tallies.of(Check::Isolation).breach(|| violation),
+        }
+    }
+    cycles(facts, tallies);
+}
+
+/// A wrong read, and the transaction that it is about.
+type Wrong<'a> = (Option<&'a Transaction>, Violation);
+
+fn too_early<'a>(facts: &Facts<'a>, read: &Read) -> Option<Wrong<'a>> {
+    let (_, writer) = facts.writer(read.value).filter(|_| facts.run.history.reading_committed.contains(&read.load))?;
+    let violation = match writer.asked_ns {
+        None => Violation::new("read_committed returned a record of an aborted transaction"),
+        Some(asked_ns) if read.at_ns < asked_ns => {
+            Violation::new("read_committed returned a record of an open transaction")
+        }
+        Some(_) => return None,
+    };
+    Some((Some(writer), violation))
+}
+
+/// A record between two reads that the consumer had to get. A consumer that passes the last stable offset either skips
+/// one, or reads it too early.
+fn skipped<'a>(facts: &Facts<'a>, before: Offset, read: &Read) -> Option<Wrong<'a>> {
+    let history = &facts.run.history;
+    let partition = history.partition_of(read);
+    let reads_committed = history.reading_committed.contains(&read.load);
+    let mut between = facts.acknowledged.get(partition)?.range(before.plus(1).min(read.offset)..read.offset);
+    between.find_map(|(offset, send)| {
+        let writer = facts.writer(Value::Of(send.id)).filter(|_| reads_committed);
+        let is_owed = writer.is_none_or(|(index, _)| facts.is_committed(index) == Some(true));
+        (is_owed && !facts.keyed.may_be_gone(send, *offset, read.at_ns)).then(|| {
+            let violation = Violation::new("a consumer skipped a record that it had to get");
+            (writer.map(|(_, writer)| writer), violation.with_place("skipped", (partition, *offset)))
+        })
+    })
+}
+
+/// A transaction depends on those whose records it has read, and on the one before it of its client. A search in depth
+/// finds a transaction that depends on itself.
+fn cycles(facts: &Facts<'_>, tallies: &mut Tallies) {
+    let transactions = &facts.run.history.transactions;
+    let mut last = BTreeMap::new();
+    let mut edges: Vec<Vec<usize>> = Vec::new();
+    for (index, it) in transactions.iter().enumerate() {
+        let read = it.inputs.iter().filter_map(|input| Some(facts.writer(input.value)?.0));
+        edges.push(read.chain(last.insert(it.client_id(), index)).collect());
+        tallies.of(Check::Cycle).judged += edges[index].len() as u64;
+    }
+    // The search uses up the edges, so it follows each of them once.
+    let mut is_on_path = vec![false; edges.len()];
+    for root in 0..edges.len() {
+        let mut path = vec![root];
+        while let Some(&at) = path.last() {
+            is_on_path[at] = true;
+            match edges[at].pop() {
+                Some(next) if is_on_path[next] => {
+                    let cycle = path.iter().skip_while(|it| **it != next).map(|it| &transactions[*it]);
+                    let cycle: Vec<String> =
+                        cycle.take(8).map(|it| format!("{} of {}", it.id, Seconds(it.began_ns))).collect();
+                    let violation =
+                        Violation::new("transactions depend on each other in a circle").with("cycle", cycle.join(", "));
+                    return tallies.breach(Check::Cycle, &transactions[next], violation);
+                }
+                Some(next) => path.push(next),
+                None => {
+                    is_on_path[at] = false;
+                    path.pop();
+                }
+            }
+        }
+    }
+}

@@ -1,0 +1,29 @@
+//! What clients sent and read in a run, on any cluster.
+//!
+//! [`Run`] is all that the black-box checks read. It has the [`History`] of the clients, the final [`ReadBack`] and the
+//! [`Setup`] of the cluster. The module `file` writes and reads it as JSON lines (docs/history.md).
+//!
+//! This crate knows no broker, no event and no disk.
+
+mod clients;
+mod ending;
+pub mod hosts;
+mod ids;
+mod read_back;
+mod run;
+pub mod sample;
+mod setup;
+mod text;
+pub mod topics;
+
+pub use clients::{
+    Bookmark, Deletion, GroupAct, GroupInfo, GroupStep, History, Input, Latest, LoadInfo, Read, Send, SendOutcome,
+    Takeover, Transaction, Value,
+};
+pub use ending::{CoreEnd, GroupAnswer, GroupEnd, Loss, Stuck, StuckClass};
+pub use ids::{ClientId, PartitionIndex};
+pub use protocol::CommitOutcome;
+pub use read_back::{Lookup, PartitionRead, ReadBack};
+pub use run::{GroupFacts, Recovery, Rollback, Run, ValueName, crashed_since};
+pub use setup::{Keep, NodeInfo, Retention, Setup, TopicInfo};
+pub use text::{Seconds, grouped};

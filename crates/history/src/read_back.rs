@@ -1,0 +1,63 @@
+//! The final state of a run: all partitions, read by a new consumer after everything has healed.
+
+use std::collections::BTreeMap;
+
+use protocol::{Offset, Timestamp, TopicPartition};
+
+use crate::clients::Value;
+
+/// One partition, read from its start to its end after everything has healed.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub struct PartitionRead {
+    /// The earliest offset that ListOffsets answered.
+    pub start: Offset,
+    /// The latest offset (the high watermark) that ListOffsets answered before the reading began.
+    pub end: Offset,
+    /// In the order in which they were read.
+    pub records: Vec<(Offset, Value)>,
+    /// The timestamps of `records`, in the same order.
+    pub times: Vec<Timestamp>,
+    /// What the leader answered to ListOffsets by time, right after the reading.
+    pub lookups: Vec<Lookup>,
+    /// Why the reading did not reach `end`. `None` if it did.
+    pub incomplete: Option<String>,
+}
+
+/// An answer to ListOffsets by time.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub struct Lookup {
+    /// The timestamp that was asked for; `None` asks for the newest record.
+    pub asked: Option<Timestamp>,
+    /// [`Offset::NONE`] if there is no such record.
+    pub offset: Offset,
+    pub timestamp: Timestamp,
+}
+
+impl PartitionRead {
+    /// A partition of which nothing has been read yet.
+    pub const fn new(start: Offset, end: Offset) -> Self {
+        Self { start, end, records: Vec::new(), times: Vec::new(), lookups: Vec::new(), incomplete: None }
+    }
+
+    /// What was read at an offset.
+    pub fn at(&self, offset: Offset) -> Option<Value> {
+        let (first, _) = self.records.first()?;
+        // The index follows from the offset if there are no gaps, which is nearly always so.
+        let place = usize::try_from(offset.0 - first.0).ok()?;
+        match self.records.get(place) {
+            Some((at, value)) if *at == offset => Some(*value),
+            _ => self.records.binary_search_by_key(&offset, |(at, _)| *at).ok().map(|index| self.records[index].1),
+        }
+    }
+}
+
+/// The final read-back of all partitions. A partition that is not in it could not be read at all.
+#[derive(Clone, Default, PartialEq, Eq, Debug)]
+pub struct ReadBack {
+    pub partitions: BTreeMap<TopicPartition, PartitionRead>,
+    /// The partitions of topics with transactions, read before with `read_committed`. They end at the last stable
+    /// offset.
+    pub committed: BTreeMap<TopicPartition, PartitionRead>,
+    /// When the reading began.
+    pub began_ns: Option<u64>,
+}

@@ -1,0 +1,178 @@
+//! Everything that the black-box checks read.
+
+use std::borrow::Cow;
+use std::collections::{BTreeMap, BTreeSet};
+use std::fmt;
+use std::ops::Range;
+
+use protocol::NodeId;
+
+use crate::clients::{History, Send, Value};
+use crate::ending::{CoreEnd, GroupEnd, Loss, Stuck};
+use crate::read_back::ReadBack;
+use crate::setup::Setup;
+
+/// The history of a whole run, which the black-box checks judge.
+///
+/// Besides what clients saw it has the few facts about the cluster that excuse something, such as a loss in a power
+/// failure. A run without such facts is judged more strictly.
+#[derive(Clone, Debug, Default)]
+#[non_exhaustive]
+pub struct Run<'a> {
+    /// The topics, and the settings that promises depend on.
+    pub setup: Setup,
+    /// What clients sent and read.
+    pub history: Cow<'a, History>,
+    /// All partitions, read by a new consumer in the end.
+    pub read_back: Cow<'a, ReadBack>,
+    /// The indexes of the reads before which a consumer got a new position.
+    pub seeks: BTreeSet<usize>,
+    /// By the number in [`Value::Of`]: what a file calls the value. Empty if that is the number itself.
+    pub value_names: Vec<ValueName>,
+    /// What the coordinators answered in the end.
+    pub groups: Vec<GroupEnd>,
+    /// By the name of the group.
+    pub group_facts: BTreeMap<String, GroupFacts>,
+    /// Losses in power failures. They are legal only if the budget is `Keep::Nothing`.
+    pub losses: Vec<Loss>,
+    /// Each crash as node and time. The time is `u64::MAX` for a node whose disk failed: it stays crashed.
+    pub crashes: Vec<(NodeId, u64)>,
+    /// Nodes that cannot start again because a fault has damaged their disks.
+    pub unbootable: Vec<NodeId>,
+    /// `None` if no time was stated in which the cluster has to recover.
+    pub recovery: Option<Recovery>,
+    /// The recovery of the core, if a core was healed first.
+    pub core: Option<CoreEnd>,
+    /// Partitions that had not recovered at the end.
+    pub stuck: Vec<Stuck>,
+    /// Whether links were full before the first fault, so that the time that requests wait has no bound.
+    pub overloaded: bool,
+    /// When the members of all groups had ended.
+    pub groups_ended_ns: u64,
+    /// When the loads began no more operations.
+    pub loads_ended_ns: u64,
+    /// When the run ended.
+    pub ended_ns: u64,
+}
+
+/// The times in which a cluster has to serve again.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+#[non_exhaustive]
+pub struct Recovery {
+    /// When all faults had ended and all hosts were up.
+    pub healed_ns: u64,
+    /// How long after that the cluster may take to make progress.
+    pub bound_ns: u64,
+    /// How long an acknowledgement may take at any time if the budget is `Keep::Service`.
+    pub service_bound_ns: u64,
+}
+
+impl Recovery {
+    pub const fn new(healed_ns: u64, bound_ns: u64, service_bound_ns: u64) -> Self {
+        Self { healed_ns, bound_ns, service_bound_ns }
+    }
+}
+
+/// What was seen of a group apart from its members. All lists are in order of time.
+#[derive(Clone, PartialEq, Eq, Debug, Default)]
+#[non_exhaustive]
+pub struct GroupFacts {
+    /// Times, and the number of members from then on.
+    pub sizes: Vec<(u64, u32)>,
+    /// When the group got a coordinator.
+    pub new_coordinators: Vec<u64>,
+    /// The times in which more than one node believed that it was the coordinator.
+    pub two_coordinators: Vec<Range<u64>>,
+    pub rollbacks: Vec<Rollback>,
+}
+
+/// A group went back to an earlier generation because a power failure took its records.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+#[non_exhaustive]
+pub struct Rollback {
+    /// When a node found that it had lost them.
+    pub lost_ns: u64,
+    /// When that node became the coordinator.
+    pub elected_ns: u64,
+    /// When the earlier generation was seen.
+    pub seen_ns: u64,
+}
+
+impl Rollback {
+    pub const fn new(lost_ns: u64, elected_ns: u64, seen_ns: u64) -> Self {
+        Self { lost_ns, elected_ns, seen_ns }
+    }
+}
+
+/// What a file calls a value.
+#[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Debug)]
+#[non_exhaustive]
+pub enum ValueName {
+    Number(u64),
+    Text(Box<str>),
+}
+
+impl fmt::Display for ValueName {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Number(number) => write!(f, "{number}"),
+            Self::Text(text) => write!(f, "{text:?}"),
+        }
+    }
+}
+
+impl Run<'_> {
+    /// The same without borrowed parts.
+    pub fn into_owned(self) -> Run<'static> {
+        Run {
+            history: Cow::Owned(self.history.into_owned()),
+            read_back: Cow::Owned(self.read_back.into_owned()),
+            setup: self.setup,
+            seeks: self.seeks,
+            value_names: self.value_names,
+            groups: self.groups,
+            group_facts: self.group_facts,
+            losses: self.losses,
+            crashes: self.crashes,
+            unbootable: self.unbootable,
+            recovery: self.recovery,
+            core: self.core,
+            stuck: self.stuck,
+            overloaded: self.overloaded,
+            groups_ended_ns: self.groups_ended_ns,
+            loads_ended_ns: self.loads_ended_ns,
+            ended_ns: self.ended_ns,
+        }
+    }
+
+    /// A value in a message.
+    pub fn show(&self, value: Value) -> String {
+        match value {
+            Value::Of(id) => match self.value_names.get(id as usize) {
+                Some(name) => format!("value {name}"),
+                None => format!("value {id}"),
+            },
+            Value::Foreign => "bytes that no load wrote".to_owned(),
+        }
+    }
+
+    /// The number of nodes that have crashed since this time.
+    pub fn crashed_since(&self, at_ns: u64) -> usize {
+        crashed_since(&self.crashes, at_ns)
+    }
+
+    /// Whether a leader may have forgotten the producer of this send before the last request with it arrived.
+    pub fn may_have_expired(&self, send: &Send) -> bool {
+        self.setup.may_forget_producer(send.intended_ns, self.ended_ns)
+    }
+
+    /// Whether the cluster had not recovered in the end, so that its groups need not have either.
+    pub fn is_stuck(&self) -> bool {
+        self.overloaded || self.stuck.iter().any(|stuck| !stuck.in_core)
+    }
+}
+
+/// The number of nodes in a list like [`Run::crashes`] that have crashed since this time.
+pub fn crashed_since(crashes: &[(NodeId, u64)], at_ns: u64) -> usize {
+    crashes.iter().filter(|(_, at)| *at >= at_ns).map(|(node, _)| *node).collect::<BTreeSet<_>>().len()
+}

@@ -1,0 +1,58 @@
+//! The configuration of the clients of a scenario.
+
+use std::time::Duration;
+
+use client::{Acks, AutoOffsetReset, ClientConfig, IsolationLevel};
+use rand_distr::Distribution;
+use runtime::Address;
+use scenario::timers::client_config;
+use scenario::{Effective, Load, Scenario, Work};
+
+/// The configuration of a client.
+pub fn config(scenario: &Scenario, name: &str, bootstrap: Vec<Address>) -> ClientConfig {
+    let mut config = client_config(scenario.cluster.timers, name, bootstrap);
+    config.auto_offset_reset = AutoOffsetReset::Earliest;
+    // A pipeline has no key for its batches, and a log refuses one that is larger than a segment or a message.
+    let effective = Effective::of(scenario);
+    let copies = scenario.loads.iter().filter_map(|load| scenario.topic(&load.habits.copies_to.as_ref()?.value));
+    let limits =
+        copies.flat_map(|topic| ["segment.bytes", "max.message.bytes"].map(|key| effective.limits(topic, key)));
+    config.batch_size = limits.flatten().fold(config.batch_size, |size, limit| size.min(limit as usize));
+    config
+}
+
+/// The configuration of a load's client.
+pub fn config_of(load: &Load, mut config: ClientConfig) -> ClientConfig {
+    if let Work::Produce(produce) = &load.work {
+        config.acks = match produce.acks {
+            0 => Acks::None,
+            1 => Acks::Leader,
+            _ => Acks::All,
+        };
+        config.linger = Duration::from_nanos(produce.linger);
+        config.batch_size = usize::try_from(produce.batch).unwrap_or(usize::MAX);
+        config.delivery_timeout = Duration::from_nanos(produce.timeout);
+        config.max_in_flight_requests_per_connection = usize::try_from(produce.in_flight).unwrap_or(1);
+        config.enable_idempotence = produce.idempotent;
+    }
+    let habits = &load.habits;
+    config.compression = habits.compression;
+    config.client_rack = habits.rack.as_str().into();
+    config.max_partition_fetch_bytes = i32::try_from(habits.fetch).unwrap_or(i32::MAX);
+    config.epoch_per_transaction = habits.version >= 2;
+    config.enable_auto_commit = !habits.transacts();
+    if habits.reads_committed {
+        config.isolation_level = IsolationLevel::ReadCommitted;
+    }
+    if habits.fetch_wait > 0 {
+        config.fetch_max_wait = Duration::from_nanos(habits.fetch_wait).max(Duration::from_millis(1));
+        config.request_timeout = config.request_timeout.max(config.fetch_max_wait * 2);
+    }
+    if habits.shape.request_timeout > 0 {
+        config.request_timeout = Duration::from_nanos(habits.shape.request_timeout).max(Duration::from_millis(1));
+    }
+    if habits.transaction_timeout > 0 {
+        config.transaction_timeout = Duration::from_nanos(habits.transaction_timeout).max(Duration::from_millis(1));
+    }
+    config
+}

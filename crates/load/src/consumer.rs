@@ -1,0 +1,88 @@
+//! Consumers of assigned partitions.
+
+use std::time::Duration;
+
+use bytes::Bytes;
+use client::{ClientConfig, Consumer, ConsumerEvent, Start};
+use protocol::TopicPartition;
+use protocol::batch::Record;
+use rand_distr::Distribution;
+use runtime::Env;
+use scenario::{Conduct, Habits};
+
+use crate::record::Recorder;
+use crate::rhythm::Rhythm;
+
+/// What tells the send of a record: its value, or the header of a tombstone.
+pub(crate) fn written(record: &Record) -> Bytes {
+    let header = || record.headers.first()?.value.clone();
+    record.value.clone().or_else(header).unwrap_or_default()
+}
+
+/// Charges the CPU time of the records that a consumer has returned.
+pub(crate) fn charge_for(env: &Env, event: &ConsumerEvent) {
+    if let ConsumerEvent::Records { records, .. } = event {
+        let bytes = records.iter().filter_map(|record| record.value.as_ref()).map(Bytes::len).sum();
+        env.charge_for(runtime::Work::Consume, records.len(), bytes);
+    }
+}
+
+/// One consuming client.
+pub struct Consuming {
+    /// The index of the load.
+    pub load: u16,
+    /// The number of the client.
+    pub client: u16,
+    /// How many clients the load has.
+    pub clients: u16,
+    /// The client's partitions with their indexes in the history.
+    pub partitions: Vec<(TopicPartition, u32)>,
+    pub config: ClientConfig,
+    pub conduct: Conduct,
+    pub habits: Habits,
+}
+
+impl Consuming {
+    /// Reads until the process ends. If a consumer is reset, because its offset or the log behind it is gone, it
+    /// counts as a new client in the history from then on. So what it reads again is no step back.
+    pub async fn run(self, env: Env, recorder: Recorder) {
+        let start = self.partitions.iter().map(|(partition, _)| (partition.clone(), Start::Earliest));
+        let new = || Consumer::new(&env, self.config.clone(), start.clone()).like_java(self.conduct.is_kafka());
+        let mut consumer = new();
+        let mut rhythm = Rhythm::new(&env, &self.habits);
+        let is_draining =
+            || self.partitions.first().is_none_or(|(partition, _)| recorder.is_draining(&partition.topic));
+        let mut client = self.client;
+        loop {
+            if recorder.is_paused(self.load, self.client) {
+                env.sleep(Duration::from_millis(10)).await;
+                continue;
+            }
+            rhythm.keep_silence(&env, is_draining).await;
+            if rhythm.is_replaced(&env)
+                && !is_draining()
+                && let Some(next) = client.checked_add(self.clients)
+            {
+                (client, consumer) = (next, new());
+            }
+            let event = consumer.next().await;
+            charge_for(&env, &event);
+            match event {
+                ConsumerEvent::Records { partition, topic_id, records, .. } => {
+                    let Some((_, index)) = self.partitions.iter().find(|(known, _)| *known == partition) else {
+                        continue;
+                    };
+                    let index = recorder.index_of(*index, topic_id);
+                    let now = env.mono().0;
+                    for record in records {
+                        recorder.read(self.load, client, index, record.offset, &written(&record), now);
+                    }
+                }
+                ConsumerEvent::OutOfRange { .. } | ConsumerEvent::Truncated { .. } => {
+                    client = client.saturating_add(self.clients);
+                }
+                ConsumerEvent::Positioned { .. } | ConsumerEvent::Failed { .. } | ConsumerEvent::Corrupt { .. } => {}
+            }
+        }
+    }
+}

@@ -1,0 +1,24 @@
+//! The loads of a scenario: clients that send and read by a plan, on a simulated or a real cluster.
+//!
+//! [`start`] starts them, the [`record::Recorder`] writes their history, and [`read_back`] reads everything in the end.
+//! They know the cluster only through Kafka's protocol.
+
+pub mod config;
+mod consumer;
+pub mod curve;
+pub mod echo;
+mod ends;
+pub mod groups;
+mod member;
+pub mod producer;
+pub mod read_back;
+pub mod record;
+pub mod records;
+pub mod refusals;
+mod rhythm;
+mod schedule;
+mod stamper;
+pub mod start;
+pub mod topics;
+mod transactor;
+pub mod value;

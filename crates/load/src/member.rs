@@ -1,0 +1,255 @@
+//! Loads whose clients are members of a consumer group.
+//!
+//! The members of a pipeline copy what they read in transactions, which commit the group's offsets, too (KIP-447).
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use client::{Assignor, ClientConfig, CommitOutcome, ConsumerEvent, GroupConsumer, GroupEvent, GroupProtocol};
+use history::{GroupAct, GroupInfo, GroupStep, Input};
+use protocol::{Monotonic, Offset, Str, TopicPartition};
+use runtime::Env;
+use scenario::{Conduct, Group, GroupAssignor, Scenario, timers};
+
+use crate::consumer::{charge_for, written};
+use crate::record::Recorder;
+use crate::transactor::Transactor;
+
+/// How often a member looks whether its load pauses.
+const LOOK: Duration = Duration::from_millis(250);
+
+/// What the history needs to know of a group.
+pub fn group_info(scenario: &Scenario, group: &Group) -> GroupInfo {
+    let is_modern = group.protocol == GroupProtocol::Consumer;
+    GroupInfo { name: group.name.clone(), is_modern, session_ns: timers::group_session(scenario, group.protocol) }
+}
+
+/// One consuming client of a group.
+#[derive(Clone)]
+pub struct Member {
+    load: u16,
+    client: u16,
+    topic: Str,
+    /// The topic's partitions with their indexes in the history.
+    partitions: BTreeMap<TopicPartition, u32>,
+    config: ClientConfig,
+    conduct: Conduct,
+    /// The number in the history under which each partition is read. It changes whenever reading begins anew, so that
+    /// what is read again after a rebalance is no step back.
+    reads_as: BTreeMap<TopicPartition, u16>,
+    /// In a pipeline: the records that are not copied yet, each with the time at which it was read.
+    uncopied: Vec<(TopicPartition, Input, u64)>,
+    /// In a pipeline: the positions that were out of range. A broker that has forgotten the start of its log resets a
+    /// consumer to records that are copied already.
+    reset_at: BTreeMap<TopicPartition, Offset>,
+}
+
+impl Member {
+    pub fn new(
+        load: u16,
+        client: u16,
+        group: &Group,
+        partitions: BTreeMap<TopicPartition, u32>,
+        config: ClientConfig,
+        conduct: Conduct,
+    ) -> Self {
+        let topic = partitions.keys().next().map_or(Str::EMPTY, |partition| partition.topic.clone());
+        let config = ClientConfig {
+            group_id: group.name.as_str().into(),
+            group_instance_id: group.is_static.then(|| config.client_id.clone()),
+            group_protocol: group.protocol,
+            partition_assignment_strategy: match group.assignor {
+                GroupAssignor::CooperativeSticky => Assignor::CooperativeSticky,
+                GroupAssignor::Range | GroupAssignor::Uniform => Assignor::Range,
+            },
+            group_remote_assignor: Some(group.assignor.word().into()),
+            auto_commit_interval: Duration::from_nanos(group.commit),
+            ..config
+        };
+        let reads_as = BTreeMap::new();
+        let reset_at = BTreeMap::new();
+        Self { load, client, topic, partitions, config, conduct, reads_as, uncopied: Vec::new(), reset_at }
+    }
+
+    /// Reads until the process ends. While the load pauses or the client rests, it is not in the group.
+    pub async fn run(mut self, env: Env, recorder: Recorder, mut pipeline: Option<Transactor>) {
+        self.note(GroupAct::Started, 0, Monotonic::default(), env.mono(), &recorder);
+        for earlier in 0.. {
+            while recorder.is_paused(self.load, self.client) {
+                if recorder.is_ended()
+                    && let Some(pipeline) = pipeline.take()
+                {
+                    pipeline.finish();
+                }
+                env.sleep(Duration::from_millis(10)).await;
+            }
+            // A new producer ends the transaction of the last one, for which the new member would have to wait.
+            if let Some(pipeline) = &mut pipeline {
+                pipeline.get_ready().await;
+            }
+            let mut member = GroupConsumer::new(&env, self.config.clone(), [self.topic.clone()])
+                .after_members(earlier)
+                .like_java(self.conduct.is_kafka());
+            let mut leaves = false;
+            let mut noted = env.mono();
+            let mut copy_at = noted;
+            loop {
+                if let Some(pipeline) = pipeline.take_if(|_| recorder.is_ended()) {
+                    pipeline.finish();
+                }
+                let mut until = env.mono() + LOOK;
+                if let Some(pipeline) = pipeline.as_mut().filter(|_| !leaves && !self.uncopied.is_empty()) {
+                    if copy_at <= env.mono() {
+                        // Without an outcome only the group knows where to go on, and tells that to a new member.
+                        if self.copy(pipeline, &member, &env, &recorder).await == Some(CommitOutcome::Unknown) {
+                            leaves = true;
+                            member.leave();
+                        }
+                        copy_at = env.mono() + self.config.auto_commit_interval;
+                    }
+                    until = copy_at.min(env.mono() + LOOK);
+                }
+                if let Ok(event) = env.timeout_at(until, member.next()).await
+                    && !self.take(event, member.heard(), &env, &recorder)
+                {
+                    break;
+                }
+                if env.mono().since(noted) >= LOOK || recorder.are_groups_ended() {
+                    noted = env.mono();
+                    self.note(GroupAct::Heard, 0, member.heard(), noted, &recorder);
+                }
+                if recorder.are_groups_ended() {
+                    return;
+                }
+                if !leaves && recorder.is_paused(self.load, self.client) {
+                    leaves = true;
+                    member.leave();
+                }
+            }
+        }
+    }
+
+    /// Copies what was read in one transaction, if the member is in its group. After an abort the records stay for the
+    /// next one.
+    async fn copy(
+        &mut self,
+        pipeline: &mut Transactor,
+        member: &GroupConsumer,
+        env: &Env,
+        recorder: &Recorder,
+    ) -> Option<CommitOutcome> {
+        let membership = member.membership()?;
+        pipeline.get_ready().await;
+        let inputs: Vec<_> = self.uncopied.iter().map(|(_, input, at_ns)| (*input, *at_ns)).collect();
+        let mut ends = BTreeMap::new();
+        ends.extend(self.uncopied.iter().map(|(partition, input, _)| (partition.clone(), input.offset.plus(1))));
+        let ends = Vec::from_iter(ends);
+        let sent_ns = env.mono().0;
+        let offsets: Vec<_> = ends.iter().map(|(of, end)| (of.clone(), *end, member.leader_epoch(of))).collect();
+        let outcome = pipeline.copy(&inputs, &membership, &offsets).await;
+        if !matches!(outcome, CommitOutcome::Refused(_)) {
+            self.uncopied.clear();
+        }
+        let act = self.committed(&ends, sent_ns, outcome, recorder);
+        self.note(act, membership.epoch, member.heard(), env.mono(), recorder);
+        Some(outcome)
+    }
+
+    /// A commit for the history. Others may see it long before its outcome arrives here, so it counts although its
+    /// topic was deleted in between.
+    fn committed(
+        &self,
+        offsets: &[(TopicPartition, Offset)],
+        sent_ns: u64,
+        outcome: CommitOutcome,
+        recorder: &Recorder,
+    ) -> GroupAct {
+        let offsets =
+            offsets.iter().filter_map(|(partition, offset)| Some((*self.partitions.get(partition)?, *offset)));
+        let offsets = offsets.filter(|(index, _)| !recorder.was_gone(*index, sent_ns)).collect();
+        GroupAct::Committed { offsets, sent_ns, outcome }
+    }
+
+    /// Writes an event into the history. Returns whether more can come.
+    fn take(&mut self, event: GroupEvent, heard: Monotonic, env: &Env, recorder: &Recorder) -> bool {
+        let now = env.mono();
+        if let GroupEvent::Revoked { partitions } | GroupEvent::Lost { partitions } = &event {
+            self.uncopied.retain(|(partition, ..)| !partitions.contains(partition));
+        }
+        // Once a topic's name may belong to another topic, nothing is certain about its offsets.
+        let index = |partition: &TopicPartition| {
+            let index = self.partitions.get(partition).copied();
+            index.filter(|index| !recorder.is_gone(*index))
+        };
+        let indexes = |list: &[TopicPartition]| list.iter().filter_map(|it| self.partitions.get(it).copied()).collect();
+        let (act, epoch) = match event {
+            GroupEvent::Read(event) => {
+                charge_for(env, &event);
+                self.read(event, now, recorder);
+                return true;
+            }
+            GroupEvent::Assigned { partitions, epoch, asked } => {
+                let listed: Vec<(u32, Option<Offset>)> =
+                    partitions.iter().filter_map(|(partition, offset)| Some((index(partition)?, *offset))).collect();
+                for (partition, _) in partitions {
+                    self.reset_at.remove(&partition);
+                    self.begin(partition, recorder);
+                }
+                (GroupAct::Assigned { partitions: listed, asked_ns: asked.0 }, epoch)
+            }
+            GroupEvent::Revoked { partitions } => (GroupAct::Revoked(indexes(&partitions)), 0),
+            GroupEvent::Lost { partitions } => (GroupAct::Lost(indexes(&partitions)), 0),
+            GroupEvent::Committed(commit) => {
+                (self.committed(&commit.offsets, commit.sent.0, commit.outcome, recorder), commit.epoch)
+            }
+            GroupEvent::Left => (GroupAct::Left, 0),
+            GroupEvent::Failed { error } => (GroupAct::Failed(error.code()), 0),
+        };
+        let goes_on = !matches!(act, GroupAct::Left | GroupAct::Failed(_));
+        self.note(act, epoch, heard, now, recorder);
+        goes_on
+    }
+
+    fn note(&self, what: GroupAct, epoch: i32, heard: Monotonic, now: Monotonic, recorder: &Recorder) {
+        let load = self.load;
+        let client = self.client;
+        recorder.step(GroupStep { load, client, at_ns: now.0, heard_ns: heard.0, epoch, what });
+    }
+
+    /// Reading of a partition begins anew.
+    fn begin(&mut self, partition: TopicPartition, recorder: &Recorder) {
+        self.reads_as.insert(partition, recorder.new_reader(self.load));
+    }
+
+    fn read(&mut self, event: ConsumerEvent, now: Monotonic, recorder: &Recorder) {
+        match event {
+            ConsumerEvent::Records { partition, topic_id, records, .. } => {
+                let (Some(index), Some(client)) = (self.partitions.get(&partition), self.reads_as.get(&partition))
+                else {
+                    return;
+                };
+                let first = *index;
+                let index = recorder.index_of(*index, topic_id);
+                let copied_below = self.reset_at.get(&partition).filter(|_| index == first).copied();
+                for record in records {
+                    recorder.read(self.load, *client, index, record.offset, &written(&record), now.0);
+                    if !self.config.enable_auto_commit && copied_below <= Some(record.offset) {
+                        let input = Input {
+                            partition: index,
+                            offset: record.offset,
+                            value: recorder.value_of(&written(&record)),
+                        };
+                        self.uncopied.push((partition.clone(), input, now.0));
+                    }
+                }
+            }
+            ConsumerEvent::OutOfRange { partition, position } => {
+                let below = self.reset_at.entry(partition.clone()).or_insert(position);
+                *below = position.max(*below);
+                self.begin(partition, recorder);
+            }
+            ConsumerEvent::Truncated { partition, .. } => self.begin(partition, recorder),
+            ConsumerEvent::Positioned { .. } | ConsumerEvent::Failed { .. } | ConsumerEvent::Corrupt { .. } => {}
+        }
+    }
+}

@@ -1,0 +1,92 @@
+//! Producers that send by a fixed schedule (open loop).
+
+use std::sync::{Arc, Mutex};
+
+use client::{ClientConfig, Producer, ProducerCounters};
+use history::SendOutcome;
+use protocol::Str;
+use rand_distr::Distribution;
+use runtime::{Env, lock};
+use scenario::Conduct;
+
+use crate::record::Recorder;
+use crate::records::{Records, code};
+use crate::rhythm::Rhythm;
+use crate::schedule::Schedule;
+
+/// The producers of a run, which are asked for their counters at the end.
+#[derive(Clone, Default)]
+pub struct RunningProducers(Arc<Mutex<(Vec<Producer>, u64)>>);
+
+impl RunningProducers {
+    /// Keeps a producer, and returns its place.
+    fn add(&self, producer: &Producer) -> usize {
+        let running = &mut lock(&self.0).0;
+        running.push(producer.clone());
+        running.len() - 1
+    }
+
+    /// Counts the requests of a producer that has ended.
+    pub fn ended(&self, counters: ProducerCounters) {
+        lock(&self.0).1 += answered(counters);
+    }
+
+    /// Produce requests that were answered, without repeated ones.
+    pub fn requests(&self) -> u64 {
+        let (running, of_ended) = &*lock(&self.0);
+        of_ended + running.iter().map(|producer| answered(producer.counters())).sum::<u64>()
+    }
+}
+
+/// One producing client without transactions.
+pub struct Producing {
+    pub records: Records,
+    /// How many clients the load has.
+    pub clients: u16,
+    pub config: ClientConfig,
+    pub conduct: Conduct,
+}
+
+impl Producing {
+    /// Sends by the schedule until the loads end. The recorder gets the outcomes.
+    pub async fn run(self, env: Env, recorder: Recorder, mut schedule: Schedule, producers: RunningProducers) {
+        let Self { mut records, clients, config, conduct } = self;
+        let mut rhythm = Rhythm::new(&env, &records.habits);
+        let start = |records: &Records| {
+            Producer::with_sink(&env, config.clone(), records.sink(&recorder)).like_java(conduct.is_kafka())
+        };
+        let mut producer = start(&records);
+        let place = producers.add(&producer);
+        while let Some(intended) = schedule.due(&env, &recorder, records.load).await {
+            for _ in 0..records.habits.burst {
+                let sticky = |topic: &Str, size, count| producer.sticky_partition(topic, size, count);
+                let (record, id) = records.next(&env, &recorder, intended, sticky);
+                if let Err(error) = producer.submit(record, id) {
+                    recorder.done(id, env.mono().0, SendOutcome::Failed(code(&error)));
+                }
+            }
+            if rhythm.keep_silence(&env, || recorder.is_ended()).await {
+                schedule.restart(env.mono().0);
+            }
+            // The new producer is a new client in the history, since its records may overtake those of the old one.
+            if rhythm.is_replaced(&env)
+                && let Some(next) = records.client.checked_add(clients)
+            {
+                records.client = next;
+                producer = start(&records);
+                let old = std::mem::replace(&mut lock(&producers.0).0[place], producer.clone());
+                let producers = producers.clone();
+                env.spawn_detached("closing a producer", async move {
+                    old.flush().await;
+                    producers.ended(old.counters());
+                });
+            }
+        }
+        // Waits for the sends in flight. The process stays until the run ends it.
+        producer.flush().await;
+    }
+}
+
+const fn answered(counters: ProducerCounters) -> u64 {
+    counters.requests.saturating_sub(counters.retries)
+}

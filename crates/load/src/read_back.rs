@@ -1,0 +1,214 @@
+//! The consumers that read everything at the end of a run.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use client::{Admin, ClientConfig, Consumer, ConsumerEvent, IsolationLevel, OffsetSpec, Start};
+use history::{Lookup, PartitionRead, ReadBack};
+use protocol::{Monotonic, Offset, Timestamp, TopicPartition};
+use runtime::{Address, Env};
+use scenario::{Load, Scenario, Topic, timers};
+
+use crate::config::config;
+use crate::consumer::written;
+use crate::record::Recorder;
+
+/// Up to this number partitions are asked for one by one, so that a partition without a leader affects no other.
+const ASKED_APART: usize = 64;
+
+/// The first offsets and the ends of partitions, with one request for each. Partitions without an answer are left
+/// out.
+async fn ends(
+    admin: &Admin,
+    partitions: &[TopicPartition],
+    deadline: Monotonic,
+) -> BTreeMap<TopicPartition, (Offset, Offset)> {
+    let ask = async |spec: OffsetSpec| {
+        let all: Vec<_> = partitions.iter().map(|partition| (partition.clone(), spec)).collect();
+        let answers = admin.cluster().env().timeout_at(deadline, admin.list_offsets(&all)).await;
+        answers.ok().and_then(Result::ok).unwrap_or_default()
+    };
+    let starts = ask(OffsetSpec::Earliest).await;
+    let ends = ask(OffsetSpec::Latest).await;
+    let both = |(partition, start): (TopicPartition, client::OffsetAnswer)| {
+        let end = ends.get(&partition)?.offset;
+        Some((partition, (start.offset, end)))
+    };
+    starts.into_iter().filter_map(both).collect()
+}
+
+/// After this time without a record, the position of the consumer tells whether it has read everything.
+const QUIET: Duration = Duration::from_millis(100);
+/// The time between two looks at open transactions.
+const TICK: Duration = Duration::from_millis(500);
+
+/// Reads every partition from its start to its end with a new consumer, for at most `patience`. Before that, open
+/// transactions get the time to end, and their topics are read with `read_committed`.
+pub async fn read_back(
+    scenario: &Scenario,
+    env: &Env,
+    bootstrap: Vec<Address>,
+    recorder: &Recorder,
+    partitions: &[TopicPartition],
+    patience: Duration,
+) -> ReadBack {
+    let config = config(scenario, "read-back", bootstrap);
+    let admin = Admin::new(env, config.clone());
+    let is_transacted = |it: &&TopicPartition| {
+        scenario.transacting().filter_map(Load::written).any(|topic| it.topic == topic.value.as_str())
+    };
+    let transacted: Vec<TopicPartition> = partitions.iter().filter(is_transacted).cloned().collect();
+    let mut committed = BTreeMap::new();
+    if !transacted.is_empty() {
+        let stable = Admin::new(env, ClientConfig { isolation_level: IsolationLevel::ReadCommitted, ..config });
+        let due = env.mono() + timers::transaction_bound(scenario);
+        let mut called = env.mono();
+        let expiry = timers::transaction_expiry(scenario);
+        while env.mono() < due {
+            if recorder.is_transacting() {
+                called = env.mono();
+            } else if scenario.early_end && called + expiry <= env.mono()
+                || ends(&stable, &transacted, due).await == ends(&admin, &transacted, due).await
+            {
+                break;
+            }
+            env.sleep(TICK).await;
+        }
+        for (index, mut bookmark) in recorder.bookmarks() {
+            let Ok(found) = admin.group_offset(&bookmark.group, &bookmark.partition).await else { break };
+            bookmark.found = Some(found);
+            recorder.amend(index, |transaction| transaction.bookmark = Some(bookmark));
+        }
+        committed = read(&stable, recorder, &transacted, true, patience).await.partitions;
+    }
+    let has_gaps = !transacted.is_empty() || scenario.topics.iter().any(Topic::is_compacted);
+    let deadline = env.mono() + patience;
+    let mut back = read(&admin, recorder, partitions, has_gaps, patience).await;
+    look_up(&admin, &mut back, deadline).await;
+    ReadBack { committed, ..back }
+}
+
+/// Reads partitions with the settings of `admin`. If the logs have gaps, their last batches may have no records, and
+/// then the consumer reports nothing.
+async fn read(
+    admin: &Admin,
+    recorder: &Recorder,
+    partitions: &[TopicPartition],
+    has_gaps: bool,
+    patience: Duration,
+) -> ReadBack {
+    let env = admin.cluster().env();
+    let mut back = ReadBack::default();
+    let deadline = env.mono() + patience;
+    let mut known = BTreeMap::new();
+    if partitions.len() > ASKED_APART {
+        known = ends(admin, partitions, deadline).await;
+    }
+    if known.is_empty() {
+        // The questions may take half of the time in all, so that a partition without a leader leaves time for the
+        // others. The other half is for reading.
+        let part = patience / (2 * u32::try_from(partitions.len()).unwrap_or(u32::MAX / 2)).max(1);
+        for partition in partitions {
+            known.extend(ends(admin, std::slice::from_ref(partition), env.mono() + part).await);
+        }
+    }
+    for (partition, (start, end)) in known {
+        let incomplete = (start < end).then(|| "was not read".to_owned());
+        back.partitions.insert(partition, PartitionRead { incomplete, ..PartitionRead::new(start, end) });
+    }
+    let wanted: Vec<(TopicPartition, Start)> = back
+        .partitions
+        .iter()
+        .filter(|(_, read)| read.incomplete.is_some())
+        .map(|(partition, read)| (partition.clone(), Start::At(read.start)))
+        .collect();
+    let mut consumer = Consumer::new(env, admin.cluster().config().clone(), wanted);
+    while back.partitions.values().any(|read| read.incomplete.is_some()) {
+        let until = if has_gaps { deadline.min(env.mono() + QUIET) } else { deadline };
+        let Ok(event) = env.timeout_at(until, consumer.next()).await else {
+            if until == deadline {
+                break;
+            }
+            for (partition, read) in &mut back.partitions {
+                if consumer.position(partition).is_some_and(|position| position >= read.end) {
+                    read.incomplete = None;
+                }
+            }
+            continue;
+        };
+        let Some(read) = back.partitions.get_mut(event.partition()) else { continue };
+        match event {
+            ConsumerEvent::Records { records, next, .. } => {
+                for record in records {
+                    let value = recorder.value_of(&written(&record));
+                    if record.offset < read.end {
+                        read.records.push((record.offset, value));
+                        read.times.push(record.timestamp);
+                    }
+                }
+                read.incomplete = (next < read.end).then(|| format!("reading stopped at offset {next}"));
+            }
+            // Retention has overtaken the consumer.
+            ConsumerEvent::Positioned { offset, .. } if offset > read.start => {
+                let incomplete = read.incomplete.take().filter(|_| offset < read.end);
+                *read = PartitionRead { incomplete, ..PartitionRead::new(offset, read.end.max(offset)) };
+            }
+            ConsumerEvent::Positioned { .. } => {}
+            ConsumerEvent::Truncated { to, .. } => read.incomplete = Some(format!("was truncated to {to} while read")),
+            ConsumerEvent::OutOfRange { position, .. } => {
+                read.incomplete = Some(format!("offset {position} was out of range while read"));
+            }
+            ConsumerEvent::Corrupt { position, problem, .. } => {
+                read.incomplete = Some(format!("bytes at offset {position}: {problem}"));
+            }
+            ConsumerEvent::Failed { error, .. } => read.incomplete = Some(format!("reading failed: {error}")),
+        }
+    }
+    back
+}
+
+/// Asks the leaders for offsets by time: for the newest record, for times before and after all records, and for some
+/// in between.
+async fn look_up(admin: &Admin, back: &mut ReadBack, deadline: Monotonic) {
+    let asked: Vec<TopicPartition> = back
+        .partitions
+        .iter()
+        .filter(|(_, read)| read.incomplete.is_none() && !read.times.is_empty())
+        .map(|(partition, _)| partition.clone())
+        .take(ASKED_APART)
+        .collect();
+    for question in 0..6 {
+        let spec = |partition: &TopicPartition| {
+            let times = &back.partitions[partition].times;
+            let newest = times.iter().max().copied().unwrap_or(Timestamp::NONE);
+            let at = match question {
+                0 => return OffsetSpec::MaxTimestamp,
+                1 => Timestamp(0),
+                2 => Timestamp(newest.0 + 1),
+                3 => times[times.len() / 3],
+                4 => times[times.len() / 2],
+                _ => Timestamp(times[times.len() * 2 / 3].0 + 1),
+            };
+            OffsetSpec::Timestamp(at)
+        };
+        let questions: Vec<_> = asked.iter().map(|partition| (partition.clone(), spec(partition))).collect();
+        let answers = admin.cluster().env().timeout_at(deadline, admin.list_offsets(&questions)).await;
+        let Ok(Ok(answers)) = answers else { return };
+        for (partition, spec) in questions {
+            let (Some(answer), Some(read)) = (answers.get(&partition), back.partitions.get_mut(&partition)) else {
+                continue;
+            };
+            let asked = match spec {
+                OffsetSpec::Timestamp(at) => Some(at),
+                _ => None,
+            };
+            read.lookups.push(Lookup { asked, offset: answer.offset, timestamp: answer.timestamp });
+        }
+    }
+    // If old records were deleted meanwhile, the answers are about another log than the one that was read.
+    for (partition, (start, _)) in ends(admin, &asked, deadline).await {
+        if let Some(read) = back.partitions.get_mut(&partition).filter(|read| read.start != start) {
+            read.lookups.clear();
+        }
+    }
+}

@@ -1,0 +1,241 @@
+//! The send times of one client of an open-loop load. They are fixed in advance and do not depend on answers.
+
+use std::task::Poll;
+use std::time::Duration;
+
+use protocol::Monotonic;
+use rand::Rng;
+use rand_chacha::ChaCha8Rng;
+use runtime::Env;
+use scenario::{Arrivals, RateStep};
+
+use crate::curve::Curve;
+use crate::record::Recorder;
+
+/// How often a paused load examines whether it may go on.
+const PAUSE_CHECK: Duration = Duration::from_millis(10);
+
+/// The least and the most time after which a client looks whether its rate has changed, in ns.
+const LOOK: (u64, u64) = (50_000, 100_000_000);
+
+/// A client that is behind lets the other tasks of its process run after so many sends, or none of them would leave.
+const IN_A_ROW: u32 = 256;
+
+/// A client is behind its schedule if a send has waited for longer than this, in ns.
+const BEHIND: u64 = 500_000_000;
+
+/// What a schedule needs whose rate changes.
+#[derive(Debug)]
+struct Varying {
+    curve: Curve,
+    /// How many records the client sends at each of its times.
+    together: u64,
+    /// How many of the client's mean intervals lie between [`Schedule::last`] and its next send.
+    ahead: f64,
+    /// The client's sends in each burst, and the time between two bursts.
+    bursts: (u64, u64),
+}
+
+#[derive(Debug)]
+pub struct Schedule {
+    /// The beginning.
+    origin: u64,
+    /// How many times were returned since `origin`; of a varying schedule, those of bursts.
+    count: u64,
+    /// The rate of the whole load, in thousandths of an operation per second.
+    rate: u64,
+    clients: u64,
+    client: u64,
+    arrivals: Arrivals,
+    /// The time up to which random or varying arrivals are decided.
+    last: u64,
+    varying: Option<Varying>,
+    /// How many sends of a varying schedule were due without a wait.
+    in_a_row: u32,
+    rng: ChaCha8Rng,
+}
+
+impl Schedule {
+    /// The schedule of client `client` of `clients` that share `rate`, from `origin` on. `rng` is the client's own
+    /// random stream.
+    pub fn new(origin: u64, rate: u64, clients: u32, client: u32, arrivals: Arrivals, rng: ChaCha8Rng) -> Self {
+        assert!(rate > 0, "a load of no rate has no schedule");
+        Self {
+            origin,
+            count: 0,
+            rate,
+            clients: u64::from(clients),
+            client: u64::from(client),
+            arrivals,
+            last: origin,
+            varying: None,
+            in_a_row: 0,
+            rng,
+        }
+    }
+
+    /// Lets the rate follow a curve, and adds bursts of so many records so often. The client sends `together` records
+    /// at each of its times.
+    pub fn varied(mut self, curve: Option<Curve>, together: u64, bursts: Option<(u64, u64)>) -> Self {
+        if curve.is_some() || bursts.is_some() {
+            let curve = curve
+                .unwrap_or_else(|| Curve::of(0, &[RateStep { rate: self.rate * together, ..RateStep::default() }]));
+            let (records, every) = bursts.unwrap_or_default();
+            let own = records.div_ceil(together).saturating_sub(self.client).div_ceil(self.clients);
+            self.varying = Some(Varying {
+                curve,
+                together,
+                ahead: (self.client as f64 + 0.5) / self.clients as f64,
+                bursts: (own, every),
+            });
+        }
+        self
+    }
+
+    /// The next intended send of a varying schedule if it is due, or else when to look again.
+    fn due_at(&mut self, now: u64) -> Option<Result<u64, u64>> {
+        let Varying { curve, together, ahead, bursts: (sends, every) } = self.varying.as_mut()?;
+        let burst = self.count.checked_div(*sends).map_or(u64::MAX, |over| self.origin + over * *every);
+        loop {
+            let (step, until) = curve.at(self.last);
+            let interval = (self.clients * *together) as f64 * 1e12 / step.rate as f64;
+            let send =
+                if step.rate == 0 { u64::MAX } else { self.last.saturating_add((*ahead * interval).round() as u64) };
+            let next = send.min(burst).min(until);
+            if next > now {
+                return Some(Err(next.min(curve.planned().clamp(now + LOOK.0, now + LOOK.1))));
+            }
+            if next == burst {
+                self.count += 1;
+                return Some(Ok(burst));
+            }
+            *ahead -= (next - self.last) as f64 / interval;
+            self.last = next;
+            if next < until {
+                *ahead += if self.arrivals == Arrivals::Poisson { exponential(&mut self.rng) } else { 1.0 };
+                return Some(Ok(send));
+            }
+        }
+    }
+
+    /// The next intended send at the fixed rate.
+    pub fn next(&mut self) -> u64 {
+        match self.arrivals {
+            Arrivals::Uniform => {
+                let turn = u128::from(self.count * self.clients + self.client);
+                self.count += 1;
+                self.origin + u64::try_from(turn * 1_000_000_000_000 / u128::from(self.rate)).unwrap_or(u64::MAX / 2)
+            }
+            Arrivals::Poisson => {
+                let mean = self.clients as f64 * 1e12 / self.rate as f64;
+                self.last += (exponential(&mut self.rng) * mean) as u64;
+                self.last
+            }
+        }
+    }
+
+    /// Waits until the next send is due and returns its intended time. Returns `None` when the loads end. Nothing is
+    /// due while the load is paused or the client rests.
+    pub async fn due(&mut self, env: &Env, recorder: &Recorder, load: u16) -> Option<u64> {
+        let client = u16::try_from(self.client).unwrap_or(u16::MAX);
+        while !recorder.is_ended() {
+            if recorder.is_paused(load, client) {
+                env.sleep(PAUSE_CHECK).await;
+                self.restart(env.mono().0);
+                continue;
+            }
+            if self.in_a_row == IN_A_ROW {
+                self.in_a_row = 0;
+                let_others_run().await;
+            }
+            let intended = match self.due_at(env.mono().0) {
+                None => self.next(),
+                Some(Ok(intended)) => {
+                    self.in_a_row += 1;
+                    intended
+                }
+                Some(Err(again)) => {
+                    self.in_a_row = 0;
+                    env.sleep_until(Monotonic(again)).await;
+                    continue;
+                }
+            };
+            if intended > env.mono().0 {
+                env.sleep_until(Monotonic(intended)).await;
+            }
+            if recorder.is_ended() {
+                break;
+            }
+            if !recorder.is_paused(load, client) {
+                return Some(intended);
+            }
+        }
+        None
+    }
+
+    /// The sends that were due before the loads ended at `end` and are still to be made, if the first of them had
+    /// waited for longer than a send may in a healthy run.
+    pub fn overdue(&mut self, end: u64) -> Vec<u64> {
+        let next = || self.due_at(end).unwrap_or_else(|| Ok(self.next())).ok().filter(|intended| *intended < end);
+        let mut times: Vec<u64> = std::iter::from_fn(next).collect();
+        if times.first().is_some_and(|first| end - first <= BEHIND) {
+            times.clear();
+        }
+        times
+    }
+
+    /// Goes on after a pause. Sends that would have been due meanwhile are skipped.
+    pub fn restart(&mut self, now: u64) {
+        (self.origin, self.count, self.last) = (now, 0, now);
+    }
+}
+
+async fn let_others_run() {
+    let mut has_waited = false;
+    std::future::poll_fn(|cx| {
+        if std::mem::replace(&mut has_waited, true) {
+            return Poll::Ready(());
+        }
+        cx.waker().wake_by_ref();
+        Poll::Pending
+    })
+    .await;
+}
+
+/// An exponentially distributed number with the mean 1.
+fn exponential(rng: &mut ChaCha8Rng) -> f64 {
+    // In (0, 1]: 53 random bits, and never 0.
+    -libm::log(((rng.next_u64() >> 11) + 1) as f64 / (1u64 << 53) as f64)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use rand::SeedableRng;
+
+    fn schedule(arrivals: Arrivals, client: u32) -> Schedule {
+        Schedule::new(1_000, 2_000_000, 4, client, arrivals, ChaCha8Rng::seed_from_u64(7))
+    }
+
+    #[test]
+    fn clients_share_a_uniform_rate_in_turn() {
+        let times: Vec<u64> = (0..4).map(|client| schedule(Arrivals::Uniform, client).next()).collect();
+        assert_eq!(times, [1_000, 501_000, 1_001_000, 1_501_000]);
+        let mut one = schedule(Arrivals::Uniform, 0);
+        let third = (one.next(), one.next(), one.next()).2;
+        assert_eq!(third, 1_000 + 2 * 2_000_000);
+    }
+
+    #[test]
+    fn poisson_arrivals_have_the_wanted_mean_rate() {
+        let mut schedule = schedule(Arrivals::Poisson, 0);
+        let mut last = 0;
+        for _ in 0..100_000 {
+            let next = schedule.next();
+            assert!(next >= last);
+            last = next;
+        }
+        let mean = (last - 1_000) / 100_000;
+        assert!((1_980_000..2_020_000).contains(&mean), "{mean} ns between two sends of one of 4 clients of 2k/s");
+    }
+}

@@ -1,0 +1,41 @@
+//! Creates the topics of a scenario.
+
+use client::{Admin, NewTopic};
+use rand_distr::Distribution;
+use runtime::{Address, Env};
+use scenario::Scenario;
+
+use crate::config::config;
+
+/// Creates the scenario's topics. `Err` names a topic that could not be created, and the reason.
+pub async fn create_topics(scenario: &Scenario, env: &Env, bootstrap: Vec<Address>) -> Result<(), String> {
+    let admin = Admin::new(env, config(scenario, "admin", bootstrap));
+    let topics: Vec<NewTopic> = scenario
+        .topics
+        .iter()
+        .map(|topic| {
+            let replicas = i16::try_from(topic.replicas.value).unwrap_or(i16::MAX);
+            let new = NewTopic::new(topic.name.value.as_str(), topic.partitions.cast_signed(), replicas);
+            topic.config.iter().fold(new, |new, (name, value)| new.with_config(name, value))
+        })
+        .collect();
+    // A controller refuses a request that needs more than 10,000 records. Each topic needs a few, and each partition
+    // one.
+    let mut rest = &topics[..];
+    while !rest.is_empty() {
+        let mut room = ASKED_AT_ONCE;
+        let fitting = |topic: &&NewTopic| {
+            room -= topic.partitions;
+            room >= 0
+        };
+        let (some, others) = rest.split_at(rest.iter().take_while(fitting).count().max(1));
+        for (name, result) in admin.create_topics(some).await {
+            result.map_err(|error| format!("topic {name} cannot be made: {error}"))?;
+        }
+        rest = others;
+    }
+    Ok(())
+}
+
+/// The most partitions that one request creates.
+const ASKED_AT_ONCE: i32 = 5_000;

@@ -1,0 +1,288 @@
+//! A client that writes in transactions, and notes each step in the history before it takes it.
+//!
+//! The transactional id is the name of the client's host. A producer that cannot go on is replaced by a new one with
+//! the same id, as an application would do it.
+
+use std::time::Duration;
+
+use client::{Admin, ClientConfig, CommitOutcome, Membership, TransactionError, TransactionalProducer};
+use futures_util::future::join;
+use history::{Bookmark, Input, SendOutcome, Takeover, Transaction};
+use protocol::{ErrorCode, LeaderEpoch, Offset, Str, TopicPartition};
+use rand::RngExt;
+use rand_chacha::ChaCha8Rng;
+use runtime::Env;
+use scenario::Conduct;
+
+use crate::producer::RunningProducers;
+use crate::record::Recorder;
+use crate::records::Records;
+use crate::rhythm::Rhythm;
+use crate::schedule::Schedule;
+
+/// The pause after a producer could not be made.
+const PAUSE: Duration = Duration::from_millis(500);
+
+/// What is the same for all processes of a client.
+#[derive(Clone)]
+pub struct Transacting {
+    pub load: u16,
+    pub client: u16,
+    pub records: Records,
+    pub config: ClientConfig,
+    pub conduct: Conduct,
+    pub recorder: Recorder,
+    pub producers: RunningProducers,
+}
+
+/// One process of a client.
+pub struct Transactor {
+    own: Transacting,
+    env: Env,
+    producer: Option<TransactionalProducer>,
+    /// The id and epoch of the last transaction.
+    last: Option<(i64, i16)>,
+    rng: ChaCha8Rng,
+}
+
+/// A transaction that has begun: its producer, and its index in the history.
+struct Open {
+    producer: TransactionalProducer,
+    index: usize,
+}
+
+impl Transacting {
+    /// A process starts.
+    pub fn start(&self, env: &Env) -> Transactor {
+        self.recorder.transactor_started(self.load, self.client, self.records.load, env.mono().0);
+        let mut own = self.clone();
+        own.config.transactional_id = Some(own.config.client_id.clone());
+        Transactor { own, env: env.clone(), producer: None, last: None, rng: env.rng("transactions") }
+    }
+
+    /// Makes a new producer, which fences the earlier ones.
+    async fn take_over(&self, env: &Env) -> Option<TransactionalProducer> {
+        let sink = self.records.sink(&self.recorder);
+        let producer = Box::pin(TransactionalProducer::init(env, self.config.clone(), sink)).await.ok()?;
+        self.recorder.took_over(Takeover { producer: producer.identity(), at_ns: env.mono().0 });
+        Some(producer.like_java(self.conduct.is_kafka()))
+    }
+}
+
+impl Transactor {
+    /// Writes transactions by the schedule until the loads end.
+    pub async fn write(mut self, mut schedule: Schedule) {
+        let env = self.env.clone();
+        let recorder = self.own.recorder.clone();
+        let habits = self.own.records.habits.clone();
+        let admin = (habits.offsets > 0).then(|| Admin::new(&env, self.own.config.clone()));
+        let mut rhythm = Rhythm::new(&env, &habits);
+        while self.get_ready().await
+            && let Some(first) = schedule.due(&env, &recorder, self.own.load).await
+        {
+            let Some(mut open) = self.begin(Vec::new()) else { continue };
+            // A slow load ends its transaction early, so that it does not time out.
+            let until = env.mono() + self.own.config.transaction_timeout / 2;
+            let mut due = Some(first);
+            for number in 1..=habits.transaction {
+                let Some(intended) = due else { break };
+                if !self.send(&mut open, intended).await {
+                    break;
+                }
+                if number % habits.burst == 0 && number < habits.transaction {
+                    due = env.timeout_at(until, schedule.due(&env, &recorder, self.own.load)).await.ok().flatten();
+                }
+            }
+            if self.happens(habits.abandons) {
+                self.abandon(open).await;
+            } else if self.happens(habits.twins) {
+                self.meet_twin(open).await;
+            } else if let Some(admin) = admin.as_ref().filter(|_| self.happens(habits.offsets)) {
+                self.end_with_bookmark(open, admin).await;
+            } else {
+                self.end(open).await;
+            }
+            if rhythm.keep_silence(&env, || recorder.is_ended()).await {
+                schedule.restart(env.mono().0);
+            }
+            if rhythm.is_replaced(&env) {
+                self.replace(None);
+            }
+        }
+        self.give_up(&mut schedule);
+        self.finish();
+    }
+
+    /// Counts as errors the records that were due while the client was stuck in its last transaction.
+    fn give_up(&mut self, schedule: &mut Schedule) {
+        let Transacting { records, recorder, load, client, .. } = &mut self.own;
+        let Some(end) = recorder.ended_ns().filter(|_| !recorder.is_paused(*load, *client)) else { return };
+        for intended in schedule.overdue(end) {
+            for _ in 0..records.habits.burst {
+                let (_, id) = records.next(&self.env, recorder, intended, |_, _, _| 0);
+                recorder.done(id, self.env.mono().0, SendOutcome::NOT_TAKEN);
+            }
+        }
+    }
+
+    /// Writes a record for each input, and commits the offsets behind the inputs with them. Each input has the time at
+    /// which it was read.
+    pub async fn copy(
+        &mut self,
+        inputs: &[(Input, u64)],
+        member: &Membership,
+        offsets: &[(TopicPartition, Offset, LeaderEpoch)],
+    ) -> CommitOutcome {
+        let Some(mut open) = self.begin(inputs.iter().map(|(input, _)| *input).collect()) else { return ABORTED };
+        for (_, read_ns) in inputs {
+            if !self.send(&mut open, *read_ns).await {
+                break;
+            }
+        }
+        // The producer keeps an error, and refuses the commit then.
+        let _kept = open.producer.send_offsets_with_epochs(member, offsets).await;
+        self.end(open).await
+    }
+
+    /// Makes a producer unless there is one. Returns `false` if the loads end before that succeeds.
+    pub async fn get_ready(&mut self) -> bool {
+        while self.producer.is_none() {
+            let producer = self.own.take_over(&self.env).await;
+            self.replace(producer);
+            if self.producer.is_none() {
+                if self.own.recorder.is_ended() {
+                    return false;
+                }
+                self.env.sleep(PAUSE).await;
+            }
+        }
+        true
+    }
+
+    /// No further transaction follows.
+    pub fn finish(mut self) {
+        self.replace(None);
+        self.own.recorder.transactor_finished(self.own.load, self.own.client);
+    }
+
+    /// The next producer is a new client in the history.
+    fn replace(&mut self, next: Option<TransactionalProducer>) {
+        if next.is_some() {
+            self.own.records.client = self.own.recorder.new_reader(self.own.records.load);
+        }
+        if let Some(old) = std::mem::replace(&mut self.producer, next) {
+            self.own.producers.ended(old.counters());
+        }
+    }
+
+    fn happens(&mut self, share: u64) -> bool {
+        self.rng.random_range(0..1_000_000) < share
+    }
+
+    fn begin(&mut self, inputs: Vec<Input>) -> Option<Open> {
+        let producer = self.producer.take()?;
+        let identity = producer.identity();
+        let has_own_epoch = producer.has_epoch_per_transaction();
+        let index = self.own.recorder.begin(Transaction {
+            load: self.own.load,
+            client: self.own.client,
+            id: self.own.config.transactional_id.clone().unwrap_or_default(),
+            producer: identity,
+            has_own_epoch,
+            shares_epoch: self.last.replace(identity) == Some(identity),
+            inputs,
+            began_ns: self.env.mono().0,
+            ..Transaction::default()
+        });
+        Some(Open { producer, index })
+    }
+
+    /// Sends a record. Returns whether the transaction can still be committed.
+    async fn send(&mut self, open: &mut Open, intended_ns: u64) -> bool {
+        let Transacting { records, recorder, .. } = &mut self.own;
+        let sticky = |topic: &Str, size, count| open.producer.sticky_partition(topic, size, count);
+        let (record, id) = records.next(&self.env, recorder, intended_ns, sticky);
+        recorder.amend(open.index, |transaction| transaction.sends.push(id));
+        let is_sent = open.producer.submit(record, id).await.is_ok();
+        if !is_sent {
+            recorder.done(id, self.env.mono().0, SendOutcome::NOT_TAKEN);
+        }
+        is_sent
+    }
+
+    /// Commits or aborts. The producer is kept if it can go on.
+    async fn end(&mut self, Open { mut producer, index }: Open) -> CommitOutcome {
+        let recorder = self.own.recorder.clone();
+        producer.flush().await;
+        let mut outcome = ABORTED;
+        if !self.happens(self.own.records.habits.aborts) {
+            recorder.amend(index, |transaction| transaction.asked_ns = Some(self.env.mono().0));
+            match producer.commit().await {
+                Ok(()) => {
+                    recorder.committed(index, self.env.mono().0);
+                    outcome = CommitOutcome::Done;
+                }
+                // No request to commit has left.
+                Err(TransactionError::Abortable(_)) => recorder.amend(index, |transaction| transaction.asked_ns = None),
+                Err(TransactionError::Fatal(_)) => outcome = CommitOutcome::Unknown,
+            }
+        }
+        let goes_on = outcome == CommitOutcome::Done || producer.abort().await.is_ok();
+        self.producer = Some(producer);
+        if !goes_on {
+            self.replace(None);
+        }
+        outcome
+    }
+
+    /// Leaves the transaction open, and goes on under another transactional id.
+    async fn abandon(&mut self, open: Open) {
+        open.producer.flush().await;
+        self.own.producers.ended(open.producer.counters());
+        self.own.config.transactional_id = Some(self.name_after(&open));
+    }
+
+    /// A name that only this transaction leads to.
+    fn name_after(&self, open: &Open) -> Str {
+        format!("{}.{}", self.own.config.client_id, open.index).into()
+    }
+
+    /// A second producer takes the transactional id. The first one knows nothing of it, and goes on a moment later.
+    async fn meet_twin(&mut self, mut open: Open) {
+        open.producer.flush().await;
+        let twin = self.own.clone();
+        let env = self.env.clone();
+        let delay = Duration::from_millis(1 << self.rng.random_range(0..9));
+        let writes = self.rng.random_bool(0.5);
+        let zombie = async {
+            env.sleep(delay).await;
+            if writes {
+                self.send(&mut open, env.mono().0).await;
+            }
+            self.end(open).await
+        };
+        let (next, _) = join(twin.take_over(&env), zombie).await;
+        self.replace(next);
+    }
+
+    /// Adds an offset of a new group to the transaction, which a plain commit follows in half of the cases.
+    async fn end_with_bookmark(&mut self, mut open: Open, admin: &Admin) {
+        let group = self.name_after(&open);
+        let index = open.index;
+        let partition = TopicPartition::new(self.own.records.topic.clone(), 0);
+        let written = Offset(1);
+        let unanswered = open.producer.unanswered();
+        let sent = open.producer.send_offsets(&Membership::none(group.clone()), &[(partition.clone(), written)]).await;
+        // A request without an answer may write the offset again at any time.
+        let mut is_certain = sent.is_ok() && open.producer.unanswered() == unanswered;
+        let overwritten = Some(Offset(2)).filter(|_| is_certain && self.rng.random_bool(0.5));
+        if let Some(offset) = overwritten {
+            is_certain = admin.set_group_offset(&group, &partition, offset).await.is_ok();
+        }
+        let bookmark = is_certain.then_some(Bookmark { group, partition, written, overwritten, found: None });
+        self.own.recorder.amend(index, |transaction| transaction.bookmark = bookmark);
+        self.end(open).await;
+    }
+}
+
+const ABORTED: CommitOutcome = CommitOutcome::Refused(ErrorCode::TransactionAbortable);

@@ -1,0 +1,196 @@
+//! Begins and ends faults on a target.
+
+use std::time::Duration;
+
+use history::Seconds;
+use history::hosts::node_id;
+use report::SkippedRow;
+use report::measure::FaultSpan;
+use scenario::timers::nanos;
+use scenario::{Action, FaultLine, Heal, Sides};
+
+use crate::resolve::Resolver;
+use crate::target::{Begun, Fault, Refusal, Target};
+use crate::timeline::{Active, Cue, Timeline, Todo};
+
+/// How often the player examines a target that is busy, and the condition of `until`.
+pub const TICK: Duration = Duration::from_millis(50);
+
+/// The faults that `heal` ends on a link.
+const OF_LINKS: &[&str] = &["cut", "slow_link", "loss", "flap", "delay_messages", "late_message", "lost_message"];
+
+/// Begins a fault, with the event that it follows if it follows one.
+pub(crate) async fn begin<'a>(target: &mut impl Target<'a>, line: &FaultLine, cue: Option<&Cue>) {
+    let rng = match cue {
+        Some(Cue { before: before @ 1.., .. }) => target.rng(&format!("fault/{}/{before}", line.label)),
+        _ => target.rng(&format!("fault/{}", line.label)),
+    };
+    let cluster = &target.timeline().scenario.cluster;
+    let there = cue.and_then(|cue| cue.there.as_deref());
+    let ((hosts, sides), leaders) =
+        target.with_roles(|roles| (Resolver { cluster, roles, rng, there }.of(&line.action), roles.leaders())).await;
+    let start_ns = target.now();
+
+    let has_no_host = hosts.is_empty() && sides.as_ref().is_none_or(|(from, to)| from.is_empty() || to.is_empty());
+    match &line.action {
+        Action::Heal(which) => return heal(target, which, sides.as_ref()),
+        Action::Topic(_) | Action::Upgrade(_) => {}
+        _ if has_no_host && line.within_budget => {
+            let refusal = Refusal { reason: "nobody", why: "there is no such host now".to_owned() };
+            return skip(target, line, line.action.word().to_owned(), refusal);
+        }
+        _ if has_no_host => {
+            let miss = format!("the fault {} found no host at {}", line.label, Seconds(start_ns));
+            return target.timeline().misses.push(miss);
+        }
+        _ => {}
+    }
+
+    let mut what = describe(line, &hosts, sides.as_ref());
+    let involved = match &sides {
+        Some((from, to)) => from.iter().chain(to.iter().filter(|host| !from.contains(host))).cloned().collect(),
+        None => hosts.clone(),
+    };
+    let index = target.timeline().faults.len();
+    let fault = Fault { index, line, hosts: &hosts, sides: sides.as_ref(), involved: &involved };
+    let Begun { down, hits } = match target.begin(&fault) {
+        Ok(begun) => begun,
+        Err(refusal) => return skip(target, line, what, refusal),
+    };
+
+    let led: usize = hosts.iter().map(|host| leaders.iter().filter(|leader| **leader == node_id(host)).count()).sum();
+    if !line.action.downs().is_empty() && !leaders.is_empty() {
+        what.push_str(&format!(" (led {led}/{})", leaders.len()));
+    }
+    let timeline = target.timeline();
+    plan_end(timeline, line, index, start_ns, !down.is_empty());
+    timeline.active.push(Active { down, ended: false, within_budget: line.within_budget });
+    timeline.sides.push(sides);
+    timeline.faults.push(FaultSpan {
+        label: line.label.clone(),
+        kind: line.action.word().to_owned(),
+        what,
+        start_ns,
+        end_ns: u64::MAX,
+        hosts: involved,
+        partitions: led as u64,
+        hits,
+    });
+    target.after_begin(index);
+}
+
+/// Plans the end of a fault, and the start of the hosts that it stops.
+fn plan_end(timeline: &mut Timeline<'_>, line: &FaultLine, index: usize, start_ns: u64, took_hosts_down: bool) {
+    let goes_on = matches!(&line.action, Action::Process(action) if action.goes_on());
+    let (lasts, restarts) = match line.restart_after.filter(|_| !goes_on) {
+        Some(after) if took_hosts_down => (Some(after), None),
+        // No host is down yet: the process may stop by itself.
+        Some(after) => (line.lasts.or(Some(after)), Some(after)),
+        None => (line.lasts, None),
+    };
+    if let Some(lasts) = lasts {
+        timeline.plan(start_ns.saturating_add(lasts), Todo::End(index));
+    }
+    if let Some(after) = restarts {
+        timeline.plan(start_ns.saturating_add(after), Todo::Restart(index));
+    }
+}
+
+/// Records that a fault is left out.
+pub fn skip<'a>(target: &mut impl Target<'a>, line: &FaultLine, what: String, Refusal { reason, why }: Refusal) {
+    target.note(format!("{} is left out ({reason}): {why}", line.label));
+    let row = SkippedRow { label: line.label.clone(), what, at_ns: target.now(), reason: reason.to_owned(), why };
+    target.timeline().skipped.push(row);
+}
+
+/// Ends a fault and starts its hosts again.
+pub fn end<'a>(target: &mut impl Target<'a>, index: usize) {
+    let now = target.now();
+    if target.timeline().active[index].ended {
+        return;
+    }
+    if target.is_stopping(index) {
+        return target.timeline().plan(now + nanos(TICK), Todo::End(index));
+    }
+    target.timeline().active[index].ended = true;
+    target.timeline().faults[index].end_ns = now;
+    target.end(index);
+    let down = target.timeline().active[index].down.clone();
+    start_again(target, &down);
+    target.after_end(index);
+}
+
+/// Ends all faults that have begun.
+pub fn end_all<'a>(target: &mut impl Target<'a>) {
+    for index in 0..target.timeline().faults.len() {
+        end(target, index);
+    }
+}
+
+/// Starts the hosts that have stopped because of a fault.
+pub fn restart<'a>(target: &mut impl Target<'a>, index: usize) {
+    target.reap_failed();
+    let hosts = target.timeline().faults[index].hosts.clone();
+    start_again(target, &hosts);
+}
+
+/// Starts hosts unless a fault keeps them down.
+pub fn start_again<'a>(target: &mut impl Target<'a>, hosts: &[String]) {
+    for host in hosts {
+        if !target.timeline().active.iter().any(|active| !active.ended && active.down.contains(host)) {
+            target.start(host);
+        }
+    }
+}
+
+/// Ends the faults that a `heal` means. Those that wait for an event no longer do.
+fn heal<'a>(target: &mut impl Target<'a>, which: &Heal, sides: Option<&Sides>) {
+    let has_label = |label: &str| match which {
+        Heal::All => true,
+        Heal::Label(meant) => label == meant.value,
+        Heal::Link(_) => false,
+    };
+    let lines = &target.timeline().scenario.faults;
+    target.forget_events(&|line| has_label(&lines[line].label));
+    let Timeline { todo, cues, .. } = target.timeline();
+    todo.retain(|_, todo| !matches!(todo, Todo::Follow(cue) if has_label(&lines[cues[*cue].line].label)));
+
+    let is_on_link = |span: &FaultSpan| {
+        let Some((from, to)) = sides.filter(|_| matches!(which, Heal::Link(_))) else { return false };
+        OF_LINKS.contains(&span.kind.as_str()) && span.hosts.iter().all(|host| from.contains(host) || to.contains(host))
+    };
+    for index in 0..target.timeline().faults.len() {
+        let span = &target.timeline().faults[index];
+        if has_label(&span.label) || is_on_link(span) {
+            end(target, index);
+        }
+    }
+}
+
+/// A fault in the form of a scenario, with resolved hosts.
+fn describe(line: &FaultLine, hosts: &[String], links: Option<&Sides>) -> String {
+    let word = format!("{} {}", line.action.word(), line.action.before_link());
+    let word = word.trim_end();
+    let side = |list: &[String]| match list {
+        [one] => one.clone(),
+        many => format!("{{{}}}", many.join(", ")),
+    };
+    let way = match line.action.target() {
+        scenario::Target::Link(link) if link.value.one_way => "->",
+        _ => "|",
+    };
+    match &line.action {
+        Action::Topic(action) => return format!("{word} {}", action.topic.value),
+        Action::Upgrade(upgrade) => return format!("{word} {}", upgrade.feature),
+        _ => {}
+    }
+    match links {
+        // If both sides are the same set, the fault hits every pair of it.
+        Some((from, to)) if way == "|" && from == to && from.len() > 1 => match &from[..] {
+            [one, two] => format!("{word} {one} | {two}"),
+            many => format!("{word} among {}", side(many)),
+        },
+        Some((from, to)) => format!("{word} {} {way} {}", side(from), side(to)),
+        None => format!("{word} {}", side(hosts)),
+    }
+}

@@ -1,0 +1,18 @@
+//! Plays the timeline of a scenario on a [`Target`]: its phases one after the other, and its faults at their times.
+//!
+//! The player decides what is due and whom it hits, and records that in the [`Timeline`]. The target has the clock and
+//! the processes. [`local`] is the target of real processes; the crate `sim` has that of the simulated world.
+
+pub mod faults;
+pub mod local;
+mod pacer;
+pub mod phases;
+mod resolve;
+mod target;
+mod timeline;
+
+pub use target::{Begun, Fault, Placement, Refusal, Roles, Target};
+pub use timeline::{Cue, Timeline};
+
+#[cfg(test)]
+mod tests;

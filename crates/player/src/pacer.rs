@@ -1,0 +1,102 @@
+//! What phases do to loads: pauses, rates and ramps, and the early end of a phase.
+
+use history::SendOutcome;
+use load::curve::Curve;
+use load::record::Recorder;
+use report::measure::RampRow;
+use scenario::{Phase, PhaseRate, RateSource, Scenario};
+
+pub struct Pacer<'a> {
+    scenario: &'a Scenario,
+    recorder: Recorder,
+    /// The loads with `rate = "phase"`. They share the rate evenly.
+    loads: Vec<usize>,
+    /// The rate of each of them.
+    pub curve: Curve,
+    rate: u64,
+    /// When the present step began, and when it ends. Outside of a ramp a step is a phase.
+    step: (u64, u64),
+    /// Invariant: all sends before this one had their outcome when the step began.
+    oldest: usize,
+    pub ramps: Vec<RampRow>,
+}
+
+impl<'a> Pacer<'a> {
+    pub fn new(scenario: &'a Scenario, recorder: Recorder) -> Self {
+        let loads =
+            (0..scenario.loads.len()).filter(|load| scenario.loads[*load].habits.shape.rate == RateSource::Phases);
+        Self {
+            scenario,
+            recorder,
+            loads: loads.collect(),
+            curve: Curve::default(),
+            rate: 0,
+            step: (0, 0),
+            oldest: 0,
+            ramps: Vec::new(),
+        }
+    }
+
+    pub fn begin(&mut self, phase: &Phase, now: u64) {
+        for (list, paused) in [(&phase.pause, true), (&phase.resume, false)] {
+            for load in list {
+                if let Some(index) = self.scenario.loads.iter().position(|known| known.name.value == load.value) {
+                    self.recorder.set_paused(index, paused);
+                }
+            }
+        }
+        match phase.pacing.rate.as_ref().map(|rate| rate.value) {
+            Some(PhaseRate::Fixed(rate)) => self.set(now, rate, phase.length),
+            Some(PhaseRate::OfCapacity(hundredths)) => {
+                let capacity = self.ramps.last().map_or(0.0, |ramp| ramp.capacity_per_s);
+                self.set(now, (capacity * hundredths as f64 / 10.0) as u64, phase.length);
+            }
+            Some(PhaseRate::Ramp(ramp)) => {
+                self.ramps.push(RampRow::of(phase.name.value.clone()));
+                self.set(now, ramp.from, ramp.every);
+            }
+            _ => self.set(now, self.rate, phase.length),
+        }
+    }
+
+    fn set(&mut self, now: u64, rate: u64, length: u64) {
+        (self.rate, self.step) = (rate, (now, now.saturating_add(length)));
+        self.curve.set(now, rate / self.loads.len().max(1) as u64, self.step.1);
+    }
+
+    /// When [`Self::go_on`] must be called at the latest.
+    pub const fn deadline(&self) -> u64 {
+        self.step.1
+    }
+
+    /// Begins the next step of a ramp if it is due, and returns whether it has.
+    pub fn go_on(&mut self, phase: &Phase, now: u64) -> bool {
+        let Some(ramp) = phase.pacing.ramp().filter(|_| now >= self.step.1) else { return false };
+        let row = self.ramps.last_mut().expect("the phase has begun");
+        self.recorder.sends(|sends| {
+            let sends = &sends[self.oldest..];
+            row.add(
+                self.step.0..now,
+                self.rate as f64 / 1e3,
+                sends.iter().filter(|send| self.loads.contains(&send.load.into())),
+            );
+            self.oldest +=
+                sends.iter().take_while(|send| send.outcome != SendOutcome::Unresolved && send.done_ns < now).count();
+        });
+        self.set(now, ramp.after(self.rate), ramp.every);
+        true
+    }
+
+    /// Names the busiest resource of the step that has just ended.
+    pub fn set_busiest(&mut self, busiest: Option<String>) {
+        if let Some(step) = self.ramps.last_mut().and_then(|ramp| ramp.steps.last_mut()) {
+            step.busiest = busiest;
+        }
+    }
+
+    /// Whether the phase ends before its time.
+    pub fn is_over(&self, phase: &Phase) -> bool {
+        let is_saturated = phase.pacing.stops_when_saturated && self.ramps.last().is_some_and(|ramp| ramp.is_saturated);
+        is_saturated || phase.until_no_lag && self.recorder.lag() <= phase.pacing.lag_max
+    }
+}

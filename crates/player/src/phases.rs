@@ -1,0 +1,105 @@
+//! Runs the phases, and does what comes due in them.
+
+use report::measure::Window;
+use scenario::timers::{SECOND, nanos};
+use scenario::{At, Phase};
+
+use crate::faults::{self, TICK};
+use crate::target::Target;
+use crate::timeline::Todo;
+
+/// Runs all phases from now on.
+pub async fn play<'a, T: Target<'a>>(target: &mut T) -> Result<(), T::Error> {
+    let origin = target.now();
+    let timeline = target.timeline();
+    let scenario = timeline.scenario;
+    for (line, fault) in scenario.faults.iter().enumerate() {
+        if let At::Absolute(at) = fault.at.value {
+            timeline.plan(origin.saturating_add(at), Todo::Begin(line));
+        }
+    }
+    for phase in &scenario.phases {
+        let end = begin_phase(target, phase);
+        pass(target, phase, end).await?;
+        end_phase(target);
+    }
+    Ok(())
+}
+
+/// Returns the time at which the phase ends at the latest.
+fn begin_phase<'a>(target: &mut impl Target<'a>, phase: &Phase) -> u64 {
+    let start = target.now();
+    let name = &phase.name.value;
+    target.note(format!("phase {name} begins"));
+    target.phase_begins();
+    let timeline = target.timeline();
+    timeline.pacer.begin(phase, start);
+    for (line, fault) in timeline.scenario.faults.iter().enumerate() {
+        if let At::Phase(of, offset) = &fault.at.value
+            && of == name
+        {
+            timeline.plan(start.saturating_add(*offset), Todo::Begin(line));
+        }
+    }
+    let end = start.saturating_add(phase.length);
+    timeline.windows.push(Window { name: name.clone(), start_ns: start, end_ns: end, measured: phase.measure });
+    timeline.in_phase = true;
+    end
+}
+
+async fn pass<'a, T: Target<'a>>(target: &mut T, phase: &Phase, end: u64) -> Result<(), T::Error> {
+    loop {
+        do_what_is_due(target).await;
+        let now = target.now();
+        if target.timeline().pacer.go_on(phase, now) {
+            let busiest = target.step_ends();
+            target.timeline().pacer.set_busiest(busiest);
+        }
+        if phase.until_no_lag {
+            target.update_lag();
+        }
+        // At least once a second, so that the progress is visible.
+        let longest = if phase.until_no_lag || target.is_busy() { nanos(TICK) } else { SECOND };
+        let timeline = target.timeline();
+        if now >= end || timeline.pacer.is_over(phase) {
+            return Ok(());
+        }
+        let planned = timeline.todo.first_key_value().map_or(end, |((at, _), _)| *at);
+        let next = end.min(timeline.pacer.deadline()).min(planned).min(now + longest);
+        target.wait(next).await?;
+    }
+}
+
+/// Ends the phase that is running, if there is one.
+pub fn end_phase<'a>(target: &mut impl Target<'a>) {
+    let now = target.now();
+    let timeline = target.timeline();
+    if std::mem::take(&mut timeline.in_phase)
+        && let Some(window) = timeline.windows.last_mut()
+    {
+        window.end_ns = now;
+        let window = window.clone();
+        target.phase_ends(&window);
+    }
+}
+
+async fn do_what_is_due<'a>(target: &mut impl Target<'a>) {
+    target.go_on();
+    loop {
+        let now = target.now();
+        let timeline = target.timeline();
+        let lines = &timeline.scenario.faults;
+        let Some(due) = timeline.todo.first_entry().filter(|first| first.key().0 <= now) else { return };
+        match due.remove() {
+            Todo::Begin(line) if lines[line].on.is_some() => target.await_event(line),
+            Todo::Begin(line) => faults::begin(target, &lines[line], None).await,
+            Todo::Follow(cue) => {
+                let cue = timeline.cues[cue].clone();
+                faults::begin(target, &lines[cue.line], Some(&cue)).await;
+            }
+            Todo::End(index) if target.outlasts(index) => {}
+            Todo::End(index) => faults::end(target, index),
+            Todo::Restart(index) => faults::restart(target, index),
+        }
+    }
+}

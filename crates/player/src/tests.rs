@@ -1,0 +1,110 @@
+//! The player on a target that has nothing but a clock and the methods without defaults.
+
+use std::convert::Infallible;
+use std::pin::pin;
+use std::task::{Context, Waker};
+
+use client::Metadata;
+use load::record::Recorder;
+use rand_chacha::ChaCha8Rng;
+
+use crate::{Begun, Fault, Refusal, Roles, Target, Timeline, local, phases};
+
+const MS: u64 = 1_000_000;
+
+/// Kills any host but b3, and writes down what it does and when, in ms.
+struct Diary<'a> {
+    timeline: Timeline<'a>,
+    now: u64,
+    lines: Vec<String>,
+}
+
+impl<'a> Target<'a> for Diary<'a> {
+    type Error = Infallible;
+
+    fn timeline(&mut self) -> &mut Timeline<'a> {
+        &mut self.timeline
+    }
+
+    fn now(&self) -> u64 {
+        self.now
+    }
+
+    async fn wait(&mut self, until_ns: u64) -> Result<(), Infallible> {
+        self.now = until_ns;
+        Ok(())
+    }
+
+    fn rng(&self, name: &str) -> ChaCha8Rng {
+        world::stream(1, name)
+    }
+
+    fn start(&mut self, host: &str) {
+        self.lines.push(format!("{} start {host}", self.now / MS));
+    }
+
+    async fn with_roles<R>(&mut self, look: impl FnOnce(&dyn Roles) -> R) -> R {
+        look(&Metadata::default())
+    }
+
+    fn begin(&mut self, fault: &Fault<'_>) -> Result<Begun, Refusal> {
+        if fault.hosts == ["b3"] {
+            return Err(Refusal { reason: "budget", why: "not that one".to_owned() });
+        }
+        self.lines.push(format!("{} kill {}", self.now / MS, fault.hosts.join(" ")));
+        Ok(Begun { down: fault.hosts.to_vec(), hits: 1 })
+    }
+
+    fn end(&mut self, _index: usize) {}
+}
+
+fn plan(faults: &str) -> scenario::Scenario {
+    scenario::good(&format!(
+        r#"schema = 1
+name = "player"
+about = "Hosts that do nothing."
+[cluster]
+brokers = 5
+[topics.orders]
+replicas = 3
+[load.writers]
+produce = "orders"
+rate = "1/s"
+[timeline]
+phases = [{{ name = "first", for = "2s" }}, {{ name = "second", for = "3s" }}]
+faults = [{faults}]
+[expect]
+safety = "all"
+allow = [{{ what = "quorum-loss", why = "there is none" }}]
+"#
+    ))
+}
+
+#[test]
+fn faults_happen_at_their_times_unless_the_target_refuses_them() {
+    let plan = plan(
+        r#"{ at = "first+500ms", kill = "b1", restart_after = "1s" },
+           { at = "1s", kill = "b3", restart_after = "1s", label = "refused" },
+           { at = "second", kill = "leader(orders/0)", restart_after = "1s", label = "lost" },
+           { at = "second+1s", kill = "b2", label = "last" },
+           { at = "second+2s", heal = "last" }"#,
+    );
+    let mut diary = Diary { timeline: Timeline::new(&plan, Recorder::default()), now: 0, lines: Vec::new() };
+    assert!(pin!(phases::play(&mut diary)).poll(&mut Context::from_waker(Waker::noop())).is_ready());
+    assert_eq!(diary.lines, ["500 kill b1", "1500 start b1", "3000 kill b2", "4000 start b2"]);
+    let Timeline { windows, skipped, misses, .. } = &diary.timeline;
+    assert_eq!(windows.iter().map(|window| window.end_ns / MS).collect::<Vec<_>>(), [2_000, 5_000]);
+    assert_eq!(skipped.iter().map(|row| (&*row.label, row.at_ns / MS)).collect::<Vec<_>>(), [("refused", 1_000)]);
+    assert_eq!(misses, &["the fault lost found no host at 2.000s"]);
+}
+
+#[test]
+fn real_processes_refuse_what_they_cannot_do_before_anything_starts() {
+    let obstacle = |fault: &str| local::obstacle(&plan(&format!(r#"{{ at = "1s", {fault}, label = "it" }}"#)));
+    for possible in [r#"kill = "b1""#, r#"kill = "follower(orders/0)""#, r#"kill = "any""#] {
+        assert_eq!(obstacle(possible), None, "{possible}");
+    }
+    for refused in [r#"kill = "controller""#, r#"pause = "b1""#] {
+        assert!(obstacle(refused).is_some_and(|why| why.ends_with("not possible: it")), "{refused}");
+    }
+}

@@ -1,0 +1,115 @@
+//! What the player has planned, and what has happened.
+
+use std::collections::BTreeMap;
+
+use load::curve::Curve;
+use load::record::Recorder;
+use report::SkippedRow;
+use report::measure::{FaultSpan, RampRow, Window};
+use scenario::{Scenario, Sides};
+
+use crate::pacer::Pacer;
+
+/// A planned step.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(crate) enum Todo {
+    /// The time of the fault line with this index has come.
+    Begin(usize),
+    /// A fault begins after the event that it follows: the cue with this index.
+    Follow(usize),
+    /// The fault with this index ends, or the time is over in which its hosts are down.
+    End(usize),
+    /// Hosts that have stopped because of the fault with this index are started again.
+    Restart(usize),
+}
+
+/// An event that a fault has waited for.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub struct Cue {
+    /// The index of the fault's line.
+    pub line: usize,
+    /// How many events the fault has followed before.
+    pub before: u32,
+    pub at_ns: u64,
+    /// The host of the event.
+    pub there: Option<String>,
+}
+
+/// The state of a fault that has begun.
+#[non_exhaustive]
+pub struct Active {
+    /// Hosts that the fault took down. They are started again when it ends.
+    pub down: Vec<String>,
+    pub ended: bool,
+    /// As in the fault's line.
+    pub within_budget: bool,
+}
+
+pub struct Timeline<'a> {
+    pub(crate) scenario: &'a Scenario,
+    pub(crate) pacer: Pacer<'a>,
+    /// By time and order of planning.
+    pub(crate) todo: BTreeMap<(u64, usize), Todo>,
+    planned: usize,
+    /// Events that faults have followed, or will.
+    pub(crate) cues: Vec<Cue>,
+    /// Whether the last window is that of a phase that is running.
+    pub(crate) in_phase: bool,
+    /// The phases as they ran.
+    pub windows: Vec<Window>,
+    /// The faults as they happened.
+    pub faults: Vec<FaultSpan>,
+    /// For each of them: its state.
+    pub active: Vec<Active>,
+    /// For each of them: the hosts on both sides, if it is a fault of a link.
+    pub sides: Vec<Option<Sides>>,
+    /// Faults that found no host, or could not happen.
+    pub misses: Vec<String>,
+    /// Faults of a random plan that were left out.
+    pub skipped: Vec<SkippedRow>,
+}
+
+impl<'a> Timeline<'a> {
+    pub fn new(scenario: &'a Scenario, recorder: Recorder) -> Self {
+        Self {
+            scenario,
+            pacer: Pacer::new(scenario, recorder),
+            todo: BTreeMap::new(),
+            planned: 0,
+            cues: Vec::new(),
+            in_phase: false,
+            windows: Vec::new(),
+            faults: Vec::new(),
+            active: Vec::new(),
+            sides: Vec::new(),
+            misses: Vec::new(),
+            skipped: Vec::new(),
+        }
+    }
+
+    pub(crate) fn plan(&mut self, at_ns: u64, todo: Todo) {
+        self.planned += 1;
+        self.todo.insert((at_ns, self.planned), todo);
+    }
+
+    /// Plans the fault whose event has come.
+    pub fn follow(&mut self, cue: Cue) {
+        let delay = self.scenario.faults[cue.line].on.as_ref().map_or(0, |trigger| trigger.delay);
+        self.plan(cue.at_ns.saturating_add(delay), Todo::Follow(self.cues.len()));
+        self.cues.push(cue);
+    }
+
+    /// Cancels everything that is planned.
+    pub fn cancel(&mut self) {
+        self.todo.clear();
+    }
+
+    /// The rate of the loads that follow the phases.
+    pub fn rate(&self) -> Curve {
+        self.pacer.curve.clone()
+    }
+
+    pub fn take_ramps(&mut self) -> Vec<RampRow> {
+        std::mem::take(&mut self.pacer.ramps)
+    }
+}

@@ -1,0 +1,103 @@
+//! Counts how many acknowledged records are there at the end.
+//!
+//! Kafka makes no promise about records with acks=0 or acks=1, so no check judges them. But their sender wants to know.
+
+use std::collections::BTreeMap;
+
+use audit::RunEnd;
+use history::{History, ReadBack, Send, SendOutcome, Value};
+
+use crate::AcksRow;
+use crate::measure::Logs;
+
+/// A row for each load with acks=0 or acks=1, in order of the file.
+pub fn count(history: &History, back: &ReadBack, logs: &Logs) -> Vec<AcksRow> {
+    rows(history, back, logs, &|send| send.acks != -1)
+}
+
+/// How many acknowledged records are gone, with any acks. Compacted topics are left out.
+pub fn lost(end: &RunEnd, logs: &Logs) -> u64 {
+    rows(&end.history, &end.read_back, logs, &|send| !end.setup.compacted.contains_key(send.partition.topic.as_str()))
+        .iter()
+        .map(AcksRow::gone)
+        .sum()
+}
+
+fn rows(history: &History, back: &ReadBack, logs: &Logs, counts: &dyn Fn(&Send) -> bool) -> Vec<AcksRow> {
+    if !history.sends.iter().any(counts) {
+        return Vec::new();
+    }
+    let mut there = vec![false; history.sends.len()];
+    for (_, value) in back.partitions.values().flat_map(|read| &read.records) {
+        if let Value::Of(id) = value
+            && let Some(place) = usize::try_from(*id).ok().and_then(|id| there.get_mut(id))
+        {
+            *place = true;
+        }
+    }
+    let mut rows: BTreeMap<u16, AcksRow> = BTreeMap::new();
+    for ((send, there), offset) in history.sends.iter().zip(there).zip(logs.offsets(history)) {
+        if !counts(send) || !matches!(send.outcome, SendOutcome::Ok(_)) {
+            continue;
+        }
+        let row = rows.entry(send.load).or_insert_with(|| AcksRow {
+            load: history.loads[usize::from(send.load)].name.clone(),
+            acks: send.acks,
+            acked: 0,
+            there: 0,
+            unread: 0,
+            deleted: 0,
+        });
+        row.acked += 1;
+        match back.partitions.get(&send.partition) {
+            _ if there => row.there += 1,
+            Some(read) if offset.is_some_and(|offset| offset < read.start) => row.deleted += 1,
+            Some(read) if read.incomplete.is_none() => {}
+            _ => row.unread += 1,
+        }
+    }
+    rows.into_values().collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use history::PartitionRead;
+    use protocol::Offset;
+
+    use super::*;
+
+    #[test]
+    fn each_record_is_there_lost_deleted_or_unread() {
+        let mut history = crate::measure::tests::history(0..0);
+        history.sends.truncate(8);
+        history.sends.iter_mut().for_each(|send| send.acks = 1);
+        history.sends[7].outcome = SendOutcome::Failed(7);
+        let mut back = ReadBack::default();
+        // Sends 0, 2, 4 and 6 have offsets 0 to 3. The first is below the log's start, the third is lost.
+        let records = vec![(Offset(1), Value::Of(2)), (Offset(3), Value::Of(6))];
+        let whole = PartitionRead { records, ..PartitionRead::new(Offset(1), Offset(4)) };
+        back.partitions.insert(history.partitions[0].clone(), whole);
+        let rows = count(&history, &back, &Logs::of(&history, &back));
+        assert_eq!(rows.len(), 1);
+        let AcksRow { acked, there, unread, deleted, .. } = rows[0];
+        assert_eq!((acked, there, unread, deleted, rows[0].gone()), (7, 2, 3, 1, 1));
+        history.sends.iter_mut().for_each(|send| send.acks = -1);
+        assert!(count(&history, &back, &Logs::of(&history, &back)).is_empty());
+    }
+
+    #[test]
+    fn no_more_records_with_acks_0_are_deleted_than_the_log_had_offsets() {
+        let mut history = crate::measure::tests::history(0..0);
+        history.sends.truncate(8);
+        history.reads.clear();
+        for send in &mut history.sends {
+            (send.acks, send.outcome) = (0, SendOutcome::Ok(Offset::NONE));
+        }
+        // Each partition was sent four records.
+        let mut back = ReadBack::default();
+        back.partitions.insert(history.partitions[0].clone(), PartitionRead::new(Offset(4), Offset(4)));
+        back.partitions.insert(history.partitions[1].clone(), PartitionRead::new(Offset(3), Offset(3)));
+        let rows = count(&history, &back, &Logs::of(&history, &back));
+        assert_eq!((rows[0].deleted, rows[0].gone()), (7, 1));
+    }
+}

@@ -1,0 +1,154 @@
+//! The laws hold for made-up runs, and each of them breaks if one figure is changed.
+
+use proptest::prelude::*;
+use scenario::slo;
+
+use super::{Books, broken};
+use crate::measure::Fate;
+use crate::measure::made_up::{END, FAULT, Figures, MS, MadeUp, S, arrivals, steady};
+use crate::{SloRow, SloVerdict};
+
+/// What the laws say about a run whose figures and books were changed.
+fn laws(run: &MadeUp, change: impl FnOnce(&mut Figures), amend: impl FnOnce(&mut Books<'_>)) -> Vec<String> {
+    let mut figures = run.measure();
+    change(&mut figures);
+    let judged = SloRow {
+        expr: "errors in hurt == 0".into(),
+        value: "0".into(),
+        limit: "0".into(),
+        op: "==".into(),
+        value_raw: Some(0.0),
+        limit_raw: Some(0.0),
+        margin: None,
+        samples: 1,
+        verdict: SloVerdict::Met,
+        why: None,
+    };
+    let mut books = Books {
+        measured: &figures.measured,
+        delivery: &figures.delivery,
+        ledger: &figures.ledger,
+        history: &figures.history,
+        answers: &figures.history,
+        windows: &run.windows,
+        objectives: &[slo::read(&judged.expr).unwrap()],
+        judged: &[judged],
+        drained: &[],
+        pending: 0,
+        is_sound: true,
+        end_ns: END,
+    };
+    amend(&mut books);
+    broken(&books)
+}
+
+/// A partition is out for 5 s, and a group for 10 s, in which records expire.
+fn troubled() -> MadeUp {
+    let mut run = MadeUp { deletion: Some(FAULT + 8 * S), ..MadeUp::new(&steady(), FAULT..FAULT + 5 * S) };
+    run.group("billing", "orders", FAULT..FAULT + 10 * S);
+    run
+}
+
+#[track_caller]
+fn assert_breaks(law: &str, figures: &str, said: &[String]) {
+    assert!(matches!(said, [one] if one.contains(law) && one.contains(figures)), "{said:#?}");
+}
+
+fn changed(change: impl FnOnce(&mut Figures)) -> Vec<String> {
+    laws(&troubled(), change, |_| {})
+}
+
+proptest! {
+    #![proptest_config(ProptestConfig { cases: 48, ..ProptestConfig::default() })]
+
+    #[test]
+    fn the_laws_hold_for_made_up_runs(
+        arrivals in arrivals(),
+        [outage, stall, second] in [0..50_000u64, 0..50_000u64, 0..40_000u64],
+        deletion in proptest::option::of(FAULT..END),
+    ) {
+        let mut run = MadeUp { deletion, ..MadeUp::new(&arrivals, FAULT..FAULT + outage * MS) };
+        run.fault("second", FAULT + second * MS);
+        run.group("billing", "orders", FAULT..FAULT + stall * MS);
+        run.pipeline("scorer", "orders", "scores", FAULT + second * MS..FAULT + (second + stall) * MS);
+        prop_assert_eq!(laws(&run, |_| {}, |_| {}), Vec::<String>::new());
+    }
+}
+
+#[test]
+fn a_send_without_its_outcome_breaks_a_law() {
+    let law = "sent = acknowledged + failed + open";
+    assert_breaks(law, "even: 300 sent, 299 outcomes", &changed(|it| it.measured.phases[0].acked -= 1));
+    assert_breaks(law, "301 = 300 + 1 + 0", &changed(|it| it.measured.bins[3].errors += 1));
+    assert_breaks(law, "0 in the history, 1 counted", &laws(&troubled(), |_| {}, |books| books.pending = 1));
+}
+
+#[test]
+fn a_record_in_the_wrong_phase_breaks_a_law() {
+    let said = changed(|it| {
+        it.measured.bins[0].offered -= 1;
+        it.measured.bins[100].offered += 1;
+    });
+    assert_breaks("series add up", "offered of even in calm: 75 in the phases, 74 in the series", &said);
+}
+
+#[test]
+fn a_median_above_p90_breaks_a_law() {
+    assert_breaks("percentiles are ordered", "in calm", &changed(|it| it.measured.phases[0].e2e.p50_us += 1));
+}
+
+#[test]
+fn an_objective_that_differs_from_its_table_breaks_a_law() {
+    let said = changed(|it| {
+        it.measured.phases[2].acked -= 1;
+        it.measured.phases[2].failed += 1;
+    });
+    assert_breaks("an objective has", "`errors in hurt == 0` has 0, the tables have 1", &said);
+}
+
+#[test]
+fn a_record_that_is_not_accounted_for_breaks_a_law() {
+    let law = "acknowledged = read + expired + lag";
+    let said = changed(|it| it.delivery.readers[0].expired = 0);
+    assert_breaks(law, "billing of orders: 600 acknowledged, but 520 read + 0 lag + 0 expired unread", &said);
+    assert_breaks(law, "and 7 in lag.csv", &changed(|it| it.measured.groups[0].lag[239].1 = 7));
+
+    // Only a broken promise lets a reader miss a record without a reason.
+    let unexplained = |it: &mut Figures| {
+        it.delivery.readers[0].expired -= 1;
+        let mut waits = it.ledger.readers[0].waits.values_mut().flatten();
+        waits.find(|wait| wait.fate == Fate::Expired).unwrap().fate = Fate::Unexplained;
+        it.measured.faults[0].recover_ns = None;
+    };
+    assert_breaks(law, "79 expired unread", &changed(unexplained));
+    assert!(laws(&troubled(), unexplained, |books| books.is_sound = false).is_empty());
+}
+
+#[test]
+fn a_phase_that_ends_before_its_lag_is_gone_breaks_a_law() {
+    let known = |it: &mut Figures| {
+        it.ledger.readers[0].waits.values_mut().flatten().for_each(|wait| wait.shows_in_offsets = true);
+    };
+    let said = laws(&troubled(), known, |books| books.drained = &[("hurt", FAULT + 9 * S, 9)]);
+    assert_breaks("`until`", "hurt ended at a lag of 10, and allows 9", &said);
+    assert!(laws(&troubled(), known, |books| books.drained = &[("hurt", FAULT + 9 * S, 10)]).is_empty());
+}
+
+#[test]
+fn a_recovery_in_a_standstill_breaks_a_law() {
+    let law = "nothing has recovered";
+    assert_breaks(
+        law,
+        "after 0, beside a standstill of 9.90s",
+        &changed(|it| it.measured.faults[0].recover_ns = Some(0)),
+    );
+    // The records show it even if the row's other figures agree.
+    let claims = |recovered: u64| {
+        changed(|it| {
+            (it.measured.faults[0].recover_ns, it.measured.faults[0].unavailable_ns) = (Some(recovered), 0);
+            it.delivery.faults[0].no_progress_ns = Some(0);
+        })
+    };
+    assert_breaks(law, "but orders/0 stood from 15.0s to 20.0s", &claims(S));
+    assert_breaks(law, "but billing in orders/0 stood from", &claims(9 * S));
+}

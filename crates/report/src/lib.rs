@@ -1,0 +1,41 @@
+//! The figures of a run ([`measure`]), its [`objective`]s, the causes of its [`outage`]s, the [`laws`] that its figures must obey, and its results for people (terminal, plots) and for programs (JSON, CSV).
+//!
+//! [`RunResult`] holds everything. The same seed and build give the same bytes in every file except `env.json`, which
+//! holds what differs from run to run ([`Cost`]).
+
+pub mod acks;
+mod circumstances;
+mod command;
+mod csv;
+mod files;
+mod format;
+pub mod laws;
+pub mod measure;
+pub mod meters;
+pub mod objective;
+pub mod outage;
+mod plot;
+pub mod reigns;
+pub mod removals;
+mod result;
+mod story;
+mod terminal;
+mod usage;
+mod whose;
+
+pub use circumstances::{AcksRow, Conditions, OutageRow, OverloadRow};
+pub use command::{command_options, options_mark, shell_word};
+pub use csv::{as_text, csv_line};
+pub use files::{env_json, files, seconds, trace_line};
+pub use format::{bytes, count, duration, percent, rate, words_of, wrap};
+pub use result::{
+    Build, CheckOutcome, CheckRow, CoreRow, Cost, Crash, LossRow, ReachRow, RunResult, SkippedRow, SloRow, SloVerdict,
+    StoryRow, StuckRow, Verdict, ViolationRow,
+};
+pub use story::check_rows;
+pub use terminal::{Style, closing, failure_text, story_time, summary, summary_with, table};
+pub use usage::{ResourceRow, Usage, WorkRow};
+pub use whose::Whose;
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,137 @@
+//! Times in which a partition acknowledged nothing although a client was waiting.
+
+use std::collections::BTreeMap;
+
+use history::{History, SendOutcome};
+use protocol::TopicPartition;
+
+use crate::measure::latency::ended;
+use crate::measure::rows::FaultSpan;
+
+/// A time without an acknowledgement in which at least one intended send was pending.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
+pub struct Gap {
+    /// The acknowledgement before the gap, or the first send that waited.
+    pub from_ns: u64,
+    /// The acknowledgement after the gap, or the end of the run.
+    pub to_ns: u64,
+}
+
+impl Gap {
+    pub(crate) const fn length_ns(&self) -> u64 {
+        self.to_ns - self.from_ns
+    }
+
+    /// How much of the gap lies within `from..to`.
+    pub fn within(&self, from: u64, to: u64) -> u64 {
+        self.to_ns.min(to).saturating_sub(self.from_ns.max(from))
+    }
+}
+
+/// The gaps of every partition that was written to, in order of time.
+pub type Gaps<'a> = BTreeMap<&'a TopicPartition, Vec<Gap>>;
+
+/// Every gap of every partition: a time between two consecutive acknowledgements in which at least one intended send
+/// was always pending.
+pub fn gaps(history: &History, end_ns: u64) -> Gaps<'_> {
+    let mut steps: BTreeMap<&TopicPartition, Vec<(u64, Step)>> = BTreeMap::new();
+    for send in &history.sends {
+        let list = steps.entry(&send.partition).or_default();
+        list.push((send.intended_ns, Step::Begins));
+        match send.outcome {
+            SendOutcome::Ok(_) => list.push((ended(send, end_ns).0, Step::Succeeds)),
+            SendOutcome::Failed(_) | SendOutcome::Unknown(_) => list.push((ended(send, end_ns).0, Step::Fails)),
+            SendOutcome::Unresolved => {}
+        }
+    }
+    steps.into_iter().map(|(partition, list)| (partition, gaps_of(list, end_ns))).collect()
+}
+
+/// What happens to one wait. At one instant a beginning comes first, so that a wait without a duration is no gap.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
+pub(super) enum Step {
+    Begins,
+    Fails,
+    Succeeds,
+}
+
+/// The times in which something waited and nothing succeeded.
+pub(super) fn gaps_of(mut steps: Vec<(u64, Step)>, end_ns: u64) -> Vec<Gap> {
+    steps.sort();
+    let mut gaps = Vec::new();
+    let mut add = |from_ns: u64, to_ns: u64| gaps.extend((to_ns > from_ns).then_some(Gap { from_ns, to_ns }));
+    let mut pending = 0u64;
+    let mut since: Option<u64> = None;
+    let mut failed_ns = 0;
+    // When the first wait began after all earlier ones had failed.
+    let mut resumed_ns: Option<u64> = None;
+    for (at, step) in steps {
+        match step {
+            Step::Begins => {
+                if pending == 0 && since.is_some() {
+                    resumed_ns = Some(at);
+                }
+                pending += 1;
+                since.get_or_insert(at);
+            }
+            // A failure does not end a gap: the client got nothing. Many quick refusals are one long outage.
+            Step::Fails => {
+                pending -= 1;
+                (failed_ns, resumed_ns) = (at, None);
+            }
+            Step::Succeeds => {
+                pending -= 1;
+                let from = since.expect("it has begun");
+                // If nobody asked for a long time and the next one is served at once, the outage ended unseen.
+                match resumed_ns.take().filter(|resumed| resumed - failed_ns > OUTAGE_NS && at - resumed <= OUTAGE_NS) {
+                    Some(resumed) => {
+                        add(from, failed_ns);
+                        add(resumed, at);
+                    }
+                    None => add(from, at),
+                }
+                since = (pending > 0).then_some(at);
+            }
+        }
+    }
+    // Once nothing is pending and nothing follows, the gap is over.
+    if let Some(from) = since {
+        add(from, if pending > 0 { end_ns } else { failed_ns });
+    }
+    gaps
+}
+
+/// The time of a phase or of a fault, to which gaps are charged.
+pub(crate) struct Stretch<'a> {
+    pub from_ns: u64,
+    pub to_ns: u64,
+    /// All faults of the run, in order.
+    pub faults: &'a [FaultSpan],
+}
+
+impl Stretch<'_> {
+    /// The gaps that reach into it. One that lasts beyond its end is cut there only if it has a later cause.
+    pub(super) fn parts(&self, gaps: &[Gap]) -> impl Iterator<Item = Gap> {
+        let later = &gaps[gaps.partition_point(|gap| gap.to_ns <= self.from_ns)..];
+        later.iter().take_while(|gap| gap.from_ns < self.to_ns).map(|gap| {
+            if gap.to_ns <= self.to_ns || self.has_caused(gap) { *gap } else { Gap { to_ns: self.to_ns, ..*gap } }
+        })
+    }
+
+    /// The longest gap, counted from the stretch's beginning at the earliest.
+    pub(crate) fn longest(&self, gaps: &[Gap]) -> u64 {
+        self.parts(gaps).map(|part| part.within(self.from_ns, u64::MAX)).max().unwrap_or(0)
+    }
+
+    /// Whether a gap was an outage before the end, or became one under a fault of the stretch with no later fault
+    /// begun.
+    fn has_caused(&self, gap: &Gap) -> bool {
+        let outage_ns = gap.from_ns + OUTAGE_NS;
+        let last = self.faults.iter().rfind(|fault| fault.start_ns <= outage_ns);
+        outage_ns < self.to_ns
+            || last.is_some_and(|it| (self.from_ns..self.to_ns).contains(&it.start_ns) && it.end_ns >= gap.from_ns)
+    }
+}
+
+/// A longer gap is an outage. A shorter one may be the time that an answer takes.
+pub const OUTAGE_NS: u64 = 500_000_000;

@@ -1,0 +1,118 @@
+//! Consumer groups: how far they are behind, how long their rebalances take, and how long partitions stand still.
+
+use std::collections::BTreeMap;
+
+use audit::event::Stamped;
+use history::ReadBack;
+use runtime::Observation;
+use serde::Serialize;
+
+use crate::measure::input::Input;
+use crate::measure::ledger::{Ledger, Reader};
+use crate::measure::logs::Logs;
+
+/// A consumer group during the loads.
+#[derive(Clone, PartialEq, Eq, Debug, Default, Serialize)]
+pub struct GroupRow {
+    pub group: String,
+    /// For each bin of 250 ms: its beginning in ns, and the acknowledged records that the group had still to read at
+    /// its end.
+    pub lag: Vec<(u64, u64)>,
+    pub rebalances: Vec<Rebalance>,
+    /// In order of the partitions.
+    pub stalls: Vec<Stall>,
+}
+
+/// The time in which a group shared out its partitions.
+#[derive(Clone, PartialEq, Eq, Debug, Serialize)]
+pub struct Rebalance {
+    pub start_ns: u64,
+    /// When the coordinator had an assignment that holds, or another coordinator took over.
+    pub end_ns: u64,
+    /// The generation of a classic group, or the epoch of the group.
+    pub generation: i32,
+    pub members: u32,
+}
+
+/// The longest time in which records of a partition waited and the group read none of it.
+#[derive(Clone, PartialEq, Eq, Debug, Serialize)]
+pub struct Stall {
+    pub partition: String,
+    pub start_ns: u64,
+    pub length_ns: u64,
+}
+
+impl GroupRow {
+    pub fn lag_max(&self) -> u64 {
+        self.lag.iter().map(|(_, records)| *records).max().unwrap_or(0)
+    }
+
+    /// The longest stall of all partitions.
+    pub fn stall(&self) -> Option<&Stall> {
+        self.stalls.iter().max_by_key(|stall| stall.length_ns)
+    }
+}
+
+impl Rebalance {
+    pub const fn length_ns(&self) -> u64 {
+        self.end_ns - self.start_ns
+    }
+}
+
+/// One row for each group. `milestones` are the events in which groups enter states.
+pub fn groups(input: &Input<'_>, milestones: &[Stamped]) -> Vec<GroupRow> {
+    let logs = Logs::of(input.history, &ReadBack::default());
+    groups_of(input, &Ledger::of(input, &logs, &|_, _| false), milestones)
+}
+
+pub fn groups_of(input: &Input<'_>, ledger: &Ledger, milestones: &[Stamped]) -> Vec<GroupRow> {
+    let readers: Vec<&Reader> = ledger.readers.iter().filter(|reader| reader.is_group).collect();
+    readers.chunk_by(|one, other| one.name == other.name).map(|readers| group(input, milestones, readers)).collect()
+}
+
+/// `readers` has the group once for each of its topics.
+fn group(input: &Input<'_>, milestones: &[Stamped], readers: &[&Reader]) -> GroupRow {
+    let name = &readers[0].name;
+    let lag = (0..input.bins()).map(|bin| (input.bin_start_ns(bin), readers.iter().map(|it| it.lag_in(bin)).sum()));
+    // Topics that had one name after each other share their rows.
+    let mut longest = BTreeMap::new();
+    for (place, gaps) in readers.iter().flat_map(|reader| &reader.stalls) {
+        let partition = &input.history.partitions[*place as usize];
+        let none = || Stall { partition: partition.to_string(), start_ns: 0, length_ns: 0 };
+        let stall = longest.entry(partition).or_insert_with(none);
+        for gap in gaps {
+            if gap.length_ns() > stall.length_ns {
+                (stall.start_ns, stall.length_ns) = (gap.from_ns, gap.length_ns());
+            }
+        }
+    }
+    GroupRow {
+        group: name.clone(),
+        lag: lag.collect(),
+        rebalances: rebalances(milestones, name, input.end_ns),
+        stalls: longest.into_values().collect(),
+    }
+}
+
+fn rebalances(milestones: &[Stamped], name: &str, end_ns: u64) -> Vec<Rebalance> {
+    let mut found: Vec<Rebalance> = Vec::new();
+    let mut open = None;
+    for event in milestones.iter().filter(|event| event.at_ns <= end_ns) {
+        let Observation::GroupState { group, state, generation, members, .. } = &event.what else { continue };
+        if *group != *name {
+            continue;
+        }
+        let at_ns = event.at_ns;
+        let generation = *generation;
+        let members = *members;
+        let is_over = matches!(*state, "Stable" | "Empty" | "Dead");
+        if let Some((start_ns, _)) = open.take_if(|(_, node)| is_over || *node != event.node) {
+            found.push(Rebalance { start_ns, end_ns: at_ns, generation, members });
+        }
+        if !is_over && open.is_none() {
+            open = Some((at_ns, event.node));
+        }
+    }
+    found.extend(open.map(|(start_ns, _)| Rebalance { start_ns, end_ns, generation: -1, members: 0 }));
+    found
+}

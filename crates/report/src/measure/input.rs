@@ -1,0 +1,46 @@
+//! The input of a measurement.
+
+use history::History;
+
+use crate::measure::gaps::Gaps;
+use crate::measure::rows::{FaultSpan, Gauge, Window};
+
+/// The length of a bin.
+pub const BIN_NS: u64 = 250_000_000;
+
+#[derive(Clone, Copy, Debug)]
+pub struct Input<'a> {
+    pub history: &'a History,
+    /// All [`gaps`](super::gaps) of the history.
+    pub gaps: &'a Gaps<'a>,
+    /// In order, as they ran.
+    pub windows: &'a [Window],
+    /// In order, as they happened.
+    pub faults: &'a [FaultSpan],
+    /// Each change of the cluster's state, in order of time.
+    pub gauges: &'a [Gauge],
+    /// When the loads ended.
+    pub end_ns: u64,
+}
+
+impl Input<'_> {
+    /// The number of bins. The last one ends with the loads.
+    pub(super) fn bins(&self) -> usize {
+        self.end_ns.saturating_sub(self.bin_start_ns(0)).div_ceil(BIN_NS) as usize
+    }
+
+    pub(super) fn bin_start_ns(&self, bin: usize) -> u64 {
+        self.windows.first().map_or(0, |window| window.start_ns) + bin as u64 * BIN_NS
+    }
+
+    /// The bin of a time within the phases.
+    pub(super) fn bin(&self, at_ns: u64) -> Option<usize> {
+        let since = at_ns.checked_sub(self.bin_start_ns(0)).filter(|_| at_ns < self.end_ns)?;
+        Some((since / BIN_NS) as usize)
+    }
+
+    /// Whether a load reads this topic.
+    pub(super) fn is_consumed(&self, topic: &str) -> bool {
+        self.history.loads.iter().any(|load| !load.produces && load.topic == topic)
+    }
+}

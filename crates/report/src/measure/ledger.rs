@@ -1,0 +1,294 @@
+//! What became of each acknowledged record for each reader of its topic.
+//!
+//! A record is part of a reader's lag from its acknowledgement until the reader has it, has read past it, or cannot get
+//! it any more. Every figure of lag, of expired records and of stalled consumers is taken from here.
+
+use std::collections::BTreeMap;
+use std::ops::Range;
+
+use history::{History, Read, Send, SendOutcome, Value};
+use protocol::Offset;
+
+use crate::measure::gaps::{Gap, Step, gaps_of};
+use crate::measure::input::Input;
+use crate::measure::logs::{Logs, Removed};
+
+/// What had become of a record when the loads ended.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(crate) enum Fate {
+    Read,
+    /// It is still part of the lag.
+    Waiting,
+    /// The start of the log passed it: retention or DeleteRecords.
+    Expired,
+    /// Its topic was deleted.
+    Deleted,
+    /// The reader passed its offset after a replica had compacted that part of the log.
+    Compacted,
+    /// The reader passed its offset, and the final read-back does not have it there.
+    Lost,
+    /// A later leader did not have it, and neither has the final read-back.
+    LostInElection,
+    /// The reader's position came from a log that was truncated, or from an earlier topic of the name.
+    Skipped,
+    /// The reader passed a record that is still in the log, and no event explains that.
+    Unexplained,
+}
+
+/// One record for one reader.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Wait {
+    pub send: usize,
+    pub acked_ns: u64,
+    /// When it left the lag, not before `acked_ns`; `u64::MAX` if it is [`Fate::Waiting`].
+    pub until_ns: u64,
+    pub fate: Fate,
+    /// Whether the distance from the reader's position to the last acknowledged offset has it for as long as it waits.
+    pub shows_in_offsets: bool,
+}
+
+impl Wait {
+    /// Whether its end shows that the reader went on.
+    pub(crate) const fn is_progress(&self) -> bool {
+        !matches!(self.fate, Fate::Waiting | Fate::Expired | Fate::Deleted | Fate::LostInElection)
+    }
+}
+
+/// A consumer group, or a load without a group, as the reader of one topic.
+#[derive(Debug)]
+pub(crate) struct Reader {
+    /// That of the group, or else that of the load.
+    pub name: String,
+    pub is_group: bool,
+    pub topic: String,
+    /// Indexes into [`History::loads`].
+    pub loads: Vec<usize>,
+    /// By the index of the partition.
+    pub waits: BTreeMap<u32, Vec<Wait>>,
+    /// By the index of the partition: the times in which records waited and it read none.
+    pub stalls: BTreeMap<u32, Vec<Gap>>,
+    /// By producing load: its lag at the end of each bin.
+    pub lag: BTreeMap<u16, Vec<u64>>,
+    /// The phases in which the scenario pauses all its loads, in order.
+    pub paused: Vec<Range<u64>>,
+}
+
+impl Reader {
+    /// Its lag at the end of a bin.
+    pub(crate) fn lag_in(&self, bin: usize) -> u64 {
+        self.lag.values().map(|lag| lag[bin]).sum()
+    }
+
+    /// The parts of stalls in which it was not paused.
+    pub(crate) fn unpaused(&self, stalls: &[Gap]) -> Vec<Gap> {
+        let mut parts = Vec::new();
+        for stall in stalls {
+            let mut from_ns = stall.from_ns;
+            for pause in self.paused.iter().filter(|pause| stall.within(pause.start, pause.end) > 0) {
+                parts.push(Gap { from_ns, to_ns: pause.start });
+                from_ns = pause.end;
+            }
+            parts.push(Gap { from_ns, to_ns: stall.to_ns });
+        }
+        parts.retain(|part| part.from_ns < part.to_ns);
+        parts
+    }
+}
+
+#[derive(Debug)]
+pub struct Ledger {
+    pub(crate) readers: Vec<Reader>,
+}
+
+impl Ledger {
+    /// `is_paused` tells whether a load pauses in a phase, by their names.
+    pub fn of(input: &Input<'_>, logs: &Logs, is_paused: &dyn Fn(&str, &str) -> bool) -> Self {
+        let history = input.history;
+        let mut loads_of: BTreeMap<(&str, bool, &str), Vec<usize>> = BTreeMap::new();
+        for (index, load) in history.loads.iter().enumerate().filter(|(_, it)| !it.produces && !it.topic.is_empty()) {
+            let name = load.group.as_ref().map_or(&load.name, |group| &group.name);
+            loads_of.entry((name, load.group.is_some(), &load.topic)).or_default().push(index);
+        }
+        let offsets = if loads_of.is_empty() { Vec::new() } else { offsets(history, logs) };
+        let readers = loads_of.into_iter().map(|((name, is_group, topic), loads)| {
+            let waits = waits(input, logs, &offsets, topic, &loads);
+            let pauses = |phase: &str| loads.iter().all(|load| is_paused(&history.loads[*load].name, phase));
+            let paused = input.windows.iter().filter(|window| pauses(&window.name));
+            Reader {
+                name: name.to_owned(),
+                is_group,
+                topic: topic.to_owned(),
+                paused: paused.map(|window| window.start_ns..window.end_ns).collect(),
+                stalls: waits.iter().map(|(place, waits)| (*place, stalls(waits, input.end_ns))).collect(),
+                lag: lag(input, waits.values().flatten()),
+                waits,
+                loads,
+            }
+        });
+        Self { readers: readers.collect() }
+    }
+
+    /// The share of a producing load in the lag of its topic, which is that of the topic's slowest reader.
+    pub(crate) fn lag_of(&self, topic: &str, load: u16, bin: usize) -> u64 {
+        let slowest = self.readers.iter().filter(|it| it.topic == topic).max_by_key(|reader| reader.lag_in(bin));
+        slowest.and_then(|reader| reader.lag.get(&load)).map_or(0, |lag| lag[bin])
+    }
+}
+
+/// By send: its offset. A record with acks=0 that has none in [`Logs::offsets`] lies before the next one.
+fn offsets(history: &History, logs: &Logs) -> Vec<Option<Offset>> {
+    let mut offsets = logs.offsets(history);
+    let mut before_next: Vec<Option<Offset>> = vec![None; history.partitions.len()];
+    for (id, offset) in offsets.iter_mut().enumerate().rev() {
+        let Some(place) = logs.place(id) else { continue };
+        match offset {
+            Some(offset) => before_next[place as usize] = Some(Offset(offset.0 - 1)),
+            None => *offset = before_next[place as usize],
+        }
+    }
+    offsets
+}
+
+/// What a reader had read when the loads ended.
+struct Progress<'a> {
+    /// By send: when it first got the record.
+    read_ns: Vec<u64>,
+    /// By partition: each read that had a higher offset than all before it.
+    advances: Vec<Vec<&'a Read>>,
+}
+
+impl<'a> Progress<'a> {
+    fn of(history: &'a History, loads: &[usize], end_ns: u64) -> Self {
+        let mut read_ns = vec![u64::MAX; history.sends.len()];
+        let mut advances: Vec<Vec<&Read>> = vec![Vec::new(); history.partitions.len()];
+        for read in history.reads.iter().filter(|it| it.at_ns <= end_ns && loads.contains(&usize::from(it.load))) {
+            if let Some(send) = history.index_of(read.value) {
+                read_ns[send] = read.at_ns.min(read_ns[send]);
+            }
+            let advances = &mut advances[read.partition as usize];
+            if advances.last().is_none_or(|last| last.offset < read.offset) {
+                advances.push(read);
+            }
+        }
+        Self { read_ns, advances }
+    }
+
+    /// The first read at or behind an offset.
+    fn passing(&self, place: u32, offset: Offset) -> Option<&'a Read> {
+        let advances = &self.advances[place as usize];
+        advances.get(advances.partition_point(|read| read.offset < offset)).copied()
+    }
+}
+
+fn waits(
+    input: &Input<'_>,
+    logs: &Logs,
+    offsets: &[Option<Offset>],
+    topic: &str,
+    loads: &[usize],
+) -> BTreeMap<u32, Vec<Wait>> {
+    let progress = Progress::of(input.history, loads, input.end_ns);
+    let mut waits: BTreeMap<u32, Vec<Wait>> = BTreeMap::new();
+    for (id, send) in input.history.sends.iter().enumerate() {
+        if matches!(send.outcome, SendOutcome::Ok(_))
+            && send.done_ns < input.end_ns
+            && send.partition.topic == topic
+            && let Some(place) = logs.place(id)
+        {
+            let record = Record { id, send, place, offset: offsets[id] };
+            waits.entry(place).or_default().push(record.wait(logs, &progress, input.end_ns));
+        }
+    }
+    waits
+}
+
+/// An acknowledged record.
+struct Record<'a> {
+    id: usize,
+    send: &'a Send,
+    place: u32,
+    offset: Option<Offset>,
+}
+
+impl Record<'_> {
+    fn wait(&self, logs: &Logs, progress: &Progress<'_>, end_ns: u64) -> Wait {
+        let acked_ns = self.send.done_ns;
+        let mut wait = Wait { send: self.id, acked_ns, until_ns: acked_ns, fate: Fate::Lost, shows_in_offsets: false };
+        // It was sent with acks=0, and neither it nor a later one was ever found.
+        let Some(offset) = self.offset else { return wait };
+        let log = &logs.removed[self.place as usize];
+        let read_ns = Some(progress.read_ns[self.id]).filter(|at| *at != u64::MAX);
+        let passing = progress.passing(self.place, offset);
+        // After a truncation, positions and the log's start may have been beyond the offset before the record got it.
+        let was_ahead = passing.is_some_and(|read| read.at_ns <= acked_ns && read.value != Value::Of(self.send.id));
+        let started_behind = log.start.passed(offset).is_some_and(|at| at < self.send.sent_ns);
+        let passed_ns = passing.map(|read| read.at_ns).filter(|_| !was_ahead || read_ns.is_none());
+        let expired_ns = log.start.passed(offset).filter(|at| *at <= end_ns && !started_behind);
+        let deleted_ns = log.deleted_ns.filter(|at| *at <= end_ns);
+        let dropped_ns = log.lost.lost_ns(self.send, offset);
+        // An unclean election may bring it back.
+        let lost_ns = dropped_ns.filter(|at| *at <= end_ns && read_ns.is_none() && logs.kept(self.id).is_none());
+
+        let first = [read_ns, passed_ns, expired_ns, deleted_ns, lost_ns].into_iter().flatten().min();
+        wait.until_ns = first.map_or(u64::MAX, |at| at.max(acked_ns));
+        wait.fate = match first {
+            None => Fate::Waiting,
+            Some(_) if read_ns.is_some() => Fate::Read,
+            Some(_) if first == lost_ns => Fate::LostInElection,
+            Some(_) if first == expired_ns => Fate::Expired,
+            Some(_) if first == deleted_ns => Fate::Deleted,
+            Some(at) => why_passed(log, offset, at, logs.kept(self.id) == Some(offset), was_ahead || started_behind),
+        };
+        wait.shows_in_offsets = self.send.acks != 0
+            && dropped_ns.is_none()
+            && !was_ahead
+            && !started_behind
+            && !logs.is_missing(self.id, self.place, offset);
+        wait
+    }
+}
+
+/// Why a reader passed an offset at this time without its record.
+fn why_passed(log: &Removed, offset: Offset, at_ns: u64, is_kept: bool, was_ahead: bool) -> Fate {
+    if log.compacted.passed(offset).is_some_and(|cleaned| cleaned <= at_ns) {
+        Fate::Compacted
+    } else if !is_kept {
+        Fate::Lost
+    } else if was_ahead || log.is_successor || log.cut.iter().any(|cut| cut.contains(&offset)) {
+        Fate::Skipped
+    } else {
+        Fate::Unexplained
+    }
+}
+
+fn stalls(waits: &[Wait], end_ns: u64) -> Vec<Gap> {
+    let mut steps = Vec::with_capacity(2 * waits.len());
+    for wait in waits {
+        steps.push((wait.acked_ns, Step::Begins));
+        if wait.fate != Fate::Waiting {
+            steps.push((wait.until_ns, if wait.is_progress() { Step::Succeeds } else { Step::Fails }));
+        }
+    }
+    gaps_of(steps, end_ns)
+}
+
+fn lag<'a>(input: &Input<'_>, waits: impl Iterator<Item = &'a Wait>) -> BTreeMap<u16, Vec<u64>> {
+    let count = input.bins();
+    let mut changes: BTreeMap<u16, Vec<i64>> = BTreeMap::new();
+    for wait in waits {
+        let changes = changes.entry(input.history.sends[wait.send].load).or_insert_with(|| vec![0; count]);
+        let Some(first) = input.bin(wait.acked_ns) else { continue };
+        changes[first] += 1;
+        if wait.fate != Fate::Waiting {
+            changes[input.bin(wait.until_ns).unwrap_or(count - 1)] -= 1;
+        }
+    }
+    let sums = |changes: Vec<i64>| {
+        let sums = changes.into_iter().scan(0, |lag: &mut i64, change| {
+            *lag += change;
+            Some(lag.cast_unsigned())
+        });
+        sums.collect()
+    };
+    changes.into_iter().map(|(load, changes)| (load, sums(changes))).collect()
+}

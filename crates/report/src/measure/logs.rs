@@ -1,0 +1,165 @@
+//! What happened to the logs of a run. It explains why a consumer never got a record.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::ops::Range;
+
+use history::topics::is_first_of_its_name;
+use history::{History, PartitionRead, ReadBack, Send, SendOutcome};
+use protocol::Offset;
+
+/// An offset over time, as far as it rose.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Rising(Vec<(u64, Offset)>);
+
+impl Rising {
+    /// Takes the offset at a time that is not before the last one.
+    pub(crate) fn raise(&mut self, at_ns: u64, to: Offset) {
+        if to > self.highest() {
+            self.0.push((at_ns, to));
+        }
+    }
+
+    pub(crate) fn highest(&self) -> Offset {
+        self.0.last().map_or(Offset(0), |(_, offset)| *offset)
+    }
+
+    /// When it first was higher than `offset`.
+    pub(crate) fn passed(&self, offset: Offset) -> Option<u64> {
+        self.0.get(self.0.partition_point(|(_, reached)| *reached <= offset)).map(|(at_ns, _)| *at_ns)
+    }
+}
+
+/// Acknowledged batches that a later leader did not have. By the time of the acknowledgement and the first offset: the
+/// last offset, and when the batch was lost.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct LostBatches(BTreeMap<(u64, Offset), (Offset, u64)>);
+
+impl LostBatches {
+    pub(crate) fn add(&mut self, acked_ns: u64, base: Offset, last: Offset, lost_ns: u64) {
+        self.0.insert((acked_ns, base), (last, lost_ns));
+    }
+
+    pub(crate) fn is_empty(&self) -> bool {
+        self.0.is_empty()
+    }
+
+    /// When the batch was lost that was acknowledged with this offset while the send waited for its answer.
+    pub(crate) fn lost_ns(&self, send: &Send, offset: Offset) -> Option<u64> {
+        let later = self.0.range((send.sent_ns, Offset::NONE)..);
+        let mut meanwhile = later.take_while(|((acked_ns, _), _)| *acked_ns <= send.done_ns);
+        meanwhile.find_map(|((_, base), (last, lost_ns))| (*base..=*last).contains(&offset).then_some(*lost_ns))
+    }
+}
+
+/// What was removed from the log of one partition.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Removed {
+    /// The log start offset of its leaders.
+    pub start: Rising,
+    /// The end of what a replica has compacted.
+    pub compacted: Rising,
+    /// Offsets that a replica truncated or lost, so that other records may have got them.
+    pub cut: Vec<Range<Offset>>,
+    pub lost: LostBatches,
+    /// The highest high watermark of a replica.
+    pub high_watermark: i64,
+    /// When its topic was deleted.
+    pub deleted_ns: Option<u64>,
+    /// Whether an earlier topic had the name, whose offsets consumers may have kept.
+    pub is_successor: bool,
+}
+
+/// The logs of a history. Topics that had one name after each other are kept apart.
+#[derive(Clone, Debug)]
+pub struct Logs {
+    /// By send: the index of its partition in [`History::partitions`].
+    places: Vec<Option<u32>>,
+    /// By send: its offset in the final read-back, or [`Offset::NONE`].
+    kept: Vec<Offset>,
+    /// By partition: the first offset of the final read-back.
+    kept_from: Vec<Offset>,
+    /// By partition.
+    pub(crate) removed: Vec<Removed>,
+}
+
+impl Logs {
+    /// Logs from which nothing is known to be removed. The history must have the checkers' names of topics.
+    pub fn of(history: &History, back: &ReadBack) -> Self {
+        let indexes: BTreeMap<_, u32> = history.partitions.iter().zip(0..).collect();
+        let finals: Vec<Option<&PartitionRead>> =
+            history.partitions.iter().map(|it| back.committed.get(it).or(back.partitions.get(it))).collect();
+        let mut kept = vec![Offset::NONE; history.sends.len()];
+        for (offset, value) in finals.iter().flatten().flat_map(|read| &read.records) {
+            if let Some(send) = history.index_of(*value) {
+                kept[send] = *offset;
+            }
+        }
+        let removed = history
+            .partitions
+            .iter()
+            .map(|partition| Removed { is_successor: !is_first_of_its_name(&partition.topic), ..Removed::default() });
+        Self {
+            places: history.sends.iter().map(|send| indexes.get(&send.partition).copied()).collect(),
+            kept,
+            kept_from: finals.iter().map(|read| read.map_or(Offset(0), |read| read.start)).collect(),
+            removed: removed.collect(),
+        }
+    }
+
+    /// The index of a send's partition.
+    pub(crate) fn place(&self, send: usize) -> Option<u32> {
+        *self.places.get(send)?
+    }
+
+    /// The offset at which the final read-back found a record.
+    pub(crate) fn kept(&self, send: usize) -> Option<Offset> {
+        Some(self.kept[send]).filter(|offset| *offset != Offset::NONE)
+    }
+
+    /// By send: the offset that its answer told, or at which it was found. Records with acks=0 that nobody found get,
+    /// in order, the offsets that were removed unseen, as far as there are such offsets.
+    pub(crate) fn offsets(&self, history: &History) -> Vec<Option<Offset>> {
+        let known = history.sends.iter().enumerate().map(|(id, send)| match send.outcome {
+            SendOutcome::Ok(Offset::NONE) => self.kept(id),
+            SendOutcome::Ok(offset) => Some(offset),
+            _ => None,
+        });
+        let mut offsets: Vec<Option<Offset>> = known.collect();
+        for read in &history.reads {
+            if let Some(send) = history.index_of(read.value) {
+                offsets[send].get_or_insert(read.offset);
+            }
+        }
+        let is_unseen = |id: &usize| offsets[*id].is_none() && matches!(history.sends[*id].outcome, SendOutcome::Ok(_));
+        let unseen: Vec<usize> = (0..offsets.len()).filter(is_unseen).collect();
+        if unseen.is_empty() {
+            return offsets;
+        }
+        let taken: BTreeSet<(u32, Offset)> =
+            offsets.iter().enumerate().filter_map(|(id, offset)| self.place(id).zip(*offset)).collect();
+        let mut next = vec![Offset(0); self.removed.len()];
+        for id in unseen {
+            let Some(place) = self.place(id) else { continue };
+            let log = &self.removed[place as usize];
+            let deleted_below = Offset(if log.deleted_ns.is_some() { log.high_watermark } else { 0 });
+            let removed_below = log.start.highest().max(self.kept_from[place as usize]).max(deleted_below);
+            let was_removed =
+                |offset: Offset| log.start.passed(offset).is_some_and(|at| at < history.sends[id].sent_ns);
+            let mut free = next[place as usize];
+            while taken.contains(&(place, free)) || was_removed(free) {
+                free = free.plus(1);
+            }
+            if free < removed_below {
+                offsets[id] = Some(free);
+                free = free.plus(1);
+            }
+            next[place as usize] = free;
+        }
+        offsets
+    }
+
+    /// Whether the final read-back began before a record's offset and did not find the record.
+    pub(crate) fn is_missing(&self, send: usize, place: u32, offset: Offset) -> bool {
+        self.kept(send).is_none() && offset >= self.kept_from[place as usize]
+    }
+}

@@ -1,0 +1,141 @@
+//! Computes numbers from a history: throughput, latency from the intended send, outages, recovery, lag.
+//!
+//! [`measure`] is a pure function of the history and of the times of phases and faults. Operations that did not end
+//! count with their age (they are censored) and are never dropped. An operation belongs to the phase in which it was
+//! *intended*; acknowledgements are counted when they came.
+
+mod delivery;
+mod fault_row;
+mod gaps;
+mod groups;
+mod input;
+mod latency;
+mod ledger;
+mod logs;
+mod phase_row;
+mod ramp;
+mod recovery;
+mod rows;
+mod series;
+mod sources;
+mod totals;
+
+use std::collections::BTreeSet;
+
+use history::{History, ReadBack, Send, SendOutcome};
+use serde::Serialize;
+
+use latency::{LatencyHistogram, ended};
+
+pub use delivery::{Delivery, FaultDelivery, PhaseDelivery, ReaderRow, Spill};
+pub use gaps::{Gap, Gaps, OUTAGE_NS, gaps};
+pub use groups::{GroupRow, Rebalance, groups};
+pub use input::{BIN_NS, Input};
+pub use latency::Latency;
+pub use ramp::{RampRow, StepRow};
+pub use rows::{FaultRow, FaultSpan, Gauge, PhaseRow, Window};
+pub use series::Bin;
+pub use totals::Totals;
+
+pub use groups::groups_of;
+pub use ledger::Ledger;
+pub use logs::Logs;
+pub use sources::from_sources;
+
+pub(crate) use gaps::Stretch;
+pub(crate) use latency::late_after;
+pub(crate) use ledger::Fate;
+pub(crate) use logs::Removed;
+pub(crate) use series::lag_max;
+pub(crate) use sources::{is_owed, pipelines};
+
+#[cfg(test)]
+pub(crate) mod made_up;
+#[cfg(test)]
+mod properties;
+#[cfg(test)]
+pub(crate) mod tests;
+
+#[derive(Clone, PartialEq, Debug, Default, Serialize)]
+pub struct Measured {
+    /// One row for each load in each phase.
+    pub phases: Vec<PhaseRow>,
+    pub faults: Vec<FaultRow>,
+    /// Bins of 250 ms.
+    pub bins: Vec<Bin>,
+    /// From the intended send to the outcome, for all operations that were intended in a measured phase.
+    pub overall: Latency,
+    /// One row for each consumer group.
+    pub groups: Vec<GroupRow>,
+    /// One row for each phase whose rate is a ramp.
+    pub ramps: Vec<RampRow>,
+    /// The partitions that had acknowledged nothing for a while when the loads ended, although records were sent; and
+    /// those of internal topics that could take none.
+    pub unserved: Vec<String>,
+    /// Acknowledged records that are not there at the end, even if no promise covers them.
+    pub lost: u64,
+}
+
+/// The figures of a history of whose logs nothing is known.
+pub fn measure(input: &Input<'_>) -> Measured {
+    let logs = Logs::of(input.history, &ReadBack::default());
+    measure_with(input, &Ledger::of(input, &logs, &|_, _| false)).0
+}
+
+pub fn measure_with(input: &Input<'_>, ledger: &Ledger) -> (Measured, Delivery) {
+    let first_read = &first_reads(input.history);
+    let bins = series::bins(input, first_read, ledger);
+    let mut expired_ns = vec![u64::MAX; input.history.sends.len()];
+    let waits = ledger.readers.iter().flat_map(|reader| reader.waits.values().flatten());
+    for wait in waits.filter(|wait| wait.fate == Fate::Expired) {
+        expired_ns[wait.send] = wait.until_ns.min(input.end_ns - 1);
+    }
+    let context = &phase_row::PhaseContext { input, first_read, expired_ns: &expired_ns, bins: &bins };
+    let producing = || input.history.loads.iter().enumerate().filter(|(_, load)| load.produces);
+    let rows = input.windows.iter().flat_map(|window| producing().map(move |(load, _)| context.row(window, load)));
+    let (phases, of_phases) = rows.unzip();
+    let context = fault_row::FaultContext::of(input, ledger);
+    let (faults, of_faults) = context.iter().flat_map(|it| (0..input.faults.len()).map(|index| it.row(index))).unzip();
+    let readers = ledger.readers.iter().map(ReaderRow::of).collect();
+    (
+        Measured { phases, faults, bins, overall: overall(input), unserved: unserved(input), ..Measured::default() },
+        Delivery { phases: of_phases, faults: of_faults, readers },
+    )
+}
+
+fn unserved(input: &Input<'_>) -> Vec<String> {
+    const LAST_NS: u64 = 5_000_000_000;
+    let last = input.end_ns.saturating_sub(LAST_NS)..input.end_ns;
+    let sends = || input.history.sends.iter();
+    // A pipeline that stands still asks nothing of its partitions.
+    let copying: Vec<usize> = pipelines(input.history).map(|(_, writes)| writes).collect();
+    let asked_ns = |send: &Send| if copying.contains(&send.load.into()) { send.sent_ns } else { send.intended_ns };
+    let asked = sends().filter(|send| asked_ns(send) < last.start + LAST_NS / 2 && send.done_ns >= last.start);
+    let mut partitions: BTreeSet<_> = asked.map(|send| &send.partition).collect();
+    for send in sends().filter(|send| matches!(send.outcome, SendOutcome::Ok(_)) && last.contains(&send.done_ns)) {
+        partitions.remove(&send.partition);
+    }
+    partitions.iter().map(ToString::to_string).collect()
+}
+
+fn overall(input: &Input<'_>) -> Latency {
+    let measured =
+        |at: u64| input.windows.iter().any(|window| window.measured && (window.start_ns..window.end_ns).contains(&at));
+    let mut latency = LatencyHistogram::default();
+    for send in input.history.sends.iter().filter(|send| measured(send.intended_ns)) {
+        let (end, censored) = ended(send, input.end_ns);
+        latency.add(end - send.intended_ns, censored);
+    }
+    latency.summary()
+}
+
+/// When each send's record first arrived at a consumer; `u64::MAX` if it never did.
+pub(crate) fn first_reads(history: &History) -> Vec<u64> {
+    let mut first = vec![u64::MAX; history.sends.len()];
+    for read in &history.reads {
+        if let Some(send) = history.index_of(read.value) {
+            first[send] = first[send].min(read.at_ns);
+        }
+    }
+    first
+}

@@ -1,0 +1,223 @@
+//! The figures of made-up runs with steady, sparse and bursty loads are those that the runs were built to have.
+
+use history::{PartitionRead, ReadBack, SendOutcome, Value};
+use proptest::prelude::*;
+use protocol::Offset;
+
+use crate::measure::made_up::{ACK, END, FAULT, MS, MadeUp, READ, S, after, arrivals, offset_of, steady};
+use crate::measure::{BIN_NS, FaultRow, Logs, RampRow, Totals, gaps};
+
+/// The time of recovery, or the time for which there certainly was none.
+fn recovered(row: &FaultRow) -> u64 {
+    row.recover_ns.or(row.recover_after_ns).unwrap_or(0)
+}
+
+proptest! {
+    #![proptest_config(ProptestConfig { cases: 48, ..ProptestConfig::default() })]
+
+    #[test]
+    fn an_outage_counts_in_full_and_nothing_recovers_in_it(
+        arrivals in arrivals(),
+        delay_ms in 0..5_000u64,
+        length_ms in 1_000..30_000u64,
+        has_second_fault: bool,
+    ) {
+        let from = FAULT + delay_ms * MS;
+        let to = from + length_ms * MS;
+        let mut run = MadeUp::new(&arrivals, from..to);
+        let own = || arrivals.iter().step_by(3);
+        let Some(first) = own().find(|at| (from..to - S / 2).contains(*at)) else { return Ok(()) };
+        let began = own().rfind(|at| **at < from).map_or(0, |last| last + ACK).max(*first);
+        if has_second_fault {
+            run.fault("second", began + 501 * MS);
+        }
+        let row = run.measure().measured.faults.remove(0);
+        prop_assert_eq!(row.unavailable_ns, to + ACK - began);
+        let over = to + ACK - FAULT;
+        prop_assert!((over..=over + 50 * MS).contains(&recovered(&row)), "{row:?}");
+        let enough = |from: u64, to: u64| arrivals.iter().filter(|at| (from..to).contains(*at)).count() >= 20;
+        let can_tell = !has_second_fault && enough(0, FAULT - ACK) && enough(to + ACK + 50 * MS, END);
+        prop_assert_eq!(row.recover_ns.is_some(), can_tell, "{:?}", row);
+    }
+
+    #[test]
+    fn a_fault_without_an_effect_has_no_figures(arrivals in arrivals()) {
+        let mut run = MadeUp::new(&arrivals, 0..0);
+        run.group("billing", "orders", 0..0);
+        let row = run.measure().measured.faults.remove(0);
+        prop_assert_eq!((recovered(&row), row.dip_bp, row.delayed, row.errors), (0, 0, 0, 0));
+        prop_assert!(row.unavailable_ns <= ACK);
+    }
+
+    #[test]
+    fn the_lag_is_that_of_the_slowest_group_and_expired_records_leave_it(
+        arrivals in arrivals(),
+        length_ms in 1_000..50_000u64,
+        deletion in proptest::option::of(FAULT..END),
+    ) {
+        let stall = FAULT..FAULT + length_ms * MS;
+        let mut run = MadeUp { deletion, ..MadeUp::new(&arrivals, 0..0) };
+        run.group("quick", "orders", 0..0);
+        let reads = run.group("slow", "orders", stall.clone());
+        let figures = run.measure();
+
+        let acks = || arrivals.iter().map(|at| at + ACK).filter(|at| *at < END);
+        let expiry = |acked: u64| deletion.filter(|at| (acked + 1..after(&stall, acked + READ)).contains(at));
+        let leaves = |acked: u64| expiry(acked).unwrap_or(after(&stall, acked + READ));
+        let lag_at = |at: u64| acks().filter(|acked| *acked < at && leaves(*acked) >= at).count() as u64;
+        let lag: Vec<(u64, u64)> = (0..END).step_by(BIN_NS as usize).map(|at| (at, lag_at(at + BIN_NS))).collect();
+        prop_assert_eq!(&figures.measured.groups[1].lag, &lag);
+        let most = lag.iter().filter(|(at, _)| *at >= FAULT).map(|(_, lag)| *lag).max();
+        prop_assert_eq!(figures.measured.phases.last().map(|row| row.lag_max), most);
+
+        let (row, expired) = (&figures.delivery.readers[1], acks().filter_map(expiry).count() as u64);
+        prop_assert_eq!((row.read, row.expired, row.lag), (reads.len() as u64, expired, lag_at(END)));
+        prop_assert_eq!(figures.delivery.phases.iter().map(|row| row.expired).sum::<u64>(), expired);
+    }
+
+    #[test]
+    fn nothing_recovers_while_a_consumer_stands_still(arrivals in arrivals(), length_ms in 1_000..30_000u64) {
+        let stall = FAULT..FAULT + length_ms * MS;
+        let mut run = MadeUp::new(&arrivals, 0..0);
+        run.group("billing", "orders", stall.clone());
+        let mut acks = arrivals.iter().map(|at| at + ACK);
+        let Some(first) = acks.find(|at| (FAULT - READ..stall.end - S / 2).contains(at)) else { return Ok(()) };
+        let figures = run.measure();
+        prop_assert_eq!(figures.delivery.faults[0].no_progress_ns, Some(stall.end - first.max(FAULT)));
+        prop_assert_eq!(recovered(&figures.measured.faults[0]), length_ms * MS);
+    }
+
+    #[test]
+    fn a_chain_of_pipelines_counts_from_the_first_source(arrivals in arrivals(), length_ms in 1_000..30_000u64) {
+        let stall = FAULT..FAULT + length_ms * MS;
+        let mut run = MadeUp::new(&arrivals, 0..0);
+        run.pipeline("scorer", "orders", "scores", stall.clone());
+        run.pipeline("alarm", "scores", "alerts", 0..0);
+        run.group("pager", "alerts", 0..0);
+        let phases = run.measure().measured.phases;
+        let totals = Totals::of(phases.iter().filter(|row| row.topic == "alerts"));
+        let slowest = arrivals.iter().map(|at| after(&stall, at + ACK + READ) + ACK + READ + ACK - at).max().unwrap();
+        prop_assert_eq!(totals.latency.max_us, slowest.div_ceil(1_000));
+        prop_assert_eq!(totals.e2e.max_us, (slowest + READ).div_ceil(1_000));
+    }
+}
+
+#[test]
+fn a_pipeline_that_stops_for_good_has_the_age_of_its_oldest_source() {
+    let mut run = MadeUp::new(&steady(), 0..0);
+    run.pipeline("scorer", "orders", "scores", FAULT..END);
+    let measured = run.measure().measured;
+    let row = measured.phases.last().unwrap();
+    assert_eq!((row.offered, row.errors(), row.latency.censored, row.latency.max_us), (0, 0, 450, 45_000_000));
+    assert_eq!((measured.faults[0].unavailable_ns, measured.faults[0].recover_ns), (45 * S, None));
+}
+
+#[test]
+fn a_consumer_that_the_scenario_pauses_delays_no_recovery() {
+    let mut run = MadeUp::new(&steady(), 0..0);
+    run.group("billing", "orders", FAULT..END);
+    let figures = run.measure_with(&run.logs(), &|load, phase| (load, phase) == ("billing", "hurt"));
+    assert_eq!((figures.measured.faults[0].recover_ns, figures.delivery.faults[0].no_progress_ns), (Some(0), Some(0)));
+    assert_eq!(run.measure().measured.faults[0].recover_after_ns, Some(45 * S));
+}
+
+#[test]
+fn the_lag_of_a_phase_is_not_that_of_the_next_one_if_they_share_a_bin() {
+    let mut run = MadeUp::new(&steady(), 0..0);
+    (run.windows[0].end_ns, run.windows[1].start_ns) = (FAULT + 50 * MS, FAULT + 50 * MS);
+    run.group("billing", "orders", FAULT + 50 * MS..FAULT + 300 * MS);
+    let phases = run.measure().measured.phases;
+    assert_eq!((phases[0].lag_max, phases[2].lag_max), (0, 2));
+}
+
+#[test]
+fn waits_that_were_usual_before_the_fault_are_no_standstill() {
+    let recovered = |lingers_from: u64| {
+        let mut run = MadeUp::new(&steady(), 0..0);
+        let lingering = run.history.sends.iter_mut().filter(|send| send.intended_ns >= lingers_from);
+        lingering.for_each(|send| send.done_ns = (send.intended_ns / S + 1) * S);
+        run.measure().measured.faults[0].recover_ns
+    };
+    assert_eq!((recovered(0), recovered(FAULT - 2 * S)), (Some(0), None));
+}
+
+#[test]
+fn an_outage_does_not_last_while_nobody_asks() {
+    let mut run = MadeUp::new(&[S, S, S, 30 * S], 0..0);
+    (run.history.sends[0].outcome, run.history.sends[0].done_ns) = (SendOutcome::Failed(7), 3 * S);
+    let longest = gaps(&run.history, END).values().flatten().map(|gap| gap.length_ns()).max();
+    assert_eq!(longest, Some(2 * S));
+}
+
+#[test]
+fn a_record_that_a_reader_passed_is_explained_only_by_evidence() {
+    let mut run = MadeUp::new(&steady(), 0..0);
+    run.group("billing", "orders", 0..0);
+    // It has offset 10 in partition 0.
+    run.history.reads.retain(|read| read.value != Value::Of(30));
+    let terms = |is_kept: bool, change: fn(&mut Logs)| {
+        let sends = run.history.sends.iter().step_by(3).filter(|send| is_kept || send.id != 30);
+        let records = sends.map(|send| (offset_of(send), Value::Of(send.id))).collect();
+        let read = PartitionRead { records, ..PartitionRead::new(Offset(0), Offset(200)) };
+        let back = ReadBack { partitions: [(run.history.partitions[0].clone(), read)].into(), ..ReadBack::default() };
+        let mut logs = Logs::of(&run.history, &back);
+        change(&mut logs);
+        run.measure_with(&logs, &|_, _| false).delivery.readers[0].unread().map(|(records, _)| records)
+    };
+    assert_eq!(terms(true, |_| {}), [0; 5]);
+    assert_eq!(terms(true, |logs| logs.removed[0].start.raise(3 * S + ACK, Offset(11))), [1, 0, 0, 0, 0]);
+    assert_eq!(terms(true, |logs| logs.removed[0].start.raise(4 * S, Offset(11))), [0; 5], "after it was passed");
+    assert_eq!(terms(true, |logs| logs.removed[0].deleted_ns = Some(3 * S + ACK)), [0, 1, 0, 0, 0]);
+    assert_eq!(terms(true, |logs| logs.removed[0].compacted.raise(3 * S + ACK, Offset(11))), [0, 0, 1, 0, 0]);
+    assert_eq!(terms(true, |logs| logs.removed[0].compacted.raise(3 * S + ACK, Offset(10))), [0; 5]);
+    assert_eq!(terms(false, |_| {}), [0, 0, 0, 1, 0]);
+    assert_eq!(terms(true, |logs| logs.removed[0].cut.push(Offset(10)..Offset(11))), [0, 0, 0, 0, 1]);
+    assert_eq!(terms(true, |logs| logs.removed[0].cut.push(Offset(11)..Offset(12))), [0; 5]);
+}
+
+#[test]
+fn an_unread_record_leaves_the_lag_only_if_its_own_batch_was_lost() {
+    let mut run = MadeUp::new(&[S], 0..0);
+    run.group("billing", "orders", 0..END);
+    let terms = |acked_ns: u64, offset: Offset| {
+        let mut logs = run.logs();
+        logs.removed[0].lost.add(acked_ns, offset, offset, 2 * S);
+        let row = run.measure_with(&logs, &|_, _| false).delivery.readers.remove(0);
+        (row.lost, row.lag)
+    };
+    assert_eq!(terms(S + MS, Offset(0)), (1, 0));
+    assert_eq!(terms(S + MS, Offset(1)), (0, 1));
+    assert_eq!(terms(S - MS, Offset(0)), (0, 1), "an earlier record had the offset");
+}
+
+#[test]
+fn records_with_acks_0_are_lag_until_their_topic_is_deleted() {
+    let mut run = MadeUp::new(&[S; 9], 0..0);
+    run.group("billing", "orders", 0..END);
+    for send in &mut run.history.sends {
+        (send.acks, send.outcome) = (0, SendOutcome::Ok(Offset::NONE));
+    }
+    let mut logs = run.logs();
+    // Each partition was sent three records, and got two.
+    for log in &mut logs.removed {
+        (log.high_watermark, log.deleted_ns) = (2, Some(FAULT));
+    }
+    let figures = run.measure_with(&logs, &|_, _| false);
+    let row = &figures.delivery.readers[0];
+    assert_eq!((row.deleted, row.lost, row.lag, figures.measured.groups[0].lag_max()), (6, 3, 0, 6));
+}
+
+#[test]
+fn a_step_is_saturated_below_97_percent_if_more_than_ten_records_are_missing() {
+    let saturated = |due: usize, missing: usize| {
+        let mut run = MadeUp::new(&vec![0; due], 0..0);
+        run.history.sends[..missing].iter_mut().for_each(|send| send.outcome = SendOutcome::Unresolved);
+        let mut ramp = RampRow::default();
+        ramp.add(0..S, due as f64, run.history.sends.iter());
+        ramp.steps[0].saturated.is_some()
+    };
+    assert_eq!(
+        [saturated(1_000, 30), saturated(1_000, 31), saturated(100, 10), saturated(100, 11)],
+        [false, true, false, true]
+    );
+}

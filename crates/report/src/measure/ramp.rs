@@ -1,0 +1,106 @@
+//! The steps of a ramp, and the capacity that follows from them.
+
+use std::ops::Range;
+
+use history::{Send, SendOutcome};
+use serde::Serialize;
+
+use crate::measure::latency::{Latency, Samples, ended};
+
+/// So many records may be on their way at the end of a step by chance, however few it has.
+const ON_THEIR_WAY: u64 = 10;
+/// How much later than in the first step records may leave their client, in µs.
+const LATE_US: u64 = 50_000;
+
+/// A time with one rate.
+#[derive(Debug, Clone, PartialEq, Serialize)]
+#[non_exhaustive]
+pub struct StepRow {
+    pub start_ns: u64,
+    pub end_ns: u64,
+    /// The rate of the step. Random arrivals differ a little from it.
+    pub offered_per_s: f64,
+    pub acked_per_s: f64,
+    /// Records without an outcome at the end of the step count with their age.
+    pub latency: Latency,
+    pub schedule_lag_p99_us: u64,
+    /// Why the step counts as saturated.
+    pub saturated: Option<&'static str>,
+    /// The busiest resource, if the hardware has costs.
+    pub busiest: Option<String>,
+    /// The records that were to be sent in the step.
+    pub due: u64,
+    /// The acknowledgements that came in it.
+    pub acked: u64,
+}
+
+#[derive(Debug, Clone, PartialEq, Serialize, Default)]
+#[non_exhaustive]
+pub struct RampRow {
+    pub phase: String,
+    pub steps: Vec<StepRow>,
+    /// The rate of the last step that was not saturated, before the ramp was; 0 if there is none.
+    pub capacity_per_s: f64,
+    /// Whether two steps in a row were saturated. A single one may be a hiccup. Without that the capacity may be
+    /// higher.
+    pub is_saturated: bool,
+}
+
+impl RampRow {
+    /// A ramp without steps.
+    pub fn of(phase: String) -> Self {
+        Self { phase, ..Self::default() }
+    }
+
+    /// Adds the step that has just ended. `sends` has at least those that were pending in it.
+    pub fn add<'a>(&mut self, time: Range<u64>, offered_per_s: f64, sends: impl Iterator<Item = &'a Send>) {
+        let mut acked = 0;
+        let mut latency = Samples::default();
+        let mut lag = Samples::default();
+        let mut last = time.start;
+        for send in sends {
+            acked += u64::from(matches!(send.outcome, SendOutcome::Ok(_)) && time.contains(&send.done_ns));
+            if time.contains(&send.intended_ns) {
+                last = last.max(send.intended_ns);
+                let (end, censored) = ended(send, time.end);
+                latency.add(end - send.intended_ns, censored);
+                lag.add(send.sent_ns.saturating_sub(send.intended_ns), false);
+            }
+        }
+        let latency = latency.summary();
+        let lag = lag.summary().p99_us;
+        let first = self.steps.iter().find(|step| step.latency.samples > 0);
+        let length = (time.end - time.start) as f64;
+        // Clients that are behind their schedule have not made the last records of the step yet.
+        let behind_ns =
+            first.map_or(0, |first| lag.saturating_sub(first.schedule_lag_p99_us) * 1_000).min(time.end - last);
+        let due = latency.samples + (offered_per_s * behind_ns as f64 / 1e9) as u64;
+        let saturated = match first {
+            _ if acked * 100 < due * 97 && acked + ON_THEIR_WAY < due => Some("acked < 97 %"),
+            Some(first) if latency.p99_us > 10 * first.latency.p99_us => Some("p99 > 10 x first"),
+            Some(first) if lag > first.schedule_lag_p99_us + LATE_US => Some("sent 50ms late"),
+            // The clients are so far behind that they have not begun with this step.
+            Some(_) if latency.samples == 0 && acked > ON_THEIR_WAY => Some("sent 50ms late"),
+            _ => None,
+        };
+        self.is_saturated |= saturated.is_some() && self.steps.last().is_some_and(|last| last.saturated.is_some());
+        if saturated.is_none() && !self.is_saturated && acked > 0 {
+            self.capacity_per_s = offered_per_s;
+        }
+        let acked_per_s = acked as f64 * 1e9 / length;
+        let start_ns = time.start;
+        let end_ns = time.end;
+        self.steps.push(StepRow {
+            start_ns,
+            end_ns,
+            offered_per_s,
+            acked_per_s,
+            latency,
+            schedule_lag_p99_us: lag,
+            saturated,
+            busiest: None,
+            due,
+            acked,
+        });
+    }
+}

@@ -1,0 +1,101 @@
+//! Reads the accounts of the world. The difference of two readings is what was used between them.
+
+use runtime::Work;
+use scenario::Scenario;
+use world::{Account, Counters, Totals, WorkDone, World};
+
+use crate::usage::{ResourceRow, Usage, WorkRow};
+
+/// The most resources of a phase in a report. The busiest ones are kept.
+const ROWS: usize = 24;
+
+#[derive(Debug, Clone)]
+pub struct Meters {
+    at_ns: u64,
+    counters: Counters,
+    totals: Totals,
+    accounts: Vec<(String, &'static str, Account)>,
+    /// Number, host and name of each task, in the order of their numbers.
+    tasks: Vec<(u64, String, &'static str, Account)>,
+    /// That of each node, and that of each client.
+    work: [Vec<[WorkDone; Work::WORDS.len()]>; 2],
+}
+
+impl Meters {
+    pub fn read(world: &World, scenario: &Scenario) -> Self {
+        let work =
+            |hosts: Vec<String>| hosts.iter().filter_map(|host| Some(world.work_done(world.host(host)?))).collect();
+        let tasks = world.task_accounts().into_iter();
+        Self {
+            at_ns: world.now().0,
+            counters: world.counters(),
+            totals: world.totals(),
+            accounts: world.accounts(),
+            tasks: tasks.map(|(id, host, name, account)| (id, world.name(host).to_string(), name, account)).collect(),
+            work: [scenario.cluster.hosts(), scenario.client_hosts()].map(work),
+        }
+    }
+
+    /// The resources that were used since `before`, the busiest first.
+    fn resources(&self, phase: &str, before: &Self) -> Vec<ResourceRow> {
+        let row = |machine: &str, resource: String, now: &Account, then: Account| {
+            let jobs = now.jobs - then.jobs;
+            let whole = u128::from(self.at_ns - before.at_ns) * u128::from(now.servers);
+            ResourceRow {
+                phase: phase.to_owned(),
+                machine: machine.to_owned(),
+                resource,
+                busy_bp: (u128::from(now.busy_ns.saturating_sub(then.busy_ns)) * 10_000 / whole.max(1)).min(10_000)
+                    as u64,
+                wait_ns: (now.waited_ns - then.waited_ns) / jobs.max(1),
+                jobs,
+                bytes: now.bytes - then.bytes,
+            }
+        };
+        let tasks = self.tasks.iter().map(|(id, host, name, now)| {
+            let then = before.tasks.binary_search_by_key(id, |task| task.0).map(|index| before.tasks[index].3);
+            row(host, format!("task {name}"), now, then.unwrap_or_default())
+        });
+        let rows = self
+            .accounts
+            .iter()
+            .zip(&before.accounts)
+            .map(|((machine, resource, now), then)| row(machine, (*resource).to_owned(), now, then.2));
+        let mut rows: Vec<_> =
+            rows.chain(tasks.max_by_key(|row| row.busy_bp)).filter(|row| row.jobs + row.busy_bp > 0).collect();
+        rows.sort_by_key(|row| std::cmp::Reverse(row.busy_bp));
+        rows.truncate(ROWS);
+        rows
+    }
+
+    pub fn busiest(&self, before: &Self) -> Option<ResourceRow> {
+        self.resources("", before).into_iter().next()
+    }
+
+    /// Adds what a phase has used that began at `before`.
+    pub fn add_to(&self, usage: &mut Usage, phase: &str, before: &Self) {
+        let more = |of: fn(&Self) -> u64| of(self) - of(before);
+        usage.requests += more(|it| it.totals.requests);
+        usage.network_bytes += more(|it| it.counters.bytes_delivered);
+        usage.disk_operations += more(|it| it.counters.disk_ops);
+        usage.disk_bytes += more(|it| it.counters.bytes_written);
+        usage.syncs += more(|it| it.counters.syncs);
+        usage.sync_ns += more(|it| it.totals.sync_ns);
+        usage.events += more(|it| it.counters.events);
+        usage.resources.extend(self.resources(phase, before));
+        if usage.work.is_empty() && usage.machine.is_some() {
+            let rows = |of| Work::WORDS.iter().map(move |(kind, _)| WorkRow { of, kind, ..WorkRow::default() });
+            usage.work = rows("nodes").chain(rows("clients")).collect();
+        }
+        for (side, rows) in usage.work.chunks_mut(Work::WORDS.len()).enumerate() {
+            for (now, then) in self.work[side].iter().zip(&before.work[side]) {
+                for ((row, now), then) in rows.iter_mut().zip(now).zip(then) {
+                    row.times += now.times - then.times;
+                    row.records += now.records - then.records;
+                    row.bytes += now.bytes - then.bytes;
+                    row.cpu_ns += now.cpu_ns - then.cpu_ns;
+                }
+            }
+        }
+    }
+}

@@ -1,0 +1,352 @@
+//! Judges objectives: the value, the limit, the number of samples, and the reason if an objective was missed.
+
+use history::{History, Keep, Send, SendOutcome};
+use protocol::TopicPartition;
+use scenario::timers::{self, Bound};
+use scenario::{Limit, Metric, Op, Scenario, Slo, Statistic, When};
+
+use crate::measure::{
+    Delivery, FaultRow, FaultSpan, Gap, Gaps, Latency, Measured, OUTAGE_NS, PhaseDelivery, PhaseRow, Stretch, Totals,
+    Window, lag_max, late_after,
+};
+use crate::{SloRow, SloVerdict, count, duration, percent, rate};
+
+#[cfg(test)]
+mod tests;
+
+/// What objectives are judged by.
+pub struct ObjectiveInput<'a> {
+    pub scenario: &'a Scenario,
+    pub history: &'a History,
+    /// When partitions were not served.
+    pub gaps: &'a Gaps<'a>,
+    pub measured: &'a Measured,
+    pub delivery: &'a Delivery,
+    /// As they ran.
+    pub windows: &'a [Window],
+    /// As they happened.
+    pub faults: &'a [FaultSpan],
+    /// For each fault: whether it hit the active controller.
+    pub controller_lost: &'a [bool],
+    /// When leaders of the quorum were elected.
+    pub elections: &'a [u64],
+    /// When nodes became candidates.
+    pub candidacies: &'a [u64],
+    /// When the loads ended.
+    pub end_ns: u64,
+}
+
+/// A value with the number of its samples.
+type SampledValue = Option<(f64, u64)>;
+
+impl ObjectiveInput<'_> {
+    /// Judges every objective. If a promise was broken (`safe` is false), objectives have no meaning.
+    pub fn judge(&self, safe: bool) -> Vec<SloRow> {
+        self.scenario.expect.slo.iter().map(|slo| self.row(slo, safe)).collect()
+    }
+
+    /// The bound in the report: the one that the first objective with a bound uses, or else the one that every send
+    /// must meet.
+    pub fn bound(&self) -> Bound {
+        let with = self.scenario.expect.slo.iter().find(|slo| slo.value == Limit::Bound);
+        with.map_or_else(
+            || timers::bound(self.scenario, self.scenario.expect.keep == Keep::Service),
+            |slo| self.bound_of(slo),
+        )
+    }
+
+    fn bound_of(&self, slo: &Slo) -> Bound {
+        let lost = match self.window(slo) {
+            Some((from, to)) => {
+                let within = |fault: &FaultSpan| (from..to).contains(&fault.start_ns);
+                self.faults.iter().zip(self.controller_lost).any(|(fault, lost)| *lost && within(fault))
+            }
+            None => false,
+        };
+        timers::bound(self.scenario, lost)
+    }
+
+    fn row(&self, slo: &Slo, safe: bool) -> SloRow {
+        let value = self.value(slo, &slo.when);
+        let (limit, limit_text) = self.limit(slo);
+        let mut row = SloRow {
+            expr: slo.text.value.clone(),
+            value: value.map_or("-".to_owned(), |(value, _)| show(slo.metric, value)),
+            limit: limit_text,
+            op: slo.op.to_string(),
+            value_raw: value.map(|(value, _)| value),
+            limit_raw: limit,
+            margin: None,
+            samples: value.map_or(0, |(_, samples)| samples),
+            verdict: SloVerdict::NoSamples,
+            why: None,
+        };
+        if !safe {
+            row.verdict = SloVerdict::NotJudged;
+            row.why = Some("not judged: safety failed".to_owned());
+            return row;
+        }
+        let (Some((value, _)), Some(limit)) = (value, limit) else {
+            let recovery = self.recovery(slo);
+            let certain = recovery.and_then(|fault| fault.recover_after_ns).zip(limit);
+            // The fault had no effect any more when the observation ended, which may be enough to judge the
+            // objective.
+            if let Some((after, limit)) = certain.filter(|(after, limit)| *after as f64 >= *limit) {
+                let met = matches!(slo.op, Op::AtLeast | Op::Above);
+                row.value = format!("> {}", duration(after));
+                row.value_raw = Some(after as f64);
+                row.margin = (limit != 0.0).then(|| (after as f64 / limit - 1.0) * if met { 1.0 } else { -1.0 });
+                row.samples = 1;
+                row.verdict = self.verdict(met);
+            }
+            let why = recovery.and_then(|fault| fault.recover_why_not.clone());
+            row.why = Some(why.unwrap_or_else(|| "no samples".to_owned()));
+            return row;
+        };
+        let met = match slo.op {
+            Op::AtMost => value <= limit,
+            Op::AtLeast => value >= limit,
+            Op::Below => value < limit,
+            Op::Above => value > limit,
+            Op::Equal => value == limit,
+        };
+        let good_side = if matches!(slo.op, Op::AtLeast | Op::Above) { value - limit } else { limit - value };
+        row.margin = (limit != 0.0).then_some(good_side / limit);
+        row.verdict = self.verdict(met);
+        if !met && slo.metric == Metric::Unavailable {
+            row.why = Some(self.overrun(slo));
+        } else {
+            row.why = self.other_phase(slo, value);
+        }
+        row
+    }
+
+    /// Says so if the value of a phase comes from the backlog of an earlier one, or from a fault of a later one.
+    fn other_phase(&self, slo: &Slo, value: f64) -> Option<String> {
+        let When::Phase(_) = slo.when else { return None };
+        let scope = slo.scope.as_ref().map(|scope| scope.value.as_str());
+        let rows = || self.rows(&slo.when, scope);
+        if slo.metric == Metric::Throughput {
+            let backlog: u64 = rows().filter_map(|(row, more)| more.notable_backlog(row)).sum();
+            return (backlog > 0).then(|| format!("with a backlog of {} records of earlier phases", count(backlog)));
+        }
+        let spill = rows().find_map(|(row, more)| {
+            let spill = more.spill.as_ref()?;
+            let is_theirs = |nanos: f64, own_us: u64| nanos == value && value > late_after(own_us * 1_000) as f64;
+            let nanos = |statistic, latency| statistic_us(statistic, latency) as f64 * 1e3;
+            let is_theirs = match slo.metric {
+                Metric::Produce(it) | Metric::Echo(it) => is_theirs(nanos(it, &row.latency), spill.own_max_us),
+                Metric::EndToEnd(it) => is_theirs(nanos(it, &row.e2e), spill.own_e2e_max_us),
+                Metric::Errors => spill.errors > 0,
+                _ => false,
+            };
+            is_theirs.then_some(spill)
+        })?;
+        Some(format!("of records that were on their way when {} began, in a later phase", spill.fault))
+    }
+
+    fn verdict(&self, met: bool) -> SloVerdict {
+        match (met, self.scenario.allows("slo")) {
+            (true, _) => SloVerdict::Met,
+            (false, true) => SloVerdict::Allowed,
+            (false, false) => SloVerdict::Missed,
+        }
+    }
+
+    /// The fault whose recovery the objective is about.
+    fn recovery(&self, slo: &Slo) -> Option<&FaultRow> {
+        match (&slo.metric, &slo.when) {
+            (Metric::Recover, When::After(label)) => {
+                self.measured.faults.iter().find(|row| row.span.label == label.value)
+            }
+            _ => None,
+        }
+    }
+
+    /// Why a partition was unavailable for longer than the bound: more election rounds than the bound covers, a
+    /// connection that waited for TCP's back-off after a cut, or a bug.
+    fn overrun(&self, slo: &Slo) -> String {
+        let Some((from, to)) = self.window(slo) else { return "class: unknown".to_owned() };
+        let within = |at: &&u64| (from..to).contains(*at);
+        let candidacies = self.candidacies.iter().filter(within).count() as u64;
+        let elections = self.elections.iter().filter(within).count() as u64;
+        if candidacies > elections + timers::ROUNDS {
+            return format!("class: split votes ({candidacies} candidacies for {elections} elections)");
+        }
+        let silent = ["cut", "isolate", "power_off", "loss", "flap", "swizzle"];
+        if self
+            .faults
+            .iter()
+            .any(|fault| silent.contains(&fault.kind.as_str()) && fault.start_ns < to && fault.end_ns > from)
+        {
+            return "class: TCP back-off (a host or a link was silent)".to_owned();
+        }
+        "class: bug (nothing in the configuration explains it)".to_owned()
+    }
+
+    /// The time that an objective covers.
+    fn window(&self, slo: &Slo) -> Option<(u64, u64)> {
+        self.window_of(&slo.when)
+    }
+
+    fn window_of(&self, when: &When) -> Option<(u64, u64)> {
+        match when {
+            When::Run => {
+                let mut measured = self.windows.iter().filter(|window| window.measured);
+                let first = measured.next()?;
+                Some((first.start_ns, measured.next_back().unwrap_or(first).end_ns))
+            }
+            When::Phase(name) => self.phase(&name.value).map(|window| (window.start_ns, window.end_ns)),
+            When::After(label) => {
+                let fault = self.faults.iter().find(|fault| fault.label == label.value)?;
+                Some((fault.start_ns, self.end_ns))
+            }
+        }
+    }
+
+    fn phase(&self, name: &str) -> Option<&Window> {
+        self.windows.iter().find(|window| window.name == name)
+    }
+
+    fn limit(&self, slo: &Slo) -> (Option<f64>, String) {
+        match &slo.value {
+            Limit::Duration(nanos) => (Some(*nanos as f64), duration(*nanos)),
+            Limit::Rate(thousandths) => (Some(*thousandths as f64 / 1e3), rate(*thousandths as f64 / 1e3)),
+            Limit::Count(number) => (Some(*number as f64), count(*number)),
+            Limit::Share(millionths) => {
+                let share = f64::from(*millionths) / 1e6;
+                (Some(share), percent(share))
+            }
+            Limit::Bound => {
+                let bound = self.bound_of(slo);
+                (Some(bound.total_ns as f64), format!("bound {}", duration(bound.total_ns)))
+            }
+            Limit::PercentOf(hundredths, phase) => {
+                let base = self.value(slo, &When::Phase(phase.clone()));
+                let limit = base.map(|(base, _)| base * *hundredths as f64 / 1e4);
+                let percent = *hundredths as f64 / 100.0;
+                let text = limit.map_or("-".to_owned(), |limit| show(slo.metric, limit));
+                (limit, format!("{text} ({percent}% of {})", phase.value))
+            }
+        }
+    }
+
+    fn value(&self, slo: &Slo, when: &When) -> SampledValue {
+        let scope = slo.scope.as_ref().map(|scope| scope.value.as_str());
+        let totals = Totals::of(self.rows(when, scope).map(|(row, _)| row));
+        let of = |statistic: Statistic, latency: &Latency| {
+            (latency.samples > 0).then(|| (statistic_us(statistic, latency) as f64 * 1e3, latency.samples))
+        };
+        match slo.metric {
+            Metric::Produce(statistic) | Metric::Echo(statistic) => of(statistic, &totals.latency),
+            Metric::EndToEnd(statistic) => of(statistic, &totals.e2e),
+            Metric::Throughput => Some((totals.throughput()?, totals.acked)),
+            Metric::Errors => (totals.offered > 0).then_some((totals.errors as f64, totals.offered)),
+            Metric::Unavailable => self.unavailable(when, scope),
+            Metric::Lag => {
+                let is_read = |topic: &str| self.delivery.readers.iter().any(|reader| reader.topic == topic);
+                let rows: Vec<_> = self.rows(when, scope).filter(|(row, _)| is_read(&row.topic)).collect();
+                let records = if slo.counts_expired() {
+                    rows.iter().map(|(_, more)| more.expired).sum()
+                } else {
+                    let bins = self.measured.bins.iter().filter(|bin| {
+                        rows.iter().any(|(row, _)| {
+                            bin.has_lag_of(row.start_ns..row.end_ns, self.end_ns) && row.load == bin.load
+                        })
+                    });
+                    lag_max(bins).unwrap_or(0)
+                };
+                (!rows.is_empty()).then_some((records as f64, 1))
+            }
+            Metric::Capacity => {
+                let ramp = self.measured.ramps.iter().rfind(|ramp| covers(when, &ramp.phase))?;
+                Some((ramp.capacity_per_s, ramp.steps.len() as u64))
+            }
+            Metric::DrainTime => {
+                let phase =
+                    self.scenario.phases.iter().rfind(|phase| phase.until_no_lag && covers(when, &phase.name.value))?;
+                let took = self.phase(&phase.name.value).map(|window| window.end_ns - window.start_ns)?;
+                Some((if took < phase.length { took as f64 } else { f64::INFINITY }, 1))
+            }
+            Metric::Availability => self.availability(when, scope),
+            Metric::Recover => {
+                let recovery = self.recovery(slo).filter(|_| matches!(when, When::After(_)))?;
+                Some((recovery.recover_ns? as f64, 1))
+            }
+        }
+    }
+
+    fn rows<'s>(
+        &'s self,
+        when: &'s When,
+        scope: Option<&'s str>,
+    ) -> impl Iterator<Item = (&'s PhaseRow, &'s PhaseDelivery)> + 's {
+        self.measured.phases.iter().zip(&self.delivery.phases).filter(move |(row, _)| {
+            let here = match when {
+                When::Run => row.measured,
+                When::Phase(name) => row.phase == name.value,
+                When::After(_) => false,
+            };
+            here && scope.is_none_or(|topic| row.topic == topic)
+        })
+    }
+
+    /// The gaps of each partition of a topic, or of all.
+    fn gaps_of(&self, topic: Option<&str>) -> impl Iterator<Item = &Vec<Gap>> {
+        let wanted = move |partition: &TopicPartition| topic.is_none_or(|topic| partition.topic == topic);
+        self.gaps.iter().filter(move |(partition, _)| wanted(partition)).map(|(_, list)| list)
+    }
+
+    /// The share of the time without an outage: the mean over all partitions that were written to.
+    fn availability(&self, when: &When, scope: Option<&str>) -> SampledValue {
+        let (from, to) = self.window_of(when)?;
+        let meant = |send: &&Send| scope.is_none_or(|topic| send.partition.topic == topic);
+        let sends = self.history.sends.iter().filter(meant);
+        let samples = sends.filter(|send| (from..to).contains(&send.intended_ns)).count() as u64;
+        let all: Vec<&Vec<Gap>> = self.gaps_of(scope).collect();
+        let outages = all.iter().copied().flatten().filter(|gap| gap.length_ns() > OUTAGE_NS);
+        let out: u64 = outages.map(|gap| gap.within(from, to)).sum();
+        let whole = (to - from) as f64 * all.len() as f64;
+        (samples > 0 && whole > 0.0).then(|| (1.0 - out as f64 / whole, samples))
+    }
+
+    fn unavailable(&self, when: &When, scope: Option<&str>) -> SampledValue {
+        let (from, to) = self.window_of(when)?;
+        let stretch = Stretch { from_ns: from, to_ns: to, faults: self.faults };
+        let worst = self.gaps_of(scope).map(|gaps| stretch.longest(gaps)).max()?;
+        let within = |send: &&Send| {
+            (from..to).contains(&send.intended_ns) && scope.is_none_or(|topic| send.partition.topic == topic)
+        };
+        let sends = self.history.sends.iter().filter(within);
+        let samples = sends.filter(|send| matches!(send.outcome, SendOutcome::Ok(_))).count() as u64;
+        let offered = self.history.sends.iter().filter(within).count();
+        (offered > 0).then_some((worst as f64, samples))
+    }
+}
+
+pub const fn statistic_us(statistic: Statistic, latency: &Latency) -> u64 {
+    match statistic {
+        Statistic::Quantile(500) => latency.p50_us,
+        Statistic::Quantile(900) => latency.p90_us,
+        Statistic::Quantile(950) => latency.p95_us,
+        Statistic::Quantile(999) => latency.p999_us,
+        Statistic::Quantile(_) => latency.p99_us,
+        Statistic::Max => latency.max_us,
+        Statistic::Mean => latency.mean_us,
+    }
+}
+
+/// Whether an objective is about this phase, or about none.
+fn covers(when: &When, phase: &str) -> bool {
+    !matches!(when, When::Phase(name) if name.value != phase)
+}
+
+fn show(metric: Metric, value: f64) -> String {
+    match metric {
+        _ if value.is_infinite() => "never".to_owned(),
+        Metric::Throughput | Metric::Capacity => rate(value),
+        Metric::Errors | Metric::Lag => count(value as u64),
+        Metric::Availability => percent(value),
+        _ => duration(value as u64),
+    }
+}

@@ -1,0 +1,123 @@
+//! Outages of runs that are made by hand: 1,000 sends per second for 20 s to two partitions, one of which is out from
+//! 10 s to 14 s.
+
+use history::{NodeInfo, TopicInfo, hosts};
+use protocol::{LeaderEpoch, Offset, PartitionEpoch};
+use runtime::observation::{ProcessEnd, QuorumRole};
+
+use super::*;
+
+const S: u64 = 1_000_000_000;
+
+fn event(at_ns: u64, host: &str, what: Observation) -> Stamped {
+    Stamped { id: at_ns, at_ns, host: host.into(), node: hosts::node_id(host), cause: 0, what }
+}
+
+fn committed(at_ns: u64, partition: i32, epoch: i32, leader: i32, isr: &[i32]) -> Stamped {
+    let isr: Vec<NodeId> = isr.iter().copied().map(NodeId).collect();
+    event(
+        at_ns,
+        "b1",
+        Observation::PartitionCommitted {
+            partition: TopicPartition::new("orders", partition),
+            topic_id: Uuid::default(),
+            leader: NodeId(leader),
+            leader_epoch: LeaderEpoch(epoch),
+            partition_epoch: PartitionEpoch(epoch),
+            isr,
+            elr: Vec::new(),
+            last_known_elr: Vec::new(),
+            replicas: vec![NodeId(1), NodeId(2), NodeId(3)],
+            offset: Offset(i64::from(epoch)),
+        },
+    )
+}
+
+fn quorum(at_ns: u64, host: &str, role: QuorumRole) -> Stamped {
+    let leader = NodeId::NONE;
+    let voted = NodeId::NONE;
+    event(at_ns, host, Observation::QuorumState { role, epoch: LeaderEpoch(1), leader, voted })
+}
+
+fn causes(events: Vec<Stamped>, kind: &str, hosts: &[&str], sides: Option<Sides>) -> Vec<String> {
+    let hosts: Vec<String> = hosts.iter().map(|host| (*host).to_owned()).collect();
+    let nodes =
+        (1..=4).map(|id| NodeInfo { host: format!("b{id}").into(), id: NodeId(id), broker: true, controller: true });
+    let topic = TopicInfo { name: "orders".into(), partitions: 2, replicas: 3, min_isr: 2 };
+    let setup = Setup { nodes: nodes.collect(), topics: vec![topic], ..Setup::default() };
+    let mut milestones: Vec<Stamped> =
+        (1..=4).map(|id| event(0, &format!("b{id}"), Observation::ProcessStarted)).collect();
+    milestones.extend([committed(1, 0, 0, 3, &[1, 2, 3]), committed(1, 1, 0, 1, &[1, 2, 3])]);
+    milestones.extend(events);
+    let mut reigns = Reigns::default();
+    milestones.iter().for_each(|event| reigns.observe(event));
+    let span = FaultSpan {
+        label: "fault".into(),
+        kind: kind.into(),
+        what: kind.into(),
+        start_ns: 10 * S,
+        end_ns: 16 * S,
+        hosts,
+        partitions: 1,
+        hits: 1,
+    };
+    let history = crate::measure::tests::history(10 * S..14 * S);
+    let gaps = gaps(&history, 20 * S);
+    let scene = OutageFacts {
+        setup: &setup,
+        gaps: &gaps,
+        milestones: &milestones,
+        reigns: &reigns,
+        faults: &[span],
+        sides: &[sides],
+        pipelines: &Pipelines::default(),
+    };
+    let rows = find(&scene);
+    assert_eq!(rows.len(), 1, "{rows:?}");
+    assert_eq!((rows[0].partitions, rows[0].of), (1, 2));
+    assert!(rows[0].longest_ns >= 4 * S, "{rows:?}");
+    rows[0].causes.clone()
+}
+
+#[test]
+fn a_dead_leader_is_named_with_its_fault() {
+    let killed = Observation::ProcessEnded { how: ProcessEnd::Killed, why: String::new() };
+    let events =
+        vec![quorum(2, "b1", QuorumRole::Leader), event(10 * S, "b3", killed), committed(13 * S, 0, 1, 2, &[1, 2])];
+    let causes = causes(events, "kill", &["b3"], None);
+    assert_eq!(causes, ["orders/0: led by b3, which was down (fault); others led from 13.0s on"]);
+}
+
+#[test]
+fn missing_voters_explain_a_missing_controller() {
+    let events = vec![quorum(2, "b3", QuorumRole::Leader), quorum(11 * S, "b3", QuorumRole::Resigned)];
+    let side = |hosts: [&str; 2]| hosts.map(str::to_owned).to_vec();
+    let sides = Some((side(["b3", "b4"]), side(["b1", "b2"])));
+    let causes = causes(events, "cut", &["b1", "b2", "b3", "b4"], sides);
+    assert!(
+        causes[0].starts_with("no controller from 11.0s to 14.0s: 2 of 4 voters were missing, 3 are needed"),
+        "{causes:?}"
+    );
+    assert!(causes[0].contains("cut off (fault)"), "{causes:?}");
+    assert!(causes[1].contains("orders/0: led by b3, which waited for its ISR: b1 was cut off (fault)"), "{causes:?}");
+}
+
+#[test]
+fn an_isr_below_the_minimum_is_reported() {
+    let events = vec![quorum(2, "b1", QuorumRole::Leader), committed(9 * S, 0, 1, 3, &[3])];
+    let causes = causes(events, "clock_jump", &["b4"], None);
+    assert_eq!(causes, ["orders/0: ISR {b3} below min.insync.replicas = 2, led by b3"]);
+}
+
+#[test]
+fn a_leader_that_was_replaced_long_before_its_clients_noticed_is_named() {
+    let events = vec![quorum(2, "b1", QuorumRole::Leader), committed(10 * S + S / 3, 0, 1, 2, &[1, 2])];
+    let causes = causes(events, "isolate", &["b3"], None);
+    assert_eq!(causes, ["orders/0: led by b3, which was cut off (fault); others led from 10.3s on"]);
+}
+
+#[test]
+fn the_longest_outage_has_a_line_even_if_nothing_explains_it() {
+    let causes = causes(vec![quorum(2, "b1", QuorumRole::Leader)], "pause", &["writers-1"], None);
+    assert_eq!(causes, ["orders/0: its clients waited; faults then: fault"]);
+}

@@ -1,0 +1,122 @@
+//! Follows what brokers remove from their logs: by retention and DeleteRecords, by compaction, by truncation, in
+//! elections.
+
+use std::collections::BTreeMap;
+
+use audit::RunEnd;
+use audit::event::Stamped;
+use protocol::{LeaderEpoch, NodeId, Offset, TopicPartition};
+use runtime::Observation;
+use runtime::observation::ReplicaRole;
+
+use crate::measure::{Logs, Removed};
+
+#[derive(Clone, Copy, Default)]
+struct Replica {
+    leads: bool,
+    start: i64,
+}
+
+/// What the leaders of one partition have acknowledged.
+#[derive(Default)]
+struct Acknowledged {
+    /// The batches that no election has lost. By the last offset: the first one, and when it was acknowledged.
+    batches: BTreeMap<Offset, (Offset, u64)>,
+    /// The epoch of each leader and the end of its log when it began, in order.
+    leaders: Vec<(LeaderEpoch, Offset)>,
+}
+
+/// Partitions have the checkers' names.
+#[derive(Default)]
+pub struct Removals {
+    replicas: BTreeMap<(NodeId, TopicPartition), Replica>,
+    logs: BTreeMap<TopicPartition, Removed>,
+    acknowledged: BTreeMap<TopicPartition, Acknowledged>,
+}
+
+impl Removals {
+    pub fn observe(&mut self, event: &Stamped) {
+        match &event.what {
+            Observation::LogOpened { partition, start, .. } => {
+                self.change(event, partition, |replica| *replica = Replica { leads: false, start: start.0 });
+            }
+            Observation::LogStart { partition, to, .. } => {
+                self.change(event, partition, |replica| replica.start = to.0)
+            }
+            Observation::ReplicaRole { partition, role, leader_epoch, log_end_offset, .. } => {
+                self.change(event, partition, |replica| replica.leads = *role == ReplicaRole::Leader);
+                if *role == ReplicaRole::Leader {
+                    self.elected(partition, *leader_epoch, *log_end_offset, event.at_ns);
+                }
+            }
+            Observation::Acknowledged { partition, base, last, leader_epoch, .. } => {
+                let acknowledged = self.acknowledged.entry(partition.clone()).or_default();
+                // A leader that is cut off goes on acknowledging after it was replaced.
+                let mut successors = acknowledged.leaders.iter().rev().take_while(|(epoch, _)| *epoch > *leader_epoch);
+                if successors.any(|(_, end)| *end <= *last) {
+                    self.log(partition).lost.add(event.at_ns, *base, *last, event.at_ns);
+                } else {
+                    acknowledged.batches.insert(*last, (*base, event.at_ns));
+                }
+            }
+            Observation::HighWatermark { partition, to, .. } => {
+                let log = self.log(partition);
+                log.high_watermark = log.high_watermark.max(to.0);
+            }
+            Observation::LogCleaned { partition, end } => self.log(partition).compacted.raise(event.at_ns, *end),
+            Observation::Truncated { partition, from, to, .. } if to < from => self.log(partition).cut.push(*to..*from),
+            _ => {}
+        }
+    }
+
+    fn log(&mut self, partition: &TopicPartition) -> &mut Removed {
+        self.logs.entry(partition.clone()).or_default()
+    }
+
+    /// A leader begins with a log that ends at `end`. What was acknowledged behind that is lost.
+    fn elected(&mut self, partition: &TopicPartition, epoch: LeaderEpoch, end: Offset, at_ns: u64) {
+        let acknowledged = self.acknowledged.entry(partition.clone()).or_default();
+        if acknowledged.leaders.last().is_some_and(|(latest, _)| *latest > epoch) {
+            return;
+        }
+        acknowledged.leaders.push((epoch, end));
+        let lost = acknowledged.batches.split_off(&end);
+        for (last, (base, acked_ns)) in lost {
+            self.log(partition).lost.add(acked_ns, base, last, at_ns);
+        }
+    }
+
+    /// If a partition has lost acknowledged records: the offset after the last one that it still has.
+    pub fn surviving_end(&self, partition: &TopicPartition) -> Option<Offset> {
+        self.logs.get(partition).filter(|log| !log.lost.is_empty())?;
+        let batches = &self.acknowledged.get(partition)?.batches;
+        Some(batches.last_key_value().map_or(Offset(0), |(last, _)| last.plus(1)))
+    }
+
+    /// Followers apply retention by themselves, but consumers begin where a leader's log begins.
+    fn change(&mut self, event: &Stamped, partition: &TopicPartition, change: impl FnOnce(&mut Replica)) {
+        let replica = self.replicas.entry((event.node, partition.clone())).or_default();
+        change(replica);
+        if let Replica { leads: true, start } = *replica {
+            self.log(partition).start.raise(event.at_ns, Offset(start));
+        }
+    }
+
+    /// The highest log start offset that a leader of this partition has had.
+    pub fn start(&self, partition: &TopicPartition) -> Offset {
+        self.logs.get(partition).map_or(Offset(0), |log| log.start.highest())
+    }
+
+    /// The logs of a run. `deleted_ns` has for each partition of the history when its topic was deleted.
+    pub fn logs(&mut self, end: &RunEnd, deleted_ns: &[Option<u64>]) -> Logs {
+        for loss in &end.losses {
+            self.log(&loss.partition).cut.push(loss.from..loss.to);
+        }
+        let mut logs = Logs::of(&end.history, &end.read_back);
+        for ((log, partition), deleted_ns) in logs.removed.iter_mut().zip(&end.history.partitions).zip(deleted_ns) {
+            let seen = self.logs.remove(partition).unwrap_or_default();
+            *log = Removed { deleted_ns: *deleted_ns, is_successor: log.is_successor, ..seen };
+        }
+        logs
+    }
+}

@@ -1,0 +1,365 @@
+//! The result of a run, with the fields of `result.json`.
+
+use history::topics::named;
+use history::{Loss, Stuck};
+use scenario::timers::Bound;
+use serde::{Deserialize, Serialize};
+
+use crate::circumstances::{AcksRow, Conditions, OutageRow, OverloadRow};
+use crate::command::{command_options, shell_word};
+use crate::measure::{Measured, Window};
+use crate::usage::Usage;
+
+/// The verdict on a run. Only the command line can find [`Self::Nondeterminism`].
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug, Serialize)]
+#[serde(rename_all = "lowercase")]
+pub enum Verdict {
+    /// Everything that was judged held.
+    Pass,
+    /// Nothing was judged, a goal was not reached, or an objective had no samples.
+    Inconclusive,
+    /// The run was safe, but an objective was missed.
+    Slo,
+    /// A promise was broken, or a process panicked.
+    Safety,
+    /// The same seed gave another trace.
+    Nondeterminism,
+    /// `simctl` itself failed, or its figures broke one of their laws.
+    Bug,
+}
+
+impl Verdict {
+    pub const fn exit_code(self) -> u8 {
+        match self {
+            Self::Pass => 0,
+            Self::Safety => 1,
+            Self::Slo => 3,
+            Self::Inconclusive => 4,
+            Self::Nondeterminism => 5,
+            Self::Bug => 70,
+        }
+    }
+
+    /// The first word of the verdict in reports.
+    pub const fn word(self) -> &'static str {
+        match self {
+            Self::Pass => "PASS",
+            Self::Inconclusive => "INCONCLUSIVE",
+            _ => "FAIL",
+        }
+    }
+}
+
+/// The program that ran.
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
+pub struct Build {
+    pub version: String,
+    /// The commit, followed by `+` if files were changed; empty if it is unknown.
+    pub commit: String,
+    /// `debug` or `release`.
+    pub profile: String,
+}
+
+#[derive(Clone, PartialEq, Eq, Debug, Serialize)]
+pub struct CheckRow {
+    /// `C-ACK`.
+    pub id: String,
+    /// `acked-durable`.
+    pub slug: String,
+    #[serde(flatten)]
+    pub outcome: CheckOutcome,
+}
+
+#[derive(Clone, PartialEq, Eq, Debug, Serialize)]
+#[serde(tag = "outcome", rename_all = "kebab-case")]
+pub enum CheckOutcome {
+    /// The promise held for all judged items.
+    Held {
+        judged: u64,
+        /// What the items are.
+        unit: String,
+    },
+    Violated(Box<ViolationRow>),
+    NothingToJudge {
+        why: String,
+    },
+    /// The scenario did not ask for the check, or it cannot be judged here.
+    NotJudged {
+        why: String,
+    },
+}
+
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
+pub struct ViolationRow {
+    /// For example "an acknowledged record is gone".
+    pub claim: String,
+    /// Labelled lines.
+    pub evidence: Vec<(String, String)>,
+    /// How many items broke the promise.
+    pub count: u64,
+    /// The id of the first wrong event.
+    pub first_wrong: Option<u64>,
+    /// Whether the scenario allows the violation.
+    pub allowed: bool,
+    /// At most eight lines.
+    pub story: Vec<StoryRow>,
+    /// The place of the check's rule in the sources.
+    pub site: String,
+    /// The partition of the first breach, if it has one.
+    pub partition: Option<String>,
+    /// The time of the first breach, if it is known.
+    pub at_ns: Option<u64>,
+}
+
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
+pub struct StoryRow {
+    pub at_ns: u64,
+    pub host: String,
+    pub text: String,
+    /// Whether this is the first wrong step.
+    pub first_wrong: bool,
+    /// The id of the event; 0 if the line is not about an event of the trace.
+    pub id: u64,
+    /// Whether the check itself names the line. The others are what happened around it.
+    pub by_check: bool,
+}
+
+#[derive(Clone, PartialEq, Debug, Serialize)]
+pub struct SloRow {
+    /// As written in the scenario.
+    pub expr: String,
+    /// The value for people; `-` without samples.
+    pub value: String,
+    /// The limit for people.
+    pub limit: String,
+    pub op: String,
+    /// The value in the unit of the metric: ns, operations per second, or a count.
+    pub value_raw: Option<f64>,
+    /// The limit in the same unit.
+    pub limit_raw: Option<f64>,
+    /// The distance to the limit as a share of the limit; positive if the objective is met.
+    pub margin: Option<f64>,
+    /// The number of samples.
+    pub samples: u64,
+    pub verdict: SloVerdict,
+    /// Why the objective was missed or not judged; for `unavailable`, the class of the overrun.
+    pub why: Option<String>,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum SloVerdict {
+    Met,
+    Missed,
+    /// The objective was missed, which the scenario allows.
+    Allowed,
+    /// There was nothing to measure.
+    NoSamples,
+    /// A promise was broken, so objectives have no meaning.
+    NotJudged,
+}
+
+/// One line of `reach`.
+#[derive(Clone, PartialEq, Eq, Debug, Serialize)]
+pub struct ReachRow {
+    /// As written in the scenario.
+    pub what: String,
+    /// How often it happened.
+    pub times: u64,
+    /// When it first happened.
+    pub first_ns: Option<u64>,
+}
+
+/// A process that ended by itself.
+#[derive(Clone, PartialEq, Eq, Debug, Serialize)]
+pub struct Crash {
+    pub at_ns: u64,
+    pub host: String,
+    /// The last message of the process.
+    pub message: String,
+}
+
+/// How the core recovered while all other hosts were frozen.
+#[derive(Clone, PartialEq, Eq, Debug, Serialize)]
+pub struct CoreRow {
+    pub hosts: Vec<String>,
+    /// All other hosts, and what became of them: how they were frozen, or what they were before.
+    pub rest: Vec<(String, String)>,
+    /// Hosts of the core that got an empty disk, since bytes on their disk had changed.
+    pub replaced: Vec<String>,
+    /// When the core was healed: after the last disk was replaced.
+    pub healed_ns: u64,
+    /// How long the recovery took; `None` if the core did not recover.
+    pub took_ns: Option<u64>,
+    /// How long the recovery may take.
+    pub bound: Bound,
+}
+
+/// A partition, or the cluster, that did not recover in time.
+#[derive(Clone, PartialEq, Eq, Debug, Serialize)]
+pub struct StuckRow {
+    /// `core` or `end`.
+    pub phase: String,
+    /// `None` means the cluster.
+    pub partition: Option<String>,
+    /// `no quorum`, `no eligible leader`, `rotten data`, `overload` or `bug`.
+    pub class: String,
+    /// Whether the fault budget or the scenario allows it.
+    pub allowed: bool,
+    /// The reason in a sentence.
+    pub why: String,
+}
+
+impl From<&Stuck> for StuckRow {
+    fn from(stuck: &Stuck) -> Self {
+        Self {
+            phase: if stuck.in_core { "core" } else { "end" }.to_owned(),
+            partition: stuck.partition.as_ref().map(ToString::to_string),
+            class: stuck.class.to_string(),
+            allowed: stuck.allowed,
+            why: stuck.why.clone(),
+        }
+    }
+}
+
+/// A fault of a random plan that was left out.
+#[derive(Clone, PartialEq, Eq, Debug, Serialize)]
+pub struct SkippedRow {
+    pub label: String,
+    /// What it would have done, with the hosts: `power_off b2`.
+    pub what: String,
+    pub at_ns: u64,
+    /// `budget`, `concurrent`, `nobody` or `event`.
+    pub reason: String,
+    /// The reason in a sentence.
+    pub why: String,
+}
+
+/// Records that were lost in a power failure.
+#[derive(Clone, PartialEq, Eq, Debug, Serialize)]
+pub struct LossRow {
+    pub node: i32,
+    pub partition: String,
+    /// The first lost offset.
+    pub from: i64,
+    /// The end of the log before the failure.
+    pub to: i64,
+    /// When the log was opened again.
+    pub at_ns: u64,
+}
+
+impl From<&Loss> for LossRow {
+    fn from(loss: &Loss) -> Self {
+        Self {
+            node: loss.node.0,
+            partition: named(&loss.partition).to_string(),
+            from: loss.from.0,
+            to: loss.to.0,
+            at_ns: loss.at_ns,
+        }
+    }
+}
+
+#[derive(Clone, PartialEq, Debug, Serialize)]
+pub struct RunResult {
+    /// The version of this format.
+    pub schema_version: u32,
+    /// The scenario's name.
+    pub scenario: String,
+    /// The scenario's `about`.
+    pub about: String,
+    /// The path of the scenario's file, as given.
+    pub path: String,
+    /// The values of `--set`.
+    pub sets: Vec<String>,
+    /// The planted bug, if there is one.
+    pub plant: Option<String>,
+    pub seed: u64,
+    /// Always `sim`.
+    pub target: String,
+    /// The name of the hardware profile.
+    pub hardware: String,
+    pub build: Build,
+    /// 32 hexadecimal digits.
+    pub trace_hash: String,
+    pub verdict: Verdict,
+    /// Reasons for the verdict that the tables do not show.
+    pub why: Vec<String>,
+    /// How long the run took in the world's time.
+    pub virtual_ns: u64,
+    /// The number of events in the world.
+    pub events: u64,
+    /// Acknowledged Produce requests, as the clients count them.
+    pub produce_requests: u64,
+    /// Requests that brokers and controllers answered.
+    pub requests: u64,
+    /// The fault budget.
+    pub keep: String,
+    /// What may be missed, by `allow`.
+    pub allowed: Vec<String>,
+    pub windows: Vec<Window>,
+    pub measured: Measured,
+    pub checks: Vec<CheckRow>,
+    pub slo: Vec<SloRow>,
+    pub reached: Vec<ReachRow>,
+    /// The longest unavailability that the configuration explains.
+    pub bound: Option<Bound>,
+    /// Processes that panicked or gave up.
+    pub crashes: Vec<Crash>,
+    /// Processes that stopped because a fault of their disk required it.
+    pub stops: Vec<Crash>,
+    /// Faults of a random plan that were left out.
+    pub skipped: Vec<SkippedRow>,
+    /// The core, if the scenario heals a core first.
+    pub core: Option<CoreRow>,
+    /// What did not recover in time.
+    pub stuck: Vec<StuckRow>,
+    /// Records that were lost in power failures.
+    pub losses: Vec<LossRow>,
+    /// Every probe, with the number of times that it was reached.
+    pub sometimes: Vec<(String, u64)>,
+    /// Time-outs and hardware.
+    pub conditions: Conditions,
+    /// Times in which partitions were unavailable, and the causes.
+    pub outages: Vec<OutageRow>,
+    /// Whether more was offered than the cluster could handle.
+    pub overload: Option<OverloadRow>,
+    /// What became of records with acks=0 or acks=1.
+    pub acks: Vec<AcksRow>,
+    pub usage: Usage,
+}
+
+impl RunResult {
+    /// The command that repeats the run.
+    pub fn command(&self) -> String {
+        let mut command = format!("simctl run {} --seed {}", shell_word(&self.path), self.seed);
+        command.push_str(&command_options(&self.sets, self.plant.as_deref()));
+        command.push_str(" --expect trace:");
+        command.push_str(&self.trace_hash[..self.trace_hash.len().min(8)]);
+        command
+    }
+
+    /// The violation that is reported first. Violations that follow from others come last: a quorum that broke its
+    /// promises leaves disks that disagree, and any breach may leave a cluster that makes no progress.
+    pub fn violation(&self) -> Option<(&CheckRow, &ViolationRow)> {
+        let violations = self.checks.iter().filter_map(|check| match &check.outcome {
+            CheckOutcome::Violated(violation) if !violation.allowed => Some((check, &**violation)),
+            _ => None,
+        });
+        violations.min_by_key(|(check, _)| match check.id.as_str() {
+            "C-DISK" => 1,
+            "C-LIVE" => 2,
+            _ => 0,
+        })
+    }
+}
+
+/// What a run cost; this differs from run to run.
+#[derive(Clone, PartialEq, Debug, Default, Serialize)]
+pub struct Cost {
+    pub wall_s: f64,
+    /// User and system time.
+    pub cpu_s: f64,
+    /// The peak of memory in use.
+    pub peak_bytes: u64,
+}

@@ -1,0 +1,82 @@
+//! Turns the findings of checkers into rows, and adds the story of each broken promise.
+
+use audit::event::{Stamped, is_milestone, partition_of};
+use check::{Finding, Judgement, StoryLine, Violation};
+
+use crate::result::{CheckOutcome, CheckRow, StoryRow, ViolationRow};
+
+/// The rows of the findings. `milestones` are the run's rare events, for the stories. `asked` are the wanted slugs
+/// (empty means all), `allowed` those that may be broken.
+pub fn check_rows(
+    findings: Vec<Finding>,
+    milestones: &[Stamped],
+    asked: &[String],
+    allowed: &[String],
+) -> Vec<CheckRow> {
+    findings
+        .into_iter()
+        .map(|finding| {
+            let wanted = asked.is_empty() || asked.iter().any(|slug| slug == finding.slug);
+            let outcome = match finding.judgement {
+                _ if !wanted => CheckOutcome::NotJudged { why: "the scenario does not ask for it".to_owned() },
+                Judgement::Held { judged } => CheckOutcome::Held { judged, unit: finding.unit.to_owned() },
+                Judgement::NothingToJudge { why } => CheckOutcome::NothingToJudge { why },
+                Judgement::Violated(violation) => {
+                    let story = story(&violation, milestones);
+                    CheckOutcome::Violated(Box::new(ViolationRow {
+                        claim: violation.claim,
+                        evidence: violation
+                            .evidence
+                            .into_iter()
+                            .map(|(label, text)| (label.to_owned(), text))
+                            .collect(),
+                        count: violation.count,
+                        first_wrong: violation.first_wrong,
+                        allowed: allowed.iter().any(|slug| slug == finding.slug),
+                        story,
+                        site: format!("{}:{}", violation.site.file(), violation.site.line()),
+                        partition: violation.partition.map(|partition| partition.to_string()),
+                        at_ns: violation.at_ns,
+                    }))
+                }
+            };
+            CheckRow { id: finding.id.to_owned(), slug: finding.slug.to_owned(), outcome }
+        })
+        .collect()
+}
+
+/// The most lines of a story.
+const STORY_LINES: usize = 8;
+
+/// The checker's own lines, and the milestones of the same partition that are nearest to the first wrong step.
+fn story(violation: &Violation, milestones: &[Stamped]) -> Vec<StoryRow> {
+    let mut lines: Vec<StoryLine> = violation.story.clone();
+    let around = violation.at_ns.or_else(|| lines.first().map(|line| line.at_ns));
+    if let Some(around) = around {
+        let mut near: Vec<&Stamped> = milestones
+            .iter()
+            .filter(|event| is_milestone(&event.what))
+            .filter(|event| match partition_of(&event.what) {
+                None => true,
+                partition => violation.partition.is_none() || partition == violation.partition.as_ref(),
+            })
+            .filter(|event| !lines.iter().any(|line| line.id == event.id))
+            .collect();
+        near.sort_by_key(|event| (event.at_ns.abs_diff(around), event.id));
+        let room = STORY_LINES.saturating_sub(lines.len());
+        lines.extend(near.into_iter().take(room).map(StoryLine::of));
+    }
+    lines.sort_by_key(|line| (line.at_ns, line.id));
+    lines.dedup();
+    lines
+        .into_iter()
+        .map(|line| StoryRow {
+            id: line.id,
+            by_check: violation.story.contains(&line),
+            at_ns: line.at_ns,
+            host: line.host.to_string(),
+            text: line.text,
+            first_wrong: violation.first_wrong == Some(line.id),
+        })
+        .collect()
+}

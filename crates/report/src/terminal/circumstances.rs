@@ -1,0 +1,87 @@
+//! The context of a run's figures in a terminal: time-outs, hardware, outages, and records with acks=0 or acks=1.
+
+use crate::format::{count, duration, words_of, wrap};
+use crate::result::RunResult;
+use crate::terminal::page::{Style, WIDTH, push, seconds};
+
+/// Conduct, time-outs and hardware as sentences, and the values of `--set`.
+pub(super) fn conditions(out: &mut String, result: &RunResult, style: Style) {
+    let mut line = |name: &str, text: &str| {
+        for line in wrap(&format!("  {name:<10} "), &words_of(text), " ", WIDTH) {
+            push(out, &style.dim(&line));
+        }
+    };
+    if let Some(whose) = &result.usage.whose {
+        line("conduct", &whose.sentence);
+    }
+    if let Some(time_outs) = result.conditions.time_outs() {
+        line("time-outs", &time_outs);
+    }
+    line("hardware", &result.conditions.hardware(&result.hardware, &result.usage));
+    if !result.sets.is_empty() {
+        line("set", &result.sets.join("  "));
+    }
+}
+
+/// How many outages are shown without `-v`. The longest ones are chosen.
+const OUTAGES: usize = 3;
+
+/// How many causes of an outage are shown.
+const CAUSES: usize = 4;
+
+/// When partitions were unavailable, and why.
+pub(super) fn outages(out: &mut String, result: &RunResult, style: Style) {
+    let mut lengths: Vec<u64> = result.outages.iter().map(|outage| outage.longest_ns).collect();
+    lengths.sort_unstable_by(|a, b| b.cmp(a));
+    let least = if style.verbose { 0 } else { lengths.get(OUTAGES - 1).copied().unwrap_or(0) };
+    let shown = result.outages.iter().filter(|outage| outage.longest_ns >= least);
+    for outage in shown {
+        let from = seconds(outage.from_ns);
+        let to = seconds(outage.to_ns);
+        let partitions = outage.partitions;
+        let of = outage.of;
+        push(
+            out,
+            &format!(
+                "  outage   {from} to {to}  {partitions} of {of} partitions, up to {}",
+                duration(outage.longest_ns)
+            ),
+        );
+        let most = if style.verbose { usize::MAX } else { CAUSES };
+        for cause in outage.causes.iter().take(most) {
+            wrap("           ", &words_of(cause), " ", WIDTH).iter().for_each(|line| push(out, line));
+        }
+        if outage.causes.len() > most {
+            push(out, &format!("           and {} more (-v)", outage.causes.len() - most));
+        }
+    }
+    let shorter = lengths.iter().filter(|length| **length < least).count();
+    if shorter > 0 {
+        push(out, &format!("           and {shorter} shorter ones (-v)"));
+    }
+    if !result.outages.is_empty() {
+        out.push('\n');
+    }
+}
+
+/// How many records with acks=0 or acks=1 are there at the end.
+pub(super) fn acks(out: &mut String, result: &RunResult) {
+    for row in &result.acks {
+        let how = if row.acks == 0 { "sent" } else { "acknowledged" };
+        let mut text =
+            format!("{}: {} of {} records {how} are there at the end", row.load, count(row.there), count(row.acked));
+        for (number, what) in [
+            (row.gone(), "gone, which acks=1 allows"),
+            (row.deleted, "deleted with the beginning of their log"),
+            (row.unread, "in partitions that could not be read"),
+        ] {
+            if number > 0 {
+                let what = if row.acks == 0 { what.replace("acks=1", "acks=0") } else { what.to_owned() };
+                text.push_str(&format!("; {} {what}", count(number)));
+            }
+        }
+        for line in wrap(&format!("  acks={}   ", row.acks), &words_of(&text), " ", WIDTH) {
+            push(out, &line);
+        }
+    }
+}

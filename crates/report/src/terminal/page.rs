@@ -1,0 +1,82 @@
+//! Colours, lines and tables for a terminal.
+
+use history::Seconds;
+
+use crate::format::duration;
+use crate::measure::Latency;
+
+/// How a report is shown.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
+pub struct Style {
+    pub colour: bool,
+    /// Whether to show service times and probes, too.
+    pub verbose: bool,
+}
+
+impl Style {
+    pub(super) fn paint(self, code: &str, text: &str) -> String {
+        if self.colour { format!("\u{1b}[{code}m{text}\u{1b}[0m") } else { text.to_owned() }
+    }
+
+    pub(super) fn bold(self, text: &str) -> String {
+        self.paint("1", text)
+    }
+
+    pub(super) fn good(self, text: &str) -> String {
+        self.paint("32", text)
+    }
+
+    pub(super) fn bad(self, text: &str) -> String {
+        self.paint("1;31", text)
+    }
+
+    pub(super) fn dim(self, text: &str) -> String {
+        self.paint("2", text)
+    }
+}
+
+pub(super) const WIDTH: usize = 100;
+
+pub(super) fn push(out: &mut String, line: &str) {
+    out.push_str(line.trim_end());
+    out.push('\n');
+}
+
+pub(super) fn seconds(nanos: u64) -> String {
+    format!("{:.1}", Seconds(nanos))
+}
+
+pub(super) fn micros(value: u64, latency: &Latency) -> String {
+    if latency.samples == 0 { "-".to_owned() } else { duration(value * 1_000) }
+}
+
+/// Writes a table. The first `left` columns are left-aligned, the others right-aligned.
+pub fn table(out: &mut String, head: &[&str], rows: &[Vec<String>], left: usize) {
+    let mut widths: Vec<usize> = head.iter().map(|cell| cell.chars().count()).collect();
+    for row in rows {
+        for (width, cell) in widths.iter_mut().zip(row) {
+            *width = (*width).max(cell.chars().count());
+        }
+    }
+    let gap = if widths.iter().sum::<usize>() + 2 * widths.len() > WIDTH { 1 } else { 2 };
+    let mut line = |cells: &mut dyn Iterator<Item = &str>| {
+        let mut text = String::from("  ");
+        for (index, (cell, width)) in cells.zip(&widths).enumerate() {
+            if index > 0 {
+                text.push_str(&" ".repeat(gap));
+            }
+            let pad = " ".repeat(width - cell.chars().count());
+            if index < left { text.push_str(&format!("{cell}{pad}")) } else { text.push_str(&format!("{pad}{cell}")) }
+        }
+        push(out, &text);
+    };
+    line(&mut head.iter().copied());
+    for row in rows {
+        line(&mut row.iter().map(String::as_str));
+    }
+}
+
+/// A time in a story: `20.114s`.
+pub fn story_time(at_ns: u64) -> String {
+    format!("{}.{:03}s", at_ns / 1_000_000_000, at_ns / 1_000_000 % 1_000)
+}

@@ -1,0 +1,59 @@
+//! Draws chains: several faults around one partition, one group, the quorum or one node.
+//!
+//! Independent faults seldom meet in the milliseconds in which a change is under way. A chain has three parts:
+//!
+//! 1. Often some messages are late, so that the nodes know different things.
+//! 2. A fault makes the cluster change something: a leader, an ISR, an assignment.
+//! 3. One or two further faults follow the events of that change.
+
+mod chain;
+mod cluster;
+mod requests;
+
+use crate::chaos::dice::Dice;
+use crate::chaos::targets::Targets;
+use crate::model::chaos::Chaos;
+use chain::Chain;
+pub(super) use chain::{Step, messages};
+use cluster::{absence, election, failover, rebalance, rejoin, restart};
+use requests::{late_transaction, paused_transaction, straggler, unreplicated, unreplicated_transaction};
+
+/// Adds the steps of one kind of chain. `None` if the scenario has nothing that it could strike.
+type Kind = fn(&mut Chain<'_>) -> Option<()>;
+
+/// The kinds of chains, with their frequency relative to the others, and whether they need a load with transactions.
+const KINDS: &[(u64, Kind, bool)] = &[
+    (4, failover, false),
+    (4, rejoin, false),
+    (3, absence, false),
+    (5, rebalance, false),
+    (3, election, false),
+    (2, restart, false),
+    (3, unreplicated, false),
+    (2, straggler, false),
+    (9, late_transaction, true),
+    (3, paused_transaction, true),
+    (7, unreplicated_transaction, true),
+];
+
+/// The share of a seed's draws that are chains, in parts per million, and the weight of each kind.
+pub(super) fn mixture(chaos: &Chaos, targets: &Targets, dice: &mut Dice) -> (u32, Vec<u64>) {
+    let weight =
+        |(weight, _, transacts): &(u64, Kind, bool)| if *transacts && !targets.transacts() { 0 } else { *weight };
+    let weights: Vec<u64> = KINDS.iter().map(weight).collect();
+    if !chaos.swarm || chaos.chains == 0 {
+        return (chaos.chains, weights);
+    }
+    if dice.one_in(2) {
+        return (chaos.chains, weights.iter().map(|weight| weight * dice.log(1, 30)).collect());
+    }
+    // Under faults of all kinds a cluster is seldom well enough to get to the end of a chain.
+    let only = dice.weighted(&weights);
+    (chaos.chains.max(800_000), (0..KINDS.len()).map(|kind| u64::from(Some(kind) == only)).collect())
+}
+
+/// Draws a chain of the kind with this index.
+pub(super) fn draw(kind: usize, targets: &Targets, dice: &mut Dice) -> Vec<Step> {
+    let Some(mut chain) = Chain::new(targets, dice) else { return Vec::new() };
+    KINDS[kind].1(&mut chain).map_or_else(Vec::new, |()| chain.steps)
+}

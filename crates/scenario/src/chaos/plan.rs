@@ -1,0 +1,197 @@
+//! Makes the plan of a seed.
+
+use crate::chaos::chains::{self, Step};
+use crate::chaos::dice::Dice;
+use crate::chaos::rules::DrawnFault;
+use crate::chaos::targets::Targets;
+use crate::chaos::{events, service, swarm};
+use crate::diagnostic::Spanned;
+use crate::fault::{Action, At, FaultLine, Heal, Trigger, TriggerEvent};
+use crate::model::Scenario;
+use crate::model::chaos::{Chaos, ChaosWord};
+use crate::units::Distribution;
+
+/// The plan of a seed.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub struct Plan {
+    /// An ordinary scenario. Only what a run always draws itself is left to the seed.
+    pub scenario: Scenario,
+    /// What `[swarm]` drew: the place and the value of each line.
+    pub drawn: Vec<(String, String)>,
+    /// The words of the menu that this seed uses.
+    pub taken: Vec<ChaosWord>,
+    /// The words of the menu that this seed leaves out.
+    pub left_out: Vec<ChaosWord>,
+    /// The mean interval of this seed, in thousandths of the one in the file.
+    pub pace: u64,
+}
+
+/// The most faults of a plan, which is enough for every window.
+const FAULTS_MAX: usize = 2_000;
+
+impl Scenario {
+    /// The plan of `seed`. It is always the same, and every seed has one.
+    pub fn plan(&self, seed: u64) -> Plan {
+        let mut scenario = self.clone();
+        let drawn = swarm::draw(&mut scenario, seed);
+        let mut plan = Plan { scenario, drawn, taken: Vec::new(), left_out: Vec::new(), pace: 1_000 };
+        if let Some(chaos) = plan.scenario.chaos.take() {
+            strike(&mut plan, &chaos, seed);
+        }
+        plan
+    }
+
+    /// The plan of `seed` as a scenario without `[chaos]` and `[swarm]`. A scenario without them is its own plan.
+    pub fn derive(&self, seed: u64) -> Self {
+        self.plan(seed).scenario
+    }
+
+    /// Whether anything is left to the seed.
+    pub fn is_drawn(&self) -> bool {
+        self.chaos.is_some() || !self.swarm.is_empty()
+    }
+}
+
+fn strike(plan: &mut Plan, chaos: &Chaos, seed: u64) {
+    let dice = |name: &str| Dice::new(seed, &format!("chaos/{name}"));
+    let mut weights = Vec::new();
+    for (word, weight) in &chaos.menu {
+        let name = word.word();
+        if chaos.swarm && dice(&format!("out/{name}")).one_in(2) {
+            plan.left_out.push(*word);
+            continue;
+        }
+        plan.taken.push(*word);
+        let times = if chaos.swarm { dice(&format!("weight/{name}")).log(250, 4_000) } else { 1_000 };
+        weights.push(u64::from(*weight) * times);
+    }
+    if chaos.swarm {
+        plan.pace = dice("pace").log(333, 3_000);
+    }
+    let index = plan.scenario.phases.iter().position(|phase| phase.name.value == chaos.window.value);
+    let Some(index) = index else { return };
+    let length = plan.scenario.phases[index].length;
+    let mut lines = Lines { chaos, length, drawn: Vec::new() };
+    if dice("out/service").share(chaos.service) {
+        service::owe(&mut plan.scenario);
+        let timers = plan.scenario.cluster.timers;
+        let targets = Targets::new(&plan.scenario);
+        lines.add_steps(0, service::draw(timers, length, &targets, &mut dice("service")));
+    } else {
+        storm(&mut lines, plan, &weights, &dice);
+    }
+    plan.scenario.max_concurrent = Some(chaos.max_concurrent);
+    // Freezing nodes gives most partitions a new leader epoch, which also ends whatever was stuck in the old one.
+    plan.scenario.core_first = !(chaos.swarm && dice("out/core").one_in(3));
+    plan.scenario.faults.extend(lines.drawn);
+    if chaos.heal_at_end
+        && let Some(next) = plan.scenario.phases.get(index + 1)
+    {
+        plan.scenario.faults.push(FaultLine {
+            at: Spanned::new(At::Phase(next.name.value.clone(), 0), 0..0),
+            on: None,
+            action: Action::Heal(Heal::All),
+            lasts: None,
+            restart_after: None,
+            within_budget: false,
+            label: "chaos-heal".to_owned(),
+            span: 0..0,
+        });
+    }
+}
+
+/// Draws single faults and chains, at random times of the window. `weights` are those of the words that the seed uses.
+fn storm(lines: &mut Lines<'_>, plan: &Plan, weights: &[u64], dice: &dyn Fn(&str) -> Dice) {
+    let chaos = lines.chaos;
+    let length = lines.length;
+    let mut when = dice("when");
+    let mut which = dice("which");
+    let mut of_events = dice("event");
+    let mut of_chains = dice("chain");
+    let mut of_words: Vec<Dice> = plan.taken.iter().map(|word| dice(&format!("word/{}", word.word()))).collect();
+    let targets = Targets::new(&plan.scenario);
+    // Half of the seeds let no single fault follow an event.
+    let on_event = if chaos.swarm && dice("out/event").one_in(2) { 0 } else { chaos.on_event };
+    let (share_of_chains, kinds) = chains::mixture(chaos, &targets, &mut of_chains);
+    let mut at = 0u64;
+    while lines.drawn.len() < FAULTS_MAX {
+        let interval = match chaos.every {
+            Distribution::Fixed(nanos) => nanos,
+            Distribution::Exp(mean) => when.exp(mean),
+            Distribution::Uniform(from, to) => when.even(from, to),
+        };
+        // At least a millisecond, so that the loop ends, and whole ones, so that a plan is readable.
+        let interval = (u128::from(interval) * u128::from(plan.pace) / 1_000 / 1_000_000).max(1);
+        at = at.saturating_add(u64::try_from(interval * 1_000_000).unwrap_or(u64::MAX));
+        if at >= length {
+            break;
+        }
+        if of_chains.share(share_of_chains) {
+            let kind = of_chains.weighted(&kinds).expect("one kind has a weight");
+            lines.add_steps(at, chains::draw(kind, &targets, &mut of_chains));
+            continue;
+        }
+        let Some(chosen) = which.weighted(weights) else { break };
+        let word = plan.taken[chosen];
+        let Some(mut hit) = word.draw(&targets, &mut of_words[chosen]) else { continue };
+        assert_eq!(ChaosWord::of(&hit.action), Some(word), "the rule of a word draws that word");
+        let next = word.followed_by(&hit, &mut of_words[chosen]);
+        let on = (next.is_empty() && of_events.share(on_event))
+            .then(|| events::follow(&mut hit.action, length - at, &mut of_events));
+        let crash = events::crash_after(&hit, &lines.next_label(word), length - at, &mut of_words[chosen]);
+        lines.add(at, on, hit);
+        next.into_iter().for_each(|(after, hit)| lines.add(at + after, None, hit));
+        if let Some((hit, on)) = crash {
+            lines.add(at, Some(on), hit);
+        }
+    }
+}
+
+/// The faults of a plan.
+struct Lines<'a> {
+    chaos: &'a Chaos,
+    /// The length of the window, in ns.
+    length: u64,
+    drawn: Vec<FaultLine>,
+}
+
+impl Lines<'_> {
+    fn next_label(&self, word: ChaosWord) -> String {
+        format!("chaos-{:02}-{}", self.drawn.len() + 1, word.word())
+    }
+
+    fn add_steps(&mut self, at: u64, steps: Vec<Step>) {
+        let mut last_of_messages = None;
+        for Step { after, mut on, fault } in steps {
+            if let Some(TriggerEvent::Struck(label)) = on.as_mut().map(|on| &mut on.event.value) {
+                let Some(known) = &last_of_messages else { continue };
+                label.clone_from(known);
+            }
+            let before = self.drawn.len();
+            let is_of_messages = on.is_none() && !fault.action.before_link().is_empty();
+            self.add(at + after, on, fault);
+            if is_of_messages {
+                last_of_messages = self.drawn.get(before).map(|line| line.label.clone());
+            }
+        }
+    }
+
+    /// Adds a fault if it lies in the window and the menu has its word. A fault that belongs to another one is added
+    /// even if this seed leaves out its word.
+    fn add(&mut self, at: u64, on: Option<Trigger>, hit: DrawnFault) {
+        let word = ChaosWord::of(&hit.action).expect("a drawn fault has a word");
+        if at >= self.length || self.chaos.menu.iter().all(|(known, _)| *known != word) {
+            return;
+        }
+        self.drawn.push(FaultLine {
+            at: Spanned::new(At::Phase(self.chaos.window.value.clone(), at), 0..0),
+            on: on.map(|on| Trigger { wait: on.wait.map(|wait| wait.min(self.length - at)), ..on }),
+            action: hit.action,
+            lasts: hit.lasts,
+            restart_after: hit.restart_after,
+            within_budget: true,
+            label: self.next_label(word),
+            span: 0..0,
+        });
+    }
+}

@@ -1,0 +1,333 @@
+//! The rule of each word that a seed may draw: hosts, duration and severity.
+//!
+//! Ranges are log-uniform, so short faults are as frequent as long ones, and mild faults as frequent as severe ones.
+//! Durations reach from below the shortest time-out of `timers = "fast"` to well above the longest one (a session
+//! takes 1.5 s). So some faults stay unnoticed and others affect every node.
+
+use runtime::effect::EFFECTS;
+use runtime::{EffectPoint, Side};
+use world::{Lose, Which};
+
+use crate::chaos::dice::Dice;
+use crate::chaos::targets::{Targets, placeless};
+use crate::fault::{
+    Action, ClientAction, ClockAction, DiskAction, ELR_FEATURE, MessageTerm, NetworkAction, ProcessAction, Slower,
+    Target, TopicAction, TopicOrder, Upgrade,
+};
+use crate::model::chaos::ChaosWord;
+
+/// A drawn fault without its time and its name.
+pub(super) struct DrawnFault {
+    pub action: Action,
+    pub lasts: Option<u64>,
+    pub restart_after: Option<u64>,
+}
+
+pub(super) const MS: u64 = 1_000_000;
+
+pub(super) const S: u64 = 1_000 * MS;
+
+impl ChaosWord {
+    /// Draws a fault of this word. `None` if there is no host that it could hit.
+    pub(super) fn draw(self, targets: &Targets, dice: &mut Dice) -> Option<DrawnFault> {
+        Some(match self {
+            Self::Cut => lasting(NetworkAction::Cut(placeless(targets.link(dice)?)), dice.log(100 * MS, 10 * S)),
+            Self::Isolate => {
+                lasting(NetworkAction::Isolate(placeless(targets.one_or_member(dice))), dice.log(100 * MS, 10 * S))
+            }
+            Self::SlowLink => {
+                let link = placeless(targets.link(dice)?);
+                let latency = dice.log(5 * MS, 500 * MS);
+                let jitter = dice.one_in(2).then(|| dice.log(MS, 200 * MS));
+                let mbit_s = dice.one_in(3).then(|| dice.log(1, 100));
+                let action = NetworkAction::SlowLink { link, latency: Some(latency), jitter, mbit_s };
+                lasting(action, dice.log(500 * MS, 15 * S))
+            }
+            Self::Loss => {
+                let link = placeless(targets.link(dice)?);
+                let share = share(dice, 10, 3_000);
+                lasting(NetworkAction::Loss { link, share }, dice.log(500 * MS, 15 * S))
+            }
+            Self::Flap => {
+                let link = placeless(targets.link(dice)?);
+                let every = dice.log(20 * MS, 3 * S);
+                lasting(NetworkAction::Flap { link, every }, dice.log(500 * MS, 15 * S))
+            }
+            Self::DelayMessages => {
+                let link = placeless(targets.link(dice)?);
+                let share = share(dice, 1, 1_000);
+                let by = dice.log(20 * MS, 5 * S);
+                lasting(NetworkAction::DelayMessages { link, share, by }, dice.log(500 * MS, 15 * S))
+            }
+            Self::ResetConnections => {
+                let link = targets.link(dice).filter(|_| dice.one_in(2));
+                at_once(match link {
+                    Some(link) => NetworkAction::ResetLink(placeless(link)),
+                    None => NetworkAction::ResetHosts(targets.some(dice)),
+                })
+            }
+            Self::RefuseConnections => {
+                lasting(NetworkAction::RefuseConnections(targets.some(dice)), dice.log(100 * MS, 10 * S))
+            }
+            Self::Swizzle => lasting(NetworkAction::Swizzle(targets.several(dice)), dice.log(S, 15 * S)),
+            Self::Hang => lasting(NetworkAction::Hang(targets.some(dice)), dice.log(100 * MS, 10 * S)),
+            Self::LateMessage => {
+                let (of, nth, lasts) = messages(targets, dice)?;
+                lasting(NetworkAction::LateMessage { of, nth, by: dice.log(20 * MS, 5 * S) }, lasts)
+            }
+            Self::LostMessage => {
+                let (of, nth, lasts) = messages(targets, dice)?;
+                lasting(NetworkAction::LostMessage { of, nth }, lasts)
+            }
+            Self::ClockOffset => {
+                let hosts = targets.some(dice);
+                let by = either_way(dice, MS, 24 * 3_600 * S);
+                lasting(ClockAction::Offset { hosts, by }, dice.log(500 * MS, 15 * S))
+            }
+            Self::ClockJump => {
+                // A jump is not corrected later, and a broker whose clock is an hour late refuses the timestamps of
+                // its producers (`message.timestamp.after.max.ms`). The sum of several jumps must stay far below
+                // that.
+                let hosts = targets.some(dice);
+                let by = either_way(dice, MS, 600 * S);
+                at_once(ClockAction::Jump { hosts, by })
+            }
+            Self::ClockDrift => {
+                // From a bad crystal to a virtual machine that gets four fifths of its time.
+                let hosts = targets.some(dice);
+                let ppm = either_way(dice, 10, 200_000);
+                lasting(ClockAction::Drift { hosts, ppm }, dice.log(500 * MS, 15 * S))
+            }
+            Self::ClockFreeze => lasting(ClockAction::Freeze(targets.some(dice)), dice.log(500 * MS, 15 * S)),
+            Self::Kill => returning(ProcessAction::Kill(targets.some_or_member(dice)), dice.log(100 * MS, 10 * S)),
+            Self::Stop => returning(ProcessAction::Stop(targets.some(dice)), dice.log(100 * MS, 10 * S)),
+            Self::Roll => {
+                let hosts = targets.several(dice);
+                let pause = dice.log(50 * MS, 3 * S);
+                at_once(ProcessAction::Roll { hosts, pause })
+            }
+            Self::CrashAt => {
+                let hosts = targets.some(dice);
+                let effect = EffectPoint::of_row(dice.below(EFFECTS.len() as u64));
+                let side = *dice.pick(&[Side::Before, Side::After]);
+                let nth = u32::try_from(dice.log(1, 30)).unwrap_or(1);
+                let action = Action::Process(ProcessAction::CrashAt { hosts, effect, side, nth });
+                // After this time the effect is no longer waited for.
+                let lasts = Some(dice.log(S, 10 * S));
+                DrawnFault { action, lasts, restart_after: Some(dice.log(100 * MS, 10 * S)) }
+            }
+            Self::Wipe => {
+                let host = placeless(targets.one_without_a_vote(dice)?);
+                returning(ProcessAction::Wipe(vec![host]), dice.log(100 * MS, 10 * S))
+            }
+            // A voter never gets a twin, whatever the budget is: the two would vote twice.
+            Self::Twin if targets.brokers_vote() => return None,
+            Self::Twin => {
+                let host = placeless(targets.one_without_a_vote(dice)?);
+                lasting(ProcessAction::Twin(vec![host]), dice.log(500 * MS, 10 * S))
+            }
+            Self::Pause => lasting(ProcessAction::Pause(targets.some_or_member(dice)), dice.log(50 * MS, 10 * S)),
+            Self::PowerOff => {
+                let hosts = targets.some(dice);
+                let lose = *dice.pick(&[Lose::Unsynced, Lose::Unsynced, Lose::Mix, Lose::Mix, Lose::Nothing]);
+                let torn_write = *dice.pick(&[None, Some(512), Some(4096)]);
+                let torn_write = torn_write.filter(|_| lose != Lose::Nothing);
+                returning(ProcessAction::PowerOff { hosts, lose, torn_write }, dice.log(100 * MS, 10 * S))
+            }
+            Self::SlowDisk => {
+                let host = placeless(targets.one(dice));
+                let slower = |dice: &mut Dice| Some(Slower::Takes(dice.log(2 * MS, 500 * MS)));
+                let (read, write, fsync) = match dice.below(4) {
+                    0 => (slower(dice), None, None),
+                    1 => (None, slower(dice), None),
+                    2 => (None, None, slower(dice)),
+                    _ => (slower(dice), slower(dice), slower(dice)),
+                };
+                lasting(DiskAction::Slow { host, read, write, fsync }, dice.log(500 * MS, 15 * S))
+            }
+            Self::StallDisk => lasting(DiskAction::Stall(placeless(targets.one(dice))), dice.log(50 * MS, 10 * S)),
+            Self::ReadError => {
+                let action = DiskAction::ReadError(targets.storing(dice), Which::Share(share(dice, 500, 10_000)));
+                stopping(action, dice, 15 * S)
+            }
+            Self::WriteError => {
+                let action = DiskAction::WriteError(placeless(targets.one(dice)), Which::Nth(dice.log(1, 300)));
+                stopping(action, dice, 5 * S)
+            }
+            Self::FsyncError => {
+                let action = DiskAction::SyncError(placeless(targets.one(dice)), Which::Nth(dice.log(1, 50)));
+                stopping(action, dice, 10 * S)
+            }
+            Self::FsyncLie => lasting(DiskAction::SyncLie(placeless(targets.one(dice))), dice.log(500 * MS, 15 * S)),
+            Self::DiskFull => {
+                let after = dice.log_binary(64, 256 << 10);
+                lasting(DiskAction::Full(placeless(targets.one(dice)), after), dice.log(500 * MS, 10 * S))
+            }
+            Self::ShortWrite => {
+                let action =
+                    DiskAction::ShortWrite(placeless(targets.one(dice)), Which::Share(share(dice, 100, 10_000)));
+                lasting(action, dice.log(500 * MS, 15 * S))
+            }
+            Self::LostRename => lasting(DiskAction::LostRename(targets.storing(dice)), dice.log(S, 20 * S)),
+            Self::BitRot => {
+                let files = *dice.pick(&["*.log", "*.log", "*.index", "*-checkpoint", "*"]);
+                // Indexes and checkpoints have only a sector or two.
+                let share = if files == "*.log" { share(dice, 100, 2_000) } else { share(dice, 500, 5_000) };
+                // A vote that rots may become another vote, which no quorum can handle. Therefore the file with a
+                // voter's vote is spared; it is the only one without a dot in its name.
+                let safe = if targets.brokers_vote() { None } else { targets.one_without_a_vote(dice) };
+                let (host, files) = match safe {
+                    Some(host) if files == "*" => (host, files),
+                    _ if files == "*" => (targets.one(dice), "*.*"),
+                    _ => (targets.one(dice), files),
+                };
+                let host = placeless(host);
+                let files = files.to_owned();
+                let restart_after = Some(dice.log(100 * MS, 10 * S));
+                DrawnFault { action: DiskAction::BitRot { host, files, share }.into(), lasts: None, restart_after }
+            }
+            Self::MisdirectedWrite => {
+                let action =
+                    DiskAction::MisdirectedWrite(placeless(targets.one(dice)), Which::Share(share(dice, 200, 3_000)));
+                stopping(action, dice, 10 * S)
+            }
+            Self::ZeroTail => lasting(DiskAction::ZeroTail(targets.storing(dice)), dice.log(S, 20 * S)),
+            Self::CreateTopic => {
+                let (partitions, replicas) = targets.shape(dice)?;
+                let topic = placeless(format!("extra-{}", dice.below(3)));
+                let order = TopicOrder::Create { partitions, replicas };
+                lasting(TopicAction { topic, order }, dice.log(200 * MS, 15 * S))
+            }
+            Self::DeleteTopic => {
+                let topic = placeless(targets.topic(dice)?);
+                lasting(TopicAction { topic, order: TopicOrder::Delete }, dice.log(50 * MS, 5 * S))
+            }
+            Self::RecreateTopic => {
+                at_once(TopicAction { topic: placeless(targets.topic(dice)?), order: TopicOrder::Recreate })
+            }
+            Self::AlterConfig => {
+                let topic = placeless(targets.topic(dice)?);
+                let (name, value) = match dice.below(4) {
+                    0 => ("segment.ms", dice.log(200, 10_000)),
+                    1 => ("index.interval.bytes", dice.log_binary(64, 8 << 10)),
+                    2 => ("flush.messages", dice.log(1, 100)),
+                    _ => ("retention.bytes", dice.log_binary(2 << 10, 64 << 10)),
+                };
+                let order = TopicOrder::AlterConfig([(name.to_owned(), value.to_string())].into());
+                lasting(TopicAction { topic, order }, dice.log(500 * MS, 15 * S))
+            }
+            Self::DeleteRecords => {
+                let topic = placeless(targets.topic(dice)?);
+                let leave = if dice.one_in(4) { 0 } else { u32::try_from(dice.log(1, 50)).unwrap_or(1) };
+                at_once(TopicAction { topic, order: TopicOrder::DeleteRecords { leave } })
+            }
+            Self::ElectLeaders => {
+                at_once(TopicAction { topic: placeless(targets.topic(dice)?), order: TopicOrder::ElectLeaders })
+            }
+            Self::Reassign => {
+                let topic = placeless(targets.topic(dice)?);
+                let replicas = dice.one_in(2).then(|| targets.replicas(dice));
+                let cancel_after = dice.one_in(3).then(|| dice.log(MS, 2 * S));
+                at_once(TopicAction { topic, order: TopicOrder::reassign(replicas, cancel_after) })
+            }
+            Self::AddPartitions => {
+                let topic = placeless(targets.topic(dice)?);
+                at_once(TopicAction { topic, order: TopicOrder::AddPartitions(*dice.pick(&[1, 1, 2])) })
+            }
+            Self::Upgrade => {
+                targets.topic(dice)?;
+                at_once(Action::Upgrade(Upgrade::highest(dice.pick::<&str>(&["metadata.version", ELR_FEATURE]))?))
+            }
+            Self::Rest => {
+                let client = placeless(targets.client(dice)?);
+                lasting(ClientAction::Rest(vec![client]), dice.log(200 * MS, 10 * S))
+            }
+        })
+    }
+}
+
+/// Messages: the next one, one of the next, or all for a while. The last value is how long the fault waits or lasts.
+fn messages(targets: &Targets, dice: &mut Dice) -> Option<(MessageTerm, Option<u64>, u64)> {
+    let of = targets.messages(dice)?;
+    Some(match dice.below(4) {
+        0 => (of, Some(1), dice.log(S, 10 * S)),
+        1 => (of, Some(dice.log(1, 30)), dice.log(S, 10 * S)),
+        _ => (of, None, dice.log(100 * MS, 10 * S)),
+    })
+}
+
+/// Faults that follow a fault on the same hosts: the delay, and the fault.
+pub(super) type Follows = Vec<(u64, DrawnFault)>;
+
+impl ChaosWord {
+    /// Some faults only have an effect together with another one: a tail or a name is lost when the power fails, and
+    /// logs are read when a process opens them. Therefore such a fault is usually followed by the other one on the
+    /// same hosts.
+    pub(super) fn followed_by(self, hit: &DrawnFault, dice: &mut Dice) -> Follows {
+        let (Target::Hosts([host]), Some(lasts)) = (hit.action.target(), hit.lasts) else { return Vec::new() };
+        let hosts = vec![host.clone()];
+        let often = !dice.one_in(4);
+        // Within the duration of the first fault, and early enough to leave some of it.
+        let after = |dice: &mut Dice, from: u64| dice.log(from.min(lasts / 2), lasts / 2) / MS * MS;
+        let power_off = |dice: &mut Dice| {
+            let lose = *dice.pick(&[Lose::Unsynced, Lose::Mix]);
+            let action = ProcessAction::PowerOff { hosts: hosts.clone(), lose, torn_write: None };
+            returning(action, dice.log(100 * MS, 5 * S))
+        };
+        match self {
+            Self::ReadError if often => {
+                // The process starts and reads its logs while reads fail.
+                let after = after(dice, 100 * MS);
+                let back = dice.log(100 * MS, lasts - after) / MS * MS;
+                vec![(after, returning(ProcessAction::Kill(hosts), back))]
+            }
+            Self::ZeroTail if often => {
+                let after = after(dice, 100 * MS);
+                vec![(after, power_off(dice))]
+            }
+            // A name is synced right after it is created, so hardly any is in danger unless syncs are slow.
+            Self::LostRename if often => {
+                let after = after(dice, 500 * MS);
+                let fsync = Some(Slower::Takes(dice.log(300 * MS, 3 * S)));
+                let slow = DiskAction::Slow { host: host.clone(), read: None, write: None, fsync };
+                let slow = lasting(slow, after + 100 * MS);
+                let off = power_off(dice);
+                vec![(0, slow), (after, off)]
+            }
+            _ => Vec::new(),
+        }
+    }
+}
+
+/// A share in parts per million. It is a multiple of 0.01 %, since a scenario cannot express finer ones.
+fn share(dice: &mut Dice, from: u64, to: u64) -> u32 {
+    u32::try_from(dice.log(from, to) * 100).expect("at most a million")
+}
+
+/// A value in this range, positive or negative.
+fn either_way(dice: &mut Dice, from: u64, to: u64) -> i64 {
+    let back = dice.one_in(2);
+    let by = dice.log(from, to).cast_signed();
+    if back { -by } else { by }
+}
+
+/// A fault without a duration.
+fn at_once(action: impl Into<Action>) -> DrawnFault {
+    DrawnFault { action: action.into(), lasts: None, restart_after: None }
+}
+
+/// A fault with a duration.
+pub(super) fn lasting(action: impl Into<Action>, lasts: u64) -> DrawnFault {
+    DrawnFault { action: action.into(), lasts: Some(lasts), restart_after: None }
+}
+
+/// A fault of a disk that may stop a process, which is then started again.
+fn stopping(action: DiskAction, dice: &mut Dice, lasts_max: u64) -> DrawnFault {
+    let lasts = dice.log(500 * MS, lasts_max);
+    DrawnFault { action: action.into(), lasts: Some(lasts), restart_after: Some(lasts + dice.log(100 * MS, 5 * S)) }
+}
+
+/// A fault after which its hosts are started again.
+pub(super) fn returning(action: ProcessAction, restart_after: u64) -> DrawnFault {
+    DrawnFault { action: Action::Process(action), lasts: None, restart_after: Some(restart_after) }
+}

@@ -1,0 +1,223 @@
+//! Draws the values of `[swarm]` and puts them into the scenario.
+//!
+//! Every line draws from its own random stream, so that a new line changes no other.
+
+use crate::chaos::dice::Dice;
+use crate::model::habits::Habit;
+use crate::model::shape::RateSource;
+use crate::model::swarm::{Choice, Drawn, Key, SwarmLine};
+use crate::model::{
+    Arrivals, GROUP_PROTOCOLS, GroupAssignor, IDEMPOTENT_IN_FLIGHT, Load, Pace, Scenario, Timers, Work,
+};
+
+impl SwarmLine {
+    /// The value that this seed draws.
+    pub(crate) fn draw(&self, seed: u64) -> Drawn {
+        let mut dice = Dice::new(seed, &format!("swarm/{}", self.place()));
+        match &self.choice {
+            Choice::OneOf(list) => dice.pick(list).clone(),
+            Choice::Even(from, to) => Drawn::Number(dice.even(*from, *to)),
+            Choice::Log(from, to) if self.is_size() => Drawn::Number(dice.log_binary(*from, *to)),
+            Choice::Log(from, to) => Drawn::Number(dice.log(*from, *to)),
+        }
+    }
+
+    /// The smallest value that can be drawn.
+    pub(crate) fn least(&self) -> Drawn {
+        match &self.choice {
+            Choice::OneOf(list) => list
+                .iter()
+                .min_by_key(|drawn| match drawn {
+                    Drawn::Number(number) => *number,
+                    Drawn::Word(_) => 0,
+                })
+                .expect("never empty")
+                .clone(),
+            Choice::Even(from, _) | Choice::Log(from, _) => Drawn::Number(*from),
+        }
+    }
+
+    /// The greatest number that can be drawn, and all words, without [`Self::least`].
+    fn other_ends(&self) -> impl Iterator<Item = Drawn> {
+        let all = match &self.choice {
+            Choice::OneOf(list) => list.clone(),
+            Choice::Even(_, to) | Choice::Log(_, to) => vec![Drawn::Number(*to)],
+        };
+        let number = |drawn: &Drawn| if let Drawn::Number(number) = drawn { Some(*number) } else { None };
+        let greatest = all.iter().filter_map(number).max().map(Drawn::Number);
+        let least = self.least();
+        all.into_iter().filter(move |drawn| number(drawn).is_none()).chain(greatest).filter(move |end| *end != least)
+    }
+}
+
+/// Puts the values that `seed` draws into the scenario. Returns the place and the value of each line.
+pub(super) fn draw(scenario: &mut Scenario, seed: u64) -> Vec<(String, String)> {
+    let lines = std::mem::take(&mut scenario.swarm);
+    let drawn = lines
+        .iter()
+        .map(|line| {
+            let drawn = line.draw(seed);
+            put(scenario, line, &drawn);
+            (line.place(), line.show(&drawn))
+        })
+        .collect();
+    if !lines.is_empty() {
+        fit(scenario);
+    }
+    drawn
+}
+
+/// The scenario with the smallest value of each line, to check whether everything that it names exists for every
+/// seed.
+pub fn least(scenario: &Scenario) -> Scenario {
+    let mut scenario = scenario.clone();
+    for line in std::mem::take(&mut scenario.swarm) {
+        put(&mut scenario, &line, &line.least());
+    }
+    fit(&mut scenario);
+    scenario
+}
+
+/// The scenarios that show whether the cluster works for every seed: the one with the smallest values and all loads,
+/// and for each line that decides about that, the same with its other ends. Without `[swarm]` it is the scenario
+/// itself.
+pub fn corners(scenario: &Scenario) -> impl Iterator<Item = Scenario> {
+    let mut base = Scenario { swarm: Vec::new(), chaos: None, ..scenario.clone() };
+    for line in &scenario.swarm {
+        let clients = Some(Drawn::Number(1)).filter(|_| line.key == Key::Clients);
+        put(&mut base, line, &clients.unwrap_or_else(|| line.least()));
+    }
+    let decides = |line: &&SwarmLine| {
+        use Key::{Assignor, NodeProperty, Protocol, Timers, TopicProperty};
+        matches!(line.key, NodeProperty | TopicProperty | Timers | Protocol | Assignor)
+            || line.key == Key::Habit(Habit::TransactionTimeout)
+    };
+    let ends =
+        scenario.swarm.iter().filter(decides).flat_map(|line| line.other_ends().map(move |end| Some((line, end))));
+    [None].into_iter().chain(ends).map(move |end| {
+        let mut corner = base.clone();
+        end.and_then(|(line, end)| put(&mut corner, line, &end));
+        if !scenario.swarm.is_empty() {
+            fit(&mut corner);
+        }
+        corner
+    })
+}
+
+/// Adjusts values that were drawn independently: a topic has no more replicas than there are brokers and needs no
+/// more in-sync replicas than it has, a producer is idempotent only if its other values allow it, and a group has an
+/// assignor of its protocol.
+fn fit(scenario: &mut Scenario) {
+    let of_nodes = scenario.cluster.config.get("min.insync.replicas").and_then(|text| text.parse::<u32>().ok());
+    for topic in &mut scenario.topics {
+        topic.replicas.value = topic.replicas.value.min(scenario.cluster.brokers);
+        let replicas = topic.replicas.value;
+        let own = topic.config.get("min.insync.replicas").and_then(|text| text.parse::<u32>().ok());
+        if own.or(of_nodes).is_some_and(|least| least > replicas) {
+            topic.config.insert("min.insync.replicas".to_owned(), replicas.to_string());
+        }
+    }
+    // A load without clients is left out.
+    for load in scenario.loads.extract_if(.., |load| load.clients == 0) {
+        for names in scenario.phases.iter_mut().flat_map(|phase| [&mut phase.pause, &mut phase.resume]) {
+            names.retain(|name| name.value != load.name.value);
+        }
+    }
+    for load in &mut scenario.loads {
+        match &mut load.work {
+            Work::Produce(produce) if load.habits.transacts() => {
+                (produce.acks, produce.idempotent) = (-1, true);
+                produce.in_flight = produce.in_flight.min(IDEMPOTENT_IN_FLIGHT);
+            }
+            Work::Produce(produce) => produce.idempotent &= produce.may_be_idempotent(),
+            Work::Consume { group: Some(group), .. } if !group.assignor.fits(group.protocol) => {
+                group.assignor = GroupAssignor::first(group.protocol);
+            }
+            Work::Consume { .. } | Work::Echo { .. } => {}
+        }
+    }
+}
+
+/// Puts one value into the scenario. `None` if the place does not exist.
+pub fn put(scenario: &mut Scenario, line: &SwarmLine, drawn: &Drawn) -> Option<()> {
+    let (number, word) = match drawn {
+        Drawn::Number(number) => (*number, ""),
+        Drawn::Word(word) => (0, word.as_str()),
+    };
+    let small = u32::try_from(number).unwrap_or(u32::MAX);
+    let property = || match drawn {
+        Drawn::Number(number) => number.to_string(),
+        Drawn::Word(word) => word.clone(),
+    };
+    let last = line.path.last().cloned().unwrap_or_default();
+    let cluster = &mut scenario.cluster;
+    let hardware = &mut scenario.hardware;
+    let topic = scenario.topics.iter_mut().find(|topic| topic.name.value == line.owner());
+    let load = scenario.loads.iter_mut().find(|load| load.name.value == line.owner());
+    match line.key {
+        Key::Brokers => cluster.brokers = small,
+        Key::Controllers => cluster.controllers = small,
+        Key::Timers => cluster.timers = if word == "kafka" { Timers::Kafka } else { Timers::Fast },
+        Key::NodeProperty => {
+            cluster.config.insert(last, property());
+        }
+        Key::LinkLatency => hardware.link.latency = Some(number),
+        Key::LinkJitter => hardware.link.jitter = Some(number),
+        Key::LinkMbit => hardware.link.mbit_s = Some(number),
+        Key::DiskRead => hardware.disk.read = Some(number),
+        Key::DiskWrite => hardware.disk.write = Some(number),
+        Key::DiskFsync => hardware.disk.fsync = Some(number),
+        Key::Partitions => topic?.partitions = small,
+        Key::Replicas => topic?.replicas.value = small,
+        Key::TopicProperty => {
+            topic?.config.insert(last, property());
+        }
+        Key::Habit(habit) => load.filter(|load| habit.obstacle(load).is_none())?.habits.set(habit, drawn)?,
+        Key::Clients => load?.clients = small,
+        Key::Rate => pace(load?, line.key)?.rate = number,
+        Key::Record => pace(load?, line.key)?.record = number,
+        Key::Arrivals => {
+            pace(load?, line.key)?.arrivals = if word == "poisson" { Arrivals::Poisson } else { Arrivals::Uniform };
+        }
+        Key::Timeout => match &mut load?.work {
+            Work::Produce(produce) => produce.timeout = number,
+            Work::Echo { timeout, .. } => *timeout = number,
+            Work::Consume { .. } => return None,
+        },
+        Key::Commit | Key::Protocol | Key::Assignor | Key::Static => {
+            let Work::Consume { group: Some(group), .. } = &mut load?.work else { return None };
+            match line.key {
+                Key::Commit => group.commit = number.max(1),
+                Key::Protocol => group.protocol = GROUP_PROTOCOLS.iter().find(|(known, _)| *known == word)?.1,
+                Key::Assignor => group.assignor = GroupAssignor::WORDS.iter().find(|(known, _)| *known == word)?.1,
+                _ => group.is_static = word == "true",
+            }
+        }
+        Key::Acks | Key::Batch | Key::Linger | Key::Idempotent | Key::InFlight => {
+            let Work::Produce(produce) = &mut load?.work else { return None };
+            match line.key {
+                Key::Acks => produce.acks = word.parse().unwrap_or(-1),
+                Key::Batch => produce.batch = number,
+                Key::Linger => produce.linger = number,
+                Key::Idempotent => produce.idempotent = word == "true",
+                _ => produce.in_flight = small,
+            }
+        }
+    }
+    Some(())
+}
+
+/// The pace of a load, in which the value of this key does not vary any more.
+fn pace(load: &mut Load, key: Key) -> Option<&mut Pace> {
+    let shape = &mut load.habits.shape;
+    match key {
+        Key::Rate => shape.rate = RateSource::Fixed,
+        Key::Record => shape.sizes = None,
+        _ => shape.bursts = None,
+    }
+    match &mut load.work {
+        Work::Produce(produce) => Some(&mut produce.pace),
+        Work::Echo { pace, .. } => Some(pace),
+        Work::Consume { .. } => None,
+    }
+}

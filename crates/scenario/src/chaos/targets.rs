@@ -1,0 +1,243 @@
+//! Draws the hosts of a fault: as terms that are resolved when it fires, or by name.
+
+use history::Keep;
+
+use crate::chaos::dice::Dice;
+use crate::diagnostic::Spanned;
+use crate::model::{Load, Scenario, Work, client_host};
+use crate::term::{LinkTerm, NodeTerm};
+
+/// The hosts and topics that a seed's faults may hit.
+pub(super) struct Targets {
+    hosts: Vec<String>,
+    brokers: u32,
+    /// Topics with their numbers of partitions and replicas.
+    topics: Vec<(String, u32, u32)>,
+    /// The hosts of clients.
+    clients: Vec<String>,
+    /// Those of them that are members of groups.
+    members: Vec<String>,
+    /// Each load of members: the group, and their hosts.
+    groups: Vec<(String, Vec<String>)>,
+    /// Each load of producers: the topic, and their hosts.
+    producers: Vec<(String, Vec<String>)>,
+    /// The hosts of transactional producers.
+    transactors: Vec<String>,
+    needs_cluster: bool,
+    keep: Keep,
+}
+
+impl Targets {
+    /// The targets in a scenario whose values of `[swarm]` are already drawn.
+    pub fn new(scenario: &Scenario) -> Self {
+        Self {
+            hosts: scenario.cluster.hosts(),
+            brokers: scenario.cluster.brokers,
+            topics: scenario
+                .topics
+                .iter()
+                .map(|topic| (topic.name.value.clone(), topic.partitions, topic.replicas.value))
+                .collect(),
+            clients: scenario.client_hosts(),
+            members: scenario.member_hosts(),
+            groups: hosts_by(scenario, |load| Some(load.group()?.name.clone())),
+            producers: hosts_by(scenario, |load| match &load.work {
+                Work::Produce(produce) => Some(produce.topic.value.clone()),
+                _ => None,
+            }),
+            transactors: hosts_by(scenario, |load| load.habits.transacts().then(String::new))
+                .into_iter()
+                .flat_map(|(_, hosts)| hosts)
+                .collect(),
+            needs_cluster: scenario.needs_cluster(),
+            keep: scenario.expect.keep,
+        }
+    }
+
+    /// The controllers.
+    pub fn voters(&self) -> &[String] {
+        if self.brokers_vote() { &self.hosts } else { &self.hosts[self.brokers as usize..] }
+    }
+
+    /// A group with the hosts of members.
+    pub fn group(&self, dice: &mut Dice) -> Option<(&str, &[String])> {
+        (!self.groups.is_empty()).then(|| dice.pick(&self.groups)).map(|(group, members)| (&**group, &**members))
+    }
+
+    /// The host of a producer that writes to this topic.
+    pub fn producer(&self, topic: &str, dice: &mut Dice) -> Option<String> {
+        let (_, hosts) = self.producers.iter().find(|(of, _)| of == topic)?;
+        Some(dice.pick(hosts).clone())
+    }
+
+    /// Whether a load writes transactions.
+    pub const fn transacts(&self) -> bool {
+        !self.transactors.is_empty()
+    }
+
+    /// The host of a transactional producer, and all brokers, since any of them may coordinate it.
+    pub fn transactor(&self, dice: &mut Dice) -> Option<(NodeTerm, Vec<NodeTerm>)> {
+        let brokers = self.hosts[..self.brokers as usize].iter().cloned().map(NodeTerm::Host);
+        (!self.transactors.is_empty())
+            .then(|| (NodeTerm::Host(dice.pick(&self.transactors).clone()), brokers.collect()))
+    }
+
+    /// A partition, and whether it has followers.
+    pub fn partition(&self, dice: &mut Dice) -> Option<(String, i32, bool)> {
+        if self.topics.is_empty() || !self.needs_cluster {
+            return None;
+        }
+        let (topic, partitions, replicas) = dice.pick(&self.topics);
+        let partition = i32::try_from(dice.below(u64::from(*partitions))).unwrap_or(0);
+        Some((topic.clone(), partition, *replicas > 1))
+    }
+
+    /// A topic of the scenario.
+    pub fn topic(&self, dice: &mut Dice) -> Option<String> {
+        self.partition(dice).map(|(topic, ..)| topic)
+    }
+
+    /// Another number of replicas for a topic: at least two if there are two brokers.
+    pub fn replicas(&self, dice: &mut Dice) -> u32 {
+        u32::try_from(dice.even(self.brokers.min(2).into(), self.brokers.min(5).into())).unwrap_or(1)
+    }
+
+    /// The numbers of partitions and replicas of a new topic.
+    pub fn shape(&self, dice: &mut Dice) -> Option<(u32, u32)> {
+        let number = |dice: &mut Dice, most: u32| u32::try_from(dice.even(1, u64::from(most))).unwrap_or(1);
+        self.needs_cluster.then(|| (number(dice, 4), number(dice, self.brokers.min(3))))
+    }
+
+    /// One host: any broker, the leader or a follower of a partition, the active controller, or a host by name.
+    pub fn one(&self, dice: &mut Dice) -> NodeTerm {
+        let kind = dice.below(10);
+        let partition = self.partition(dice);
+        match (kind, partition) {
+            (0..=2, Some((topic, partition, _))) => NodeTerm::Leader(topic, partition),
+            (3..=4, Some((topic, partition, true))) => NodeTerm::Follower(topic, partition),
+            (5..=6, _) if self.needs_cluster => NodeTerm::Controller,
+            (7..=8, _) => NodeTerm::Host(dice.pick(&self.hosts).clone()),
+            _ => NodeTerm::Any,
+        }
+    }
+
+    /// A host of the cluster like [`Self::one`], or a member of a group if there is any.
+    pub fn one_or_member(&self, dice: &mut Dice) -> NodeTerm {
+        self.member(dice).unwrap_or_else(|| self.one(dice))
+    }
+
+    /// Hosts of the cluster like [`Self::some`], or a member of a group if there is any.
+    pub fn some_or_member(&self, dice: &mut Dice) -> Vec<Spanned<NodeTerm>> {
+        self.member(dice).map_or_else(|| self.some(dice), |member| vec![placeless(member)])
+    }
+
+    /// One time in four a member, if there is any.
+    fn member(&self, dice: &mut Dice) -> Option<NodeTerm> {
+        // Without groups nothing is drawn here.
+        (!self.members.is_empty() && dice.one_in(4)).then(|| NodeTerm::Host(dice.pick(&self.members).clone()))
+    }
+
+    /// A client, and rather a member of a group than another one.
+    pub fn client(&self, dice: &mut Dice) -> Option<NodeTerm> {
+        let from = if self.members.is_empty() || dice.one_in(4) { &self.clients } else { &self.members };
+        (!from.is_empty()).then(|| NodeTerm::Host(dice.pick(from).clone()))
+    }
+
+    /// A broker that is not a controller, so that the quorum forgets no vote when its disk is lost. `None` if there
+    /// is none. If the budget keeps nothing, any broker.
+    pub fn one_without_a_vote(&self, dice: &mut Dice) -> Option<NodeTerm> {
+        let partition = self.partition(dice);
+        let kind = dice.below(3);
+        if self.brokers_vote() && self.keep != Keep::Nothing {
+            return None;
+        }
+        Some(match (kind, partition) {
+            (0, Some((topic, partition, _))) => NodeTerm::Leader(topic, partition),
+            (1, Some((topic, partition, true))) => NodeTerm::Follower(topic, partition),
+            _ => NodeTerm::Any,
+        })
+    }
+
+    /// Hosts that are hit together: usually one, sometimes as many voters as may fail. If the budget keeps nothing,
+    /// sometimes all brokers.
+    pub fn some(&self, dice: &mut Dice) -> Vec<Spanned<NodeTerm>> {
+        let kind = dice.below(8);
+        let one = self.one(dice);
+        match kind {
+            0 if self.hosts.len() > 2 => vec![placeless(NodeTerm::Minority)],
+            1 if self.keep == Keep::Nothing => {
+                (1..=self.brokers).map(|number| placeless(NodeTerm::Host(format!("b{number}")))).collect()
+            }
+            _ => vec![placeless(one)],
+        }
+    }
+
+    /// At least two hosts by name, if there are two.
+    pub fn several(&self, dice: &mut Dice) -> Vec<Spanned<NodeTerm>> {
+        let all = self.hosts.len() as u64;
+        let count = usize::try_from(dice.even(all.min(2), all)).unwrap_or(1);
+        dice.some(self.hosts.clone(), count).into_iter().map(|host| placeless(NodeTerm::Host(host))).collect()
+    }
+
+    /// Whether the brokers are also the controllers.
+    pub fn brokers_vote(&self) -> bool {
+        self.hosts.len() == self.brokers as usize
+    }
+
+    /// A host by name, so that a following fault hits the same one. Usually this is a broker, whose logs are not
+    /// synced at every write.
+    pub fn storing(&self, dice: &mut Dice) -> Spanned<NodeTerm> {
+        let any = dice.one_in(4);
+        let hosts = if any { self.hosts.len() } else { self.brokers as usize };
+        placeless(NodeTerm::Host(dice.pick(&self.hosts[..hosts]).clone()))
+    }
+
+    /// A link or several: between a leader and its follower, a leader and all other brokers, the controller and the
+    /// brokers, two hosts, or two parts of the cluster, in one direction or both. `None` if there is only one host.
+    pub fn link(&self, dice: &mut Dice) -> Option<LinkTerm> {
+        let kind = dice.below(8);
+        let one_way = dice.one_in(3);
+        let turned = dice.one_in(2);
+        let partition = self.partition(dice);
+        // A random number of hosts on one side, with at least one on each.
+        let size = 1 + dice.below((self.hosts.len() as u64).saturating_sub(1).max(1));
+        let side = dice.some(self.hosts.clone(), usize::try_from(size).unwrap_or(1));
+        let other: Vec<String> = self.hosts.iter().filter(|host| !side.contains(host)).cloned().collect();
+        if other.is_empty() {
+            return None;
+        }
+        let named = |list: Vec<String>| list.into_iter().map(NodeTerm::Host).collect::<Vec<_>>();
+        let except = |term: &NodeTerm| vec![NodeTerm::Except(Box::new(term.clone()))];
+        let (from, to) = match (kind, partition) {
+            (0..=1, Some((topic, partition, true))) => {
+                (vec![NodeTerm::Leader(topic.clone(), partition)], vec![NodeTerm::Follower(topic, partition)])
+            }
+            (2, Some((topic, partition, _))) if self.brokers > 1 => {
+                let leader = NodeTerm::Leader(topic, partition);
+                (vec![leader.clone()], except(&leader))
+            }
+            (3, _) if self.needs_cluster && self.brokers > 1 => {
+                (vec![NodeTerm::Controller], except(&NodeTerm::Controller))
+            }
+            (4..=5, _) => {
+                let one = dice.pick(&side).clone();
+                let two = dice.pick(&other).clone();
+                (vec![NodeTerm::Host(one)], vec![NodeTerm::Host(two)])
+            }
+            _ => (named(side), named(other)),
+        };
+        let (from, to) = if turned { (to, from) } else { (from, to) };
+        Some(LinkTerm { from, to, one_way })
+    }
+}
+
+/// The hosts of the loads for which there is a `key`.
+fn hosts_by(scenario: &Scenario, key: impl Fn(&Load) -> Option<String>) -> Vec<(String, Vec<String>)> {
+    let hosts = |load: &Load| (0..load.clients).map(|client| client_host(&load.name.value, client)).collect();
+    scenario.loads.iter().filter_map(|load| Some((key(load)?, hosts(load)))).collect()
+}
+
+/// A value without a place in a file.
+pub(super) const fn placeless<T>(value: T) -> Spanned<T> {
+    Spanned::new(value, 0..0)
+}

@@ -1,0 +1,61 @@
+//! The configuration that is in force for a topic: its own values, and those that it inherits from the brokers.
+//!
+//! Brokers may differ, and a fault may change a topic's own value. So a key may have several values in one run.
+
+use std::collections::BTreeSet;
+
+use config::inheritance::TopicDefaults;
+
+use crate::fault::{Action, TopicAction, TopicOrder};
+use crate::model::{Scenario, Topic};
+use crate::node;
+
+/// The values of topics' keys in a run of a scenario.
+#[derive(Debug)]
+pub struct Effective<'a> {
+    scenario: &'a Scenario,
+    /// What the nodes give to topics. Never empty.
+    defaults: BTreeSet<TopicDefaults>,
+}
+
+impl<'a> Effective<'a> {
+    pub fn of(scenario: &'a Scenario) -> Self {
+        let hosts = node::distinct_hosts(scenario).into_iter();
+        Self { scenario, defaults: hosts.map(|host| TopicDefaults::of(&node::properties(scenario, &host))).collect() }
+    }
+
+    /// The values of a key on all nodes when the run begins. A topic that is not given has no values of its own.
+    pub fn at_first(&self, topic: Option<&Topic>, key: &str) -> BTreeSet<String> {
+        let own = topic.and_then(|topic| topic.config.get(key));
+        self.defaults.iter().filter_map(|defaults| defaults.value(key, own.map(String::as_str))).collect()
+    }
+
+    /// All values that a key has on any node at any time.
+    pub fn values(&self, topic: &Topic, key: &str) -> BTreeSet<String> {
+        let altered = self.scenario.faults.iter().filter_map(|fault| match &fault.action {
+            Action::Topic(TopicAction { topic: of, order: TopicOrder::AlterConfig(config) }) => {
+                config.get(key).filter(|_| of.value == topic.name.value)
+            }
+            _ => None,
+        });
+        let mut values = self.at_first(Some(topic), key);
+        values.extend(altered.map(|value| value.trim().to_owned()));
+        values
+    }
+
+    /// Those of [`Self::values`] that are limits. A negative number stands for none.
+    pub fn limits(&self, topic: &Topic, key: &str) -> impl Iterator<Item = u64> + use<> {
+        self.values(topic, key).into_iter().filter_map(|value| value.parse().ok())
+    }
+
+    /// `min.insync.replicas` when the run begins; the highest one if the nodes differ.
+    pub fn min_isr(&self, topic: &Topic) -> u32 {
+        let values = self.at_first(Some(topic), "min.insync.replicas");
+        values.iter().filter_map(|value| value.parse().ok()).max().unwrap_or(1)
+    }
+
+    /// Whether `cleanup.policy` ever has this word.
+    pub fn has_policy(&self, topic: &Topic, word: &str) -> bool {
+        self.values(topic, "cleanup.policy").iter().any(|policy| policy.contains(word))
+    }
+}

@@ -1,0 +1,367 @@
+//! The fault vocabulary: [`Action`] with a file for each family of faults, and the reader of a fault line.
+//!
+//! The file of a family has its enum, reads its words and writes them back ([`Action::arguments`]). The words are
+//! those of [`world::VOCABULARY`]; a word that this version does not support is refused as such. Host terms are
+//! resolved when the fault fires, by the leaders observed then.
+
+mod client;
+mod clock;
+mod disk;
+mod message;
+mod network;
+mod process;
+mod target;
+mod topic;
+mod trigger;
+mod upgrade;
+
+use std::ops::Range;
+
+use crate::diagnostic::{Problems, Source, Spanned, Suggest, code};
+use crate::document::{self, Fields, TomlNode, comes_later, read_at};
+use crate::term::{self, LinkTerm, NodeTerm};
+use crate::units;
+
+pub use client::ClientAction;
+pub use clock::ClockAction;
+pub use disk::{DiskAction, Slower};
+pub use message::MessageTerm;
+pub use network::NetworkAction;
+pub use process::ProcessAction;
+pub use target::Target;
+pub use topic::{TopicAction, TopicOrder};
+pub use trigger::{Trigger, TriggerEvent};
+pub use upgrade::{ELR_FEATURE, Upgrade};
+
+/// Words of `faults` that are not in the world's vocabulary. `heal` ends faults, `run` is not supported by this
+/// version, `rest` is for the clients of loads.
+const BESIDES: &[&str] = &["heal", "run", "rest"];
+
+/// Every word that a line of `faults` may have, in the order of the vocabulary, including unsupported ones.
+pub fn words() -> impl Iterator<Item = &'static str> {
+    world::VOCABULARY.iter().map(|word| word.word).chain(BESIDES.iter().copied())
+}
+
+/// Whether this version supports a word.
+pub fn is_here(word: &str) -> bool {
+    let families = [
+        network::WORDS,
+        process::WORDS,
+        disk::WORDS,
+        clock::WORDS,
+        topic::WORDS,
+        client::WORDS,
+        &["heal", upgrade::WORD],
+    ];
+    families.iter().any(|family| family.contains(&word))
+}
+
+/// One line of `faults`.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub struct FaultLine {
+    pub at: Spanned<At>,
+    /// `on`: the fault does not strike at that time, but follows an event after it.
+    pub on: Option<Trigger>,
+    pub action: Action,
+    /// The duration in ns. `None` means until the end of the run, or for ever if the fault has no end.
+    pub lasts: Option<u64>,
+    /// After how many ns a stopped host is started again.
+    pub restart_after: Option<u64>,
+    /// `within_budget`: the fault is left out if the fault budget (`keep`) or `max_concurrent` forbids it when its
+    /// time comes, or if it would hit no host. Lines that a seed draws have this.
+    pub within_budget: bool,
+    /// The name in objectives and reports: as given, or the word.
+    pub label: String,
+    /// The place of the whole line.
+    pub span: Range<usize>,
+}
+
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub enum At {
+    /// ns after the start of the first phase.
+    Absolute(u64),
+    /// ns after the start of a phase.
+    Phase(String, u64),
+}
+
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub enum Action {
+    Network(NetworkAction),
+    Process(ProcessAction),
+    Disk(DiskAction),
+    Clock(ClockAction),
+    /// A change by an administrator.
+    Topic(TopicAction),
+    /// What a client does by itself.
+    Client(ClientAction),
+    /// Ends other faults.
+    Heal(Heal),
+    /// An administrator raises the level of a feature.
+    Upgrade(Upgrade),
+}
+
+impl From<NetworkAction> for Action {
+    fn from(action: NetworkAction) -> Self {
+        Self::Network(action)
+    }
+}
+
+impl From<ProcessAction> for Action {
+    fn from(action: ProcessAction) -> Self {
+        Self::Process(action)
+    }
+}
+
+impl From<DiskAction> for Action {
+    fn from(action: DiskAction) -> Self {
+        Self::Disk(action)
+    }
+}
+
+impl From<ClockAction> for Action {
+    fn from(action: ClockAction) -> Self {
+        Self::Clock(action)
+    }
+}
+
+impl From<TopicAction> for Action {
+    fn from(action: TopicAction) -> Self {
+        Self::Topic(action)
+    }
+}
+
+impl From<ClientAction> for Action {
+    fn from(action: ClientAction) -> Self {
+        Self::Client(action)
+    }
+}
+
+/// What `heal` ends.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub enum Heal {
+    /// Everything.
+    All,
+    /// The fault with this label.
+    Label(Spanned<String>),
+    /// Every fault of a link that cuts it or makes it worse.
+    Link(Spanned<LinkTerm>),
+}
+
+impl Action {
+    /// The word in a scenario file.
+    pub const fn word(&self) -> &'static str {
+        match self {
+            Self::Network(action) => action.word(),
+            Self::Process(action) => action.word(),
+            Self::Disk(action) => action.word(),
+            Self::Clock(action) => action.word(),
+            Self::Topic(action) => action.word(),
+            Self::Client(action) => action.word(),
+            Self::Heal(_) => "heal",
+            Self::Upgrade(_) => upgrade::WORD,
+        }
+    }
+
+    /// The hosts or the link that the fault acts on.
+    pub fn target(&self) -> Target<'_> {
+        match self {
+            Self::Network(action) => action.target(),
+            Self::Process(action) => action.target(),
+            Self::Disk(action) => action.target(),
+            Self::Clock(action) => action.target(),
+            Self::Client(action) => action.target(),
+            Self::Heal(Heal::Link(link)) => Target::Link(link),
+            Self::Heal(_) | Self::Topic(_) | Self::Upgrade(_) => Target::Nobody,
+        }
+    }
+
+    /// What stands before the link in a scenario: which of its messages are meant, or nothing for all that it carries.
+    pub fn before_link(&self) -> String {
+        match self {
+            Self::Network(action) => action.messages().map_or(String::new(), |of| format!("{} ", of.which())),
+            _ => String::new(),
+        }
+    }
+
+    /// The hosts that stop serving. A host that is only cut off does not count.
+    pub fn downs(&self) -> &[Spanned<NodeTerm>] {
+        match self {
+            Self::Process(action) if action.downs() => match action.target() {
+                Target::Hosts(hosts) => hosts,
+                Target::Link(_) | Target::Nobody => &[],
+            },
+            _ => &[],
+        }
+    }
+
+    /// Whether a process may stop because of the fault, so that `restart_after` can start it again.
+    pub const fn may_stop(&self) -> bool {
+        matches!(self, Self::Disk(action) if action.may_stop())
+    }
+
+    /// Whether the fault has a duration (`for`).
+    pub const fn has_length(&self) -> bool {
+        match self {
+            Self::Network(action) => action.has_length(),
+            Self::Process(action) => action.has_length(),
+            Self::Disk(action) => action.has_length(),
+            Self::Clock(action) => action.has_length(),
+            Self::Topic(action) => action.has_length(),
+            Self::Client(action) => action.has_length(),
+            Self::Heal(_) | Self::Upgrade(_) => false,
+        }
+    }
+
+    /// Further arguments in the form of a scenario: `latency = "2ms"`.
+    pub fn arguments(&self) -> Vec<String> {
+        match self {
+            Self::Network(action) => action.arguments(),
+            Self::Process(action) => action.arguments(),
+            Self::Disk(action) => action.arguments(),
+            Self::Clock(action) => action.arguments(),
+            Self::Topic(action) => action.arguments(),
+            Self::Upgrade(upgrade) => vec![format!("level = {}", upgrade.level)],
+            Self::Client(_) | Self::Heal(_) => Vec::new(),
+        }
+    }
+}
+
+/// Reads one line of `faults`.
+pub fn read(node: &TomlNode, problems: &mut Problems, source: &Source) -> Option<FaultLine> {
+    let entries = document::table(node, "faults", problems)?;
+    let mut fields = Fields::new("a fault", node.span.clone(), entries);
+    let at = fields.read("at", problems, source, read_at_term);
+    let at = fields.require("at", at, problems);
+    let on = trigger::read(&mut fields, problems, source);
+    let label = fields.text("label", problems).map(|label| label.value.to_owned());
+
+    let within_budget = fields.boolean("within_budget", problems);
+
+    // `pause` is a fault, but also the time that a `roll` waits between two hosts.
+    let is_time = |entry: &document::Entry| matches!(&entry.node.value, document::TomlValue::Text(text) if units::duration(text).is_ok());
+    let is_like_roll = |key: &str| crate::diagnostic::closest(key, &["roll"]).is_some() || key.starts_with("roll");
+    let waits = entries.iter().any(|entry| entry.key == "pause" && is_time(entry));
+    let rolls = entries.iter().any(|entry| entry.key == "roll" || waits && is_like_roll(&entry.key));
+    let is_word = |key: &str| words().any(|word| word == key) && !(rolls && key == "pause");
+    let mut found = entries.iter().filter(|entry| is_word(&entry.key));
+    let Some(word) = found.next() else {
+        if let Some(entry) = fields.rest(|key| !["for", "restart_after", "pause"].contains(&key)).first() {
+            problems
+                .error(code::UNKNOWN_WORD, entry.key_span.clone(), format!("unknown fault `{}`", entry.key))
+                .suggest(&entry.key, "faults", words().filter(|word| is_here(word)));
+            return None;
+        }
+        problems
+            .error(code::MISSING_KEY, node.span.clone(), "this fault does nothing")
+            .label("one word is needed: kill, cut, pause, …");
+        return None;
+    };
+    if let Some(second) = found.next() {
+        problems
+            .error(
+                code::NOT_TOGETHER,
+                second.key_span.clone(),
+                format!("`{}` and `{}` in one fault", word.key, second.key),
+            )
+            .label("one fault, one line");
+        return None;
+    }
+    let name = words().find(|known| *known == word.key)?;
+    if !is_here(name) {
+        comes_later(problems, word.key_span.clone(), &format!("the fault `{name}`"));
+        return None;
+    }
+    let action = read_action(name, &mut fields, problems, source);
+    let lasts = if action.as_ref().is_none_or(Action::has_length) {
+        document::duration(&mut fields, "for", problems, source)
+    } else {
+        None
+    };
+    let restarts = action.as_ref().is_none_or(|action| !action.downs().is_empty() || action.may_stop());
+    let restart_after =
+        if restarts { document::duration(&mut fields, "restart_after", problems, source) } else { None };
+    fields.hint("duration", if action.as_ref().is_none_or(Action::has_length) { "for" } else { "restart_after" });
+    fields.hint("for", "restart_after");
+    fields.hint("restart_after", "for");
+    fields.title = format!("the fault `{name}`");
+    fields.finish(problems);
+    Some(FaultLine {
+        at: at?,
+        on,
+        action: action?,
+        lasts: lasts.map(|lasts| lasts.value),
+        restart_after: restart_after.map(|after| after.value),
+        within_budget: within_budget.is_some_and(|within| within.value),
+        label: label.unwrap_or_else(|| name.to_owned()),
+        span: node.span.clone(),
+    })
+}
+
+fn read_action(
+    name: &'static str,
+    fields: &mut Fields<'_>,
+    problems: &mut Problems,
+    source: &Source,
+) -> Option<Action> {
+    if network::WORDS.contains(&name) {
+        return network::read(name, fields, problems, source).map(Action::Network);
+    }
+    if process::WORDS.contains(&name) {
+        return process::read(name, fields, problems, source).map(Action::Process);
+    }
+    if disk::WORDS.contains(&name) {
+        return disk::read(name, fields, problems, source).map(Action::Disk);
+    }
+    if clock::WORDS.contains(&name) {
+        return clock::read(name, fields, problems, source).map(Action::Clock);
+    }
+    if topic::WORDS.contains(&name) {
+        return topic::read(name, fields, problems, source).map(Action::Topic);
+    }
+    if name == upgrade::WORD {
+        return upgrade::read(fields, problems).map(Action::Upgrade);
+    }
+    if client::WORDS.contains(&name) {
+        return client::read(name, fields, problems, source).map(Action::Client);
+    }
+    (name == "heal").then(|| heal(name, fields, problems, source)).flatten().map(Action::Heal)
+}
+
+fn heal(name: &'static str, fields: &mut Fields<'_>, problems: &mut Problems, source: &Source) -> Option<Heal> {
+    let found = fields.text(name, problems)?;
+    Some(if found.value == "all" {
+        Heal::All
+    } else if term::is_link(found.value) {
+        Heal::Link(read_at(found.value, found.span, problems, source, term::link)?)
+    } else {
+        Heal::Label(Spanned::new(found.value.to_owned(), found.span))
+    })
+}
+
+fn read_at_term(text: &str) -> Result<At, units::Refusal> {
+    if text.starts_with(|c: char| c.is_ascii_digit()) {
+        return units::duration(text).map(At::Absolute);
+    }
+    let (phase, offset) = match text.split_once('+') {
+        Some((phase, rest)) => {
+            let offset = units::duration(rest.trim())
+                .map_err(|refusal| refusal.shifted(text.len() - rest.trim_start().len()))?;
+            (phase.trim_end(), offset)
+        }
+        None => (text.trim(), 0),
+    };
+    Ok(At::Phase(phase.to_owned(), offset))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_time_is_absolute_or_counts_from_a_phase() {
+        assert_eq!(read_at_term("20s"), Ok(At::Absolute(20_000_000_000)));
+        assert_eq!(read_at_term("failover"), Ok(At::Phase("failover".into(), 0)));
+        assert_eq!(read_at_term("failover + 2s"), Ok(At::Phase("failover".into(), 2_000_000_000)));
+        assert_eq!(read_at_term("failover+2x").unwrap_err().at, 10..11);
+    }
+}

@@ -1,0 +1,127 @@
+//! Faults that follow an event: `on = "truncated(orders/0) + 20ms"`.
+
+use std::fmt;
+
+use crate::diagnostic::{Problems, Source, Spanned, code};
+use crate::document::{Fields, duration};
+use crate::reach::{self, EventTerm};
+use crate::units::{self, Refusal, show_duration};
+
+/// What a fault follows. It waits for that from its time (`at`) on.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub struct Trigger {
+    pub event: Spanned<TriggerEvent>,
+    /// The time between the event and the fault, in ns.
+    pub delay: u64,
+    /// How many such events pass first.
+    pub skip: u32,
+    /// How many events the fault follows.
+    pub times: u32,
+    /// How long it waits, in ns; to the end of the run if nothing is said.
+    pub wait: Option<u64>,
+}
+
+/// An event that a fault may follow.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub enum TriggerEvent {
+    /// One that a scenario may also want to reach.
+    Reached(EventTerm),
+    /// The fault with this label has struck a message.
+    Struck(String),
+}
+
+const STRUCK: &str = "struck";
+
+impl fmt::Display for TriggerEvent {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Reached(event) => event.fmt(f),
+            Self::Struck(label) => write!(f, "{STRUCK}({label})"),
+        }
+    }
+}
+
+impl Trigger {
+    /// The keys in the form of a scenario.
+    pub fn arguments(&self) -> Vec<String> {
+        let delay = if self.delay == 0 { String::new() } else { format!(" + {}", show_duration(self.delay)) };
+        let mut arguments = vec![format!("on = \"{}{delay}\"", self.event.value)];
+        arguments.extend((self.skip > 0).then(|| format!("skip = {}", self.skip)));
+        arguments.extend((self.times > 1).then(|| format!("times = {}", self.times)));
+        arguments.extend(self.wait.map(|wait| format!("wait = \"{}\"", show_duration(wait))));
+        arguments
+    }
+}
+
+/// Reads `on` and the keys that go with it.
+pub(super) fn read(fields: &mut Fields<'_>, problems: &mut Problems, source: &Source) -> Option<Trigger> {
+    let event = fields.read("on", problems, source, event);
+    let count = |found: Option<Spanned<i64>>| found.and_then(|found| u32::try_from(found.value).ok());
+    let skip = count(fields.integer("skip", 0..=1_000_000, problems));
+    let times = count(fields.integer("times", 1..=1_000, problems));
+    let wait = duration(fields, "wait", problems, source);
+    if !fields.has("on") {
+        for key in ["skip", "times", "wait"] {
+            if let Some(entry) = fields.get(key) {
+                problems
+                    .error(
+                        code::MISSING_KEY,
+                        entry.key_span.clone(),
+                        format!("`{key}` of a fault that follows no event"),
+                    )
+                    .label("say which one: `on = \"leader_changed(orders/0) + 20ms\"`");
+            }
+        }
+    }
+    let Spanned { value: (event, delay), span } = event?;
+    let skip = skip.unwrap_or(0);
+    let times = times.unwrap_or(1);
+    Some(Trigger { event: Spanned::new(event, span), delay, skip, times, wait: wait.map(|wait| wait.value) })
+}
+
+/// Reads an event and the time after it.
+fn event(text: &str) -> Result<(TriggerEvent, u64), Refusal> {
+    // A label may have a `+`, but what follows the last parenthesis is no label.
+    let end = text.rfind(')').map_or(0, |at| at + 1);
+    let (event, delay) = match text[end..].split_once('+') {
+        Some((before, after)) => {
+            let delay = units::duration(after.trim())
+                .map_err(|refusal| refusal.shifted(text.len() - after.trim_start().len()))?;
+            (text[..end + before.len()].trim_end(), delay)
+        }
+        None => (text.trim_end(), 0),
+    };
+    let label = event.strip_prefix(STRUCK).and_then(|rest| rest.strip_prefix('(')?.strip_suffix(')'));
+    let event = match label {
+        Some(label) => TriggerEvent::Struck(label.to_owned()),
+        None => TriggerEvent::Reached(reach::read(event)?),
+    };
+    Ok((event, delay))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use proptest::prelude::*;
+
+    #[test]
+    fn events_and_delays_are_read() {
+        let read = |text: &str| event(text).map(|(event, delay)| (event.to_string(), delay));
+        assert_eq!(read("truncated(orders/0) + 20ms"), Ok(("truncated(orders/0)".to_owned(), 20_000_000)));
+        assert_eq!(read("fenced+1s"), Ok(("fenced".to_owned(), 1_000_000_000)));
+        assert_eq!(read("struck(a+b)"), Ok(("struck(a+b)".to_owned(), 0)));
+        assert_eq!(read("quorum_candidate"), Ok(("quorum_candidate".to_owned(), 0)));
+        assert_eq!(
+            read("leader_change + 1s").expect_err("a mistake").label.as_deref(),
+            Some("did you mean `leader_changed`?")
+        );
+        assert_eq!(read("fenced + 1x").expect_err("a mistake").at, 10..11);
+    }
+
+    proptest! {
+        #[test]
+        fn no_text_makes_the_reader_panic(text in "(struck|fenced|\\PC{0,3})\\(?\\PC{0,4}\\)?( ?\\+\\PC{0,5})?") {
+            let _ = event(&text);
+        }
+    }
+}

@@ -1,0 +1,108 @@
+//! Which loads have which keys of [`Habits`], and the values of these keys for files and for `[swarm]`.
+
+use protocol::batch::Codec;
+
+use crate::model::habits::{Habit, Habits};
+use crate::model::swarm::{Choice, Drawn, Key, Kind, PLACES, SwarmLine};
+use crate::model::{Load, Work};
+use crate::toml_text::quoted;
+
+impl Habit {
+    /// All keys with their names.
+    pub(super) fn all() -> impl Iterator<Item = (&'static str, Self)> {
+        PLACES.iter().filter_map(|(path, key)| match key {
+            Key::Habit(habit) => Some((*path.last()?, *habit)),
+            _ => None,
+        })
+    }
+
+    /// Whether loads of this kind have the key.
+    pub(super) const fn is_of(self, load: &Load) -> bool {
+        match load.work {
+            Work::Produce(_) | Work::Consume { .. } if matches!(self, Self::RequestTimeout) => true,
+            Work::Produce(_) => !matches!(self, Self::Isolation | Self::Rack | Self::Fetch | Self::FetchWait),
+            Work::Consume { .. } if load.habits.transacts() => {
+                matches!(
+                    self,
+                    Self::Rack
+                        | Self::Fetch
+                        | Self::FetchWait
+                        | Self::Partitioner
+                        | Self::Aborts
+                        | Self::Version
+                        | Self::TransactionTimeout
+                )
+            }
+            Work::Consume { .. } => {
+                matches!(
+                    self,
+                    Self::Silence | Self::Lifetime | Self::Isolation | Self::Rack | Self::Fetch | Self::FetchWait
+                )
+            }
+            Work::Echo { .. } => false,
+        }
+    }
+
+    /// Why this load cannot have the key.
+    pub(super) const fn obstacle(self, load: &Load) -> Option<&'static str> {
+        match self {
+            _ if !self.is_of(load) => Some("it is a key of another kind of load"),
+            Self::Aborts | Self::Abandons | Self::Twins | Self::Offsets | Self::Version | Self::TransactionTimeout
+                if !load.habits.transacts() =>
+            {
+                Some("it is about transactions: give their number of records, like `transaction = 5`")
+            }
+            Self::Silence | Self::Lifetime if load.group().is_some() => {
+                Some("members of a group come and go by the faults `rest` and `kill`")
+            }
+            _ => None,
+        }
+    }
+}
+
+impl Habits {
+    /// Sets a value that was read as one of this key.
+    pub(super) fn set(&mut self, habit: Habit, value: &Drawn) -> Option<()> {
+        match (habit, value) {
+            (_, Drawn::Number(number)) => *self.number(habit)? = *number,
+            (Habit::Compression, Drawn::Word(word)) => self.compression = Codec::from_name(word)?,
+            (Habit::Isolation, Drawn::Word(word)) => self.reads_committed = word == "read_committed",
+            (Habit::Rack, Drawn::Word(word)) => self.rack.clone_from(word),
+            (Habit::Partitioner, Drawn::Word(word)) => self.shape.is_sticky = Some(word == "sticky"),
+            _ => return None,
+        }
+        Some(())
+    }
+
+    fn get(&mut self, habit: Habit) -> Drawn {
+        match (self.number(habit).copied(), habit) {
+            (Some(number), _) => Drawn::Number(number),
+            (_, Habit::Compression) => Drawn::Word(self.compression.name().to_owned()),
+            (_, Habit::Isolation) if self.reads_committed => Drawn::Word("read_committed".to_owned()),
+            (_, Habit::Isolation) => Drawn::Word("read_uncommitted".to_owned()),
+            (_, Habit::Partitioner) => {
+                let word = self.shape.is_sticky.map(|is_sticky| if is_sticky { "sticky" } else { "round-robin" });
+                Drawn::Word(word.unwrap_or_default().to_owned())
+            }
+            _ => Drawn::Word(self.rack.clone()),
+        }
+    }
+}
+
+/// The lines of a load's keys that differ from their defaults.
+pub(super) fn lines(load: &Load) -> String {
+    let mut own = load.habits.clone();
+    let mut usual = Habits::default();
+    let mut lines = String::new();
+    for (name, habit) in Habit::all().filter(|(_, habit)| habit.obstacle(load).is_none()) {
+        let key = Key::Habit(habit);
+        let value = own.get(habit);
+        if value != usual.get(habit) {
+            let line = SwarmLine { path: Vec::new(), key, choice: Choice::Even(0, 0), span: 0..0 };
+            let shown = line.show(&value);
+            let shown = if matches!(key.kind(), Kind::Count(_)) { shown } else { quoted(&shown) };
+            lines.extend([name, " = ", &shown, "\n"]);
+        }
+    }
+    lines
+}

@@ -1,0 +1,106 @@
+//! Translates the hardware of a scenario into profiles of the world.
+
+use std::time::Duration;
+
+use runtime::Work;
+use world::{CpuProfile, DiskProfile, DriveProfile, LinkProfile, MachineProfile, Price, Quantiles};
+
+use crate::model::costs::{Figure, Figures};
+use crate::model::{DiskSpec, LinkSpec, Scenario};
+
+/// The profile of a link. Values that the scenario does not set are those of `over`.
+pub fn link(spec: &LinkSpec, over: LinkProfile) -> LinkProfile {
+    LinkProfile {
+        latency: spec.latency.map_or(over.latency, Duration::from_nanos),
+        jitter: spec.jitter.map_or(over.jitter, Duration::from_nanos),
+        bytes_per_second: spec.mbit_s.map(|mbit_s| mbit_s * 125_000).or(over.bytes_per_second),
+    }
+}
+
+/// The profile of a disk. Values that the scenario does not set are those of `over`.
+pub fn disk(spec: &DiskSpec, over: DiskProfile) -> DiskProfile {
+    DiskProfile {
+        read: spec.read.map_or(over.read, Duration::from_nanos),
+        write: spec.write.map_or(over.write, Duration::from_nanos),
+        sync: spec.fsync.map_or(over.sync, Duration::from_nanos),
+    }
+}
+
+/// The world's configuration.
+pub fn world_config(scenario: &Scenario) -> world::Config {
+    let base = world::Config::default();
+    world::Config { link: link(&scenario.hardware.link, base.link), disk: disk_of(scenario, ""), ..base }
+}
+
+/// The profile of a host's disk, without faults.
+pub fn disk_of(scenario: &Scenario, host: &str) -> DiskProfile {
+    let all = disk(&scenario.hardware.disk, DiskProfile::default());
+    let own = scenario.hardware.hosts.get(host).map_or(all, |(_, spec)| disk(spec, all));
+    DiskProfile { sync: Duration::from_nanos(syncs_of(scenario, host).median()), ..own }
+}
+
+/// The times of a host's syncs.
+fn syncs_of(scenario: &Scenario, host: &str) -> Quantiles {
+    let hardware = &scenario.hardware;
+    let costs = &scenario.hardware.costs;
+    let of = |spec: &DiskSpec, figures: Option<&Figures>| {
+        spec.fsync.map(Quantiles::fixed).or_else(|| {
+            figures?.iter().find_map(|figure| {
+                if let (_, "fsync", Figure::Times(times)) = figure { Some(times.clone()) } else { None }
+            })
+        })
+    };
+    let own = hardware.hosts.get(host).and_then(|(_, spec)| of(spec, costs.hosts.get(host)));
+    own.or_else(|| of(&hardware.disk, Some(&costs.all)))
+        .unwrap_or_else(|| Quantiles::fixed(DiskProfile::default().sync.as_nanos() as u64))
+}
+
+/// The machine of a host. A part without any figure is missing.
+pub fn machine_of(scenario: &Scenario, host: &str) -> MachineProfile {
+    let part = |table: &str| Some(scenario.hardware.costs.of(host, table)).filter(|figures| !figures.is_empty());
+    let cpu = part("cpu").map(|cpu| {
+        let scale = |time: u64| time.saturating_mul(number(&cpu, "scale").unwrap_or(10_000)) / 10_000;
+        CpuProfile {
+            cores: number(&cpu, "cores").unwrap_or(1) as u32,
+            prices: std::array::from_fn(|index| match figure(&cpu, Work::WORDS[index].0) {
+                Some(Figure::Price(it)) => {
+                    Price { each: scale(it.each), per_record: scale(it.per_record), per_kib: scale(it.per_kib) }
+                }
+                _ => Price::default(),
+            }),
+            wake_up: if let Some(Figure::Times(times)) = figure(&cpu, "wake_up") {
+                times.clone()
+            } else {
+                Quantiles::fixed(0)
+            },
+            timer: number(&cpu, "timer").unwrap_or(0),
+        }
+    });
+    let drive = part("disk").map(|disk| DriveProfile {
+        read_bytes_per_second: number(&disk, "read_mib_s").map_or(u64::MAX, |mib| mib << 20),
+        write_bytes_per_second: number(&disk, "write_mib_s").map_or(u64::MAX, |mib| mib << 20),
+        iops: number(&disk, "iops").unwrap_or(u64::MAX),
+        queue: number(&disk, "queue").unwrap_or(32) as u32,
+        sync: syncs_of(scenario, host),
+        dirty: number(&disk, "dirty").unwrap_or(1 << 30),
+        write_back: number(&disk, "write_back").unwrap_or(30_000_000_000),
+        cache: number(&disk, "cache").unwrap_or(u64::MAX),
+    });
+    MachineProfile { cpu, drive, card: part("nic").and_then(|nic| Some(number(&nic, "mbit_s")? * 125_000)) }
+}
+
+/// The prices of work on hosts without their own, in the order of [`Work::WORDS`].
+pub fn prices(scenario: &Scenario) -> [Price; Work::WORDS.len()] {
+    machine_of(scenario, "").cpu.map(|cpu| cpu.prices).unwrap_or_default()
+}
+
+fn figure<'a>(figures: &[(&str, &'a Figure)], key: &str) -> Option<&'a Figure> {
+    figures.iter().find(|(known, _)| *known == key).map(|(_, figure)| *figure)
+}
+
+fn number(figures: &[(&str, &Figure)], key: &str) -> Option<u64> {
+    match figure(figures, key)? {
+        Figure::Count(number) | Figure::Time(number) | Figure::Size(number) | Figure::Percent(number) => Some(*number),
+        Figure::Times(_) | Figure::Price(_) => None,
+    }
+}

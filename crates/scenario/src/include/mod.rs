@@ -1,0 +1,203 @@
+//! Puts what a scenario names into its document: the hardware profile, a node's properties, and files of rates.
+//!
+//! Each file is checked by itself, so that its problems are shown at its own lines. Its values then stand at the place
+//! that names it. The resolved scenario has all of them, and needs no file.
+
+mod cluster;
+mod files;
+mod placeholders;
+mod rates;
+
+use std::ops::Range;
+
+pub use files::{Files, Setting};
+
+use crate::diagnostic::{Problems, Source, code};
+use crate::document::{self, Entry, TomlNode, TomlValue};
+use crate::model::costs::IDEAL;
+use crate::set::Change;
+use crate::tree::{self, entry};
+use crate::{formula, presets, reader, units};
+
+const FILE: &str = "file:";
+
+/// A file with its errors.
+pub(super) type Refused = Box<(Source, Problems)>;
+
+struct Includer<'a> {
+    files: Option<&'a dyn Files>,
+    /// Those of the scenario.
+    problems: &'a mut Problems,
+}
+
+pub(super) fn include(
+    root: &mut Vec<Entry>,
+    changes: &[Change],
+    files: Option<&dyn Files>,
+    problems: &mut Problems,
+) -> Result<(), Refused> {
+    let mut includer = Includer { files, problems };
+    if let Some(TomlNode { value: TomlValue::Integer(2..), span }) = node(root, "schema").cloned() {
+        let profile = entry("profile", TomlValue::Text(presets::DEFAULT.to_owned()));
+        put_below(root, vec![entry("hardware", TomlValue::Table(vec![profile]))], &span);
+    }
+    if let Some(hardware) = table(root, "hardware") {
+        includer.profile(hardware)?;
+        preset(hardware);
+    }
+    let length = length_of_phases(root);
+    includer.properties(root, changes)?;
+    for load in table(root, "load").into_iter().flatten() {
+        if let TomlValue::Table(load) = &mut load.node.value
+            && let Some((rate, span)) = text(load, "rate")
+            && let Some(name) = rate.strip_prefix(FILE)
+            && let Some(steps) =
+                includer.read(name, &span, |_, source, problems| rates::read(&source.text, length, problems))?
+        {
+            *rate = formula::show_steps(&steps);
+        }
+    }
+    Ok(())
+}
+
+/// The length of all phases in ns. `None` if they have a mistake, which their reader reports.
+fn length_of_phases(root: &mut [Entry]) -> Option<u64> {
+    let TomlValue::List(phases) = &mut node(table(root, "timeline")?, "phases")?.value else { return None };
+    phases.iter_mut().try_fold(0, |sum: u64, phase| {
+        let TomlValue::Table(phase) = &mut phase.value else { return None };
+        sum.checked_add(units::duration(text(phase, "for")?.0).ok()?)
+    })
+}
+
+impl Includer<'_> {
+    /// Reads the file that is named at `span`. Its warnings become those of that place.
+    fn read<T>(
+        &mut self,
+        name: &str,
+        span: &Range<usize>,
+        read: impl FnOnce(&dyn Files, &Source, &mut Problems) -> T,
+    ) -> Result<Option<T>, Refused> {
+        let opened = self.files.ok_or_else(|| "this reader has no files".to_owned()).and_then(|files| {
+            let (path, bytes) = files.read(name.trim())?;
+            Ok((files, source(path, problem::decode(&bytes).map_err(|why| why.to_string())?.text)))
+        });
+        let (files, source) = match opened {
+            Ok(opened) => opened,
+            Err(why) => {
+                self.problems.error(code::UNREADABLE, span.clone(), format!("`{name}` cannot be read")).label(why);
+                return Ok(None);
+            }
+        };
+        let mut problems = Problems::default();
+        let value = read(files, &source, &mut problems);
+        problems.sort();
+        if problems.has_errors() {
+            return Err(Box::new((source, problems)));
+        }
+        for warning in problems.list {
+            let own = warning.place.and_then(|place| place.span).filter(|own| *own != (0..0));
+            let line = own.map_or(String::new(), |own| format!(":{}", source.line_and_column(own.start).0));
+            let title = format!("{}{line}: {}", source.path, warning.title);
+            let problem = self.problems.warning(warning.code, span.clone(), title);
+            (problem.label, problem.notes) = (warning.label, warning.notes);
+        }
+        Ok(Some(value))
+    }
+
+    fn profile(&mut self, hardware: &mut Vec<Entry>) -> Result<(), Refused> {
+        let Some((profile, span)) = text(hardware, "profile") else { return Ok(()) };
+        let Some(name) = profile.strip_prefix(FILE) else { return Ok(()) };
+        let entries = self.read(name, &span, |_, source, problems| {
+            let entries = document::parse(source, problems);
+            if entries.is_empty() {
+                problems.whole(code::UNREADABLE, "this profile is empty").label("`simctl calibrate` writes one");
+            } else if !problems.has_errors() {
+                reader::hardware::read(0..0, &entries, problems, source);
+            }
+            entries
+        })?;
+        let short = name.rsplit(['/', '\\']).next().unwrap_or(name);
+        let defaults =
+            [("profile", IDEAL), ("name", short)].map(|(key, text)| entry(key, TomlValue::Text(text.to_owned())));
+        hardware.retain(|entry| entry.key != "profile");
+        put_below(hardware, entries.unwrap_or_default(), &span);
+        put_below(hardware, defaults.into(), &span);
+        Ok(())
+    }
+
+    fn properties(&mut self, root: &mut Vec<Entry>, changes: &[Change]) -> Result<(), Refused> {
+        let Some(TomlNode { value: TomlValue::Text(name), span }) =
+            tree::find(root, &["cluster", "properties"]).map(|entry| entry.node.clone())
+        else {
+            return Ok(());
+        };
+        let entries = self.read(&name, &span, |files, source, problems| {
+            let mut settings = files.settings(source, problems);
+            placeholders::drop_unresolved(&mut settings, |name| cluster::replacement(root, name).is_some(), problems);
+            let entries = cluster::describe(root, changes, &settings, problems);
+            placeholders::hide_resolved(&settings, source, problems);
+            entries
+        })?;
+        put_below(root, vec![entry("cluster", TomlValue::Table(entries.unwrap_or_default()))], &span);
+        Ok(())
+    }
+}
+
+fn preset(hardware: &mut Vec<Entry>) {
+    let Some((profile, span)) = text(hardware, "profile") else { return };
+    let Some((_, drive)) = presets::PRESETS.iter().find(|(word, _)| word == profile) else { return };
+    for text in [drive, presets::SERVER] {
+        let mut problems = Problems::default();
+        put_below(hardware, document::parse(&source(String::new(), text.to_owned()), &mut problems), &span);
+        assert!(problems.list.is_empty(), "a preset is no TOML: {problems:?}");
+    }
+}
+
+fn source(path: String, text: String) -> Source {
+    Source { path, sets_from: text.len(), text }
+}
+
+/// Adds the entries that a table lacks, as if they stood at `span`.
+fn put_below(own: &mut Vec<Entry>, below: Vec<Entry>, span: &Range<usize>) {
+    for mut entry in below {
+        match (node(own, &entry.key), &mut entry.node.value) {
+            (Some(TomlNode { value: TomlValue::Table(own), .. }), TomlValue::Table(below)) => {
+                put_below(own, std::mem::take(below), span)
+            }
+            (Some(_), _) => {}
+            (None, _) => {
+                entry.key_span = span.clone();
+                relocate(&mut entry.node, span);
+                own.push(entry);
+            }
+        }
+    }
+}
+
+fn relocate(node: &mut TomlNode, span: &Range<usize>) {
+    node.span = span.clone();
+    match &mut node.value {
+        TomlValue::List(nodes) => nodes.iter_mut().for_each(|node| relocate(node, span)),
+        TomlValue::Table(entries) => {
+            let below = std::mem::take(entries);
+            put_below(entries, below, span);
+        }
+        _ => {}
+    }
+}
+
+fn node<'a>(entries: &'a mut [Entry], key: &str) -> Option<&'a mut TomlNode> {
+    entries.iter_mut().find(|entry| entry.key == key).map(|entry| &mut entry.node)
+}
+
+fn table<'a>(entries: &'a mut [Entry], key: &str) -> Option<&'a mut Vec<Entry>> {
+    if let TomlValue::Table(inner) = &mut node(entries, key)?.value { Some(inner) } else { None }
+}
+
+fn text<'a>(entries: &'a mut [Entry], key: &str) -> Option<(&'a mut String, Range<usize>)> {
+    if let TomlNode { value: TomlValue::Text(text), span } = node(entries, key)? {
+        Some((text, span.clone()))
+    } else {
+        None
+    }
+}

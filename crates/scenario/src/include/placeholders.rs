@@ -1,0 +1,42 @@
+//! What becomes of the placeholders in a node's configuration file, which the caller has tried to resolve.
+
+use super::files::Setting;
+use crate::diagnostic::{Problems, Severity, Source, code};
+use crate::property::{self, PropertyOf, PropertyProblem};
+
+/// Properties that a simulated node does not take, but that tell the shape of the cluster.
+const SHAPING: &[&str] =
+    &["broker.rack", "controller.quorum.bootstrap.servers", "controller.quorum.voters", "process.roles"];
+
+/// Removes the settings that have no value. That is an error only if the run needs the value: the property has an
+/// effect, and the scenario has not replaced it.
+pub(super) fn drop_unresolved(
+    settings: &mut Vec<Setting>,
+    is_replaced: impl Fn(&str) -> bool,
+    problems: &mut Problems,
+) {
+    problems.list.retain_mut(|problem| {
+        let at = problem.place.as_ref().filter(|_| problem.code == code::UNRESOLVED).and_then(|it| it.span.as_ref());
+        let Some(index) = settings.iter().position(|(_, value)| Some(&value.span) == at) else { return true };
+        let (name, value) = settings.remove(index);
+        if SHAPING.contains(&name.value.as_str()) {
+            problem.severity = Severity::Warning;
+            return true;
+        }
+        let checked = property::check(PropertyOf::Node, &name.value, &value.value);
+        matches!(checked, Ok(()) | Err(PropertyProblem::Value(_))) && !is_replaced(&name.value)
+    });
+}
+
+/// Takes the values of placeholders, which may be secrets, out of the problems.
+pub(super) fn hide_resolved(settings: &[Setting], source: &Source, problems: &mut Problems) {
+    for (_, value) in settings {
+        if source.text.get(value.span.clone()).is_some_and(|written| written.contains("${")) {
+            let about = problems
+                .list
+                .iter_mut()
+                .filter(|it| it.place.as_ref().is_some_and(|it| it.start() == value.span.start));
+            about.for_each(|problem| problem.hide(&value.value));
+        }
+    }
+}

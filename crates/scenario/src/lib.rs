@@ -1,0 +1,167 @@
+//! Reads scenario files strictly and reports all problems of a file at once.
+//!
+//! [`read`] returns a [`Scenario`] with warnings, or every problem of the file with its line, its column and what was
+//! probably meant. No key is ignored: a key that this version does not support is refused as such, and an unknown key
+//! is refused with a suggestion. [`Scenario::resolved`] writes the scenario back with all defaults.
+//!
+//! The crate reads no files; the caller does that.
+
+mod chaos;
+mod configs;
+mod diagnostic;
+mod document;
+mod effective;
+mod fault;
+mod formula;
+mod habits;
+pub mod hardware;
+mod include;
+mod lint;
+mod model;
+pub mod node;
+mod precedence;
+mod presets;
+mod property;
+pub mod reach;
+mod reader;
+mod resolved;
+mod set;
+pub mod setup;
+pub mod slo;
+mod term;
+pub mod timers;
+mod toml_text;
+mod tree;
+pub mod units;
+
+pub use chaos::Plan;
+pub use config::Conduct;
+pub use diagnostic::{Problem, Problems, Severity, Source, Spanned, closest, code};
+pub use effective::Effective;
+pub use fault::{
+    Action, At, ClientAction, ClockAction, DiskAction, ELR_FEATURE, FaultLine, Heal, MessageTerm, NetworkAction,
+    ProcessAction, Slower, Target, TopicAction, TopicOrder, Trigger, TriggerEvent, Upgrade, is_here as fault_is_here,
+    words as fault_words,
+};
+pub use formula::show_price;
+pub use hardware::prices;
+pub use include::{Files, Setting};
+pub use model::chaos::{Chaos, ChaosWord};
+pub use model::costs::Costs;
+pub use model::habits::Habits;
+pub use model::shape::{Pacing, PhaseRate, Ramp, RateSource, RateStep, Rise, Shape};
+pub use model::swarm::SwarmLine;
+pub use model::{
+    Allow, Arrivals, Cluster, DiskSpec, Expect, GROUP_PROTOCOLS, Group, GroupAssignor, Hardware, Keys, LinkSpec, Load,
+    Pace, Phase, Produce, Reach, Scenario, Timers, Topic, Work, client_host,
+};
+pub use reach::{EventTerm, ReachKind};
+pub use slo::{Limit, Metric, Op, Placed, Slo, Statistic, When};
+pub use term::{LinkTerm, NodeTerm, Sides};
+pub use toml_text::quoted;
+pub use world::Price;
+
+#[cfg(test)]
+mod tests;
+
+/// A valid scenario with its warnings.
+#[derive(Clone, Debug)]
+pub struct Reading {
+    pub scenario: Scenario,
+    /// Warnings only.
+    pub problems: Problems,
+    /// The source, to render the warnings.
+    pub source: Source,
+}
+
+/// A scenario that cannot run, with its errors.
+#[derive(Clone, Debug)]
+pub struct Rejection {
+    /// At least one error.
+    pub problems: Problems,
+    pub source: Source,
+}
+
+impl Rejection {
+    /// The rejection of a file that could not be read: it is missing, a folder, or not a text.
+    pub fn unreadable(path: &str, why: impl Into<String>, what_to_do: Option<String>) -> Box<Self> {
+        let mut problems = Problems::default();
+        let problem = problems.whole(code::UNREADABLE, why);
+        problem.label = what_to_do;
+        Box::new(Self {
+            problems,
+            source: Source { path: problem::secret::hide_setting(path), text: String::new(), sets_from: 0 },
+        })
+    }
+}
+
+/// Reads a scenario from the bytes of a file. `sets` are `key.path=value` or `property=value` of the command line; they
+/// win over the values of the file.
+pub fn read(path: &str, bytes: &[u8], sets: &[String]) -> Result<Reading, Box<Rejection>> {
+    read_with(path, bytes, sets, None)
+}
+
+/// Like [`read`], for a scenario that may name other files. A rejection is that of the first file with an error.
+pub fn read_with(
+    path: &str,
+    bytes: &[u8],
+    sets: &[String],
+    files: Option<&dyn Files>,
+) -> Result<Reading, Box<Rejection>> {
+    let decoded = problem::decode(bytes)
+        .map_err(|why| Rejection::unreadable(path, why, Some("a scenario is a TOML file".to_owned())))?;
+    let mut source = Source { path: path.to_owned(), text: decoded.text.clone(), sets_from: 0 };
+    let mut problems = Problems::default();
+    if !sets.is_empty() {
+        if !source.text.ends_with('\n') {
+            source.text.push('\n');
+        }
+        source.sets_from = source.text.len();
+        for set in sets {
+            source.text.push_str(&set.replace(['\n', '\r'], " "));
+            source.text.push('\n');
+        }
+    } else {
+        source.sets_from = source.text.len();
+    }
+    let mut root = document::parse(&source, &mut problems);
+    let changes = set::apply(&mut root, &source, &mut problems);
+    if root.is_empty() && !problems.has_errors() {
+        let what_to_do = "`simctl init FILE` writes a first scenario".to_owned();
+        return Err(Rejection::unreadable(path, "this file is empty, or all comments", Some(what_to_do)));
+    }
+    document::guessed(&root, &decoded, &mut problems);
+    if !problems.has_errors() {
+        precedence::of_profile(&mut root, &changes, &mut problems);
+        include::include(&mut root, &changes, files, &mut problems)
+            .map_err(|file| Rejection { source: file.0, problems: file.1 })?;
+        precedence::of_values(&mut root, &changes, &mut problems);
+    }
+    // The parser goes on after broken TOML, which would lead to wrong problems here.
+    let mut scenario = if problems.has_errors() { None } else { reader::read(&root, &mut problems, &source) };
+    if let Some(scenario) = &mut scenario {
+        precedence::in_scenario(scenario, &changes, &mut problems);
+        lint::lint(scenario, &root, &mut problems, &source);
+    }
+    problems.sort();
+    match scenario {
+        Some(scenario) if !problems.has_errors() => Ok(Reading { scenario, problems, source }),
+        _ => Err(Box::new(Rejection { problems, source })),
+    }
+}
+
+/// A valid scenario of a test.
+#[doc(hidden)]
+pub fn good(text: &str) -> Scenario {
+    match read("test.toml", text.as_bytes(), &[]) {
+        Ok(reading) => reading.scenario,
+        Err(rejection) => panic!("{}\n{text}", rejection.problems.render(&rejection.source, false)),
+    }
+}
+
+/// The names of Kafka's properties that `config` may set, for topics or for nodes.
+pub fn property_names(of_topics: bool) -> Vec<&'static str> {
+    let mut names = property::names(if of_topics { property::PropertyOf::Topic } else { property::PropertyOf::Node });
+    names.sort_unstable();
+    names
+}

@@ -1,0 +1,156 @@
+//! Faults that name something that does not exist, or that begin too late.
+
+use std::ops::Range;
+
+use crate::diagnostic::{Spanned, Suggest, code};
+use crate::document::within;
+use crate::fault::{Action, At, FaultLine, Heal, ProcessAction, TriggerEvent};
+use crate::lint::context::{Lint, terms};
+use crate::reach::EventTerm;
+use crate::term::NodeTerm;
+use crate::units;
+
+impl Lint<'_> {
+    pub(super) fn faults(&mut self) {
+        let end = self.starts.last().copied().unwrap_or_default();
+        let measured =
+            self.scenario.phases.iter().rposition(|phase| phase.measure).map_or(0, |last| self.starts[last + 1]);
+        for (index, fault) in self.scenario.faults.iter().enumerate() {
+            if self.scenario.faults[..index].iter().any(|other| other.label == fault.label) {
+                self.problems
+                    .error(code::NAMED_TWICE, fault.span.clone(), format!("there is a fault `{}` already", fault.label))
+                    .label("give it a `label` of its own");
+            }
+            if let At::Phase(phase, _) = &fault.at.value
+                && !self.scenario.phases.iter().any(|known| known.name.value == *phase)
+            {
+                let text = self.source.text[fault.at.span.clone()].trim_matches(['"', '\'']).to_owned();
+                let place = within(&fault.at.span, 0..phase.len(), &text, self.source);
+                self.no_such_phase(phase, place, "fault");
+            }
+            for (term, span) in terms(&fault.action) {
+                if let Action::Client(_) = fault.action {
+                    self.client(term, span);
+                    continue;
+                }
+                let clients = match fault.action {
+                    Action::Network(_) | Action::Process(ProcessAction::Pause(_)) => self.scenario.client_hosts(),
+                    // Other clients cannot begin anew.
+                    Action::Process(ProcessAction::Kill(_)) => self.scenario.member_hosts(),
+                    _ => Vec::new(),
+                };
+                self.term(term, span, clients);
+            }
+            if let Action::Heal(Heal::Label(label)) = &fault.action
+                && !self.scenario.faults.iter().any(|known| known.label == label.value)
+            {
+                self.no_such_label(label.value.as_str(), label.span.clone());
+            }
+            self.follows(fault);
+            self.identity(fault);
+            self.administered(fault);
+            let word = fault.action.word();
+            let Some(begins) = self.begins(fault) else { continue };
+            let seconds = units::show_duration(begins);
+            if begins >= end {
+                self.problems
+                    .error(code::AFTER_THE_END, fault.span.clone(), format!("{word} at {seconds} lies after the end"))
+                    .label(format!("the last phase ends at {}", units::show_duration(end)));
+            } else if begins >= measured && !matches!(fault.action, Action::Heal(_)) {
+                self.problems.warning(
+                    code::AFTER_THE_LAST_MEASURED,
+                    fault.span.clone(),
+                    format!(
+                        "{word} at {seconds} lies after the last measured phase (ends {}); it can affect nothing that is measured",
+                        units::show_duration(measured)
+                    ),
+                );
+            }
+        }
+    }
+
+    /// Checks the event that a fault follows, and who means its host.
+    fn follows(&mut self, fault: &FaultLine) {
+        let event = fault.on.as_ref().map(|on| &on.event);
+        match event.map(|event| (&event.value, &event.span)) {
+            Some((TriggerEvent::Struck(label), span)) => {
+                let other = self.scenario.faults.iter().find(|known| known.label == *label);
+                let place = self.inside(span, label);
+                match other {
+                    None => self.no_such_label(label, place),
+                    Some(other) if other.action.before_link().is_empty() => {
+                        self.problems
+                            .error(code::NOT_TOGETHER, place, format!("`{label}` strikes no messages"))
+                            .label("only `late_message` and `lost_message` do");
+                    }
+                    Some(_) => {}
+                }
+            }
+            Some((TriggerEvent::Reached(EventTerm { topic: Some(topic), partition, .. }), span)) => {
+                let place = self.inside(span, topic);
+                self.partition(topic, *partition, place);
+            }
+            _ => {}
+        }
+        let has_host = matches!(event, Some(Spanned { value: TriggerEvent::Reached(it), .. }) if it.kind.has_host());
+        if let Some((_, span)) = terms(&fault.action).into_iter().find(|(term, _)| term.is_there() && !has_host) {
+            self.problems
+                .error(
+                    code::NOT_TOGETHER,
+                    span,
+                    "`there` is the host of an event, and this fault follows none with a host",
+                )
+                .label("like `on = \"truncated(orders/0)\"`");
+        }
+    }
+
+    /// Checks the host of a client that is to do something.
+    fn client(&mut self, term: &NodeTerm, span: Range<usize>) {
+        let clients = self.scenario.client_hosts();
+        let name = term.to_string();
+        if !clients.contains(&name) {
+            let title = format!("`{name}` is no client of a load");
+            self.problems.error(code::NO_SUCH_HOST, span, title).suggest(
+                &name,
+                "clients",
+                clients.iter().map(String::as_str),
+            );
+        }
+    }
+
+    /// Checks a host term. `clients`: the hosts of clients that it may name.
+    pub(super) fn term(&mut self, term: &NodeTerm, span: Range<usize>, clients: Vec<String>) {
+        let mut hosts = self.scenario.cluster.hosts();
+        hosts.extend(clients);
+        for host in term.hosts() {
+            if !hosts.iter().any(|known| known == host) {
+                let place = self.inside(&span, host);
+                self.no_such_host(host, place);
+            }
+        }
+        if let Some((topic, partition)) = term.partition() {
+            let place = self.inside(&span, topic);
+            self.partition(topic, Some(partition), place);
+        }
+        if let Some(rack) = term.rack().filter(|rack| self.scenario.cluster.rack(rack).is_empty()) {
+            let place = self.inside(&span, rack);
+            let known = self.scenario.cluster.racks();
+            self.problems
+                .error(code::NO_SUCH_HOST, place, format!("`racks` of [cluster] has no rack `{rack}`"))
+                .suggest(rack, "racks", known.keys().map(String::as_str));
+        }
+        if let Some(group) = term.group()
+            && !self.scenario.groups().any(|known| known.name == group)
+        {
+            let place = self.inside(&span, group);
+            let known: Vec<&str> = self.scenario.groups().map(|group| group.name.as_str()).collect();
+            let title = format!("no load has the group `{group}`");
+            self.problems.error(code::NO_SUCH_LOAD, place, title).suggest(group, "groups", known);
+        }
+        if !self.scenario.needs_cluster() && (term.partition().is_some() || *term == NodeTerm::Controller) {
+            self.problems
+                .error(code::NOT_TOGETHER, span, format!("`{term}` needs a cluster, an echo has none"))
+                .label("name the host");
+        }
+    }
+}

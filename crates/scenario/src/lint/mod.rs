@@ -1,0 +1,233 @@
+//! Finds mistakes in scenarios that are valid in form: names of things that do not exist, objectives without samples,
+//! a quorum that loses its majority.
+
+mod context;
+mod contradictions;
+mod faults;
+mod identity;
+mod objectives;
+mod obstacles;
+mod pacing;
+mod properties;
+mod quorum;
+mod seeded;
+mod slo;
+mod topics;
+
+use crate::chaos::swarm::least;
+use crate::diagnostic::{Problems, Source, Spanned, Suggest, code};
+use crate::document::Entry;
+use crate::effective::Effective;
+use crate::model::{Load, Scenario, Work};
+use context::Lint;
+
+/// Reports everything that makes no sense for at least one seed.
+pub(super) fn lint(scenario: &Scenario, root: &[Entry], problems: &mut Problems, source: &Source) {
+    once(scenario, problems, source);
+    Lint { scenario, problems, source, starts: Vec::new() }.properties(root);
+    seeded::check_chaos(scenario, problems);
+    seeded::check_swarm(scenario, problems);
+    if scenario.swarm.is_empty() || problems.has_errors() {
+        return;
+    }
+    // Everything that the file names must exist for every seed.
+    let before = problems.list.len();
+    once(&least(scenario), problems, source);
+    for mut problem in problems.list.split_off(before) {
+        if !problems.list.iter().any(|known| known.place == problem.place && known.code == problem.code) {
+            problem.note("this applies to seeds that draw the smallest values of [swarm]");
+            problems.list.push(problem);
+        }
+    }
+}
+
+fn once(scenario: &Scenario, problems: &mut Problems, source: &Source) {
+    let mut lint = Lint { scenario, problems, source, starts: scenario.phase_starts() };
+    lint.cluster();
+    lint.topics();
+    lint.loads();
+    lint.nothing_to_read();
+    lint.phases();
+    lint.pacing();
+    lint.machines();
+    lint.faults();
+    lint.quorum();
+    lint.contradictions();
+    for slo in &scenario.expect.slo {
+        lint.slo(slo);
+        lint.says_little(slo);
+    }
+    lint.reach();
+}
+
+impl Lint<'_> {
+    pub(super) fn cluster(&mut self) {
+        let hosts = self.scenario.cluster.hosts();
+        for host in self.scenario.cluster.host_config.keys() {
+            if !hosts.contains(host) {
+                // `racks` may name it instead.
+                let table = format!("config_{host}");
+                let span = self.find(if self.source.text.contains(&table) { &table } else { host });
+                self.no_such_host(host, span);
+            }
+        }
+        for host in self.scenario.hardware.hosts.keys() {
+            if !hosts.contains(host) {
+                let span = self.find(&format!("hardware.{host}"));
+                self.no_such_host(host, span);
+            }
+        }
+    }
+
+    pub(super) fn topics(&mut self) {
+        let brokers = self.scenario.cluster.brokers;
+        let effective = Effective::of(self.scenario);
+        for topic in &self.scenario.topics {
+            let replicas = topic.replicas.value;
+            if replicas > brokers {
+                const DEFAULT: &str = "default.replication.factor";
+                let is_default = self.scenario.cluster.config.get(DEFAULT) == Some(&replicas.to_string());
+                let note = is_default.then(|| format!("`{DEFAULT}` is {replicas}; `--brokers N` sets the brokers"));
+                self.problems
+                    .error(
+                        code::TOO_FEW_BROKERS,
+                        topic.replicas.span.clone(),
+                        format!("topic `{}` has {replicas} replicas, the cluster {brokers} brokers", topic.name.value),
+                    )
+                    .label("each replica needs a broker of its own")
+                    .notes
+                    .extend(note);
+            }
+            let most = obstacles::RECORDS_MAX - 1 - topic.config.len() as i64;
+            if i64::from(topic.partitions) > most {
+                let title = format!("topic `{}` has {} partitions", topic.name.value, topic.partitions);
+                self.problems
+                    .error(code::CANNOT_WORK, topic.name.span.clone(), title)
+                    .label(format!("a controller creates at most {most}; see `partitions` and `num.partitions`"));
+            }
+            let min_isr = effective.min_isr(topic);
+            if min_isr == replicas && brokers > 1 && !self.scenario.is_drawn() {
+                let title = format!(
+                    "no broker of topic `{}` may fail: it has as many replicas as min.insync.replicas, {replicas}",
+                    topic.name.value
+                );
+                self.problems
+                    .warning(code::NO_RESERVE, topic.replicas.span.clone(), title)
+                    .label("a restart of any of them stops its producers with acks=all; add a replica");
+            }
+            if min_isr > replicas && replicas <= brokers {
+                // Kafka uses the smaller one of the two, so this is valid, but it was hardly intended.
+                self.problems
+                    .warning(
+                        code::NEVER_ACKNOWLEDGED,
+                        topic.replicas.span.clone(),
+                        format!(
+                            "min.insync.replicas {min_isr} of topic `{}` is more than its replicas",
+                            topic.name.value
+                        ),
+                    )
+                    .label("the smaller counts: every replica must be in sync");
+            }
+        }
+    }
+
+    pub(super) fn loads(&mut self) {
+        let has_echo = !self.scenario.needs_cluster();
+        let hosts = self.scenario.cluster.hosts();
+        for load in &self.scenario.loads {
+            match &load.work {
+                Work::Produce(produce) => {
+                    self.topic_of_load(&produce.topic);
+                    if let Some(mbit_s) = self.scenario.hardware.link.mbit_s {
+                        let mbit = produce.pace.record.saturating_mul(produce.pace.rate) / 1_000 * 8 / 1_000_000;
+                        if mbit > mbit_s {
+                            self.problems
+                                .warning(
+                                    code::LINK_TOO_SLOW,
+                                    load.name.span.clone(),
+                                    format!("this load is {mbit} Mbit/s, a link {mbit_s}"),
+                                )
+                                .label("the link can never keep up");
+                        }
+                    }
+                }
+                Work::Consume { topic, .. } => {
+                    self.topic_of_load(topic);
+                    load.written().into_iter().for_each(|to| self.topic_of_load(to));
+                    self.rack_of_load(load);
+                }
+                Work::Echo { from, to, .. } => {
+                    for host in [from, to] {
+                        if !hosts.contains(&host.value) {
+                            self.no_such_host(&host.value, host.span.clone());
+                        }
+                    }
+                }
+            }
+            if has_echo && !matches!(load.work, Work::Echo { .. }) {
+                self.problems
+                    .error(code::NOT_TOGETHER, load.name.span.clone(), "an echo load needs no cluster, this one does")
+                    .label("put them into two scenarios");
+            }
+        }
+    }
+
+    /// Reports a rack without a broker. A broker's rack is the name of its host unless `broker.rack` is set.
+    fn rack_of_load(&mut self, load: &Load) {
+        let cluster = &self.scenario.cluster;
+        let rack = load.habits.rack.as_str();
+        let hosts = cluster.broker_hosts();
+        let set = |host: &String| {
+            cluster.host_config.get(host).into_iter().chain([&cluster.config]).find_map(|it| it.get("broker.rack"))
+        };
+        let racks: Vec<&str> = hosts.iter().map(|host| set(host).unwrap_or(host).as_str()).collect();
+        if !rack.is_empty() && !racks.contains(&rack) {
+            let title = format!("no broker is in the rack `{rack}`, so this load reads from leaders");
+            self.problems.warning(code::IN_VAIN, load.name.span.clone(), title).suggest(rack, "racks", racks);
+        }
+    }
+
+    pub(super) fn topic_of_load(&mut self, topic: &Spanned<String>) {
+        if self.scenario.topic(&topic.value).is_none() {
+            self.no_such_topic(&topic.value, topic.span.clone(), "");
+        }
+    }
+
+    pub(super) fn phases(&mut self) {
+        for (index, phase) in self.scenario.phases.iter().enumerate() {
+            if self.scenario.phases[..index].iter().any(|other| other.name.value == phase.name.value) {
+                self.problems.error(
+                    code::NAMED_TWICE,
+                    phase.name.span.clone(),
+                    format!("there is a phase `{}` already", phase.name.value),
+                );
+            }
+            for load in phase.pause.iter().chain(&phase.resume) {
+                if !self.scenario.loads.iter().any(|known| known.name.value == load.value) {
+                    let known: Vec<&str> = self.scenario.loads.iter().map(|load| load.name.value.as_str()).collect();
+                    self.problems
+                        .error(code::NO_SUCH_LOAD, load.span.clone(), format!("there is no load `{}`", load.value))
+                        .suggest(&load.value, "loads", known);
+                }
+            }
+            if phase.until_no_lag && !self.scenario.loads.iter().any(|load| matches!(load.work, Work::Consume { .. })) {
+                self.problems
+                    .error(
+                        code::VACUOUS_SLO,
+                        phase.name.span.clone(),
+                        "no load consumes, so there is no lag to wait for",
+                    )
+                    .label("take `until` out");
+            }
+        }
+    }
+
+    pub(super) fn reach(&mut self) {
+        for reach in &self.scenario.expect.reach {
+            if let Some(topic) = &reach.topic {
+                let place = self.inside(&reach.text.span, topic);
+                self.partition(topic, reach.partition, place);
+            }
+        }
+    }
+}

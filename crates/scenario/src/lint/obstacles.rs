@@ -1,0 +1,326 @@
+//! What keeps a cluster from working as it is configured, in Kafka as here. A run of it would report broken promises,
+//! although the brokers do what they are told.
+//!
+//! Where the need of a cluster varies from run to run, the bound has a margin. `scripts/sweep-properties` tries them
+//! all.
+
+use std::collections::BTreeMap;
+
+use client::{ClientConfig, GroupProtocol};
+use config::{Config, inheritance};
+
+use crate::diagnostic::{Severity, code};
+use crate::effective::Effective;
+use crate::fault::{Action, ProcessAction};
+use crate::model::shape::RateSource;
+use crate::model::{Group, Load, Produce, Scenario, Timers, Work};
+use crate::units::show_duration;
+use crate::{hardware, node};
+
+/// The bytes of a batch with one record, besides its key and its value.
+const AROUND_A_RECORD: u64 = 68;
+
+/// The most records of one request to the controller. A topic needs one, and one for each partition and each value.
+pub(super) const RECORDS_MAX: i64 = 10_000;
+
+/// The time in which a run expects its cluster to form.
+const FORMING_MS: i64 = 60_000;
+
+pub(super) struct Obstacle {
+    pub code: &'static str,
+    pub severity: Severity,
+    /// The properties behind it.
+    pub names: Vec<&'static str>,
+    /// The path of the table of a host or a topic that may set them, besides `config` of the cluster.
+    pub table: Vec<String>,
+    pub title: String,
+    pub label: String,
+}
+
+/// The obstacles of a scenario that draws no values.
+pub(super) fn find(scenario: &Scenario) -> Vec<Obstacle> {
+    let mut found = Vec::new();
+    for host in node::distinct_hosts(scenario) {
+        let properties = node::properties(scenario, &host);
+        let mut node = Node { scenario, host, properties, found: &mut found };
+        node.starts();
+        node.keeps_time();
+        node.returns();
+        node.has_room();
+        node.internal_topics();
+        for load in &scenario.loads {
+            node.serves(load);
+        }
+    }
+    topics(scenario, &mut found);
+    found
+}
+
+/// The properties of one node.
+struct Node<'a> {
+    scenario: &'a Scenario,
+    host: String,
+    properties: BTreeMap<String, String>,
+    found: &'a mut Vec<Obstacle>,
+}
+
+impl Node<'_> {
+    fn number(&self, name: &str) -> i64 {
+        node::number(&self.properties, name)
+    }
+
+    /// Whether the scenario names the property, and not only its `timers`.
+    fn is_named(&self, name: &str) -> bool {
+        let cluster = &self.scenario.cluster;
+        cluster.host_config.get(&self.host).into_iter().chain([&cluster.config]).any(|it| it.contains_key(name))
+    }
+
+    /// Reports the first of these properties.
+    fn report(&mut self, severity: Severity, names: &[&'static str], label: String) {
+        let name = names[0];
+        let value = self.properties.get(name).cloned().unwrap_or_else(|| self.number(name).to_string());
+        let title = format!("`{name}` is {value} on {}", self.host);
+        let table = vec!["cluster".to_owned(), format!("config_{}", self.host)];
+        self.found.push(Obstacle { code: code::CANNOT_WORK, severity, names: names.to_vec(), table, title, label });
+    }
+
+    fn at_least(&mut self, name: &'static str, least: i64, why: &str) {
+        if self.number(name) < least {
+            self.report(Severity::Error, &[name], format!("must be at least {least}: {why}"));
+        }
+    }
+
+    fn at_most(&mut self, name: &'static str, most: i64, why: &str) {
+        if self.number(name) > most {
+            self.report(Severity::Error, &[name], format!("must be at most {most}: {why}"));
+        }
+    }
+
+    fn below(&mut self, name: &'static str, other: &'static str, why: &str) {
+        let limit = self.number(other);
+        if self.number(name) >= limit {
+            self.report(Severity::Error, &[name, other], format!("must be less than `{other}`, {limit}: {why}"));
+        }
+    }
+
+    /// A list that is given must have this word, alone or in the name of a class.
+    fn lists(&mut self, name: &'static str, word: &str, why: &str) {
+        let has = |list: &String| list.to_lowercase().contains(word);
+        if !self.properties.get(name).is_none_or(has) {
+            self.report(Severity::Error, &[name], format!("must have `{word}`: {why}"));
+        }
+    }
+
+    fn client(&self) -> ClientConfig {
+        match self.scenario.cluster.timers {
+            Timers::Fast => ClientConfig::fast("", Vec::new()),
+            Timers::Kafka => ClientConfig::new("", Vec::new()),
+        }
+    }
+
+    fn starts(&mut self) {
+        let pairs = self.properties.iter().map(|(name, value)| (name.as_str(), value.as_str()));
+        for contradiction in Config::contradictions(pairs) {
+            self.report(Severity::Error, &[contradiction.name, contradiction.other], contradiction.problem);
+            self.found.last_mut().expect("just reported").code = code::OUT_OF_RANGE;
+        }
+    }
+
+    fn keeps_time(&mut self) {
+        const ELECTION: &str = "controller.quorum.election.timeout.ms";
+        const HEARTBEAT: &str = "broker.heartbeat.interval.ms";
+        self.below(HEARTBEAT, "broker.session.timeout.ms", "the broker is fenced again and again");
+        let world = hardware::world_config(self.scenario);
+        let commit = (world.link.latency + world.link.jitter) * 2 + world.disk.sync;
+        let commit = commit.as_millis() as i64 + 10;
+        for name in [
+            ELECTION,
+            "connections.max.idle.ms",
+            "controller.quorum.fetch.timeout.ms",
+            "controller.quorum.request.timeout.ms",
+            "controller.socket.timeout.ms",
+            "request.timeout.ms",
+        ] {
+            let is_unlimited = name == "connections.max.idle.ms" && self.number(name) < 0;
+            if self.is_named(name) && !is_unlimited {
+                self.at_least(name, commit, "a round trip and an fsync need that long");
+            }
+        }
+        if self.is_named(HEARTBEAT) {
+            let least = commit + self.number("controller.quorum.append.linger.ms");
+            self.at_least(HEARTBEAT, least, "the controller has one interval to commit a registration");
+        }
+        let why = "no request to the controller is answered in time";
+        self.below("controller.quorum.append.linger.ms", "controller.socket.timeout.ms", why);
+        let elections = 4 * self.number(ELECTION);
+        self.at_most(ELECTION, FORMING_MS / 4, "the first election must end within a minute");
+        if elections <= FORMING_MS {
+            self.at_least("initial.broker.registration.timeout.ms", elections, "the first election may take that long");
+        }
+    }
+
+    /// A broker that is killed cannot register again until its old session has ended, and tries that only for a time.
+    fn returns(&mut self) {
+        const NAMES: [&str; 2] = ["broker.session.timeout.ms", "initial.broker.registration.timeout.ms"];
+        let length = self.scenario.phase_starts().last().copied().unwrap_or(0);
+        let kills = self.scenario.faults.iter().filter(|fault| {
+            matches!(fault.action, Action::Process(ProcessAction::Kill(_) | ProcessAction::PowerOff { .. }))
+        });
+        let Some(away) = kills.map(|fault| fault.restart_after.unwrap_or(length)).min() else { return };
+        let [session, patience] = NAMES.map(|name| self.number(name));
+        if session - (away / 1_000_000).cast_signed() >= patience {
+            let label = format!(
+                "a broker that is back after {} gives up before its old session ends: `{}` is {patience}",
+                show_duration(away),
+                NAMES[1]
+            );
+            self.report(Severity::Error, &NAMES, label);
+        }
+    }
+
+    fn has_room(&mut self) {
+        let scenario = self.scenario;
+        let hosts = self.scenario.cluster.hosts().len() as i64;
+        let clients = scenario.loads.iter().map(|load| i64::from(load.clients)).sum::<i64>();
+        let why = "the other nodes and the clients may need so many connections";
+        self.at_least("max.connections", 2 * (hosts + clients) + 4, why);
+        self.at_least("max.connections.per.ip", 6, "one host may need so many connections");
+        self.at_least("socket.request.max.bytes", 1_024, "the requests of the nodes must fit");
+        self.at_most("log.cleaner.threads", 1_024, "each of them is simulated");
+        let partitions = scenario.topics.iter().map(|topic| i64::from(topic.partitions) + 1).sum::<i64>();
+        let batch = 512 + (400 * hosts).max(100 * partitions.min(RECORDS_MAX));
+        self.at_least("metadata.log.segment.bytes", batch, "a batch of registrations or of partitions must fit");
+    }
+
+    fn internal_topics(&mut self) {
+        let scenario = self.scenario;
+        let brokers = i64::from(self.scenario.cluster.brokers);
+        let has_groups = scenario.groups().next().is_some() || scenario.transacting().any(|it| it.habits.offsets > 0);
+        let transacts = scenario.transacting().next().is_some();
+        const TRANSACTION_REPLICAS: &str = "transaction.state.log.replication.factor";
+        for (name, is_used, what) in [
+            ("offsets.topic.replication.factor", has_groups, "no group can form"),
+            (TRANSACTION_REPLICAS, transacts, "no transaction can begin"),
+        ] {
+            if self.properties.contains_key(name) && self.number(name) > brokers {
+                let label = format!("the cluster has {brokers} brokers, so {what}; `--brokers N` sets their number");
+                self.report(if is_used { Severity::Error } else { Severity::Warning }, &[name], label);
+            }
+        }
+        for (is_used, partitions, segment) in [
+            (has_groups, "offsets.topic.num.partitions", "offsets.topic.segment.bytes"),
+            (transacts, "transaction.state.log.num.partitions", "transaction.state.log.segment.bytes"),
+        ] {
+            if is_used {
+                self.at_most(partitions, RECORDS_MAX - 6, "a controller creates no larger topic");
+                self.at_least(segment, 1 << 20, "a controller creates no topic with smaller segments");
+            }
+        }
+        let name = "transaction.state.log.min.isr";
+        let replicas = self.number(TRANSACTION_REPLICAS);
+        if transacts && self.is_named(name) && self.number(name) > replicas {
+            let label = format!("`{TRANSACTION_REPLICAS}` is {replicas}; the smaller counts, so no replica may fail");
+            self.report(Severity::Warning, &[name, TRANSACTION_REPLICAS], label);
+        }
+    }
+
+    fn serves(&mut self, load: &Load) {
+        let name = &load.name.value;
+        if let Some(group) = load.group() {
+            self.coordinates(name, group);
+        }
+        if load.habits.transacts() {
+            let timeout = match load.habits.transaction_timeout {
+                0 => self.client().transaction_timeout.as_millis() as i64,
+                nanos => (nanos / 1_000_000).cast_signed(),
+            };
+            self.at_least("transaction.max.timeout.ms", timeout, &format!("that is `transaction_timeout` of `{name}`"));
+        }
+        if let Work::Produce(produce) = &load.work {
+            let size = smallest_batch(load, produce);
+            self.at_least("socket.request.max.bytes", size.cast_signed(), &format!("no record of `{name}` fits"));
+        }
+    }
+
+    fn coordinates(&mut self, load: &str, group: &Group) {
+        const PROTOCOLS: &str = "group.coordinator.rebalance.protocols";
+        let loads = self.scenario.loads.iter().filter(|load| load.group().is_some_and(|it| it.name == group.name));
+        let members = loads.map(|load| i64::from(load.clients)).sum();
+        let partitions = self.scenario.topics.iter().map(|topic| i64::from(topic.partitions)).max().unwrap_or(0);
+        let why = format!("the records of group `{}` must fit", group.name);
+        self.at_least("message.max.bytes", 256 + 160 * members + 8 * partitions, &why);
+        let so_many = format!("group `{}` has so many members", group.name);
+        match group.protocol {
+            GroupProtocol::Classic => {
+                let session = self.client().session_timeout.as_millis() as i64;
+                let timers = self.scenario.cluster.timers.word();
+                let why = format!("that is the session of the members of `{load}` with `timers = \"{timers}\"`");
+                self.at_most("group.min.session.timeout.ms", session, &why);
+                self.at_least("group.max.session.timeout.ms", session, &why);
+                self.at_least("group.max.size", members, &so_many);
+                let patience = self.client().max_poll_interval.as_millis() as i64;
+                self.at_most("group.initial.rebalance.delay.ms", patience, "members wait no longer for a rebalance");
+            }
+            GroupProtocol::Consumer => {
+                self.lists(PROTOCOLS, "consumer", &format!("that is the protocol of `{load}`"));
+                self.lists("group.consumer.assignors", group.assignor.word(), &format!("`{load}` asks for it"));
+                self.at_least("wavetank.metadata.version", 22, &format!("`{load}` needs the protocol `consumer`"));
+                self.at_least("group.consumer.max.size", members, &so_many);
+                let why = "members lose their sessions";
+                self.below("group.consumer.heartbeat.interval.ms", "group.consumer.session.timeout.ms", why);
+            }
+        }
+    }
+}
+
+/// The size of the smallest batch of a load that produces.
+fn smallest_batch(load: &Load, produce: &Produce) -> u64 {
+    let shape = &load.habits.shape;
+    let steps = if let RateSource::Steps(steps) = &shape.rate { &steps[..] } else { &[] };
+    let own = shape.sizes.as_ref().map_or(produce.pace.record, |sizes| sizes.at(0));
+    let least = steps.iter().map(|step| step.record.unwrap_or(own)).min().unwrap_or(own);
+    least + AROUND_A_RECORD
+}
+
+fn topics(scenario: &Scenario, found: &mut Vec<Obstacle>) {
+    let effective = Effective::of(scenario);
+    for topic in &scenario.topics {
+        let mut report = |severity, keys: &[&'static str], value: u64, label: String| {
+            let key = keys[0];
+            let name = &topic.name.value;
+            let shown = if topic.config.contains_key(key) { key } else { inheritance::sources(key)[0] };
+            found.push(Obstacle {
+                code: code::CANNOT_WORK,
+                severity,
+                names: keys.iter().flat_map(|key| inheritance::sources(key).into_iter().chain([*key])).collect(),
+                table: ["topics", name, "config"].map(str::to_owned).into(),
+                title: format!("`{shown}` is {value} for topic `{name}`"),
+                label,
+            });
+        };
+        for load in &scenario.loads {
+            let Work::Produce(produce) = &load.work else { continue };
+            let name = &load.name.value;
+            let least = smallest_batch(load, produce);
+            for key in ["max.message.bytes", "segment.bytes"] {
+                match effective.limits(topic, key).max().filter(|_| produce.topic.value == topic.name.value) {
+                    Some(limit) if limit < least => {
+                        let label = format!("no record of `{name}` fits: a batch of one has {least} bytes or more");
+                        report(Severity::Error, &[key], limit, label);
+                    }
+                    Some(limit) if limit < produce.batch && key == "max.message.bytes" => {
+                        let label = format!("full batches of `{name}` are refused: its `batch` is {}", produce.batch);
+                        report(Severity::Warning, &[key], limit, label);
+                    }
+                    _ => {}
+                }
+            }
+        }
+        let keys = ["min.compaction.lag.ms", "max.compaction.lag.ms"];
+        let [least, most] = keys.map(|key| effective.at_first(Some(topic), key).first().and_then(|it| it.parse().ok()));
+        if let Some((least, most)) = least.zip(most).filter(|(least, most)| least > most) {
+            let label = format!("must be at most `{}`, {most}: the topic cannot be created", keys[1]);
+            report(Severity::Error, &keys, least, label);
+        }
+    }
+}

@@ -1,0 +1,54 @@
+//! Rates of phases that do not fit their loads, and machines with hosts that do not exist.
+
+use crate::diagnostic::{Suggest, code};
+use crate::lint::context::Lint;
+use crate::model::shape::{PhaseRate, RateSource};
+
+impl Lint<'_> {
+    pub(super) fn pacing(&mut self) {
+        let phases = &self.scenario.phases;
+        let paced = self.scenario.loads.iter().find(|load| load.habits.shape.rate == RateSource::Phases);
+        if let (Some(load), Some(first)) = (paced, phases.first().filter(|phase| phase.pacing.rate.is_none())) {
+            let label = format!("`{}` takes its rate from the phases", load.name.value);
+            self.problems
+                .error(code::MISSING_KEY, first.name.span.clone(), "the first phase needs a `rate`")
+                .label(label);
+        }
+        for (index, phase) in phases.iter().enumerate() {
+            let rate = phase.pacing.rate.as_ref();
+            let ramp = phase.pacing.ramp();
+            let follows_ramp = || phases[..index].iter().any(|it| it.pacing.ramp().is_some());
+            let (title, label) = match rate.map(|rate| rate.value) {
+                Some(_) if paced.is_none() => ("no load takes its rate from the phases", "give one `rate = \"phase\"`"),
+                Some(PhaseRate::OfCapacity(_)) if !follows_ramp() => {
+                    ("the capacity is not known here", "a ramp must come first")
+                }
+                Some(PhaseRate::Ramp(ramp)) if ramp.every > phase.length => {
+                    ("a step is longer than its phase", "raise `for`")
+                }
+                _ if phase.pacing.stops_when_saturated && ramp.is_none() => {
+                    ("`stop_when` needs a ramp", "like `rate = \"2k/s .. 60k/s step 2k/s every 1s\"`")
+                }
+                _ => continue,
+            };
+            self.problems
+                .error(code::NOT_TOGETHER, rate.map_or(&phase.name.span, |rate| &rate.span).clone(), title)
+                .label(label);
+        }
+    }
+
+    pub(super) fn machines(&mut self) {
+        let mut known = self.scenario.cluster.hosts();
+        known.extend(self.scenario.loads.iter().map(|load| load.name.value.clone()).chain(["all".to_owned()]));
+        for host in self.scenario.hardware.costs.shared.iter().flat_map(|(_, hosts)| hosts) {
+            if !known.contains(&host.value) && !self.scenario.client_hosts().contains(&host.value) {
+                let problem = self.problems.error(
+                    code::NO_SUCH_HOST,
+                    host.span.clone(),
+                    format!("there is no host `{}`", host.value),
+                );
+                problem.suggest(&host.value, "hosts and loads", known.iter().map(String::as_str));
+            }
+        }
+    }
+}

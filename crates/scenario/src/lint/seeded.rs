@@ -1,0 +1,72 @@
+//! Mistakes in `[chaos]` and `[swarm]`.
+
+use crate::chaos::swarm::put;
+use crate::diagnostic::{Problems, Suggest, code};
+use crate::model::Scenario;
+use crate::model::swarm::Key;
+
+pub(super) fn check_chaos(scenario: &Scenario, problems: &mut Problems) {
+    let Some(chaos) = &scenario.chaos else { return };
+    let name = chaos.window.value.as_str();
+    match scenario.phases.iter().find(|phase| phase.name.value == name) {
+        None => {
+            let known: Vec<&str> = scenario.phases.iter().map(|phase| phase.name.value.as_str()).collect();
+            problems
+                .error(
+                    code::NO_SUCH_PHASE,
+                    chaos.window.span.clone(),
+                    format!("chaos refers to phase `{name}`, which does not exist"),
+                )
+                .suggest(name, "phases", known);
+        }
+        Some(phase) if phase.until_no_lag => {
+            problems
+                .error(
+                    code::NOT_TOGETHER,
+                    chaos.window.span.clone(),
+                    format!("phase `{name}` has an `until`, so its length is not known in advance"),
+                )
+                .label("take a phase of a fixed length");
+        }
+        Some(_) => {}
+    }
+    for fault in scenario.faults.iter().filter(|fault| fault.label.starts_with("chaos-")) {
+        problems
+            .error(code::NAMED_TWICE, fault.span.clone(), format!("`{}` may be the name of a drawn fault", fault.label))
+            .label("labels that begin with `chaos-` are those of [chaos]");
+    }
+}
+
+/// Reports lines about places that do not exist.
+pub(super) fn check_swarm(scenario: &Scenario, problems: &mut Problems) {
+    let mut copy = scenario.clone();
+    for line in &scenario.swarm {
+        if put(&mut copy, line, &line.least()).is_some() {
+            continue;
+        }
+        let what = line.path[0].as_str();
+        let owner = line.owner();
+        let key = line.path[2].as_str();
+        let topics: Vec<&str> = scenario.topics.iter().map(|topic| topic.name.value.as_str()).collect();
+        let loads: Vec<&str> = scenario.loads.iter().map(|load| load.name.value.as_str()).collect();
+        if what == "topics" {
+            problems
+                .error(code::NO_SUCH_TOPIC, line.span.clone(), format!("there is no topic `{owner}` to draw for"))
+                .suggest(owner, "topics", topics);
+        } else if !loads.contains(&owner) {
+            problems
+                .error(code::NO_SUCH_LOAD, line.span.clone(), format!("there is no load `{owner}` to draw for"))
+                .suggest(owner, "loads", loads);
+        } else {
+            let load = scenario.loads.iter().find(|load| load.name.value == owner);
+            let why = match line.key {
+                Key::Habit(habit) => load.and_then(|load| habit.obstacle(load)).unwrap_or_default(),
+                _ if line.is_of_groups() => "its clients are in no group",
+                _ => "it does not produce",
+            };
+            problems
+                .error(code::UNKNOWN_KEY, line.span.clone(), format!("the load `{owner}` has no `{key}` to draw"))
+                .label(why);
+        }
+    }
+}

@@ -1,0 +1,42 @@
+//! Checks the topics that an administrator changes.
+
+use crate::diagnostic::code;
+use crate::fault::{Action, FaultLine, TopicOrder};
+use crate::lint::context::Lint;
+
+impl Lint<'_> {
+    /// A topic that is created must be new. All others must exist.
+    pub(super) fn administered(&mut self, fault: &FaultLine) {
+        if matches!(fault.action, Action::Upgrade(_)) && !self.scenario.needs_cluster() {
+            self.problems.error(code::NOT_TOGETHER, fault.span.clone(), "features need a cluster, an echo has none");
+        }
+        let Action::Topic(action) = &fault.action else { return };
+        let name = action.topic.value.as_str();
+        let span = action.topic.span.clone();
+        let is_there = self.scenario.topic(name).is_some();
+        match action.order {
+            TopicOrder::Create { .. } if is_there => {
+                self.problems
+                    .error(code::NAMED_TWICE, span, format!("[topics] has a topic `{name}` already"))
+                    .label("take another name, or `recreate_topic`");
+            }
+            TopicOrder::Create { replicas, .. } | TopicOrder::ReassignWith { replicas: Some(replicas), .. }
+                if replicas > self.scenario.cluster.brokers =>
+            {
+                let brokers = self.scenario.cluster.brokers;
+                self.problems.error(
+                    code::TOO_FEW_BROKERS,
+                    span,
+                    format!("topic `{name}` has {replicas} replicas, the cluster {brokers} brokers"),
+                );
+            }
+            TopicOrder::Create { .. } => {}
+            _ if !is_there => self.no_such_topic(name, span, ""),
+            _ => {}
+        }
+        if !self.scenario.needs_cluster() {
+            let span = action.topic.span.clone();
+            self.problems.error(code::NOT_TOGETHER, span, "topics need a cluster, an echo has none");
+        }
+    }
+}

@@ -1,0 +1,105 @@
+//! How the rate of a load and the sizes of its records vary.
+//!
+//! Times are in ns, rates in thousandths of a record per second.
+
+use world::Quantiles;
+
+use crate::diagnostic::Spanned;
+
+/// What varies in a load that produces. The default is one rate and one size.
+#[derive(Debug, Clone, PartialEq, Eq, Default)]
+#[non_exhaustive]
+pub struct Shape {
+    pub rate: RateSource,
+    /// `record`, if it is a distribution.
+    pub sizes: Option<Quantiles>,
+    /// `arrivals = "burst(N, TIME)"`: so many records come at one instant, so often, beside those of the rate.
+    pub bursts: Option<(u64, u64)>,
+    /// `keys = "zipf(N, S)"`: the exponent in hundredths. The load's keys are not uniform then.
+    pub zipf: Option<u64>,
+    /// `request_timeout`, which loads that consume have too; 0 means that of the timers.
+    pub request_timeout: u64,
+    /// `partitioner`: whether it is the sticky one. `None` leaves that to the conduct.
+    pub is_sticky: Option<bool>,
+}
+
+/// Where the rate of a load comes from.
+#[derive(Debug, Clone, PartialEq, Eq, Default)]
+#[non_exhaustive]
+pub enum RateSource {
+    /// The load's pace has it.
+    #[default]
+    Fixed,
+    /// `"phase"`.
+    Phases,
+    /// `"steps(…)"`, or the rows of a file. Invariant: their times rise.
+    Steps(Vec<RateStep>),
+}
+
+/// A rate that holds until the next step.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
+pub struct RateStep {
+    /// From the beginning of the first phase.
+    pub from: u64,
+    pub rate: u64,
+    /// The size of a record's value, if it is not the load's.
+    pub record: Option<u64>,
+}
+
+/// What a phase does to the rates of loads, and when it ends early.
+#[derive(Debug, Clone, PartialEq, Eq, Default)]
+#[non_exhaustive]
+pub struct Pacing {
+    /// `rate`; without it the last one holds.
+    pub rate: Option<Spanned<PhaseRate>>,
+    /// `stop_when = "saturated"`.
+    pub stops_when_saturated: bool,
+    /// The lag with which `until` is satisfied.
+    pub lag_max: u64,
+}
+
+impl Pacing {
+    pub fn ramp(&self) -> Option<Ramp> {
+        match self.rate.as_ref()?.value {
+            PhaseRate::Ramp(ramp) => Some(ramp),
+            _ => None,
+        }
+    }
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum PhaseRate {
+    Fixed(u64),
+    Ramp(Ramp),
+    /// So many hundredths of a percent of the capacity that the last ramp has found.
+    OfCapacity(u64),
+}
+
+/// `20k/s .. 600k/s step 20k/s every 6s`.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct Ramp {
+    pub from: u64,
+    pub to: u64,
+    pub step: Rise,
+    pub every: u64,
+}
+
+/// By how much a ramp rises.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Rise {
+    Rate(u64),
+    /// Hundredths of a percent of the last rate.
+    Percent(u64),
+}
+
+impl Ramp {
+    /// The rate of the step after one with this rate.
+    pub fn after(self, rate: u64) -> u64 {
+        let more = match self.step {
+            Rise::Rate(more) => more,
+            Rise::Percent(hundredths) => rate.saturating_mul(hundredths).div_ceil(10_000),
+        };
+        rate.saturating_add(more).min(self.to)
+    }
+}

@@ -1,0 +1,258 @@
+//! The values of `[swarm]`: which values of a scenario each seed draws, and from what.
+//!
+//! A line names a value of the scenario by its path, and says what a seed may put there: `cluster.brokers = [3, 4,
+//! 5]` (one of these with equal probability; a value that is listed twice is twice as likely),
+//! `topics.orders.partitions = "1..8"` (uniformly, including both ends), `load.writers.rate = "log(5/s..50/s)"`
+//! (log-uniformly). [`PLACES`] lists everything that can be drawn.
+
+use std::fmt;
+use std::ops::{Range, RangeInclusive};
+
+use crate::model::habits::Habit;
+use crate::property::PropertyOf;
+use crate::toml_text;
+use crate::units::{show_duration, show_rate, show_share, show_size};
+
+/// One line of `[swarm]`.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub struct SwarmLine {
+    /// The path of the value.
+    pub(crate) path: Vec<String>,
+    pub(crate) key: Key,
+    pub(crate) choice: Choice,
+    /// The place of the whole value in the file.
+    pub(crate) span: Range<usize>,
+}
+
+/// The values from which a seed draws.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub enum Choice {
+    /// One of these; never empty.
+    OneOf(Vec<Drawn>),
+    /// Uniformly, including both ends. Invariant: the first is not greater than the second.
+    Even(u64, u64),
+    /// Log-uniformly, including both ends. Invariant: 0 < the first <= the second.
+    Log(u64, u64),
+}
+
+/// A drawn value.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub enum Drawn {
+    /// In the unit of its key.
+    Number(u64),
+    Word(String),
+}
+
+/// What can be drawn.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub enum Key {
+    Brokers,
+    Controllers,
+    Timers,
+    NodeProperty,
+    LinkLatency,
+    LinkJitter,
+    LinkMbit,
+    DiskRead,
+    DiskWrite,
+    DiskFsync,
+    Partitions,
+    Replicas,
+    TopicProperty,
+    Clients,
+    Rate,
+    Record,
+    Arrivals,
+    Acks,
+    Batch,
+    Linger,
+    Timeout,
+    Idempotent,
+    InFlight,
+    Commit,
+    Protocol,
+    Assignor,
+    Static,
+    Habit(Habit),
+}
+
+/// Every path that can be drawn; `*` stands for any name.
+pub const PLACES: &[(&[&str], Key)] = &[
+    (&["cluster", "brokers"], Key::Brokers),
+    (&["cluster", "controllers"], Key::Controllers),
+    (&["cluster", "timers"], Key::Timers),
+    (&["cluster", "config", "*"], Key::NodeProperty),
+    (&["hardware", "link", "latency"], Key::LinkLatency),
+    (&["hardware", "link", "jitter"], Key::LinkJitter),
+    (&["hardware", "link", "mbit_s"], Key::LinkMbit),
+    (&["hardware", "disk", "read"], Key::DiskRead),
+    (&["hardware", "disk", "write"], Key::DiskWrite),
+    (&["hardware", "disk", "fsync"], Key::DiskFsync),
+    (&["topics", "*", "partitions"], Key::Partitions),
+    (&["topics", "*", "replicas"], Key::Replicas),
+    (&["topics", "*", "config", "*"], Key::TopicProperty),
+    (&["load", "*", "clients"], Key::Clients),
+    (&["load", "*", "rate"], Key::Rate),
+    (&["load", "*", "record"], Key::Record),
+    (&["load", "*", "arrivals"], Key::Arrivals),
+    (&["load", "*", "acks"], Key::Acks),
+    (&["load", "*", "batch"], Key::Batch),
+    (&["load", "*", "linger"], Key::Linger),
+    (&["load", "*", "timeout"], Key::Timeout),
+    (&["load", "*", "idempotent"], Key::Idempotent),
+    (&["load", "*", "in_flight"], Key::InFlight),
+    (&["load", "*", "commit"], Key::Commit),
+    (&["load", "*", "protocol"], Key::Protocol),
+    (&["load", "*", "assignor"], Key::Assignor),
+    (&["load", "*", "static"], Key::Static),
+    (&["load", "*", "partitions"], Key::Habit(Habit::Partitions)),
+    (&["load", "*", "burst"], Key::Habit(Habit::Burst)),
+    (&["load", "*", "compression"], Key::Habit(Habit::Compression)),
+    (&["load", "*", "time_spread"], Key::Habit(Habit::TimeSpread)),
+    (&["load", "*", "silence"], Key::Habit(Habit::Silence)),
+    (&["load", "*", "lifetime"], Key::Habit(Habit::Lifetime)),
+    (&["load", "*", "isolation"], Key::Habit(Habit::Isolation)),
+    (&["load", "*", "rack"], Key::Habit(Habit::Rack)),
+    (&["load", "*", "fetch"], Key::Habit(Habit::Fetch)),
+    (&["load", "*", "fetch_wait"], Key::Habit(Habit::FetchWait)),
+    (&["load", "*", "transaction"], Key::Habit(Habit::Transaction)),
+    (&["load", "*", "aborts"], Key::Habit(Habit::Aborts)),
+    (&["load", "*", "abandons"], Key::Habit(Habit::Abandons)),
+    (&["load", "*", "twins"], Key::Habit(Habit::Twins)),
+    (&["load", "*", "offsets"], Key::Habit(Habit::Offsets)),
+    (&["load", "*", "version"], Key::Habit(Habit::Version)),
+    (&["load", "*", "transaction_timeout"], Key::Habit(Habit::TransactionTimeout)),
+    (&["load", "*", "request_timeout"], Key::Habit(Habit::RequestTimeout)),
+    (&["load", "*", "partitioner"], Key::Habit(Habit::Partitioner)),
+];
+
+/// How the values of a key are written.
+pub enum Kind {
+    /// A whole number.
+    Count(RangeInclusive<u64>),
+    /// ns.
+    Duration,
+    /// Thousandths of an operation per second.
+    Rate,
+    /// Bytes.
+    Size(RangeInclusive<u64>),
+    /// One of these.
+    Word(&'static [&'static str]),
+    /// Parts per million.
+    Share,
+    /// Any text.
+    Text,
+    /// As the property requires.
+    Property(PropertyOf),
+}
+
+impl Key {
+    pub(crate) fn kind(self) -> Kind {
+        match self {
+            Self::Brokers | Self::Replicas => Kind::Count(1..=99),
+            Self::Controllers => Kind::Count(0..=9),
+            Self::Timers => Kind::Word(&["fast", "kafka"]),
+            Self::NodeProperty => Kind::Property(PropertyOf::Node),
+            Self::TopicProperty => Kind::Property(PropertyOf::Topic),
+            Self::LinkMbit => Kind::Count(1..=1_000_000),
+            Self::LinkLatency
+            | Self::LinkJitter
+            | Self::DiskRead
+            | Self::DiskWrite
+            | Self::DiskFsync
+            | Self::Linger
+            | Self::Timeout
+            | Self::Commit => Kind::Duration,
+            Self::Partitions => Kind::Count(1..=10_000),
+            Self::Clients => Kind::Count(0..=1_000),
+            Self::Rate => Kind::Rate,
+            Self::Record => Kind::Size(16..=1 << 20),
+            Self::Batch => Kind::Size(0..=1 << 30),
+            Self::Arrivals => Kind::Word(&["uniform", "poisson"]),
+            Self::Acks => Kind::Word(&["all", "1", "0"]),
+            Self::Idempotent | Self::Static => Kind::Word(&["true", "false"]),
+            Self::Protocol => Kind::Word(&["classic", "consumer"]),
+            Self::Assignor => Kind::Word(&["range", "cooperative-sticky", "uniform"]),
+            Self::InFlight => Kind::Count(1..=100),
+            Self::Habit(habit) => match habit {
+                Habit::Partitions | Habit::Burst | Habit::Transaction => Kind::Count(1..=10_000),
+                Habit::Version => Kind::Count(1..=2),
+                Habit::TimeSpread
+                | Habit::FetchWait
+                | Habit::Silence
+                | Habit::Lifetime
+                | Habit::TransactionTimeout
+                | Habit::RequestTimeout => Kind::Duration,
+                Habit::Aborts | Habit::Abandons | Habit::Twins | Habit::Offsets => Kind::Share,
+                Habit::Fetch => Kind::Size(1..=1 << 30),
+                Habit::Compression => Kind::Word(&["none", "gzip", "snappy", "lz4", "zstd"]),
+                Habit::Isolation => Kind::Word(&["read_uncommitted", "read_committed"]),
+                Habit::Partitioner => Kind::Word(&["round-robin", "sticky"]),
+                Habit::Rack => Kind::Text,
+            },
+        }
+    }
+}
+
+impl SwarmLine {
+    /// The path as in the file: `cluster.config."log.segment.bytes"`.
+    pub fn place(&self) -> String {
+        self.path.iter().map(|key| toml_text::key(key)).collect::<Vec<_>>().join(".")
+    }
+
+    pub(crate) fn is_size(&self) -> bool {
+        match self.key.kind() {
+            Kind::Size(_) => true,
+            Kind::Property(_) => self.path.last().is_some_and(|name| name.ends_with(".bytes")),
+            _ => false,
+        }
+    }
+
+    /// A value in the form of a scenario.
+    pub(crate) fn show(&self, drawn: &Drawn) -> String {
+        match drawn {
+            Drawn::Word(word) => word.clone(),
+            Drawn::Number(number) => match self.key.kind() {
+                Kind::Duration => show_duration(*number),
+                Kind::Rate => show_rate(*number),
+                Kind::Size(_) => show_size(*number),
+                Kind::Property(_) if self.is_size() => show_size(*number),
+                Kind::Share => show_share(u32::try_from(*number).unwrap_or(u32::MAX)),
+                Kind::Count(_) | Kind::Word(_) | Kind::Text | Kind::Property(_) => number.to_string(),
+            },
+        }
+    }
+
+    /// Whether the value is one of a load with a group.
+    pub(crate) const fn is_of_groups(&self) -> bool {
+        matches!(self.key, Key::Commit | Key::Protocol | Key::Assignor | Key::Static)
+    }
+
+    /// The topic or load that the line is about.
+    pub(crate) fn owner(&self) -> &str {
+        self.path.get(1).map_or("", String::as_str)
+    }
+}
+
+impl fmt::Display for SwarmLine {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let place = self.place();
+        let ends =
+            |from: &u64, to: &u64| format!("{}..{}", self.show(&Drawn::Number(*from)), self.show(&Drawn::Number(*to)));
+        match &self.choice {
+            Choice::OneOf(list) => {
+                let list: Vec<String> = list
+                    .iter()
+                    .map(|drawn| match drawn {
+                        Drawn::Number(number) if matches!(self.key.kind(), Kind::Count(_)) => number.to_string(),
+                        Drawn::Word(word) if matches!(self.key, Key::Idempotent | Key::Static) => word.clone(),
+                        drawn => toml_text::quoted(&self.show(drawn)),
+                    })
+                    .collect();
+                write!(f, "{place} = [{}]", list.join(", "))
+            }
+            Choice::Even(from, to) => write!(f, "{place} = \"{}\"", ends(from, to)),
+            Choice::Log(from, to) => write!(f, "{place} = \"log({})\"", ends(from, to)),
+        }
+    }
+}

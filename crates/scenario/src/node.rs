@@ -1,0 +1,141 @@
+//! The properties that a scenario gives to a node.
+
+use std::collections::BTreeMap;
+
+use config::{Config, Numbers};
+use history::hosts::{DEVICE, is_broker, node_id};
+use runtime::Address;
+
+use crate::model::{Scenario, Timers};
+
+/// The port for clients and other brokers.
+pub const PORT: u16 = 9092;
+
+/// The port of controllers.
+pub const CONTROLLER_PORT: u16 = 9093;
+
+/// The id of the simulated cluster, in Kafka's form of a UUID with 22 characters.
+const CLUSTER_ID: &str = "wavetank-simulated-000";
+
+/// Kafka's time-outs, scaled down together: property and ms.
+pub const FAST: &[(&str, i64)] = &[
+    ("broker.heartbeat.interval.ms", 300),
+    ("broker.session.timeout.ms", 1_500),
+    ("controller.quorum.fetch.timeout.ms", 600),
+    ("controller.quorum.election.timeout.ms", 300),
+    ("controller.quorum.election.backoff.max.ms", 300),
+    ("controller.quorum.request.timeout.ms", 600),
+    ("controller.quorum.append.linger.ms", 5),
+    ("controller.socket.timeout.ms", 600),
+    ("request.timeout.ms", 600),
+    ("replica.fetch.wait.max.ms", 100),
+    ("replica.fetch.backoff.ms", 100),
+    ("replica.socket.timeout.ms", 600),
+    ("replica.lag.time.max.ms", 2_500),
+    ("group.initial.rebalance.delay.ms", 200),
+    ("group.min.session.timeout.ms", 400),
+    ("group.consumer.session.timeout.ms", 3_000),
+    ("group.consumer.min.session.timeout.ms", 3_000),
+    ("group.consumer.heartbeat.interval.ms", 330),
+    ("group.consumer.min.heartbeat.interval.ms", 330),
+    ("group.consumer.assignment.interval.ms", 70),
+    ("offsets.commit.timeout.ms", 400),
+    ("transaction.abort.timed.out.transaction.cleanup.interval.ms", 700),
+];
+
+/// The number of partitions of `__consumer_offsets` unless the scenario sets it. Kafka has 50, and a coordinator for
+/// each.
+const OFFSETS_PARTITIONS: u32 = 3;
+/// The same for `__transaction_state`.
+const TRANSACTION_PARTITIONS: u32 = 2;
+/// Kafka's number of replicas of `__consumer_offsets`. A smaller cluster has fewer.
+const OFFSETS_REPLICAS: u32 = 3;
+
+/// Every property of a host that differs from its default: time-outs, then `config`, then `config_HOST`.
+pub fn properties(scenario: &Scenario, host: &str) -> BTreeMap<String, String> {
+    let mut properties = BTreeMap::new();
+    if scenario.cluster.timers == Timers::Fast {
+        properties.extend(FAST.iter().map(|(name, ms)| ((*name).to_owned(), ms.to_string())));
+    }
+    let replicas = scenario.cluster.brokers.min(OFFSETS_REPLICAS);
+    let transacts = scenario.transacting().next().is_some();
+    if transacts {
+        for (name, value) in
+            [("num.partitions", TRANSACTION_PARTITIONS), ("replication.factor", replicas), ("min.isr", replicas.min(2))]
+        {
+            properties.insert(format!("transaction.state.log.{name}"), value.to_string());
+        }
+    }
+    if scenario.loads.iter().any(|load| !load.habits.rack.is_empty()) {
+        let selector = "org.apache.kafka.common.replica.RackAwareReplicaSelector";
+        properties.insert("replica.selector.class".to_owned(), selector.to_owned());
+        properties.insert("broker.rack".to_owned(), host.to_owned());
+    }
+    if transacts || scenario.groups().next().is_some() {
+        properties.insert("offsets.topic.num.partitions".to_owned(), OFFSETS_PARTITIONS.to_string());
+        properties.insert("offsets.topic.replication.factor".to_owned(), replicas.to_string());
+    }
+    properties.extend(scenario.cluster.config.clone());
+    properties.extend(scenario.cluster.host_config.get(host).cloned().unwrap_or_default());
+    properties
+}
+
+/// The hosts with properties of their own, and one of the others.
+pub fn distinct_hosts(scenario: &Scenario) -> Vec<String> {
+    let hosts = scenario.cluster.hosts().into_iter();
+    let (mut own, others): (Vec<_>, Vec<_>) = hosts.partition(|host| scenario.cluster.host_config.contains_key(host));
+    own.extend(others.into_iter().take(1));
+    own
+}
+
+/// The value of a property that is a number, among the properties of a node.
+pub fn number(properties: &BTreeMap<String, String>, name: &str) -> i64 {
+    let given = properties.get(name).and_then(|text| text.trim().parse().ok());
+    given.or_else(|| Numbers::default().get(name)).unwrap_or(0)
+}
+
+/// The values that the nodes have for a property that is a number.
+pub fn numbers(scenario: &Scenario, name: &str) -> impl Iterator<Item = i64> {
+    distinct_hosts(scenario).into_iter().map(move |host| number(&properties(scenario, &host), name))
+}
+
+/// The properties of a host's node. `address` says where a host listens that has this port in a simulated world.
+pub fn node_properties(
+    scenario: &Scenario,
+    host: &str,
+    address: &dyn Fn(&str, u16) -> Address,
+) -> BTreeMap<String, String> {
+    let mut properties = properties(scenario, host);
+    let voters: Vec<String> = scenario.cluster.controller_hosts();
+    let broker = is_broker(host);
+    let controller = voters.iter().any(|voter| voter == host);
+    let mut listeners = Vec::new();
+    let mut roles = Vec::new();
+    if broker {
+        listeners.push(format!("PLAINTEXT://{}", address(host, PORT)));
+        roles.push("broker");
+    }
+    if controller {
+        listeners.push(format!("CONTROLLER://{}", address(host, CONTROLLER_PORT)));
+        roles.push("controller");
+    }
+    let voters: Vec<String> =
+        voters.iter().map(|voter| format!("{}@{}", node_id(voter), address(voter, CONTROLLER_PORT))).collect();
+    let mut set = |name: &str, value: String| properties.insert(name.to_owned(), value);
+    set("node.id", node_id(host).to_string());
+    set("cluster.id", CLUSTER_ID.to_owned());
+    set("process.roles", roles.join(","));
+    set("listeners", listeners.join(","));
+    set("controller.listener.names", "CONTROLLER".to_owned());
+    set("controller.quorum.voters", voters.join(","));
+    set("log.dirs", DEVICE.to_owned());
+    properties
+}
+
+/// The configuration of a host. Like that of a real node it consists of properties only.
+pub fn config(scenario: &Scenario, host: &str) -> Result<Config, String> {
+    let properties = node_properties(scenario, host, &|host, port| Address::new(host, port));
+    let pairs = properties.iter().map(|(name, value)| (name.as_str(), value.as_str()));
+    Config::from_properties(pairs)
+        .map_err(|errors| errors.iter().map(ToString::to_string).collect::<Vec<_>>().join("; "))
+}

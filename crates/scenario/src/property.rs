@@ -1,0 +1,98 @@
+//! The names of Kafka's properties that a scenario may set: those of a real node, except for those that follow from
+//! the scenario.
+
+use config::names::{self, Standing};
+
+/// Properties that the harness sets.
+pub(super) const OURS: &[&str] = &[
+    "advertised.listeners",
+    "broker.id",
+    "cluster.id",
+    "controller.listener.names",
+    "controller.quorum.bootstrap.servers",
+    "controller.quorum.voters",
+    "inter.broker.listener.name",
+    "listener.security.protocol.map",
+    "listeners",
+    "log.dir",
+    "log.dirs",
+    "metadata.log.dir",
+    "node.id",
+    "process.roles",
+    "security.inter.broker.protocol",
+];
+
+/// What a property belongs to.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub enum PropertyOf {
+    /// `[cluster] config`.
+    Node,
+    /// `[topics.NAME] config`.
+    Topic,
+}
+
+/// What is wrong with a property.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub(super) enum PropertyProblem {
+    /// The name is unknown.
+    Name,
+    /// The harness sets this property.
+    Ours,
+    /// The property has no effect, and why. A real node warns about it and goes on.
+    Idle(String),
+    /// The value is invalid, and why.
+    Value(String),
+}
+
+/// Every supported name that may be set.
+pub(super) fn names(of: PropertyOf) -> Vec<&'static str> {
+    match of {
+        PropertyOf::Node => names::acted_of_node().filter(|name| !OURS.contains(name)).collect(),
+        PropertyOf::Topic => names::acted_of_topic().collect(),
+    }
+}
+
+/// Whether `name = value` may be set.
+pub(super) fn check(of: PropertyOf, name: &str, value: &str) -> Result<(), PropertyProblem> {
+    if of == PropertyOf::Node && OURS.contains(&name) {
+        return Err(PropertyProblem::Ours);
+    }
+    let standing = if of == PropertyOf::Node { names::of_node(name) } else { names::of_topic(name) };
+    match standing {
+        Standing::Acted if of == PropertyOf::Node => names::check_of_node(name, value).map_err(PropertyProblem::Value),
+        Standing::Acted => names::check_of_topic(name, value).map_err(PropertyProblem::Value),
+        Standing::Idle => Err(PropertyProblem::Idle("it is Kafka's, and this version does not act on it".to_owned())),
+        Standing::PlugIn => Err(PropertyProblem::Idle("it is a plug-in's, and none runs here".to_owned())),
+        Standing::Removed(removed) => {
+            let instead = removed.instead.replace("{}", value);
+            Err(PropertyProblem::Idle(format!("it was removed in Kafka 4 or before; instead: {instead}")))
+        }
+        Standing::Unknown => Err(PropertyProblem::Name),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn scenarios_accept_the_properties_of_real_nodes() {
+        for (name, value) in [
+            ("log.retention.ms", "60000"),
+            ("log.retention.hours", "1"),
+            ("log.retention.bytes", "1000000"),
+            ("log.roll.ms", "60000"),
+            ("log.message.timestamp.type", "LogAppendTime"),
+            ("compression.type", "lz4"),
+            ("min.insync.replicas", "2"),
+            ("record.validation", "headers"),
+        ] {
+            assert_eq!(check(PropertyOf::Node, name, value), Ok(()), "{name}");
+        }
+        assert_eq!(check(PropertyOf::Topic, "cleanup.policy", "compact"), Ok(()));
+        assert!(matches!(check(PropertyOf::Node, "num.io.threads", "8"), Err(PropertyProblem::Idle(_))));
+        assert!(matches!(check(PropertyOf::Node, "log.retention.ms", "1h"), Err(PropertyProblem::Value(_))));
+        assert_eq!(check(PropertyOf::Node, "log.dirs", "data"), Err(PropertyProblem::Ours));
+        assert_eq!(check(PropertyOf::Node, "log.retention", "1"), Err(PropertyProblem::Name));
+    }
+}

@@ -1,0 +1,119 @@
+//! Reads `[hardware]`, or the file of a profile, which has the same keys.
+
+use std::ops::Range;
+
+use runtime::Work;
+
+use crate::diagnostic::{Problems, Source};
+use crate::document::{Entry, Fields, duration, table};
+use crate::model::costs::{Figure, Figures, IDEAL};
+use crate::model::{DiskSpec, Hardware, LinkSpec};
+use crate::presets::PRESETS;
+use crate::reader::context::{Context, host_lists};
+use crate::units::{self, Refusal};
+use crate::{formula, term};
+
+/// The values of the profile are among the entries by now.
+pub(crate) fn read(span: Range<usize>, entries: &[Entry], problems: &mut Problems, source: &Source) -> Hardware {
+    let mut fields = Fields::new("[hardware]", span, entries);
+    let cx = &mut Context { problems, source };
+    fields.later(&["links"]);
+    let presets = PRESETS.iter().map(|(word, _)| (*word, Some(*word)));
+    let profiles: Vec<_> = presets.chain([(IDEAL, None), ("file:PATH", None)]).collect();
+    let mut hardware = Hardware::default();
+    let costs = &mut hardware.costs;
+    costs.preset = fields.word("profile", &profiles, &[], cx.problems).and_then(|found| found.value);
+    [costs.name, costs.compared] =
+        ["name", "compared"].map(|key| Some(fields.text(key, cx.problems)?.value.to_owned()));
+    costs.shared = host_lists(&mut fields, "hosts", cx.problems);
+    (hardware.link, hardware.disk, costs.all) = parts(&mut fields, cx);
+    for extra in fields.rest(term::is_host) {
+        if let Some(inner) = table(&extra.node, &extra.key, cx.problems) {
+            let mut inner = Fields::new(format!("[hardware.{}]", extra.key), extra.key_span.clone(), inner);
+            let (link, disk, figures) = parts(&mut inner, cx);
+            inner.finish(cx.problems);
+            hardware.hosts.insert(extra.key.clone(), (link, disk));
+            costs.hosts.insert(extra.key.clone(), figures);
+        }
+    }
+    fields.finish_except(cx.problems, term::is_host);
+    hardware
+}
+
+/// The table of one part of a machine.
+struct Part<'a, 'c> {
+    name: &'static str,
+    fields: Fields<'a>,
+    cx: &'a mut Context<'c>,
+    figures: &'a mut Figures,
+}
+
+impl Part<'_, '_> {
+    fn time(&mut self, key: &'static str) -> Option<u64> {
+        Some(duration(&mut self.fields, key, self.cx.problems, self.cx.source)?.value)
+    }
+
+    fn number(&mut self, key: &'static str, most: i64) -> Option<u64> {
+        Some(self.fields.integer(key, 1..=most, self.cx.problems)?.value.cast_unsigned())
+    }
+
+    fn count(&mut self, key: &'static str, most: i64) {
+        let found = self.number(key, most);
+        self.figures.extend(found.map(|count| (self.name, key, Figure::Count(count))));
+    }
+
+    fn figure(&mut self, key: &'static str, read: fn(&str) -> Result<Figure, Refusal>) {
+        let found = self.fields.read(key, self.cx.problems, self.cx.source, read);
+        self.figures.extend(found.map(|found| (self.name, key, found.value)));
+    }
+}
+
+fn times(text: &str) -> Result<Figure, Refusal> {
+    formula::distribution(text, formula::short_time).map(Figure::Times)
+}
+
+fn parts(fields: &mut Fields<'_>, cx: &mut Context<'_>) -> (LinkSpec, DiskSpec, Figures) {
+    let mut link = LinkSpec::default();
+    let mut disk = DiskSpec::default();
+    let mut figures = Figures::new();
+    let mut read = |name: &'static str, title: &str, keys: &mut dyn FnMut(&mut Part<'_, '_>)| {
+        if let Some((entry, entries)) = fields.table(name, cx.problems) {
+            let mut part =
+                Part { name, fields: Fields::new(title, entry.node.span.clone(), entries), cx, figures: &mut figures };
+            keys(&mut part);
+            part.fields.finish(part.cx.problems);
+        }
+    };
+    read("link", "a link", &mut |part| {
+        part.fields.later(&["buffer"]);
+        link = LinkSpec {
+            latency: part.time("latency"),
+            jitter: part.time("jitter"),
+            mbit_s: part.number("mbit_s", 1_000_000),
+        };
+    });
+    read("disk", "a disk", &mut |part| {
+        (disk.read, disk.write) = (part.time("read"), part.time("write"));
+        if part.fields.peek("fsync").contains('(') {
+            part.figure("fsync", times);
+        } else {
+            disk.fsync = part.time("fsync");
+        }
+        part.count("read_mib_s", 1_000_000);
+        part.count("write_mib_s", 1_000_000);
+        part.count("iops", 1_000_000_000);
+        part.count("queue", 1_024);
+        part.figure("dirty", |text| units::size(text).map(Figure::Size));
+        part.figure("write_back", |text| formula::short_time(text).map(Figure::Time));
+        part.figure("cache", |text| units::size(text).map(Figure::Size));
+    });
+    read("nic", "a network card", &mut |part| part.count("mbit_s", 1_000_000));
+    read("cpu", "a CPU", &mut |part| {
+        part.count("cores", 1_024);
+        part.figure("scale", |text| formula::factor(text).map(Figure::Percent));
+        part.figure("timer", |text| formula::short_time(text).map(Figure::Time));
+        part.figure("wake_up", times);
+        Work::WORDS.iter().for_each(|(word, _)| part.figure(word, |text| formula::price(text).map(Figure::Price)));
+    });
+    (link, disk, figures)
+}

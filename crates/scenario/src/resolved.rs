@@ -1,0 +1,291 @@
+//! Writes a scenario back as TOML with all defaults: exactly what was run.
+
+use std::fmt::Write;
+
+use config::Conduct;
+
+use crate::fault::{Action, At, FaultLine, Heal, Target, Trigger};
+use crate::formula::{show_distribution, show_factor, show_phase_rate, show_price, show_steps};
+use crate::habits;
+use crate::model::costs::{Figure, IDEAL};
+use crate::model::shape::{RateSource, Shape};
+use crate::model::{Arrivals, DiskSpec, GROUP_PROTOCOLS, Keys, LinkSpec, Load, Pace, Phase, Scenario, Work};
+use crate::toml_text::{key, list, properties, quoted, table};
+use crate::units::{show_duration, show_rate, show_share, show_size};
+
+impl Scenario {
+    /// The scenario as TOML that reads back to the same scenario.
+    pub fn resolved(&self) -> String {
+        let mut out = String::new();
+        self.write(&mut out).expect("a String takes everything");
+        out
+    }
+
+    fn write(&self, out: &mut String) -> std::fmt::Result {
+        writeln!(out, "schema = {}", self.schema)?;
+        writeln!(out, "name = {}", quoted(&self.name))?;
+        writeln!(out, "about = {}", quoted(&self.about))?;
+        writeln!(out, "tags = {}", list(self.tags.iter().map(|tag| quoted(tag))))?;
+
+        writeln!(out, "\n[cluster]")?;
+        writeln!(out, "brokers = {}", self.cluster.brokers)?;
+        writeln!(out, "controllers = {}", self.cluster.controllers)?;
+        writeln!(out, "timers = \"{}\"", self.cluster.timers.word())?;
+        let mut config = self.cluster.config.clone();
+        if config.remove(Conduct::PROPERTY).is_some() {
+            writeln!(out, "conduct = \"{}\"", self.cluster.conduct().word())?;
+        }
+        writeln!(out, "config = {}", properties(&config))?;
+        for (host, config) in &self.cluster.host_config {
+            writeln!(out, "config_{host} = {}", properties(config))?;
+        }
+
+        writeln!(out, "\n[hardware]")?;
+        let costs = &self.hardware.costs;
+        for (key, text) in [
+            ("profile", costs.preset.or(Some(IDEAL))),
+            ("name", costs.name.as_deref()),
+            ("compared", costs.compared.as_deref()),
+        ] {
+            out.extend(text.map(|text| format!("{key} = {}\n", quoted(text))));
+        }
+        if !costs.shared.is_empty() {
+            let machines = costs
+                .shared
+                .iter()
+                .map(|(name, hosts)| format!("{} = {}", key(name), list(hosts.iter().map(|host| quoted(&host.value)))));
+            writeln!(out, "hosts = {}", table(&machines.collect::<Vec<_>>()))?;
+        }
+        hardware(out, &self.hardware.link, &self.hardware.disk, &costs.all)?;
+        for (host, (link, disk)) in &self.hardware.hosts {
+            writeln!(out, "\n[hardware.{host}]")?;
+            hardware(out, link, disk, costs.hosts.get(host).map_or(&[], Vec::as_slice))?;
+        }
+
+        for topic in &self.topics {
+            writeln!(out, "\n[topics.{}]", key(&topic.name.value))?;
+            writeln!(out, "partitions = {}", topic.partitions)?;
+            writeln!(out, "replicas = {}", topic.replicas.value)?;
+            writeln!(out, "config = {}", properties(&topic.config))?;
+        }
+        for load in &self.loads {
+            write_load(out, load)?;
+        }
+
+        writeln!(out, "\n[timeline]")?;
+        writeln!(out, "phases = [")?;
+        for phase in &self.phases {
+            writeln!(out, "  {},", phase_line(phase))?;
+        }
+        writeln!(out, "]\nfaults = [")?;
+        for fault in &self.faults {
+            writeln!(out, "  {},", fault_line(fault))?;
+        }
+        writeln!(out, "]")?;
+        if let Some(max_concurrent) = self.max_concurrent {
+            writeln!(out, "max_concurrent = {max_concurrent}")?;
+        }
+        if self.core_first {
+            writeln!(out, "core_first = true")?;
+        }
+        if self.early_end {
+            writeln!(out, "early_end = true")?;
+        }
+        if self.fail_fast {
+            writeln!(out, "fail_fast = true")?;
+        }
+
+        if let Some(chaos) = &self.chaos {
+            writeln!(out, "\n[chaos]")?;
+            writeln!(out, "window = {}", quoted(&chaos.window.value))?;
+            writeln!(out, "every = \"{}\"", chaos.every)?;
+            writeln!(out, "swarm = {}", chaos.swarm)?;
+            writeln!(out, "on_event = \"{}\"", show_share(chaos.on_event))?;
+            writeln!(out, "chains = \"{}\"", show_share(chaos.chains))?;
+            writeln!(out, "service = \"{}\"", show_share(chaos.service))?;
+            writeln!(out, "max_concurrent = {}", chaos.max_concurrent)?;
+            writeln!(out, "heal_at_end = {}", chaos.heal_at_end)?;
+            let menu: Vec<String> =
+                chaos.menu.iter().map(|(word, weight)| format!("{} = {weight}", word.word())).collect();
+            writeln!(out, "menu = {}", table(&menu))?;
+        }
+        if !self.swarm.is_empty() {
+            writeln!(out, "\n[swarm]")?;
+            for line in &self.swarm {
+                writeln!(out, "{line}")?;
+            }
+        }
+
+        writeln!(out, "\n[expect]")?;
+        if self.expect.safety.is_empty() {
+            writeln!(out, "safety = \"all\"")?;
+        } else {
+            writeln!(out, "safety = {}", list(self.expect.safety.iter().map(|slug| quoted(slug))))?;
+        }
+        writeln!(out, "slo = {}", list(self.expect.slo.iter().map(|slo| quoted(&slo.text.value))))?;
+        writeln!(out, "keep = \"{}\"", self.expect.keep)?;
+        writeln!(out, "reach = {}", list(self.expect.reach.iter().map(|reach| quoted(&reach.text.value))))?;
+        let allow = self.expect.allow.iter();
+        let allow = allow.map(|allow| format!("{{ what = {}, why = {} }}", quoted(&allow.what), quoted(&allow.why)));
+        writeln!(out, "allow = {}", list(allow))
+    }
+}
+
+fn hardware(out: &mut String, link: &LinkSpec, disk: &DiskSpec, figures: &[(&str, &str, Figure)]) -> std::fmt::Result {
+    let mut fields = Vec::new();
+    for (key, value) in [("latency", link.latency), ("jitter", link.jitter)] {
+        fields.extend(value.map(|nanos| format!("{key} = \"{}\"", show_duration(nanos))));
+    }
+    fields.extend(link.mbit_s.map(|mbit_s| format!("mbit_s = {mbit_s}")));
+    writeln!(out, "link = {}", table(&fields))?;
+    let mut fields = Vec::new();
+    for (key, value) in [("read", disk.read), ("write", disk.write), ("fsync", disk.fsync)] {
+        fields.extend(value.map(|nanos| format!("{key} = \"{}\"", show_duration(nanos))));
+    }
+    let mut lines = String::new();
+    for (part, key, figure) in figures {
+        let value = match figure {
+            Figure::Count(count) => count.to_string(),
+            Figure::Time(nanos) => quoted(&show_duration(*nanos)),
+            Figure::Size(bytes) => quoted(&show_size(*bytes)),
+            Figure::Percent(hundredths) => quoted(&show_factor(*hundredths)),
+            Figure::Times(times) => quoted(&show_distribution(times, show_duration)),
+            Figure::Price(price) => quoted(&show_price(*price)),
+        };
+        match (*part, *key) {
+            // A seed has drawn a time in place of the distribution.
+            ("disk", "fsync") if disk.fsync.is_some() => {}
+            ("disk", _) => fields.push(format!("{key} = {value}")),
+            _ => writeln!(lines, "{part}.{key} = {value}")?,
+        }
+    }
+    write!(out, "disk = {}\n{lines}", table(&fields))
+}
+
+fn write_load(out: &mut String, load: &Load) -> std::fmt::Result {
+    writeln!(out, "\n[load.{}]", key(&load.name.value))?;
+    match &load.work {
+        Work::Produce(produce) => {
+            writeln!(out, "produce = {}", quoted(&produce.topic.value))?;
+            write_pace(out, &produce.pace, &load.habits.shape)?;
+            let keys = match produce.keys {
+                Keys::None => "none".to_owned(),
+                Keys::Seq => "seq".to_owned(),
+                Keys::Uniform(n) => load
+                    .habits
+                    .shape
+                    .zipf
+                    .map_or(format!("uniform({n})"), |it| format!("zipf({n}, {})", it as f64 / 100.0)),
+            };
+            writeln!(out, "keys = {}", quoted(&keys))?;
+            if produce.tombstones > 0 {
+                writeln!(out, "tombstones = \"{}\"", show_share(produce.tombstones))?;
+            }
+            let acks = if produce.acks == -1 { "\"all\"".to_owned() } else { produce.acks.to_string() };
+            writeln!(out, "acks = {acks}")?;
+            writeln!(out, "idempotent = {}", produce.idempotent)?;
+            writeln!(out, "batch = \"{}\"", show_size(produce.batch))?;
+            writeln!(out, "linger = \"{}\"", show_duration(produce.linger))?;
+            writeln!(out, "timeout = \"{}\"", show_duration(produce.timeout))?;
+            writeln!(out, "in_flight = {}", produce.in_flight)?;
+        }
+        Work::Consume { topic, group } => {
+            let topic = quoted(&topic.value);
+            match load.written() {
+                Some(to) => writeln!(out, "transact = {{ from = {topic}, to = {} }}", quoted(&to.value))?,
+                None => writeln!(out, "consume = {topic}")?,
+            }
+            if let Some(group) = group {
+                let protocol = GROUP_PROTOCOLS.iter().find(|(_, known)| *known == group.protocol);
+                writeln!(out, "group = {}", quoted(&group.name))?;
+                writeln!(out, "commit = \"every {}\"", show_duration(group.commit))?;
+                writeln!(out, "protocol = \"{}\"", protocol.expect("every protocol has its word").0)?;
+                writeln!(out, "assignor = \"{}\"", group.assignor.word())?;
+                writeln!(out, "static = {}", group.is_static)?;
+            }
+        }
+        Work::Echo { from, to, pace, timeout } => {
+            writeln!(out, "echo = \"{} -> {}\"", from.value, to.value)?;
+            write_pace(out, pace, &load.habits.shape)?;
+            writeln!(out, "timeout = \"{}\"", show_duration(*timeout))?;
+        }
+    }
+    out.push_str(&habits::lines(load));
+    writeln!(out, "clients = {}", load.clients)
+}
+
+fn write_pace(out: &mut String, pace: &Pace, shape: &Shape) -> std::fmt::Result {
+    let rate = match &shape.rate {
+        RateSource::Fixed => show_rate(pace.rate),
+        RateSource::Phases => "phase".to_owned(),
+        RateSource::Steps(steps) => show_steps(steps),
+    };
+    let arrivals = match (shape.bursts, pace.arrivals) {
+        (Some((records, every)), _) => format!("burst({records}, {})", show_duration(every)),
+        (None, Arrivals::Uniform) => "uniform".to_owned(),
+        (None, Arrivals::Poisson) => "poisson".to_owned(),
+    };
+    let record =
+        shape.sizes.as_ref().map_or_else(|| show_size(pace.record), |sizes| show_distribution(sizes, show_size));
+    writeln!(out, "rate = \"{rate}\"\narrivals = \"{arrivals}\"\nrecord = \"{record}\"")
+}
+
+fn phase_line(phase: &Phase) -> String {
+    let mut fields = vec![
+        format!("name = {}", quoted(&phase.name.value)),
+        format!("for = \"{}\"", show_duration(phase.length)),
+        format!("measure = {}", phase.measure),
+    ];
+    for (key, loads) in [("pause", &phase.pause), ("resume", &phase.resume)] {
+        if !loads.is_empty() {
+            fields.push(format!("{key} = {}", list(loads.iter().map(|load| quoted(&load.value)))));
+        }
+    }
+    if phase.until_no_lag {
+        let most = phase.pacing.lag_max;
+        fields.push(format!("until = \"lag {} {most}\"", if most == 0 { "==" } else { "<=" }));
+    }
+    fields.extend(phase.pacing.rate.as_ref().map(|rate| format!("rate = \"{}\"", show_phase_rate(rate.value))));
+    fields.extend(phase.pacing.stops_when_saturated.then(|| "stop_when = \"saturated\"".to_owned()));
+    table(&fields)
+}
+
+/// A fault line in the form of a scenario.
+fn fault_line(fault: &FaultLine) -> String {
+    let at = match &fault.at.value {
+        At::Absolute(at) => show_duration(*at),
+        At::Phase(name, 0) => name.clone(),
+        At::Phase(name, offset) => format!("{name}+{}", show_duration(*offset)),
+    };
+    let mut fields = vec![format!("at = {}", quoted(&at))];
+    fields.extend(fault.on.iter().flat_map(Trigger::arguments));
+    fields.extend(action_fields(&fault.action));
+    fields.extend(fault.lasts.map(|lasts| format!("for = \"{}\"", show_duration(lasts))));
+    fields.extend(fault.restart_after.map(|after| format!("restart_after = \"{}\"", show_duration(after))));
+    if fault.within_budget {
+        fields.push("within_budget = true".to_owned());
+    }
+    fields.push(format!("label = {}", quoted(&fault.label)));
+    table(&fields)
+}
+
+fn action_fields(action: &Action) -> Vec<String> {
+    let word = action.word();
+    let mut fields = vec![match action.target() {
+        Target::Hosts([host]) if !matches!(action, Action::Process(_)) => {
+            format!("{word} = {}", quoted(&host.value.to_string()))
+        }
+        Target::Hosts(hosts) => {
+            format!("{word} = {}", list(hosts.iter().map(|host| quoted(&host.value.to_string()))))
+        }
+        Target::Link(link) => format!("{word} = {}", quoted(&format!("{}{}", action.before_link(), link.value))),
+        Target::Nobody => match action {
+            Action::Heal(Heal::Label(label)) => format!("{word} = {}", quoted(&label.value)),
+            Action::Upgrade(upgrade) => format!("{word} = {}", quoted(upgrade.feature)),
+            Action::Topic(action) => format!("{word} = {}", quoted(&action.topic.value)),
+            _ => format!("{word} = \"all\""),
+        },
+    }];
+    fields.extend(action.arguments());
+    fields
+}

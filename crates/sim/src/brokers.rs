@@ -1,0 +1,131 @@
+//! Runs brokers and controllers on the hosts of a cluster, with the code that serves real clients.
+
+use std::collections::BTreeMap;
+use std::pin::pin;
+use std::sync::Arc;
+use std::sync::atomic::Ordering::Relaxed;
+use std::sync::atomic::{AtomicBool, AtomicU64};
+use std::time::Duration;
+
+use broker::{Broker, Config, Release};
+use futures_util::future::{Either, select};
+use history::hosts::original_of;
+use runtime::{Address, Env, Observation};
+use scenario::Scenario;
+use scenario::node::{self, PORT};
+use tokio::sync::Notify;
+
+use crate::cluster::Program;
+
+/// How often a process reports how many requests it has answered.
+const TELL: Duration = Duration::from_secs(1);
+
+/// The harness's view of one process.
+#[derive(Debug, Default)]
+struct Process {
+    stop: Notify,
+    stopped: AtomicBool,
+    failed: AtomicBool,
+    responses: AtomicU64,
+}
+
+pub struct Brokers {
+    configs: BTreeMap<String, Config>,
+    processes: BTreeMap<String, Arc<Process>>,
+    /// Requests that were answered by processes that have ended.
+    before: u64,
+    /// Notified when a process cannot go on.
+    failures: Arc<Notify>,
+}
+
+impl Brokers {
+    /// The brokers of a scenario. `Err` names what is wrong with the configuration.
+    pub fn new(scenario: &Scenario) -> Result<Self, String> {
+        let mut configs = BTreeMap::new();
+        for host in scenario.cluster.hosts() {
+            let config = node::config(scenario, &host).map_err(|why| format!("the configuration of {host}: {why}"))?;
+            configs.insert(host, config);
+        }
+        Ok(Self { configs, processes: BTreeMap::new(), before: 0, failures: Arc::default() })
+    }
+
+    /// The configuration of a host. A twin has that of its original, except for the address.
+    fn config_of(&self, host: &str) -> Option<Config> {
+        let Some(original) = original_of(host) else { return self.configs.get(host).cloned() };
+        let mut config = self.configs.get(original)?.clone();
+        for listener in config.listeners.iter_mut().chain(&mut config.advertised_listeners) {
+            listener.address.host = host.into();
+        }
+        Some(config)
+    }
+}
+
+/// The bootstrap addresses of clients.
+pub fn bootstrap(scenario: &Scenario) -> Vec<Address> {
+    scenario.cluster.broker_hosts().into_iter().map(|host| Address::new(host, PORT)).collect()
+}
+
+impl Program for Brokers {
+    fn start(&mut self, host: &str, env: Env) {
+        let Some(config) = self.config_of(host) else { return };
+        let process = Arc::new(Process::default());
+        if let Some(old) = self.processes.insert(host.to_owned(), Arc::clone(&process)) {
+            self.before += old.responses.load(Relaxed);
+        }
+        env.spawn_detached("main", main(env.clone(), config, process, Arc::clone(&self.failures)));
+    }
+
+    fn stop(&mut self, host: &str) {
+        if let Some(process) = self.processes.get(host) {
+            process.stop.notify_one();
+        }
+    }
+
+    fn has_stopped(&self, host: &str) -> bool {
+        self.processes.get(host).is_none_or(|process| process.stopped.load(Relaxed) || process.failed.load(Relaxed))
+    }
+
+    fn has_failed(&self, host: &str) -> bool {
+        self.processes.get(host).is_some_and(|process| process.failed.load(Relaxed))
+    }
+
+    fn failures(&self) -> Arc<Notify> {
+        Arc::clone(&self.failures)
+    }
+
+    fn responses(&self) -> u64 {
+        self.before + self.processes.values().map(|process| process.responses.load(Relaxed)).sum::<u64>()
+    }
+}
+
+/// The main task of a process: it serves until it is asked to stop or cannot go on.
+async fn main(env: Env, config: Config, process: Arc<Process>, failures: Arc<Notify>) {
+    let mut broker = match Broker::start(env.clone(), config, Release::current()).await {
+        Ok(broker) => broker,
+        Err(error) => {
+            env.observe(Observation::Fatal { why: error.to_string() });
+            process.failed.store(true, Relaxed);
+            failures.notify_one();
+            return;
+        }
+    };
+    loop {
+        let woken = {
+            let asked = pin!(process.stop.notified());
+            let failed = pin!(broker.failed());
+            env.timeout(TELL, select(asked, failed)).await.map(|either| matches!(either, Either::Left(_)))
+        };
+        process.responses.store(broker.responses(), Relaxed);
+        match woken {
+            Err(_) => {}
+            Ok(true) => break,
+            Ok(false) => {
+                process.failed.store(true, Relaxed);
+                failures.notify_one();
+                return;
+            }
+        }
+    }
+    broker.stop().await;
+    process.stopped.store(true, Relaxed);
+}

@@ -1,0 +1,91 @@
+//! The end of a run: damaged disks are replaced, the cluster gets the time that it may take to recover, and every
+//! send gets an outcome.
+
+use std::sync::{Arc, Mutex};
+use std::time::Duration;
+
+use history::Setup;
+use history::hosts::host_of;
+use load::record::Recorder;
+use protocol::NodeId;
+use runtime::lock;
+use scenario::Scenario;
+use scenario::timers::{self, Bound, SECOND};
+use world::World;
+
+use crate::gauges::PartitionState;
+use crate::timeline;
+use crate::watch::Watch;
+
+/// Replaces every disk with damaged data, one after the other, each as soon as the other nodes can do without it.
+/// Otherwise the damage could stay unnoticed, since replicas do not read old data again.
+pub(super) async fn replace_disks(
+    world: &World,
+    watch: &Arc<Mutex<Watch>>,
+    driver: &mut timeline::Driver<'_>,
+    setup: &Setup,
+    bound: &Bound,
+) {
+    let watched = || lock(watch);
+    let rotten = watched().budget.rotten();
+    let due = world.now().0 + (1 + rotten.len() as u64) * bound.total_ns;
+    let mut left = rotten;
+    let several = setup.voters() > 1;
+    let mut since = world.now().0;
+    while !left.is_empty() && world.now().0 < due {
+        let now = world.now().0;
+        let next = left.iter().position(|node| watched().budget.may_replace(now, *node));
+        // The other nodes must not believe that a node leads which has lost its log.
+        let leads = |node: NodeId| watched().controller.is_some_and(|(_, leader)| leader == node);
+        match next {
+            Some(index) if several && leads(left[index]) => {
+                driver.take_down(&host_of(left[index]));
+                driver.wait_until(now + SECOND / 10).await;
+            }
+            Some(index) => {
+                driver.replace_disk(&host_of(left.remove(index)));
+                since = now;
+            }
+            None => {
+                // If the quorum's leader cannot read a part of its own log, no voter can copy that part, so a voter
+                // that needs it never recovers. But its disk may not be replaced before that voter has recovered.
+                // Therefore the leader is stopped, and the others elect a node that can read the log.
+                let unread = left.iter().find(|node| several && leads(**node) && since + bound.total_ns <= now);
+                unread.into_iter().for_each(|node| driver.take_down(&host_of(*node)));
+                driver.wait_until(now + SECOND / 10).await;
+            }
+        }
+    }
+}
+
+/// Waits until `due`, or until the present process of every broker serves and all replicas are in sync. Returns whether
+/// they are.
+pub(super) async fn await_whole(
+    world: &World,
+    watch: &Arc<Mutex<Watch>>,
+    driver: &mut timeline::Driver<'_>,
+    due: u64,
+) -> bool {
+    let is_whole = || {
+        let watch = lock(watch);
+        watch.partitions.values().all(PartitionState::is_whole) && watch.budget.do_all_serve()
+    };
+    let mut was_whole = false;
+    while world.now().0 < due {
+        // The second look leaves the brokers time to hear of the last change.
+        match (was_whole, is_whole()) {
+            (true, true) => return true,
+            (_, is_whole) => was_whole = is_whole,
+        }
+        driver.wait_until(due.min(world.now().0 + SECOND / 5)).await;
+    }
+    is_whole()
+}
+
+/// Waits until every send has an outcome, or had the time for one.
+pub(super) async fn settle(world: &World, scenario: &Scenario, recorder: &Recorder, healed_ns: u64) {
+    let due = healed_ns + timers::outcome_bound(scenario);
+    while recorder.pending() > 0 && world.now().0 < due {
+        world.sleep(Duration::from_millis(100)).await;
+    }
+}

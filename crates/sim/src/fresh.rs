@@ -1,0 +1,131 @@
+//! Sends a new record with acks=all to every partition until each is acknowledged: the proof that a cluster serves
+//! its clients again.
+
+use std::collections::BTreeMap;
+use std::sync::{Arc, Mutex};
+use std::time::Duration;
+
+use client::{Acks, Outcome, Producer, ProducerRecord};
+use history::{Send, SendOutcome};
+use load::record::Recorder;
+use load::value;
+use protocol::{Timestamp, TopicPartition};
+use runtime::{Env, lock};
+use scenario::{Scenario, Topic};
+
+use crate::brokers;
+
+/// The size of a value.
+const SIZE: usize = 64;
+
+/// The key of all records if there are compacted topics, which take no records without keys. No load uses it.
+const KEY: u64 = 1 << 40;
+
+/// How the last send to a partition ended.
+#[derive(Clone, PartialEq, Eq, Debug)]
+enum Answer {
+    Waiting,
+    Acknowledged,
+    Failed(String),
+}
+
+type Answers = Arc<Mutex<BTreeMap<u64, Answer>>>;
+
+pub struct FreshSends {
+    env: Env,
+    producer: Producer,
+    recorder: Recorder,
+    load: u16,
+    key: Option<u64>,
+    answers: Answers,
+    /// The last send to each partition.
+    sends: BTreeMap<TopicPartition, u64>,
+}
+
+impl FreshSends {
+    /// A producer that has sent nothing yet. `load` is the index in the history that its sends get. A send is given
+    /// up after `patience`.
+    pub fn new(env: &Env, scenario: &Scenario, recorder: &Recorder, load: u16, patience: Duration) -> Self {
+        let mut config = load::config::config(scenario, "core", brokers::bootstrap(scenario));
+        config.acks = Acks::All;
+        config.linger = Duration::ZERO;
+        // With one record for each partition there is no order to keep.
+        config.enable_idempotence = false;
+        config.delivery_timeout = patience;
+        let answers = Answers::default();
+        let producer = Producer::with_sink(env, config, {
+            let answers = Arc::clone(&answers);
+            let recorder = recorder.clone();
+            move |delivered| {
+                let (outcome, answer) = match &delivered.outcome {
+                    Outcome::Ok { offset, topic_id, .. } => {
+                        recorder.taken_by(delivered.tag, *topic_id);
+                        (SendOutcome::Ok(*offset), Answer::Acknowledged)
+                    }
+                    Outcome::Failed { error } => {
+                        (SendOutcome::Failed(load::records::code(error)), Answer::Failed(error.to_string()))
+                    }
+                    Outcome::Unknown { error } => {
+                        (SendOutcome::Unknown(load::records::code(error)), Answer::Failed(error.to_string()))
+                    }
+                };
+                recorder.done(delivered.tag, delivered.done.0, outcome);
+                lock(&answers).insert(delivered.tag, answer);
+            }
+        });
+        let key = scenario.topics.iter().any(Topic::is_compacted).then_some(KEY);
+        Self { env: env.clone(), producer, recorder: recorder.clone(), load, key, answers, sends: BTreeMap::new() }
+    }
+
+    fn answer(&self, partition: &TopicPartition) -> Option<Answer> {
+        let id = self.sends.get(partition)?;
+        lock(&self.answers).get(id).cloned()
+    }
+
+    pub fn is_acknowledged(&self, partition: &TopicPartition) -> bool {
+        self.answer(partition) == Some(Answer::Acknowledged)
+    }
+
+    /// Why the last send to this partition failed, if it did.
+    pub fn failure(&self, partition: &TopicPartition) -> Option<String> {
+        match self.answer(partition) {
+            Some(Answer::Failed(why)) => Some(why),
+            _ => None,
+        }
+    }
+
+    /// Sends to a partition unless a send is pending or was acknowledged.
+    pub fn send(&mut self, partition: &TopicPartition) {
+        if matches!(self.answer(partition), Some(Answer::Waiting | Answer::Acknowledged)) {
+            return;
+        }
+        let now = self.env.mono().0;
+        let id = self.recorder.intend(Send {
+            id: 0,
+            load: self.load,
+            client: 0,
+            partition: partition.clone(),
+            key: self.key,
+            is_tombstone: false,
+            intended_ns: now,
+            sent_ns: now,
+            done_ns: u64::MAX,
+            acks: -1,
+            connection: None,
+            size: SIZE as u32,
+            timestamp: Timestamp::NONE,
+            outcome: SendOutcome::Unresolved,
+        });
+        self.sends.insert(partition.clone(), id);
+        let record = ProducerRecord::new(partition.topic.clone(), value::make(id, SIZE)).to(partition.partition);
+        let record = match self.key {
+            Some(key) => record.keyed(load::records::key(key)),
+            None => record,
+        };
+        lock(&self.answers).insert(id, Answer::Waiting);
+        if let Err(error) = self.producer.submit(record, id) {
+            self.recorder.done(id, now, SendOutcome::Failed(load::records::code(&error)));
+            lock(&self.answers).insert(id, Answer::Failed(error.to_string()));
+        }
+    }
+}

@@ -1,0 +1,76 @@
+//! Counts partitions without a leader and partitions with fewer in-sync replicas than replicas, over time.
+//!
+//! The counts are updated by differences, since many partitions change one by one.
+
+use std::collections::BTreeMap;
+
+use protocol::{LeaderEpoch, NodeId};
+use report::measure::Gauge;
+
+#[derive(Debug, Default)]
+pub struct Gauges {
+    /// One entry for each instant at which something changed.
+    over_time: Vec<Gauge>,
+    leaderless: u32,
+    under_replicated: u32,
+    /// How many partitions have an ISR of each size. Invariant: no count is 0.
+    isr_sizes: BTreeMap<usize, u32>,
+}
+
+impl Gauges {
+    /// One entry for each instant at which something changed.
+    pub fn over_time(&self) -> &[Gauge] {
+        &self.over_time
+    }
+
+    /// Takes a change of a partition. `before` is `None` if the partition is new, `now` is `None` if it is gone.
+    pub fn change(&mut self, at_ns: u64, before: Option<&PartitionState>, now: Option<&PartitionState>) {
+        if let Some(before) = before {
+            self.leaderless -= u32::from(before.leader.is_none());
+            self.under_replicated -= u32::from(is_under_replicated(before));
+            let count = self.isr_sizes.get_mut(&before.isr.len()).expect("it was counted");
+            *count -= 1;
+            if *count == 0 {
+                self.isr_sizes.remove(&before.isr.len());
+            }
+        }
+        if let Some(now) = now {
+            self.leaderless += u32::from(now.leader.is_none());
+            self.under_replicated += u32::from(is_under_replicated(now));
+            *self.isr_sizes.entry(now.isr.len()).or_default() += 1;
+        }
+        let smallest = self.isr_sizes.first_key_value().map_or(0, |(size, _)| *size);
+        let gauge = Gauge {
+            at_ns,
+            leaderless: self.leaderless,
+            under_replicated: self.under_replicated,
+            isr_min: u32::try_from(smallest).unwrap_or(u32::MAX),
+        };
+        match self.over_time.last_mut() {
+            Some(last) if last.at_ns == at_ns => *last = gauge,
+            _ => self.over_time.push(gauge),
+        }
+    }
+}
+
+fn is_under_replicated(state: &PartitionState) -> bool {
+    state.isr.len() < state.replicas.len()
+}
+
+/// A partition as the controller committed it last.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub struct PartitionState {
+    pub leader: NodeId,
+    pub leader_epoch: LeaderEpoch,
+    pub partition_epoch: i32,
+    pub isr: Vec<NodeId>,
+    /// The preferred leader comes first.
+    pub replicas: Vec<NodeId>,
+}
+
+impl PartitionState {
+    /// Whether it has a leader, and all replicas are in sync.
+    pub fn is_whole(&self) -> bool {
+        !self.leader.is_none() && self.isr.len() == self.replicas.len()
+    }
+}

@@ -1,0 +1,32 @@
+//! The end of consumer groups: they get the time that a rebalance may take, their members end, and then the
+//! coordinators are asked what they know.
+
+use history::GroupEnd;
+use load::groups::{WRITTEN, describe};
+use load::record::Recorder;
+use load::start::READER;
+use scenario::{Scenario, timers};
+use world::World;
+
+use crate::{brokers, timeline};
+
+/// The answers about each group, and when the members had ended.
+pub(super) async fn end(
+    world: &World,
+    scenario: &Scenario,
+    driver: &mut timeline::Driver<'_>,
+    recorder: &Recorder,
+) -> (Vec<GroupEnd>, u64) {
+    if scenario.groups().next().is_none() {
+        return (Vec::new(), world.now().0);
+    }
+    let due = world.now().0 + timers::group_bound(scenario);
+    while world.now().0 < due && !recorder.are_groups_whole(world.now().0) {
+        driver.wait_until(due.min(world.now().0 + timers::SECOND / 2)).await;
+    }
+    recorder.end_groups();
+    let ended_ns = world.now().0;
+    world.sleep(WRITTEN).await;
+    let Some(env) = driver.cluster().env(READER).cloned() else { return (Vec::new(), ended_ns) };
+    (describe(scenario, &env, brokers::bootstrap(scenario), &|| world.now().0).await, ended_ns)
+}

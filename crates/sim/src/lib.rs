@@ -1,0 +1,95 @@
+//! Carries out a scenario in a world and judges the run.
+//!
+//! [`run`] is a function of scenario, seed, planted bug and build. The world's time starts at 0. The phases begin at
+//! a whole second, once the cluster has formed; reports call the time before that the phase `setup`. After the last
+//! phase everything is healed, and the cluster gets the time that it may take to recover, which follows from its
+//! time-outs. Then a new consumer reads every partition.
+
+mod brokers;
+pub mod budget;
+pub mod cluster;
+mod core;
+mod ending;
+mod evidence;
+mod fail_fast;
+mod fresh;
+mod gauges;
+mod goals;
+mod groups;
+mod outcome;
+mod overload;
+mod stages;
+mod start;
+mod stuck;
+mod timeline;
+mod triggers;
+mod twins;
+mod verdict;
+mod watch;
+
+use scenario::{Scenario, hardware};
+use world::World;
+
+pub use evidence::{Detail, Evidence};
+pub use outcome::{Options, Outcome, Recorded};
+pub use scenario::node::{CONTROLLER_PORT, PORT, node_properties};
+pub use start::check_trace;
+pub use watch::TraceOf;
+pub use world::{CHECKPOINT_EVERY, SentFrame};
+
+/// Runs the plan that the seed makes of a scenario. `progress` is called with the world's time now and then.
+pub fn run(scenario: &Scenario, options: &Options, progress: &mut dyn FnMut(u64)) -> Result<Outcome, String> {
+    run_with_evidence(scenario, options, Detail::default(), progress).map(|(outcome, _)| outcome)
+}
+
+/// Like [`run`], and also returns what happened. The run and its trace hash do not depend on `detail`.
+pub fn run_with_evidence(
+    scenario: &Scenario,
+    options: &Options,
+    detail: Detail,
+    progress: &mut dyn FnMut(u64),
+) -> Result<(Outcome, Evidence), String> {
+    let finished = carry_out(scenario, options, detail, false, progress).map_err(|error| error.to_string())?;
+    Ok((finished.outcome, finished.evidence))
+}
+
+/// Everything that a run leaves.
+#[derive(Clone, Debug)]
+#[non_exhaustive]
+pub struct Finished {
+    pub outcome: Outcome,
+    pub evidence: Evidence,
+    /// What the black-box checks have read, if it was asked for.
+    pub history: Option<history::Run<'static>>,
+}
+
+/// Why a run has no result.
+#[derive(Debug, thiserror::Error)]
+#[non_exhaustive]
+pub enum RunError {
+    /// A node cannot start with the properties of the scenario.
+    #[error("{0}")]
+    Configuration(String),
+    /// Nothing more could happen in the world before the run was over.
+    #[error("{0}")]
+    Stalled(world::Stalled),
+}
+
+/// Like [`run_with_evidence`], with a typed error, and with a copy of the history if `keeps_history` is set.
+pub fn carry_out(
+    scenario: &Scenario,
+    options: &Options,
+    detail: Detail,
+    keeps_history: bool,
+    progress: &mut dyn FnMut(u64),
+) -> Result<Finished, RunError> {
+    let scenario = &scenario.derive(options.seed);
+    let config = hardware::world_config(scenario);
+    let collected = World::run_with(options.seed, config, |world| {
+        stages::carry_out(world, scenario, options, detail, keeps_history, progress)
+    });
+    let mut collected = collected.map_err(RunError::Stalled)?.map_err(RunError::Configuration)?;
+    let history = collected.history.take();
+    let (outcome, evidence) = verdict::judge(scenario, options, collected);
+    Ok(Finished { outcome, evidence, history })
+}

@@ -1,0 +1,68 @@
+//! The options of a run and its outcome.
+
+use std::ops::Range;
+
+use audit::event;
+use report::{Build, RunResult};
+use serde::{Deserialize, Serialize};
+use world::{TraceHash, World};
+
+use crate::watch::TraceOf;
+
+/// How a scenario is run.
+#[derive(Clone, Debug)]
+pub struct Options {
+    /// The path of the scenario's file, as given.
+    pub path: String,
+    /// The values of `--set`.
+    pub sets: Vec<String>,
+    pub seed: u64,
+    /// The hosts whose events go into the trace; `None` means no trace.
+    pub trace: Option<TraceOf>,
+    /// The program that runs.
+    pub build: Build,
+    /// The numbers of the events to keep, to find where two runs diverge.
+    pub record: Option<Range<u64>>,
+}
+
+/// What a run returns.
+#[derive(Clone, Debug)]
+pub struct Outcome {
+    pub result: RunResult,
+    /// The lines of the trace, if one was wanted.
+    pub trace: Vec<String>,
+    /// The trace's hash after every thousandth event.
+    pub checkpoints: Vec<TraceHash>,
+    /// The events of [`Options::record`].
+    pub recorded: Vec<Recorded>,
+}
+
+/// An event of the world as the trace's hash saw it.
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
+pub struct Recorded {
+    /// Its number in the run, from 1.
+    pub id: u64,
+    /// True time.
+    pub at_ns: u64,
+    /// The name of a host, or `world`.
+    pub host: String,
+    /// What happened, in a few words.
+    pub text: String,
+    /// The number of the event that caused this one; 0 if it is not known.
+    pub cause: u64,
+    /// The trace's hash before the event.
+    pub before: String,
+}
+
+impl Recorded {
+    pub(super) fn of(event: &world::Recorded, world: &World) -> Self {
+        Self {
+            id: event.id,
+            at_ns: event.at.0,
+            host: event.host.map_or("world".to_owned(), |host| world.name(host).to_string()),
+            text: event.what.as_ref().map_or_else(|| event.text.clone(), event::describe),
+            cause: event.cause.0,
+            before: event.before.to_string(),
+        }
+    }
+}

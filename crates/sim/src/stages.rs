@@ -1,0 +1,447 @@
+//! The part of a run that happens in the world, stage by stage: build, form, play, end, collect.
+//!
+//! Each stage leaves behind what the next one needs; [`carry_out`] shows their order.
+
+use std::sync::{Arc, Mutex};
+use std::time::Duration;
+
+use audit::RunEnd;
+use check::Finding;
+use history::Run;
+use history::hosts::{DEVICE, host_of};
+use history::{CoreEnd, GroupEnd, ReadBack, Setup, Stuck};
+use load::producer::RunningProducers;
+use load::record::Recorder;
+use load::start::READER;
+use load::start::{Loads, echo_partition, load_infos};
+use load::{read_back, refusals};
+use protocol::TopicPartition;
+use report::measure::{FaultSpan, Gauge, Logs, RampRow, Window};
+use report::reigns::Reigns;
+use report::{CoreRow, Crash, OverloadRow, ReachRow, SkippedRow, Usage};
+use runtime::{Observation, lock};
+use scenario::timers::{self, Bound, SECOND};
+use scenario::{Scenario, Sides, setup};
+use world::{Tape, Time, TraceHash, World};
+
+use crate::brokers::{self, Brokers};
+use crate::budget::{self, Budget};
+use crate::cluster::{EchoServers, Program, SimulatedCluster};
+use crate::evidence::{Detail, Evidence};
+use crate::fail_fast::FailFast;
+use crate::outcome::{Options, Recorded};
+use crate::overload::{self, Busy};
+use crate::timeline::Driver;
+use crate::watch::Watch;
+use crate::{core, ending, groups, start, stuck};
+
+/// The longest time that a run waits for a recovery. With time-outs that allow more, it ends when the cluster is whole.
+const RECOVERY_MAX_NS: u64 = 3_600 * SECOND;
+
+/// What the world's part of a run leaves behind.
+pub(super) struct Collected {
+    pub(super) windows: Vec<Window>,
+    pub(super) faults: Vec<FaultSpan>,
+    /// For each fault: whether it hit the active controller.
+    pub(super) controller_lost: Vec<bool>,
+    /// For each fault of a link: its sides.
+    pub(super) sides: Vec<Option<Sides>>,
+    pub(super) reigns: Reigns,
+    pub(super) overload: Option<OverloadRow>,
+    /// Faults that found no host, and loads that the configuration let write nothing.
+    pub(super) misses: Vec<String>,
+    pub(super) skipped: Vec<SkippedRow>,
+    pub(super) core: Option<CoreRow>,
+    pub(super) end: RunEnd,
+    /// What the black-box checks have read, if it was asked for.
+    pub(super) history: Option<Run<'static>>,
+    pub(super) logs: Logs,
+    /// The sends without an outcome, as the recorder counted them.
+    pub(super) pending: u64,
+    pub(super) trace_hash: String,
+    pub(super) events: u64,
+    pub(super) gauges: Vec<Gauge>,
+    pub(super) elections: Vec<u64>,
+    pub(super) candidacies: Vec<u64>,
+    /// Without the history, which is in `end`.
+    pub(super) evidence: Evidence,
+    pub(super) crashes: Vec<Crash>,
+    pub(super) stops: Vec<Crash>,
+    pub(super) reached: Vec<ReachRow>,
+    pub(super) findings: Vec<Finding>,
+    pub(super) trace: Vec<String>,
+    pub(super) checkpoints: Vec<TraceHash>,
+    pub(super) recorded: Vec<Recorded>,
+    pub(super) produce_requests: u64,
+    pub(super) requests: u64,
+    pub(super) usage: Usage,
+    pub(super) ramps: Vec<RampRow>,
+    pub(super) without_coordinator: Vec<String>,
+}
+
+/// Carries a scenario out in a new world.
+pub(super) async fn carry_out(
+    world: World,
+    scenario: &Scenario,
+    options: &Options,
+    detail: Detail,
+    keeps_history: bool,
+    progress: &mut dyn FnMut(u64),
+) -> Result<Collected, String> {
+    let mut stage = Stage::build(&world, scenario, options, progress)?;
+    world.record_frames(Tape::new(detail.most, detail.until_ns));
+    lock(&stage.watch).traffic = Tape::new(detail.most, detail.until_ns);
+    let formed = stage.form().await;
+    let played = stage.play(formed).await;
+    let fail_fast = stage.fail_fast.clone();
+    let ended = if played.stopped { None } else { fail_fast.unless_failed(stage.end()).await };
+    let ended = ended.unwrap_or_else(|| stage.stop());
+    Ok(stage.collect(played, ended, keeps_history))
+}
+
+/// The hosts of a run, with what drives and watches them.
+struct Stage<'a> {
+    world: World,
+    scenario: &'a Scenario,
+    setup: Setup,
+    producers: RunningProducers,
+    driver: Driver<'a>,
+    recorder: Recorder,
+    watch: Arc<Mutex<Watch>>,
+    fail_fast: FailFast,
+}
+
+/// How the forming of the cluster ended.
+struct Formed {
+    /// How busy the hardware was when it began.
+    busy: Busy,
+    /// When the phases begin, ns.
+    origin: u64,
+    /// `Err` says what was missing.
+    result: Result<(), String>,
+}
+
+/// What is known when the loads end.
+struct Played {
+    loads_ended_ns: u64,
+    /// How busy the hardware was at the beginning of the loads, and at the first fault or else at the end.
+    busy: (Busy, Busy),
+    /// Whether there was a fault.
+    struck: bool,
+    /// Whether `fail_fast` has stopped the phases.
+    stopped: bool,
+    without_coordinator: Vec<String>,
+}
+
+/// How everything was healed and read back.
+#[derive(Default)]
+struct Ended {
+    /// Whether `fail_fast` has stopped the run, so that nothing was read back.
+    stopped: bool,
+    core: Option<CoreEnd>,
+    core_row: Option<CoreRow>,
+    healed_ns: u64,
+    bound: Bound,
+    read_back: ReadBack,
+    stuck: Vec<Stuck>,
+    groups: Vec<GroupEnd>,
+    groups_ended_ns: u64,
+}
+
+impl<'a> Stage<'a> {
+    /// Makes the hosts, connects checkers and records to the world's events, and starts a process on each host.
+    fn build(
+        world: &World,
+        scenario: &'a Scenario,
+        options: &Options,
+        progress: &'a mut dyn FnMut(u64),
+    ) -> Result<Self, String> {
+        if let Some(window) = &options.record {
+            world.record(window.clone());
+        }
+        let setup = setup::setup(scenario);
+        let watch = Arc::new(Mutex::new(Watch::new(
+            audit::all(&setup),
+            budget(scenario, &setup),
+            &scenario.expect.reach,
+            options.trace.clone(),
+        )));
+        let watched = || lock(&watch);
+        watched().ends_when_full = scenario.cluster.conduct().is_kafka();
+        let fail_fast = FailFast::new(scenario, &watched());
+        world.on_event(Box::new({
+            let watch = Arc::clone(&watch);
+            let world = world.clone();
+            let fail_fast = fail_fast.clone();
+            move |event| {
+                let mut watch = lock(&watch);
+                if let (Observation::QuorumTrimmed { .. } | Observation::QuorumSnapshot { .. }, Some(host)) =
+                    (&event.what, event.host)
+                {
+                    let files = world.files_where(host, DEVICE, |path| path.starts_with("__cluster_metadata-0/"));
+                    watch.before_trim(host.0, files, world.damage(host, DEVICE));
+                }
+                watch.event(event);
+                fail_fast.examine(&watch);
+            }
+        }));
+        let partitions = if scenario.needs_cluster() {
+            setup.partitions().collect()
+        } else {
+            scenario.loads.iter().map(|load| echo_partition(&load.name.value)).collect()
+        };
+        let recorder = Recorder::new(load_infos(scenario), partitions, Some(Box::new(watched().topics())));
+        let program: Box<dyn Program> =
+            if scenario.needs_cluster() { Box::new(Brokers::new(scenario)?) } else { Box::new(EchoServers) };
+        let clients = start::client_hosts(scenario);
+        let mut hosts = SimulatedCluster::new(world, scenario, program, &clients, |id, name, node| {
+            watched().name_host(id.0, name, node);
+        });
+        hosts.before_start({
+            let watch = Arc::clone(&watch);
+            move |disk| lock(&watch).before_start(disk)
+        });
+        for name in scenario.cluster.hosts().iter().chain(&clients) {
+            hosts.start(name);
+        }
+        let driver = Driver::new(world, scenario, Arc::clone(&watch), recorder.clone(), hosts, progress);
+        let producers = RunningProducers::default();
+        Ok(Self { world: world.clone(), scenario, setup, producers, driver, recorder, watch, fail_fast })
+    }
+
+    /// Waits until the cluster serves, and then for the next whole second, at which the phases begin.
+    async fn form(&mut self) -> Formed {
+        let busy = Busy::now(&self.world, self.scenario);
+        let result = start::form(&self.world, self.scenario, &self.setup, &self.watch, &mut self.driver).await;
+        let origin = (self.world.now().0 / SECOND + 1) * SECOND;
+        self.world.sleep_until(Time(origin)).await;
+        lock(&self.watch).goals.count_from(origin);
+        self.driver.timeline.windows.push(Window {
+            name: "setup".to_owned(),
+            start_ns: 0,
+            end_ns: origin,
+            measured: false,
+        });
+        Formed { busy, origin, result }
+    }
+
+    /// Starts the loads and lets all phases pass. A cluster that has not formed gets neither.
+    async fn play(&mut self, formed: Formed) -> Played {
+        let Formed { mut busy, origin, result } = formed;
+        let mut stopped = false;
+        match result {
+            Ok(()) => {
+                busy = Busy::now(&self.world, self.scenario);
+                let of_phases = &self.driver.timeline.rate();
+                let world = &self.world;
+                let scenario = self.scenario;
+                let hosts = self.driver.cluster();
+                let recorder = &self.recorder;
+                let producers = &self.producers;
+                let bootstrap = &brokers::bootstrap(scenario);
+                let loads = Loads {
+                    scenario,
+                    recorder,
+                    producers,
+                    bootstrap,
+                    origin,
+                    of_phases,
+                    stream: &|name| world.rng(name),
+                };
+                loads.start_echo(hosts);
+                loads.start(hosts);
+                stopped = self.fail_fast.unless_failed(player::phases::play(&mut self.driver)).await.is_none();
+                player::phases::end_phase(&mut self.driver);
+            }
+            Err(message) => {
+                let crash = Crash { at_ns: origin, host: "cluster".to_owned(), message };
+                lock(&self.watch).crashes.push(crash);
+            }
+        }
+        let loads_ended_ns = self.world.now().0;
+        let struck = self.driver.busy_before.is_some();
+        let busy = (busy, self.driver.busy_before.take().unwrap_or_else(|| Busy::now(&self.world, self.scenario)));
+        self.recorder.end(loads_ended_ns);
+        self.driver.usage.happened = lock(&self.watch).goals.happened.clone().into_iter().collect();
+        Played { loads_ended_ns, busy, struck, stopped, without_coordinator: self.without_coordinator() }
+    }
+
+    /// The partitions of groups and transactions that can take no records now.
+    fn without_coordinator(&self) -> Vec<String> {
+        let up = self.driver.up();
+        let watch = lock(&self.watch);
+        let mut stopped = Vec::new();
+        for (topic, least) in
+            [("__consumer_offsets", "min.insync.replicas"), ("__transaction_state", "transaction.state.log.min.isr")]
+        {
+            let least = usize::try_from(timers::number(self.scenario, least)).unwrap_or(1);
+            for (partition, state) in watch.partitions.iter().filter(|(partition, _)| partition.topic == topic) {
+                let is_whole = state.isr.len() >= least.min(state.replicas.len())
+                    && state.isr.iter().all(|node| up.contains(&host_of(*node)));
+                stopped.extend((state.leader.is_none() || !is_whole).then(|| partition.to_string()));
+            }
+        }
+        stopped
+    }
+
+    /// Heals everything, gives the cluster the time that it may take to recover, and reads every partition.
+    async fn end(&mut self) -> Ended {
+        let Self { world, scenario, setup, driver, recorder, watch, .. } = self;
+        let mut core = None;
+        if scenario.core_first && scenario.needs_cluster() {
+            core = core::phase(world, scenario, setup, watch, driver, recorder).await;
+        }
+        let (core, core_row) = core.unzip();
+        driver.heal_all().await;
+        let bound = timers::progress_bound(scenario, recorder.written(world.now().0));
+        if core.is_some() || scenario.needs_cluster() && scenario.faults.iter().any(|fault| fault.within_budget) {
+            ending::replace_disks(world, watch, driver, setup, &bound).await;
+        }
+        let healed_ns = world.now().0;
+        let mut patience = Duration::from_secs(60);
+        if scenario.needs_cluster() && (scenario.early_end || bound.total_ns > RECOVERY_MAX_NS) {
+            if !ending::await_whole(world, watch, driver, healed_ns + bound.total_ns.min(RECOVERY_MAX_NS)).await {
+                // A partition that has not recovered in all that time will not be read.
+                patience = Duration::from_secs(2);
+            }
+        } else if scenario.needs_cluster() {
+            driver.wait_until(healed_ns + bound.total_ns).await;
+        }
+        ending::settle(world, scenario, recorder, healed_ns).await;
+        let mut read_back = ReadBack::default();
+        if scenario.needs_cluster()
+            && let Some(env) = driver.cluster().env(READER).cloned()
+        {
+            let partitions: Vec<TopicPartition> = setup.partitions().collect();
+            let bootstrap = brokers::bootstrap(scenario);
+            let began_ns = Some(world.now().0);
+            read_back = read_back::read_back(scenario, &env, bootstrap, recorder, &partitions, patience).await;
+            read_back.began_ns = began_ns;
+        }
+        // The disks are looked at right after this, before a coordinator notices that the members are gone.
+        let (groups, groups_ended_ns) = groups::end(world, scenario, driver, recorder).await;
+        let watch = lock(watch);
+        let stuck = stuck::at_the_end(scenario, setup, &watch, &driver.up(), &read_back);
+        Ended { stopped: false, core, core_row, healed_ns, bound, read_back, stuck, groups, groups_ended_ns }
+    }
+
+    /// Ends the run as it is.
+    fn stop(&self) -> Ended {
+        let now = self.world.now().0;
+        Ended { stopped: true, healed_ns: now, groups_ended_ns: now, ..Ended::default() }
+    }
+
+    /// Gathers what was recorded, and lets the checkers judge it.
+    fn collect(mut self, played: Played, ended: Ended, keeps_history: bool) -> Collected {
+        let world = &self.world;
+        let scenario = self.scenario;
+        let driver = &mut self.driver;
+        let Played { loads_ended_ns, busy, struck, without_coordinator, .. } = played;
+        let Ended { stopped, core, core_row, healed_ns, bound, read_back, mut stuck, groups, groups_ended_ns } = ended;
+        let disks = if scenario.needs_cluster() { driver.cluster().disks() } else { Vec::new() };
+        let requests = driver.cluster().responses();
+        let faults = driver.take_faults();
+        let windows = std::mem::take(&mut driver.timeline.windows);
+        let mut watch = lock(&self.watch);
+        let history = self.recorder.take();
+        driver.timeline.misses.extend(refusals::find(&history));
+        let overload = overload::find(world, scenario, &history, (&busy.0, &busy.1), struck);
+        if let Some(overload) = overload.as_ref().filter(|overload| overload.is_certain()) {
+            stuck::for_overload(&mut stuck, &overload.sentence());
+        }
+        let mut end = RunEnd {
+            setup: self.setup.clone(),
+            topics: watch.topics(),
+            history,
+            read_back,
+            losses: watch.losses.clone(),
+            crashes: std::mem::take(&mut watch.fallen),
+            spoilt: watch.given_up_by_disk.iter().copied().collect(),
+            disks,
+            healed_ns,
+            progress_bound_ns: bound.total_ns,
+            service_bound_ns: timers::service_bound(scenario),
+            core,
+            stuck,
+            overloaded: overload.as_ref().is_some_and(OverloadRow::is_certain),
+            groups,
+            groups_ended_ns,
+            loads_ended_ns,
+            ended_ns: world.now().0,
+        };
+        watch.topics().rename_run_end(&mut end);
+        let mut checkers = watch.take_checkers();
+        let mut findings = match &mut checkers {
+            // Without a cluster there is nothing to judge.
+            _ if self.setup.nodes.is_empty() => Vec::new(),
+            checkers if stopped => audit::judge_stopped(checkers),
+            checkers => audit::judge(checkers, &end),
+        };
+        driver.usage.excused = audit::excused(&checkers);
+        // Without groups their checks have nothing to judge. The report leaves them out unless the scenario names them.
+        let asked = |slug: &str| self.scenario.expect.safety.iter().any(|wanted| wanted == slug);
+        findings.retain(|it| scenario.groups().next().is_some() || !it.id.starts_with("C-GRP-") || asked(it.slug));
+        findings.retain(|it| {
+            !end.setup.transacted.is_empty() || !check::transactions::is_of_transactions(it.id) || asked(it.slug)
+        });
+        let logs = watch.removals.logs(&end, &self.recorder.deleted_ns());
+        let history = keeps_history.then(|| audit::history_of(&end, &watch.milestones).into_owned());
+        end.history.name();
+        let reached = watch.goals.reached().map(|(reach, reached)| ReachRow {
+            what: reach.text.value.clone(),
+            times: reached.times,
+            first_ns: reached.first_ns,
+        });
+        let reached = reached.collect();
+        Collected {
+            windows,
+            faults,
+            controller_lost: std::mem::take(&mut driver.controller_lost),
+            sides: std::mem::take(&mut driver.timeline.sides),
+            reigns: std::mem::take(&mut watch.reigns),
+            overload,
+            misses: std::mem::take(&mut driver.timeline.misses),
+            skipped: std::mem::take(&mut driver.timeline.skipped),
+            core: core_row,
+            end,
+            history,
+            logs,
+            pending: self.recorder.pending(),
+            trace_hash: world.trace_hash().to_string(),
+            events: world.counters().events,
+            gauges: watch.gauges.over_time().to_vec(),
+            elections: watch.elections.clone(),
+            candidacies: watch.candidacies.clone(),
+            evidence: Evidence {
+                milestones: std::mem::take(&mut watch.milestones),
+                traffic: watch.traffic.take(),
+                messages: world.take_frames(),
+                hosts: watch.hosts.clone(),
+                ..Evidence::default()
+            },
+            crashes: watch.crashes.clone(),
+            stops: watch.stops.clone(),
+            reached,
+            findings,
+            trace: watch.take_trace(),
+            checkpoints: world.checkpoints().iter().map(|checkpoint| checkpoint.hash).collect(),
+            recorded: world.recorded().iter().map(|event| Recorded::of(event, world)).collect(),
+            usage: std::mem::take(&mut driver.usage),
+            ramps: driver.timeline.take_ramps(),
+            without_coordinator,
+            produce_requests: self.producers.requests(),
+            requests,
+        }
+    }
+}
+
+/// The fault budget of a run. It waits for changes that have begun: a fencing takes at most a broker's session, and a
+/// change of an ISR a request's time-out; either is committed within the time-out of the quorum's requests.
+fn budget(scenario: &Scenario, setup: &Setup) -> Budget {
+    let ms = |name: &str| timers::ms(scenario, name);
+    let settle_ns = ms("broker.session.timeout.ms")
+        + timers::fencing_delay(scenario)
+        + ms("request.timeout.ms")
+        + ms("controller.quorum.request.timeout.ms");
+    Budget::new(&budget::Config { setup: setup.clone(), settle_ns })
+}

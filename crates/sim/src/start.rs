@@ -1,0 +1,115 @@
+//! The beginning of a run: the hosts of the clients, the forming of the cluster, the start of the loads.
+
+use std::sync::{Arc, Mutex};
+use std::time::Duration;
+
+use history::Setup;
+use history::hosts::original_of;
+use load::start::READER;
+use load::topics::create_topics;
+use runtime::lock;
+use scenario::Scenario;
+use scenario::timers::SECOND;
+use world::World;
+
+use crate::watch::{self, TraceOf};
+use crate::{brokers, timeline};
+
+/// The names of all client hosts.
+pub(super) fn client_hosts(scenario: &Scenario) -> Vec<String> {
+    if !scenario.needs_cluster() {
+        return Vec::new();
+    }
+    let mut hosts = vec![READER.to_owned()];
+    hosts.extend(scenario.client_hosts());
+    hosts
+}
+
+/// Checks that every host of a trace exists in the run of a plan. `Err` names the one that does not, and those that do.
+pub fn check_trace(plan: &Scenario, trace: &TraceOf) -> Result<(), String> {
+    let TraceOf::Hosts(wanted) = trace else { return Ok(()) };
+    let mut hosts = plan.cluster.hosts();
+    hosts.push("world".to_owned());
+    hosts.extend(client_hosts(plan));
+    let exists = |host: &str| hosts.iter().any(|known| known == original_of(host).unwrap_or(host));
+    let Some(unknown) = wanted.iter().find(|host| !exists(host)) else { return Ok(()) };
+    const SHOWN: usize = 12;
+    let shown = hosts[..hosts.len().min(SHOWN)].join(", ");
+    let more = if hosts.len() > SHOWN { format!(" and {} more", hosts.len() - SHOWN) } else { String::new() };
+    Err(format!("there is no host `{unknown}`; hosts: {shown}{more}"))
+}
+
+/// Waits until the brokers serve and the topics exist with full ISRs. `Err` says what was missing.
+pub(super) async fn form(
+    world: &World,
+    scenario: &Scenario,
+    setup: &Setup,
+    watch: &Arc<Mutex<watch::Watch>>,
+    driver: &mut timeline::Driver<'_>,
+) -> Result<(), String> {
+    if !scenario.needs_cluster() {
+        return Ok(());
+    }
+    let watched = || lock(watch);
+    let brokers = usize::try_from(scenario.cluster.brokers).unwrap_or(0);
+    let serving = || watched().unfenced.values().filter(|unfenced| **unfenced).count();
+    while serving() < brokers {
+        if world.now().0 > FORM_NS {
+            return Err(format!("no cluster within 60s: {} of {brokers} brokers serve", serving()));
+        }
+        world.sleep(Duration::from_millis(10)).await;
+        driver.report_progress();
+    }
+    let env = driver.cluster().env(READER).cloned().ok_or("no host for the admin client")?;
+    if !scenario.topics.is_empty() {
+        create_topics(scenario, &env, brokers::bootstrap(scenario)).await?;
+    }
+    while !watch::is_whole(&watched(), setup) {
+        if world.now().0 > FORM_NS {
+            return Err("the topics were not whole within 60s".to_owned());
+        }
+        world.sleep(Duration::from_millis(10)).await;
+        driver.report_progress();
+    }
+    Ok(())
+}
+
+/// How long the cluster may take to form.
+const FORM_NS: u64 = 60 * SECOND;
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_trace_of_an_unknown_host_is_refused() {
+        let plan = scenario::good(
+            r#"schema = 1
+name  = "trace"
+about = "Whose events may be traced."
+
+[cluster]
+brokers = 2
+
+[topics.orders]
+
+[load.writers]
+produce = "orders"
+rate    = "10/s"
+
+[timeline]
+phases = [{ name = "steady", for = "1s" }]
+
+[expect]
+safety = "all"
+"#,
+        );
+        let check = |host: &str| check_trace(&plan, &TraceOf::Hosts(vec![host.to_owned()]));
+        for host in ["b2", "b2-twin", "world", "writers-1", "reader"] {
+            assert_eq!(check(host), Ok(()), "{host}");
+        }
+        let hosts = "b1, b2, world, reader, writers-1";
+        assert_eq!(check("b9"), Err(format!("there is no host `b9`; hosts: {hosts}")));
+        assert_eq!(check_trace(&plan, &TraceOf::All), Ok(()));
+    }
+}

@@ -1,0 +1,46 @@
+//! Asks the fault budget whether a fault of a random plan may begin.
+
+use history::hosts::{DEVICE, node_id, partition_of_file};
+use player::Refusal;
+use scenario::{Action, FaultLine, ProcessAction};
+
+use crate::budget::{BudgetRefusal, Impact};
+use crate::timeline::driver::Driver;
+
+impl Driver<'_> {
+    /// Whether a fault of a random plan may begin.
+    pub(super) fn admit(&mut self, line: &FaultLine, hosts: &[String], impact: &Impact) -> Result<(), Refusal> {
+        let down = hosts.iter().find(|host| !line.action.downs().is_empty() && !self.cluster.is_up(host));
+        let counted = self.lasting().filter(|applied| applied.counted).count();
+        let limit = self.scenario.max_concurrent.map_or(usize::MAX, |limit| limit as usize);
+        let now = self.now();
+        let (reason, why) = if let Some(host) = down {
+            ("nobody", format!("{host} is down already"))
+        } else if impact.harms_data().next().is_some() && self.is_placing_replicas() {
+            ("budget", "partitions are being created, and they rely on the disks that are sound now".to_owned())
+        } else {
+            let refusal = if counted >= limit {
+                Some(BudgetRefusal::Concurrent { active: counted })
+            } else {
+                self.with_watch(|watch| watch.budget.ask(now, impact)).err().or_else(|| self.loses_segment(line, hosts))
+            };
+            match refusal {
+                None => return Ok(()),
+                Some(refusal) => (refusal.word(), refusal.to_string()),
+            }
+        };
+        Err(Refusal { reason, why })
+    }
+
+    /// Refuses a power failure that takes a compacted segment while it is renamed. No broker can tell that gap from
+    /// one that compaction has left, so the replica would stay in sync.
+    fn loses_segment(&self, line: &FaultLine, hosts: &[String]) -> Option<BudgetRefusal> {
+        let cuts_power = matches!(line.action, Action::Process(ProcessAction::PowerOff { .. }));
+        hosts.iter().filter(|_| cuts_power).find_map(|host| {
+            let files = self.world.endangered_files(self.cluster.id(host)?, DEVICE);
+            let partition =
+                files.iter().filter(|path| path.ends_with(".log")).find_map(|path| partition_of_file(path))?;
+            Some(BudgetRefusal::Partition { partition, damaged: vec![node_id(host)] })
+        })
+    }
+}

@@ -1,0 +1,130 @@
+//! The state of [`Driver`] and its basic functions.
+
+use std::collections::BTreeSet;
+use std::pin::pin;
+use std::sync::{Arc, Mutex};
+
+use futures_util::future::select;
+use load::record::Recorder;
+use player::Timeline;
+use report::Usage;
+use report::measure::FaultSpan;
+use report::meters::Meters;
+use runtime::lock;
+use scenario::Scenario;
+use world::{FaultId, Time, World};
+
+use crate::cluster::SimulatedCluster;
+use crate::overload::Busy;
+use crate::timeline::state::{self, Applied};
+use crate::watch::Watch;
+
+/// The hosts of a world, as the player and the end of a run act on them.
+pub struct Driver<'a> {
+    pub(super) world: World,
+    pub(super) scenario: &'a Scenario,
+    pub(super) watch: Arc<Mutex<Watch>>,
+    pub(super) recorder: Recorder,
+    pub(super) cluster: SimulatedCluster,
+    pub(super) progress: &'a mut dyn FnMut(u64),
+    pub timeline: Timeline<'a>,
+    pub(super) applied: Vec<Applied>,
+    pub(super) stopping: Vec<(String, usize)>,
+    pub(super) processes: state::ProcessFaults,
+    pub(super) topics: state::TopicJobs,
+    /// Hosts that were frozen for the core phase, with the fault that freezes them.
+    pub(super) frozen: Vec<(String, Option<FaultId>)>,
+    /// What the measured phases have used.
+    pub usage: Usage,
+    /// The accounts at the beginning of the phase that is running.
+    pub(super) phase_began: Option<Meters>,
+    /// The same for the step of a ramp.
+    pub(super) step_began: Option<Meters>,
+    /// For each fault: whether it hit the active controller.
+    pub controller_lost: Vec<bool>,
+    /// How busy the hardware was when the first fault began.
+    pub busy_before: Option<Busy>,
+}
+
+impl<'a> Driver<'a> {
+    /// A driver of hosts that are already running.
+    pub fn new(
+        world: &World,
+        scenario: &'a Scenario,
+        watch: Arc<Mutex<Watch>>,
+        recorder: Recorder,
+        cluster: SimulatedCluster,
+        progress: &'a mut dyn FnMut(u64),
+    ) -> Self {
+        Self {
+            world: world.clone(),
+            timeline: Timeline::new(scenario, recorder.clone()),
+            usage: Usage::of(scenario),
+            scenario,
+            watch,
+            recorder,
+            cluster,
+            progress,
+            applied: Vec::new(),
+            stopping: Vec::new(),
+            processes: state::ProcessFaults::default(),
+            topics: state::TopicJobs::default(),
+            frozen: Vec::new(),
+            phase_began: None,
+            step_began: None,
+            controller_lost: Vec::new(),
+            busy_before: None,
+        }
+    }
+
+    pub fn cluster(&mut self) -> &mut SimulatedCluster {
+        &mut self.cluster
+    }
+
+    /// Hosts of the cluster with a running process.
+    pub fn up(&self) -> BTreeSet<String> {
+        self.cluster.names().filter(|host| self.cluster.is_up(host)).cloned().collect()
+    }
+
+    pub(super) fn now(&self) -> u64 {
+        self.world.now().0
+    }
+
+    /// Waits until this time, until a process cannot go on, or until an event comes that a fault follows.
+    pub(super) async fn rest_until(&self, at: u64) {
+        let failures = self.cluster.failures();
+        let events = self.with_watch(|watch| watch.triggers.bell());
+        let failed = pin!(failures.notified());
+        let come = pin!(events.notified());
+        let slept = pin!(self.world.sleep_until(Time(at)));
+        select(select(failed, come), slept).await;
+    }
+
+    pub(super) fn with_watch<R>(&self, f: impl FnOnce(&mut Watch) -> R) -> R {
+        f(&mut lock(&self.watch))
+    }
+
+    /// Lets those clients of the loads rest that a fault names.
+    pub(super) fn update_resting(&self) {
+        self.recorder.set_resting(self.lasting().flat_map(|applied| &applied.resting).copied().collect());
+    }
+
+    /// The faults that have not ended.
+    pub(super) fn lasting(&self) -> impl Iterator<Item = &Applied> {
+        self.applied.iter().zip(&self.timeline.active).filter(|(_, active)| !active.ended).map(|(applied, _)| applied)
+    }
+
+    /// Whether a fault had any effect, as far as the world knows.
+    pub(super) fn mattered(&self, applied: &Applied) -> bool {
+        applied.ids.is_empty() || applied.ids.iter().any(|id| self.world.fault(*id).hits > 0)
+    }
+
+    /// The faults as they happened, with the number of their effects.
+    pub fn take_faults(&mut self) -> Vec<FaultSpan> {
+        let reports = self.world.faults();
+        for (span, applied) in self.timeline.faults.iter_mut().zip(&self.applied) {
+            span.hits += applied.ids.iter().map(|id| reports[id.0 as usize].hits).sum::<u64>();
+        }
+        std::mem::take(&mut self.timeline.faults)
+    }
+}

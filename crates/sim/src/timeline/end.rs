@@ -1,0 +1,46 @@
+//! The end of the timeline: nothing more is begun, and everything is healed.
+
+use player::{Refusal, Target, faults};
+
+use crate::timeline::driver::Driver;
+
+impl Driver<'_> {
+    /// Ends every fault and starts every host that is down. Returns when no host is stopping any more.
+    pub async fn heal_all(&mut self) {
+        self.timeline.cancel();
+        self.stop_waiting();
+        self.thaw_all();
+        // A clean stop needs the other nodes, so these are healed first. Then the hosts that were stopping are
+        // started again.
+        for _ in 0..2 {
+            faults::end_all(self);
+            // The checkers judge a stop that takes longer than a minute.
+            self.await_stops(1_200).await;
+            self.stopping.clear();
+        }
+        self.timeline.cancel();
+        let names: Vec<String> = self.cluster.names().cloned().collect();
+        for host in names {
+            self.set_clock_right(&host);
+            self.cluster.start(&host);
+        }
+        self.await_topics(1_200).await;
+        self.note("everything is healed".to_owned());
+    }
+
+    /// The timeline is over. Records which faults have waited in vain.
+    pub(super) fn stop_waiting(&mut self) {
+        for line in self.with_watch(|watch| watch.triggers.forget(|_| true)) {
+            let fault = &self.scenario.faults[line];
+            let event = fault.on.as_ref().map_or_else(String::new, |trigger| trigger.event.value.to_string());
+            if fault.within_budget {
+                let refusal = Refusal { reason: "event", why: format!("`{event}` did not happen") };
+                faults::skip(self, fault, fault.action.word().to_owned(), refusal);
+            } else {
+                self.timeline
+                    .misses
+                    .push(format!("the fault {} waited for `{event}`, which did not happen", fault.label));
+            }
+        }
+    }
+}

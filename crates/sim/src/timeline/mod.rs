@@ -1,0 +1,18 @@
+//! The simulated world as a target of the player, and the healing at the end.
+//!
+//! Only [`Driver`] starts and stops hosts and applies faults.
+
+mod admit;
+mod apply;
+mod driver;
+mod end;
+mod freeze;
+mod process;
+mod state;
+mod target;
+mod topics;
+
+pub use driver::Driver;
+
+#[cfg(test)]
+mod tests;

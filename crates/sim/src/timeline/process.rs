@@ -1,0 +1,175 @@
+//! Faults of processes that take a while: rolling restarts, crashes at an effect, twins.
+//!
+//! The driver examines them as often as hosts that are stopping.
+
+use history::hosts::{is_broker, node_id, twin_of};
+use world::{FaultId, Stop};
+
+use crate::timeline::driver::Driver;
+use crate::timeline::state::{Armed, Roll, RollStep, Twin};
+
+impl Driver<'_> {
+    /// Begins a rolling restart.
+    pub(super) fn roll(&mut self, index: usize, hosts: &[String], pause: u64) {
+        let step = RollStep::Resting(self.now());
+        self.processes.rolls.push(Roll { index, rest: hosts.iter().cloned().collect(), pause, step });
+    }
+
+    /// Lets a host crash at an effect.
+    pub(super) fn arm(&mut self, index: usize, host: &str, restart_after: Option<u64>) {
+        // `processes_begin` sets the id of the fault.
+        let id = FaultId(u32::MAX);
+        self.processes.armed.push(Armed { index, id, host: host.to_owned(), restart_after, down: None });
+    }
+
+    /// Adds a twin to a host. Returns the world's number of the twin's host.
+    pub(super) fn add_twin(&mut self, index: usize, host: &str) -> Option<world::HostId> {
+        let on = self.cluster.add_twin(host)?;
+        self.with_watch(|watch| watch.add_twin(on.0, host, node_id(host)));
+        self.processes.twins.push(Twin { index, host: host.to_owned(), started: false });
+        Some(on)
+    }
+
+    /// Ends the processes that have stopped cleanly.
+    pub(super) fn reap_stopped(&mut self) {
+        let stopping = std::mem::take(&mut self.stopping);
+        for (host, index) in stopping {
+            if !self.cluster.has_stopped(&host) {
+                self.stopping.push((host, index));
+                continue;
+            }
+            if let Some(id) = self.cluster.id(&host) {
+                // The world does not count the effects of `stop`, so they are counted here.
+                if self.applied[index].ids.is_empty() {
+                    self.timeline.faults[index].hits += 1;
+                }
+                self.world.stop(id, Stop::Exit);
+            }
+        }
+    }
+
+    /// Takes the ids of the world's faults for fault `index`.
+    pub(super) fn processes_begin(&mut self, index: usize) {
+        let mut ids = self.applied[index].ids.iter();
+        for armed in self.processes.armed.iter_mut().filter(|armed| armed.index == index) {
+            armed.id = *ids.next().expect("a fault for each host");
+        }
+        for twin in self.processes.twins.iter_mut().filter(|twin| twin.index == index && !twin.started) {
+            twin.started = self.cluster.start(&twin_of(&twin.host));
+        }
+    }
+
+    /// Continues the crashes at an effect. Returns the faults that are over.
+    pub(super) fn crashes_go_on(&mut self) -> Vec<usize> {
+        let now = self.now();
+        let mut over = Vec::new();
+        for mut armed in std::mem::take(&mut self.processes.armed) {
+            let index = armed.index;
+            match armed.down {
+                None if self.world.fault(armed.id).hits > 0 => {
+                    armed.down = Some(now);
+                    let active = &mut self.timeline.active[index];
+                    if active.down.is_empty() {
+                        self.timeline.faults[index].start_ns = now;
+                    }
+                    active.down.push(armed.host.clone());
+                }
+                Some(since) if armed.restart_after.is_some_and(|after| since.saturating_add(after) <= now) => {
+                    self.cluster.start(&armed.host);
+                    self.timeline.active[index].down.retain(|host| *host != armed.host);
+                    over.push(index);
+                    continue;
+                }
+                _ => {}
+            }
+            self.processes.armed.push(armed);
+        }
+        over.retain(|index| !self.processes.armed.iter().any(|armed| armed.index == *index));
+        over
+    }
+
+    /// Continues a rolling restart. Returns `false` if it is over.
+    pub(super) fn rolls_on(&mut self, roll: &mut Roll) -> bool {
+        let now = self.now();
+        match &roll.step {
+            RollStep::Stopping(host) if !self.stopping.iter().any(|(of, index)| of == host && *index == roll.index) => {
+                let host = host.clone();
+                self.cluster.start(&host);
+                self.timeline.active[roll.index].down.clear();
+                let ids = self.applied[roll.index].ids.clone();
+                ids.into_iter().for_each(|id| self.world.count_hits(id, 1));
+                roll.step = RollStep::Starting(host, now);
+            }
+            // The process crashed, or another fault stopped it, which is not the concern of this one.
+            RollStep::Starting(host, _) if !self.cluster.is_up(host) => roll.step = RollStep::Resting(now),
+            RollStep::Starting(host, since) => {
+                if self.with_watch(|watch| watch.serves_since(node_id(host), is_broker(host), *since)) {
+                    roll.step = RollStep::Resting(now.saturating_add(roll.pause));
+                }
+            }
+            RollStep::Resting(until) if *until <= now => {
+                let next = loop {
+                    match roll.rest.pop_front() {
+                        // A host that is already down is skipped.
+                        Some(host) if !self.cluster.is_up(&host) => {}
+                        other => break other,
+                    }
+                };
+                let Some(host) = next else { return false };
+                self.cluster.ask_to_stop(&host);
+                self.stopping.push((host.clone(), roll.index));
+                self.timeline.active[roll.index].down = vec![host.clone()];
+                roll.step = RollStep::Stopping(host);
+            }
+            RollStep::Stopping(_) | RollStep::Resting(_) => {}
+        }
+        true
+    }
+
+    /// The time of `for` is over, so crashes that have not happened are cancelled. Returns `true` if the fault goes
+    /// on because hosts that crashed must be started again.
+    pub(super) fn cancel_crashes(&mut self, index: usize) -> bool {
+        for armed in std::mem::take(&mut self.processes.armed) {
+            if armed.index == index && armed.down.is_none() {
+                self.world.heal(armed.id);
+                self.missed(index, &armed.host);
+            } else {
+                self.processes.armed.push(armed);
+            }
+        }
+        self.processes.armed.iter().any(|armed| armed.index == index && armed.restart_after.is_some())
+    }
+
+    fn missed(&mut self, index: usize, host: &str) {
+        if !self.timeline.active[index].within_budget {
+            let label = &self.timeline.faults[index].label;
+            self.timeline.misses.push(format!("the fault {label} waited for an effect on {host} that did not come"));
+        }
+    }
+
+    /// The fault ends, so crashes and restarts that have not happened are cancelled.
+    pub(super) fn processes_end(&mut self, index: usize) {
+        self.processes.rolls.retain(|roll| roll.index != index);
+        for armed in std::mem::take(&mut self.processes.armed) {
+            if armed.index != index {
+                self.processes.armed.push(armed);
+            } else if armed.down.is_none() {
+                self.missed(index, &armed.host);
+            }
+        }
+        for twin in std::mem::take(&mut self.processes.twins) {
+            if twin.index != index {
+                self.processes.twins.push(twin);
+                continue;
+            }
+            if let Some(id) = self.cluster.id(&twin_of(&twin.host)) {
+                self.world.stop(id, Stop::Kill);
+            }
+            if self.cluster.is_up(&twin.host) {
+                self.processes.outlived.push(twin.host.clone());
+            }
+            // The original may have given up, so it is started again.
+            self.timeline.active[index].down.push(twin.host);
+        }
+    }
+}

@@ -1,0 +1,121 @@
+//! What the driver remembers about faults that are going on.
+
+use std::collections::{BTreeMap, VecDeque};
+use std::sync::{Arc, Mutex};
+
+use client::Admin;
+use world::FaultId;
+
+/// What a fault has done to the world. It has the same index as in the timeline.
+pub(super) struct Applied {
+    pub(super) ids: Vec<FaultId>,
+    /// Clients that rest while the fault lasts: the indexes of the load and of the client.
+    pub(super) resting: Vec<(u16, u16)>,
+    /// Whether the fault counts for `max_concurrent`.
+    pub(super) counted: bool,
+}
+
+/// Faults of processes that take a while.
+#[derive(Default)]
+pub(super) struct ProcessFaults {
+    pub(super) rolls: Vec<Roll>,
+    pub(super) armed: Vec<Armed>,
+    pub(super) twins: Vec<Twin>,
+    /// The hosts whose process has outlived its twin. It gives up if it learns that the twin had taken its id.
+    pub(super) outlived: Vec<String>,
+}
+
+impl ProcessFaults {
+    /// Whether any of them must be continued.
+    pub(super) fn are_busy(&self) -> bool {
+        !self.rolls.is_empty() || !self.armed.is_empty()
+    }
+}
+
+/// A rolling restart.
+pub(super) struct Roll {
+    /// The index of the fault.
+    pub(super) index: usize,
+    /// The hosts that are still to be restarted.
+    pub(super) rest: VecDeque<String>,
+    /// The time in ns between a host that serves again and the next one.
+    pub(super) pause: u64,
+    pub(super) step: RollStep,
+}
+
+pub(super) enum RollStep {
+    /// This host has been asked to stop.
+    Stopping(String),
+    /// This host was started again at this time.
+    Starting(String, u64),
+    /// The next host is due at this time.
+    Resting(u64),
+}
+
+/// A host that will crash at an effect.
+pub(super) struct Armed {
+    pub(super) index: usize,
+    pub(super) id: FaultId,
+    pub(super) host: String,
+    pub(super) restart_after: Option<u64>,
+    /// Since when the host is down.
+    pub(super) down: Option<u64>,
+}
+
+/// A second process with the id of a host.
+pub(super) struct Twin {
+    pub(super) index: usize,
+    pub(super) host: String,
+    pub(super) started: bool,
+}
+
+/// Changes to topics that are going on.
+#[derive(Default)]
+pub(super) struct TopicJobs {
+    pub(super) admin: Option<Arc<Admin>>,
+    /// In order.
+    pub(super) jobs: Vec<Job>,
+    /// By fault: the topic, and the order that undoes the change when the fault ends.
+    pub(super) undo: BTreeMap<usize, (String, JobKind)>,
+}
+
+impl TopicJobs {
+    /// Whether any job is not done yet.
+    pub(super) fn are_busy(&self) -> bool {
+        !self.jobs.is_empty()
+    }
+}
+
+/// One order of an administrator.
+#[derive(Clone, Debug)]
+pub(super) enum JobKind {
+    Create,
+    /// With this number of partitions and replicas.
+    CreateNew(u32, u32),
+    Delete,
+    Recreate,
+    Alter(BTreeMap<String, Option<String>>),
+    /// Keeps this number of records in each partition.
+    DeleteRecords(u32),
+    Elect,
+    Reassign {
+        replicas: Option<u32>,
+        cancel_after: Option<u64>,
+    },
+    AddPartitions(u32),
+    /// To this level.
+    Upgrade(i16),
+}
+
+pub(super) struct Job {
+    /// The index of the fault. `None` for an order that undoes one.
+    pub(super) index: Option<usize>,
+    /// The topic, or the feature of an upgrade.
+    pub(super) topic: String,
+    pub(super) order: JobKind,
+    /// The result, once the job has begun.
+    pub(super) begun: Option<JobResult>,
+}
+
+/// `None` until the job is done. `Err` says why it was refused for good.
+pub(super) type JobResult = Arc<Mutex<Option<Result<(), String>>>>;

@@ -1,0 +1,194 @@
+//! The simulated world as a target of the player.
+
+use std::convert::Infallible;
+
+use history::hosts::node_id;
+use player::{Begun, Fault, Refusal, Roles, Target, Timeline, faults};
+use rand_chacha::ChaCha8Rng;
+use report::measure::Window;
+use report::meters::Meters;
+use runtime::{Observation, lock};
+use scenario::Action;
+
+use crate::budget::Impact;
+use crate::overload::Busy;
+use crate::timeline::driver::Driver;
+
+impl<'a> Target<'a> for Driver<'a> {
+    type Error = Infallible;
+
+    fn timeline(&mut self) -> &mut Timeline<'a> {
+        &mut self.timeline
+    }
+
+    fn now(&self) -> u64 {
+        Self::now(self)
+    }
+
+    async fn wait(&mut self, until_ns: u64) -> Result<(), Infallible> {
+        self.rest_until(until_ns).await;
+        self.report_progress();
+        Ok(())
+    }
+
+    fn rng(&self, name: &str) -> ChaCha8Rng {
+        self.world.rng(name)
+    }
+
+    fn start(&mut self, host: &str) {
+        self.cluster.start(host);
+    }
+
+    async fn with_roles<R>(&mut self, look: impl FnOnce(&dyn Roles) -> R) -> R {
+        look(&*lock(&self.watch))
+    }
+
+    fn begin(&mut self, fault: &Fault<'_>) -> Result<Begun, Refusal> {
+        let Fault { index, line, hosts, sides, involved, .. } = *fault;
+        let impact = Impact::of(&line.action, hosts, sides, &self.scenario.cluster);
+        if line.within_budget {
+            self.admit(line, hosts, &impact)?;
+        }
+        let start = self.now();
+        let controller = self.with_watch(|watch| watch.controller());
+        self.controller_lost.push(involved.iter().any(|host| Some(node_id(host)) == controller));
+        self.busy_before.get_or_insert_with(|| Busy::now(&self.world, self.scenario));
+        // The budget must know the fault first, since events that it causes are reported while it is applied.
+        self.with_watch(|watch| watch.budget.begin(start, index, &impact));
+        let (mut applied, down) = self.apply(line, hosts, sides, index);
+        // A fault without a duration ends at once.
+        let goes_on = matches!(&line.action, Action::Process(action) if action.goes_on());
+        let instant = down.is_empty() && !line.action.has_length() && !goes_on;
+        applied.counted = line.within_budget && !instant;
+        if instant {
+            let mattered = self.mattered(&applied);
+            self.with_watch(|watch| watch.budget.end(start, index, mattered));
+        }
+        // The world counts the effects of its own faults.
+        let hits = applied.resting.len() as u64;
+        self.applied.push(applied);
+        Ok(Begun { down, hits })
+    }
+
+    fn after_begin(&mut self, index: usize) {
+        self.update_resting();
+        self.processes_begin(index);
+        self.topics_go_on();
+    }
+
+    fn end(&mut self, index: usize) {
+        self.update_resting();
+        self.processes_end(index);
+        self.topics_end(index);
+        for id in &self.applied[index].ids {
+            self.world.heal(*id);
+        }
+        let mattered = self.mattered(&self.applied[index]);
+        let now = self.now();
+        self.with_watch(|watch| watch.budget.end(now, index, mattered));
+    }
+
+    fn after_end(&mut self, index: usize) {
+        if self.timeline.faults[index].kind == "disk_full" && self.scenario.cluster.conduct().is_kafka() {
+            faults::restart(self, index);
+        }
+    }
+
+    fn is_stopping(&self, index: usize) -> bool {
+        self.stopping.iter().any(|(_, of)| *of == index)
+    }
+
+    fn outlasts(&mut self, index: usize) -> bool {
+        self.cancel_crashes(index)
+    }
+
+    fn go_on(&mut self) {
+        self.reap_stopped();
+        for index in self.crashes_go_on() {
+            faults::end(self, index);
+        }
+        for mut roll in std::mem::take(&mut self.processes.rolls) {
+            if self.rolls_on(&mut roll) {
+                self.processes.rolls.push(roll);
+            } else {
+                faults::end(self, roll.index);
+            }
+        }
+        self.topics_go_on();
+        for cue in self.with_watch(|watch| watch.triggers.take()) {
+            self.timeline.follow(cue);
+        }
+    }
+
+    fn is_busy(&self) -> bool {
+        !self.stopping.is_empty() || self.processes.are_busy() || self.topics.are_busy()
+    }
+
+    /// Also starts the processes again that a former twin has made give up.
+    fn reap_failed(&mut self) {
+        let mut running = std::mem::take(&mut self.processes.outlived);
+        running.retain(|host| self.cluster.is_up(host));
+        self.cluster.bury();
+        let (running, ended): (Vec<_>, Vec<_>) = running.into_iter().partition(|host| self.cluster.is_up(host));
+        self.processes.outlived = running;
+        faults::start_again(self, &ended);
+    }
+
+    fn await_event(&mut self, line: usize) {
+        let now = self.now();
+        let trigger = self.scenario.faults[line].on.as_ref().expect("the fault follows an event");
+        self.with_watch(|watch| watch.triggers.wait(line, trigger, now));
+    }
+
+    fn forget_events(&mut self, is_meant: &dyn Fn(usize) -> bool) {
+        self.with_watch(|watch| watch.triggers.forget(is_meant));
+    }
+
+    fn note(&mut self, what: String) {
+        self.world.observe(None, Observation::Note { what });
+    }
+
+    fn phase_begins(&mut self) {
+        let meters = Meters::read(&self.world, self.scenario);
+        self.step_began = Some(meters.clone());
+        self.phase_began = Some(meters);
+    }
+
+    fn step_ends(&mut self) -> Option<String> {
+        let meters = Meters::read(&self.world, self.scenario);
+        let busiest = meters.busiest(self.step_began.as_ref()?).map(|row| row.to_string());
+        self.step_began = Some(meters);
+        busiest
+    }
+
+    fn phase_ends(&mut self, window: &Window) {
+        if let Some(first) = self.phase_began.take().filter(|_| window.measured) {
+            Meters::read(&self.world, self.scenario).add_to(&mut self.usage, &window.name, &first);
+        }
+    }
+
+    fn update_lag(&mut self) {
+        self.with_watch(|watch| {
+            self.recorder.set_starts(|partition| watch.removals.start(partition));
+            self.recorder.set_surviving_ends(|partition| watch.removals.surviving_end(partition));
+        });
+    }
+}
+
+impl Driver<'_> {
+    /// Reports how far the run has come, and ends processes that cannot go on.
+    pub fn report_progress(&mut self) {
+        self.reap_failed();
+        let now = self.now();
+        (self.progress)(now);
+    }
+
+    /// Lets the world run until this time.
+    pub async fn wait_until(&mut self, at: u64) {
+        while self.now() < at {
+            let next = at.min(self.now() + 1_000_000_000);
+            self.rest_until(next).await;
+            self.report_progress();
+        }
+    }
+}

@@ -1,0 +1,344 @@
+//! Faults that an administrator causes: topics are created, deleted and changed while loads use them.
+//!
+//! Each change is a [`Job`] for a client, which repeats its request until the cluster has carried it out. Jobs of one
+//! topic run one after the other. The driver examines them ([`Driver::topics_go_on`]) as often as hosts that are
+//! stopping.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+use std::time::Duration;
+
+use client::{Admin, AdminError, NewTopic, OffsetSpec};
+use history::hosts::node_id;
+use load::record::Recorder;
+use player::faults::TICK;
+use protocol::{ErrorCode, NodeId, Offset, Str, TopicPartition, Uuid};
+use rand::RngExt;
+use runtime::{Observation, lock};
+use scenario::{ELR_FEATURE, FaultLine, TopicAction, TopicOrder, Upgrade};
+
+use crate::brokers;
+use crate::timeline::driver::Driver;
+use crate::timeline::state::{Job, JobKind, JobResult};
+
+/// A request with everything that it needs.
+enum TopicRequest {
+    Delete(Uuid),
+    Create(NewTopic),
+    Alter(BTreeMap<String, Option<String>>),
+    DeleteRecords(Vec<i32>, u32),
+    Elect(Vec<i32>),
+    Reassign(BTreeMap<i32, Vec<NodeId>>),
+    Wait(Duration),
+    Cancel(Vec<i32>),
+    /// To this number of partitions.
+    Grow(i32),
+    Upgrade(i16),
+}
+
+impl Driver<'_> {
+    /// Gives an order to the administrator.
+    pub(super) fn administer(&mut self, index: usize, line: &FaultLine, action: &TopicAction) {
+        let topic = action.topic.value.clone();
+        let what = format!("{} {topic}", line.action.word());
+        self.world.observe(None, Observation::FaultBegan { label: line.label.clone(), what });
+        let (order, undo) = match &action.order {
+            TopicOrder::Create { partitions, replicas } => {
+                (JobKind::CreateNew(*partitions, *replicas), Some(JobKind::Delete))
+            }
+            TopicOrder::Delete => (JobKind::Delete, Some(JobKind::Create)),
+            TopicOrder::Recreate => (JobKind::Recreate, None),
+            TopicOrder::AlterConfig(config) => {
+                let own = self.scenario.topic(&topic).map(|topic| topic.config.clone()).unwrap_or_default();
+                let back = config.keys().map(|name| (name.clone(), own.get(name).cloned())).collect();
+                let set = config.iter().map(|(name, value)| (name.clone(), Some(value.clone()))).collect();
+                (JobKind::Alter(set), Some(JobKind::Alter(back)))
+            }
+            TopicOrder::DeleteRecords { leave } => (JobKind::DeleteRecords(*leave), None),
+            TopicOrder::ElectLeaders => (JobKind::Elect, None),
+            TopicOrder::Reassign => (JobKind::Reassign { replicas: None, cancel_after: None }, None),
+            &TopicOrder::ReassignWith { replicas, cancel_after } => {
+                (JobKind::Reassign { replicas, cancel_after }, None)
+            }
+            TopicOrder::AddPartitions(more) => (JobKind::AddPartitions(*more), None),
+        };
+        if let Some(undo) = undo {
+            self.topics.undo.insert(index, (topic.clone(), undo));
+        }
+        self.topics.jobs.push(Job { index: Some(index), topic, order, begun: None });
+    }
+
+    /// Lets the administrator raise the level of a feature.
+    pub(super) fn upgrade(&mut self, index: usize, line: &FaultLine, Upgrade { feature, level }: Upgrade) {
+        let what = format!("{} {feature}", line.action.word());
+        self.world.observe(None, Observation::FaultBegan { label: line.label.clone(), what });
+        if feature == ELR_FEATURE {
+            self.with_watch(|watch| watch.budget.enable_elr());
+        }
+        self.topics.jobs.push(Job {
+            index: Some(index),
+            topic: feature.to_owned(),
+            order: JobKind::Upgrade(level),
+            begun: None,
+        });
+    }
+
+    /// A fault ends, so its change to a topic is undone.
+    pub(super) fn topics_end(&mut self, index: usize) {
+        let Some((topic, order)) = self.topics.undo.remove(&index) else { return };
+        let label = self.timeline.faults[index].label.clone();
+        self.world.observe(None, Observation::FaultEnded { label });
+        self.topics.jobs.push(Job { index: None, topic, order, begun: None });
+        self.topics_go_on();
+    }
+
+    /// Takes the results of finished jobs, and begins jobs that can begin.
+    pub(super) fn topics_go_on(&mut self) {
+        let mut busy = BTreeSet::new();
+        for mut job in std::mem::take(&mut self.topics.jobs) {
+            if job.begun.is_none() && !busy.contains(&job.topic) {
+                job.begun = Some(self.ask(&job));
+            }
+            let ended = job.begun.as_ref().and_then(|ended| lock(ended).clone());
+            if ended.is_some() && matches!(job.order, JobKind::Reassign { cancel_after: Some(_), .. }) {
+                self.with_watch(|watch| watch.budget.cancelled(&job.topic));
+            }
+            match (ended, job.index) {
+                (None, _) => {
+                    busy.insert(job.topic.clone());
+                    self.topics.jobs.push(job);
+                }
+                (Some(Ok(())), Some(index)) => {
+                    if let Some(fault) = self.timeline.faults.get_mut(index) {
+                        fault.hits += 1;
+                    }
+                }
+                (Some(Err(why)), Some(index)) if !self.timeline.active[index].within_budget => {
+                    self.timeline
+                        .misses
+                        .push(format!("the fault {} was refused: {why}", self.timeline.faults[index].label));
+                }
+                (Some(_), _) => {}
+            }
+        }
+    }
+
+    /// Whether a request to create a topic or partitions is under way. The budget does not know them yet.
+    pub(super) fn is_placing_replicas(&self) -> bool {
+        let creates = |job: &&Job| {
+            matches!(
+                job.order,
+                JobKind::Create | JobKind::CreateNew(..) | JobKind::Recreate | JobKind::AddPartitions(_)
+            )
+        };
+        self.topics.jobs.iter().filter(creates).any(|job| job.begun.is_some())
+    }
+
+    /// Topics with unfinished jobs.
+    pub fn busy_topics(&self) -> BTreeSet<String> {
+        self.topics.jobs.iter().map(|job| job.topic.clone()).collect()
+    }
+
+    /// Waits until every job is done, for at most this number of ticks.
+    pub(super) async fn await_topics(&mut self, ticks: u32) {
+        for _ in 0..ticks {
+            self.topics_go_on();
+            if !self.topics.are_busy() {
+                break;
+            }
+            self.world.sleep(TICK).await;
+            self.report_progress();
+        }
+    }
+
+    fn ask(&mut self, job: &Job) -> JobResult {
+        let ended = JobResult::default();
+        let end = |result| *lock(&ended) = Some(result);
+        let Some(env) = self.cluster.env(load::start::READER).cloned() else {
+            end(Err("there is no host for an administrator".to_owned()));
+            return ended;
+        };
+        let id = self.with_watch(|watch| watch.topics().id(&job.topic));
+        if id.is_none()
+            && matches!(
+                job.order,
+                JobKind::Alter(_)
+                    | JobKind::DeleteRecords(_)
+                    | JobKind::Elect
+                    | JobKind::Reassign { .. }
+                    | JobKind::AddPartitions(_)
+            )
+        {
+            // The job that creates the topic again waits behind this one.
+            end(Err("there is no such topic now".to_owned()));
+            return ended;
+        }
+        let scenario = self.scenario;
+        let new = || load::config::config(scenario, "administrator", brokers::bootstrap(scenario));
+        let admin = Arc::clone(self.topics.admin.get_or_insert_with(|| Arc::new(Admin::new(&env, new()))));
+        let partitions = || (0..scenario.topic(&job.topic).map_or(0, |it| it.partitions.cast_signed())).collect();
+        let delete = id.map(TopicRequest::Delete);
+        let asks: Vec<TopicRequest> = match &job.order {
+            JobKind::Create => vec![TopicRequest::Create(self.like_before(&job.topic))],
+            JobKind::CreateNew(partitions, replicas) => {
+                vec![TopicRequest::Create(self.placed(&job.topic, *partitions, *replicas))]
+            }
+            JobKind::Delete => delete.into_iter().collect(),
+            JobKind::Recreate => {
+                delete.into_iter().chain([TopicRequest::Create(self.like_before(&job.topic))]).collect()
+            }
+            JobKind::Alter(changes) => vec![TopicRequest::Alter(changes.clone())],
+            JobKind::DeleteRecords(leave) => vec![TopicRequest::DeleteRecords(partitions(), *leave)],
+            JobKind::Elect => vec![TopicRequest::Elect(partitions())],
+            JobKind::Upgrade(level) => vec![TopicRequest::Upgrade(*level)],
+            JobKind::AddPartitions(more) => {
+                let is_guarded = job.index.is_some_and(|index| self.timeline.active[index].within_budget);
+                if is_guarded && !self.with_watch(|watch| watch.budget.may_grow(&job.topic)) {
+                    end(Err("a new partition might have no replica on a sound disk".to_owned()));
+                    return ended;
+                }
+                let present =
+                    self.with_watch(|watch| watch.partitions.keys().filter(|it| it.topic == *job.topic).count());
+                vec![TopicRequest::Grow(i32::try_from(present + *more as usize).unwrap_or(i32::MAX))]
+            }
+            JobKind::Reassign { replicas, cancel_after } => {
+                let replicas = self.elsewhere(&job.topic, *replicas, cancel_after.is_some());
+                if replicas.is_empty() {
+                    end(Err("too few brokers may have a replica now".to_owned()));
+                    return ended;
+                }
+                let cancel = cancel_after.map(|after| {
+                    [
+                        TopicRequest::Wait(Duration::from_nanos(after)),
+                        TopicRequest::Cancel(replicas.keys().copied().collect()),
+                    ]
+                });
+                [TopicRequest::Reassign(replicas)].into_iter().chain(cancel.into_iter().flatten()).collect()
+            }
+        };
+        if asks.iter().any(|ask| matches!(ask, TopicRequest::Delete(_))) {
+            self.recorder.forget(&job.topic, self.now());
+        }
+        let topic = Str::from(job.topic.as_str());
+        let done = Arc::clone(&ended);
+        let recorder = self.recorder.clone();
+        env.spawn_detached("administrator", async move {
+            let result = carry_out(&admin, &topic, asks, &recorder).await;
+            *lock(&done) = Some(result);
+        });
+        ended
+    }
+
+    /// A topic of the scenario as it was first created, except for the placement of its replicas.
+    fn like_before(&self, name: &str) -> NewTopic {
+        let topic = self.scenario.topic(name).expect("checked when the scenario was read");
+        let new = self.placed(name, topic.partitions, topic.replicas.value);
+        topic.config.iter().fold(new, |new, (name, value)| new.with_config(name, value))
+    }
+
+    /// A new topic whose replicas are placed on sound disks first. A disk that rots or loses data may not have the
+    /// only copy.
+    fn placed(&self, name: &str, partitions: u32, replicas: u32) -> NewTopic {
+        let mut rng = self.world.rng(&format!("placement/{name}/{}", self.now()));
+        let brokers = self.scenario.cluster.broker_hosts();
+        let brokers: Vec<(bool, NodeId)> = self.with_watch(|watch| {
+            brokers.iter().map(|host| node_id(host)).map(|id| (!watch.budget.is_sound(id), id)).collect()
+        });
+        let mut place = |number| {
+            let mut nodes: Vec<(bool, u32, NodeId)> =
+                brokers.iter().map(|(unsound, id)| (*unsound, rng.random(), *id)).collect();
+            nodes.sort_unstable();
+            (number, nodes.into_iter().take(replicas as usize).map(|(_, _, id)| id).collect())
+        };
+        let assignments = (0..partitions.cast_signed()).map(&mut place).collect();
+        NewTopic { assignments, ..NewTopic::new(name, -1, -1) }
+    }
+
+    /// Other replicas for the partitions of a topic, with at least one new one if a broker can take it. Partitions
+    /// without enough suitable brokers are left out. From now on the budget does not rely on replicas that leave.
+    fn elsewhere(&self, name: &str, count: Option<u32>, will_cancel: bool) -> BTreeMap<i32, Vec<NodeId>> {
+        let topic = self.scenario.topic(name).expect("checked when the scenario was read");
+        let count = count.unwrap_or(topic.replicas.value) as usize;
+        let mut rng = self.world.rng(&format!("reassign/{name}/{}", self.now()));
+        let brokers: Vec<NodeId> = self.scenario.cluster.broker_hosts().iter().map(|host| node_id(host)).collect();
+        let mut found = BTreeMap::new();
+        for number in 0..topic.partitions.cast_signed() {
+            let partition = TopicPartition::new(name, number);
+            self.with_watch(|watch| {
+                let Some(state) = watch.partitions.get(&partition) else { return };
+                let may = brokers.iter().filter(|id| watch.budget.may_hold(&partition, **id));
+                let mut nodes: Vec<(u32, NodeId)> = may.map(|id| (rng.random(), *id)).collect();
+                nodes.sort_unstable();
+                if nodes.len() < count {
+                    return;
+                }
+                let new = |(_, id): &(u32, NodeId)| !state.replicas.contains(id);
+                if let Some(at) = nodes.iter().position(new).filter(|at| *at >= count) {
+                    nodes.swap(at, rng.random_range(0..count));
+                }
+                let target: Vec<NodeId> = nodes.into_iter().take(count).map(|(_, id)| id).collect();
+                if will_cancel && !watch.budget.may_return(&partition) {
+                    return;
+                }
+                watch.budget.moves(&partition, &target);
+                found.insert(number, target);
+            });
+        }
+        found
+    }
+}
+
+/// Carries out requests one after the other, and repeats each until it succeeds. `Err` says what was refused for
+/// good.
+async fn carry_out(admin: &Admin, topic: &Str, asks: Vec<TopicRequest>, recorder: &Recorder) -> Result<(), String> {
+    for ask in asks {
+        loop {
+            let result = match &ask {
+                TopicRequest::Delete(id) => admin.delete_topic(*id).await,
+                TopicRequest::Create(new) => {
+                    admin.create_topics(std::slice::from_ref(new)).await.remove(topic).map_or(Ok(()), |it| it.map(drop))
+                }
+                TopicRequest::Alter(changes) => admin.alter_topic(topic, changes).await,
+                TopicRequest::DeleteRecords(partitions, leave) => {
+                    delete_records(admin, topic, partitions, i64::from(*leave), recorder).await
+                }
+                TopicRequest::Elect(partitions) => admin.elect_preferred_leaders(topic, partitions.clone()).await,
+                TopicRequest::Reassign(replicas) => admin.reassign(topic, replicas).await,
+                TopicRequest::Wait(time) => break admin.cluster().env().sleep(*time).await,
+                TopicRequest::Cancel(partitions) => admin.cancel_reassignments(topic, partitions).await,
+                TopicRequest::Grow(count) => admin.grow_topic(topic, *count).await,
+                TopicRequest::Upgrade(level) => admin.upgrade_feature(topic, *level).await,
+            };
+            match result {
+                Ok(()) | Err(AdminError::Code { code: ErrorCode::TopicAlreadyExists, .. }) => break,
+                Err(AdminError::TimedOut(_)) => {}
+                // All replicas were down.
+                Err(AdminError::Code { code: ErrorCode::InvalidReplicaAssignment, .. }) => {}
+                Err(error) => return Err(error.to_string()),
+            }
+            admin.cluster().env().sleep(AGAIN).await;
+        }
+    }
+    Ok(())
+}
+
+/// Deletes all records of these partitions except the last `leave` ones of each.
+async fn delete_records(
+    admin: &Admin,
+    topic: &Str,
+    partitions: &[i32],
+    leave: i64,
+    recorder: &Recorder,
+) -> Result<(), AdminError> {
+    let latest = |number: &i32| (TopicPartition::new(topic.clone(), *number), OffsetSpec::Latest);
+    let ends = admin.list_offsets(&partitions.iter().map(latest).collect::<Vec<_>>()).await?;
+    let below = ends.into_iter().map(|(partition, end)| (partition, Offset(end.offset.0 - leave)));
+    let below: Vec<(TopicPartition, Offset)> = below.filter(|(_, below)| *below > Offset::ZERO).collect();
+    recorder.deleting(&below);
+    admin.delete_records(&below).await?;
+    recorder.deleted(&below, admin.cluster().env().mono().0);
+    Ok(())
+}
+
+/// The time before a request is repeated.
+const AGAIN: Duration = Duration::from_millis(200);

@@ -1,0 +1,185 @@
+//! Faults that wait for an event, and the events that have come.
+
+use std::sync::Arc;
+
+use audit::event::Stamped;
+use history::hosts::host_of;
+use player::Cue;
+use protocol::{NodeId, TopicPartition};
+use runtime::observation::{Observation, QuorumRole};
+use scenario::reach::is_about;
+use scenario::{ReachKind, Trigger, TriggerEvent};
+use tokio::sync::Notify;
+
+/// A fault that waits.
+struct Waiting {
+    /// The index of its line.
+    line: usize,
+    trigger: Trigger,
+    since_ns: u64,
+    /// How many events have come.
+    seen: u32,
+    /// The row of its probe, and how often that was reached so far.
+    probe: Option<(usize, u64)>,
+}
+
+#[derive(Default)]
+pub struct Triggers {
+    waiting: Vec<Waiting>,
+    come: Vec<Cue>,
+    /// Notified when an event has come.
+    bell: Arc<Notify>,
+}
+
+impl Triggers {
+    /// Notified when [`Self::take`] has something to return.
+    pub fn bell(&self) -> Arc<Notify> {
+        Arc::clone(&self.bell)
+    }
+
+    /// The fault of this line waits from now on.
+    pub fn wait(&mut self, line: usize, trigger: &Trigger, now: u64) {
+        let probe = match &trigger.event.value {
+            TriggerEvent::Reached(event) => match event.kind {
+                ReachKind::Probe(name) => {
+                    Some(probe::index_of(name)).map(|row| (row, probe::probes::times_of_row(row)))
+                }
+                _ => None,
+            },
+            TriggerEvent::Struck(_) => None,
+        };
+        self.waiting.push(Waiting { line, trigger: trigger.clone(), since_ns: now, seen: 0, probe });
+    }
+
+    /// Something happened on this node, with its partition if it has one.
+    pub fn hit(&mut self, kind: ReachKind, partition: Option<&TopicPartition>, node: NodeId, at_ns: u64) {
+        let is = |waiting: &mut Waiting| match &waiting.trigger.event.value {
+            TriggerEvent::Reached(event) => {
+                event.kind == kind && is_about(event.topic.as_deref(), event.partition, partition)
+            }
+            TriggerEvent::Struck(_) => false,
+        };
+        self.come(at_ns, (!node.is_none()).then(|| host_of(node)), is);
+    }
+
+    /// The fault with this label has struck a message.
+    pub fn struck(&mut self, label: &str, at_ns: u64) {
+        self.come(at_ns, None, |waiting| waiting.trigger.event.value == TriggerEvent::Struck(label.to_owned()));
+    }
+
+    /// Looks which probes were reached since the last call.
+    pub fn examine_probes(&mut self, at_ns: u64) {
+        if self.waiting.iter().all(|waiting| waiting.probe.is_none()) {
+            return;
+        }
+        self.come(at_ns, None, |waiting| {
+            let Some((row, known)) = &mut waiting.probe else { return false };
+            let now = probe::probes::times_of_row(*row);
+            std::mem::replace(known, now) < now
+        });
+    }
+
+    fn come(&mut self, at_ns: u64, there: Option<String>, mut is: impl FnMut(&mut Waiting) -> bool) {
+        for waiting in &mut self.waiting {
+            let Trigger { skip, times, wait, .. } = waiting.trigger;
+            let over = wait.is_some_and(|wait| at_ns > waiting.since_ns.saturating_add(wait));
+            if over || waiting.seen >= skip + times || !is(waiting) {
+                continue;
+            }
+            waiting.seen += 1;
+            if let Some(before) = waiting.seen.checked_sub(skip + 1) {
+                self.come.push(Cue { line: waiting.line, before, at_ns, there: there.clone() });
+                self.bell.notify_one();
+            }
+        }
+    }
+
+    /// The events that have come since the last call.
+    pub fn take(&mut self) -> Vec<Cue> {
+        std::mem::take(&mut self.come)
+    }
+
+    /// The faults of these lines wait no longer. Returns those that have followed no event.
+    pub fn forget(&mut self, is_meant: impl Fn(usize) -> bool) -> Vec<usize> {
+        self.come.retain(|cue| !is_meant(cue.line));
+        let (over, waiting) = std::mem::take(&mut self.waiting).into_iter().partition(|waiting| is_meant(waiting.line));
+        self.waiting = waiting;
+        let over: Vec<Waiting> = over;
+        over.iter().filter(|waiting| waiting.seen <= waiting.trigger.skip).map(|waiting| waiting.line).collect()
+    }
+}
+
+/// The event that an observation is by itself, with its partition and its node. The other events are differences
+/// between two observations.
+pub fn event_of(event: &Stamped) -> Option<(ReachKind, Option<&TopicPartition>, NodeId)> {
+    let here = |kind| Some((kind, None, event.node));
+    match &event.what {
+        Observation::Isr { partition, committed, maximal, .. } => {
+            let joining = maximal.iter().find(|node| !committed.contains(node))?;
+            Some((ReachKind::IsrJoining, Some(partition), *joining))
+        }
+        Observation::LogCleaned { partition, .. } => Some((ReachKind::Compacted, Some(partition), event.node)),
+        Observation::ProcessStarted if !event.node.is_none() => here(ReachKind::Started),
+        Observation::QuorumState { role: QuorumRole::Candidate, .. } => here(ReachKind::ElectionBegan),
+        Observation::QuorumState { role: QuorumRole::Unattached, voted, .. }
+            if !voted.is_none() && *voted != event.node =>
+        {
+            here(ReachKind::Voted)
+        }
+        Observation::GroupState { state, .. } if !matches!(*state, "Stable" | "Empty" | "Dead") => {
+            here(ReachKind::Rebalancing)
+        }
+        _ => None,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use scenario::{EventTerm, Spanned};
+
+    use super::*;
+
+    const MS: u64 = 1_000_000;
+
+    fn trigger(skip: u32, times: u32, wait: Option<u64>) -> Trigger {
+        let event = EventTerm { kind: ReachKind::Truncated, topic: Some("orders".to_owned()), partition: Some(0) };
+        let event = Spanned::new(TriggerEvent::Reached(event), 0..0);
+        Trigger { event, delay: 0, skip, times, wait }
+    }
+
+    /// Replicas of orders/0 truncate their logs every 10 ms, and of another partition between. Returns the lines that
+    /// follow, with the number of events before and the time in ms.
+    fn follow(triggers: &mut Triggers) -> Vec<(usize, u32, u64)> {
+        for number in 1..=5 {
+            let partition = |index| TopicPartition::new("orders", index);
+            triggers.hit(ReachKind::Truncated, Some(&partition(0)), NodeId(2), number * 10 * MS);
+            triggers.hit(ReachKind::Truncated, Some(&partition(1)), NodeId(2), number * 10 * MS + 1);
+            triggers.hit(ReachKind::IsrShrunk, Some(&partition(0)), NodeId(2), number * 10 * MS + 2);
+        }
+        let come = triggers.take();
+        assert!(come.iter().all(|cue| cue.there.as_deref() == Some("b2")));
+        come.iter().map(|cue| (cue.line, cue.before, cue.at_ns / MS)).collect()
+    }
+
+    #[test]
+    fn a_fault_follows_so_many_events_as_it_says() {
+        let mut triggers = Triggers::default();
+        triggers.wait(7, &trigger(1, 2, None), 0);
+        triggers.wait(8, &trigger(0, 9, Some(15 * MS)), 10 * MS);
+        triggers.wait(9, &trigger(5, 1, None), 0);
+        assert_eq!(follow(&mut triggers), [(8, 0, 10), (7, 0, 20), (8, 1, 20), (7, 1, 30)]);
+        assert_eq!(triggers.forget(|_| true), [9], "only this one has waited in vain");
+        assert_eq!(follow(&mut triggers), []);
+    }
+
+    #[test]
+    fn a_struck_message_is_known_by_the_label_of_its_fault() {
+        let mut triggers = Triggers::default();
+        let event = Spanned::new(TriggerEvent::Struck("late".to_owned()), 0..0);
+        triggers.wait(3, &Trigger { event, ..trigger(0, 1, None) }, 0);
+        triggers.struck("other", 1);
+        assert_eq!(triggers.take(), []);
+        triggers.struck("late", 2);
+        assert_eq!(triggers.take(), [Cue { line: 3, before: 0, at_ns: 2, there: None }]);
+    }
+}

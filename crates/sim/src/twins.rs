@@ -1,0 +1,164 @@
+//! Decides which of two processes with one `node.id` is the node.
+//!
+//! The original is the node until its twin opens or removes a log or serves, which a broker does only after it has
+//! registered. From then on the twin is the node, with its own disk, until the original is started again and does the
+//! same. Observations of the other process go into the trace, but to no checker.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use audit::HostDisk;
+use protocol::NodeId;
+use runtime::Observation;
+
+#[derive(Default)]
+pub struct Twins {
+    pairs: Vec<Pair>,
+    /// The disks of processes without a twin, as they found them, until they have registered. A process may get a
+    /// twin before that.
+    starting: BTreeMap<String, HostDisk>,
+}
+
+struct Pair {
+    /// The hosts of the original and the twin.
+    hosts: [String; 2],
+    /// The world's number of the twin's host.
+    twin: u32,
+    node: NodeId,
+    /// The index of the process that is the node.
+    is_node: usize,
+    /// The disk that each process found, until it has registered. A process that is the node when it starts may have
+    /// lost that before it registers.
+    found: [Option<HostDisk>; 2],
+}
+
+/// Which process an observation comes from.
+pub enum Origin {
+    /// The node itself, or a host without a twin.
+    Node(NodeId),
+    /// A process that has the node's id but is not the node.
+    Other,
+    /// A process that is the node from now on, with the disk that it found.
+    TakesOver(NodeId, HostDisk),
+}
+
+impl Twins {
+    /// A host has a twin now.
+    pub fn add(&mut self, twin: u32, original: &str, twin_name: String, node: NodeId) {
+        if !self.pairs.iter().any(|pair| pair.twin == twin) {
+            let found = [self.starting.remove(original), None];
+            self.pairs.push(Pair { hosts: [original.to_owned(), twin_name], twin, node, is_node: 0, found });
+        }
+    }
+
+    fn pair(&mut self, host: &str) -> Option<(&mut Pair, usize)> {
+        self.pairs.iter_mut().find_map(|pair| {
+            let which = pair.hosts.iter().position(|name| name == host)?;
+            Some((pair, which))
+        })
+    }
+
+    /// Whether the host is one of two with the same id.
+    pub fn has(&self, host: &str) -> bool {
+        self.pairs.iter().any(|pair| pair.hosts.iter().any(|name| name == host))
+    }
+
+    /// Tells which process an observation comes from.
+    pub fn voice(&mut self, host: &Arc<str>, node: NodeId, what: &Observation) -> Origin {
+        let registered = matches!(
+            what,
+            Observation::LogOpened { .. } | Observation::LogRemoved { .. } | Observation::BrokerRunning { .. }
+        );
+        let Some((pair, which)) = self.pair(host) else {
+            if registered {
+                self.starting.remove(&**host);
+            }
+            return Origin::Node(node);
+        };
+        let found = pair.found[which].take_if(|_| registered);
+        match found {
+            _ if which == pair.is_node => Origin::Node(pair.node),
+            Some(disk) => {
+                pair.is_node = which;
+                Origin::TakesOver(pair.node, disk)
+            }
+            None => Origin::Other,
+        }
+    }
+
+    /// A process is about to start on this disk. Returns whether it is the node.
+    pub fn starts(&mut self, disk: &HostDisk) -> bool {
+        let Some((pair, which)) = self.pair(&disk.host) else {
+            self.starting.insert(disk.host.to_string(), disk.clone());
+            return true;
+        };
+        pair.found[which] = Some(HostDisk { node: pair.node, ..disk.clone() });
+        which == pair.is_node
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use protocol::BrokerEpoch;
+
+    use super::*;
+
+    const SERVES: Observation = Observation::BrokerRunning { epoch: BrokerEpoch(7) };
+
+    fn disk(host: &str) -> HostDisk {
+        HostDisk { host: host.into(), node: NodeId(3), files: std::collections::BTreeMap::new(), damage: Vec::new() }
+    }
+
+    fn says(twins: &mut Twins, host: &str, what: &Observation) -> &'static str {
+        match twins.voice(&host.into(), NodeId::NONE, what) {
+            Origin::Node(NodeId(3)) => "node",
+            Origin::TakesOver(NodeId(3), _) => "takes over",
+            Origin::Other => "other",
+            Origin::Node(_) | Origin::TakesOver(..) => "another process",
+        }
+    }
+
+    #[test]
+    fn the_process_that_registered_last_is_the_node() {
+        let mut twins = Twins::default();
+        twins.add(9, "b3", "b3-twin".to_owned(), NodeId(3));
+        assert!(!twins.starts(&disk("b3-twin")));
+        assert_eq!(says(&mut twins, "b3-twin", &Observation::ProcessStarted), "other");
+        assert_eq!(says(&mut twins, "b3", &SERVES), "node");
+        assert_eq!(says(&mut twins, "b3-twin", &SERVES), "takes over");
+        assert_eq!(says(&mut twins, "b3", &SERVES), "other", "it was not started since: it cannot have registered");
+        assert!(!twins.starts(&disk("b3")), "the twin lives, and the original asks in vain");
+        assert_eq!(says(&mut twins, "b3", &Observation::ProcessStarted), "other");
+        assert_eq!(says(&mut twins, "b3-twin", &SERVES), "node");
+        assert_eq!(says(&mut twins, "b3", &SERVES), "takes over", "now it was let in");
+        assert_eq!(says(&mut twins, "b3-twin", &Observation::ProcessStarted), "other");
+        assert_eq!(says(&mut twins, "b1", &SERVES), "another process");
+    }
+
+    #[test]
+    fn a_restarted_original_may_become_the_node_again() {
+        let mut twins = Twins::default();
+        twins.add(9, "b3", "b3-twin".to_owned(), NodeId(3));
+        twins.starts(&disk("b3-twin"));
+        assert!(twins.starts(&disk("b3")), "no other process has its id yet");
+        assert_eq!(says(&mut twins, "b3-twin", &SERVES), "takes over");
+        assert_eq!(says(&mut twins, "b3", &SERVES), "takes over");
+        assert_eq!(says(&mut twins, "b3", &SERVES), "node");
+        assert_eq!(says(&mut twins, "b3-twin", &SERVES), "other", "it has not started since");
+        // The twin also takes over if the original had no twin when it started.
+        let mut twins = Twins::default();
+        assert!(twins.starts(&disk("b3")));
+        twins.add(9, "b3", "b3-twin".to_owned(), NodeId(3));
+        twins.starts(&disk("b3-twin"));
+        assert_eq!(says(&mut twins, "b3-twin", &SERVES), "takes over");
+        assert_eq!(says(&mut twins, "b3", &SERVES), "takes over");
+        // A process that had registered before does not take over.
+        let mut twins = Twins::default();
+        twins.starts(&disk("b3"));
+        twins.voice(&"b3".into(), NodeId(3), &SERVES);
+        twins.add(9, "b3", "b3-twin".to_owned(), NodeId(3));
+        twins.starts(&disk("b3-twin"));
+        assert_eq!(says(&mut twins, "b3-twin", &SERVES), "takes over");
+        assert_eq!(says(&mut twins, "b3", &SERVES), "other");
+    }
+}

@@ -1,0 +1,503 @@
+//! What the runner knows from the stream of events: leaders, the controller, the state of the cluster, goals and
+//! crashes.
+//!
+//! [`Watch`] receives every event of the world, gives it a number, passes it on to the checkers and keeps what
+//! faults, reports and stories need. It never looks into a process.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+use audit::event::{Stamped, is_milestone, is_of_records};
+use audit::topics::{PresentEvent, Topics};
+use audit::{Checker, Crashes, HostDisk};
+use history::hosts::twin_of;
+use history::{Loss, Setup};
+use player::{Placement, Roles};
+use protocol::{Chunks, LeaderEpoch, NodeId, Offset, Str, TopicPartition};
+use report::reigns::Reigns;
+use report::removals::Removals;
+use report::{Crash, trace_line};
+use runtime::cause::Cause;
+use runtime::observation::{ProcessEnd, QuorumRole};
+use runtime::{Damage, Observation};
+use scenario::{Reach, ReachKind};
+
+use crate::budget::Budget;
+use crate::gauges::{Gauges, PartitionState};
+use crate::goals::Goals;
+use crate::triggers::{Triggers, event_of};
+use crate::twins::{Origin, Twins};
+
+/// The hosts whose events go into the trace.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub enum TraceOf {
+    All,
+    Hosts(Vec<String>),
+}
+
+/// What a node's process has done since it started.
+#[derive(Default)]
+struct ProcessLife {
+    /// A fault caused an IO error.
+    failing: bool,
+    /// The disk was full.
+    full: bool,
+    /// The process has given up.
+    given_up: bool,
+    /// The process has begun to take part in the quorum.
+    started: bool,
+}
+
+pub struct Watch {
+    /// The number of the next event.
+    next_id: u64,
+    /// Names and node ids of hosts, by the world's number.
+    pub hosts: BTreeMap<u32, (Arc<str>, NodeId)>,
+    world_name: Arc<str>,
+    checkers: Vec<Box<dyn Checker>>,
+    /// The indexes of those that follow records.
+    following: Vec<usize>,
+    /// Names of topics. Checkers get all events with these names; the runner uses the present topic of each name.
+    topics: Topics,
+    /// Which faults are still allowed.
+    pub budget: Budget,
+    /// Every partition that the controller has committed.
+    pub partitions: BTreeMap<TopicPartition, PartitionState>,
+    /// The partition of `__consumer_offsets` that has the records of each group.
+    pub groups: BTreeMap<Str, TopicPartition>,
+    /// The quorum's leader with the highest epoch seen.
+    pub controller: Option<(LeaderEpoch, NodeId)>,
+    /// Whether each broker is unfenced, as committed last.
+    pub unfenced: BTreeMap<NodeId, bool>,
+    /// When each broker was last unfenced, and when each node of the quorum last found a leader or became one.
+    serves: BTreeMap<(NodeId, bool), u64>,
+    twins: Twins,
+    /// The offset of the last metadata record about each broker.
+    brokers_told: BTreeMap<NodeId, Offset>,
+    /// The time of each election in the quorum.
+    pub elections: Vec<u64>,
+    pub reigns: Reigns,
+    /// The time of each candidacy, to recognize split votes.
+    pub candidacies: Vec<u64>,
+    pub gauges: Gauges,
+    pub removals: Removals,
+    pub goals: Goals,
+    /// Faults that wait for an event.
+    pub triggers: Triggers,
+    /// Rare events, for the stories.
+    pub milestones: Vec<Stamped>,
+    /// The last of the other events.
+    pub traffic: world::Tape<Stamped>,
+    /// Processes that ended by themselves.
+    pub crashes: Vec<Crash>,
+    /// Processes that stopped because their disk failed, as they should.
+    pub stops: Vec<Crash>,
+    /// Nodes that are down because their disk failed, and have not been started again.
+    pub given_up_by_disk: BTreeSet<NodeId>,
+    /// Whether a running broker may end because its disk is full, as Kafka's does.
+    pub ends_when_full: bool,
+    /// By node.
+    lives: BTreeMap<NodeId, ProcessLife>,
+    /// Nodes whose disk has or had damaged data, or has lost data that had been synced.
+    hurt: BTreeSet<NodeId>,
+    /// Losses in power failures.
+    pub losses: Vec<Loss>,
+    /// Nodes that did not stop cleanly.
+    pub fallen: Crashes,
+    /// Log ends by node and partition, to find out what a power failure took.
+    ends: BTreeMap<(NodeId, TopicPartition), Offset>,
+    /// Nodes that lost power or their disk, with the logs that they have opened since. A process may end before it
+    /// opens any.
+    lost_power: BTreeMap<NodeId, BTreeSet<TopicPartition>>,
+    /// The lines of the trace, if one is wanted.
+    trace: Option<(TraceOf, Vec<String>)>,
+    /// Produce requests that leaders acknowledged, with any acks.
+    pub acknowledged_batches: u64,
+}
+
+impl Watch {
+    /// A watch without hosts.
+    pub fn new(checkers: Vec<Box<dyn Checker>>, budget: Budget, reach: &[Reach], trace: Option<TraceOf>) -> Self {
+        Self {
+            next_id: 0,
+            hosts: BTreeMap::new(),
+            world_name: Arc::from("world"),
+            following: (0..checkers.len()).filter(|index| checkers[*index].follows_records()).collect(),
+            checkers,
+            topics: Topics::default(),
+            budget,
+            partitions: BTreeMap::new(),
+            groups: BTreeMap::new(),
+            controller: None,
+            unfenced: BTreeMap::new(),
+            serves: BTreeMap::new(),
+            twins: Twins::default(),
+            brokers_told: BTreeMap::new(),
+            elections: Vec::new(),
+            reigns: Reigns::default(),
+            candidacies: Vec::new(),
+            gauges: Gauges::default(),
+            removals: Removals::default(),
+            goals: Goals::new(reach),
+            triggers: Triggers::default(),
+            milestones: Vec::new(),
+            traffic: world::Tape::default(),
+            crashes: Vec::new(),
+            stops: Vec::new(),
+            given_up_by_disk: BTreeSet::new(),
+            ends_when_full: false,
+            lives: BTreeMap::new(),
+            hurt: BTreeSet::new(),
+            losses: Vec::new(),
+            fallen: Crashes::default(),
+            ends: BTreeMap::new(),
+            lost_power: BTreeMap::new(),
+            trace: trace.map(|of| (of, Vec::new())),
+            acknowledged_batches: 0,
+        }
+    }
+
+    pub fn topics(&self) -> Topics {
+        self.topics.clone()
+    }
+
+    /// Sets the name and the node id of a host.
+    pub fn name_host(&mut self, number: u32, name: &str, node: NodeId) {
+        self.hosts.insert(number, (Arc::from(name), node));
+    }
+
+    /// A process is about to start on this disk.
+    pub fn before_start(&mut self, disk: &HostDisk) {
+        if !self.twins.starts(disk) {
+            return;
+        }
+        let named = self.topics.rename_disk(disk);
+        let disk = named.as_ref().unwrap_or(disk);
+        self.checkers.iter_mut().for_each(|checker| checker.before_start(disk));
+    }
+
+    /// The host with this number is about to delete the beginning of its metadata log.
+    pub fn before_trim(&mut self, number: u32, files: BTreeMap<String, Chunks>, damage: Vec<Damage>) {
+        let Some((host, node)) = self.hosts.get(&number).cloned() else { return };
+        let disk = HostDisk { host, node, files, damage };
+        self.checkers.iter_mut().for_each(|checker| checker.before_trim(&disk));
+    }
+
+    pub fn checkers(&self) -> &[Box<dyn Checker>] {
+        &self.checkers
+    }
+
+    /// Takes the checkers out, so that they can judge.
+    pub fn take_checkers(&mut self) -> Vec<Box<dyn Checker>> {
+        self.following.clear();
+        std::mem::take(&mut self.checkers)
+    }
+
+    /// Takes the lines of the trace out.
+    pub fn take_trace(&mut self) -> Vec<String> {
+        self.trace.take().map_or_else(Vec::new, |(_, lines)| lines)
+    }
+
+    /// The leader of a partition, if it has one.
+    pub fn leader(&self, partition: &TopicPartition) -> Option<NodeId> {
+        self.partitions.get(partition).map(|state| state.leader).filter(|leader| !leader.is_none())
+    }
+
+    /// A second process with the id of `host` will run on the host with this number.
+    pub fn add_twin(&mut self, number: u32, host: &str, node: NodeId) {
+        let name = twin_of(host);
+        self.name_host(number, &name, NodeId::NONE);
+        self.twins.add(number, host, name, node);
+    }
+
+    /// Whether a node has begun to serve since then: a broker was unfenced, another node has a leader of the quorum.
+    pub fn serves_since(&self, node: NodeId, broker: bool, since_ns: u64) -> bool {
+        let since = self.serves.get(&(node, broker)).is_some_and(|at| *at >= since_ns);
+        since && (!broker || self.unfenced.get(&node).copied().unwrap_or(false))
+    }
+
+    /// Another process is the node from now on. Checkers see the end of the old process and a start on another disk.
+    fn takes_over(&mut self, first: &Stamped, disk: &HostDisk) {
+        let ended = Observation::ProcessEnded { how: ProcessEnd::Killed, why: String::new() };
+        self.tell(&Stamped { what: ended, ..first.clone() });
+        self.tell(&Stamped { what: Observation::DiskReplaced, ..first.clone() });
+        let named = self.topics.rename_disk(disk);
+        let disk = named.as_ref().unwrap_or(disk);
+        self.checkers.iter_mut().for_each(|checker| checker.before_start(disk));
+        self.tell(&Stamped { what: Observation::ProcessStarted, ..first.clone() });
+    }
+
+    fn life(&mut self, node: NodeId) -> &mut ProcessLife {
+        self.lives.entry(node).or_default()
+    }
+
+    fn tell(&mut self, event: &Stamped) {
+        self.budget.observe(event);
+        self.judge(event);
+    }
+
+    fn judge(&mut self, event: &Stamped) {
+        if is_of_records(&event.what) {
+            return self.following.iter().for_each(|index| self.checkers[*index].observe(event));
+        }
+        self.fallen.observe(event);
+        self.checkers.iter_mut().for_each(|checker| checker.observe(event));
+    }
+
+    /// Takes an event of the world.
+    pub fn event(&mut self, event: &world::Event) {
+        self.next_id += 1;
+        self.triggers.examine_probes(event.at.0);
+        let (host, node) = match event.host.and_then(|host| self.hosts.get(&host.0)) {
+            Some((name, node)) => (Arc::clone(name), *node),
+            None => (Arc::clone(&self.world_name), NodeId::NONE),
+        };
+        let Cause(cause) = event.cause;
+        let mut stamped = Stamped { id: event.id, at_ns: event.at.0, host, node, cause, what: event.what.clone() };
+        if let Some(topic) = self.topics.rename(&mut stamped) {
+            self.forget(&topic, stamped.at_ns);
+        }
+        let is_node = match self.twins.voice(&stamped.host, node, &stamped.what) {
+            Origin::Node(node) => {
+                stamped.node = node;
+                true
+            }
+            Origin::TakesOver(node, disk) => {
+                stamped.node = node;
+                self.takes_over(&stamped, &disk);
+                true
+            }
+            Origin::Other => {
+                stamped.node = NodeId::NONE;
+                false
+            }
+        };
+        if is_node {
+            match self.topics.present(&stamped) {
+                PresentEvent::Unchanged => {
+                    self.follow(&stamped);
+                    self.budget.observe(&stamped);
+                }
+                PresentEvent::Renamed(today) => {
+                    self.follow(&today);
+                    self.budget.observe(&today);
+                }
+                PresentEvent::Deleted => {}
+            }
+            self.removals.observe(&stamped);
+            self.judge(&stamped);
+        }
+        if let Some((of, lines)) = &mut self.trace
+            && match of {
+                TraceOf::All => true,
+                TraceOf::Hosts(hosts) => hosts.iter().any(|host| **host == *stamped.host),
+            }
+        {
+            lines.push(trace_line(&stamped));
+        }
+        if is_milestone(&stamped.what) {
+            self.milestones.push(stamped);
+        } else {
+            self.traffic.push(stamped.at_ns, stamped);
+        }
+    }
+
+    /// The name of a topic now belongs to another one, or to none.
+    fn forget(&mut self, topic: &str, at_ns: u64) {
+        for (partition, state) in &self.partitions {
+            if partition.topic == topic {
+                self.gauges.change(at_ns, Some(state), None);
+            }
+        }
+        self.partitions.retain(|partition, _| partition.topic != topic);
+        self.ends.retain(|(_, partition), _| partition.topic != topic);
+        self.budget.forget(topic);
+    }
+
+    fn hit(&mut self, kind: ReachKind, partition: Option<&TopicPartition>, node: NodeId, at_ns: u64) {
+        self.goals.hit(kind, partition, at_ns);
+        self.triggers.hit(kind, partition, node, at_ns);
+    }
+
+    fn follow(&mut self, event: &Stamped) {
+        let at_ns = event.at_ns;
+        self.reigns.observe(event);
+        if let Some((kind, partition, node)) = event_of(event) {
+            self.hit(kind, partition, node, at_ns);
+        }
+        match &event.what {
+            Observation::PartitionCommitted {
+                partition, leader, leader_epoch, partition_epoch, isr, replicas, ..
+            } => {
+                let old = self.partitions.get(partition);
+                if old.is_some_and(|old| old.partition_epoch >= partition_epoch.0) {
+                    return;
+                }
+                let (changed, shrunk, expanded) = match old {
+                    None => (None, None, None),
+                    Some(old) => (
+                        Some(*leader).filter(|leader| old.leader != *leader && !leader.is_none()),
+                        old.isr.iter().find(|node| !isr.contains(node)).copied(),
+                        isr.iter().find(|node| !old.isr.contains(node)).copied(),
+                    ),
+                };
+                for (kind, node) in [
+                    (ReachKind::LeaderChanged, changed),
+                    (ReachKind::IsrShrunk, shrunk),
+                    (ReachKind::IsrExpanded, expanded),
+                ] {
+                    if let Some(node) = node {
+                        self.hit(kind, Some(partition), node, at_ns);
+                    }
+                }
+                let state = PartitionState {
+                    leader: *leader,
+                    leader_epoch: *leader_epoch,
+                    partition_epoch: partition_epoch.0,
+                    isr: isr.clone(),
+                    replicas: replicas.clone(),
+                };
+                self.gauges.change(at_ns, self.partitions.get(partition), Some(&state));
+                self.partitions.insert(partition.clone(), state);
+            }
+            Observation::BrokerCommitted { broker, fenced, offset, .. } => {
+                // A restarted leader of the quorum reports the past again.
+                let told = self.brokers_told.entry(*broker).or_insert(Offset::NONE);
+                if *offset <= *told {
+                    return;
+                }
+                *told = *offset;
+                let was_unfenced = self.unfenced.insert(*broker, !*fenced).unwrap_or(false);
+                if *fenced && was_unfenced {
+                    self.hit(ReachKind::Fenced, None, *broker, at_ns);
+                }
+            }
+            Observation::QuorumOpened { .. } => self.life(event.node).started = true,
+            Observation::QuorumState { role: QuorumRole::Follower, .. } => {
+                self.serves.insert((event.node, false), at_ns);
+            }
+            Observation::QuorumState { role, epoch, .. } => match role {
+                QuorumRole::Leader if self.controller.is_none_or(|(known, _)| *epoch > known) => {
+                    if self.controller.is_some_and(|(_, node)| node != event.node) {
+                        self.hit(ReachKind::ControllerChanged, None, event.node, at_ns);
+                    }
+                    self.controller = Some((*epoch, event.node));
+                    self.serves.insert((event.node, false), at_ns);
+                    self.elections.push(at_ns);
+                }
+                QuorumRole::Candidate => self.candidacies.push(at_ns),
+                _ => {}
+            },
+            Observation::Truncated { partition, from, to, .. } => {
+                if to < from {
+                    self.hit(ReachKind::Truncated, Some(partition), event.node, at_ns);
+                }
+                self.ends.insert((event.node, partition.clone()), *to);
+            }
+            Observation::LogRemoved { partition } => {
+                self.ends.remove(&(event.node, partition.clone()));
+            }
+            Observation::Appended { partition, last, .. } => {
+                self.ends.insert((event.node, partition.clone()), last.plus(1));
+            }
+            Observation::LogOpened { partition, end, .. } => {
+                let key = (event.node, partition.clone());
+                let before = self.ends.insert(key, *end);
+                let opened = self.lost_power.get_mut(&event.node);
+                let first = opened.is_some_and(|opened| opened.insert(partition.clone()));
+                if let Some(before) = before
+                    && (first || self.hurt.contains(&event.node))
+                    && *end < before
+                {
+                    let from = *end;
+                    let to = before;
+                    // Uses the checkers' name, since another topic may have this name at the end.
+                    let partition =
+                        TopicPartition::new(self.topics.present_name(&partition.topic), partition.partition);
+                    self.losses.push(Loss { node: event.node, partition, from, to, at_ns });
+                }
+            }
+            Observation::DiskReplaced => {
+                self.lost_power.insert(event.node, BTreeSet::new());
+            }
+            Observation::BrokerRunning { .. } => {
+                self.serves.insert((event.node, true), at_ns);
+            }
+            Observation::ProcessEnded { how, why } => match how {
+                ProcessEnd::PowerLost => {
+                    self.lost_power.insert(event.node, BTreeSet::new());
+                }
+                ProcessEnd::Panicked => {
+                    let host = event.host.to_string();
+                    let message = format!("panicked: {why}");
+                    self.crashes.push(Crash { at_ns, host, message });
+                }
+                ProcessEnd::Killed | ProcessEnd::Exited => {}
+            },
+            Observation::ProcessStarted => {
+                self.lives.remove(&event.node);
+                self.given_up_by_disk.remove(&event.node);
+            }
+            Observation::DiskFault { fault, error, .. } => {
+                match (*error, fault.as_str()) {
+                    (true, "disk_full") => self.life(event.node).full = true,
+                    (true, _) => self.life(event.node).failing = true,
+                    (false, _) => {}
+                }
+                // A failed sync loses the data that it covered, like a power failure.
+                if !*error || fault == "fsync_error" {
+                    self.hurt.insert(event.node);
+                }
+            }
+            // One of two processes with the same id should give up.
+            Observation::Fatal { .. } if self.twins.has(&event.host) => {}
+            Observation::Fatal { why } => {
+                let crash = Crash { at_ns, host: event.host.to_string(), message: format!("gave up: {why}") };
+                let ends_when_full = self.ends_when_full;
+                let life = self.life(event.node);
+                let failing = life.failing;
+                let lacks_room = life.full && (ends_when_full || !life.started);
+                if std::mem::replace(&mut life.given_up, true) {
+                    // The process itself and the process's end both report this.
+                } else if failing || self.hurt.contains(&event.node) || lacks_room {
+                    // What the world did to the disk counts, not what the process reports. Only at a start may space
+                    // be missing, unless the conduct is Kafka's.
+                    self.given_up_by_disk.insert(event.node);
+                    self.stops.push(crash);
+                } else {
+                    self.crashes.push(crash);
+                }
+            }
+            Observation::GroupState { partition, group, .. } if !self.groups.contains_key(group) => {
+                self.groups.insert(group.clone(), partition.clone());
+            }
+            Observation::Acknowledged { .. } => self.acknowledged_batches += 1,
+            Observation::FaultStruck { label, .. } => self.triggers.struck(label, at_ns),
+            _ => {}
+        }
+    }
+}
+
+/// Whether every partition has a leader and a full ISR.
+pub fn is_whole(watch: &Watch, setup: &Setup) -> bool {
+    setup.partitions().all(|partition| watch.partitions.get(&partition).is_some_and(PartitionState::is_whole))
+}
+
+impl Roles for Watch {
+    fn partition(&self, partition: &TopicPartition) -> Option<Placement<'_>> {
+        let state = self.partitions.get(partition)?;
+        Some(Placement { leader: state.leader, isr: &state.isr, replicas: &state.replicas })
+    }
+
+    fn leaders(&self) -> Vec<NodeId> {
+        self.partitions.values().map(|state| state.leader).collect()
+    }
+
+    fn coordinator(&self, group: &str) -> Option<NodeId> {
+        self.leader(self.groups.get(group)?)
+    }
+
+    fn controller(&self) -> Option<NodeId> {
+        self.controller.map(|(_, node)| node)
+    }
+}

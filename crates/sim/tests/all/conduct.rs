@@ -1,0 +1,164 @@
+//! `conduct` of `[cluster]`: the same scenario with Wavetank's conduct and with Kafka's.
+
+use report::measure::PhaseRow;
+use report::{Build, RunResult, Verdict};
+use scenario::{Reading, Rejection, Scenario, Work};
+use sim::{Options, run};
+
+/// One broker beside its controller. With fast timers a session lasts 1.5 s.
+const BASE: &str = r#"schema = 1
+name = "conduct"
+about = "A small cluster."
+cluster = { brokers = 1, controllers = 1 }
+topics.orders = {}
+load.writers = { produce = "orders", rate = "50/s", record = "100B" }
+timeline.phases = [{ name = "warmup", for = "1s", measure = false }, { name = "steady", for = "3s" }]
+expect = {}
+"#;
+
+const MS: u64 = 1_000_000;
+
+fn read(sets: &[&str]) -> Result<Reading, Box<Rejection>> {
+    scenario::read("conduct.toml", BASE.as_bytes(), &sets.iter().map(|set| (*set).to_owned()).collect::<Vec<_>>())
+}
+
+fn scenario(conduct: &str, sets: &[&str]) -> Scenario {
+    let reading = read(&[&[format!("cluster.conduct={conduct}").as_str()], sets].concat());
+    reading.unwrap_or_else(|refused| panic!("{}", refused.problems.render(&refused.source, false))).scenario
+}
+
+fn played(conduct: &str, sets: &[&str]) -> RunResult {
+    let build = Build { version: String::new(), commit: String::new(), profile: "test".to_owned() };
+    let options =
+        Options { path: "conduct.toml".to_owned(), sets: Vec::new(), seed: 1, trace: None, build, record: None };
+    let result = run(&scenario(conduct, sets), &options, &mut |_| ()).expect("a run").result;
+    assert!(result.verdict == Verdict::Pass, "{conduct}: {:?} {:?}", result.verdict, result.why);
+    result
+}
+
+/// A figure with Wavetank's conduct and with Kafka's.
+fn both<T>(sets: &[&str], figure: impl Fn(&RunResult) -> T) -> [T; 2] {
+    ["wavetank", "kafka"].map(|conduct| figure(&played(conduct, sets)))
+}
+
+fn steady(result: &RunResult) -> &PhaseRow {
+    result.measured.phases.iter().find(|row| row.phase == "steady" && row.load == "writers").expect("a row")
+}
+
+fn median_ms(result: &RunResult) -> u64 {
+    steady(result).latency.p50_us / 1_000
+}
+
+/// How long the fault with this label lasted, which includes the stop of its host.
+fn lasted(result: &RunResult, label: &str) -> u64 {
+    let row = result.measured.faults.iter().find(|row| row.span.label == label).expect("the fault");
+    row.span.end_ns - row.span.start_ns
+}
+
+#[test]
+fn loads_have_javas_defaults_unless_they_say_otherwise() {
+    let values = |conduct, sets: &[&str]| match &scenario(conduct, sets).loads[0].work {
+        Work::Produce(produce) => (produce.timeout / MS, produce.in_flight),
+        other => panic!("{other:?}"),
+    };
+    assert_eq!(values("wavetank", &["load.writers.acks=1"]), (20_000, 1));
+    assert_eq!(values("kafka", &["load.writers.acks=1"]), (120_000, 5));
+    assert_eq!(values("kafka", &["load.writers.timeout=3s", "load.writers.in_flight=2"]), (3_000, 2));
+}
+
+#[test]
+fn the_key_is_the_property_and_reads_back() {
+    let property = r#"cluster.config."wavetank.conduct"=kafka"#;
+    let resolved = scenario("kafka", &["load.writers.partitioner=round-robin"]).resolved();
+    assert_eq!(read(&[property, "load.writers.partitioner=round-robin"]).expect("good").scenario.resolved(), resolved);
+    assert_eq!(scenario::read("again.toml", resolved.as_bytes(), &[]).expect("good").scenario.resolved(), resolved);
+    assert!(resolved.contains("conduct = \"kafka\"") && resolved.contains("partitioner = \"round-robin\""));
+    assert!(read(&[property, "cluster.conduct=wavetank"]).is_err());
+    assert!(read(&[r#"cluster.config."wavetank.conduct"=pulsar"#]).is_err());
+}
+
+#[test]
+fn kafka_handles_one_request_of_a_connection_at_a_time() {
+    // Replication takes 40 ms, and a request comes every 20 ms.
+    let sets = ["cluster.brokers=2", "topics.orders.replicas=2", "hardware.link.latency=20ms"];
+    let [own, kafkas] = both(&sets, median_ms);
+    assert!(own < 130 && kafkas > 180, "{own} and {kafkas} ms");
+    let told = played("kafka", &[&sets[..], &[r#"cluster.config."wavetank.connection.requests.max"=100"#]].concat());
+    assert!(median_ms(&told) < 130, "the property wins");
+}
+
+#[test]
+fn a_report_says_whose_figures_it_has() {
+    let [own, kafkas] =
+        both(&["hardware.profile=nvme-plp"], |result| result.usage.whose.clone().expect("a cluster").sentence);
+    assert!(own.contains("wavetank.connection.requests.max 100") && own.contains("cluster.conduct=kafka"), "{own}");
+    assert!(kafkas.contains("Apache Kafka") && kafkas.contains("CPU prices are Wavetank's"), "{kafkas}");
+}
+
+#[test]
+fn a_restart_after_a_clean_stop_waits_for_the_session() {
+    let stop = r#"timeline.faults=[{ at = "steady", stop = "b1", restart_after = "100ms" }]"#;
+    let [own, kafkas] = both(&[stop], |result| result.measured.faults[0].unavailable_ns / MS);
+    assert!(own < 1_000 && (1_500..3_000).contains(&kafkas), "{own} and {kafkas} ms");
+}
+
+#[test]
+fn a_controlled_shutdown_waits_for_a_controller_that_is_away() {
+    let faults = r#"timeline.faults=[{ at = "steady", kill = "c1", restart_after = "4s" },
+        { at = "steady + 100ms", stop = "b1", restart_after = "100ms", label = "stop" }]"#;
+    let allow = r#"expect.allow=[{ what = "quorum-loss", why = "it is the subject" }]"#;
+    let phases = r#"timeline.phases=[{ name = "steady", for = "6s" }]"#;
+    let [own, kafkas] = both(&[faults, allow, phases], |result| lasted(result, "stop") / MS);
+    assert!(own < 2_500 && kafkas > 3_900, "{own} and {kafkas} ms");
+}
+
+#[test]
+fn a_full_disk_ends_kafkas_broker_until_there_is_room() {
+    let full = r#"timeline.faults=[{ at = "steady", disk_full = "b1", after = "64B", for = "1s" }]"#;
+    assert_eq!(both(&[full], |result| result.stops.len()), [0, 1]);
+}
+
+#[test]
+fn the_next_transaction_of_kafka_waits_for_a_back_off() {
+    // A transaction comes every 10 ms on average, and often before the markers of the last one are replicated.
+    let load = r#"load.writers={ transaction = 1, rate = "100/s", arrivals = "poisson" }"#;
+    for version in ["load.writers.version=1", "load.writers.version=2"] {
+        let sets = ["cluster.brokers=2", "topics.orders.replicas=2", "hardware.link.latency=300us", load, version];
+        // An overloaded run passes only with an objective.
+        let sets = [&sets[..], &[r#"expect.slo=["throughput in steady >= 30/s"]"#]].concat();
+        let [(own, own_is_overloaded), (kafkas, kafkas_is_overloaded)] =
+            both(&sets, |result| (steady(result).acked_within / 3, result.overload.is_some()));
+        assert!(!own_is_overloaded && kafkas_is_overloaded, "{version}");
+        assert!(own > 85 && (30..=50).contains(&kafkas), "{version}: {own} and {kafkas} transactions a second");
+    }
+}
+
+#[test]
+fn the_sticky_partitioner_makes_fewer_requests() {
+    let sets = ["cluster.brokers=3", "topics.orders.partitions=3", "load.writers.linger=100ms"];
+    let [in_turn, sticky] = both(&sets, |result| result.usage.requests);
+    let requests = |conduct, partitioner| played(conduct, &[&sets[..], &[partitioner]].concat()).usage.requests;
+    // Three brokers get a request every 120 ms, or one every 100 ms.
+    assert!(sticky + 30 < in_turn, "{sticky} and {in_turn}");
+    assert!(sticky + 30 < requests("kafka", "load.writers.partitioner=round-robin"));
+    assert!(requests("wavetank", "load.writers.partitioner=sticky") + 30 < in_turn);
+}
+
+#[test]
+fn fetch_sessions_leave_out_idle_partitions() {
+    for readers in [r#"load.readers={ consume = "orders" }"#, r#"load.readers={ consume = "orders", group = "g" }"#] {
+        let sets = ["topics.orders.partitions=40", "load.writers.partitions=1", readers];
+        let [own, kafkas] = both(&sets, |result| result.usage.network_bytes);
+        assert!(kafkas * 2 < own, "{readers}: {own} and {kafkas} bytes");
+    }
+}
+
+#[test]
+fn a_request_is_repeated_after_its_timeout() {
+    let late =
+        r#"timeline.faults=[{ at = "steady", late_message = "Produce requests writers-1 -> b1", by = "2500ms" }]"#;
+    let slowest =
+        |timeout| steady(&played("kafka", &[late, "load.writers.in_flight=1", timeout])).latency.max_us / 1_000;
+    let [short, long] = ["load.writers.request_timeout=200ms", "load.writers.request_timeout=2s"].map(slowest);
+    assert!(short < 600 && long > 1_900, "{short} and {long} ms");
+}
