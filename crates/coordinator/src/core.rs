@@ -101,7 +101,7 @@ impl Core {
 
     /// Sends a response when everything that was written so far is committed.
     pub fn reply(&mut self, token: Token, response: Response) {
-        if matches!(response, Response::Commit(_)) && probe::planted!(commit_before_replication) {
+        if matches!(response, Response::Commit(_)) && hooks::planted!(commit_before_replication) {
             return self.reply_now(token, response);
         }
         self.journal.reply(token, response);
@@ -156,7 +156,7 @@ impl Core {
     /// Answers the requests whose commit takes too long. What they wrote may be committed later.
     pub fn give_up(&mut self) {
         if self.journal.give_up(self.now) > 0 {
-            probe::sometimes!("group_commit_timed_out");
+            hooks::sometimes!("group_commit_timed_out");
         }
     }
 

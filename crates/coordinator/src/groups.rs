@@ -169,7 +169,7 @@ impl Coordinator {
                         let topics = subscribed_topics(group).unwrap_or_default();
                         expire(core, &name, since, |_, topic| topics.contains(topic))
                     }
-                    Some((None, _)) if probe::planted!(offsets_expire_in_rebalance) => {
+                    Some((None, _)) if hooks::planted!(offsets_expire_in_rebalance) => {
                         expire(core, &name, Since::Commit, |_, _| false)
                     }
                     Some((None, _)) => false,

@@ -63,7 +63,7 @@ pub fn load(state: &mut State, names: &mut Names, batch: &AnyBatch) -> Result<()
         }
         return Ok(());
     };
-    assert!(!probe::planted!(empty_batch_not_loaded) || batch.header.count > 0, "a batch without records");
+    assert!(!hooks::planted!(empty_batch_not_loaded) || batch.header.count > 0, "a batch without records");
     let attributes = batch.header.attributes;
     if attributes.is_control() {
         for record in batch.records()? {
@@ -95,12 +95,12 @@ fn replay(
     let is_offset = matches!(key.first_chunk(), Some([0, 0 | 1]));
     let value = record.value.map(|value| if is_offset { value } else { Bytes::copy_from_slice(&value) });
     if let Some(mut decoded) = Record::decode(key, value)? {
-        if probe::planted!(load_keeps_first_group)
+        if hooks::planted!(load_keeps_first_group)
             && matches!(&decoded, Record::Classic(group, _) if state.classic.contains_key(group))
         {
             return Ok(());
         }
-        if probe::planted!(load_refuses_tombstone)
+        if hooks::planted!(load_refuses_tombstone)
             && let Record::Member(key, None) = &decoded
         {
             assert!(state.members.contains_key(key), "the tombstone of an unknown member");

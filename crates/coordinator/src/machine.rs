@@ -166,7 +166,7 @@ impl Coordinator {
     /// log has, as after an election.
     fn append_failed(&mut self, from: Offset) {
         let Serving::In(epoch) = self.phase else { return };
-        probe::sometimes!("group_append_failed");
+        hooks::sometimes!("group_append_failed");
         self.lose(ErrorCode::CoordinatorNotAvailable);
         self.core.append_failed(from);
         self.build();
@@ -240,7 +240,7 @@ impl Coordinator {
             Request::EndTransaction(end) => {
                 core.end_transaction(&end);
                 let response = Response::EndTransaction(ErrorCode::None);
-                if probe::planted!(markers_ack_before_materialize) {
+                if hooks::planted!(markers_ack_before_materialize) {
                     core.reply_now(token, response);
                 } else {
                     core.reply(token, response);

@@ -100,8 +100,8 @@ impl State {
             self.undecided.remove(at, (producer, key.clone()));
             self.undecided_partitions.remove(at, (key.clone(), producer));
             let is_newest = self.offsets.get(&key).is_none_or(|present| offset.record > present.record);
-            let committed = committed || probe::planted!(aborted_offsets_kept);
-            if committed && (is_newest || probe::planted!(txn_commit_order)) {
+            let committed = committed || hooks::planted!(aborted_offsets_kept);
+            if committed && (is_newest || hooks::planted!(txn_commit_order)) {
                 self.offsets.insert(at, key, offset);
             }
         }

@@ -62,7 +62,7 @@ pub fn expired(
     };
     // Segments below the log's start still take room, and they are removed first.
     let gone = segments.iter().take_while(|segment| segment.end <= log_start).count();
-    let deletable = |segment: &SegmentFacts| segment.end <= high_watermark || probe::planted!(retention_past_hw);
+    let deletable = |segment: &SegmentFacts| segment.end <= high_watermark || hooks::planted!(retention_past_hw);
     let mut left = segments[gone..].iter().peekable();
     let mut found = None;
     if let Ok(bytes_max) = u64::try_from(retention.bytes) {

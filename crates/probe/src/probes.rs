@@ -1,11 +1,14 @@
-//! All branches that a sweep should reach, in one table, and the counters behind [`sometimes!`](crate::sometimes).
+//! All branches that a sweep should reach, in one table, and their counts.
 //!
-//! [`Probe`] is a row of [`PROBES`]. A name that is not in the table does not compile, and a row that no `sometimes!`
-//! names fails a test of the crate `tidy`. A sweep lists the branches that it never reached ([`never_reached`]),
-//! because a passing run proves nothing about code that it did not execute.
+//! [`Probe`] is a row of [`PROBES`]. A `sometimes!` without a row, and a row that no `sometimes!` names, fail a test of
+//! the crate `tidy`. A sweep lists the branches that it never reached ([`never_reached`]), because a passing run proves
+//! nothing about code that it did not execute.
 
 use std::collections::BTreeMap;
-use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
+use std::sync::LazyLock;
+
+use hooks::Counter;
+pub use hooks::same;
 
 /// A branch that a sweep should reach.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -201,7 +204,8 @@ pub const PROBES: &[Probe] = &[
     probe("group_topics_changed", "the leader of a group found another number of partitions, and let all join again"),
 ];
 
-static COUNTS: [AtomicU64; PROBES.len()] = [const { AtomicU64::new(0) }; PROBES.len()];
+static COUNTERS: LazyLock<[Counter; PROBES.len()]> =
+    LazyLock::new(|| std::array::from_fn(|row| Counter::new(PROBES[row].name)));
 
 /// The row of a name, for [`sometimes!`](crate::sometimes), which looks it up at compile time.
 ///
@@ -219,27 +223,9 @@ pub const fn index_of(name: &str) -> usize {
     panic!("no such probe: give it a row in `probe::PROBES`")
 }
 
-/// Whether two names are equal, for tables whose names are looked up at compile time.
-#[must_use]
-pub const fn same(a: &str, b: &str) -> bool {
-    let a = a.as_bytes();
-    let b = b.as_bytes();
-    if a.len() != b.len() {
-        return false;
-    }
-    let mut at = 0;
-    while at < a.len() {
-        if a[at] != b[at] {
-            return false;
-        }
-        at += 1;
-    }
-    true
-}
-
 /// Counts a branch; use [`sometimes!`](crate::sometimes).
 pub fn count(index: usize) {
-    COUNTS[index].fetch_add(1, Relaxed);
+    COUNTERS[index].count();
 }
 
 /// How often the branch of this name was reached in this process; `None` if there is no such probe.
@@ -252,19 +238,18 @@ pub fn times(name: &str) -> Option<u64> {
 /// How often the branch in this row of [`PROBES`] was reached in this process.
 #[must_use]
 pub fn times_of_row(index: usize) -> u64 {
-    COUNTS[index].load(Relaxed)
+    COUNTERS[index].times()
 }
 
 /// Every branch reached in this process, with its count.
 #[must_use]
 pub fn reached() -> BTreeMap<&'static str, u64> {
-    let counted = PROBES.iter().zip(&COUNTS).map(|(probe, count)| (probe.name, count.load(Relaxed)));
-    counted.filter(|(_, count)| *count > 0).collect()
+    hooks::reached()
 }
 
 /// Every branch not reached in this process, in the order of the table.
 pub fn never_reached() -> impl Iterator<Item = &'static Probe> {
-    PROBES.iter().zip(&COUNTS).filter(|(_, count)| count.load(Relaxed) == 0).map(|(probe, _)| probe)
+    PROBES.iter().zip(&*COUNTERS).filter(|(_, counter)| counter.times() == 0).map(|(probe, _)| probe)
 }
 
 /// Counts that this branch was reached: `sometimes!("isr_changed")`. A name that is not a row of
@@ -294,9 +279,10 @@ mod tests {
     #[test]
     fn reached_branches_are_counted() {
         assert!(never_reached().any(|probe| probe.name == "log_full"));
-        for _ in 0..3 {
-            sometimes!("log_full");
+        for _ in 0..2 {
+            hooks::sometimes!("log_full");
         }
+        sometimes!("log_full");
         assert_eq!((times("log_full"), reached().get("log_full")), (Some(3), Some(&3)));
         assert!(never_reached().all(|probe| probe.name != "log_full"));
         assert_eq!(times("no_such_probe"), None);

@@ -97,7 +97,7 @@ impl LogView {
             && latest.end != first
             && !log.holds(latest)
         {
-            probe::sometimes!("quorum_log_behind_snapshot");
+            hooks::sometimes!("quorum_log_behind_snapshot");
             log.reset(latest, out);
         } else if first > Offset::ZERO {
             let start = log.snapshots.iter().find(|snapshot| snapshot.id.end >= first).expect("looked for above").id;
@@ -176,7 +176,7 @@ impl LogView {
             start = Some(pair[1].id);
         }
         if let Some(start) = start {
-            probe::sometimes!("quorum_log_trimmed");
+            hooks::sometimes!("quorum_log_trimmed");
             self.trim(start, out);
         }
     }

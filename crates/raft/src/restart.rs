@@ -63,10 +63,10 @@ impl Quorum {
         let me = self.config.node;
         if epoch < self.log.latest_epoch() {
             // The file is missing or older than the log.
-            probe::sometimes!("quorum_state_behind_log");
+            hooks::sometimes!("quorum_state_behind_log");
             self.become_unattached(now, self.log.latest_epoch(), None, out);
         } else if leader == Some(me) && self.config.is_voter() {
-            if probe::planted!(restart_as_leader) {
+            if hooks::planted!(restart_as_leader) {
                 // KAFKA-10527: the node leads the same epoch again, with whatever log is left on its disk.
                 self.become_leader(now, Vec::new(), out);
             } else {

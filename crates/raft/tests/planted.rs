@@ -10,7 +10,7 @@ use cluster::{Cluster, Life};
 
 #[test]
 fn a_leader_that_restarts_as_leader_is_caught() {
-    probe::plant("restart_as_leader").expect("this build can plant");
+    hooks::plant("restart_as_leader");
     let life = Life {
         voters: 3,
         observers: 0,

@@ -8,7 +8,7 @@ use proptest::test_runner::{Config, RngAlgorithm, TestError, TestRng, TestRunner
 
 #[test]
 fn the_simulation_finds_hw_uses_committed_isr() {
-    probe::plant("hw_uses_committed_isr").expect("the tests are built with the feature `planted`");
+    hooks::plant("hw_uses_committed_isr");
     let config = Config { cases: 4_000, max_shrink_iters: 0, failure_persistence: None, ..Config::default() };
     let rng = TestRng::deterministic_rng(RngAlgorithm::ChaCha);
     let mut runner = TestRunner::new_with_rng(config, rng);

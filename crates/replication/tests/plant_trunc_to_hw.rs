@@ -8,7 +8,7 @@ use proptest::test_runner::{Config, RngAlgorithm, TestError, TestRng, TestRunner
 
 #[test]
 fn the_simulation_finds_trunc_to_hw() {
-    probe::plant("trunc_to_hw").expect("the tests are built with the feature `planted`");
+    hooks::plant("trunc_to_hw");
     let config = Config { cases: 4_000, max_shrink_iters: 0, failure_persistence: None, ..Config::default() };
     let rng = TestRng::deterministic_rng(RngAlgorithm::ChaCha);
     let mut runner = TestRunner::new_with_rng(config, rng);

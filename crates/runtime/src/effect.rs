@@ -78,7 +78,7 @@ impl EffectPoint {
     pub const fn find(name: &str) -> Option<Self> {
         let mut row = 0;
         while row < EFFECTS.len() {
-            if probe::same(EFFECTS[row].name, name) {
+            if hooks::same(EFFECTS[row].name, name) {
                 return Some(Self(row as u16));
             }
             row += 1;

@@ -353,7 +353,7 @@ impl Cleaning {
         self.fill_gap();
         self.write().await?;
         let Output { path, file, mut segment, .. } = self.output.take().expect("a segment is being written");
-        if !probe::planted!(no_fsync_cleaned) {
+        if !hooks::planted!(no_fsync_cleaned) {
             self.disk.sync(&file).await.map_err(|error| DiskError::new("sync", path, None, error))?;
         }
         segment.time.finish();

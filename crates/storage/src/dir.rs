@@ -190,7 +190,7 @@ impl LogDir {
             },
         };
         let failed = |error| DiskError::new("remove", CLEAN_SHUTDOWN, None, error);
-        if !probe::planted!(clean_flag_late_delete) {
+        if !hooks::planted!(clean_flag_late_delete) {
             self.disk.remove(CLEAN_SHUTDOWN).await.map_err(failed)?;
         }
         self.disk.sync_dir("").await.map_err(failed)?;

@@ -5,22 +5,23 @@ use crate::sources::{crates, read, root};
 /// The picture of ARCHITECTURE.md: for each crate the crates of this project that it may use.
 const MAY_USE: &[(&str, &[&str])] = &[
     ("protocol", &[]),
-    ("probe", &[]),
+    ("hooks", &[]),
+    ("probe", &["hooks"]),
     ("problem", &[]),
-    ("log", &["protocol", "probe"]),
-    ("timeline", &["protocol", "probe"]),
-    ("raft", &["protocol", "probe", "log", "timeline"]),
-    ("metadata", &["protocol", "probe", "log", "timeline"]),
-    ("replication", &["protocol", "probe", "log", "timeline"]),
-    ("coordinator", &["protocol", "probe", "timeline", "metadata"]),
-    ("runtime", &["protocol", "probe"]),
-    ("transport", &["protocol", "probe", "runtime"]),
-    ("storage", &["protocol", "probe", "runtime", "log"]),
+    ("log", &["protocol", "hooks"]),
+    ("timeline", &["protocol", "hooks"]),
+    ("raft", &["protocol", "hooks", "log", "timeline"]),
+    ("metadata", &["protocol", "hooks", "log", "timeline"]),
+    ("replication", &["protocol", "hooks", "log", "timeline"]),
+    ("coordinator", &["protocol", "hooks", "timeline", "metadata"]),
+    ("runtime", &["protocol", "hooks"]),
+    ("transport", &["protocol", "hooks", "runtime"]),
+    ("storage", &["protocol", "hooks", "runtime", "log"]),
     (
         "broker",
         &[
             "protocol",
-            "probe",
+            "hooks",
             "log",
             "timeline",
             "raft",
@@ -33,17 +34,17 @@ const MAY_USE: &[(&str, &[&str])] = &[
         ],
     ),
     ("server", &["protocol", "problem", "metadata", "runtime", "storage", "transport", "broker"]),
-    ("client", &["protocol", "probe", "runtime", "transport"]),
-    ("world", &["protocol", "probe", "runtime"]),
+    ("client", &["protocol", "hooks", "runtime", "transport"]),
+    ("world", &["protocol", "hooks", "runtime"]),
     ("harness", &["protocol", "probe", "problem", "runtime", "world", "client", "broker"]),
     ("simctl", &["harness", "server", "probe", "protocol", "runtime"]),
-    ("features", &["probe"]),
+    ("features", &["hooks"]),
     ("tidy", &[]),
 ];
 
 /// Crates that decide. They do no IO, so they use no library that could.
 const PURE: &[&str] =
-    &["protocol", "probe", "problem", "log", "timeline", "raft", "metadata", "replication", "coordinator"];
+    &["protocol", "hooks", "probe", "problem", "log", "timeline", "raft", "metadata", "replication", "coordinator"];
 /// Libraries that do IO.
 const IO: &[&str] = &["tokio", "tempfile", "futures-util"];
 

@@ -90,11 +90,11 @@ impl ControllerChannel {
             match self.attempt(request, give_up).await {
                 Attempt::Answer(answer) if !refused(&answer) => return Ok(answer),
                 Attempt::Hopeless(error) => return Err(ChannelError::Rpc(error)),
-                Attempt::Answer(_) => probe::sometimes!("controller_moved"),
+                Attempt::Answer(_) => hooks::sometimes!("controller_moved"),
                 Attempt::Again => {}
             }
             if !self.back_off(give_up).await {
-                probe::sometimes!("controller_given_up");
+                hooks::sometimes!("controller_given_up");
                 return Err(ChannelError::GaveUp);
             }
         }
@@ -103,7 +103,7 @@ impl ControllerChannel {
     /// Sends a request once, to the leader that is known.
     pub async fn attempt<R: Request>(&mut self, request: &R, give_up: Monotonic) -> Attempt<R::Response> {
         let Some(channel) = self.channel() else {
-            probe::sometimes!("controller_unknown");
+            hooks::sometimes!("controller_unknown");
             return Attempt::Again;
         };
         let until = give_up.min(self.env.mono() + self.options.request_timeout);
@@ -120,7 +120,7 @@ impl ControllerChannel {
         match connection.send_within(request, version, patience).await {
             Ok(answer) => Attempt::Answer(answer),
             Err(error) if error.is_disconnect() => {
-                probe::sometimes!("controller_request_lost");
+                hooks::sometimes!("controller_request_lost");
                 Attempt::Again
             }
             Err(error) => Attempt::Hopeless(error),

@@ -391,7 +391,7 @@ impl Life {
     fn fenced(&self) {
         let status = self.shared.status();
         if status.state == BrokerState::Running {
-            probe::sometimes!("broker_saw_itself_fenced");
+            hooks::sometimes!("broker_saw_itself_fenced");
             tracing::warn!(
                 epoch = status.epoch.0,
                 "fenced by the controller: this broker leads nothing until it is unfenced"

@@ -218,7 +218,7 @@ impl Publisher {
 
     fn changed(&mut self, image: Image, delta: Delta, leads: bool) {
         let before = std::mem::replace(&mut self.image, Arc::new(image));
-        if probe::planted!(snapshot_lacks_last_change) && !delta.is_empty() {
+        if hooks::planted!(snapshot_lacks_last_change) && !delta.is_empty() {
             self.before = before;
         }
         if leads && self.env.observed() {
@@ -236,7 +236,7 @@ impl Publisher {
         }
         let Some(writer) = self.writer.take() else { return };
         // A snapshot contains everything below the offset in its name (KIP-630).
-        let image = if probe::planted!(snapshot_lacks_last_change) { &self.before } else { &self.image };
+        let image = if hooks::planted!(snapshot_lacks_last_change) { &self.before } else { &self.image };
         writer.write(last, epoch, self.timestamp, image.framed());
     }
 

@@ -42,7 +42,7 @@ async fn give_up<T>(files: &SnapshotFiles, id: SnapshotId, error: DiskError) -> 
     if !error.is_full() {
         return Err(error);
     }
-    probe::sometimes!("quorum_snapshot_full");
+    hooks::sometimes!("quorum_snapshot_full");
     tracing::warn!(%id, %error, "there is no room for a snapshot");
     files.abandon(id).await.map(|()| None)
 }
@@ -191,7 +191,7 @@ pub async fn open(files: &SnapshotFiles) -> Result<(Vec<Snapshot>, Option<Whole>
         match read {
             Ok(snapshot) => snapshots.push(snapshot),
             Err(why) => {
-                probe::sometimes!("quorum_snapshot_damaged");
+                hooks::sometimes!("quorum_snapshot_damaged");
                 tracing::warn!(path = files.path(id), why, "a snapshot of the metadata is damaged, and not used");
             }
         }

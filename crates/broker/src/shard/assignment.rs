@@ -210,7 +210,7 @@ impl Shard {
     fn not_opened(&mut self, id: TopicIdPartition, name: TopicPartition, error: &OpenError) {
         self.slots.insert(id, Slot::Failed);
         if matches!(error, OpenError::Disk(error) if error.is_full()) {
-            probe::sometimes!("log_open_full");
+            hooks::sometimes!("log_open_full");
             if self.stopping.is_none() {
                 self.admission.postpone(self.ctx.now.mono, id, name, error);
             }
@@ -244,7 +244,7 @@ impl Shard {
             let assigned = image.topic_named(&found.partition.topic).filter(is_here).map(|topic| topic.id);
             match assigned {
                 Some(topic_id) if found.is_nameless => self.name(image, found, topic_id),
-                Some(_) if assigned == found.topic_id || probe::planted!(stray_log_adopted) => {}
+                Some(_) if assigned == found.topic_id || hooks::planted!(stray_log_adopted) => {}
                 _ => {
                     tracing::warn!(partition = %found.partition, "log set aside as a stray: the metadata does not assign it to this broker");
                     self.take_out(found.partition.clone(), true);

@@ -170,7 +170,7 @@ impl Writer {
                 }
                 let content = OffsetCheckpoint { offsets: map.clone() };
                 self.storage.dir.write_checkpoint(which, &content).await?;
-                probe::sometimes!("checkpoint_written");
+                hooks::sometimes!("checkpoint_written");
                 self.changed[index] = false;
             }
         }

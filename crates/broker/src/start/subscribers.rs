@@ -26,7 +26,7 @@ pub fn unless_superseded(
         if registered == own && !superseded {
             hand_on(changed);
         } else if !std::mem::replace(&mut superseded, true) {
-            probe::sometimes!("broker_superseded");
+            hooks::sometimes!("broker_superseded");
             fatal.post(format!("another process has registered under node.id {node}"));
         }
     })

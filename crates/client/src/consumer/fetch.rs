@@ -172,7 +172,7 @@ impl Consumer {
         }
         assigned.failures = 0;
         if answer.preferred_read_replica >= 0 {
-            probe::sometimes!("consumer_sent_to_follower");
+            hooks::sometimes!("consumer_sent_to_follower");
             let node = NodeId(answer.preferred_read_replica);
             let config = self.cluster.config();
             if self.cluster.metadata().brokers.contains_key(&node) {
@@ -214,11 +214,11 @@ impl Consumer {
     /// Acts on the refusal of a leader, or of a broker that was believed to lead.
     pub(super) fn refused(&mut self, partition: TopicPartition, error: ErrorCode, position: Offset) {
         use ErrorCode as E;
-        probe::sometimes!("consumer_refused");
+        hooks::sometimes!("consumer_refused");
         self.rest(&partition);
         match error {
             E::OffsetOutOfRange => {
-                probe::sometimes!("consumer_out_of_range");
+                hooks::sometimes!("consumer_out_of_range");
                 let next = match self.cluster.config().auto_offset_reset {
                     AutoOffsetReset::Earliest => Position::Earliest,
                     AutoOffsetReset::Latest => Position::Latest,

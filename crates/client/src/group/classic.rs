@@ -142,7 +142,7 @@ impl GroupConsumer {
                 self.sync(assignment);
             }
             Phase::Member if !self.assigned_by.is_empty() && counts != self.assigned_by => {
-                probe::sometimes!("group_topics_changed");
+                hooks::sometimes!("group_topics_changed");
                 self.join_again();
             }
             _ => {}
@@ -254,7 +254,7 @@ impl GroupConsumer {
 
     /// The coordinator does not know this member, or not in this generation.
     pub(super) fn expelled(&mut self, error: ErrorCode) {
-        probe::sometimes!("group_member_expelled");
+        hooks::sometimes!("group_member_expelled");
         // With the other protocol the member chooses its id itself, and keeps it.
         if error == ErrorCode::UnknownMemberId && self.config().group_protocol == GroupProtocol::Classic {
             self.id = Str::EMPTY;

@@ -64,7 +64,7 @@ impl GroupConsumer {
 
     /// The broker does not coordinate the group any more, or does not answer.
     pub(super) fn coordinator_is_gone(&mut self) {
-        probe::sometimes!("group_coordinator_lost");
+        hooks::sometimes!("group_coordinator_lost");
         if self.coordinator.take().is_some() {
             self.not_found();
         }

@@ -93,7 +93,7 @@ impl GroupConsumer {
         let lost: Vec<TopicPartition> = owned.filter(|partition| !told.contains(partition)).collect();
         lost.iter().for_each(|partition| self.consumer.unassign(partition));
         if !lost.is_empty() {
-            probe::sometimes!("group_partitions_lost");
+            hooks::sometimes!("group_partitions_lost");
             self.ready.push_back(GroupEvent::Lost { partitions: lost });
         }
     }

@@ -107,7 +107,7 @@ impl Sender {
         match (is_retriable(code), news) {
             // The answer names the new leader, so the batch is sent there at once.
             (true, true) => {
-                probe::sometimes!("producer_learned_leader");
+                hooks::sometimes!("producer_learned_leader");
                 self.again(sent);
             }
             (true, false) => self.retry(sent),
@@ -120,10 +120,10 @@ impl Sender {
         let now = self.now();
         let config = self.cluster.config();
         if sent.batch.since + config.delivery_timeout <= now {
-            probe::sometimes!("producer_gave_up");
+            hooks::sometimes!("producer_gave_up");
             return self.give_up(sent);
         }
-        probe::sometimes!("producer_retried");
+        hooks::sometimes!("producer_retried");
         let not_before = now + config.backoff().after(sent.batch.attempts, &mut self.random);
         with(&self.shared, |accumulator| accumulator.partitions[sent.slot].not_before = not_before);
         self.again(sent);

@@ -169,7 +169,7 @@ impl PartitionQueue {
         if !self.numbers.is_refused() || self.in_flight > 0 {
             return Vec::new();
         }
-        probe::sometimes!("producer_began_anew");
+        hooks::sometimes!("producer_began_anew");
         let mut ended = Vec::new();
         for mut batch in std::mem::take(&mut self.full) {
             if batch.numbered.is_some() && (batch.maybe_written || self.numbers.is_overtaken(batch.number)) {

@@ -103,7 +103,7 @@ impl Group {
         let protocol = record.protocol.clone().unwrap_or_default();
         for member in &record.members {
             group.insert(member.member_id.clone(), Member::loaded(member, &protocol));
-            if !probe::planted!(no_session_after_load) {
+            if !hooks::planted!(no_session_after_load) {
                 group.hear(core, &member.member_id);
             }
         }

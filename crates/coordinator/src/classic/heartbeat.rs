@@ -20,7 +20,7 @@ impl Group {
         self.hear(core, &request.member_id);
         match self.phase {
             Phase::Empty => ErrorCode::UnknownMemberId,
-            Phase::Preparing { .. } if !probe::planted!(heartbeat_hides_rebalance) => ErrorCode::RebalanceInProgress,
+            Phase::Preparing { .. } if !hooks::planted!(heartbeat_hides_rebalance) => ErrorCode::RebalanceInProgress,
             Phase::Preparing { .. } | Phase::Completing | Phase::Stable => ErrorCode::None,
         }
     }

@@ -124,11 +124,11 @@ impl Group {
         }
         self.hear(core, &id);
         let is_stable = self.phase == Phase::Stable
-            || self.phase == Phase::Completing && probe::planted!(static_return_while_completing);
+            || self.phase == Phase::Completing && hooks::planted!(static_return_while_completing);
         if is_stable && !owes_rejoin && self.choose_protocol() == self.protocol {
-            probe::sometimes!("static_member_replaced");
+            hooks::sometimes!("static_member_replaced");
             // The new id must be in the log before the member hears of it, or a new coordinator would know the old one.
-            if !probe::planted!(static_id_not_written) {
+            if !hooks::planted!(static_id_not_written) {
                 self.write(core);
             }
             let skips = caller.version >= SKIPS_ASSIGNMENT_FROM;

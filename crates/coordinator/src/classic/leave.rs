@@ -10,7 +10,7 @@ use crate::core::Core;
 impl Group {
     pub fn leave(&mut self, core: &mut Core, members: &[MemberIdentity]) -> Vec<MemberResponse> {
         let answers: Vec<_> = members.iter().map(|member| answer(member, self.leave_one(core, member))).collect();
-        if answers.iter().any(|answer| answer.error_code == 0) && !probe::planted!(leave_without_rebalance) {
+        if answers.iter().any(|answer| answer.error_code == 0) && !hooks::planted!(leave_without_rebalance) {
             match self.phase {
                 Phase::Completing | Phase::Stable => self.prepare(core),
                 Phase::Preparing { .. } | Phase::Empty => self.complete_if_joined(core),

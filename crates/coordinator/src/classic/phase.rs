@@ -56,7 +56,7 @@ impl Group {
         let late = |member: &super::Member| member.join.is_none() && member.instance.is_none();
         let late: Vec<Str> = self.members.iter().filter(|(_, member)| late(member)).map(|(id, _)| id.clone()).collect();
         for id in &late {
-            probe::sometimes!("member_too_late_to_join");
+            hooks::sometimes!("member_too_late_to_join");
             self.remove(id);
         }
         let has_joined = |id: &Str| self.members.get(id).is_some_and(|member| member.join.is_some());
@@ -134,7 +134,7 @@ impl Group {
             self.sync_until = Monotonic::NEVER;
             let late = std::mem::take(&mut self.unsynced);
             if !late.is_empty() {
-                probe::sometimes!("member_too_late_to_sync");
+                hooks::sometimes!("member_too_late_to_sync");
                 late.iter().for_each(|id| drop(self.remove(id)));
                 self.prepare(core);
             }
@@ -147,7 +147,7 @@ impl Group {
         let until = core.now.mono + member.session_timeout;
         // An earlier alarm reminds of the later end, too.
         let is_set = member.session_until <= until
-            || probe::planted!(newcomer_never_expires) && member.session_until < Monotonic::NEVER;
+            || hooks::planted!(newcomer_never_expires) && member.session_until < Monotonic::NEVER;
         member.session_until = until;
         if !is_set {
             core.alarm(until, Alarm::Session { group: self.name.clone(), member: id.clone() });
@@ -183,7 +183,7 @@ impl Group {
             }
             return;
         }
-        probe::sometimes!("group_session_expired");
+        hooks::sometimes!("group_session_expired");
         self.drop_member(core, id);
         match self.phase {
             Phase::Completing | Phase::Stable => self.prepare(core),

@@ -60,7 +60,7 @@ impl Group {
             // A member that the leader leaves out gets nothing.
             member.assignment = parts.remove(id).map(|part| Bytes::copy_from_slice(part)).unwrap_or_default();
         }
-        if !probe::planted!(assignment_not_written) {
+        if !hooks::planted!(assignment_not_written) {
             self.write(core);
         }
         if core.end_operation().is_err() {

@@ -61,7 +61,7 @@ impl Groups {
         classic: &'a mut BTreeMap<Str, classic::Group>,
         name: &Str,
     ) -> &'a mut classic::Group {
-        probe::sometimes!("group_downgraded");
+        hooks::sometimes!("group_downgraded");
         let group = self.all.get_mut(name).expect("the caller has found the group");
         let mut new = classic::Group::new(group.name.clone(), core.now.wall);
         new.generation = group.epoch(core);

@@ -190,7 +190,7 @@ impl Group {
     }
 
     pub fn check_invariants(&self, core: &Core) {
-        let is_planted = probe::planted!(partition_epoch_lost);
+        let is_planted = hooks::planted!(partition_epoch_lost);
         assert!(is_planted || self.index == Index::of(&core.state, &self.name), "{}: the index is wrong", self.name);
         if !is_planted {
             self.index.check_owners();

@@ -102,7 +102,7 @@ impl Index {
                 add(&mut self.stable, &after.member_epoch);
             }
         }
-        if let (Some(before), Some(after), true) = (before, after, probe::planted!(partition_epoch_lost)) {
+        if let (Some(before), Some(after), true) = (before, after, hooks::planted!(partition_epoch_lost)) {
             let again = |it: &TopicIdPartition| partitions(&after.assigned_partitions).any(|assigned| assigned == *it);
             for partition in partitions(&before.partitions_pending_revocation).filter(again) {
                 self.owners.remove(&partition);

@@ -81,9 +81,9 @@ impl Groups {
             return group.set_clock(core, id, |_| {});
         }
         if clock.session <= now {
-            probe::sometimes!("consumer_session_expired");
+            hooks::sometimes!("consumer_session_expired");
         } else {
-            probe::sometimes!("consumer_too_late");
+            hooks::sometimes!("consumer_too_late");
         }
         self.remove_members(core, classic, name, std::slice::from_ref(id));
         self.end(core, classic, name);

@@ -38,7 +38,7 @@ impl Groups {
         request: &OffsetCommitRequest,
     ) -> impl Fn(Uuid, i32) -> Result<(), ErrorCode> + use<> {
         let epoch = request.generation_id_or_member_epoch;
-        let behind = member(core, request).filter(|(_, own)| epoch != *own && !probe::planted!(stale_member_commit));
+        let behind = member(core, request).filter(|(_, own)| epoch != *own && !hooks::planted!(stale_member_commit));
         let current = behind.and_then(|_| core.state.assignments.get(&key(request))).map(|it| Current::read(it));
         move |topic_id, partition| {
             let Some((is_classic, _)) = behind else { return Ok(()) };

@@ -54,7 +54,7 @@ impl Situation<'_> {
 
     /// Whether the member may still own one of these partitions. Only its own list proves that it does not.
     fn holds(&self, revoking: &Owned) -> bool {
-        let Some(owned) = self.owned else { return !probe::planted!(silent_revocation) };
+        let Some(owned) = self.owned else { return !hooks::planted!(silent_revocation) };
         owned.iter().any(|topic| {
             let id = |partition: &i32| TopicIdPartition { topic_id: topic.topic_id, partition: *partition };
             topic.partitions.iter().any(|partition| revoking.contains_key(&id(partition)))
@@ -84,7 +84,7 @@ impl Situation<'_> {
         let (mut assigned, revoking): (Owned, Owned) =
             member.assigned.iter().partition(|(partition, _)| is_wanted(partition));
         if !revoking.is_empty() && self.holds(&revoking) {
-            probe::sometimes!("consumer_must_revoke");
+            hooks::sometimes!("consumer_must_revoke");
             let state = MemberState::Unrevoked;
             return Current { epoch: member.epoch, previous: member.epoch, state, assigned, revoking };
         }
@@ -97,7 +97,7 @@ impl Situation<'_> {
             if (self.is_free)(partition) || member.revoking.contains_key(partition) {
                 assigned.insert(*partition, self.epoch);
             } else {
-                probe::sometimes!("consumer_waits_for_partitions");
+                hooks::sometimes!("consumer_waits_for_partitions");
                 state = MemberState::Unreleased;
             }
         }
@@ -112,7 +112,7 @@ impl Group {
         let record = self.assignment(core, id);
         let is_settled = record.is_some_and(|record| match MemberState::of(record) {
             MemberState::Stable => record.member_epoch == epoch,
-            MemberState::Unrevoked => owned.is_none() && !probe::planted!(silent_revocation),
+            MemberState::Unrevoked => owned.is_none() && !hooks::planted!(silent_revocation),
             MemberState::Unreleased | MemberState::Unknown => false,
         });
         if is_settled && !has_resubscribed {
@@ -132,7 +132,7 @@ impl Group {
             target: targeted(core.state.targets.get(&self.key(id))).collect(),
             has_resubscribed,
             is_subscribed: &is_subscribed,
-            is_free: &|partition| self.index.is_free(partition) || probe::planted!(owned_partition_assigned),
+            is_free: &|partition| self.index.is_free(partition) || hooks::planted!(owned_partition_assigned),
             owned,
         };
         let next = situation.next(&current);

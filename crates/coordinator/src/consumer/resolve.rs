@@ -155,7 +155,7 @@ impl Group {
 
     /// Writes the topics of the expressions that the group still has. Another result begins a new epoch of the group.
     pub fn resolve(&mut self, core: &mut Core, topics: &mut Topics, resolution: Resolution) {
-        probe::sometimes!("topic_regex_resolved");
+        hooks::sometimes!("topic_regex_resolved");
         let Resolution { mut matched, version, .. } = resolution;
         matched.retain(|regex, _| self.index.regexes.contains_key(regex));
         let mut has_changed = false;

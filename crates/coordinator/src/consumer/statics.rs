@@ -26,7 +26,7 @@ impl Group {
 
     /// Puts a new member into the place of a static one.
     pub fn replace(&mut self, core: &mut Core, old: &Str, new: &Str) {
-        probe::sometimes!("static_consumer_returned");
+        hooks::sometimes!("static_consumer_returned");
         let member = Arc::clone(self.member(core, old).expect("a static member of the group"));
         let target = core.state.targets.get(&self.key(old)).map(|target| (**target).clone()).unwrap_or_default();
         let current = Current { epoch: 0, previous: 0, ..self.current(core, old) };

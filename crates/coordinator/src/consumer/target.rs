@@ -28,7 +28,7 @@ impl Group {
         if self.target_epoch(core) >= epoch || !self.may_assign(core) {
             return;
         }
-        probe::sometimes!("consumer_group_assigned");
+        hooks::sometimes!("consumer_group_assigned");
         let (topics, input, before) = self.input(core);
         let output = match self.assignor(core) {
             Assignor::Uniform => uniform(&input),

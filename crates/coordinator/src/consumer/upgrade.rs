@@ -117,7 +117,7 @@ impl Groups {
         if members.is_empty() {
             return;
         }
-        probe::sometimes!("group_upgraded");
+        hooks::sometimes!("group_upgraded");
         let mut group = Group::new(name.clone());
         for member in &members {
             group.write_member(core, &member.id, Some(member.subscription.clone()));

@@ -23,7 +23,7 @@ pub fn check_classic(core: &mut Core, group: &mut Group, request: &OffsetCommitR
     if generation < 0 && id.is_empty() && instance.is_none() {
         return Err(ErrorCode::UnknownMemberId);
     }
-    if !probe::planted!(zombie_commit) {
+    if !hooks::planted!(zombie_commit) {
         group.check_member(id, instance)?;
         if generation != group.generation {
             return Err(ErrorCode::IllegalGeneration);
@@ -44,7 +44,7 @@ pub fn check_classic_in_transaction(group: &Group, request: &OffsetCommitRequest
     let instance = request.group_instance_id.as_ref();
     let generation = request.generation_id_or_member_epoch;
     if generation < 0 && (group.phase == Phase::Empty || id.is_empty() && instance.is_none())
-        || probe::planted!(zombie_txn_offsets)
+        || hooks::planted!(zombie_txn_offsets)
     {
         return Ok(());
     }

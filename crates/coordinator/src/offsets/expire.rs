@@ -41,7 +41,7 @@ pub fn expire(core: &mut Core, group: &Str, since: Since, is_subscribed: impl Fn
         }
     }
     if !expired.is_empty() {
-        probe::sometimes!("offsets_expired");
+        hooks::sometimes!("offsets_expired");
     }
     for key in expired {
         remove(core, key);
@@ -52,6 +52,6 @@ pub fn expire(core: &mut Core, group: &Str, since: Since, is_subscribed: impl Fn
 
 fn is_over(since: Timestamp, retention: Duration, now: Timestamp) -> bool {
     let retention = i64::try_from(retention.as_millis()).unwrap_or(i64::MAX);
-    let retention = if probe::planted!(offsets_retention_overflows) { i64::from(retention as i32) } else { retention };
+    let retention = if hooks::planted!(offsets_retention_overflows) { i64::from(retention as i32) } else { retention };
     now.0.saturating_sub(since.0) >= retention
 }

@@ -39,8 +39,8 @@ pub fn fetch(core: &Core, request: &OffsetFetchRequestGroup, require_stable: boo
 }
 
 fn one(core: &Core, key: &OffsetKey, topic_id: Uuid, require_stable: bool) -> OffsetFetchResponsePartitions {
-    if require_stable && core.state.is_undecided(key) && !probe::planted!(unstable_offsets_served) {
-        probe::sometimes!("unstable_offset");
+    if require_stable && core.state.is_undecided(key) && !hooks::planted!(unstable_offsets_served) {
+        hooks::sometimes!("unstable_offset");
         return OffsetFetchResponsePartitions {
             error_code: ErrorCode::UnstableOffsetCommit.code(),
             ..answer(key.partition, None)

@@ -59,7 +59,7 @@ fn join(core: &mut Core, request: &AddPartitionsToTxnTransaction, epoch_each: bo
     if !is_open {
         next.started = core.now.wall.0;
     }
-    if probe::planted!(add_to_committed_state)
+    if hooks::planted!(add_to_committed_state)
         && let Some(committed) = core.table.committed(&request.transactional_id)
     {
         next.partitions.clone_from(&committed.partitions);

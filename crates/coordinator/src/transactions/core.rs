@@ -80,8 +80,8 @@ impl Core {
     /// requests see committed states only.
     pub fn reply(&mut self, token: Token, response: Response) {
         let is_early = match response {
-            Response::Add(_) => probe::planted!(txn_start_in_memory),
-            Response::End(_) => probe::planted!(end_answered_early),
+            Response::Add(_) => hooks::planted!(txn_start_in_memory),
+            Response::End(_) => hooks::planted!(end_answered_early),
             _ => false,
         };
         if self.journal.has_written() && !is_early {

@@ -72,13 +72,13 @@ fn end_with_epoch(core: &mut Core, request: &EndTxnRequest) -> Result<(i64, i16)
     }
     let is_complete = matches!(transaction.phase, Phase::CompleteCommit | Phase::CompleteAbort);
     let is_repeated = is_complete && (got_new_id || epoch.checked_add(1) == Some(current.1));
-    let is_late = probe::planted!(tv1_delayed_endtxn) && transaction.phase == Phase::Ongoing;
+    let is_late = hooks::planted!(tv1_delayed_endtxn) && transaction.phase == Phase::Ongoing;
     if !is_repeated && !is_late && (producer, epoch) != current {
         return Err(ErrorCode::ProducerFenced);
     }
     match (transaction.phase, request.committed) {
         (Phase::CompleteCommit, true) | (Phase::CompleteAbort, false) if is_repeated => Ok(current),
-        _ if is_repeated && probe::planted!(repeated_end_any_outcome) => Ok(current),
+        _ if is_repeated && hooks::planted!(repeated_end_any_outcome) => Ok(current),
         _ if is_repeated => Err(ErrorCode::InvalidTxnState),
         (Phase::Ongoing, true) => prepare(core, id, transaction, Phase::PrepareCommit),
         (_, false) => prepare(core, id, transaction, Phase::PrepareAbort),

@@ -23,7 +23,7 @@ pub fn init(core: &mut Core, token: Token, request: InitProducerIdRequest) {
             if !is_known(&transaction, &request) {
                 Err(ErrorCode::ProducerFenced)
             } else if transaction.phase == Phase::Ongoing {
-                probe::sometimes!("transaction_fenced");
+                hooks::sometimes!("transaction_fenced");
                 // The client asks again, and the transaction is aborted by then.
                 Err(fence(core, &id, transaction).err().unwrap_or(ErrorCode::ConcurrentTransactions))
             } else {

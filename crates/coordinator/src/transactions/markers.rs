@@ -86,7 +86,7 @@ impl Markers {
             };
             let queue = match core.image.live_broker(registration.leader) {
                 Some(broker) => self.due.entry(broker.id).or_default(),
-                None if probe::planted!(leaderless_marker_dropped) => {
+                None if hooks::planted!(leaderless_marker_dropped) => {
                     self.done(&id, &partition);
                     continue;
                 }
@@ -175,7 +175,7 @@ impl Markers {
             let mut failed = BTreeSet::new();
             for partition in partitions {
                 match results.get(&(producer, partition.clone())).copied().map(ErrorCode::from_code) {
-                    Some(ErrorCode::InvalidProducerEpoch) if probe::planted!(tv2_strict_marker_epoch) => {
+                    Some(ErrorCode::InvalidProducerEpoch) if hooks::planted!(tv2_strict_marker_epoch) => {
                         failed.insert(partition);
                     }
                     // With INVALID_PRODUCER_EPOCH the partition has a later epoch of the producer: this transaction is
@@ -190,7 +190,7 @@ impl Markers {
                     Some(ErrorCode::TransactionCoordinatorFenced) => {
                         self.without_leader.entry(id.clone()).or_default().insert(partition);
                     }
-                    None if probe::planted!(unanswered_marker_done) => self.done(&id, &partition),
+                    None if hooks::planted!(unanswered_marker_done) => self.done(&id, &partition),
                     _ => drop(failed.insert(partition)),
                 }
             }

@@ -11,7 +11,7 @@ use super::record::{NO_EPOCH, Phase, Transaction};
 
 /// Aborts an open transaction and gives its producer's id a higher epoch, so that the producer can write no more.
 pub fn fence(core: &mut Core, id: &str, before: Transaction) -> Result<(), ErrorCode> {
-    let bumps = !probe::planted!(fence_abort_no_bump);
+    let bumps = !hooks::planted!(fence_abort_no_bump);
     if core.level() >= 2 && bumps {
         return prepare(core, id, before, Phase::PrepareAbort).map(|_| ());
     }
@@ -47,7 +47,7 @@ pub fn end_overdue(core: &mut Core, open: &mut Open) {
         }
     }
     for (id, transaction) in overdue {
-        probe::sometimes!("transaction_timed_out");
+        hooks::sometimes!("transaction_timed_out");
         // Without a new id for its producer it is tried again at the next check.
         let _ = fence(core, &id, transaction);
         core.end_operation();

@@ -47,7 +47,7 @@ impl Indexing {
                 self.transactions.marker(batch);
                 Ok(())
             }
-            AnyBatch::Now(batch) if self.transactions.data(batch) && !probe::planted!(aborted_keys_compact) => Ok(()),
+            AnyBatch::Now(batch) if self.transactions.data(batch) && !hooks::planted!(aborted_keys_compact) => Ok(()),
             AnyBatch::Now(batch) => batch.walk_keys(&hasher, |record, key| {
                 note(record.key.map(|_| key), offset_in(&batch.header, record.offset_delta));
             }),
@@ -219,7 +219,7 @@ impl Filter {
         });
         // KAFKA-5490: without the last batch of a producer, a replica that copies the log does not know what the
         // producer has written.
-        let is_last_of_producer = is_last_of_producer && !probe::planted!(drop_last_seq_batch);
+        let is_last_of_producer = is_last_of_producer && !hooks::planted!(drop_last_seq_batch);
         match header.count {
             _ if !is_border && !is_last_of_producer => Fate::Gone,
             0 => Fate::Stays,
@@ -229,7 +229,7 @@ impl Filter {
 
     fn marker(&mut self, batch: &Batch, is_border: bool) -> Result<Fate, BatchError> {
         match self.transactions.marker(batch) {
-            _ if probe::planted!(marker_by_key) => return Ok(self.empty(batch, is_border)),
+            _ if hooks::planted!(marker_by_key) => return Ok(self.empty(batch, is_border)),
             MarkerUse::Needed(aborted) => {
                 self.aborted.extend(aborted);
                 return Ok(Fate::Stays);
@@ -251,7 +251,7 @@ impl Filter {
             return Ok(self.empty(batch, is_border));
         }
         let expired = header.delete_horizon().is_some_and(|horizon| horizon <= self.now);
-        let expired = expired && self.unreadable.is_none() || probe::planted!(tombstones_at_once);
+        let expired = expired && self.unreadable.is_none() || hooks::planted!(tombstones_at_once);
         let mut kept = 0;
         let mut tombstones = false;
         self.staying.clear();

@@ -71,7 +71,7 @@ impl KeyOffsets {
     /// The slot of a key, or the free one where it belongs.
     fn find(&self, key: &SipHasher13) -> (usize, (u64, u64)) {
         let mut hash = key.finish128().as_u64();
-        if probe::planted!(short_key_hash) {
+        if hooks::planted!(short_key_hash) {
             hash = (hash.0 % 256, 0);
         }
         let mut at = (hash.0 % self.slots.len() as u64) as usize;

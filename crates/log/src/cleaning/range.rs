@@ -77,7 +77,7 @@ pub fn dirty(
     let (active, finished) = segments.split_last().expect("a log has a segment");
     // The log was cut or removed below or above the place that the last cleaning had reached.
     let from = cleaned.filter(|cleaned| (log_start..=active.end).contains(cleaned)).unwrap_or(log_start);
-    assert!(!probe::planted!(cleaner_start_in_active) || from <= active.base, "the dirty part ends before it begins");
+    assert!(!hooks::planted!(cleaner_start_in_active) || from <= active.base, "the dirty part ends before it begins");
     let later = || finished.iter().filter(|segment| segment.end > from);
     let is_young = |segment: &&SegmentAge| segment.newest.0 > now.0.saturating_sub(rules.min_lag_ms);
     let young = later().find(is_young).filter(|_| rules.min_lag_ms > 0);

@@ -43,7 +43,7 @@ impl Transactions {
             self.aborted.insert(next.producer, (next, false));
         }
         let is_over = self.aborted.get(&header.producer_id).is_some_and(|(it, _)| it.last < header.base_offset);
-        if is_over && !probe::planted!(abort_outlives_marker) {
+        if is_over && !hooks::planted!(abort_outlives_marker) {
             self.aborted.remove(&header.producer_id);
         }
     }

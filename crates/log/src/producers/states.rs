@@ -87,7 +87,7 @@ impl ProducerStates {
             let remembered = known.window();
             // Redpanda #3039: if only one batch is remembered, the repeated batches of a pipeline are out of order, and
             // clients write them again.
-            let remembered = if probe::planted!(no_dedup_window) {
+            let remembered = if hooks::planted!(no_dedup_window) {
                 &remembered[remembered.len().saturating_sub(1)..]
             } else {
                 remembered
@@ -116,7 +116,7 @@ impl ProducerStates {
     /// has begun meanwhile, the epochs tell the two apart; without `epoch_each` they cannot.
     pub fn check_marker(&self, id: i64, epoch: i16, coordinator_epoch: i32, epoch_each: bool) -> Result<(), ErrorCode> {
         let Some(known) = self.producers.get(&id) else { return Ok(()) };
-        let is_open = !known.transaction_start.is_none() || probe::planted!(tv2_strict_marker_epoch);
+        let is_open = !known.transaction_start.is_none() || hooks::planted!(tv2_strict_marker_epoch);
         let is_of_next = epoch_each && epoch == known.epoch && epoch != i16::MAX && is_open;
         if epoch < known.epoch || is_of_next {
             return Err(ErrorCode::InvalidProducerEpoch);
@@ -154,7 +154,7 @@ impl ProducerStates {
                 .open
                 .first()
                 .copied()
-                .filter(|_| !probe::planted!(aborted_list_ends_early))
+                .filter(|_| !hooks::planted!(aborted_list_ends_early))
                 .unwrap_or(span.end()),
         })
     }

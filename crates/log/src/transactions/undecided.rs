@@ -26,7 +26,7 @@ pub struct Undecided {
 impl Undecided {
     /// The state of a log that was opened or cut.
     pub fn new(open: OpenTransactions) -> Self {
-        let open = if probe::planted!(open_transactions_forgotten) { OpenTransactions::new() } else { open };
+        let open = if hooks::planted!(open_transactions_forgotten) { OpenTransactions::new() } else { open };
         let starts = open.values().copied().collect();
         Self { open, ended: VecDeque::new(), starts }
     }

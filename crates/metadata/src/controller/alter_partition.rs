@@ -19,7 +19,7 @@ impl Work<'_> {
         let sender = NodeId(request.broker_id);
         let registered = self.state.brokers.get(&sender).map(|broker| broker.epoch);
         if registered != Some(BrokerEpoch(request.broker_epoch)) {
-            probe::sometimes!("alter_stale_broker_epoch");
+            hooks::sometimes!("alter_stale_broker_epoch");
             return alter_partition_refused(ErrorCode::StaleBrokerEpoch);
         }
         let mut response = AlterPartitionResponse::default();
@@ -101,18 +101,18 @@ impl Work<'_> {
     ) -> Result<(), ErrorCode> {
         // This controller does not know the epoch, so another controller is ahead of it.
         if wish.leader_epoch > partition.leader_epoch.0 || wish.partition_epoch > partition.partition_epoch.0 {
-            probe::sometimes!("alter_unknown_epoch");
+            hooks::sometimes!("alter_unknown_epoch");
             return Err(ErrorCode::NotController);
         }
         if wish.leader_epoch < partition.leader_epoch.0 {
-            probe::sometimes!("alter_fenced_leader_epoch");
+            hooks::sometimes!("alter_fenced_leader_epoch");
             return Err(ErrorCode::FencedLeaderEpoch);
         }
         if sender != partition.leader {
             return Err(ErrorCode::InvalidRequest);
         }
         if wish.partition_epoch < partition.partition_epoch.0 {
-            probe::sometimes!("alter_old_partition_epoch");
+            hooks::sometimes!("alter_old_partition_epoch");
             return Err(ErrorCode::InvalidUpdateVersion);
         }
         let mut distinct = BTreeSet::new();
@@ -129,12 +129,12 @@ impl Work<'_> {
         // A member must be able to lead, and must not have restarted since its last fetch (KIP-903).
         let eligible = |(id, epoch): &(NodeId, BrokerEpoch)| {
             self.state.brokers.get(id).is_some_and(|it| {
-                let may_lead = it.is_active() || probe::planted!(fenced_joins_isr);
+                let may_lead = it.is_active() || hooks::planted!(fenced_joins_isr);
                 may_lead && (epoch.is_none() || *epoch == it.epoch)
             })
         };
         if !members.iter().all(eligible) {
-            probe::sometimes!("alter_ineligible_replica");
+            hooks::sometimes!("alter_ineligible_replica");
             return Err(ErrorCode::IneligibleReplica);
         }
         Ok(())

@@ -67,9 +67,9 @@ impl Work<'_> {
         if let Some(known) = &known
             && known.incarnation != request.incarnation_id
             && self.has_session(id, known.epoch)
-            && !probe::planted!(quick_bounce_unnoticed)
+            && !hooks::planted!(quick_bounce_unnoticed)
         {
-            probe::sometimes!("broker_duplicate_refused");
+            hooks::sometimes!("broker_duplicate_refused");
             return Err(ErrorCode::DuplicateBrokerRegistration);
         }
         if self.state.version().has_directories() {
@@ -79,21 +79,21 @@ impl Work<'_> {
 
         // The file that a clean shutdown leaves names the registration that ended with it.
         let last = known.as_ref().map(|known| known.epoch.0);
-        let clean = last == Some(request.previous_broker_epoch) || probe::planted!(last_replica_standing);
+        let clean = last == Some(request.previous_broker_epoch) || hooks::planted!(last_replica_standing);
 
         // The same incarnation registers again, because it did not get the response. Its state stays the same
         // (KAFKA-16952).
         let again = known.is_some();
         let same = known.filter(|known| known.incarnation == request.incarnation_id);
         match (again, &same) {
-            (true, Some(_)) => probe::sometimes!("broker_same_incarnation"),
-            (true, None) => probe::sometimes!("broker_registered_again"),
+            (true, Some(_)) => hooks::sometimes!("broker_same_incarnation"),
+            (true, None) => hooks::sometimes!("broker_registered_again"),
             (false, _) => {}
         }
         let epoch = same.as_ref().map_or(BrokerEpoch(self.active.next_offset.0), |known| known.epoch);
         if same.is_none() {
             // The broker leaves every ISR. Without the proof of a clean shutdown it is not an eligible leader either.
-            if !(probe::planted!(quick_bounce_unnoticed) && self.state.is_active(id)) {
+            if !(hooks::planted!(quick_bounce_unnoticed) && self.state.is_active(id)) {
                 self.remove_from_isrs(id, !clean && self.state.has_elr());
             }
             self.active.sessions.remove(&id);
@@ -184,7 +184,7 @@ impl Work<'_> {
         let id = NodeId(request.broker_id);
         let epoch = BrokerEpoch(request.broker_epoch);
         let Some(broker) = self.state.brokers.get(&id).filter(|broker| broker.epoch == epoch).cloned() else {
-            probe::sometimes!("heartbeat_stale_epoch");
+            hooks::sometimes!("heartbeat_stale_epoch");
             return heartbeat_refused(ErrorCode::StaleBrokerEpoch);
         };
         let now = self.now.mono;
@@ -258,7 +258,7 @@ impl Work<'_> {
     /// Removes a broker from every ISR, fences it, and ends its controlled shutdown.
     fn fence(&mut self, id: NodeId) {
         // KAFKA-13173: the records for the second broker, made from the same state, replaced those for the first.
-        if !(probe::planted!(two_fencings_one_state) && self.expired().nth(1).is_some()) {
+        if !(hooks::planted!(two_fencings_one_state) && self.expired().nth(1).is_some()) {
             self.remove_from_isrs(id, false);
         }
         let change = BrokerRegistrationChangeRecord { fenced: FENCE, ..self.registration_change(id) };
@@ -277,7 +277,7 @@ impl Work<'_> {
     }
 
     fn begin_controlled_shutdown(&mut self, id: NodeId) {
-        probe::sometimes!("controlled_shutdown");
+        hooks::sometimes!("controlled_shutdown");
         if !self.state.brokers.get(&id).expect("a registered broker").in_controlled_shutdown {
             let change = BrokerRegistrationChangeRecord { in_controlled_shutdown: 1, ..self.registration_change(id) };
             self.push(change.into());
@@ -297,7 +297,7 @@ impl Work<'_> {
     /// of its own, which sees the result of the one before (KAFKA-13173).
     pub(super) fn fence_one_expired(&mut self) -> bool {
         let Some(id) = self.expired().next() else { return false };
-        probe::sometimes!("broker_session_expired");
+        hooks::sometimes!("broker_session_expired");
         self.fence(id);
         true
     }

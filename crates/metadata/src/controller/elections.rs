@@ -66,7 +66,7 @@ impl PartitionChange<'_> {
         let mut replicas = self.assignment.replicas.iter().map(|(id, _)| *id);
         if self.election == Election::Preferred
             && let Some(preferred) =
-                replicas.clone().next().filter(|first| valid(*first) || probe::planted!(preferred_outside_isr))
+                replicas.clone().next().filter(|first| valid(*first) || hooks::planted!(preferred_outside_isr))
         {
             return (preferred, false);
         }
@@ -82,13 +82,13 @@ impl PartitionChange<'_> {
             && self.assignment.has(last)
             && (self.acceptable)(last)
         {
-            probe::sometimes!("last_known_leader_elected");
+            hooks::sometimes!("last_known_leader_elected");
             return (last, true);
         }
         if self.election == Election::Unclean
             && let Some(leader) = replicas.find(|id| (self.acceptable)(*id))
         {
-            probe::sometimes!("unclean_leader_elected");
+            hooks::sometimes!("unclean_leader_elected");
             return (leader, true);
         }
         (NodeId::NONE, false)
@@ -109,7 +109,7 @@ impl PartitionChange<'_> {
         if leader != partition.leader {
             record.leader = leader.0;
             if leader.is_none() {
-                probe::sometimes!("partition_leaderless");
+                hooks::sometimes!("partition_leaderless");
                 if min_isr.is_some() && partition.last_known_elr.is_empty() {
                     record.last_known_elr = Some(vec![partition.leader.0]);
                 }
@@ -119,7 +119,7 @@ impl PartitionChange<'_> {
             if unclean {
                 (isr, elr, recovery) = (vec![leader], Vec::new(), LeaderRecovery::Recovering);
             } else if elr.contains(&leader) {
-                probe::sometimes!("eligible_leader_elected");
+                hooks::sometimes!("eligible_leader_elected");
                 isr = vec![leader];
                 // If the leader alone is enough for a commit, the others will soon lack committed records.
                 elr.retain(|id| *id != leader && min_isr.is_some_and(|min_isr| min_isr > 1));
@@ -148,8 +148,8 @@ impl PartitionChange<'_> {
             record.adding_replicas = (assignment.adding != before.adding).then(|| ids(&assignment.adding));
             record.removing_replicas = (assignment.removing != before.removing).then(|| ids(&assignment.removing));
         }
-        if isr.is_empty() && min_isr.is_none() && !probe::planted!(isr_becomes_empty) {
-            probe::sometimes!("last_isr_member_kept");
+        if isr.is_empty() && min_isr.is_none() && !hooks::planted!(isr_becomes_empty) {
+            hooks::sometimes!("last_isr_member_kept");
         } else if isr != partition.isr {
             record.isr = Some(ids(&isr));
             if self.shrinking_raises_epoch && partition.isr.iter().any(|id| !isr.contains(id)) {

@@ -71,8 +71,8 @@ impl Assignment {
         }
         let stays = |id: &NodeId| !self.removing.contains(id);
         let end = self.only(stays);
-        let isr = isr.iter().copied().filter(|id| stays(id) || probe::planted!(isr_keeps_removed)).collect::<Vec<_>>();
-        let is_smaller = self.adding.len() < self.removing.len() && !probe::planted!(reassignment_ends_early);
+        let isr = isr.iter().copied().filter(|id| stays(id) || hooks::planted!(isr_keeps_removed)).collect::<Vec<_>>();
+        let is_smaller = self.adding.len() < self.removing.len() && !hooks::planted!(reassignment_ends_early);
         let is_complete = self.adding.iter().all(|id| isr.contains(id))
             && (!is_smaller || end.replicas.iter().all(|(id, _)| isr.contains(id)));
         (is_complete && !isr.is_empty()).then_some((end, isr))

@@ -298,7 +298,7 @@ impl State {
             assert!(moving.all(|id| partition.replicas.contains(id)), "it moves and is no replica: {}", context());
             let stays = partition.replicas.iter().any(|id| !partition.removing.contains(id));
             assert!(stays, "all replicas are to go: {}", context());
-            if probe::planted!(fenced_joins_isr) {
+            if hooks::planted!(fenced_joins_isr) {
                 continue; // a checker is to find it
             }
             if partition.leader.is_none() {

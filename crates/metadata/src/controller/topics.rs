@@ -116,7 +116,7 @@ impl Work<'_> {
 
     /// The record of a new partition. At least one of `replicas` must be active.
     pub(super) fn new_partition(&self, topic_id: Uuid, partition_id: i32, replicas: &[NodeId]) -> Record {
-        let is_active = |id: &NodeId| self.state.is_active(*id) || probe::planted!(fenced_in_new_isr);
+        let is_active = |id: &NodeId| self.state.is_active(*id) || hooks::planted!(fenced_in_new_isr);
         let isr: Vec<NodeId> = replicas.iter().copied().filter(is_active).collect();
         let record = PartitionRecord {
             partition_id,

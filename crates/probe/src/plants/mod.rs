@@ -1,5 +1,5 @@
 //! Planted bugs: historical mistakes that a build with the feature `planted` can repeat, to prove that a check finds
-//! them.
+//! them. A `planted!` without a row, and a row that no `planted!` names, fail a test of the crate `tidy`.
 
 mod controllers;
 mod groups;
@@ -9,11 +9,9 @@ mod replication;
 mod row;
 mod transactions;
 
-use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
-
+use hooks::same;
+pub use hooks::{chosen, is_planted};
 pub use row::Plant;
-
-use crate::probes::same;
 
 const PARTS: &[&[Plant]] = &[
     replication::PLANTS,
@@ -47,28 +45,15 @@ pub const PLANTS: &[Plant] = &{
     all
 };
 
-/// The row of this process's bug in [`PLANTS`]; a number behind the last row if there is none.
-static PLANTED: AtomicUsize = AtomicUsize::new(usize::MAX);
-
 /// Chooses the planted bug of this process. The error lists the bugs that this build can plant.
 pub fn plant(name: &str) -> Result<(), String> {
     let known = || PLANTS.iter().map(|plant| plant.name).collect::<Vec<_>>().join(", ");
-    if !cfg!(feature = "planted") {
+    if !hooks::CAN_PLANT {
         return Err("this build cannot plant bugs (feature `planted` is off)".to_owned());
     }
-    let row = PLANTS.iter().position(|plant| plant.name == name);
-    PLANTED.store(row.ok_or_else(|| format!("unknown bug `{name}`; known: {}", known()))?, Relaxed);
+    let row = PLANTS.iter().find(|plant| plant.name == name);
+    hooks::plant(row.ok_or_else(|| format!("unknown bug `{name}`; known: {}", known()))?.name);
     Ok(())
-}
-
-/// The planted bug of this process, if any.
-pub fn chosen() -> Option<&'static str> {
-    PLANTS.get(PLANTED.load(Relaxed)).map(|plant| plant.name)
-}
-
-/// Whether the bug `name` is on. [`planted!`] is quicker.
-pub fn is_planted(name: &'static str) -> bool {
-    chosen() == Some(name)
 }
 
 /// The row of a name, for [`planted!`], which looks it up at compile time.
@@ -91,7 +76,7 @@ pub const fn row_of(name: &str) -> usize {
 #[inline]
 #[must_use]
 pub fn is_row_planted(row: usize) -> bool {
-    cfg!(feature = "planted") && PLANTED.load(Relaxed) == row
+    PLANTS.get(row).is_some_and(|plant| is_planted(plant.name))
 }
 
 /// `true` if the bug of this name is planted in this run: `if planted!(trunc_to_hw) { wrong } else { right }`. A name

@@ -115,7 +115,7 @@ impl Leader {
         assert_eq!(self.next_offset, end.plus(pending), "next offset of a leader");
         assert_eq!(self.drain_at.is_some(), !self.pending.is_empty(), "linger");
         if let Some(high_watermark) = self.high_watermark {
-            let may = high_watermark > self.epoch_start || probe::planted!(hw_at_epoch_start);
+            let may = high_watermark > self.epoch_start || hooks::planted!(hw_at_epoch_start);
             assert!(may, "committed before its LeaderChange (KAFKA-12619)");
         }
     }

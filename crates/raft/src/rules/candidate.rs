@@ -17,13 +17,13 @@ impl Quorum {
 
     /// A node that finds its own vote at its start continues the election in that epoch.
     pub(crate) fn resume_candidate(&mut self, now: Now, out: &mut Effects) {
-        probe::sometimes!("quorum_candidate_again");
+        hooks::sometimes!("quorum_candidate_again");
         self.enter_candidate(now, self.election, out);
     }
 
     fn enter_candidate(&mut self, now: Now, election: Election, out: &mut Effects) {
         assert!(self.config.is_voter(), "an observer stands for election");
-        probe::sometimes!("quorum_candidate");
+        hooks::sometimes!("quorum_candidate");
         let deadline = self.draw_election_deadline(now);
         let tally = Tally::begin(self.config.node);
         self.enter(Role::Candidate(Candidate { tally, deadline }), election, out);
@@ -34,7 +34,7 @@ impl Quorum {
         let Role::Candidate(role) = &self.role else { unreachable!("driven as candidate") };
         if role.deadline <= now.mono {
             if role.tally.refused.len() < self.config.majority() {
-                probe::sometimes!("quorum_split_vote");
+                hooks::sometimes!("quorum_split_vote");
             }
             self.become_prospective(now, out);
         } else if role.tally.refused.len() < self.config.majority() {

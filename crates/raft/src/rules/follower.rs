@@ -21,7 +21,7 @@ impl Quorum {
     pub(crate) fn drive_follower(&mut self, now: Now, out: &mut Effects) {
         let Role::Follower(role) = &self.role else { unreachable!("driven as follower") };
         if role.deadline.is_some_and(|deadline| deadline <= now.mono) {
-            probe::sometimes!("quorum_fetch_timeout");
+            hooks::sometimes!("quorum_fetch_timeout");
             return self.become_prospective(now, out);
         }
         let download = role.download;
@@ -77,14 +77,14 @@ impl Quorum {
     }
 
     fn cut_diverging(&mut self, theirs: EpochEnd, out: &mut Effects) {
-        let to = if probe::planted!(quorum_cut_by_offset) { theirs.end } else { self.log.cut_for(theirs) };
+        let to = if hooks::planted!(quorum_cut_by_offset) { theirs.end } else { self.log.cut_for(theirs) };
         let asked = theirs.end.min(to);
         let committed = self.committed();
         if asked < committed {
             return self.fatal(format!("asked to truncate to {asked}, below the high watermark {committed}"), out);
         }
         if to < self.log.end() {
-            probe::sometimes!("quorum_truncated");
+            hooks::sometimes!("quorum_truncated");
             self.log.truncate(to, out);
         }
     }
@@ -134,7 +134,7 @@ impl Quorum {
     pub(crate) fn on_end(&mut self, now: Now, from: RequestId, request: &EndRequest, out: &mut Effects) {
         let error = self.hear_leader(now, request.epoch, request.leader, out);
         if error.is_none() && self.election.leader == Some(request.leader) {
-            probe::sometimes!("quorum_successor");
+            hooks::sometimes!("quorum_successor");
             let wait =
                 succession_wait(self.config.node, &request.preferred_successors, self.config.election_backoff_max);
             if let Role::Follower(role) = &mut self.role
@@ -148,7 +148,7 @@ impl Quorum {
 
     fn hear_leader(&mut self, now: Now, epoch: LeaderEpoch, leader: NodeId, out: &mut Effects) -> Option<ErrorCode> {
         if epoch < self.election.epoch {
-            probe::sometimes!("quorum_epoch_fenced");
+            hooks::sometimes!("quorum_epoch_fenced");
             return Some(ErrorCode::FencedLeaderEpoch);
         }
         if leader.0 < 0 {

@@ -19,7 +19,7 @@ use crate::role::leader::{Description, Leader, Parked, Replica, ReplicaDescripti
 
 impl Quorum {
     pub(crate) fn become_leader(&mut self, now: Now, granting: Vec<NodeId>, out: &mut Effects) {
-        probe::sometimes!("quorum_leader");
+        hooks::sometimes!("quorum_leader");
         let epoch = self.election.epoch;
         let epoch_start = self.log.end();
         let voters: BTreeMap<_, _> = self.config.others().map(|voter| (voter.id, Replica::new(now.mono))).collect();
@@ -55,7 +55,7 @@ impl Quorum {
 
     pub(crate) fn drive_leader(&mut self, now: Now, out: &mut Effects) {
         if self.leader().check_quorum_at.is_some_and(|at| at <= now.mono) {
-            probe::sometimes!("quorum_check_quorum");
+            hooks::sometimes!("quorum_check_quorum");
             return self.become_resigned(now, out);
         }
         self.drain(now, out);
@@ -89,7 +89,7 @@ impl Quorum {
         let replayed = self.replayed;
         let epoch_start = self.leader().epoch_start;
         let start = self.leader().next_offset;
-        let is_early = probe::planted!(elected_before_replay) && self.leader().high_watermark.is_some();
+        let is_early = hooks::planted!(elected_before_replay) && self.leader().high_watermark.is_some();
         if self.elected.is_none() && (replayed > epoch_start || is_early) {
             assert!(start == replayed || is_early, "records were written before the host was elected");
             self.elected = Some(epoch);
@@ -152,8 +152,8 @@ impl Quorum {
             LogMatch::Common => {}
             elsewhere => {
                 match elsewhere {
-                    LogMatch::Below(_) => probe::sometimes!("quorum_snapshot_answered"),
-                    _ => probe::sometimes!("quorum_diverging_answered"),
+                    LogMatch::Below(_) => hooks::sometimes!("quorum_snapshot_answered"),
+                    _ => hooks::sometimes!("quorum_diverging_answered"),
                 }
                 out.push(Effect::Reply { to: from, response: self.fetch_answer(None, elsewhere) });
                 return;
@@ -175,7 +175,7 @@ impl Quorum {
             return Err(ErrorCode::InvalidRequest);
         }
         if epoch < self.election.epoch {
-            probe::sometimes!("quorum_epoch_fenced");
+            hooks::sometimes!("quorum_epoch_fenced");
             return Err(ErrorCode::FencedLeaderEpoch);
         }
         if epoch > self.election.epoch {
@@ -225,13 +225,13 @@ impl Quorum {
     pub(crate) fn update_leader_high_watermark(&mut self, out: &mut Effects) {
         let Role::Leader(leader) = &self.role else { return };
         let mut ends: Vec<Offset> = leader.voters.values().map(|replica| replica.end.unwrap_or(Offset::NONE)).collect();
-        ends.push(if probe::planted!(commit_before_own_sync) { self.log.appended() } else { self.log.flushed() });
+        ends.push(if hooks::planted!(commit_before_own_sync) { self.log.appended() } else { self.log.flushed() });
         ends.sort_by(|a, b| b.cmp(a));
         let majority_has = ends[self.config.majority() - 1];
         // KAFKA-12619: a majority that reaches the epoch's start may still lose records of older epochs. It cannot once
         // it has the first record of this epoch.
         let own = majority_has > leader.epoch_start
-            || probe::planted!(hw_at_epoch_start) && majority_has == leader.epoch_start;
+            || hooks::planted!(hw_at_epoch_start) && majority_has == leader.epoch_start;
         if own && leader.high_watermark.is_none_or(|known| majority_has > known) {
             self.leader().high_watermark = Some(majority_has);
             self.raise_high_watermark(majority_has, out);

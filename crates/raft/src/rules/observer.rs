@@ -18,7 +18,7 @@ impl Quorum {
     /// (KAFKA-10533).
     pub(crate) fn log_is_settled(&self) -> bool {
         // KAFKA-10533: the fetch of a voter acknowledges all records below its offset, so they must be durable.
-        let votes = self.config.is_voter() && !probe::planted!(no_flush_before_fetch);
+        let votes = self.config.is_voter() && !hooks::planted!(no_flush_before_fetch);
         let settled = if votes { self.log.flushed() } else { self.log.appended() };
         settled == self.log.end()
     }

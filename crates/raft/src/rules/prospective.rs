@@ -43,12 +43,12 @@ impl Quorum {
 
     pub(crate) fn count_pre_votes(&mut self, now: Now, out: &mut Effects) {
         let Role::Prospective(role) = &self.role else { return };
-        if role.tally.granted.len() >= self.config.majority() || probe::planted!(no_prevote) {
+        if role.tally.granted.len() >= self.config.majority() || hooks::planted!(no_prevote) {
             if role.after_you.is_none() {
                 self.become_candidate(now, out);
             }
         } else if role.tally.refused.len() >= self.config.majority() {
-            probe::sometimes!("quorum_pre_vote_lost");
+            hooks::sometimes!("quorum_pre_vote_lost");
             self.lose_pre_vote(now, out);
         }
     }
@@ -62,7 +62,7 @@ impl Quorum {
         if let Role::Prospective(role) = &mut self.role
             && theirs > own
         {
-            probe::sometimes!("quorum_gave_way");
+            hooks::sometimes!("quorum_gave_way");
             role.after_you.get_or_insert(now.mono + moment);
         }
     }

@@ -15,7 +15,7 @@ use crate::role::{Resigned, Role};
 
 impl Quorum {
     pub(crate) fn become_resigned(&mut self, now: Now, out: &mut Effects) {
-        probe::sometimes!("quorum_resigned");
+        hooks::sometimes!("quorum_resigned");
         let successors = match &self.role {
             Role::Leader(leader) => leader.successors(),
             _ => Vec::new(),

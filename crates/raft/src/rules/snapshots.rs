@@ -29,7 +29,7 @@ impl Quorum {
     pub(crate) fn on_snapshot_written(&mut self, snapshot: Option<Snapshot>, out: &mut Effects) {
         self.pace.writing = false;
         if let Some(snapshot) = snapshot {
-            probe::sometimes!("quorum_snapshot_written");
+            hooks::sometimes!("quorum_snapshot_written");
             self.take_in(snapshot, out);
         }
     }
@@ -37,7 +37,7 @@ impl Quorum {
     pub(crate) fn on_piece_stored(&mut self, now: Now, whole: Option<Snapshot>, out: &mut Effects) {
         self.storing = false;
         if let Some(snapshot) = whole {
-            probe::sometimes!("quorum_snapshot_fetched");
+            hooks::sometimes!("quorum_snapshot_fetched");
             self.forget_download();
             self.pace = Pace { writing: self.pace.writing, ..Pace::new(now.mono) };
             self.take_in(snapshot, out);
@@ -114,7 +114,7 @@ impl Quorum {
     /// The leader does not have the snapshot that it named, or has removed it. The response to the next Fetch names
     /// another one. Returns whether the next request may be sent at once.
     pub(crate) fn on_snapshot_refused(&mut self) -> bool {
-        probe::sometimes!("quorum_snapshot_gone");
+        hooks::sometimes!("quorum_snapshot_gone");
         self.forget_download();
         false
     }

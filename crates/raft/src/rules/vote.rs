@@ -49,9 +49,9 @@ impl Quorum {
     pub(crate) fn on_vote(&mut self, now: Now, from: RequestId, request: &VoteRequest, out: &mut Effects) {
         let verdict = self.check_vote(now, request, out);
         match (verdict, request.pre_vote) {
-            (Err(ErrorCode::FencedLeaderEpoch), _) => probe::sometimes!("quorum_epoch_fenced"),
-            (Ok(false), true) => probe::sometimes!("quorum_pre_vote_refused"),
-            (Ok(false), false) => probe::sometimes!("quorum_vote_refused"),
+            (Err(ErrorCode::FencedLeaderEpoch), _) => hooks::sometimes!("quorum_epoch_fenced"),
+            (Ok(false), true) => hooks::sometimes!("quorum_pre_vote_refused"),
+            (Ok(false), false) => hooks::sometimes!("quorum_vote_refused"),
             _ => {}
         }
         match (verdict, request.pre_vote) {
@@ -79,8 +79,8 @@ impl Quorum {
         if !self.is_me(request.addressee) {
             return Err(ErrorCode::InvalidVoterKey);
         }
-        let last_epoch = if probe::planted!(vote_by_length) { self.log.last_epoch() } else { last_epoch };
-        let last_offset = if probe::planted!(vote_by_epoch) { self.log.end() } else { last_offset };
+        let last_epoch = if hooks::planted!(vote_by_length) { self.log.last_epoch() } else { last_epoch };
+        let last_offset = if hooks::planted!(vote_by_epoch) { self.log.end() } else { last_offset };
         let up_to_date = (last_epoch, last_offset) >= (self.log.last_epoch(), self.log.end());
         Ok(match &self.role {
             Role::Leader(_) => false,
@@ -104,7 +104,7 @@ impl Quorum {
         self.election.voted = Some(request.candidate);
         // KIP-595: the vote must be durable before the candidate learns of it. Otherwise the node could vote for
         // another candidate in the same epoch after a restart.
-        if probe::planted!(vote_not_persisted) {
+        if hooks::planted!(vote_not_persisted) {
             self.persisted = Some(self.election);
         } else {
             self.persist(out);

@@ -50,7 +50,7 @@ fn a_quorum_without_faults_elects_once_and_commits() {
 fn promises_hold_through_crashes_cuts_and_power_failures() {
     all_hold(0..1000, draw);
     for rare in ["quorum_snapshot_fetched", "quorum_log_behind_snapshot", "quorum_log_trimmed"] {
-        let times = probe::times(rare).expect("a probe");
+        let times = hooks::reached().get(rare).copied().unwrap_or(0);
         assert!(times >= 100, "{rare}: {times} times in 1,000 lives");
     }
 }

@@ -282,7 +282,7 @@ impl<K: Copy + Ord + std::fmt::Debug> Fetcher<K> {
             self.change(partition, |followed| followed.state = State::Fetching);
         }
         self.change(partition, |followed| {
-            if leader_epoch > followed.leader_epoch && !probe::planted!(fetcher_not_updated) {
+            if leader_epoch > followed.leader_epoch && !hooks::planted!(fetcher_not_updated) {
                 *followed = Followed { leader_epoch, position, state: State::Fetching, ..*followed };
             }
             followed.position = position;
@@ -311,7 +311,7 @@ impl<K: Copy + Ord + std::fmt::Debug> Fetcher<K> {
                     }
                 }
                 Answer::Error(ErrorCode::CorruptMessage | ErrorCode::KafkaStorageError)
-                    if probe::planted!(fetcher_ends_at_bad_read) =>
+                    if hooks::planted!(fetcher_ends_at_bad_read) =>
                 {
                     self.outcome(partition, position, State::Failed);
                 }
@@ -325,7 +325,7 @@ impl<K: Copy + Ord + std::fmt::Debug> Fetcher<K> {
         }
         if strange {
             // The leader's session has other partitions than this side expects.
-            probe::sometimes!("fetch_session_mistrusted");
+            hooks::sometimes!("fetch_session_mistrusted");
             self.session.reopen();
         } else if self.session.answered(session) {
             return;
@@ -350,7 +350,7 @@ impl<K: Copy + Ord + std::fmt::Debug> Fetcher<K> {
                 return self.all_rest(now, asked);
             }
         }
-        probe::sometimes!("full_fetch_after_error");
+        hooks::sometimes!("full_fetch_after_error");
         self.list_all();
     }
 
@@ -373,7 +373,7 @@ impl<K: Copy + Ord + std::fmt::Debug> Fetcher<K> {
     /// Sets the state of a fetched partition, unless it has got a new leader epoch since.
     fn outcome(&mut self, partition: K, asked: FetchPosition, state: State) -> bool {
         let current = self.partitions.get(&partition).is_some_and(|known| known.leader_epoch == asked.leader_epoch);
-        if current || probe::planted!(old_answer_fails_partition) {
+        if current || hooks::planted!(old_answer_fails_partition) {
             self.change(partition, |followed| followed.state = state);
         }
         current

@@ -142,7 +142,7 @@ impl FetchGather {
             Phase::FirstReads if !self.changed => self.answer(),
             Phase::FirstReads | Phase::Parked if ends => {
                 if !self.at_once && !self.has_enough() {
-                    probe::sometimes!("fetch_timed_out");
+                    hooks::sometimes!("fetch_timed_out");
                 }
                 self.phase = Phase::LastReads;
                 self.parts.iter_mut().for_each(|part| part.read = false);

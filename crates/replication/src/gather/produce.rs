@@ -74,7 +74,7 @@ impl ProduceGather {
         }
         for part in &mut self.parts {
             if let AppendState::Appended(outcome) = *part {
-                probe::sometimes!("produce_timed_out");
+                hooks::sometimes!("produce_timed_out");
                 *part = AppendState::Done(outcome);
                 self.open -= 1;
             }

@@ -50,7 +50,7 @@ impl Follower {
         }
         if self.settling {
             self.settling = false;
-            if probe::planted!(trunc_to_hw) {
+            if hooks::planted!(trunc_to_hw) {
                 // KIP-101: the high watermark of a follower is one fetch behind that of the leader. If this replica is
                 // elected before it has copied the rest again, acknowledged records are lost.
                 if replica.high_watermark < replica.log_end_offset {
@@ -74,8 +74,8 @@ impl Follower {
         if let Some(diverging) = fetched.diverging {
             // Nothing else in the response is used, because its high watermark may lie in the part that is cut
             // (KAFKA-14704).
-            probe::sometimes!("follower_diverged");
-            if probe::planted!(hw_before_truncate)
+            hooks::sometimes!("follower_diverged");
+            if hooks::planted!(hw_before_truncate)
                 && replica.high_watermark < fetched.high_watermark.min(replica.log_end_offset)
             {
                 self.leader_high_watermark = Some(fetched.high_watermark);
@@ -98,7 +98,7 @@ impl Follower {
         if first.base < replica.log_end_offset {
             // Records below the leader's start are deleted, and the leader has no epochs to tell where they diverge.
             let is_obsolete = replica.log_start_offset.max(fetched.log_start_offset) >= replica.log_end_offset;
-            if is_obsolete && first.last >= replica.log_end_offset && !probe::planted!(start_inside_batch) {
+            if is_obsolete && first.last >= replica.log_end_offset && !hooks::planted!(start_inside_batch) {
                 // The start of the leader's log lies inside this batch. The copy contains the whole batch, so it begins
                 // with its base offset.
                 replica.restart(first.base, out);
@@ -151,7 +151,7 @@ impl Follower {
         let offset = offset.clamp(replica.log_start_offset, replica.log_end_offset);
         if offset != replica.high_watermark {
             if offset < replica.high_watermark {
-                probe::sometimes!("follower_high_watermark_fell");
+                hooks::sometimes!("follower_high_watermark_fell");
             }
             replica.high_watermark = offset;
             replica.fire_reached(WatchKind::HighWatermark, offset, out);
@@ -173,7 +173,7 @@ impl Follower {
 /// again. If it has none of them, it is cut at the leader's end.
 fn truncation_offset(replica: &Replica, leader: Diverging) -> Offset {
     let own_end = replica.log_end_offset;
-    if probe::planted!(kip279_no_epoch_in_reply) {
+    if hooks::planted!(kip279_no_epoch_in_reply) {
         return leader.end.min(own_end);
     }
     match replica.epochs.end_offset_for(leader.epoch, own_end) {

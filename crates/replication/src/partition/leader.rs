@@ -122,7 +122,7 @@ impl Leader {
     pub(super) fn same_epoch(&mut self, replica: &mut Replica, now: Now, newer: bool, out: &mut Effects) {
         follow_assignment(replica, &mut self.followers);
         self.low_watermark_moved(replica, out);
-        if newer || probe::planted!(pending_isr_forgotten) {
+        if newer || hooks::planted!(pending_isr_forgotten) {
             self.pending = None;
         }
         // Metadata can repeat a state that is already known from a response to AlterPartition. A change that was
@@ -158,10 +158,10 @@ impl Leader {
         if let Some(error) = self.refusal(replica, acks) {
             out.push(Effect::Refuse { token, error });
         } else if next > replica.log_end_offset {
-            probe::sometimes!("produce_repeats_in_flight");
+            hooks::sometimes!("produce_repeats_in_flight");
             replica.repeats.push(append);
         } else if acks == -1 && next <= replica.high_watermark {
-            probe::sometimes!("produce_repeats_committed");
+            hooks::sometimes!("produce_repeats_committed");
             out.push(Effect::Fire { token, why: Fired::Reached });
         } else {
             replica.acknowledge(append, out);
@@ -247,7 +247,7 @@ impl Leader {
                 {
                     return;
                 }
-                probe::sometimes!("isr_changed");
+                hooks::sometimes!("isr_changed");
                 replica.partition_epoch = partition_epoch;
                 replica.isr = isr.into();
                 self.pending = None;
@@ -255,14 +255,14 @@ impl Leader {
                 self.maybe_increment_high_watermark(replica, now, out);
             }
             AlterAnswer::NotDone => {
-                probe::sometimes!("isr_change_refused");
+                hooks::sometimes!("isr_change_refused");
                 self.pending = None;
                 self.isr_changed(replica);
                 self.maybe_increment_high_watermark(replica, now, out);
             }
-            AlterAnswer::Superseded => probe::sometimes!("isr_change_superseded"),
+            AlterAnswer::Superseded => hooks::sometimes!("isr_change_superseded"),
             AlterAnswer::Unknown => {
-                probe::sometimes!("isr_change_unknown");
+                hooks::sometimes!("isr_change_unknown");
                 pending.retry_at = Some(now.mono + ALTER_RETRY);
             }
         }
@@ -289,7 +289,7 @@ impl Leader {
     /// Whether a follower is in sync (KIP-16): it has all records of the leader, or had them less than
     /// `replica.lag.time.max.ms` ago.
     fn is_in_sync(follower: &FollowerState, replica: &Replica, now: Now) -> bool {
-        follower.log_end_offset == Some(replica.log_end_offset) && !probe::planted!(idle_follower_leaves_isr)
+        follower.log_end_offset == Some(replica.log_end_offset) && !hooks::planted!(idle_follower_leaves_isr)
             || follower.caught_up.is_some_and(|at| now.mono.since(at) <= replica.config.lag_time_max)
     }
 
@@ -299,7 +299,7 @@ impl Leader {
         let Some(broker) = replica.brokers.get(&id) else { return false };
         let seen = self.followers.get(&id).and_then(|follower| follower.broker_epoch);
         // A fenced broker may continue to fetch, but must not join the ISR.
-        let may_lead = !broker.fenced && !broker.shutting_down || probe::planted!(fenced_joins_isr);
+        let may_lead = !broker.fenced && !broker.shutting_down || hooks::planted!(fenced_joins_isr);
         may_lead && seen.is_some_and(|seen| seen.is_none() || seen == broker.epoch)
     }
 
@@ -310,11 +310,11 @@ impl Leader {
         // A follower below the start of the epoch cannot join, because committed records may lie above this leader's
         // high watermark (KAFKA-7128).
         let has = self.followers[&id].log_end_offset;
-        let start = if probe::planted!(isr_join_at_hw) { Offset::ZERO } else { self.epoch_start() };
+        let start = if hooks::planted!(isr_join_at_hw) { Offset::ZERO } else { self.epoch_start() };
         if has.is_none_or(|end| end < replica.high_watermark || end < start) {
             return;
         }
-        probe::sometimes!("isr_expansion_asked");
+        hooks::sometimes!("isr_expansion_asked");
         let isr = replica.isr.iter().copied().chain([id]).collect();
         self.ask(replica, Some(id), isr, out);
     }
@@ -327,7 +327,7 @@ impl Leader {
             *id == replica.id || self.followers.get(id).is_some_and(|follower| Self::is_in_sync(follower, replica, now))
         };
         if !replica.isr.iter().all(stays) {
-            probe::sometimes!("isr_shrink_asked");
+            hooks::sometimes!("isr_shrink_asked");
             let isr = replica.isr.iter().copied().filter(stays).collect();
             self.ask(replica, None, isr, out);
         }
@@ -336,7 +336,7 @@ impl Leader {
     fn ask(&mut self, replica: &mut Replica, joining: Option<NodeId>, isr: Vec<NodeId>, out: &mut Effects) {
         let with_epoch = |id: NodeId| {
             let seen = self.followers.get(&id).and_then(|follower| follower.broker_epoch);
-            (id, seen.filter(|_| !probe::planted!(stale_broker_epoch_isr)).unwrap_or(BrokerEpoch::NONE))
+            (id, seen.filter(|_| !hooks::planted!(stale_broker_epoch_isr)).unwrap_or(BrokerEpoch::NONE))
         };
         let request = AlterPartition {
             leader_epoch: replica.leader_epoch,
@@ -360,12 +360,12 @@ impl Leader {
     /// Raises the high watermark to the offset that every possible next leader has reached: the maximal ISR (KIP-497)
     /// and the replicas about to join it. It does not rise while the committed ISR is too small.
     fn maybe_increment_high_watermark(&mut self, replica: &mut Replica, now: Now, out: &mut Effects) {
-        if !self.is_serving() || replica.isr.len() < replica.min_isr() && !probe::planted!(hw_under_min_isr) {
+        if !self.is_serving() || replica.isr.len() < replica.min_isr() && !hooks::planted!(hw_under_min_isr) {
             return;
         }
         let mut offset = replica.log_end_offset;
         for (id, follower) in &self.followers {
-            let counts = if probe::planted!(hw_uses_committed_isr) {
+            let counts = if hooks::planted!(hw_uses_committed_isr) {
                 // KIP-497: the controller may have committed the larger ISR already, and may elect the new member.
                 replica.isr.contains(id)
             } else {
@@ -384,7 +384,7 @@ impl Leader {
         replica.high_watermark = offset;
         let enough = self.counted_isr(replica) >= replica.min_isr();
         if !enough {
-            probe::sometimes!("produce_too_few_after_append");
+            hooks::sometimes!("produce_too_few_after_append");
         }
         for token in replica.watches.take_reached(WatchKind::Replicated, offset) {
             out.push(Effect::Fire { token, why: if enough { Fired::Reached } else { Fired::NotEnoughReplicas } });
@@ -394,7 +394,7 @@ impl Leader {
 
     /// The size of the ISR that decides whether an append is acknowledged.
     fn counted_isr(&self, replica: &Replica) -> usize {
-        if probe::planted!(hw_uses_committed_isr) { replica.isr.len() } else { self.maximal_isr.len() }
+        if hooks::planted!(hw_uses_committed_isr) { replica.isr.len() } else { self.maximal_isr.len() }
     }
 }
 

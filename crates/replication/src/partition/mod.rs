@@ -245,7 +245,7 @@ impl Partition {
 
     fn metadata(&mut self, now: Now, state: PartitionState, out: &mut Effects) {
         let is_old =
-            state.partition_epoch < self.replica.partition_epoch && !probe::planted!(old_partition_state_applied);
+            state.partition_epoch < self.replica.partition_epoch && !hooks::planted!(old_partition_state_applied);
         if is_old || state.leader_epoch < self.replica.leader_epoch {
             return;
         }

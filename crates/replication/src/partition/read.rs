@@ -16,8 +16,8 @@ impl Partition {
     pub fn plan_fetch(&self, from: &FetchFrom, arrives: bool) -> Result<FetchPlan, ErrorCode> {
         let replica = &self.replica;
         self.check_epoch(from.current_leader_epoch).inspect_err(|error| match error {
-            ErrorCode::FencedLeaderEpoch => probe::sometimes!("fetch_fenced_leader_epoch"),
-            _ => probe::sometimes!("fetch_unknown_leader_epoch"),
+            ErrorCode::FencedLeaderEpoch => hooks::sometimes!("fetch_fenced_leader_epoch"),
+            _ => hooks::sometimes!("fetch_unknown_leader_epoch"),
         })?;
         match &self.role {
             RoleState::Leader(leader) if leader.is_serving() => {}
@@ -34,11 +34,11 @@ impl Partition {
                 });
             }
             if arrives && replica.is_stale(from.replica, from.broker_epoch) {
-                probe::sometimes!("fetch_stale_broker_epoch");
+                hooks::sometimes!("fetch_stale_broker_epoch");
                 return Err(ErrorCode::NotLeaderOrFollower);
             }
         }
-        if !from.last_fetched_epoch.is_none() && !probe::planted!(trunc_hw_divergence) {
+        if !from.last_fetched_epoch.is_none() && !hooks::planted!(trunc_hw_divergence) {
             let Some((epoch, end)) = replica.epochs.end_offset_for(from.last_fetched_epoch, replica.log_end_offset)
             else {
                 return Err(ErrorCode::OffsetOutOfRange);
@@ -47,7 +47,7 @@ impl Partition {
                 return Err(ErrorCode::OffsetOutOfRange);
             }
             if epoch < from.last_fetched_epoch || end < from.offset {
-                probe::sometimes!("diverging_epoch_answered");
+                hooks::sometimes!("diverging_epoch_answered");
                 return Ok(FetchPlan::Diverging {
                     diverging: Diverging { epoch, end },
                     high_watermark: replica.high_watermark,
@@ -61,7 +61,7 @@ impl Partition {
         }
         let (limit, kind) = if is_follower {
             (replica.log_end_offset, ReadLimit::LogEnd)
-        } else if probe::planted!(dirty_visible) && !replica.watches.has_kind(super::WatchKind::Replicated) {
+        } else if hooks::planted!(dirty_visible) && !replica.watches.has_kind(super::WatchKind::Replicated) {
             (replica.log_end_offset, ReadLimit::HighWatermark)
         } else if from.read_committed {
             (replica.last_stable_offset, ReadLimit::LastStable)
@@ -108,7 +108,7 @@ impl Partition {
         Ok(match what {
             // KIP-207: otherwise a new leader would return its own high watermark, which may be lower than one that
             // clients have seen.
-            ListOffsets::Latest if uncertain && !probe::planted!(latest_goes_back) => {
+            ListOffsets::Latest if uncertain && !hooks::planted!(latest_goes_back) => {
                 return Err(ErrorCode::OffsetNotAvailable);
             }
             ListOffsets::Latest => end_answer(end, replica.leader_epoch),
@@ -143,7 +143,7 @@ impl Partition {
 
     fn check_epoch(&self, asked: LeaderEpoch) -> Result<(), ErrorCode> {
         let known = self.replica.leader_epoch;
-        if asked.is_none() || asked == known || probe::planted!(no_fetch_epoch_fencing) {
+        if asked.is_none() || asked == known || hooks::planted!(no_fetch_epoch_fencing) {
             Ok(())
         } else if asked < known {
             Err(ErrorCode::FencedLeaderEpoch)

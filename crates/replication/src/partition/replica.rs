@@ -100,10 +100,10 @@ impl Replica {
         }
         for token in self.watches.take_kind(WatchKind::Replicated) {
             if why == Fired::NotLeader {
-                probe::sometimes!("produce_lost_leadership");
+                hooks::sometimes!("produce_lost_leadership");
             }
             let why =
-                if probe::planted!(replicate_result_by_term) && why == Fired::NotLeader { Fired::Reached } else { why };
+                if hooks::planted!(replicate_result_by_term) && why == Fired::NotLeader { Fired::Reached } else { why };
             out.push(Effect::Fire { token, why });
         }
         for token in self.watches.take_kind(WatchKind::LowWatermark) {
@@ -128,10 +128,10 @@ impl Replica {
             self.restart(to, out);
             return;
         }
-        probe::sometimes!("follower_truncated");
+        hooks::sometimes!("follower_truncated");
         let from = self.log_end_offset;
         self.truncating = true;
-        if to < from || !probe::planted!(epochs_kept_at_end) {
+        if to < from || !hooks::planted!(epochs_kept_at_end) {
             self.set_end(to);
         }
         out.push(Effect::Truncate { to });
@@ -148,12 +148,12 @@ impl Replica {
     /// Removes all records; the log then begins at `at`.
     pub(super) fn restart(&mut self, at: Offset, out: &mut Effects) {
         assert!(self.is_idle(), "a new start of a busy log at {at}");
-        probe::sometimes!("follower_restarted");
+        hooks::sometimes!("follower_restarted");
         self.truncating = true;
         self.log_start_offset = at;
         self.log_end_offset = at;
         self.next_offset = at;
-        if !probe::planted!(hw_kept_at_restart) {
+        if !hooks::planted!(hw_kept_at_restart) {
             self.high_watermark = at;
         }
         self.epochs.clear();

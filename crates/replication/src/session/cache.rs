@@ -65,11 +65,11 @@ impl<K: Clone + Ord> SessionCache<K> {
             };
         }
         let Some(session) = self.session(request.id) else {
-            probe::sometimes!("fetch_session_not_found");
+            hooks::sometimes!("fetch_session_not_found");
             return Begun::Refused(ErrorCode::FetchSessionIdNotFound);
         };
         if session.epoch != request.epoch {
-            probe::sometimes!("fetch_session_epoch_refused");
+            hooks::sometimes!("fetch_session_epoch_refused");
             return Begun::Refused(ErrorCode::InvalidFetchSessionEpoch);
         }
         if session.uses_topic_ids != request.uses_topic_ids {
@@ -112,7 +112,7 @@ impl<K: Clone + Ord> SessionCache<K> {
         let has_room = size <= SESSION_PARTITIONS_MAX && self.has_room(now, request.is_follower, size);
         let shard = &mut self.shards[index];
         if !has_room || !shard.make_room(now, request.is_follower, size) {
-            probe::sometimes!("fetch_session_refused");
+            hooks::sometimes!("fetch_session_refused");
             return Begun::Sessionless;
         }
         let first = index as i32 * IDS;

@@ -50,7 +50,7 @@ impl<K: Clone + Ord> Shard<K> {
         match evictable.first().copied() {
             // Ids are positive, so a session cannot evict one of the same rank.
             Some(lowest) if (is_follower, size, 0) > lowest => {
-                probe::sometimes!("fetch_session_evicted");
+                hooks::sometimes!("fetch_session_evicted");
                 self.remove(lowest.2);
                 true
             }
@@ -62,7 +62,7 @@ impl<K: Clone + Ord> Shard<K> {
     pub(super) fn evict_unused(&mut self, now: Monotonic) -> bool {
         let unused = self.last_used.first().copied().filter(|(at, _)| now.since(*at) > EVICTION);
         if let Some((_, id)) = unused {
-            probe::sometimes!("fetch_session_evicted");
+            hooks::sometimes!("fetch_session_evicted");
             self.remove(id);
         }
         unused.is_some()

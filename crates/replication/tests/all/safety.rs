@@ -20,7 +20,7 @@ fn schedules_reach_every_kind_of_change() {
     let config = ProptestConfig { cases: 500, failure_persistence: None, ..ProptestConfig::default() };
     let mut runner = TestRunner::new_with_rng(config, TestRng::deterministic_rng(RngAlgorithm::ChaCha));
     runner.run(&simulation::schedule(200..700), |actions| simulation::run(2, &actions)).expect("no promise breaks");
-    let reached = probe::reached();
+    let reached = hooks::reached();
     for name in
         ["diverging_epoch_answered", "follower_truncated", "isr_changed", "isr_expansion_asked", "isr_shrink_asked"]
     {

@@ -37,7 +37,7 @@ impl Loader<'_> {
             Mark::None => false,
             Mark::Deleted | Mark::Cleaned => true,
             // KAFKA-6264's kind: the segments that the swap replaces may be gone already.
-            Mark::Swap => cleaned.is_some_and(|cleaned| name.base >= cleaned) || probe::planted!(swap_recovery_wrong),
+            Mark::Swap => cleaned.is_some_and(|cleaned| name.base >= cleaned) || hooks::planted!(swap_recovery_wrong),
         };
         let before = names.len();
         for name in take(&mut names, stale) {

@@ -110,7 +110,7 @@ impl Loader<'_> {
     }
 
     fn kept(&mut self, name: CutName) {
-        probe::sometimes!("log_cut_kept");
+        hooks::sometimes!("log_cut_kept");
         self.recovery.kept.push(name.to_string());
         self.cuts.insert(name);
     }

@@ -189,7 +189,7 @@ impl Loader<'_> {
                 found.segment.unchecked = 0..found.len;
             }
             let ends = found.bad.is_some() && !trusted;
-            if probe::planted!(torn_tail_refused) && ends && !matches!(found.bad, Some(BadBatch::Torn { .. })) {
+            if hooks::planted!(torn_tail_refused) && ends && !matches!(found.bad, Some(BadBatch::Torn { .. })) {
                 return Err(OpenError::Overlap { dir: self.dir.to_owned(), base: *base, end: found.walk.end });
             }
             if ends {
@@ -298,7 +298,7 @@ impl Loader<'_> {
         if !trusted {
             self.write_again(&file, &path, walk.position).await?;
         }
-        if bad.is_some() || !trusted && !probe::planted!(recovered_not_synced) {
+        if bad.is_some() || !trusted && !hooks::planted!(recovered_not_synced) {
             self.disk.sync(&file).await.map_err(failed("sync", &path))?;
         }
         segment.end = walk.end;

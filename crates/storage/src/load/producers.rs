@@ -106,7 +106,7 @@ impl Loader<'_> {
             Ok(chunks) => match ProducerSnapshot::parse(&chunks.to_vec()) {
                 Ok(snapshot) => Ok(Some(snapshot)),
                 // KAFKA-9892: the newest snapshot is trusted, whatever its content is.
-                Err(_) if probe::planted!(no_fsync_producer_snapshot) => Ok(Some(ProducerSnapshot::default())),
+                Err(_) if hooks::planted!(no_fsync_producer_snapshot) => Ok(Some(ProducerSnapshot::default())),
                 Err(_) => Ok(None),
             },
             Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(None),

@@ -80,25 +80,25 @@ impl Recovery {
 
     pub(super) fn count(&self, clean: bool) {
         if !clean && self.batches > 0 {
-            probe::sometimes!("log_recovered_unclean");
+            hooks::sometimes!("log_recovered_unclean");
         }
         if self.cut.is_some() {
-            probe::sometimes!("log_torn_tail_cut");
+            hooks::sometimes!("log_torn_tail_cut");
         }
         if !self.restored.is_empty() {
-            probe::sometimes!("log_base_offset_restored");
+            hooks::sometimes!("log_base_offset_restored");
         }
         if !self.dropped.is_empty() {
-            probe::sometimes!("log_segments_dropped");
+            hooks::sometimes!("log_segments_dropped");
         }
         if !self.indexes_rebuilt.is_empty() {
-            probe::sometimes!("log_index_rebuilt");
+            hooks::sometimes!("log_index_rebuilt");
         }
         if self.epochs_rebuilt {
-            probe::sometimes!("log_epochs_rebuilt");
+            hooks::sometimes!("log_epochs_rebuilt");
         }
         if !self.snapshots_dropped.is_empty() {
-            probe::sometimes!("log_snapshot_dropped");
+            hooks::sometimes!("log_snapshot_dropped");
         }
     }
 }

@@ -39,7 +39,7 @@ impl Loader<'_> {
             }
             let checked = batch.and_then(|batch| {
                 let span = batch.span;
-                if crc && !probe::planted!(recovery_skips_crc) {
+                if crc && !hooks::planted!(recovery_skips_crc) {
                     batch.check_crc()?;
                 }
                 // The CRC does not cover the base offset. Compaction never removes offsets before the newest batch, so

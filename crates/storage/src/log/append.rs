@@ -204,7 +204,7 @@ impl Log {
         must_roll(limits, &active, incoming, now)
             .inspect(|why| {
                 if *why == Roll::Time {
-                    probe::sometimes!("log_rolled_by_time");
+                    hooks::sometimes!("log_rolled_by_time");
                 }
             })
             .is_some()
@@ -213,7 +213,7 @@ impl Log {
     /// Begins a new segment at `base`, which is the next offset or above it. The former segment is flushed in the
     /// background.
     pub(super) fn roll(&mut self, base: Offset, now: Timestamp) {
-        probe::sometimes!("log_rolled");
+        hooks::sometimes!("log_rolled");
         self.active().time.finish();
         self.active().end = base;
         let id = self.segment_id();
@@ -223,7 +223,7 @@ impl Log {
         segment.begun = Some(now);
         // Behind a gap a reader could not tell whether the former segment has lost its end.
         if self.is_careful() || segment.leaps() {
-            probe::sometimes!("log_roll_waits_for_flush");
+            hooks::sometimes!("log_roll_waits_for_flush");
             segment.slot = Slot::Held(Vec::new());
         }
         self.segments.push(segment);
@@ -253,7 +253,7 @@ impl Log {
                 return;
             }
             Ok(DiskOutput::Short { at, len, rest }) if at + len + rest.len() as u64 >= to && at >= from => {
-                probe::sometimes!("log_short_write");
+                hooks::sometimes!("log_short_write");
                 self.flush_outrun();
                 let id = self.pending[range.start].segment;
                 self.appending = true;
@@ -278,8 +278,8 @@ impl Log {
         if index >= self.pending.len() {
             return;
         }
-        probe::sometimes!("log_full");
-        if !probe::planted!(state_before_append) {
+        hooks::sometimes!("log_full");
+        if !hooks::planted!(state_before_append) {
             self.producers.undo_from(self.pending[index].base);
         }
         self.aborted.truncate(self.pending[index].base);

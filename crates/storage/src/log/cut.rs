@@ -39,7 +39,7 @@ impl Log {
         self.close_files();
         let waits = std::mem::take(&mut self.cuts.waits_for_room) && self.broken.is_none();
         if waits {
-            probe::sometimes!("log_begins_anew_full");
+            hooks::sometimes!("log_begins_anew_full");
             let id = self.segments.last().expect("there is a segment").id;
             self.on_file(id, FileOp::Sync, OpKind::Cut);
         }
@@ -62,7 +62,7 @@ impl Log {
             return ticket;
         }
         for read in self.reads.above(readable) {
-            probe::sometimes!("log_read_superseded");
+            hooks::sometimes!("log_read_superseded");
             self.fail(read, LogError::Truncated);
         }
         self.cuts.asked.push_back((goal, Some(ticket)));
@@ -141,7 +141,7 @@ impl Log {
                 self.aborted = AbortedTransactions::new();
             }
             Goal::Truncate(_) if self.producers.end() <= self.log_end_offset => {}
-            Goal::Truncate(_) if probe::planted!(truncate_keeps_state) => {}
+            Goal::Truncate(_) if hooks::planted!(truncate_keeps_state) => {}
             Goal::Truncate(_) => return self.rebuild_producers(),
         }
         self.finish_cut();
@@ -210,7 +210,7 @@ impl Log {
         segment.end = end;
         segment.index.truncate(position);
         segment.time.truncate(end);
-        if let Some(newest) = newest.filter(|_| !probe::planted!(newest_from_index_after_cut)) {
+        if let Some(newest) = newest.filter(|_| !hooks::planted!(newest_from_index_after_cut)) {
             segment.time.note(newest.offset, newest.timestamp, false);
         }
         if position == 0 {
@@ -367,7 +367,7 @@ impl Log {
     pub(super) fn finish_cut(&mut self) {
         let cut = self.cuts.current.take().expect("a cut under way");
         self.cuts.done += 1;
-        probe::sometimes!("log_cut");
+        hooks::sometimes!("log_cut");
         self.events.push_back(LogEvent::Truncated { ticket: cut.ticket, from: cut.from, end: self.log_end_offset });
     }
 }

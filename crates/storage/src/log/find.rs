@@ -92,7 +92,7 @@ impl Log {
         let last = self.active();
         let id = last.id;
         if last.index.last().is_some() {
-            probe::sometimes!("log_index_distrusted");
+            hooks::sometimes!("log_index_distrusted");
             last.index.clear();
             self.cut().step = CutStep::Find { position: 0, rest: Chunks::new(), newest: None };
             return self.on_file(id, FileOp::ReadAt { at: 0, len: FIND_BYTES }, OpKind::Cut);

@@ -328,7 +328,7 @@ impl Log {
     /// The flush has failed for lack of space. It ends when its operations have.
     pub(super) fn flush_failed(&mut self, error: DiskError) {
         if let Some(flush) = &mut self.flushes.current {
-            probe::sometimes!("log_flush_full");
+            hooks::sometimes!("log_flush_full");
             flush.failed.get_or_insert(error);
         }
     }

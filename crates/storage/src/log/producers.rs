@@ -48,7 +48,7 @@ impl Log {
         let is_optional = is_inside && self.flush_step().seal.is_some();
         let (bytes, file) = self.flush_step().snapshots.get_mut(&at).expect("a step of a snapshot's write");
         match result.map(|output| next_op(file, output, || bytes.clone())) {
-            Ok(Some(DiskOp::Sync { .. })) if probe::planted!(no_fsync_producer_snapshot) => {
+            Ok(Some(DiskOp::Sync { .. })) if hooks::planted!(no_fsync_producer_snapshot) => {
                 *file = None;
                 self.file_ended(path, Ok(()));
             }
@@ -67,7 +67,7 @@ impl Log {
 
     /// Restores the producers, because the cut removed some of their batches.
     pub(super) fn rebuild_producers(&mut self) {
-        probe::sometimes!("producers_rebuilt_after_cut");
+        hooks::sometimes!("producers_rebuilt_after_cut");
         let end = self.log_end_offset;
         let taken = self.snapshots.taken.range(..=end).next_back();
         let file = self.snapshots.files.range(..=end).next_back().copied();

@@ -166,7 +166,7 @@ impl Log {
             Ok(DiskOutput::Read(chunks)) => chunks,
             Ok(other) => unreachable!("a disk answered ReadAt with {other:?}"),
             Err(error) => {
-                probe::sometimes!("log_read_failed");
+                hooks::sometimes!("log_read_failed");
                 return self.read_failed(ticket, at, error);
             }
         };
@@ -228,7 +228,7 @@ impl Log {
 
     /// An index entry points to a position without a batch. The index of this segment is not used any more.
     fn distrust(&mut self, ticket: Ticket) {
-        probe::sometimes!("log_index_distrusted");
+        hooks::sometimes!("log_index_distrusted");
         let read = self.reads.0.remove(&ticket).expect("a read under way");
         match self.segments.iter().position(|segment| segment.id == read.segment) {
             Some(index) => {
@@ -275,7 +275,7 @@ impl Log {
 
     /// Ends a read that has found no valid batch at the position `at`.
     pub(super) fn read_spoilt(&mut self, ticket: Ticket, at: u64, why: String) {
-        probe::sometimes!("log_read_spoilt");
+        hooks::sometimes!("log_read_spoilt");
         self.read_failed(ticket, at, io::Error::new(io::ErrorKind::InvalidData, why));
     }
 

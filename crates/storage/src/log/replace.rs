@@ -53,7 +53,7 @@ impl Log {
         match self.place_of(&cleaned) {
             _ if self.closing => self.fail(ticket, LogError::Busy("closed")),
             None => {
-                probe::sometimes!("cleaned_segment_outrun");
+                hooks::sometimes!("cleaned_segment_outrun");
                 self.fail(ticket, LogError::Truncated);
             }
             Some(place) if self.segments[place.clone()].iter().any(is_opening) => {
@@ -74,7 +74,7 @@ impl Log {
     }
 
     fn start_replacement(&mut self, cleaned: CleanedSegment, ticket: Ticket, place: Range<usize>) {
-        probe::sometimes!("log_segments_replaced");
+        hooks::sometimes!("log_segments_replaced");
         let CleanedSegment { mut segment, aborted, kinds, .. } = cleaned;
         segment.id = self.segment_id();
         if let Slot::Open(file) = &segment.slot {
@@ -87,7 +87,7 @@ impl Log {
         self.tail.forget_below(end);
         self.aborted.replace(base..end, aborted);
         for merged in &old[1..] {
-            probe::sometimes!("log_segments_joined");
+            hooks::sometimes!("log_segments_joined");
             self.snapshots.trim(merged.base);
         }
         let bases: Vec<Offset> = old.iter().map(|segment| segment.base).collect();

@@ -89,11 +89,11 @@ impl Log {
             return;
         }
         for segment in self.segments.drain(..count).collect::<Vec<_>>() {
-            probe::sometimes!("log_trimmed");
+            hooks::sometimes!("log_trimmed");
             self.trims.going.push_back(segment.base);
             self.snapshots.trim(segment.base);
             for ticket in self.reads.of(segment.id) {
-                probe::sometimes!("log_read_outrun_by_retention");
+                hooks::sometimes!("log_read_outrun_by_retention");
                 let asked = segment.base;
                 let start = self.log_start_offset;
                 let end = self.log_end_offset;

@@ -39,7 +39,7 @@ pub fn question(broker: &HandlerContext, image: &Image, id: Str, joins: bool) ->
     let verifies = || {
         let value = BrokerValues::new(image, &broker.config).value("transaction.partition.verification.enable");
         value.is_none_or(|value| !value.trim().eq_ignore_ascii_case("false"))
-            && !probe::planted!(late_produce_hangs_txn)
+            && !hooks::planted!(late_produce_hangs_txn)
     };
     (joins || verifies()).then_some(Transactional { id, joins })
 }

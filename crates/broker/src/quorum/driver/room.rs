@@ -84,7 +84,7 @@ impl Driver {
 
     /// Notes that the disk had no room for the operation `ticket`.
     pub fn starve(&mut self, ticket: Ticket, generation: u64) {
-        probe::sometimes!("quorum_disk_full");
+        hooks::sometimes!("quorum_disk_full");
         match self.unwritten.iter_mut().find(|unwritten| unwritten.ticket == Some(ticket)) {
             Some(unwritten) => unwritten.ticket = None,
             None => self.unflushed = Some(generation),
@@ -136,7 +136,7 @@ impl Driver {
             match self.file.write(state).await {
                 Ok(()) => return,
                 Err(error) if error.is_full() => {
-                    probe::sometimes!("quorum_disk_full");
+                    hooks::sometimes!("quorum_disk_full");
                     tracing::warn!(%error, "this node waits for room to vote");
                     self.rest(RETRY).await;
                 }
@@ -156,7 +156,7 @@ impl Driver {
                 Ok(message) => match message.expect("the peers hold a way to this inbox") {
                     Message::Disk(token, result) => self.log.on_completion(token, result),
                     Message::Shutdown { done } => {
-                        probe::sometimes!("quorum_stopped_full");
+                        hooks::sometimes!("quorum_stopped_full");
                         tracing::warn!("stopped while the disk of the metadata log was full");
                         self.stopping.push(done);
                         self.ended = Some(Ended::Stopped);
@@ -177,7 +177,7 @@ impl Driver {
     /// Resigns if this node leads and its disk has not answered for too long.
     pub fn lose_patience(&mut self) {
         if self.patience_ends().is_some_and(|at| at <= self.env.mono()) {
-            probe::sometimes!("quorum_disk_stalled");
+            hooks::sometimes!("quorum_disk_stalled");
             let epoch = self.machine.view().epoch;
             self.events.push_back(Event::Resign { epoch });
         }

@@ -100,7 +100,7 @@ impl HostedPartition {
     fn cleanable_end(&self) -> Offset {
         // KAFKA-13194: without an open transaction nothing but the end of the log was a bound.
         let is_decided = self.view.last_stable_offset == self.view.high_watermark;
-        if probe::planted!(clean_past_hw) && is_decided {
+        if hooks::planted!(clean_past_hw) && is_decided {
             return self.view.log_end_offset;
         }
         self.view.last_stable_offset

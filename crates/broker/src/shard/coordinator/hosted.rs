@@ -139,7 +139,7 @@ impl HostedPartition {
     pub fn coordinate(&mut self, ctx: &mut Context, image: &Arc<Image>) {
         match self.coordinates {
             Some(Coordinated::Groups) => {
-                if probe::planted!(hw_after_leadership_loss) && self.view.role == Role::Follower {
+                if hooks::planted!(hw_after_leadership_loss) && self.view.role == Role::Follower {
                     return self.confirm_for_others(ctx);
                 }
                 self.coordinate_with::<Coordinator>(ctx, image);
@@ -177,11 +177,11 @@ impl HostedPartition {
                 self.tell_elected::<M>(ctx);
             } else if view.is_flushed && self.view.next_offset < view.next_offset {
                 self.tell::<M>(ctx, Event::AppendFailed(self.view.next_offset));
-            } else if probe::planted!(load_unload_reorder) && self.view.next_offset > view.next_offset {
+            } else if hooks::planted!(load_unload_reorder) && self.view.next_offset > view.next_offset {
                 return;
             } else if view.is_flushed && self.view.next_offset > view.next_offset {
                 // Another writer has appended to the log. The coordinator begins again with what it says.
-                probe::sometimes!("group_log_written_by_others");
+                hooks::sometimes!("group_log_written_by_others");
                 self.dismiss::<M>(ctx);
                 return self.coordinate_with::<M>(ctx, image);
             } else if view.high_watermark < self.view.high_watermark {
@@ -208,11 +208,11 @@ impl HostedPartition {
             if self.view.log_end_offset < end {
                 return; // an append is under way, and only complete ones can be read
             }
-            let is_loaded = probe::planted!(load_stops_at_high_watermark) && from >= self.view.high_watermark;
+            let is_loaded = hooks::planted!(load_stops_at_high_watermark) && from >= self.view.high_watermark;
             if from >= end || is_loaded {
                 return self.serve::<M>(ctx);
             }
-            match self.log.read(from, end, bytes, !probe::planted!(load_needs_small_batches)) {
+            match self.log.read(from, end, bytes, !hooks::planted!(load_needs_small_batches)) {
                 Ok(Reading::Ready(data)) => self.loaded_by::<M>(ctx, Ok(data)),
                 Ok(Reading::Pending(ticket)) => {
                     self.tickets.insert(ticket, Purpose::Load);
@@ -248,7 +248,7 @@ impl HostedPartition {
         let (next, batches) = match read {
             Ok(read) => read,
             Err(why) => {
-                probe::sometimes!("group_log_unreadable");
+                hooks::sometimes!("group_log_unreadable");
                 hosted.retry_at = Some(ctx.now.mono + LOAD_PAUSE);
                 let partition = &self.name;
                 let what = M::WHAT;

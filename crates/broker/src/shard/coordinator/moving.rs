@@ -38,7 +38,7 @@ impl Shard {
             if misplaced.is_empty() {
                 continue;
             }
-            probe::sometimes!("groups_moved");
+            hooks::sometimes!("groups_moved");
             let leaders = misplaced.into_iter().map(|(group, offsets)| {
                 let leader = topic.partitions.get(&partition_of(&group, count)).map(|it| it.leader);
                 (group, offsets, leader.filter(|leader| !leader.is_none()))

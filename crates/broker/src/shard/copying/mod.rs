@@ -62,7 +62,7 @@ impl Shard {
             Some(Slot::Open(hosted, _)) => std::ptr::from_ref(&**hosted).addr(),
             _ => 0,
         };
-        probe::disorder(&mut parts, |(id, _)| *id, |(id, _)| address(id));
+        hooks::disorder(&mut parts, |(id, _)| *id, |(id, _)| address(id));
         for (partition, part) in parts.drain(..) {
             let mut answer = part.summary();
             if let (SourceAnswer::Fetched { fetched, records }, Some(Slot::Open(hosted, _))) =

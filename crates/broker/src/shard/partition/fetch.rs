@@ -59,7 +59,7 @@ impl HostedPartition {
                 data.last_stable_offset = last_stable_offset;
                 data.log_start_offset = log_start_offset;
                 data.diverging = Some(diverging);
-                if probe::planted!(diverging_fetch_counts) {
+                if hooks::planted!(diverging_fetch_counts) {
                     self.count_follower(ctx, fetch, part);
                 }
                 fetch.reply.post(FetchReply::Read(data));

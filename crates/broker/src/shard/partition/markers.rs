@@ -25,7 +25,7 @@ impl HostedPartition {
             return reply.post(ProduceReply::refused(mark.part, error, self.view.leader_epoch));
         }
         self.refuse_ended(&mark.end);
-        let acks = if probe::planted!(marker_acks_one) { 1 } else { -1 };
+        let acks = if hooks::planted!(marker_acks_one) { 1 } else { -1 };
         let token = ctx.token();
         let base = self.view.next_offset;
         let wait = ProduceWait {

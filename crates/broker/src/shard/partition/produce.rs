@@ -32,7 +32,7 @@ impl HostedPartition {
         if acks == -1 && self.view.isr.len() < self.view.min_isr {
             // The machine has the same rule. It is checked here as well because Kafka gives this error before it looks
             // at the batch.
-            probe::sometimes!("produce_refused_below_min_isr");
+            hooks::sometimes!("produce_refused_below_min_isr");
             return refuse(ErrorCode::NotEnoughReplicas, log_start);
         }
         let batch = match part.batch {
@@ -61,7 +61,7 @@ impl HostedPartition {
         let (base, end, repeated) = match verdict {
             Some(Verdict::Refused(error)) => {
                 if error == ErrorCode::OutOfOrderSequenceNumber {
-                    probe::sometimes!("produce_out_of_order");
+                    hooks::sometimes!("produce_out_of_order");
                     if ctx.env.observed() {
                         let header = &batch.header;
                         let id = header.producer_id;

@@ -14,7 +14,7 @@ impl HostedPartition {
             return;
         }
         if let Some((offset, why)) = self.log.expired(self.view.high_watermark, ctx.now.wall) {
-            probe::sometimes!("log_expired");
+            hooks::sometimes!("log_expired");
             tracing::info!(partition = %self.name, start = %offset, ?why, "records expired");
             self.log.raise_log_start(offset);
             self.store_start(ctx);
@@ -36,7 +36,7 @@ impl HostedPartition {
     pub fn flush_if_due(&mut self, now: Monotonic) {
         // A time that stayed in the past would keep the shard busy until the log has closed.
         if self.flush_at.take_if(|at| *at <= now).is_some() && !self.closed {
-            probe::sometimes!("log_flushed_by_time");
+            hooks::sometimes!("log_flushed_by_time");
             self.flush_at = self.upkeep.flush_interval.map(|interval| now + interval);
             self.log.flush();
         }

@@ -155,8 +155,8 @@ fn newest_from(batch: &AnyBatch, start: Offset) -> Result<Timestamp, BatchError>
 
 /// The first record of a batch at or above the offset `start` with at least the timestamp `time`.
 fn first_at_least(batch: &AnyBatch, time: Timestamp, start: Offset) -> Result<Option<OffsetAnswer>, ErrorCode> {
-    let start = if probe::planted!(lookup_below_start) { Offset::ZERO } else { start };
-    let time = if probe::planted!(lookup_names_batch) { Timestamp::NONE } else { time };
+    let start = if hooks::planted!(lookup_below_start) { Offset::ZERO } else { start };
+    let time = if hooks::planted!(lookup_names_batch) { Timestamp::NONE } else { time };
     let mut found = None;
     let walked = walk(batch, |offset, timestamp| {
         found = found.or_else(|| (timestamp >= time && offset >= start).then_some((offset, timestamp)));
@@ -164,7 +164,7 @@ fn first_at_least(batch: &AnyBatch, time: Timestamp, start: Offset) -> Result<Op
     if found.is_none() && walked.is_err() {
         return Err(ErrorCode::CorruptMessage);
     }
-    let names_last = probe::planted!(newest_is_last_of_batch) && is_compressed(batch);
+    let names_last = hooks::planted!(newest_is_last_of_batch) && is_compressed(batch);
     Ok(found.map(|(offset, timestamp)| OffsetAnswer {
         offset: if names_last { batch.last_offset() } else { offset },
         timestamp,

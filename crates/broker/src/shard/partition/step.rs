@@ -90,7 +90,7 @@ impl HostedPartition {
             }
             self.observe(ctx, &before);
             self.tell_sessions(ctx, &before);
-            let is_kept = probe::planted!(load_unload_reorder) || probe::planted!(hw_after_leadership_loss);
+            let is_kept = hooks::planted!(load_unload_reorder) || hooks::planted!(hw_after_leadership_loss);
             if before.role == Role::Leader && self.view.role != Role::Leader && !is_kept {
                 self.dismiss_coordinator(ctx);
             }

@@ -300,7 +300,7 @@ impl Simulation {
                 for member in &state.isr {
                     let known = view.maximal_isr.contains(member);
                     prop_assert!(
-                        known || probe::chosen().is_some(),
+                        known || hooks::chosen().is_some(),
                         "C-ISR: {member} is in sync for the controller, not for leader {}: {view:?}",
                         self.nodes[index].id
                     );

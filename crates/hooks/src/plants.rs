@@ -1,0 +1,63 @@
+//! The planted bug of this process.
+
+use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
+use std::sync::{PoisonError, RwLock};
+
+/// Whether this build contains the planted bugs: it has the feature `planted`.
+pub const CAN_PLANT: bool = cfg!(feature = "planted");
+
+static CHOSEN: RwLock<Option<&'static str>> = RwLock::new(None);
+/// Whether [`CHOSEN`] is set. It spares a run without a bug the lock.
+static IS_CHOSEN: AtomicBool = AtomicBool::new(false);
+
+/// Chooses the planted bug of this process. `probe::plant` checks the name and the build first.
+///
+/// # Panics
+/// If this build cannot plant bugs.
+pub fn plant(name: &'static str) {
+    if !CAN_PLANT {
+        panic!("cannot plant `{name}`: the feature `planted` is off");
+    }
+    *CHOSEN.write().unwrap_or_else(PoisonError::into_inner) = Some(name);
+    IS_CHOSEN.store(true, Relaxed);
+}
+
+/// The planted bug of this process, if any.
+#[must_use]
+pub fn chosen() -> Option<&'static str> {
+    *CHOSEN.read().unwrap_or_else(PoisonError::into_inner)
+}
+
+/// Whether the bug `name` is planted; use [`planted!`](crate::planted).
+#[inline]
+#[must_use]
+pub fn is_planted(name: &'static str) -> bool {
+    CAN_PLANT && IS_CHOSEN.load(Relaxed) && is_chosen(name)
+}
+
+#[cold]
+fn is_chosen(name: &str) -> bool {
+    chosen() == Some(name)
+}
+
+/// `true` if the bug of this name is planted in this run: `if planted!(trunc_to_hw) { wrong } else { right }`. The name
+/// needs a row in `probe::PLANTS`.
+#[macro_export]
+macro_rules! planted {
+    ($name:ident) => {
+        $crate::is_planted(stringify!($name))
+    };
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    #[cfg_attr(not(feature = "planted"), should_panic = "the feature `planted` is off")]
+    fn only_the_chosen_bug_is_planted() {
+        assert!(!planted!(first));
+        plant("first");
+        assert_eq!((planted!(first), planted!(second), chosen()), (true, false, Some("first")));
+    }
+}
