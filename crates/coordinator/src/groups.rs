@@ -7,7 +7,7 @@ use protocol::messages::describe_groups_response::{DescribedGroup, DescribedGrou
 use protocol::messages::list_groups_response::ListedGroup;
 use protocol::{Bytes, ErrorCode, Str};
 
-use crate::classic::embedded::read_subscription;
+use crate::classic::subscription::subscribed_topics;
 use crate::classic::{CONSUMER, Group, Phase};
 use crate::event::GroupState;
 use crate::machine::Coordinator;
@@ -196,27 +196,4 @@ fn since(group: &Group, record: Option<&std::sync::Arc<GroupMetadataValue>>) -> 
         (Some(kind), Phase::Stable) if *kind == CONSUMER && subscribed_topics(group).is_some() => Some(Since::Commit),
         _ => None,
     }
-}
-
-/// The topics to which the members of a classic group of consumers are subscribed; `None` if that is unknown.
-pub(crate) fn subscribed_topics(group: &Group) -> Option<BTreeSet<Str>> {
-    if group.protocol_type.as_deref() != Some(CONSUMER) {
-        return None;
-    }
-    if group.members.is_empty() {
-        return Some(BTreeSet::new());
-    }
-    let protocol = group.protocol.as_ref()?;
-    let mut topics = BTreeSet::new();
-    for member in group.members.values() {
-        topics.extend(read_subscription(&member.metadata(protocol))?.topics);
-    }
-    Some(topics)
-}
-
-/// Whether a classic group may read a topic of which it should not lose its offsets.
-pub(crate) fn subscription(group: &Group) -> impl Fn(&Str) -> bool + use<> {
-    let topics = subscribed_topics(group);
-    let is_consumer = group.protocol_type.as_deref() == Some(CONSUMER);
-    move |topic| topics.as_ref().map_or(is_consumer, |topics| topics.contains(topic))
 }

@@ -20,7 +20,7 @@
 //! 5. `state`: the tables that the records fill
 //! 6. `assignor/`: what each member of a consumer group should own
 //! 7. `journal`: the way of an operation into the log, and of its responses out of it; `pattern/`: regular expressions
-//! 8. `record`, `event`, `request`, `alarms`, `config`: the types
+//! 8. `record`, `event`, `request`, `alarms`, `config`, `placement`: the types
 //!
 //! Deliberately absent: sockets, clocks and the log itself; share groups and streams groups, whose records are skipped.
 
@@ -39,6 +39,7 @@ mod machine;
 mod misplaced;
 mod offsets;
 mod pattern;
+mod placement;
 mod record;
 mod request;
 mod state;
@@ -51,27 +52,7 @@ pub use journal::Oversized;
 pub use load::LoadError;
 pub use machine::Coordinator;
 pub use misplaced::Offsets;
+pub use placement::partition_of;
 pub use record::{MemberKey, OffsetKey, Record, RegexKey};
 pub use request::{Caller, Request, Response, TransactionEnd, commit_response};
 pub use state::{Committed, State};
-
-/// The partition of `__consumer_offsets` that has the records of a group: Java's hash of the name, without its sign.
-/// The partitions of `__transaction_state` have transactional ids by the same rule.
-pub fn partition_of(group: &str, partitions: i32) -> i32 {
-    let hash = group.encode_utf16().fold(0_i32, |hash, unit| hash.wrapping_mul(31).wrapping_add(i32::from(unit)));
-    // The least number has no positive counterpart, and counts as 0.
-    hash.checked_abs().unwrap_or(0) % partitions.max(1)
-}
-
-#[cfg(test)]
-mod tests {
-    use super::partition_of;
-
-    /// Apache Kafka 4.3.1 looks for these groups in these of 50 partitions.
-    #[test]
-    fn a_group_is_where_kafka_looks_for_it() {
-        let partitions =
-            ["billing", "bench", "g", "connect-x", "polygenelubricants"].map(|group| partition_of(group, 50));
-        assert_eq!(partitions, [9, 32, 3, 3, 0]);
-    }
-}

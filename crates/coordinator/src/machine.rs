@@ -11,12 +11,12 @@ use protocol::{ErrorCode, LeaderEpoch, Monotonic, Now, Offset, Str};
 use rand_chacha::ChaCha8Rng;
 
 use crate::alarms::Alarm;
+use crate::classic::subscription::subscription;
 use crate::classic::{CONSUMER, Group, Phase, leave_answer};
 use crate::config::Config;
 use crate::consumer;
 use crate::core::Core;
 use crate::event::{Effects, Event, Token, View};
-use crate::groups::subscription;
 use crate::journal::Oversized;
 use crate::load::{LoadError, Names, load};
 use crate::offsets;

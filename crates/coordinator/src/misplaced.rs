@@ -9,7 +9,7 @@ use protocol::Str;
 use protocol::messages::OffsetCommitValue;
 
 use crate::machine::Coordinator;
-use crate::partition_of;
+use crate::placement::partition_of;
 
 /// The committed offsets of a group, by topic and partition.
 pub type Offsets = BTreeMap<(Str, i32), OffsetCommitValue>;

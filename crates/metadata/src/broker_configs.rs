@@ -6,30 +6,8 @@
 
 use std::sync::LazyLock;
 
+pub use crate::config_value::ConfigType;
 use crate::config_value::{Read, read};
-
-/// The type of a value, under Kafka's name.
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub enum ConfigType {
-    /// `true` or `false`, in any case.
-    Boolean,
-    /// A whole number of 16 bits.
-    Short,
-    /// A whole number of 32 bits.
-    Int,
-    /// A whole number of 64 bits.
-    Long,
-    /// A number.
-    Double,
-    /// Any text.
-    String,
-    /// Words that are separated by commas.
-    List,
-    /// The name of a Java class.
-    Class,
-    /// Text that is never shown.
-    Password,
-}
 
 /// How a property can be changed.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]

@@ -3,7 +3,28 @@
 //! Blanks around a value are ignored, numbers have Java's syntax, and lists are split at commas. Values are stored as
 //! they were written, so everything that uses or prints a value parses it here.
 
-use crate::broker_configs::ConfigType;
+/// The type of a value, under Kafka's name.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub enum ConfigType {
+    /// `true` or `false`, in any case.
+    Boolean,
+    /// A whole number of 16 bits.
+    Short,
+    /// A whole number of 32 bits.
+    Int,
+    /// A whole number of 64 bits.
+    Long,
+    /// A number.
+    Double,
+    /// Any text.
+    String,
+    /// Words that are separated by commas.
+    List,
+    /// The name of a Java class.
+    Class,
+    /// Text that is never shown.
+    Password,
+}
 
 /// A parsed value.
 #[derive(Clone, PartialEq, Debug)]

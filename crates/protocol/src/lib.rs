@@ -11,6 +11,7 @@ pub mod batch;
 mod chunks;
 pub mod codec;
 mod error_code;
+mod headers;
 pub mod ids;
 mod message;
 #[allow(clippy::all, unused, reason = "generated")]

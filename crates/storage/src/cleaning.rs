@@ -19,7 +19,8 @@ use crate::config::LogConfig;
 use crate::error::DiskError;
 use crate::names::{FileName, Kind, Mark};
 use crate::scan::Scan;
-use crate::segment::{Dir, INDEXES, Segment, SegmentId, Slot};
+use crate::segment::{Dir, INDEXES, Segment, Slot};
+use crate::segment_id::SegmentId;
 
 /// A step ends early with so many bytes to write: a batch may grow when it is compressed anew.
 const UNWRITTEN_MAX: usize = 8 << 20;

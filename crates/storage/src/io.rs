@@ -9,7 +9,7 @@ use runtime::{Disk, DiskOp, DiskOutput, DiskResult, OpenFile};
 use crate::descriptors::{Account, Descriptors};
 use crate::event::{Ticket, Token};
 use crate::names::Kind;
-use crate::segment::SegmentId;
+use crate::segment_id::SegmentId;
 
 /// The purpose of an operation.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]

@@ -25,6 +25,7 @@ mod quorum_state;
 mod removal;
 mod scan;
 mod segment;
+mod segment_id;
 mod snapshots;
 mod tail;
 

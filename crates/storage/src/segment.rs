@@ -10,15 +10,7 @@ use runtime::{DiskOp, OpenFile, OpenMode};
 
 use crate::io::OpKind;
 use crate::names::{FileName, Kind};
-
-/// The name of a segment in memory. A new file with the same base offset is another segment.
-#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
-pub(crate) struct SegmentId(pub u64);
-
-impl SegmentId {
-    /// A segment that belongs to no log yet.
-    pub(crate) const NONE: Self = Self(0);
-}
+use crate::segment_id::SegmentId;
 
 /// An operation on a segment's file. It may have to wait until the file is open.
 #[derive(Debug)]

@@ -6,7 +6,7 @@ use log::BatchSpan;
 use protocol::{Chunks, Offset};
 
 use crate::event::ReadData;
-use crate::segment::SegmentId;
+use crate::segment_id::SegmentId;
 
 /// A smaller batch is copied, because it would keep alive the much larger buffers of the frame that it came in.
 const SHARED_FROM: usize = 128 << 10;

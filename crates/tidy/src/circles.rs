@@ -1,12 +1,9 @@
-//! Files import downwards. At most two files import each other, directly or through others.
+//! Files import downwards. No two files import each other, directly or through others.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use crate::imports::{Imports, Module, between, module, of_crate};
 use crate::sources::crates;
-
-/// The number of files that may import each other.
-const TOGETHER: usize = 2;
 
 /// All files that a file needs, directly or through others.
 fn needed<'a>(imports: &'a Imports, file: &'a Module) -> BTreeSet<&'a Module> {
@@ -18,7 +15,7 @@ fn needed<'a>(imports: &'a Imports, file: &'a Module) -> BTreeSet<&'a Module> {
     found
 }
 
-/// Every circle of more than [`TOGETHER`] files, with the imports that close it.
+/// Every circle of files, with the imports that close it.
 fn circles(imports: &Imports) -> Vec<String> {
     let needs: BTreeMap<&Module, BTreeSet<&Module>> =
         imports.keys().map(|file| (file, needed(imports, file))).collect();
@@ -26,7 +23,7 @@ fn circles(imports: &Imports) -> Vec<String> {
     let mut circles = Vec::new();
     for (file, needed) in &needs {
         let circle: BTreeSet<&Module> = needed.iter().copied().filter(|other| needs[other].contains(file)).collect();
-        if circle.len() <= TOGETHER || !seen.insert(circle.clone()) {
+        if circle.is_empty() || !seen.insert(circle.clone()) {
             continue;
         }
         let name = |module: &Module| if module.is_empty() { "lib".to_owned() } else { module.join("/") };
@@ -48,7 +45,9 @@ fn a_circle_of_imports_is_named_with_them() {
         circles(&between(&files))
     };
     let pair = [("lib.rs", "mod a; mod b;"), ("a.rs", "use crate::b::B;"), ("b.rs", "use crate::a::A;")];
-    assert_eq!(read(&pair), [""; 0]);
+    assert_eq!(read(&pair), ["2 files import each other:\n  a imports b (crate::b::B)\n  b imports a (crate::a::A)"]);
+    let chain = [("lib.rs", "use a::A;"), ("a.rs", "use crate::b::B;"), ("b.rs", "")];
+    assert_eq!(read(&chain), [""; 0]);
     let three =
         [("lib.rs", "use a::A;"), ("a.rs", "use crate::b::B;"), ("b.rs", "fn f() { super::g() }"), ("c.rs", "")];
     let expected =
@@ -57,7 +56,7 @@ fn a_circle_of_imports_is_named_with_them() {
 }
 
 #[test]
-fn no_three_files_import_each_other() {
+fn no_files_import_each_other() {
     let mut found = Vec::new();
     for (name, folder) in crates() {
         found.extend(circles(&of_crate(&folder)).into_iter().map(|circle| format!("{name}: {circle}")));

@@ -1,6 +1,6 @@
 //! The state of a shard: its partitions, and what it needs to look after them.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
 use std::sync::atomic::AtomicUsize;
 
@@ -10,6 +10,7 @@ use rand_chacha::ChaCha8Rng;
 use replication::{Brokers, Event, Token};
 use runtime::{Env, Post};
 use smallvec::SmallVec;
+use tokio::sync::oneshot;
 use transport::client::Channel;
 
 use super::admission::Admission;
@@ -27,7 +28,6 @@ use super::requests::fetch::Fetch;
 use super::requests::offsets::{ListOffset, OffsetReply};
 use super::requests::produce::{ProducePart, ProduceReply};
 use super::sessions::Sessions;
-use super::stopping::Stopping;
 use super::tails::Tails;
 use super::vitals::Traffic;
 use crate::config::{Config, MemoryLimits};
@@ -192,5 +192,26 @@ impl Shard {
         if let Some(Slot::Open(hosted, _)) = self.slots.get_mut(&partition) {
             hosted.run(&mut self.ctx, event);
         }
+    }
+}
+
+/// A stop that has begun.
+pub struct Stopping {
+    /// `None` once all logs are closed.
+    pub done: Option<oneshot::Sender<()>>,
+    /// The logs that wait for their turn.
+    pub queue: VecDeque<TopicIdPartition>,
+    /// The logs whose turn it is, each with whether it was asked to close.
+    pub closing: Vec<(TopicIdPartition, bool)>,
+    /// Until when cuts are waited for; [`Monotonic::NEVER`] afterwards.
+    pub patience_ends: Monotonic,
+    /// The number of logs that did not close, and why the first one did not.
+    pub failed: Option<(usize, String)>,
+}
+
+impl Stopping {
+    /// Adds a log to those that must be closed.
+    pub fn close(&mut self, id: TopicIdPartition) {
+        self.queue.push_back(id);
     }
 }

@@ -3,34 +3,13 @@
 use std::collections::VecDeque;
 use std::time::Duration;
 
-use protocol::{Monotonic, TopicIdPartition};
+use protocol::Monotonic;
 use tokio::sync::oneshot;
 
-use super::state::{Shard, Slot};
+use super::state::{Shard, Slot, Stopping};
 
 /// How long a stop waits for a log that is being cut. On a full disk a cut may not end.
 const CUT_PATIENCE: Duration = Duration::from_secs(10);
-
-/// A stop that has begun.
-pub struct Stopping {
-    /// `None` once all logs are closed.
-    done: Option<oneshot::Sender<()>>,
-    /// The logs that wait for their turn.
-    queue: VecDeque<TopicIdPartition>,
-    /// The logs whose turn it is, each with whether it was asked to close.
-    closing: Vec<(TopicIdPartition, bool)>,
-    /// Until when cuts are waited for; [`Monotonic::NEVER`] afterwards.
-    pub patience_ends: Monotonic,
-    /// The number of logs that did not close, and why the first one did not.
-    failed: Option<(usize, String)>,
-}
-
-impl Stopping {
-    /// Adds a log to those that must be closed.
-    pub fn close(&mut self, id: TopicIdPartition) {
-        self.queue.push_back(id);
-    }
-}
 
 impl Shard {
     pub fn stop(&mut self, done: oneshot::Sender<()>) {

@@ -10,8 +10,6 @@ use std::time::Duration;
 use protocol::messages::consumer_group_heartbeat_request::TopicPartitions;
 use protocol::messages::{ConsumerGroupHeartbeatRequest, ConsumerGroupHeartbeatResponse};
 use protocol::{ErrorCode, Monotonic, Str, TopicPartition, Uuid};
-use rand::Rng;
-use rand_chacha::ChaCha8Rng;
 
 use super::subscription::by_topic;
 use super::{Answer, Event, GroupConsumer, GroupEvent, Phase, milliseconds};
@@ -26,24 +24,6 @@ const LEAVES_FOR_A_WHILE: i32 = -2;
 /// its answer to that one. So from then on one heartbeat of so many has every field, which makes the coordinator repeat
 /// it.
 const FULL_EVERY: u8 = 8;
-
-/// What the coordinator and a member told each other.
-#[derive(Default)]
-pub(super) struct Said {
-    /// The partitions that the member has named last. `None` after an error: then the next heartbeat has every field.
-    owned: Option<BTreeSet<TopicPartition>>,
-    /// What the coordinator wants the member to have, until all its topics are known by name.
-    assigned: Option<Vec<(Uuid, Vec<i32>)>>,
-    /// Once a heartbeat was given up: the heartbeats since the last one with every field, that one included.
-    in_doubt: Option<u8>,
-}
-
-/// A new id for a member, which it keeps as long as its process lives (KIP-1082).
-pub(super) fn new_id(random: &mut ChaCha8Rng) -> Str {
-    let mut bytes = [0; 16];
-    random.fill_bytes(&mut bytes);
-    Str::from(Uuid(bytes).to_string())
-}
 
 impl GroupConsumer {
     /// Sends a heartbeat if it is time, or if there is something to tell. Returns when to look again.
@@ -60,7 +40,7 @@ impl GroupConsumer {
             return now;
         }
         let mut wake_at = self.heartbeat_at;
-        if self.said.assigned.is_some() {
+        if self.heartbeats.assigned.is_some() {
             if self.watch_at <= now {
                 self.watch_at = now + self.config().retry_backoff_max;
                 self.look(self.topics.clone());
@@ -68,7 +48,7 @@ impl GroupConsumer {
             wake_at = wake_at.min(self.watch_at);
         }
         let held = self.held();
-        let has_news = self.said.owned.as_ref().is_none_or(|told| *told != held);
+        let has_news = self.heartbeats.owned.as_ref().is_none_or(|told| *told != held);
         if self.phase == Phase::Member && !leaves && !has_news && self.heartbeat_at > now {
             return wake_at;
         }
@@ -82,7 +62,7 @@ impl GroupConsumer {
         if leaves {
             channel.submit(request, move |_| events.post(Event::Left));
         } else {
-            self.said.owned = Some(held);
+            self.heartbeats.owned = Some(held);
             channel.submit(request, move |result| events.post(Event::Answered(now, result)));
         }
         Monotonic::NEVER
@@ -102,8 +82,8 @@ impl GroupConsumer {
     /// A heartbeat with everything that the coordinator does not know yet.
     fn heartbeat(&mut self, held: &BTreeSet<TopicPartition>, has_news: bool) -> ConsumerGroupHeartbeatRequest {
         let joins = self.phase == Phase::Away;
-        let is_full = joins || self.said.owned.is_none() || self.said.in_doubt >= Some(FULL_EVERY);
-        self.said.in_doubt = self.said.in_doubt.map(|count| if is_full { 1 } else { count + 1 });
+        let is_full = joins || self.heartbeats.owned.is_none() || self.heartbeats.in_doubt >= Some(FULL_EVERY);
+        self.heartbeats.in_doubt = self.heartbeats.in_doubt.map(|count| if is_full { 1 } else { count + 1 });
         let metadata = self.cluster().metadata();
         let owned = by_topic(held).into_iter().map(|(topic, partitions)| TopicPartitions {
             topic_id: metadata.topics.get(&topic).map_or(Uuid::ZERO, |topic| topic.id),
@@ -133,12 +113,12 @@ impl GroupConsumer {
             return;
         }
         let Ok(response) = result else {
-            (self.said.owned, self.said.in_doubt) = (None, Some(0));
+            (self.heartbeats.owned, self.heartbeats.in_doubt) = (None, Some(0));
             return self.unanswered();
         };
         let error = E::from_code(response.error_code);
         if !error.is_ok() {
-            self.said.owned = None;
+            self.heartbeats.owned = None;
         }
         match error {
             E::None => {}
@@ -153,7 +133,7 @@ impl GroupConsumer {
         self.heartbeat_at = sent + interval;
         if let Some(assignment) = response.assignment {
             let assigned = assignment.topic_partitions.into_iter();
-            self.said.assigned = Some(assigned.map(|topic| (topic.topic_id, topic.partitions)).collect());
+            self.heartbeats.assigned = Some(assigned.map(|topic| (topic.topic_id, topic.partitions)).collect());
             self.watch_at = sent;
             self.resolve();
         }
@@ -161,7 +141,7 @@ impl GroupConsumer {
 
     /// Gives the assigned topics their names. While one is unknown, the member takes the others.
     pub(super) fn resolve(&mut self) {
-        let Some(assigned) = &self.said.assigned else { return };
+        let Some(assigned) = &self.heartbeats.assigned else { return };
         let metadata = self.cluster().metadata();
         let mut target = BTreeSet::new();
         let mut is_known = true;
@@ -172,7 +152,7 @@ impl GroupConsumer {
             }
         }
         if is_known {
-            self.said.assigned = None;
+            self.heartbeats.assigned = None;
         }
         if !self.leaving && (self.target.is_some() || target != self.held()) {
             self.target = Some(target);

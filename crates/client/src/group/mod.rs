@@ -33,7 +33,8 @@ use protocol::messages::{
     ConsumerGroupHeartbeatResponse, FindCoordinatorResponse, HeartbeatResponse, JoinGroupResponse,
     OffsetCommitResponse, OffsetFetchResponse, SyncGroupResponse,
 };
-use protocol::{ErrorCode, LeaderEpoch, Monotonic, Offset, Str, TopicPartition};
+use protocol::{ErrorCode, LeaderEpoch, Monotonic, Offset, Str, TopicPartition, Uuid};
+use rand::Rng;
 use rand_chacha::ChaCha8Rng;
 use runtime::{Alarm, Env, Inbox, Post, inbox};
 use transport::client::{Channel, RpcError};
@@ -96,6 +97,17 @@ struct Giving {
     until: Monotonic,
 }
 
+/// What the heartbeats of the protocol `consumer` have exchanged so far.
+#[derive(Default)]
+struct HeartbeatState {
+    /// The partitions that the member has named last. `None` after an error: then the next heartbeat has every field.
+    owned: Option<BTreeSet<TopicPartition>>,
+    /// What the coordinator wants the member to have, until all its topics are known by name.
+    assigned: Option<Vec<(Uuid, Vec<i32>)>>,
+    /// Once a heartbeat was given up: the heartbeats since the last one with every field, that one included.
+    in_doubt: Option<u8>,
+}
+
 /// Reads the partitions that a group assigns. See the module's documentation.
 pub struct GroupConsumer {
     consumer: Consumer,
@@ -131,8 +143,8 @@ pub struct GroupConsumer {
     assigned_by: BTreeMap<Str, i32>,
     /// Classic: when this member looks again whether these numbers have changed.
     watch_at: Monotonic,
-    /// Consumer: what the coordinator and this member told each other.
-    said: consumer::Said,
+    /// Consumer: see [`HeartbeatState`].
+    heartbeats: HeartbeatState,
 
     /// Invariant: the partitions in `starting` are not here.
     owned: BTreeMap<TopicPartition, Owned>,
@@ -168,7 +180,7 @@ impl GroupConsumer {
         let commit_at = env.mono() + config.auto_commit_interval;
         let id = match config.group_protocol {
             GroupProtocol::Classic => Str::EMPTY,
-            GroupProtocol::Consumer => consumer::new_id(&mut random),
+            GroupProtocol::Consumer => new_id(&mut random),
         };
         Self {
             consumer: Consumer::new(env, config, []),
@@ -194,7 +206,7 @@ impl GroupConsumer {
             led: Vec::new(),
             assigned_by: BTreeMap::new(),
             watch_at: Monotonic::NEVER,
-            said: consumer::Said::default(),
+            heartbeats: HeartbeatState::default(),
             owned: BTreeMap::new(),
             target: None,
             giving: None,
@@ -253,7 +265,7 @@ impl GroupConsumer {
     pub fn after_members(mut self, earlier: u32) -> Self {
         if earlier > 0 && self.config().group_protocol == GroupProtocol::Consumer {
             let purpose = format!("group {} {earlier}", self.config().client_id);
-            self.id = consumer::new_id(&mut self.cluster().env().rng(&purpose));
+            self.id = new_id(&mut self.cluster().env().rng(&purpose));
         }
         self
     }
@@ -407,4 +419,11 @@ const NONE: i32 = -1;
 /// A time-out in the unit of requests.
 fn milliseconds(time: Duration) -> i32 {
     i32::try_from(time.as_millis()).unwrap_or(i32::MAX)
+}
+
+/// A new id for a member, which it keeps as long as its process lives (KIP-1082).
+fn new_id(random: &mut ChaCha8Rng) -> Str {
+    let mut bytes = [0; 16];
+    random.fill_bytes(&mut bytes);
+    Str::from(Uuid(bytes).to_string())
 }

@@ -20,6 +20,7 @@
 //! | `phase` | the join phase from its beginning to the new generation; sessions and time-outs |
 //! | `sync` | SyncGroup |
 //! | `heartbeat`, `leave` | the requests of these names |
+//! | `subscription` | the topics that a group reads |
 //! | `embedded` | what consumers tell each other in these requests |
 
 pub mod embedded;
@@ -29,6 +30,7 @@ mod join;
 mod leave;
 mod member;
 mod phase;
+pub mod subscription;
 mod sync;
 
 pub use group::{CONSUMER, Group, Phase};

@@ -14,7 +14,7 @@ use protocol::messages::partition_change_record::PartitionChangeRecord;
 use protocol::{NodeId, TopicIdPartition};
 
 use super::Work;
-use super::reassignment::Assignment;
+use super::assignment::Assignment;
 use crate::configs;
 use crate::partition::{LeaderRecovery, PartitionRegistration, ids};
 use crate::resource::ConfigResource;

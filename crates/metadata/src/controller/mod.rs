@@ -11,6 +11,7 @@
 //! | `deletion`, `partitions`, `alter_configs` | DeleteTopics, CreatePartitions, changes of configurations |
 //! | `room`, `replica_limit` | the limits of brokers for their replicas |
 //! | `alter_partition` | changes of the ISR, which leaders ask for |
+//! | `reassignment`, `assignment` | partitions that move to other replicas |
 //! | `producer_ids` | blocks of producer ids |
 //! | `elections`, `leaders` | the leaders of partitions when brokers come and go; ElectLeaders |
 //! | `bootstrap`, `features` | the first records of a cluster; changes of its features' levels |
@@ -22,6 +23,7 @@
 
 mod alter_configs;
 mod alter_partition;
+mod assignment;
 pub mod bootstrap;
 mod cluster;
 mod deletion;

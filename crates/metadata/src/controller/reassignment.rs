@@ -16,68 +16,12 @@ use protocol::messages::list_partition_reassignments_response::{
 };
 use protocol::{ErrorCode, NodeId, Str, TopicIdPartition, Uuid};
 
+use super::assignment::Assignment;
 use super::elections::{Election, PartitionChange};
 use super::room::Room;
 use super::topics::Refusal;
 use super::{BATCH_RECORDS_MAX, Work};
-use crate::partition::{PartitionRegistration, ids};
-
-/// The replicas of a partition, and which of them are being added or removed.
-#[derive(Clone, PartialEq, Eq, Debug)]
-pub(super) struct Assignment {
-    /// Each replica with its log directory.
-    pub(super) replicas: Vec<(NodeId, Uuid)>,
-    pub(super) adding: Vec<NodeId>,
-    pub(super) removing: Vec<NodeId>,
-}
-
-impl Assignment {
-    pub(super) fn of(partition: &PartitionRegistration) -> Self {
-        Self {
-            replicas: partition.replicas.iter().copied().zip(partition.directories.iter().copied()).collect(),
-            adding: partition.adding.clone(),
-            removing: partition.removing.clone(),
-        }
-    }
-
-    pub(super) fn has(&self, id: NodeId) -> bool {
-        self.replicas.iter().any(|(replica, _)| *replica == id)
-    }
-
-    pub(super) fn is_moving(&self) -> bool {
-        !self.adding.is_empty() || !self.removing.is_empty()
-    }
-
-    /// The replicas for which `stays` is true, with none being added or removed.
-    fn only(&self, stays: impl Fn(&NodeId) -> bool) -> Self {
-        let replicas = self.replicas.iter().filter(|(id, _)| stays(id)).copied().collect();
-        Self { replicas, adding: Vec::new(), removing: Vec::new() }
-    }
-
-    /// The assignment while the partition moves to `target`.
-    fn towards(&self, target: Vec<(NodeId, Uuid)>) -> Self {
-        let mut next = Self { replicas: target, adding: Vec::new(), removing: Vec::new() };
-        next.adding = next.replicas.iter().map(|(id, _)| *id).filter(|id| !self.has(*id)).collect();
-        let leaving: Vec<_> = self.replicas.iter().filter(|(id, _)| !next.has(*id)).copied().collect();
-        next.removing = leaving.iter().map(|(id, _)| *id).collect();
-        next.replicas.extend(leaving);
-        next
-    }
-
-    /// The final assignment and the remaining members of `isr`, if the reassignment can end.
-    pub(super) fn ended(&self, isr: &[NodeId]) -> Option<(Self, Vec<NodeId>)> {
-        if !self.is_moving() {
-            return None;
-        }
-        let stays = |id: &NodeId| !self.removing.contains(id);
-        let end = self.only(stays);
-        let isr = isr.iter().copied().filter(|id| stays(id) || hooks::planted!(isr_keeps_removed)).collect::<Vec<_>>();
-        let is_smaller = self.adding.len() < self.removing.len() && !hooks::planted!(reassignment_ends_early);
-        let is_complete = self.adding.iter().all(|id| isr.contains(id))
-            && (!is_smaller || end.replicas.iter().all(|(id, _)| isr.contains(id)));
-        (is_complete && !isr.is_empty()).then_some((end, isr))
-    }
-}
+use crate::partition::ids;
 
 impl Work<'_> {
     pub(super) fn alter_partition_reassignments(

@@ -15,6 +15,7 @@
 //! and those to forget. Partitions that do not change cost nothing here. The leader's side is
 //! [`SessionCache`](crate::SessionCache).
 
+mod order;
 mod session;
 #[cfg(test)]
 mod tests;
@@ -24,9 +25,9 @@ use std::time::Duration;
 
 use protocol::{ErrorCode, LeaderEpoch, Monotonic, Now};
 
-use crate::session::SessionId;
-
 use crate::partition::FetchPosition;
+use crate::session::SessionId;
+pub use order::{FetchOrder, FetchPart};
 use session::Session;
 
 /// The configuration of a fetcher.
@@ -34,14 +35,6 @@ use session::Session;
 pub struct FetcherConfig {
     /// `replica.fetch.backoff.ms`.
     pub backoff: Duration,
-}
-
-/// One partition of a Fetch.
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub struct FetchPart<K> {
-    pub partition: K,
-    /// The position of the next record.
-    pub position: FetchPosition,
 }
 
 /// The result of a Fetch for a partition.
@@ -95,19 +88,6 @@ pub enum FetcherEvent<K> {
     Mistrusted { partition: K },
     /// The deadline has come, or all changes of an instant were told.
     Tick,
-}
-
-/// A Fetch to send.
-#[derive(Clone, PartialEq, Eq, Debug)]
-pub struct FetchOrder<K> {
-    /// The session; 0 if there is none.
-    pub session: SessionId,
-    /// Its epoch; 0 for a full Fetch.
-    pub epoch: i32,
-    /// The listed partitions, in this order.
-    pub parts: Vec<FetchPart<K>>,
-    /// The partitions that the session must forget.
-    pub forgotten: Vec<K>,
 }
 
 /// What the driver must do.

@@ -3,7 +3,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::{FetchOrder, FetchPart};
+use super::order::{FetchOrder, FetchPart};
 use crate::partition::FetchPosition;
 use crate::session::{INITIAL_EPOCH, SessionId, next_epoch};
 

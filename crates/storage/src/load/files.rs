@@ -6,20 +6,10 @@ use std::io;
 use protocol::Offset;
 use runtime::{DirEntry, OpenMode};
 
-use super::{Loader, failed};
+use super::{Files, Loader, failed};
 use crate::error::OpenError;
 use crate::names::{CutName, FileName, Kind, Mark};
 use crate::scan::Scan;
-
-/// The files of a segment.
-#[derive(Clone, Copy, Debug)]
-pub(super) struct Files {
-    /// The base offset in their names.
-    pub base: Offset,
-    pub index: bool,
-    pub time: bool,
-    pub aborted: bool,
-}
 
 impl Loader<'_> {
     /// The segments that remain, in rising order.

@@ -26,7 +26,8 @@ use crate::event::Token;
 use crate::io::Io;
 use crate::log::{Loaded, Log};
 use crate::names::{CutName, FileName, Kind};
-use crate::segment::{Segment, SegmentId, Slot};
+use crate::segment::{Segment, Slot};
+use crate::segment_id::SegmentId;
 
 mod aborted;
 mod epochs;
@@ -36,7 +37,6 @@ mod producers;
 mod recovery;
 mod walk;
 
-use files::Files;
 pub use recovery::{CutAt, Recovery};
 
 impl Log {
@@ -87,6 +87,16 @@ struct Loader<'a> {
     /// The base offsets of segments with the marker of an aborted transaction. For segments in `doubted` the set is
     /// complete.
     aborting: BTreeSet<Offset>,
+}
+
+/// The files of a segment.
+#[derive(Clone, Copy, Debug)]
+struct Files {
+    /// The base offset in their names.
+    base: Offset,
+    index: bool,
+    time: bool,
+    aborted: bool,
 }
 
 /// A segment and what was found out about it.

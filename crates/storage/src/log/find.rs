@@ -10,7 +10,8 @@ use super::cut::last_written;
 use super::state::cut::{CutStep, Goal};
 use crate::batches::peek;
 use crate::io::OpKind;
-use crate::segment::{FileOp, SegmentId};
+use crate::segment::FileOp;
+use crate::segment_id::SegmentId;
 
 const FIND_BYTES: u64 = 16 << 10;
 

@@ -16,7 +16,8 @@ use crate::error::{DiskError, NoRoomToSpare};
 use crate::event::{LogEvent, Ticket};
 use crate::io::OpKind;
 use crate::names::{FileName, Kind};
-use crate::segment::{FileOp, INDEXES, Segment, SegmentId, Slot};
+use crate::segment::{FileOp, INDEXES, Segment, Slot};
+use crate::segment_id::SegmentId;
 
 impl Log {
     /// Makes everything assigned so far durable. [`LogEvent::Flushed`] follows. Requests during a flush share the next

@@ -14,7 +14,8 @@ use crate::error::{DiskError, LogError, again};
 use crate::event::{LogEvent, Ticket, Token};
 use crate::io::{Io, OpKind};
 use crate::names::CutName;
-use crate::segment::{Dir, FileOp, Segment, SegmentId, Slot, opened};
+use crate::segment::{Dir, FileOp, Segment, Slot, opened};
+use crate::segment_id::SegmentId;
 use crate::tail::Tail;
 
 mod append;

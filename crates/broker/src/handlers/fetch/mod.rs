@@ -12,12 +12,12 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use ::metadata::Image;
-use protocol::messages::FetchRequest;
 use protocol::messages::fetch_request::FetchPartition;
+use protocol::messages::{FetchRequest, FetchResponse};
 use protocol::{BrokerEpoch, Chunks, ErrorCode, LeaderEpoch, NodeId, Offset, Str, TopicIdPartition, Uuid};
 use replication::{
     Begun, FINAL_EPOCH, FetchFrom, FetchGather, FetchGatherEffect, FetchGatherEvent, INITIAL_EPOCH, PartitionFetch,
-    SessionEntry, SessionRequest,
+    SessionEntry, SessionId, SessionRequest,
 };
 use runtime::{Alarm, Inbox, Post, inbox};
 use smallvec::SmallVec;
@@ -44,7 +44,7 @@ pub fn call(broker: &HandlerContext, context: &RequestContext, frame: &RequestFr
         frame.count_as_follower();
     }
     if let Err(error) = fetching.begin(&request) {
-        return context.answer(&reply::refused(error, 0));
+        return context.answer(&refused(error, 0));
     }
     if fetching.is_done() {
         return fetching.reply().into();
@@ -440,4 +440,9 @@ fn near(broker: &HandlerContext, rack: &Str) -> Arc<[NodeId]> {
 
 fn size(number: i64) -> usize {
     usize::try_from(number.max(0)).unwrap_or(usize::MAX)
+}
+
+/// The response to a fetch that is refused as a whole.
+fn refused(error: ErrorCode, session_id: SessionId) -> FetchResponse {
+    FetchResponse { error_code: error.code(), session_id, ..FetchResponse::default() }
 }

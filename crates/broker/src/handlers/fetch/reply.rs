@@ -7,17 +7,12 @@ use protocol::messages::fetch_response::{
     AbortedTransaction, EpochEndOffset, FetchableTopicResponse, LeaderIdAndEpoch, NodeEndpoint, PartitionData,
 };
 use protocol::{Chunks, ErrorCode, NodeId, Offset};
-use replication::{PartitionAnswer, ResponseRoom, SessionId};
+use replication::{PartitionAnswer, ResponseRoom};
 use transport::server::{Reply, RequestContext};
 
-use super::{FetchedPartition, Fetching};
+use super::{FetchedPartition, Fetching, refused};
 use crate::handlers::HandlerContext;
 use crate::handlers::lookup::current_leader;
-
-/// The response to a fetch that is refused as a whole.
-pub(super) fn refused(error: ErrorCode, session_id: SessionId) -> FetchResponse {
-    FetchResponse { error_code: error.code(), session_id, ..FetchResponse::default() }
-}
 
 impl Fetching {
     pub(super) fn reply(&mut self) -> Reply {

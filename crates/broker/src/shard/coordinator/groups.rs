@@ -7,10 +7,48 @@ use metadata::Image;
 use protocol::{ErrorCode, Monotonic, Now};
 use runtime::Observation;
 
-use super::hosted::{Effect, Event, Hosted, Machine, View};
+use super::hosted::Hostable;
+use super::machine::{Effect, Event, Hosted, Machine, View};
 use super::settings::settings;
 use crate::shard::context::Context;
 use crate::shard::partition::state::HostedPartition;
+
+impl Hostable for Coordinator {
+    fn new(ctx: &Context, image: &Arc<Image>, partition: &HostedPartition) -> Self {
+        let config = settings(image, &ctx.config);
+        let random = ctx.env.rng(&format!("groups-{}-{}", partition.name.partition, partition.view.leader_epoch));
+        let machine = Self::new(config, Arc::clone(image), ctx.now, random);
+        if ctx.config.conduct().is_kafka() { machine.like_kafka() } else { machine }
+    }
+
+    fn of(partition: &mut HostedPartition) -> &mut Option<Box<Hosted<Self>>> {
+        &mut partition.coordinator
+    }
+
+    fn act(partition: &HostedPartition, ctx: &mut Context, effect: GroupEffect) {
+        if let GroupEffect::Report(change) = effect {
+            ctx.env.observe(Observation::GroupState {
+                partition: partition.name.clone(),
+                group: change.group,
+                state: change.state.name(),
+                generation: change.generation,
+                members: change.members as u32,
+            });
+        }
+    }
+
+    fn prepare(partition: &mut HostedPartition, ctx: &mut Context, request: &Request) -> Result<(), ErrorCode> {
+        if let Request::EndTransaction(end) = request {
+            // The log checks the marker, so it must have the offsets that were written before.
+            if partition.coordinator.as_ref().is_some_and(|hosted| !hosted.machine.is_flushed()) {
+                partition.tell_own::<Self>(ctx, GroupEvent::Flush);
+            }
+            partition.check_marker(end)?;
+            partition.refuse_ended(end);
+        }
+        Ok(())
+    }
+}
 
 impl Machine for Coordinator {
     type Request = Request;
@@ -21,23 +59,12 @@ impl Machine for Coordinator {
     const WHAT: &'static str = "groups";
     const ACKS: i16 = 1;
 
-    fn new(ctx: &Context, image: &Arc<Image>, partition: &HostedPartition) -> Self {
-        let config = settings(image, &ctx.config);
-        let random = ctx.env.rng(&format!("groups-{}-{}", partition.name.partition, partition.view.leader_epoch));
-        let machine = Self::new(config, Arc::clone(image), ctx.now, random);
-        if ctx.config.conduct().is_kafka() { machine.like_kafka() } else { machine }
-    }
-
     fn configure(&mut self, ctx: &Context, image: &Image) {
         self.configure(settings(image, &ctx.config));
     }
 
     fn take_oversized(&mut self) -> Option<Oversized> {
         self.take_oversized()
-    }
-
-    fn of(partition: &mut HostedPartition) -> &mut Option<Box<Hosted<Self>>> {
-        &mut partition.coordinator
     }
 
     fn event(event: Event<Request>) -> GroupEvent {
@@ -64,30 +91,6 @@ impl Machine for Coordinator {
             GroupEffect::Reply { token, response } => Effect::Reply(token, response),
             GroupEffect::Report(_) => Effect::Own(effect),
         }
-    }
-
-    fn act(partition: &HostedPartition, ctx: &mut Context, effect: GroupEffect) {
-        if let GroupEffect::Report(change) = effect {
-            ctx.env.observe(Observation::GroupState {
-                partition: partition.name.clone(),
-                group: change.group,
-                state: change.state.name(),
-                generation: change.generation,
-                members: change.members as u32,
-            });
-        }
-    }
-
-    fn prepare(partition: &mut HostedPartition, ctx: &mut Context, request: &Request) -> Result<(), ErrorCode> {
-        if let Request::EndTransaction(end) = request {
-            // The log checks the marker, so it must have the offsets that were written before.
-            if partition.coordinator.as_ref().is_some_and(|hosted| !hosted.machine.is_flushed()) {
-                partition.tell_own::<Self>(ctx, GroupEvent::Flush);
-            }
-            partition.check_marker(end)?;
-            partition.refuse_ended(end);
-        }
-        Ok(())
     }
 
     fn refused(request: &Request, error: ErrorCode) -> Response {

@@ -9,128 +9,32 @@ use std::time::Duration;
 
 use coordinator::{Coordinator, Oversized, Token, transactions};
 use metadata::Image;
-use protocol::batch::{AnyBatch, AnyBatches, Batch};
-use protocol::{ErrorCode, LeaderEpoch, Monotonic, Now, Offset, Str, Uuid};
+use protocol::batch::AnyBatches;
+use protocol::{ErrorCode, Monotonic, Str, Uuid};
 use replication::{Event as PartitionEvent, Role};
 use runtime::{EffectPoint, effect};
 use storage::{ReadData, Reading};
 use tokio::sync::oneshot;
 
+use super::machine::{Coordinated, Effect, Event, Hosted, Machine};
 use crate::shard::context::Context;
 use crate::shard::partition::state::HostedPartition;
 use crate::shard::partition::waiting::{Incoming, Purpose};
 use crate::shard::requests::moves::Move;
 
-/// A coordinator of groups or of transactions.
-pub trait Machine: Sized + Send + 'static {
-    type Request: Send;
-    type Response: Send;
-    type Event;
-    type Effect;
-
-    /// What it coordinates, for messages.
-    const WHAT: &'static str;
-    /// How its records are acknowledged. In any case it waits for the high watermark.
-    const ACKS: i16;
-
+/// The part of a coordinator that works with its partition.
+pub trait Hostable: Machine {
     /// The coordinator of a partition whose log is still to be read.
     fn new(ctx: &Context, image: &Arc<Image>, partition: &HostedPartition) -> Self;
 
-    /// Gives it the configuration of this image.
-    fn configure(&mut self, ctx: &Context, image: &Image);
-
-    /// The last operation that was refused for its size, once.
-    fn take_oversized(&mut self) -> Option<Oversized>;
-
     /// Where a partition keeps it.
     fn of(partition: &mut HostedPartition) -> &mut Option<Box<Hosted<Self>>>;
-
-    fn event(event: Event<Self::Request>) -> Self::Event;
-
-    /// Handles one event. An error says why the log cannot be loaded.
-    fn step(&mut self, now: Now, event: Self::Event, out: &mut Vec<Self::Effect>) -> Result<(), String>;
-
-    fn effect(effect: Self::Effect) -> Effect<Self>;
 
     /// Carries out an effect that only this machine has.
     fn act(partition: &HostedPartition, ctx: &mut Context, effect: Self::Effect);
 
     /// Prepares a request: gets what the machine needs for it, or refuses it for a reason that the machine cannot know.
     fn prepare(partition: &mut HostedPartition, ctx: &mut Context, request: &Self::Request) -> Result<(), ErrorCode>;
-
-    fn refused(request: &Self::Request, error: ErrorCode) -> Self::Response;
-
-    fn view(&self) -> View;
-
-    /// When it has something to do.
-    fn deadline(&self) -> Option<Monotonic>;
-
-    fn check_invariants(&self);
-}
-
-/// The events that every coordinator takes.
-pub enum Event<R> {
-    Load(Vec<AnyBatch>),
-    Elected {
-        epoch: LeaderEpoch,
-        start: Offset,
-        high_watermark: Offset,
-    },
-    Committed(Offset),
-    AppendFailed(Offset),
-    Lost,
-    Request(Token, Box<R>),
-    /// The cluster's metadata, and the topics that are gone.
-    Metadata(Arc<Image>, Vec<(Uuid, Str)>),
-    Flush,
-    Tick,
-}
-
-/// The effects that every coordinator has, and those that one kind has.
-pub enum Effect<M: Machine> {
-    Append { base: Offset, end: Offset, batch: Batch },
-    Reply(Token, M::Response),
-    Own(M::Effect),
-}
-
-/// A summary of a coordinator.
-#[derive(Clone, Copy)]
-pub struct View {
-    /// The epoch in which it serves, if it does.
-    pub epoch: Option<LeaderEpoch>,
-    /// The offset of its next record.
-    pub next_offset: Offset,
-    pub high_watermark: Offset,
-    /// Whether everything that it has written was handed to the log.
-    pub is_flushed: bool,
-}
-
-/// See the module's documentation.
-pub struct Hosted<M: Machine> {
-    pub machine: M,
-    effects: Vec<M::Effect>,
-    /// Where the responses go.
-    replies: BTreeMap<Token, oneshot::Sender<M::Response>>,
-    next_token: u64,
-    /// The offset from which the log is still to be read; `None` once the coordinator serves or has failed.
-    load_from: Option<Offset>,
-    /// Whether a read is under way.
-    reading: bool,
-    /// When the log is read again after the disk could not.
-    retry_at: Option<Monotonic>,
-}
-
-impl<M: Machine> Hosted<M> {
-    fn deadline(&self) -> Option<Monotonic> {
-        self.machine.deadline().into_iter().chain(self.retry_at).min()
-    }
-}
-
-/// What a partition has records of, apart from those of clients.
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub enum Coordinated {
-    Groups,
-    Transactions,
 }
 
 impl HostedPartition {
@@ -151,7 +55,7 @@ impl HostedPartition {
         }
     }
 
-    fn coordinate_with<M: Machine>(&mut self, ctx: &mut Context, image: &Arc<Image>) {
+    fn coordinate_with<M: Hostable>(&mut self, ctx: &mut Context, image: &Arc<Image>) {
         if self.view.role != Role::Leader || !self.view.serving || self.closed {
             return;
         }
@@ -195,7 +99,7 @@ impl HostedPartition {
     }
 
     /// Reads the log until a read waits for the disk, or the coordinator can serve.
-    fn load<M: Machine>(&mut self, ctx: &mut Context) {
+    fn load<M: Hostable>(&mut self, ctx: &mut Context) {
         let bytes = u64::try_from(ctx.config.numbers.offsets_load_buffer_size).unwrap_or(1).min(LOAD_BYTES);
         while let Some(hosted) = M::of(self).as_mut().filter(|hosted| !hosted.reading)
             && let Some(from) = hosted.load_from
@@ -234,7 +138,7 @@ impl HostedPartition {
         }
     }
 
-    fn loaded_by<M: Machine>(&mut self, ctx: &mut Context, read: Result<ReadData, String>) {
+    fn loaded_by<M: Hostable>(&mut self, ctx: &mut Context, read: Result<ReadData, String>) {
         let end = self.view.next_offset;
         let Some(hosted) = M::of(self) else { return };
         hosted.reading = false;
@@ -265,7 +169,7 @@ impl HostedPartition {
         }
     }
 
-    fn serve<M: Machine>(&mut self, ctx: &mut Context) {
+    fn serve<M: Hostable>(&mut self, ctx: &mut Context) {
         let Some(hosted) = M::of(self) else { return };
         hosted.load_from = None;
         let epoch = self.view.leader_epoch;
@@ -277,14 +181,14 @@ impl HostedPartition {
         }
     }
 
-    fn tell_elected<M: Machine>(&mut self, ctx: &mut Context) {
+    fn tell_elected<M: Hostable>(&mut self, ctx: &mut Context) {
         let epoch = self.view.leader_epoch;
         let start = self.view.next_offset;
         let high_watermark = self.view.high_watermark;
         self.tell::<M>(ctx, Event::Elected { epoch, start, high_watermark });
     }
 
-    fn tell<M: Machine>(&mut self, ctx: &mut Context, event: Event<M::Request>) {
+    fn tell<M: Hostable>(&mut self, ctx: &mut Context, event: Event<M::Request>) {
         let observed = ctx.env.observed() && matches!(event, Event::Flush);
         self.tell_own::<M>(ctx, M::event(event));
         if observed && let Some(hosted) = M::of(self) {
@@ -293,7 +197,7 @@ impl HostedPartition {
     }
 
     /// Gives an event to the coordinator and carries out its effects.
-    pub fn tell_own<M: Machine>(&mut self, ctx: &mut Context, event: M::Event) {
+    pub fn tell_own<M: Hostable>(&mut self, ctx: &mut Context, event: M::Event) {
         let Some(hosted) = M::of(self) else { return };
         if let Err(error) = hosted.machine.step(ctx.now, event, &mut hosted.effects) {
             unreachable!("only a load can fail: {error}");
@@ -334,7 +238,7 @@ impl HostedPartition {
     }
 
     /// Passes a request to the coordinator.
-    pub fn coordinate_request<M: Machine>(
+    pub fn coordinate_request<M: Hostable>(
         &mut self,
         ctx: &mut Context,
         request: Box<M::Request>,
@@ -372,7 +276,7 @@ impl HostedPartition {
         self.dismiss::<transactions::Coordinator>(ctx);
     }
 
-    fn dismiss<M: Machine>(&mut self, ctx: &mut Context) {
+    fn dismiss<M: Hostable>(&mut self, ctx: &mut Context) {
         if M::of(self).is_some() {
             self.tell::<M>(ctx, Event::Lost);
             *M::of(self) = None;
@@ -388,7 +292,7 @@ impl HostedPartition {
         self.image_for::<transactions::Coordinator>(ctx, image, &[]);
     }
 
-    fn image_for<M: Machine>(&mut self, ctx: &mut Context, image: &Arc<Image>, removed: &[(Uuid, Str)]) {
+    fn image_for<M: Hostable>(&mut self, ctx: &mut Context, image: &Arc<Image>, removed: &[(Uuid, Str)]) {
         let Some(hosted) = M::of(self) else { return };
         hosted.machine.configure(ctx, image);
         self.tell::<M>(ctx, Event::Metadata(Arc::clone(image), removed.to_vec()));
@@ -408,7 +312,7 @@ impl HostedPartition {
         }
     }
 
-    fn tick_with<M: Machine>(&mut self, ctx: &mut Context) {
+    fn tick_with<M: Hostable>(&mut self, ctx: &mut Context) {
         // The pause is over even if the log cannot be read now, for example while it closes.
         if let Some(hosted) = M::of(self) {
             hosted.retry_at.take_if(|at| *at <= ctx.now.mono);

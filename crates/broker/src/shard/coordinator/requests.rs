@@ -12,7 +12,7 @@ use runtime::{Env, Post};
 use tokio::sync::oneshot;
 use transport::client::{Channel, ChannelOptions, ClientOptions};
 
-use super::hosted::Machine;
+use super::hosted::Hostable;
 use super::settings::{OFFSETS_TOPIC, TRANSACTIONS_TOPIC};
 use crate::config::Config;
 use crate::shard::copying::source::address;
@@ -27,7 +27,7 @@ const JOIN_BACKOFF: Duration = Duration::from_millis(20);
 
 impl Shard {
     /// Passes a request about a group or a transactional id to the partition that has its records.
-    pub fn coordinate<M: Machine>(
+    pub fn coordinate<M: Hostable>(
         &mut self,
         partition: TopicIdPartition,
         request: Box<M::Request>,

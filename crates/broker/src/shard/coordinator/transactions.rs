@@ -9,11 +9,37 @@ use coordinator::transactions::{
 use metadata::Image;
 use protocol::{ErrorCode, Monotonic, Now};
 
-use super::hosted::{Effect, Event, Hosted, Machine, View};
+use super::hosted::Hostable;
+use super::machine::{Effect, Event, Hosted, Machine, View};
 use super::settings::transaction_settings;
 use crate::shard::context::Context;
 use crate::shard::partition::state::HostedPartition;
 use crate::shard::requests::markers::Markers;
+
+impl Hostable for Coordinator {
+    fn new(ctx: &Context, image: &Arc<Image>, _: &HostedPartition) -> Self {
+        let machine = Self::new(transaction_settings(image, &ctx.config), Arc::clone(image), ctx.now);
+        if ctx.config.conduct().is_kafka() { machine.like_kafka() } else { machine }
+    }
+
+    fn of(partition: &mut HostedPartition) -> &mut Option<Box<Hosted<Self>>> {
+        &mut partition.transactions
+    }
+
+    fn act(partition: &HostedPartition, ctx: &mut Context, effect: TransactionEffect) {
+        if let TransactionEffect::SendMarkers { flight, broker, request } = effect {
+            ctx.markers.push(Markers { partition: partition.id, flight, broker, request });
+        }
+    }
+
+    fn prepare(partition: &mut HostedPartition, ctx: &mut Context, _: &Request) -> Result<(), ErrorCode> {
+        let wants_id = partition.transactions.as_ref().is_some_and(|hosted| hosted.machine.view().wants_producer_id);
+        if wants_id && let Some(id) = ctx.lifecycle.take_producer_id() {
+            partition.tell_own::<Self>(ctx, TransactionEvent::ProducerId(id));
+        }
+        Ok(())
+    }
+}
 
 impl Machine for Coordinator {
     type Request = Request;
@@ -24,21 +50,12 @@ impl Machine for Coordinator {
     const WHAT: &'static str = "transactions";
     const ACKS: i16 = -1;
 
-    fn new(ctx: &Context, image: &Arc<Image>, _: &HostedPartition) -> Self {
-        let machine = Self::new(transaction_settings(image, &ctx.config), Arc::clone(image), ctx.now);
-        if ctx.config.conduct().is_kafka() { machine.like_kafka() } else { machine }
-    }
-
     fn configure(&mut self, ctx: &Context, image: &Image) {
         self.configure(transaction_settings(image, &ctx.config));
     }
 
     fn take_oversized(&mut self) -> Option<Oversized> {
         self.take_oversized()
-    }
-
-    fn of(partition: &mut HostedPartition) -> &mut Option<Box<Hosted<Self>>> {
-        &mut partition.transactions
     }
 
     fn event(event: Event<Request>) -> TransactionEvent {
@@ -67,20 +84,6 @@ impl Machine for Coordinator {
             TransactionEffect::Reply { token, response } => Effect::Reply(token, response),
             TransactionEffect::SendMarkers { .. } => Effect::Own(effect),
         }
-    }
-
-    fn act(partition: &HostedPartition, ctx: &mut Context, effect: TransactionEffect) {
-        if let TransactionEffect::SendMarkers { flight, broker, request } = effect {
-            ctx.markers.push(Markers { partition: partition.id, flight, broker, request });
-        }
-    }
-
-    fn prepare(partition: &mut HostedPartition, ctx: &mut Context, _: &Request) -> Result<(), ErrorCode> {
-        let wants_id = partition.transactions.as_ref().is_some_and(|hosted| hosted.machine.view().wants_producer_id);
-        if wants_id && let Some(id) = ctx.lifecycle.take_producer_id() {
-            partition.tell_own::<Self>(ctx, TransactionEvent::ProducerId(id));
-        }
-        Ok(())
     }
 
     fn refused(request: &Request, error: ErrorCode) -> Response {

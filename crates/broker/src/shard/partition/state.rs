@@ -9,7 +9,7 @@ use storage::{Log, Ticket};
 
 use super::waiting::{Incoming, Purpose, Standing, StoredStart, Verifications, Waiter};
 use crate::shard::cleaning::state::CleaningState;
-use crate::shard::coordinator::hosted::{Coordinated, Hosted};
+use crate::shard::coordinator::machine::{Coordinated, Hosted};
 use crate::shard::coordinator::settings::{OFFSETS_TOPIC, TRANSACTIONS_TOPIC};
 use crate::shard::rules::LogUpkeep;
 use crate::shard::vitals::Traffic;

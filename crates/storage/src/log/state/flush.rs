@@ -8,7 +8,7 @@ use runtime::OpenFile;
 use crate::error::DiskError;
 use crate::event::Ticket;
 use crate::names::Kind;
-use crate::segment::SegmentId;
+use crate::segment_id::SegmentId;
 
 /// A request for a flush.
 #[derive(Clone, Copy, Debug)]

@@ -13,7 +13,7 @@ use ::log::BatchSpan;
 use protocol::{Chunks, Offset};
 
 use crate::event::Ticket;
-use crate::segment::SegmentId;
+use crate::segment_id::SegmentId;
 
 /// An append that has not completed.
 #[derive(Debug)]

@@ -6,7 +6,7 @@ use ::log::{ProducerStates, Rebuild};
 use protocol::{Chunks, Offset};
 use runtime::OpenFile;
 
-use crate::segment::SegmentId;
+use crate::segment_id::SegmentId;
 
 /// The snapshots, by the offset in their names.
 #[derive(Debug)]

@@ -8,7 +8,7 @@ use protocol::batch::Checksum;
 use protocol::{Chunks, Offset};
 
 use crate::event::{ReadData, Ticket};
-use crate::segment::SegmentId;
+use crate::segment_id::SegmentId;
 use crate::tail::Bounds;
 
 /// A read from disk.

@@ -13,33 +13,20 @@
 //! it. A peer that holds memory which others need, and makes no [`PROGRESS`] for [`PATIENCE`], is disconnected.
 
 mod cost;
+mod limits;
 mod pool;
 mod responses;
 
 use std::sync::Arc;
-use std::time::Duration;
 
 pub use cost::ENTRY_BYTES;
 pub(crate) use cost::{TooLarge, check_size, cost};
+pub(crate) use limits::{ALLOWANCE, ORDINARY_MAX, PATIENCE, PROGRESS};
 pub(crate) use pool::{Lease, Pool};
 pub use responses::Reservation;
 
+use self::limits::NODE_MAX;
 use self::responses::Responses;
-
-/// What each connection may hold in each stage.
-pub(crate) const ALLOWANCE: usize = 64 << 10;
-
-/// The most bytes of an ordinary request in a stage. Clients send up to 1 MiB by default (`max.request.size`).
-pub(crate) const ORDINARY_MAX: usize = 2 << 20;
-
-/// The same for a request of another node: a Fetch of 25,000 partitions needs less.
-const NODE_MAX: usize = 32 << 20;
-
-/// How long a peer may hold scarce memory without sending or reading.
-pub(crate) const PATIENCE: Duration = Duration::from_secs(2);
-
-/// The bytes that a peer has to send in that time. Fewer are a trickle.
-pub(crate) const PROGRESS: usize = 32 << 10;
 
 /// The memory for requests and responses.
 #[derive(Debug)]

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
-use super::{ALLOWANCE, PATIENCE};
+use super::limits::{ALLOWANCE, PATIENCE};
 
 /// A client has given up a response after this time (`request.timeout.ms`).
 const GIVEN_UP: Duration = Duration::from_secs(30);
