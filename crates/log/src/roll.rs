@@ -1,5 +1,6 @@
 //! When a segment ends and the next one begins (Kafka: `LogSegment.shouldRoll`).
 
+use protocol::hash::{fnv1a, mix64};
 use protocol::{Offset, Timestamp};
 
 /// The limits of a segment.
@@ -75,13 +76,8 @@ pub fn jitter(log: &str, base: Offset, segment_jitter_ms: i64, segment_ms: i64) 
     if bound <= 0 {
         return 0;
     }
-    // FNV-1a, and the finalizer of splitmix64.
-    let named = log.bytes().chain(base.0.to_be_bytes());
-    let hash =
-        named.fold(0xcbf2_9ce4_8422_2325_u64, |hash, byte| (hash ^ u64::from(byte)).wrapping_mul(0x100_0000_01b3));
-    let hash = (hash ^ (hash >> 30)).wrapping_mul(0xbf58_476d_1ce4_e5b9);
-    let hash = (hash ^ (hash >> 27)).wrapping_mul(0x94d0_49bb_1331_11eb);
-    ((hash ^ (hash >> 31)) % bound.unsigned_abs()).cast_signed()
+    let hash = mix64(fnv1a(log.bytes().chain(base.0.to_be_bytes())));
+    (hash % bound.unsigned_abs()).cast_signed()
 }
 
 #[cfg(test)]

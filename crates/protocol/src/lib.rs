@@ -11,6 +11,7 @@ pub mod batch;
 mod chunks;
 pub mod codec;
 mod error_code;
+pub mod hash;
 mod headers;
 pub mod ids;
 mod message;
@@ -21,6 +22,7 @@ mod pieces;
 mod spare;
 mod str;
 pub mod time;
+pub mod topics;
 pub mod versioned;
 mod weight;
 

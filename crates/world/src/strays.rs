@@ -31,11 +31,10 @@ pub(crate) fn within<R>(seed: u64, f: impl FnOnce() -> R) -> R {
 /// The next eight bytes of entropy inside a world, by splitmix64.
 #[cfg_attr(not(target_os = "linux"), expect(dead_code, reason = "nothing is caught here"))]
 fn entropy() -> Option<[u8; 8]> {
-    let state = INSIDE.get()?.wrapping_add(0x9e37_79b9_7f4a_7c15);
+    let mut state = INSIDE.get()?;
+    let number = protocol::hash::splitmix64(&mut state);
     INSIDE.set(Some(state));
-    let mixed = (state ^ (state >> 30)).wrapping_mul(0xbf58_476d_1ce4_e5b9);
-    let mixed = (mixed ^ (mixed >> 27)).wrapping_mul(0x94d0_49bb_1331_11eb);
-    Some((mixed ^ (mixed >> 31)).to_le_bytes())
+    Some(number.to_le_bytes())
 }
 
 #[cfg(target_os = "linux")]

@@ -1,5 +1,6 @@
 //! Named streams of random numbers. Each name has its own stream of a seed, which no other stream influences.
 
+use protocol::hash::{fnv1a, mix64};
 use rand::{Rng, SeedableRng};
 use rand_chacha::ChaCha8Rng;
 
@@ -35,13 +36,7 @@ pub(crate) fn strikes(rng: &mut ChaCha8Rng, share: u32) -> bool {
 
 /// FNV-1a with a finalizer. A change would change the meaning of every seed.
 pub(crate) fn hash(name: &str) -> u64 {
-    let mut h: u64 = 0xcbf2_9ce4_8422_2325;
-    for byte in name.bytes() {
-        h = (h ^ u64::from(byte)).wrapping_mul(0x0000_0100_0000_01b3);
-    }
-    h = (h ^ (h >> 30)).wrapping_mul(0xbf58_476d_1ce4_e5b9);
-    h = (h ^ (h >> 27)).wrapping_mul(0x94d0_49bb_1331_11eb);
-    h ^ (h >> 31)
+    mix64(fnv1a(name.bytes()))
 }
 
 #[cfg(test)]

@@ -9,6 +9,7 @@ use std::time::Duration;
 use metadata::controller::Request;
 use protocol::messages::create_topics_request::{CreatableTopic, CreateTopicsRequest};
 use protocol::messages::{DescribeQuorumResponse, EnvelopeRequest, ResponseHeader};
+use protocol::topics::{OFFSETS_TOPIC, TRANSACTIONS_TOPIC};
 use protocol::{ApiKey, Chunks, Decoder, ErrorCode, Monotonic, Str};
 use runtime::{Env, Inbox, lock};
 use tokio::sync::oneshot;
@@ -185,8 +186,8 @@ pub fn replication_property(topic: &str) -> &'static str {
 /// The properties for the numbers of partitions and of replicas.
 fn properties(topic: &str) -> (&'static str, &'static str) {
     match topic {
-        "__consumer_offsets" => ("offsets.topic.num.partitions", "offsets.topic.replication.factor"),
-        "__transaction_state" => ("transaction.state.log.num.partitions", "transaction.state.log.replication.factor"),
+        OFFSETS_TOPIC => ("offsets.topic.num.partitions", "offsets.topic.replication.factor"),
+        TRANSACTIONS_TOPIC => ("transaction.state.log.num.partitions", "transaction.state.log.replication.factor"),
         _ => ("num.partitions", "default.replication.factor"),
     }
 }

@@ -6,6 +6,7 @@ use std::collections::BTreeSet;
 use ::metadata::{Image, PartitionRegistration, TopicImage};
 use protocol::messages::metadata_response::{MetadataResponseBroker, MetadataResponsePartition, MetadataResponseTopic};
 use protocol::messages::{MetadataRequest, MetadataResponse};
+use protocol::topics::{OFFSETS_TOPIC, SHARE_GROUPS_TOPIC, TRANSACTIONS_TOPIC};
 use protocol::{ErrorCode, NodeId, Str, Uuid};
 
 use crate::authorizer::{CLUSTER_OPERATIONS, TOPIC_OPERATIONS};
@@ -33,7 +34,7 @@ pub struct Asker<'a> {
 }
 
 /// Topics that only Kafka itself should use.
-pub(super) const INTERNAL: &[&str] = &["__consumer_offsets", "__transaction_state", "__share_group_state"];
+pub(super) const INTERNAL: &[&str] = &[OFFSETS_TOPIC, TRANSACTIONS_TOPIC, SHARE_GROUPS_TOPIC];
 
 pub fn handle(image: &Image, asker: Asker<'_>, request: &MetadataRequest) -> Outcome {
     let brokers: Vec<MetadataResponseBroker> = image

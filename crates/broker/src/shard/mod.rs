@@ -52,8 +52,8 @@ pub mod vitals;
 
 pub use checkpoint::FatalCallback;
 pub use context::Lifecycle;
-pub use coordinator::settings::{OFFSETS_TOPIC, TRANSACTIONS_TOPIC};
 pub use handle::{Settings, Shards};
 pub use message::{Opened, ShardMessage};
 pub use opening::Storage;
+pub use protocol::topics::{OFFSETS_TOPIC, TRANSACTIONS_TOPIC};
 pub use sessions::{SessionKey, Sessions};

@@ -110,9 +110,6 @@ impl PartitionChange<'_> {
             record.leader = leader.0;
             if leader.is_none() {
                 hooks::sometimes!("partition_leaderless");
-                if min_isr.is_some() && partition.last_known_elr.is_empty() {
-                    record.last_known_elr = Some(vec![partition.leader.0]);
-                }
             } else if !partition.last_known_elr.is_empty() {
                 record.last_known_elr = Some(Vec::new());
             }
@@ -125,15 +122,14 @@ impl PartitionChange<'_> {
                 elr.retain(|id| *id != leader && min_isr.is_some_and(|min_isr| min_isr > 1));
             }
         }
-        // The partition lost its leader before eligible leader replicas were on, so only its ISR names the last one.
-        if min_isr.is_some()
-            && leader.is_none()
-            && partition.leader.is_none()
-            && isr.is_empty()
-            && partition.last_known_elr.is_empty()
-            && let Some(last) = partition.isr.first()
-        {
-            record.last_known_elr = Some(vec![last.0]);
+        if leader.is_none() && min_isr.is_some() && partition.last_known_elr.is_empty() {
+            let last_leader = if partition.leader.is_none() {
+                // It lost its leader before eligible leader replicas were on, so only its ISR names the last one.
+                partition.isr.first().copied().filter(|_| isr.is_empty())
+            } else {
+                Some(partition.leader)
+            };
+            record.last_known_elr = last_leader.map(|last| vec![last.0]);
         }
         let before = Assignment::of(partition);
         if assignment != before {

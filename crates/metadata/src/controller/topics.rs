@@ -6,6 +6,7 @@ use protocol::messages::create_topics_request::{CreatableReplicaAssignment, Crea
 use protocol::messages::create_topics_response::{CreatableTopicConfigs, CreatableTopicResult, CreateTopicsResponse};
 use protocol::messages::partition_record::PartitionRecord;
 use protocol::messages::topic_record::TopicRecord;
+use protocol::topics::METADATA_TOPIC;
 use protocol::{ErrorCode, MetadataRecord as Record, NodeId, Str, Uuid};
 use rand::Rng;
 
@@ -22,9 +23,6 @@ pub(super) type Refusal = (ErrorCode, String);
 
 /// The most partitions in one request.
 const PARTITIONS_MAX: i64 = 10_000;
-
-/// The topic of the metadata log.
-const METADATA_TOPIC: &str = "__cluster_metadata";
 
 impl Work<'_> {
     pub(super) fn create_topics(&mut self, request: &CreateTopicsRequest) -> CreateTopicsResponse {

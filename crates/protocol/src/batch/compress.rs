@@ -11,7 +11,7 @@ use bytes::Bytes;
 use super::codec::Codec;
 use super::error::BatchError;
 use super::limits::{EXPANDED_MAX, HISTORY_MAX};
-use super::rope::Rope;
+use super::rope::{Rope, read_buffered};
 use super::zstd::{self, Zstd};
 use crate::chunks::Chunks;
 
@@ -109,11 +109,7 @@ impl BufRead for Snappy {
 
 impl Read for Snappy {
     fn read(&mut self, into: &mut [u8]) -> io::Result<usize> {
-        let from = self.fill_buf()?;
-        let n = from.len().min(into.len());
-        into[..n].copy_from_slice(&from[..n]);
-        self.consume(n);
-        Ok(n)
+        read_buffered(self, into)
     }
 }
 

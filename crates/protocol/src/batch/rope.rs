@@ -37,10 +37,13 @@ impl BufRead for Rope {
 
 impl Read for Rope {
     fn read(&mut self, into: &mut [u8]) -> io::Result<usize> {
-        let from = self.fill_buf()?;
-        let n = from.len().min(into.len());
-        into[..n].copy_from_slice(&from[..n]);
-        self.consume(n);
-        Ok(n)
+        read_buffered(self, into)
     }
+}
+
+/// [`Read::read`] for a reader that has its own buffer.
+pub(super) fn read_buffered(reader: &mut impl BufRead, into: &mut [u8]) -> io::Result<usize> {
+    let n = reader.fill_buf()?.read(into)?;
+    reader.consume(n);
+    Ok(n)
 }

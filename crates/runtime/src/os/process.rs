@@ -11,6 +11,7 @@ use std::pin::Pin;
 use std::sync::{Arc, Mutex};
 
 use futures_util::FutureExt;
+use protocol::hash::fnv1a;
 use protocol::{Monotonic, Now};
 use rand::SeedableRng;
 use rand_chacha::ChaCha8Rng;
@@ -136,7 +137,7 @@ impl Process {
 
     pub(crate) fn rng(&self, purpose: &str) -> ChaCha8Rng {
         let mut rng = ChaCha8Rng::from_seed(self.key);
-        rng.set_stream(fnv1a(purpose.as_bytes()));
+        rng.set_stream(fnv1a(purpose.bytes()));
         rng
     }
 
@@ -166,9 +167,4 @@ fn key(seed: Option<u64>) -> [u8; 32] {
         part.copy_from_slice(&hasher.finish().to_le_bytes());
     }
     key
-}
-
-/// FNV-1a with 64 bits. It numbers the stream of a purpose, the same in every build.
-fn fnv1a(bytes: &[u8]) -> u64 {
-    bytes.iter().fold(0xcbf2_9ce4_8422_2325, |hash, byte| (hash ^ u64::from(*byte)).wrapping_mul(0x0100_0000_01b3))
 }

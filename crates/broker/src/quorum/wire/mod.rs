@@ -15,6 +15,7 @@ use protocol::messages::{
     begin_quorum_epoch_response as began, end_quorum_epoch_request as end, end_quorum_epoch_response as ended,
     fetch_request as fetch, fetch_response as fetched, vote_request as vote, vote_response as voted,
 };
+pub use protocol::topics::METADATA_TOPIC;
 use protocol::{Chunks, ErrorCode, LeaderEpoch, NodeId, Offset, Str, Uuid};
 use raft::{EpochEnd, Failure, Header, Records, SnapshotId, VoterKey};
 use runtime::Address;
@@ -23,9 +24,6 @@ use crate::config::Voter;
 
 use super::records;
 use super::voters::Electorate;
-
-/// The topic of the metadata log.
-pub const METADATA_TOPIC: &str = "__cluster_metadata";
 
 /// What messages say about this node and its cluster.
 #[derive(Clone, Debug)]

@@ -11,12 +11,6 @@ use crate::config::values::BrokerValues;
 use crate::config::{Config, assignor};
 use crate::shard::rules;
 
-/// The topic with the records of all groups.
-pub const OFFSETS_TOPIC: &str = "__consumer_offsets";
-
-/// The topic with the records of all transactional ids.
-pub const TRANSACTIONS_TOPIC: &str = "__transaction_state";
-
 /// The configuration of the coordinators of transactions on this node.
 pub fn transaction_settings(image: &Image, config: &Config) -> coordinator::transactions::Config {
     let numbers = &config.numbers;

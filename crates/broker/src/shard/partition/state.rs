@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use coordinator::{Coordinator, transactions};
+use protocol::topics::{OFFSETS_TOPIC, TRANSACTIONS_TOPIC};
 use protocol::{ErrorCode, LeaderEpoch, Monotonic, NodeId, Offset, TopicIdPartition, TopicPartition};
 use replication::{Effect, Event, LogFacts, Partition, Role, Token, View};
 use storage::{Log, Ticket};
@@ -10,7 +11,6 @@ use storage::{Log, Ticket};
 use super::waiting::{Incoming, Purpose, Standing, StoredStart, Verifications, Waiter};
 use crate::shard::cleaning::state::CleaningState;
 use crate::shard::coordinator::machine::{Coordinated, Hosted};
-use crate::shard::coordinator::settings::{OFFSETS_TOPIC, TRANSACTIONS_TOPIC};
 use crate::shard::rules::LogUpkeep;
 use crate::shard::vitals::Traffic;
 

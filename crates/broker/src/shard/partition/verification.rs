@@ -96,14 +96,10 @@ impl HostedPartition {
             }
             self.refuse_unverified(id, ErrorCode::InvalidProducerEpoch);
         }
-        self.verifications.number += 1;
-        let number = self.verifications.number;
+        let number = self.request_verification(ctx, transaction, (id, epoch));
         let batches = vec![(acks, part, reply.clone())];
         let leader_epoch = self.view.leader_epoch;
         self.verifications.waiting.insert(id, Verification { number, epoch, leader_epoch, batches });
-        let name = self.name.clone();
-        let asker = (transaction, (id, epoch));
-        ctx.verifications.push(Verify { partition: self.id, number, name, asker });
     }
 
     /// Keeps a group's offsets until the coordinator of their transaction has answered.
@@ -111,16 +107,20 @@ impl HostedPartition {
         if self.view.role != Role::Leader {
             return drop(commit.reply.send(commit.request.refused(ErrorCode::NotCoordinator)));
         }
-        self.verifications.number += 1;
-        let number = self.verifications.number;
-        let (id, epoch) = commit.producer;
+        let number = self.request_verification(ctx, transaction, commit.producer);
         self.verifications.commits.insert(number, commit);
-        let name = self.name.clone();
-        let asker = (transaction, (id, epoch));
-        ctx.verifications.push(Verify { partition: self.id, number, name, asker });
     }
 
-    /// The coordinator has answered.
+    /// Queues a request to the transaction's coordinator, and returns the number that its response will carry.
+    fn request_verification(&mut self, ctx: &mut Context, transaction: Transactional, producer: (i64, i16)) -> u64 {
+        self.verifications.number += 1;
+        let number = self.verifications.number;
+        let asker = (transaction, producer);
+        ctx.verifications.push(Verify { partition: self.id, number, name: self.name.clone(), asker });
+        number
+    }
+
+    /// The coordinator has responded.
     pub fn verified(&mut self, ctx: &mut Context, answer: &Verified) {
         if let Some(commit) = self.verifications.commits.remove(&answer.number) {
             let UnverifiedCommit { producer, leader_epoch, request, reply } = commit;
