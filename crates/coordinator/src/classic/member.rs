@@ -97,8 +97,11 @@ impl Member {
 
     /// Whether it was told to give up partitions, which get their next owner only when it joins again (KIP-429).
     pub fn owes_rejoin(&self, protocol: &str) -> bool {
-        let owned = (protocol == "cooperative-sticky").then(|| read_subscription(&self.metadata(protocol))).flatten();
-        let Some((owned, assigned)) = owned.zip(read_assignment(&self.assignment)) else { return false };
+        if protocol != "cooperative-sticky" {
+            return false;
+        }
+        let Some(owned) = read_subscription(&self.metadata(protocol)) else { return false };
+        let Some(assigned) = read_assignment(&self.assignment) else { return false };
         let assigned: BTreeSet<_> = assigned
             .assigned_partitions
             .iter()

@@ -7,20 +7,29 @@ use protocol::messages::fetch_response::{
     AbortedTransaction, EpochEndOffset, FetchableTopicResponse, LeaderIdAndEpoch, NodeEndpoint, PartitionData,
 };
 use protocol::{Chunks, ErrorCode, NodeId, Offset};
-use replication::{PartitionAnswer, ResponseRoom};
+use replication::{PartitionAnswer, ResponseRoom, SessionCache};
 use transport::server::{Reply, RequestContext};
 
 use super::{FetchedPartition, Fetching, refused};
 use crate::handlers::HandlerContext;
 use crate::handlers::lookup::current_leader;
+use crate::shard::SessionKey;
 
 impl Fetching {
     pub(super) fn reply(&mut self) -> Reply {
-        if let Some(hold) = &self.session
-            && let Err(error) = hold.sessions.cache(|cache| cache.check(hold.held))
-        {
-            return self.context.reply(&refused(error, hold.held.id));
-        }
+        let response = match self.session.as_ref().map(|hold| (hold.sessions.clone(), hold.held)) {
+            None => self.response(None),
+            Some((sessions, held)) => sessions.cache(|cache| match cache.check(held) {
+                Ok(()) => self.response(Some(cache)),
+                Err(error) => refused(error, held.id),
+            }),
+        };
+        self.context.reply(&response)
+    }
+
+    /// Builds the response. A request with a session needs the `cache`, which stays locked for all its partitions.
+    fn response(&mut self, mut cache: Option<&mut SessionCache<SessionKey>>) -> FetchResponse {
+        let is_incremental = self.session.as_ref().is_some_and(|hold| !hold.is_new);
         let mut room = ResponseRoom::new(self.max_bytes);
         let version = self.context.api_version;
         let mut response = FetchResponse::default();
@@ -38,9 +47,9 @@ impl Fetching {
             let mut answer = part.answer(given, version);
             // The session records what the client is told of every partition. Only an incremental response omits
             // partitions without news.
-            if let (Some(hold), Some(place)) = (&self.session, part.place)
-                && !hold.sessions.cache(|cache| cache.tell(place, told(&answer)))
-                && !hold.is_new
+            if let (Some(cache), Some(place)) = (&mut cache, part.place)
+                && !cache.tell(place, told(&answer))
+                && is_incremental
             {
                 continue;
             }
@@ -65,7 +74,7 @@ impl Fetching {
         if !endpoints.is_empty() {
             response.node_endpoints = endpoints.into_values().collect();
         }
-        self.context.reply(&response)
+        response
     }
 }
 

@@ -4,7 +4,7 @@ use log::AbortedTransaction;
 use protocol::{Chunks, ErrorCode, NodeId, Offset};
 use replication::{Event, FetchEnd, FetchFrom, FetchPlan, FollowerFetch, PartRead, ReadLimit, WatchKind};
 use runtime::{Observation, Work};
-use storage::{ReadData, Reading};
+use storage::{ReadData, Reading, Ticket};
 
 use super::state::HostedPartition;
 use super::waiting::{FetchWait, Purpose, ReadWait, Waiter};
@@ -22,31 +22,68 @@ impl HostedPartition {
         budget: usize,
         min_one: bool,
     ) -> (usize, Option<replication::Token>) {
-        let mut data = PartData {
-            part: part.part,
-            read: PartRead { end: FetchEnd::AtOnce, readable: 0 },
-            error: ErrorCode::None,
-            high_watermark: Offset::NONE,
-            last_stable_offset: Offset::NONE,
-            log_start_offset: Offset::NONE,
-            aborted: None,
-            diverging: None,
-            preferred: NodeId::NONE,
-            records: Chunks::new(),
-            watched: false,
+        let mut data = unread(part);
+        let Some((limit, kind)) = self.plan_read(ctx, fetch, part, &mut data) else {
+            fetch.reply.post(FetchReply::Read(data));
+            return (0, None);
         };
-        let (limit, kind) = match self.machine.plan_fetch(&part.from, fetch.arrives) {
+        let offset = part.from.offset;
+        let max_bytes = part.max_bytes.min(budget);
+        let reading = self.log.read_to_send(offset, limit, max_bytes as u64, min_one);
+        self.count_follower(ctx, fetch, part);
+        let (taken, watched) = match reading {
+            Err(error) => {
+                tracing::warn!(partition = %self.name, %error, "read failed");
+                data.error = ErrorCode::KafkaStorageError;
+                fetch.reply.post(FetchReply::Read(data));
+                (0, false)
+            }
+            // The size of a pending read is not known, so the whole budget is reserved for it.
+            Ok(Reading::Pending(ticket)) => (max_bytes.max(1), self.await_read(fetch, part, data, limit, ticket)),
+            Ok(Reading::Ready(read)) => {
+                let bytes = read.records.len();
+                self.served(ctx, &read, part.from.replica.is_none(), data.high_watermark);
+                data.aborted = part.from.read_committed.then(|| self.aborted(offset, &read));
+                data.filled(read, limit, part.max_bytes);
+                (bytes, self.finish_read(ctx, fetch, part, data, kind))
+            }
+        };
+        if !watched {
+            return (taken, None);
+        }
+        let wait = FetchWait {
+            request: fetch.request,
+            part: part.part,
+            offset,
+            max_bytes: part.max_bytes,
+            min_bytes: fetch.min_bytes,
+            kind,
+            reply: fetch.reply.clone(),
+        };
+        (taken, Some(self.watch(ctx, wait, limit.plus(1))))
+    }
+
+    /// Fills `data` with what the machine knows. Returns the offset up to which the log may be read, and the kind of
+    /// watch that waits for it to advance; `None` if `data` is complete without a read.
+    fn plan_read(
+        &mut self,
+        ctx: &mut Context,
+        fetch: &Fetch,
+        part: &FetchPart,
+        data: &mut PartData,
+    ) -> Option<(Offset, WatchKind)> {
+        let FetchFrom { offset, current_leader_epoch: epoch, .. } = part.from;
+        match self.machine.plan_fetch(&part.from, fetch.arrives) {
             Err(error) => {
                 if matches!(error, ErrorCode::FencedLeaderEpoch | ErrorCode::UnknownLeaderEpoch) {
                     ctx.env.observe(Observation::EpochRefused {
                         partition: self.name.clone(),
-                        asked: part.from.current_leader_epoch,
+                        asked: epoch,
                         known: self.view.leader_epoch,
                     });
                 }
                 data.error = error;
-                fetch.reply.post(FetchReply::Read(data));
-                return (0, None);
+                None
             }
             Ok(FetchPlan::Diverging { diverging, high_watermark, last_stable_offset, log_start_offset }) => {
                 ctx.env.observe(Observation::EpochEnd {
@@ -62,79 +99,68 @@ impl HostedPartition {
                 if hooks::planted!(diverging_fetch_counts) {
                     self.count_follower(ctx, fetch, part);
                 }
-                fetch.reply.post(FetchReply::Read(data));
-                return (0, None);
+                None
             }
             Ok(FetchPlan::Read { limit, kind, high_watermark, last_stable_offset, log_start_offset }) => {
+                assert!(epoch.is_none() || epoch == self.view.leader_epoch, "{}: a read for epoch {epoch}", self.name);
                 data.high_watermark = high_watermark;
                 data.last_stable_offset = last_stable_offset;
                 data.log_start_offset = log_start_offset;
-                (limit, kind)
-            }
-        };
-        let FetchFrom { offset, current_leader_epoch: asked, .. } = part.from;
-        assert!(asked.is_none() || asked == self.view.leader_epoch, "{}: a read for epoch {asked}", self.name);
-        if !fetch.near.is_empty()
-            && let Some(preferred) = self.machine.preferred_replica(&fetch.near, offset)
-        {
-            data.preferred = preferred;
-            fetch.reply.post(FetchReply::Read(data));
-            return (0, None);
-        }
-        let committed_from = part.from.read_committed.then_some(offset);
-        let max_bytes = part.max_bytes.min(budget);
-        let reading = self.log.read_to_send(offset, limit, max_bytes as u64, min_one);
-        self.count_follower(ctx, fetch, part);
-        let may_wait = fetch.may_wait && fetch.arrives;
-        let (taken, watched) = match reading {
-            Err(error) => {
-                tracing::warn!(partition = %self.name, %error, "read failed");
-                data.error = ErrorCode::KafkaStorageError;
-                fetch.reply.post(FetchReply::Read(data));
-                return (0, None);
-            }
-            Ok(Reading::Pending(ticket)) => {
-                data.watched = may_wait && fetch.min_bytes > 1 && part.place.is_none();
-                let watched = data.watched;
-                let consumer = part.from.replica.is_none();
-                let reply = fetch.reply.clone();
-                let read = ReadWait { data, consumer, committed_from, limit, max_bytes: part.max_bytes, reply };
-                self.tickets.insert(ticket, Purpose::Read(Box::new(read)));
-                // The size of a pending read is not known, so the whole budget is reserved for it.
-                (max_bytes.max(1), watched)
-            }
-            Ok(Reading::Ready(read)) => {
-                let bytes = read.records.len();
-                self.served(ctx, &read, part.from.replica.is_none(), data.high_watermark);
-                data.aborted = committed_from.map(|from| self.aborted(from, &read));
-                data.filled(read, limit, part.max_bytes);
-                if let Some(place) = part.place {
-                    if bytes == 0 && data.read.end == FetchEnd::Waits {
-                        let ends = (data.high_watermark, data.log_start_offset);
-                        self.stand(ctx, place, part.from.replica, watch_kind(kind), ends);
-                    }
-                    fetch.reply.post(FetchReply::Read(data));
-                    return (bytes, None);
+                if !fetch.near.is_empty()
+                    && let Some(preferred) = self.machine.preferred_replica(&fetch.near, offset)
+                {
+                    data.preferred = preferred;
+                    return None;
                 }
-                data.watched = may_wait && data.read.end == FetchEnd::Waits && data.read.readable < fetch.min_bytes;
-                let watched = data.watched;
-                fetch.reply.post(FetchReply::Read(data));
-                (bytes, watched)
+                Some((limit, watch_kind(kind)))
             }
-        };
-        if !watched {
-            return (taken, None);
         }
-        let wait = FetchWait {
-            request: fetch.request,
-            part: part.part,
-            offset,
+    }
+
+    /// Keeps `data` until the disk has completed the read. Returns whether the request needs a watch.
+    fn await_read(
+        &mut self,
+        fetch: &Fetch,
+        part: &FetchPart,
+        mut data: PartData,
+        limit: Offset,
+        ticket: Ticket,
+    ) -> bool {
+        let watched = fetch.may_wait && fetch.arrives && fetch.min_bytes > 1 && part.place.is_none();
+        data.watched = watched;
+        let read = ReadWait {
+            data,
+            consumer: part.from.replica.is_none(),
+            committed_from: part.from.read_committed.then_some(part.from.offset),
+            limit,
             max_bytes: part.max_bytes,
-            min_bytes: fetch.min_bytes,
-            kind: watch_kind(kind),
             reply: fetch.reply.clone(),
         };
-        (taken, Some(self.watch(ctx, wait, limit.plus(1))))
+        self.tickets.insert(ticket, Purpose::Read(Box::new(read)));
+        watched
+    }
+
+    /// Sends `data`, which has its records, to the request. A session that got none is parked at this partition.
+    /// Returns whether the request needs a watch.
+    fn finish_read(
+        &mut self,
+        ctx: &mut Context,
+        fetch: &Fetch,
+        part: &FetchPart,
+        mut data: PartData,
+        kind: WatchKind,
+    ) -> bool {
+        let waits = data.read.end == FetchEnd::Waits;
+        match part.place {
+            Some(place) if waits && data.records.is_empty() => {
+                self.stand(ctx, place, part.from.replica, kind, (data.high_watermark, data.log_start_offset));
+            }
+            Some(_) => {}
+            None => data.watched = fetch.may_wait && fetch.arrives && waits && data.read.readable < fetch.min_bytes,
+        }
+        let watched = data.watched;
+        fetch.reply.post(FetchReply::Read(data));
+        watched
     }
 
     /// Tells the machine how far a follower has come, when its fetch arrives.
@@ -251,5 +277,22 @@ impl ReadWait {
         self.data.last_stable_offset = Offset::NONE;
         self.data.log_start_offset = Offset::NONE;
         self.reply.post(FetchReply::Read(self.data));
+    }
+}
+
+/// The result for a partition before anything is known of it.
+fn unread(part: &FetchPart) -> PartData {
+    PartData {
+        part: part.part,
+        read: PartRead { end: FetchEnd::AtOnce, readable: 0 },
+        error: ErrorCode::None,
+        high_watermark: Offset::NONE,
+        last_stable_offset: Offset::NONE,
+        log_start_offset: Offset::NONE,
+        aborted: None,
+        diverging: None,
+        preferred: NodeId::NONE,
+        records: Chunks::new(),
+        watched: false,
     }
 }
