@@ -61,7 +61,7 @@ pub fn reached() -> BTreeMap<&'static str, u64> {
 #[macro_export]
 macro_rules! sometimes {
     ($name:literal) => {{
-        static COUNTER: $crate::Counter = $crate::Counter::new($name);
+        static COUNTER: $crate::counters::Counter = $crate::counters::Counter::new($name);
         COUNTER.count()
     }};
 }

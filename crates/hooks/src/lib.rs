@@ -10,8 +10,8 @@
 //! Deliberately absent: anything else that a broker's behaviour could depend on.
 
 #[macro_use]
-mod plants;
-mod counters;
+pub mod plants;
+pub mod counters;
 mod disorder;
 mod names;
 

@@ -45,7 +45,7 @@ fn is_chosen(name: &str) -> bool {
 #[macro_export]
 macro_rules! planted {
     ($name:ident) => {
-        $crate::is_planted(stringify!($name))
+        $crate::plants::is_planted(stringify!($name))
     };
 }
 

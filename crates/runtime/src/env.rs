@@ -141,6 +141,15 @@ impl Env {
         }
     }
 
+    /// The number of earlier calls with this purpose since this process started. It distinguishes things of one name,
+    /// which would get the same stream from [`Env::rng`].
+    pub fn serial(&self, purpose: &str) -> u32 {
+        match self {
+            Self::Os(process) => process.serials.next(purpose),
+            Self::Sim(host) => host.serial(purpose),
+        }
+    }
+
     /// Reports that something happened. On the operating system the report is dropped.
     pub fn observe(&self, what: Observation) {
         if let Self::Sim(host) = self {

@@ -54,6 +54,11 @@ pub trait Host: Send + Sync + 'static {
     /// call gives the same stream from its beginning.
     fn rng(&self, purpose: &str) -> ChaCha8Rng;
 
+    /// The number of earlier calls with this purpose in this start of the process. The default does not count them.
+    fn serial(&self, _purpose: &str) -> u32 {
+        0
+    }
+
     /// Reports that something happened. The world adds time, host and cause.
     fn observe(&self, what: Observation);
 

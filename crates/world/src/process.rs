@@ -9,7 +9,8 @@ use protocol::{Monotonic, Now};
 use rand_chacha::ChaCha8Rng;
 use runtime::cause::Cause;
 use runtime::{
-    Address, Connection, EffectPoint, Env, Host, Observation, RawDisk, RawListener, Side, TaskHandle, TimerId, Work,
+    Address, Connection, EffectPoint, Env, Host, Observation, RawDisk, RawListener, Serials, Side, TaskHandle, TimerId,
+    Work,
 };
 
 use crate::clock::HostClock;
@@ -30,6 +31,7 @@ pub(crate) struct Process {
     pub alive: Arc<AtomicBool>,
     /// Whether a `crash_at` waits for an effect of this process.
     armed: Arc<AtomicBool>,
+    serials: Serials,
     node: Arc<Node>,
     clock: Arc<HostClock>,
     on_panic: Arc<Crash>,
@@ -75,7 +77,18 @@ impl Process {
         let alive = Arc::clone(&running.alive);
         let node = Arc::clone(&running.node);
         let armed = Arc::clone(&running.armed);
-        Arc::new(Self { world, host, start, alive, armed, node, clock, on_panic, has_cores })
+        Arc::new(Self {
+            world,
+            host,
+            start,
+            alive,
+            armed,
+            serials: Serials::default(),
+            node,
+            clock,
+            on_panic,
+            has_cores,
+        })
     }
 
     pub fn is_alive(&self) -> bool {
@@ -152,6 +165,10 @@ impl Host for Process {
     fn rng(&self, purpose: &str) -> ChaCha8Rng {
         self.world
             .with(|inner| inner.streams.get(&format!("host/{}/{}/{purpose}", inner.host(self.host).name, self.start)))
+    }
+
+    fn serial(&self, purpose: &str) -> u32 {
+        self.serials.next(purpose)
     }
 
     fn observe(&self, what: Observation) {

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use metadata::{Change, Image, PartitionRegistration, TopicImage};
+use protocol::topics::{OFFSETS_TOPIC, TRANSACTIONS_TOPIC};
 use protocol::{Str, TopicIdPartition, TopicPartition, Uuid};
 use rand::Rng;
 use replication::{BrokerState, Event, FetcherEvent, Partition, PartitionState};
@@ -11,7 +12,6 @@ use storage::{FoundPartition, OpenError};
 use tokio::sync::oneshot;
 
 use super::checkpoint::Report;
-use super::coordinator::settings::{OFFSETS_TOPIC, TRANSACTIONS_TOPIC};
 use super::copying::source::address;
 use super::message::{Opened, owner};
 use super::opening::{Opening, Removal, delete_after};

@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use protocol::messages::consumer_group_heartbeat_request::TopicPartitions;
 use protocol::messages::{ConsumerGroupHeartbeatRequest, ConsumerGroupHeartbeatResponse};
-use protocol::{ErrorCode, Monotonic, Str, TopicPartition, Uuid};
+use protocol::{ErrorCode, Monotonic, TopicPartition, Uuid};
 
 use super::subscription::by_topic;
 use super::{Answer, Event, GroupConsumer, GroupEvent, Phase, milliseconds};

@@ -176,11 +176,16 @@ impl GroupConsumer {
     pub fn new(env: &Env, config: ClientConfig, topics: impl IntoIterator<Item = Str>) -> Self {
         // The inbox has no bound, because there are at most five requests in flight.
         let (events, inbox) = inbox(usize::MAX);
-        let mut random = env.rng(&format!("group {}", config.client_id));
+        let purpose = format!("group {}", config.client_id);
+        let mut random = env.rng(&purpose);
         let commit_at = env.mono() + config.auto_commit_interval;
         let id = match config.group_protocol {
             GroupProtocol::Classic => Str::EMPTY,
-            GroupProtocol::Consumer => new_id(&mut random),
+            GroupProtocol::Consumer => {
+                // Each member needs an id of its own: a late request with which an earlier one left would remove it.
+                let first = new_id(&mut random);
+                later_id(env, &config, env.serial(&purpose)).unwrap_or(first)
+            }
         };
         Self {
             consumer: Consumer::new(env, config, []),
@@ -259,13 +264,12 @@ impl GroupConsumer {
         Self { consumer: self.consumer.like_java(is_like_java), ..self }
     }
 
-    /// Says how many members with this `client.id` the process has had before. Each needs a member id of its own,
-    /// because a late request with which an earlier one left would remove it.
+    /// Takes the id that [`GroupConsumer::new`] gives a member after so many with the same `client.id`.
+    #[doc(hidden)]
     #[must_use]
     pub fn after_members(mut self, earlier: u32) -> Self {
-        if earlier > 0 && self.config().group_protocol == GroupProtocol::Consumer {
-            let purpose = format!("group {} {earlier}", self.config().client_id);
-            self.id = new_id(&mut self.cluster().env().rng(&purpose));
+        if self.config().group_protocol == GroupProtocol::Consumer {
+            self.id = later_id(self.cluster().env(), self.config(), earlier).unwrap_or(self.id);
         }
         self
     }
@@ -426,4 +430,9 @@ fn new_id(random: &mut ChaCha8Rng) -> Str {
     let mut bytes = [0; 16];
     random.fill_bytes(&mut bytes);
     Str::from(Uuid(bytes).to_string())
+}
+
+/// The id of a member if its process has had `earlier` members with the same `client.id`; `None` for the first.
+fn later_id(env: &Env, config: &ClientConfig, earlier: u32) -> Option<Str> {
+    (earlier > 0).then(|| new_id(&mut env.rng(&format!("group {} {earlier}", config.client_id))))
 }

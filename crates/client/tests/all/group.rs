@@ -1,5 +1,6 @@
 //! What a member of a group does after each error of its coordinator, in both protocols.
 
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 use crate::fake::{Fake, against, config};
@@ -169,4 +170,22 @@ fn a_member_whose_epoch_is_fenced_joins_again() {
         assert_eq!((life.lost, life.failed), (1, None), "{error:?}");
         assert_eq!(life.read, [0, 0, 1], "{error:?}: it goes on at the committed offset");
     }
+}
+
+#[test]
+fn each_member_of_a_process_has_an_id_of_its_own() {
+    let ids = against(1, |env, fake| async move {
+        fake.with(|state| (state.group.topic, state.group.partitions) = (state.topics["t"].0, vec![0]));
+        let config = ClientConfig { group_id: "g".into(), group_protocol: GroupProtocol::Consumer, ..config(1) };
+        let mut ids = BTreeSet::new();
+        for _ in 0..3 {
+            let mut member = GroupConsumer::new(&env, config.clone(), ["t".into()]);
+            while member.membership().is_none() {
+                member.next().await;
+            }
+            ids.extend(member.membership().map(|membership| membership.member));
+        }
+        ids
+    });
+    assert_eq!(ids.len(), 3, "{ids:?}");
 }

@@ -14,9 +14,8 @@ use protocol::messages::list_partition_reassignments_request::ListPartitionReass
 use protocol::messages::list_partition_reassignments_response::{
     ListPartitionReassignmentsResponse, OngoingPartitionReassignment, OngoingTopicReassignment,
 };
-use protocol::{ErrorCode, NodeId, Str, TopicIdPartition, Uuid};
+use protocol::{ErrorCode, NodeId, Str, TopicIdPartition};
 
-use super::assignment::Assignment;
 use super::elections::{Election, PartitionChange};
 use super::room::Room;
 use super::topics::Refusal;

@@ -25,6 +25,7 @@ use super::net;
 use super::timer::Sleep;
 use crate::disk::RawDisk;
 use crate::net::{Address, Connection, RawListener};
+use crate::serials::Serials;
 use crate::sync::lock;
 use crate::task::TaskHandle;
 
@@ -55,6 +56,7 @@ pub struct Process {
     pub(crate) compute: Apart,
     /// The threads of [`Env::in_background`](crate::Env::in_background).
     pub(crate) background: Apart,
+    pub(crate) serials: Serials,
     panics: Mutex<Vec<TaskPanic>>,
     on_panic: Mutex<Option<PanicHook>>,
 }
@@ -80,6 +82,7 @@ impl Process {
             blocks: Arc::default(),
             compute: Apart::new(COMPUTE_THREADS),
             background: Apart::new(BACKGROUND_THREADS),
+            serials: Serials::default(),
             panics: Mutex::new(Vec::new()),
             on_panic: Mutex::new(None),
         })

@@ -7,13 +7,13 @@ use coordinator::partition_of;
 use coordinator::transactions::{Coordinator, Event};
 use metadata::Image;
 use protocol::messages::{AddPartitionsToTxnRequest, AddPartitionsToTxnResponse};
+use protocol::topics::{OFFSETS_TOPIC, TRANSACTIONS_TOPIC};
 use protocol::{ErrorCode, LeaderEpoch, NodeId, TopicIdPartition};
 use runtime::{Env, Post};
 use tokio::sync::oneshot;
 use transport::client::{Channel, ChannelOptions, ClientOptions};
 
 use super::hosted::Hostable;
-use super::settings::{OFFSETS_TOPIC, TRANSACTIONS_TOPIC};
 use crate::config::Config;
 use crate::shard::copying::source::address;
 use crate::shard::message::ShardMessage;

@@ -6,6 +6,7 @@ use coordinator::config::{Bounded, ClassicConfig, ConsumerConfig, Migration};
 use metadata::Image;
 use metadata::feature::GROUP_VERSION;
 use protocol::Str;
+use protocol::topics::{OFFSETS_TOPIC, TRANSACTIONS_TOPIC};
 
 use crate::config::values::BrokerValues;
 use crate::config::{Config, assignor};
