@@ -27,8 +27,9 @@ fn quorum(criterion: &mut Criterion) {
         Quorum::new(config, restored, world::stream(1, "quorum"), Now { mono: Monotonic(0), ..NOW }, &mut out);
     quorum.step(NOW, Event::Tick, &mut out);
     while let Some(effect) = out.pop() {
-        if let Effect::Send { correlation, request: Request::Vote(asked), .. } = effect {
-            let vote = VoteResponse { header: Header { error: None, epoch: asked.epoch, leader: None }, granted: true };
+        if let Effect::Send { correlation, request: Request::Vote(requested), .. } = effect {
+            let vote =
+                VoteResponse { header: Header { error: None, epoch: requested.epoch, leader: None }, granted: true };
             quorum.step(NOW, Event::Response { correlation, result: Ok(Response::Vote(vote)) }, &mut out);
         }
     }

@@ -9,7 +9,7 @@ use protocol::messages::{
 };
 use protocol::{ApiKey, Request, Str};
 use transport::ApiRanges;
-use transport::server::{Answer, RequestContext, RequestFrame, Service};
+use transport::server::{RequestContext, RequestFrame, Service, ServiceResponse};
 
 use crate::config::Config;
 use crate::config::values::BrokerValues;
@@ -38,18 +38,18 @@ impl Common {
         self.config.is_controller && matches!(&self.quorum.voters()[..], [only] if only.id == self.config.node_id)
     }
 
-    /// Answers requests that both kinds of listeners answer in the same way; `None` for any other request.
-    fn call(&self, apis: &[ServedApi], context: &RequestContext, frame: &RequestFrame) -> Option<Answer> {
+    /// Responds to requests that both kinds of listeners respond in the same way; `None` for any other request.
+    fn call(&self, apis: &[ServedApi], context: &RequestContext, frame: &RequestFrame) -> Option<ServiceResponse> {
         match context.api_key {
             ApiKey::ApiVersions => Some(self.api_versions(apis, context, frame)),
             ApiKey::DescribeConfigs => Some(decoded(context, frame, |request| {
-                context.answer(&handlers::configs::describe::handle(&self.image.load(), &self.config, &request))
+                context.respond(&handlers::configs::describe::handle(&self.image.load(), &self.config, &request))
             })),
             _ => handlers::absent::call(context, frame),
         }
     }
 
-    fn api_versions(&self, apis: &[ServedApi], context: &RequestContext, frame: &RequestFrame) -> Answer {
+    fn api_versions(&self, apis: &[ServedApi], context: &RequestContext, frame: &RequestFrame) -> ServiceResponse {
         decoded(context, frame, |request: ApiVersionsRequest| {
             let image = self.image.load();
             let mut finalized: Vec<(Str, i16)> =
@@ -58,14 +58,18 @@ impl Common {
             let epoch = image.offset().0;
             let version = context.api_version;
             let response = handlers::api_versions::handle(&self.release, apis, &finalized, epoch, &request, version);
-            context.answer(&response)
+            context.respond(&response)
         })
     }
 }
 
 /// Decodes a request and passes it to `then`.
-fn decoded<R: Request>(context: &RequestContext, frame: &RequestFrame, then: impl FnOnce(R) -> Answer) -> Answer {
-    handlers::read(context, frame).map_or(Answer::CLOSE, then)
+fn decoded<R: Request>(
+    context: &RequestContext,
+    frame: &RequestFrame,
+    then: impl FnOnce(R) -> ServiceResponse,
+) -> ServiceResponse {
+    handlers::read(context, frame).map_or(ServiceResponse::CLOSE, then)
 }
 
 /// The versions of requests that the listener passes to its service.
@@ -73,7 +77,7 @@ pub fn ranges(apis: &[ServedApi]) -> ApiRanges {
     apis.iter().map(|api| (api.key, (*api.served.start(), *api.served.end()))).collect()
 }
 
-/// Answers clients and followers.
+/// Responds to clients and followers.
 #[derive(Debug)]
 pub struct BrokerService {
     pub common: Common,
@@ -93,9 +97,9 @@ impl Service for BrokerService {
         is_node(client_id)
     }
 
-    fn call(&self, context: RequestContext, frame: RequestFrame) -> Answer {
-        if let Some(answer) = self.common.call(&self.common.release.broker_apis, &context, &frame) {
-            return answer;
+    fn call(&self, context: RequestContext, frame: RequestFrame) -> ServiceResponse {
+        if let Some(response) = self.common.call(&self.common.release.broker_apis, &context, &frame) {
+            return response;
         }
         let broker = &self.broker;
         match context.api_key {
@@ -123,12 +127,12 @@ impl Service for BrokerService {
                 let limit = usize::try_from(limit).unwrap_or(usize::MAX);
                 let image = self.common.image.load();
                 let listener = &context.listener;
-                context.answer(&handlers::describe_topic_partitions::handle(&image, listener, limit, &request))
+                context.respond(&handlers::describe_topic_partitions::handle(&image, listener, limit, &request))
             }),
             ApiKey::ListConfigResources => decoded(&context, &frame, |request| {
                 let image = self.common.image.load();
                 let version = context.api_version;
-                context.answer(&handlers::configs::describe::list(&image, &context.listener, &request, version))
+                context.respond(&handlers::configs::describe::list(&image, &context.listener, &request, version))
             }),
             ApiKey::IncrementalAlterConfigs => self.alter::<IncrementalAlterConfigsRequest>(&context, &frame),
             ApiKey::AlterConfigs => self.alter::<AlterConfigsRequest>(&context, &frame),
@@ -164,11 +168,11 @@ impl Service for BrokerService {
                 if broker.transactions && request.transactional_id.is_some() {
                     return handlers::transactions::producers::init(broker, &context, request);
                 }
-                context.answer(&handlers::init_producer_id::handle(&request, || self.link.take_producer_id()))
+                context.respond(&handlers::init_producer_id::handle(&request, || self.link.take_producer_id()))
             }),
             other => {
                 tracing::error!(api = %other, "no handler serves this request");
-                Answer::CLOSE
+                ServiceResponse::CLOSE
             }
         }
     }
@@ -176,7 +180,7 @@ impl Service for BrokerService {
 
 impl BrokerService {
     /// Requests about groups and their offsets.
-    fn groups(&self, context: &RequestContext, frame: &RequestFrame) -> Answer {
+    fn groups(&self, context: &RequestContext, frame: &RequestFrame) -> ServiceResponse {
         use handlers::groups::{commit, delete, describe, fetch, members};
         let broker = &self.broker;
         match context.api_key {
@@ -198,7 +202,7 @@ impl BrokerService {
     }
 
     /// Requests about transactions.
-    fn transactions(&self, context: &RequestContext, frame: &RequestFrame) -> Answer {
+    fn transactions(&self, context: &RequestContext, frame: &RequestFrame) -> ServiceResponse {
         use handlers::transactions::{describe, markers, offsets, partitions, producers};
         let broker = &self.broker;
         match context.api_key {
@@ -220,7 +224,7 @@ impl BrokerService {
         }
     }
 
-    fn find_coordinator(&self, context: &RequestContext, request: &FindCoordinatorRequest) -> Answer {
+    fn find_coordinator(&self, context: &RequestContext, request: &FindCoordinatorRequest) -> ServiceResponse {
         use handlers::find_coordinator::handle;
         let image = self.common.image.load();
         let version = context.api_version;
@@ -228,7 +232,7 @@ impl BrokerService {
         if let Some(missing) = missing {
             self.create_internal_topic(missing);
         }
-        context.answer(&response)
+        context.respond(&response)
     }
 
     /// A node that is the whole cluster has no brokers for the three replicas that are the default.
@@ -245,22 +249,26 @@ impl BrokerService {
         self.link.create_topic_in_background(topic);
     }
 
-    fn metadata(&self, context: &RequestContext, request: &MetadataRequest) -> Answer {
-        let asker = handlers::metadata::Asker {
+    fn metadata(&self, context: &RequestContext, request: &MetadataRequest) -> ServiceResponse {
+        let requester = handlers::metadata::Requester {
             listener: &context.listener,
             cluster_id: &self.common.cluster_id,
             auto_create: self.broker.config.auto_create_topics_enable,
             draw: context.correlation_id.unsigned_abs(),
             version: context.api_version,
         };
-        let outcome = handlers::metadata::handle(&self.common.image.load(), asker, request);
+        let outcome = handlers::metadata::handle(&self.common.image.load(), requester, request);
         if !outcome.to_create.is_empty() {
             self.link.create_topics_in_background(outcome.to_create);
         }
-        context.answer(&outcome.response)
+        context.respond(&outcome.response)
     }
 
-    fn alter<R: handlers::configs::alter::Alter>(&self, context: &RequestContext, frame: &RequestFrame) -> Answer {
+    fn alter<R: handlers::configs::alter::Alter>(
+        &self,
+        context: &RequestContext,
+        frame: &RequestFrame,
+    ) -> ServiceResponse {
         decoded(context, frame, |request: R| {
             let image = self.common.image.load();
             let values = BrokerValues::new(&image, &self.broker.config);
@@ -268,7 +276,7 @@ impl BrokerService {
         })
     }
 
-    fn describe_cluster(&self, context: &RequestContext, request: &DescribeClusterRequest) -> Answer {
+    fn describe_cluster(&self, context: &RequestContext, request: &DescribeClusterRequest) -> ServiceResponse {
         let response = handlers::describe_cluster::handle(
             &self.common.image.load(),
             &context.listener,
@@ -277,11 +285,11 @@ impl BrokerService {
             request,
             context.api_version,
         );
-        context.answer(&response)
+        context.respond(&response)
     }
 }
 
-/// Answers brokers and other controllers.
+/// Responds to brokers and other controllers.
 #[derive(Debug)]
 pub struct ControllerService {
     pub common: Common,
@@ -294,12 +302,12 @@ impl Service for ControllerService {
         is_node(client_id)
     }
 
-    fn call(&self, context: RequestContext, frame: RequestFrame) -> Answer {
-        if let Some(answer) = self.common.call(&self.common.release.controller_apis, &context, &frame) {
-            return answer;
+    fn call(&self, context: RequestContext, frame: RequestFrame) -> ServiceResponse {
+        if let Some(response) = self.common.call(&self.common.release.controller_apis, &context, &frame) {
+            return response;
         }
         match self.controller.call(&context, &frame) {
-            Some(answer) => answer,
+            Some(response) => response,
             None => self.quorum.call(context, frame),
         }
     }

@@ -87,14 +87,14 @@ impl Watcher {
     pub async fn look(&self) -> Vitals {
         let mut shards = Vec::new();
         if let Some((_, handle)) = &self.broker {
-            let mut answers = Vec::new();
+            let mut responses = Vec::new();
             for index in 0..handle.count() {
-                let (reply, answer) = oneshot::channel();
+                let (reply, response) = oneshot::channel();
                 handle.post(index, ShardMessage::Vitals(reply));
-                answers.push(answer);
+                responses.push(response);
             }
-            for answer in answers {
-                shards.extend(answer.await);
+            for response in responses {
+                shards.extend(response.await);
             }
         }
         Vitals {

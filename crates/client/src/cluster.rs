@@ -21,16 +21,16 @@ pub(crate) enum Coordinated {
     Transaction = 1,
 }
 
-/// Why no node gave an answer.
+/// Why no node gave a response.
 #[derive(Clone, Debug, thiserror::Error)]
 pub enum ClusterError {
     /// No node is known.
     #[error("no node is known")]
     NoNodes,
-    /// The last node asked did not answer.
+    /// The last node asked did not respond.
     #[error(transparent)]
     Rpc(#[from] RpcError),
-    /// The last node asked answered with an error.
+    /// The last node asked responded with an error.
     #[error("{0}")]
     Code(ErrorCode),
 }
@@ -118,7 +118,7 @@ impl Cluster {
         })
     }
 
-    /// Sends a request to one node after the other until one answers.
+    /// Sends a request to one node after the other until one responds.
     pub async fn ask_anybody<R: Request + Clone>(&self, request: &R) -> Result<R::Response, ClusterError> {
         let mut last = ClusterError::NoNodes;
         for channel in self.anybody() {

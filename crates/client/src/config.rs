@@ -116,7 +116,7 @@ pub enum ConfigError {
     },
 }
 
-/// The settings of a client. [`ClientConfig::new`] has Kafka's defaults. [`ClientConfig::fast`] has the time-outs of a
+/// The settings of a client. [`ClientConfig::new`] has Kafka's defaults. [`ClientConfig::fast`] has the timeouts of a
 /// scenario with `timers = "fast"`, in which a failover takes seconds.
 #[derive(Clone, Debug)]
 pub struct ClientConfig {
@@ -260,7 +260,7 @@ impl ClientConfig {
         }
     }
 
-    /// The time-outs of a scenario with `timers = "fast"`, and one request in flight.
+    /// The timeouts of a scenario with `timers = "fast"`, and one request in flight.
     pub fn fast(client_id: impl Into<Str>, bootstrap_servers: Vec<Address>) -> Self {
         Self {
             request_timeout: millis(1_000),

@@ -25,7 +25,9 @@ mod producer;
 mod refresh;
 mod transaction;
 
-pub use admin::{Admin, AdminError, ClusterDescription, NewTopic, OffsetAnswer, OffsetSpec};
+#[doc(hidden)]
+pub use admin::ListedOffset as OffsetAnswer;
+pub use admin::{Admin, AdminError, ClusterDescription, ListedOffset, NewTopic, OffsetSpec};
 pub use cluster::{Cluster, ClusterError};
 pub use config::{
     Acks, Assignor, AutoOffsetReset, ClientConfig, ConfigError, GroupProtocol, IsolationLevel, Partitioner,

@@ -1,7 +1,7 @@
 //! What a client knows of its cluster: brokers, topics and leaders.
 //!
-//! The leader epoch of a partition only rises as long as its topic has the same id. So the answer of a broker that lags
-//! behind does not replace a newer leader.
+//! The leader epoch of a partition only rises as long as its topic has the same id. So the response of a broker that
+//! lags behind does not replace a newer leader.
 
 use std::collections::BTreeMap;
 
@@ -132,7 +132,7 @@ fn merge(known: Option<&TopicMetadata>, topic: &MetadataResponseTopic) -> TopicM
     let same = known.filter(|known| known.id == topic.topic_id || topic.topic_id.is_zero());
     if !error.is_ok() && topic.partitions.is_empty() {
         // The partitions that are known stay, since the broker may only lag behind. If the topic is deleted, its
-        // leaders will answer with errors.
+        // leaders will respond with errors.
         return match same {
             Some(known) => TopicMetadata { error, ..known.clone() },
             None => TopicMetadata { id: topic.topic_id, error, partitions: BTreeMap::new() },

@@ -7,11 +7,11 @@ use rand_chacha::ChaCha8Rng;
 
 use crate::backoff::Backoff;
 
-/// Decides when to ask again: when an answer is wanted, or when the last one is old. There is at most one request at a
-/// time, and a rest after each answer.
+/// Decides when to ask again: when a response is wanted, or when the last one is old. There is at most one request at a
+/// time, and a rest after each response.
 #[derive(Default, Debug)]
 pub(crate) struct Refresh {
-    /// Whether an answer is wanted.
+    /// Whether a response is wanted.
     pub(crate) wanted: bool,
     running: bool,
     failures: u32,
@@ -20,7 +20,7 @@ pub(crate) struct Refresh {
 }
 
 impl Refresh {
-    /// A value for which an answer is wanted from the start.
+    /// A value for which a response is wanted from the start.
     pub(crate) fn wanted() -> Self {
         Self { wanted: true, ..Self::default() }
     }

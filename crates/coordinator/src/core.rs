@@ -153,7 +153,7 @@ impl Core {
         }
     }
 
-    /// Answers the requests whose commit takes too long. What they wrote may be committed later.
+    /// Responds to the requests whose commit takes too long. What they wrote may be committed later.
     pub fn give_up(&mut self) {
         if self.journal.give_up(self.now) > 0 {
             hooks::sometimes!("group_commit_timed_out");
@@ -166,7 +166,7 @@ impl Core {
         self.state.revert(from.plus(-1));
     }
 
-    /// Answers all requests that wait.
+    /// Responds to all requests that wait.
     pub fn refuse_all(&mut self, error: ErrorCode) {
         self.journal.refuse_all(error);
     }

@@ -1,4 +1,4 @@
-//! What a coordinator is told, and what its host must do.
+//! What a coordinator receives, and what its host must do.
 
 use std::sync::Arc;
 
@@ -12,7 +12,7 @@ use crate::request::{Request, Response};
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug)]
 pub struct Token(pub u64);
 
-/// What a coordinator is told.
+/// What a coordinator receives.
 #[derive(Clone, Debug)]
 pub enum Event {
     /// Batches of the log that this coordinator did not write, in their order, before [`Event::Elected`].
@@ -55,7 +55,7 @@ pub enum Effect {
 /// Effects in their order.
 pub type Effects = Vec<Effect>;
 
-/// What observers hear of a group.
+/// What observers learn of a group.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct GroupChange {
     pub group: Str,

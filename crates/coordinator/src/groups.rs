@@ -1,4 +1,4 @@
-//! Questions of administrators about groups of both kinds, and the deletion of groups.
+//! Requests of administrators about groups of both kinds, and the deletion of groups.
 
 use std::collections::BTreeSet;
 

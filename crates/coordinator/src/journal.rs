@@ -1,7 +1,7 @@
 //! The way of an operation into the log, and of its responses out of it.
 //!
-//! An operation writes records and answers requests. Its records lie in one batch, so that no reader of the log sees a
-//! part of them. Several operations share a batch until the host asks for it; one that belongs to a producer's
+//! An operation writes records and responds to requests. Its records lie in one batch, so that no reader of the log
+//! sees a part of them. Several operations share a batch until the host asks for it; one that belongs to a producer's
 //! transaction has its own. A response leaves when everything that the operation may have read is committed.
 
 use std::collections::VecDeque;
@@ -38,7 +38,7 @@ pub struct Journal<O: Output> {
     /// Invariant: in the order of their offsets and of their deadlines.
     waiting: VecDeque<Waiting<O::Response>>,
     pub out: Vec<O>,
-    /// The last operation that was too large, until the host has heard of it.
+    /// The last operation that was too large, until the host has learned of it.
     pub oversized: Option<Oversized>,
 }
 
@@ -226,7 +226,8 @@ impl<O: Output> Journal<O> {
         true
     }
 
-    /// Answers the requests whose commit takes too long. What they wrote may be committed later. Returns their number.
+    /// Responds to the requests whose commit takes too long. What they wrote may be committed later. Returns their
+    /// number.
     pub fn give_up(&mut self, now: Now) -> usize {
         let overdue = self.waiting.iter().take_while(|waiting| waiting.until <= now.mono).count();
         for Waiting { token, response, .. } in self.waiting.drain(..overdue) {
@@ -247,7 +248,7 @@ impl<O: Output> Journal<O> {
         self.next = from;
     }
 
-    /// Answers all requests that wait.
+    /// Responds to all requests that wait.
     pub fn refuse_all(&mut self, error: ErrorCode) {
         for Waiting { token, response, .. } in std::mem::take(&mut self.waiting) {
             self.reply_now(token, O::failed(response, error));

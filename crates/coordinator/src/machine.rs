@@ -12,7 +12,7 @@ use rand_chacha::ChaCha8Rng;
 
 use crate::alarms::Alarm;
 use crate::classic::subscription::subscription;
-use crate::classic::{CONSUMER, Group, Phase, leave_answer};
+use crate::classic::{CONSUMER, Group, Phase, leave_response};
 use crate::config::Config;
 use crate::consumer;
 use crate::core::Core;
@@ -213,7 +213,7 @@ impl Coordinator {
                     None if self.consumer.contains(&group) => {
                         Ok(self.consumer.leave_many(core, &mut self.classic, &group, &members))
                     }
-                    None => Ok(members.iter().map(|it| leave_answer(it, Err(ErrorCode::UnknownMemberId))).collect()),
+                    None => Ok(members.iter().map(|it| leave_response(it, Err(ErrorCode::UnknownMemberId))).collect()),
                 };
                 self.core.reply(token, Response::Leave(left));
                 self.consumer.end(&mut self.core, &mut self.classic, &group);

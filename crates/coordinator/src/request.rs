@@ -93,7 +93,7 @@ pub enum Response {
     Join(JoinGroupResponse),
     Sync(SyncGroupResponse),
     Heartbeat(HeartbeatResponse),
-    /// One answer for each member that the request names, or an error for all.
+    /// One response for each member that the request names, or an error for all.
     Leave(Result<Vec<MemberResponse>, ErrorCode>),
     ConsumerHeartbeat(ConsumerGroupHeartbeatResponse),
     /// The response to a commit, in a transaction or not.
@@ -215,7 +215,7 @@ pub fn commit_response(request: &OffsetCommitRequest, error: ErrorCode) -> Offse
     let topics = request.topics.iter().map(|topic| OffsetCommitResponseTopic {
         name: topic.name.clone(),
         topic_id: topic.topic_id,
-        partitions: topic.partitions.iter().map(|asked| partition(asked.partition_index)).collect(),
+        partitions: topic.partitions.iter().map(|requested| partition(requested.partition_index)).collect(),
         ..Default::default()
     });
     OffsetCommitResponse { topics: topics.collect(), ..Default::default() }

@@ -198,19 +198,19 @@ mod tests {
             (b"\xff\xfea", "begins as UTF-16"),
             (b"\xff\xfe\x00\x01binary", "begins as UTF-16"),
         ] {
-            let said = decode(bytes).expect_err(why);
-            assert!(said.contains(why), "{said}");
+            let reported = decode(bytes).expect_err(why);
+            assert!(reported.contains(why), "{reported}");
         }
     }
 
     #[test]
     fn characters_that_only_look_plain_are_named() {
         assert_eq!(look_alike("name = \"a\""), None);
-        let said = look_alike("name = “a”").expect("a quotation mark");
-        assert_eq!(said, "`“` (U+201C) is a typographic quotation mark, not \"");
+        let reported = look_alike("name = “a”").expect("a quotation mark");
+        assert_eq!(reported, "`“` (U+201C) is a typographic quotation mark, not \"");
         assert_eq!(look_alike("log.dirs\u{200b}").as_deref(), Some("U+200B cannot be seen"));
         assert_eq!(toml_hint("# “\na = 1\n", 6), None);
-        assert_eq!(toml_hint("a = “x”\nb = 1", 5).as_deref(), Some(&*said));
+        assert_eq!(toml_hint("a = “x”\nb = 1", 5).as_deref(), Some(&*reported));
         assert!(toml_hint("a = 1\nb = \"C:\\d\"", 12).is_some_and(|hint| hint.contains("single quotes")));
     }
 }

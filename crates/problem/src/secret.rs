@@ -15,7 +15,7 @@ pub fn is_secret(name: &str) -> bool {
         &["passw", "passphrase", "secret", "jaas", "credential", "apikey", "accesskey", "privatekey", "user.info"];
     const WORDS: &[&str] = &["pw", "pin", "jas", "jass"];
     const WORD_ENDS: &[&str] = &["pass", "pwd"];
-    const LAST_WORDS: &[&str] = &["key", "auth", "authorization", "license", "certificates", "chain"];
+    const SUFFIXES: &[&str] = &["key", "auth", "authorization", "license", "certificates", "chain"];
     const MISSPELLED: &[(&str, usize)] = &[("password", 2), ("passphrase", 2), ("secret", 1)];
     let name = name.to_lowercase().replace(['"', '\''], "");
     let name = without_own_names(name.trim());
@@ -30,7 +30,7 @@ pub fn is_secret(name: &str) -> bool {
         || PARTS.iter().any(|part| name.contains(part))
         || words().any(|word| WORDS.contains(&word) || is_misspelled(word))
         || words().any(|word| WORD_ENDS.iter().any(|end| word.ends_with(end)))
-        || words().next_back().is_some_and(|word| LAST_WORDS.contains(&word) || word.ends_with("token"))
+        || words().next_back().is_some_and(|word| SUFFIXES.contains(&word) || word.ends_with("token"))
 }
 
 /// The end of a path that begins with a name of the user's choice: `topics.password-resets.partitions` is no secret.

@@ -58,7 +58,7 @@ impl fmt::Debug for Timestamp {
 /// One reading of both of a host's clocks.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct Now {
-    /// For time-outs and deadlines.
+    /// For timeouts and deadlines.
     pub mono: Monotonic,
     /// For timestamps in records.
     pub wall: Timestamp,

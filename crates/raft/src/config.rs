@@ -106,13 +106,13 @@ impl Config {
 
     /// The pause before a voter that refused a pre-vote is asked again. A voter refuses while it still hears the
     /// leader, and some notice later than others that the leader is gone. Kafka waits for the next round, which is
-    /// another fetch time-out away. If two nodes ask for pre-votes at the same instant, one of them lets the other go
+    /// another fetch timeout away. If two nodes ask for pre-votes at the same instant, one of them lets the other go
     /// first for the same time.
     pub fn pre_vote_backoff(&self) -> Duration {
         self.election_timeout / 4
     }
 
-    /// How long a leader stays without fetches from a majority before it resigns: 1.5 fetch time-outs, in whole
+    /// How long a leader stays without fetches from a majority before it resigns: 1.5 fetch timeouts, in whole
     /// milliseconds.
     pub fn check_quorum_timeout(&self) -> Duration {
         Duration::from_millis(u64::try_from(self.fetch_timeout.as_millis() * 3 / 2).unwrap_or(u64::MAX))

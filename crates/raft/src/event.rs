@@ -19,7 +19,7 @@ pub type Correlation = u64;
 /// The number that the driver gives a request that it received.
 pub type RequestId = u64;
 
-/// What the machine is told.
+/// What the machine receives.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum Event {
     /// [`Quorum::deadline`](crate::Quorum::deadline) has come.
@@ -79,11 +79,11 @@ pub enum Event {
         /// The end and the bytes of each segment of the log, oldest first.
         segments: Vec<(Offset, u64)>,
     },
-    /// The host proposes an atomic batch. The machine answers with [`Effect::Proposed`] or [`Effect::Refused`].
+    /// The host proposes an atomic batch. The machine responds with [`Effect::Proposed`] or [`Effect::Refused`].
     Propose {
         /// The epoch of the host's last [`Effect::Elected`].
         epoch: LeaderEpoch,
-        /// The number for the answer.
+        /// The number for the response.
         ticket: ProposalId,
         /// Values of records; at least one.
         records: Vec<Bytes>,
@@ -109,7 +109,7 @@ pub enum Event {
 pub enum Failure {
     /// The connection failed, was refused, or broke.
     Disconnected,
-    /// No response came within the request time-out.
+    /// No response came within the request timeout.
     TimedOut,
     /// The other node does not support a version that can express the request.
     UnsupportedVersion,

@@ -4,19 +4,19 @@
 //! disk or socket and does not read records: time is an argument, and the results of IO come back as events.
 //!
 //! ```text
-//!                 election time-out                majority would                    majority
+//!                 election timeout                 majority would                    majority
 //!   Unattached ───────────────────► Prospective ───────────────────► Candidate ──────────────────► Leader
 //!      ▲  │                           ▲   │                             │                             │
-//!      │  │ leader known              │   │ refused or time-out:        │ time-out:                   │ resign, shutdown,
+//!      │  │ leader known              │   │ refused or timeout:         │ timeout:                    │ resign, shutdown,
 //!      │  ▼                           │   ▼ Follower or Unattached      ▼ Prospective                 ▼ check-quorum
 //!      │ Follower ────────────────────┘                                                            Resigned
-//!      │          fetch time-out                                                                      │ time-out
+//!      │          fetch timeout                                                                       │ timeout
 //!      └──────────────────────────────────────────────────────────────────────────────────────────────┘ epoch + 1
 //! ```
 //!
 //! A higher epoch leads from every state to Follower if its leader is known, otherwise to Unattached. `role` has the
 //! states with what they remember, `rules` what a node does in them. Only voters stand for election. Other nodes are
-//! observers, which are Unattached or Follower and have no time-outs.
+//! observers, which are Unattached or Follower and have no timeouts.
 //!
 //! | written before others learn of it ([`Effect::Persist`]) | not written |
 //! |---|---|

@@ -1,6 +1,6 @@
 //! [`Quorum`]: what all states have in common, the changes between them, and the order of the work in a step.
 //!
-//! A step handles one event. Then `drive` lets the current state act until nothing is left to do: time-outs, requests
+//! A step handles one event. Then `drive` lets the current state act until nothing is left to do: timeouts, requests
 //! that are due, and responses that can be sent.
 
 use protocol::{LeaderEpoch, Monotonic, NodeId, Now, Offset};
@@ -242,11 +242,11 @@ impl Quorum {
             Some(ErrorCode::UnknownLeaderEpoch) => return false,
             _ if header.epoch < self.election.epoch => return false,
             Some(ErrorCode::FencedLeaderEpoch | ErrorCode::NotLeaderOrFollower) => {
-                return self.hear_of(now, header.epoch, header.leader, out);
+                return self.learn_of(now, header.epoch, header.leader, out);
             }
-            _ if header.epoch > self.election.epoch => return self.hear_of(now, header.epoch, header.leader, out),
+            _ if header.epoch > self.election.epoch => return self.learn_of(now, header.epoch, header.leader, out),
             error => {
-                let news = self.hear_of(now, header.epoch, header.leader, out);
+                let news = self.learn_of(now, header.epoch, header.leader, out);
                 match error {
                     Some(ErrorCode::SnapshotNotFound | ErrorCode::PositionOutOfRange) => {
                         return self.on_snapshot_refused();
@@ -267,7 +267,7 @@ impl Quorum {
     }
 
     /// Another node named an epoch and perhaps its leader. Follows them if they are new, and returns whether they were.
-    pub(crate) fn hear_of(&mut self, now: Now, epoch: LeaderEpoch, leader: Option<NodeId>, out: &mut Effects) -> bool {
+    pub(crate) fn learn_of(&mut self, now: Now, epoch: LeaderEpoch, leader: Option<NodeId>, out: &mut Effects) -> bool {
         if epoch < self.election.epoch {
             return false;
         }
@@ -360,7 +360,7 @@ impl Quorum {
         Header { error, epoch: self.election.epoch, leader: self.election.leader }
     }
 
-    /// Draws a new election time-out.
+    /// Draws a new election timeout.
     pub(crate) fn draw_election_deadline(&mut self, now: Now) -> Monotonic {
         let base = u64::try_from(self.config.election_timeout.as_nanos()).unwrap_or(u64::MAX).max(1);
         now.mono + self.config.election_timeout + std::time::Duration::from_nanos(self.rng.random_range(0..base))
@@ -400,7 +400,7 @@ impl Quorum {
                     Request::Begin(_) => Response::Begin(header),
                     Request::End(_) => Response::End(header),
                     Request::Fetch(_) => self.fetch_refusal(ErrorCode::BrokerNotAvailable),
-                    Request::FetchSnapshot(request) => self.piece_answer(&request, header.error, 0, Piece::None),
+                    Request::FetchSnapshot(request) => self.piece_response(&request, header.error, 0, Piece::None),
                 };
                 out.push(Effect::Reply { to, response });
             }

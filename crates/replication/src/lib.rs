@@ -14,17 +14,25 @@ mod gather;
 mod partition;
 mod session;
 
-pub use fetcher::{Answer, FetchOrder, FetchPart, Fetcher, FetcherConfig, FetcherEffect, FetcherEvent};
+#[doc(hidden)]
+pub use fetcher::FetchOutcome as Answer;
+pub use fetcher::{FetchOrder, FetchOutcome, FetchPart, Fetcher, FetcherConfig, FetcherEffect, FetcherEvent};
 pub use gather::{
     FetchEnd, FetchGather, FetchGatherEffect, FetchGatherEvent, PartRead, ProduceGather, ProduceOutcome, ResponseRoom,
     share_out,
 };
+#[doc(hidden)]
+pub use partition::AlterResponse as AlterAnswer;
+#[doc(hidden)]
+pub use partition::ListedOffset as OffsetAnswer;
 pub use partition::{
-    AlterAnswer, AlterPartition, BatchFacts, BrokerState, Brokers, Diverging, Effect, Effects, Event, FetchFrom,
-    FetchPlan, FetchPosition, Fetched, Fired, FollowerFetch, ListOffsets, ListOffsetsPlan, LogFacts, OffsetAnswer,
+    AlterPartition, AlterResponse, BatchFacts, BrokerState, Brokers, Diverging, Effect, Effects, Event, FetchFrom,
+    FetchPlan, FetchPosition, Fetched, Fired, FollowerFetch, ListOffsets, ListOffsetsPlan, ListedOffset, LogFacts,
     Partition, PartitionConfig, PartitionState, ReadLimit, Role, Token, View, WatchKind,
 };
+#[doc(hidden)]
+pub use session::PartitionResponse as PartitionAnswer;
 pub use session::{
-    Begun, Due, FINAL_EPOCH, Held, INITIAL_EPOCH, PartitionAnswer, PartitionFetch, SessionCache, SessionEntry,
+    Begun, Due, FINAL_EPOCH, Held, INITIAL_EPOCH, PartitionFetch, PartitionResponse, SessionCache, SessionEntry,
     SessionId, SessionRequest, next_epoch,
 };

@@ -1,4 +1,4 @@
-//! Time-outs.
+//! Timeouts.
 
 use std::future::{Future, poll_fn};
 use std::pin::{Pin, pin};
@@ -12,7 +12,7 @@ use crate::timer::Sleep;
 
 /// The time was up before the future ended.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, thiserror::Error)]
-#[error("time-out")]
+#[error("timeout")]
 pub struct Elapsed;
 
 impl Env {

@@ -107,7 +107,8 @@ pub enum DiskOutput {
     /// Bytes were written from `at` on.
     Written { at: u64, len: u64 },
     /// Fewer bytes were written than were submitted, which write(2) allows at any time: `len` bytes from `at` on. The
-    /// submitter writes the `rest`. Operations that were submitted meanwhile, such as a sync, took effect before that.
+    /// submitter writes the `rest`. Operations that were submitted meanwhile, such as an fsync, took effect before
+    /// that.
     Short { at: u64, len: u64, rest: Chunks },
     /// Bytes were read.
     Read(Chunks),
@@ -291,7 +292,7 @@ impl Disk {
     }
 
     /// Replaces a small file so that a power loss leaves either the old or the new content. It writes a temporary file,
-    /// syncs it, renames it and syncs the directory.
+    /// fsyncs it, renames it and fsyncs the directory.
     pub async fn replace(&self, path: &str, content: Chunks) -> io::Result<()> {
         let temporary = format!("{path}.tmp");
         let file = self.open(&temporary, OpenMode::Truncate).await?;

@@ -47,7 +47,7 @@ impl Env {
         }
     }
 
-    /// The time of the monotonic clock alone, for time-outs and durations.
+    /// The time of the monotonic clock alone, for timeouts and durations.
     pub fn mono(&self) -> Monotonic {
         match self {
             Self::Os(process) => process.mono(),

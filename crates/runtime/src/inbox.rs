@@ -122,8 +122,8 @@ impl<T> std::fmt::Debug for Post<T> {
 }
 
 impl<T> Post<T> {
-    /// Sends a message even if the inbox is full. This is for completions and answers, which are bounded by the number
-    /// of their requests. If the receiver has been dropped, so is the message.
+    /// Sends a message even if the inbox is full. This is for completions and responses, which are bounded by the
+    /// number of their requests. If the receiver has been dropped, so is the message.
     pub fn post(&self, message: T) {
         let mut state = lock(&self.shared.state);
         if !state.open {

@@ -69,9 +69,9 @@ pub trait RawReader: Send {
 /// A frame of Kafka's protocol that is about to be written.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct Frame {
-    /// The API of the request, or of the request that the frame answers.
+    /// The API of the request, or of the request that the frame responds to.
     pub api: ApiKey,
-    /// Whether the frame is an answer.
+    /// Whether the frame is a response.
     pub is_answer: bool,
     /// Its length, with the size that stands before it.
     pub bytes: usize,

@@ -231,8 +231,8 @@ pub enum Observation {
     /// A request was refused because its leader epoch is older or newer than the broker's.
     EpochRefused { partition: TopicPartition, asked: LeaderEpoch, known: LeaderEpoch },
 
-    /// Reported by the world, never by a broker: a fault made an operation on this file fail (`error`), or spoilt bytes
-    /// of the file that had been called durable. `fault` is the fault's word.
+    /// Reported by the world, never by a broker: a fault made an operation on this file fail (`error`), or corrupted
+    /// bytes of the file that had been called durable. `fault` is the fault's word.
     DiskFault { fault: String, path: String, error: bool },
 
     /// A client did something that belongs in the trace.

@@ -41,9 +41,9 @@ pub enum Work {
     Send,
     /// A read from a socket.
     Receive,
-    /// An operation on a file or a directory, but no sync.
+    /// An operation on a file or a directory, but no fsync.
     File,
-    /// A sync of a file or a directory.
+    /// An fsync of a file or a directory.
     Sync,
 }
 

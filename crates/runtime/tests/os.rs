@@ -36,16 +36,16 @@ fn random_streams_depend_on_seed_and_purpose() {
 fn a_panic_ends_only_its_task_and_is_reported() {
     run(async |env: Env| {
         let Env::Os(process) = &env else { unreachable!("this arm") };
-        let told = Arc::new(Mutex::new(Vec::new()));
+        let reported = Arc::new(Mutex::new(Vec::new()));
         process.on_panic({
-            let told = Arc::clone(&told);
-            move |panic| told.lock().unwrap().push(panic.message.clone())
+            let reported = Arc::clone(&reported);
+            move |panic| reported.lock().unwrap().push(panic.message.clone())
         });
         assert_eq!(env.spawn("doomed", async { panic!("disk on fire") }).join().await, None::<()>);
-        while told.lock().unwrap().is_empty() {
+        while reported.lock().unwrap().is_empty() {
             tokio::task::yield_now().await;
         }
-        assert_eq!(*told.lock().unwrap(), ["disk on fire"]);
+        assert_eq!(*reported.lock().unwrap(), ["disk on fire"]);
         assert_eq!(process.panics()[0].task, "doomed");
         assert_eq!(env.spawn("other", async { 1 }).join().await, Some(1));
     });

@@ -28,7 +28,7 @@ pub enum Fate {
     /// A node acts on it.
     Acted,
     /// No node acts on it, but DescribeConfigs shows it.
-    Told,
+    Reported,
     /// It is left out.
     Dropped,
 }
@@ -67,7 +67,7 @@ pub fn check_property(property: &Property, given: &BTreeMap<String, Property>, p
         return Fate::Dropped;
     }
     if is_of_providers(name) {
-        return Fate::Told;
+        return Fate::Reported;
     }
     if is_used(name) {
         if !DIRECTORIES.contains(&name) {
@@ -79,7 +79,7 @@ pub fn check_property(property: &Property, given: &BTreeMap<String, Property>, p
     match names::of_node(name) {
         Standing::Acted | Standing::Idle => {
             problems.warning(name_at, format!("property `{name}` is Kafka's, and this version does not act on it"));
-            return Fate::Told;
+            return Fate::Reported;
         }
         Standing::Removed(removed) => gone(property, removed, given, problems),
         Standing::PlugIn => {

@@ -21,7 +21,7 @@ use tokio::io::{AsyncBufReadExt as _, AsyncRead, BufReader};
 use tokio::process::{Child, Command};
 
 use crate::arguments::{Arguments, LogFormat, Program};
-use crate::console::{USAGE, say, say_error};
+use crate::console::{USAGE, print_error, print_line};
 use crate::node::{ONE_REQUEST, READY};
 use crate::settings::{self, CONTROLLER_PORTS, DATA, LISTEN};
 
@@ -34,7 +34,7 @@ pub fn run(program: &Program, arguments: &Arguments, count: u16) -> ExitCode {
         match plan(&env, program, arguments, count) {
             Ok(plan) => Cluster::run(env, plan).await,
             Err(problem) => {
-                say_error(&problem);
+                print_error(&problem);
                 ExitCode::from(USAGE)
             }
         }
@@ -172,7 +172,7 @@ impl Cluster {
         let mut signals = match StopSignals::new() {
             Ok(signals) => signals,
             Err(error) => {
-                say_error(&format!("failed to listen to signals: {error}"));
+                print_error(&format!("failed to listen to signals: {error}"));
                 return ExitCode::FAILURE;
             }
         };
@@ -181,7 +181,7 @@ impl Cluster {
             Self { processes: vec![None; plan.arguments.len()], plan, ready: 0, stopping: None, failed: false };
         for index in 0..cluster.processes.len() {
             if let Err(error) = cluster.start(&env, index, &events) {
-                say_error(&format!("failed to start node {}: {error}", index + 1));
+                print_error(&format!("failed to start node {}: {error}", index + 1));
                 cluster.failed = true;
                 cluster.ask(Signal::Stop);
                 break;
@@ -204,13 +204,16 @@ impl Cluster {
         let name = if self.plan.prefixed { format!("b{} | ", index + 1) } else { String::new() };
         let out = child.stdout.take();
         let err = child.stderr.take();
-        let told = events.clone();
+        let reported = events.clone();
         let ready = events.clone();
         let of_out = name.clone();
         let of_err = name;
         let out = env.spawn("output", async move {
-            pass_on(out, |line| if line == READY { ready.post(Event::Ready) } else { say(&format!("{of_out}{line}")) })
-                .await;
+            pass_on(
+                out,
+                |line| if line == READY { ready.post(Event::Ready) } else { print_line(&format!("{of_out}{line}")) },
+            )
+            .await;
         });
         let err = env.spawn("errors", async move {
             pass_on(err, |line| {
@@ -223,7 +226,7 @@ impl Cluster {
             // The last lines of the node are passed on before its end is reported.
             out.join().await;
             err.join().await;
-            told.post(Event::Ended(index, ended));
+            reported.post(Event::Ended(index, ended));
         });
         Ok(())
     }
@@ -235,7 +238,7 @@ impl Cluster {
                     continue;
                 }
                 Either::Left((_, _)) if self.stopping.is_some() => {
-                    say_error("stopped hard by a second signal: the next start recovers the logs");
+                    print_error("stopped hard by a second signal: the next start recovers the logs");
                     self.failed = true;
                     self.ask(Signal::Kill);
                     continue;
@@ -265,8 +268,8 @@ impl Cluster {
         let Plan { introduction, data, bootstrap, .. } = &self.plan;
         let pid = |(index, process): (usize, &Option<u32>)| process.map(|pid| format!("b{} {pid}", index + 1));
         let pids: Vec<String> = self.processes.iter().enumerate().filter_map(pid).collect();
-        say(&format!("{introduction}, data in {}, processes {}", data.display(), pids.join(", ")));
-        say(&format!("connect with bootstrap.servers={bootstrap}"));
+        print_line(&format!("{introduction}, data in {}, processes {}", data.display(), pids.join(", ")));
+        print_line(&format!("connect with bootstrap.servers={bootstrap}"));
     }
 
     fn ended(&mut self, index: usize, how: std::io::Result<ExitStatus>) {
@@ -283,7 +286,7 @@ impl Cluster {
             _ if self.stopping.is_some() => format!("{left} still stopping"),
             _ => format!("{left} continue; to start it again:\n  {}", self.command(index)),
         };
-        say_error(&format!("node b{} ended ({how}): {rest}", index + 1));
+        print_error(&format!("node b{} ended ({how}): {rest}", index + 1));
     }
 
     fn command(&self, index: usize) -> String {
@@ -338,7 +341,7 @@ mod tests {
     #[test]
     fn each_node_advertises_its_own_port() {
         let dir = tempfile::tempdir().expect("a temporary directory");
-        let told = |sets: &[&str]| {
+        let reported = |sets: &[&str]| {
             let arguments = Arguments {
                 config: None,
                 sets: sets.iter().map(|set| (*set).to_owned()).collect(),
@@ -353,16 +356,16 @@ mod tests {
             let program = Program { name: "test", version: "0", words: &[] };
             let plan = os::run(dir.path(), None, |env| async move { plan(&env, &program, &arguments, 2) })?;
             let last = |words: &Vec<String>| {
-                let told = words.iter().rev().find_map(|word| word.strip_prefix("advertised.listeners="));
-                told.expect("each node is told").to_owned()
+                let reported = words.iter().rev().find_map(|word| word.strip_prefix("advertised.listeners="));
+                reported.expect("each node is told").to_owned()
             };
             Ok::<_, String>((plan.arguments.iter().map(last).collect::<Vec<_>>(), plan.bootstrap))
         };
         let outside = "advertised.listeners=CONTROLLER://c:1,PLAINTEXT://kafka.example.com:19092";
         let expected = ["PLAINTEXT://kafka.example.com:19092", "PLAINTEXT://kafka.example.com:19093"];
         let bootstrap = "kafka.example.com:19092,kafka.example.com:19093";
-        assert_eq!(told(&[outside]), Ok((expected.map(str::to_owned).to_vec(), bootstrap.to_owned())));
-        let last_port = told(&["advertised.listeners=PLAINTEXT://kafka.example.com:65535"]);
+        assert_eq!(reported(&[outside]), Ok((expected.map(str::to_owned).to_vec(), bootstrap.to_owned())));
+        let last_port = reported(&["advertised.listeners=PLAINTEXT://kafka.example.com:65535"]);
         assert!(last_port.is_err_and(|why| why.contains("leaves none for the other nodes")));
     }
 }

@@ -6,12 +6,12 @@ use std::io::Write as _;
 pub const USAGE: u8 = 2;
 
 /// Prints a line to standard output, which may be closed.
-pub fn say(line: &str) {
+pub fn print_line(line: &str) {
     let mut out = std::io::stdout().lock();
     drop(writeln!(out, "{line}").and_then(|()| out.flush()));
 }
 
-pub fn say_error(line: &str) {
+pub fn print_error(line: &str) {
     drop(writeln!(std::io::stderr(), "error: {line}"));
 }
 

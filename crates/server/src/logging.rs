@@ -97,14 +97,14 @@ mod tests {
 
     #[test]
     fn unknown_levels_and_parts_are_refused_with_suggestions() {
-        for (filter, said) in [
+        for (filter, reported) in [
             ("verbose", "there is no level `verbose`\n  levels: off, error, warn, info, debug, trace"),
             ("ifno", "did you mean `info`?"),
             ("info,brokr=debug", "there is no part `brokr`; did you mean `broker`?"),
             ("broker=loud", "there is no level `loud`"),
         ] {
             let why = targets(filter).expect_err(filter);
-            assert!(why.contains(said), "{why}");
+            assert!(why.contains(reported), "{why}");
         }
     }
 }

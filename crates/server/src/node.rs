@@ -14,7 +14,7 @@ use runtime::os::{self, DirLock, StopSignals};
 use storage::MetaProperties;
 
 use crate::arguments::{Arguments, Program};
-use crate::console::{say, say_error};
+use crate::console::{print_error, print_line};
 use crate::metrics;
 use crate::settings::Settings;
 
@@ -31,7 +31,7 @@ pub fn run(program: &Program, arguments: &Arguments, settings: Settings) -> Exit
     let lock = match lock {
         Ok(lock) => lock,
         Err(error) => {
-            say_error(&format!("{error}\n  another directory: --data DIR, or `log.dirs` in the configuration"));
+            print_error(&format!("{error}\n  another directory: --data DIR, or `log.dirs` in the configuration"));
             return ExitCode::FAILURE;
         }
     };
@@ -41,7 +41,7 @@ pub fn run(program: &Program, arguments: &Arguments, settings: Settings) -> Exit
 }
 
 /// Why the node ends.
-enum Asked {
+enum StopRequest {
     /// A signal of this name arrived.
     Stop(&'static str),
     /// The node cannot continue.
@@ -59,13 +59,13 @@ async fn live(program: &Program, arguments: &Arguments, settings: Settings, env:
     let mut config = settings.config;
     config.descriptors_max = os::descriptors_max();
     if let Err(problem) = look_ahead(&env, &config, arguments).await {
-        say_error(&problem);
+        print_error(&problem);
         return ExitCode::FAILURE;
     }
     let mut ends = match Ends::new(arguments.one_of_many) {
         Ok(ends) => ends,
         Err(error) => {
-            say_error(&format!("failed to listen to signals: {error}"));
+            print_error(&format!("failed to listen to signals: {error}"));
             return ExitCode::FAILURE;
         }
     };
@@ -77,26 +77,26 @@ async fn live(program: &Program, arguments: &Arguments, settings: Settings, env:
         }
         Either::Right((Ok(broker), _)) => broker,
         Either::Right((Err(error), _)) => {
-            say_error(&explained(&error, &config));
+            print_error(&explained(&error, &config));
             return ExitCode::FAILURE;
         }
     };
-    let asked = serve(program, arguments, &config, &mut broker, &mut ends).await;
-    match asked {
-        Asked::Failed(why) => {
-            say_error(&format!("node {} cannot continue: {why}", config.node_id));
+    let requested = serve(program, arguments, &config, &mut broker, &mut ends).await;
+    match requested {
+        StopRequest::Failed(why) => {
+            print_error(&format!("node {} cannot continue: {why}", config.node_id));
             ExitCode::FAILURE
         }
-        Asked::Stop(by) => {
+        StopRequest::Stop(by) => {
             tracing::info!(by, "stopping: leadership is handed over, logs are closed; another signal ends at once");
-            match select(pin!(ends.asked_again(&env)), pin!(broker.try_stop())).await {
+            match select(pin!(ends.requested_again(&env)), pin!(broker.try_stop())).await {
                 Either::Left((by, _)) => {
-                    say_error(&format!("stopped hard by a second signal ({by}): the next start recovers the logs"));
+                    print_error(&format!("stopped hard by a second signal ({by}): the next start recovers the logs"));
                     ExitCode::FAILURE
                 }
                 Either::Right((Err(error), _)) => {
                     let node = config.node_id;
-                    say_error(&format!(
+                    print_error(&format!(
                         "node {node} did not stop cleanly: {error}\n  the next start recovers the logs"
                     ));
                     ExitCode::FAILURE
@@ -117,11 +117,11 @@ async fn serve(
     config: &Config,
     broker: &mut Broker,
     ends: &mut Ends,
-) -> Asked {
+) -> StopRequest {
     if let Some(address) = &arguments.metrics
         && let Err(error) = metrics::serve(broker.watcher(), address.clone()).await
     {
-        return Asked::Failed(format!("metrics cannot listen at {address}: {error}"));
+        return StopRequest::Failed(format!("metrics cannot listen at {address}: {error}"));
     }
     let ready = if arguments.one_of_many { READY.to_owned() } else { introduction(program, config, broker) };
     let is_ready = broker.ready();
@@ -130,14 +130,14 @@ async fn serve(
         match select(failed, pin!(is_ready)).await {
             Either::Left((why, _)) => why,
             Either::Right(((), failed)) => {
-                say(&ready);
+                print_line(&ready);
                 failed.await
             }
         }
     });
     match select(pin!(ends.asked()), serving).await {
-        Either::Left((by, _)) => Asked::Stop(by),
-        Either::Right((why, _)) => Asked::Failed(why),
+        Either::Left((by, _)) => StopRequest::Stop(by),
+        Either::Right((why, _)) => StopRequest::Failed(why),
     }
 }
 
@@ -274,7 +274,7 @@ impl Ends {
 
 impl Ends {
     /// Waits for another request to stop, later than [`ONE_REQUEST`] from now.
-    async fn asked_again(&mut self, env: &Env) -> &'static str {
+    async fn requested_again(&mut self, env: &Env) -> &'static str {
         let first = env.mono();
         loop {
             let by = self.asked().await;

@@ -112,7 +112,7 @@ fn settle_file(file: Option<File>, command_line: &str) -> Read {
     let mut problems = Problems::default();
     let (mut given, sources) = gather(file, command_line, &mut problems);
     let resolved = resolve(&mut given, &mut problems);
-    let mut settling = Settling { given, told: Vec::new(), problems };
+    let mut settling = Settling { given, reported: Vec::new(), problems };
     let settings = settling.settle();
     let settings = settings.filter(|_| !settling.problems.has_errors());
     // What a placeholder stands for may be a secret.
@@ -203,7 +203,7 @@ fn typed(text: &str, source: usize, problems: &mut Problems) -> Vec<Property> {
 struct Settling {
     given: BTreeMap<String, Property>,
     /// Properties of Kafka that no node acts on. DescribeConfigs shows them.
-    told: Vec<(String, String)>,
+    reported: Vec<(String, String)>,
     problems: Problems,
 }
 
@@ -213,7 +213,7 @@ impl Settling {
         for (name, property) in &given {
             match check_property(property, &given, &mut self.problems) {
                 Fate::Acted => drop(self.given.insert(name.clone(), property.clone())),
-                Fate::Told => self.told.push((name.clone(), property.value.clone())),
+                Fate::Reported => self.reported.push((name.clone(), property.value.clone())),
                 Fate::Dropped => {}
             }
         }
@@ -240,7 +240,7 @@ impl Settling {
                 return None;
             }
         };
-        config.given.extend(std::mem::take(&mut self.told));
+        config.given.extend(std::mem::take(&mut self.reported));
         config.topic_defaults = inherited_from_file(|name| config.given.get(name).map(String::as_str));
         self.listeners(&mut config);
         self.voters(&config);
@@ -274,7 +274,7 @@ impl Settling {
                 _ => continue,
             };
             if upper != property.value {
-                self.told.push((name.clone(), std::mem::replace(&mut property.value, upper)));
+                self.reported.push((name.clone(), std::mem::replace(&mut property.value, upper)));
             }
         }
     }

@@ -15,7 +15,7 @@ use protocol::{BrokerEpoch, Chunks, Offset, TopicPartition, Uuid};
 use runtime::{DirEntry, Disk};
 
 use crate::config::{Cleaner, OpenHow};
-use crate::error::{DiskError, OpenError, spoilt};
+use crate::error::{DiskError, OpenError, describe_damage};
 use crate::names::{DirKind, FileName, Kind, join, partition_dir, renamed_dir};
 use crate::properties::MetaProperties;
 
@@ -127,7 +127,7 @@ impl LogDir {
         let properties = match dir.text(META_PROPERTIES).await? {
             None => None,
             Some(text) => Some(MetaProperties::parse(&text).map_err(|why| {
-                let why = spoilt(&text, why);
+                let why = describe_damage(&text, why);
                 malformed(
                     META_PROPERTIES,
                     format!(
@@ -234,7 +234,7 @@ impl LogDir {
     pub async fn checkpoint(&self, which: Checkpoint) -> Result<OffsetCheckpoint, OpenError> {
         let text = self.text(which.file()).await?.unwrap_or_default();
         OffsetCheckpoint::parse(text.as_bytes())
-            .map_err(|error| malformed(which.file(), spoilt(&text, error.to_string())))
+            .map_err(|error| malformed(which.file(), describe_damage(&text, error.to_string())))
     }
 
     async fn lenient(&self, which: Checkpoint, notes: &mut Vec<String>) -> Result<OffsetCheckpoint, OpenError> {
@@ -308,7 +308,7 @@ impl LogDir {
         let id = lines.next().and_then(|line| line.strip_prefix("topic_id: ")).and_then(Uuid::parse);
         match (version, id) {
             (Some("0"), Some(id)) => Ok(Some(id)),
-            _ => Err(malformed(&path, spoilt(&text, format!("`{}` names no topic", text.escape_debug())))),
+            _ => Err(malformed(&path, describe_damage(&text, format!("`{}` names no topic", text.escape_debug())))),
         }
     }
 

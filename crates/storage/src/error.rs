@@ -6,7 +6,7 @@ use std::sync::Arc;
 use log::BadBatch;
 use protocol::{LeaderEpoch, Offset};
 
-/// The answer of a disk that keeps its last room for other writes. A log that is being closed then does without the
+/// The response of a disk that keeps its last room for other writes. A log that is being closed then does without the
 /// files that [`Log::open`](crate::Log::open) can rebuild. For all other writes it means that the disk is full.
 #[derive(Debug, thiserror::Error)]
 #[error("no space left on the disk for a file that can be rebuilt")]
@@ -131,7 +131,7 @@ pub enum OpenError {
 }
 
 /// Describes the damage of a small file. A file that a power failure interrupted gets a message of its own.
-pub(crate) fn spoilt(text: &str, why: impl Into<String>) -> String {
+pub(crate) fn describe_damage(text: &str, why: impl Into<String>) -> String {
     if text.is_empty() {
         "it is empty, as a power failure leaves a file that was being written".to_owned()
     } else if text.bytes().all(|byte| byte == 0) {

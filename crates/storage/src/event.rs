@@ -119,7 +119,7 @@ pub enum LogEvent {
         ticket: Ticket,
         error: LogError,
     },
-    /// A write or a sync has failed. Nothing that was not durable before can be assumed to be, and the log takes no
+    /// A write or an fsync has failed. Nothing that was not durable before can be assumed to be, and the log takes no
     /// further requests. All pending requests have failed before this event.
     Broken {
         error: DiskError,

@@ -20,7 +20,7 @@ pub(crate) enum OpKind {
     Appended,
     /// A read of bytes for a request.
     Read(Ticket),
-    /// A sync of a segment, for the flush under way.
+    /// An fsync of a segment, for the flush under way.
     Synced(SegmentId),
     /// A step of writing an index file, for the flush under way.
     Index(SegmentId, Kind),
@@ -28,7 +28,7 @@ pub(crate) enum OpKind {
     Snapshot(Offset),
     /// The removal of a file that the flush under way does without.
     Omitted,
-    /// A sync of the directory, for the flush under way.
+    /// An fsync of the directory, for the flush under way.
     Named,
     /// A step of writing the leader epochs.
     Epochs,

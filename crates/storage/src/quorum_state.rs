@@ -7,7 +7,7 @@ use protocol::{Chunks, LeaderEpoch, NodeId, Uuid};
 use runtime::Disk;
 use serde::{Deserialize, Serialize};
 
-use crate::error::{DiskError, OpenError, spoilt};
+use crate::error::{DiskError, OpenError, describe_damage};
 use crate::names::join;
 
 /// The content of the file, in version 0 (static voters) or 1.
@@ -139,7 +139,7 @@ impl QuorumStateFile {
         };
         let text = String::from_utf8_lossy(&bytes);
         let state = QuorumState::parse(&text).map_err(|why| {
-            let why = spoilt(&text, why);
+            let why = describe_damage(&text, why);
             format!(
                 "{why}\n  it says whom this controller has voted for: once the other controllers have a leader, remove the file and start \
                  again; the vote of then counts no more"
@@ -148,7 +148,7 @@ impl QuorumStateFile {
         state.map(Some).map_err(|why| OpenError::Malformed { path: self.path.clone(), why })
     }
 
-    /// Makes `state` durable: temporary file, sync, rename, sync of the directory. Only one write may run at a time.
+    /// Makes `state` durable: temporary file, fsync, rename, fsync of the directory. Only one write may run at a time.
     pub async fn write(&self, state: &QuorumState) -> Result<(), DiskError> {
         let content = Chunks::from(state.print().into_bytes());
         let done = self.disk.replace(&self.path, content).await;

@@ -1,8 +1,8 @@
 //! Maps that remember their committed state.
 //!
-//! A machine that replicates its state through a log works with the records that it has written, answers clients with
-//! those that are committed, and reverts the others when it loses the log. [`TimelineMap`] and [`TimelineValue`] hold
-//! such state. Each write carries the offset of its record. [`TimelineMap::get`] reads the newest state,
+//! A machine that replicates its state through a log works with the records that it has written, responds to clients
+//! with those that are committed, and reverts the others when it loses the log. [`TimelineMap`] and [`TimelineValue`]
+//! hold such state. Each write carries the offset of its record. [`TimelineMap::get`] reads the newest state,
 //! [`TimelineMap::get_committed`] the state as of the last committed offset; [`TimelineMap::commit`] moves that offset,
 //! and [`TimelineMap::revert`] forgets what is above an offset.
 //!

@@ -1,8 +1,8 @@
 //! Both ends of a connection with Kafka's protocol.
 //!
 //! [`server::serve`] accepts connections and passes each request to a [`server::Service`], in order.
-//! [`client::Connection`] sends requests and matches their answers, and [`client::Channel`] keeps such a connection to
-//! one node alive. A frame is a rope of pieces from the socket to the log and back ([`frame`]), so that records are
+//! [`client::Connection`] sends requests and matches their responses, and [`client::Channel`] keeps such a connection
+//! to one node alive. A frame is a rope of pieces from the socket to the log and back ([`frame`]), so that records are
 //! never copied.
 //!
 //! Each end has one task for each connection and none for a request. This crate deliberately has no TLS and no SASL

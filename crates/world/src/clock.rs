@@ -72,13 +72,13 @@ impl HostClock {
         }
     }
 
-    /// Answers a process that reads only the monotonic clock.
+    /// Responds to a process that reads only the monotonic clock.
     pub fn monotonic(&self, now: u64) -> Monotonic {
         self.count(&self.mono_reads);
         Monotonic(self.mono(now))
     }
 
-    /// Answers a process that reads both clocks.
+    /// Responds to a process that reads both clocks.
     pub fn now(&self, now: u64) -> Now {
         self.count(&self.wall_reads);
         let mono = self.mono(now);

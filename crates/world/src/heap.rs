@@ -29,8 +29,8 @@ pub(crate) enum Scheduled {
     Reset(ConnId, usize),
     /// A SYN arrives.
     Syn(AttemptId),
-    /// The answer to a SYN arrives.
-    Answer(AttemptId, ConnectOutcome),
+    /// The response to a SYN arrives.
+    ConnectResult(AttemptId, ConnectOutcome),
     /// The last part of a handshake arrives at the listener, after it was lost this many times.
     Established(ConnId, u32),
     /// A disk operation completes.

@@ -52,7 +52,7 @@ pub struct Counters {
     pub bytes_written: u64,
     /// Bytes read from disks.
     pub bytes_read: u64,
-    /// Syncs of files and directories.
+    /// Fsyncs of files and directories.
     pub syncs: u64,
     pub observations: u64,
 }
@@ -181,7 +181,7 @@ impl Inner {
             Scheduled::Retransmit(pipe) => self.retransmit(pipe),
             Scheduled::Reset(conn, side) => self.reset_arrives(conn, side),
             Scheduled::Syn(attempt) => self.syn_arrives(attempt),
-            Scheduled::Answer(attempt, outcome) => self.answer_arrives(attempt, outcome),
+            Scheduled::ConnectResult(attempt, outcome) => self.connect_result_arrives(attempt, outcome),
             Scheduled::Established(conn, tries) => self.established(conn, tries),
             Scheduled::Disk(event) => self.disk_done(event),
             Scheduled::Fault(id, step) => self.fault_step(id, step),

@@ -108,8 +108,8 @@ impl World {
         })
     }
 
-    /// The bytes of a disk that faults have spoilt and that have not been written again: rotten bits, misdirected
-    /// sectors, and what a power loss took although a sync had called it durable.
+    /// The bytes of a disk that faults have corrupted and that have not been written again: rotten bits, misdirected
+    /// sectors, and what a power loss took although an fsync had called it durable.
     pub fn damage(&self, host: HostId, device: &str) -> Vec<Damage> {
         self.with(|inner| inner.host(host).devices.get(device).map(Device::damage).unwrap_or_default())
     }

@@ -3,7 +3,7 @@
 //! The project's own code uses [`Env`](runtime::Env), but a library may not: a hasher takes entropy, a log line takes
 //! the date. So every program with a world replaces these functions of the C library. Inside a world ([`within`]) the
 //! seed gives the entropy, the clocks stand still, and no thread can start. Everywhere else the C library's own
-//! functions answer.
+//! functions respond.
 //!
 //! On systems other than Linux nothing is intercepted. There only the comparison of two runs finds such a call.
 
@@ -46,7 +46,7 @@ mod linux {
     use crate::strays::{INSIDE, entropy};
 
     /// The time of every clock inside a world: 2020-01-01, in seconds since 1970.
-    const STANDING: libc::time_t = 1_577_836_800;
+    const FIXED_TIME: libc::time_t = 1_577_836_800;
 
     /// Defines a function that calls the C library's own function of this name. In a static program that function has
     /// another name.
@@ -90,7 +90,7 @@ mod linux {
             return unsafe { own_clock(clock, time) };
         }
         // SAFETY: the caller gives a place for the time.
-        unsafe { time.write(timespec { tv_sec: STANDING, tv_nsec: 0 }) };
+        unsafe { time.write(timespec { tv_sec: FIXED_TIME, tv_nsec: 0 }) };
         0
     }
 

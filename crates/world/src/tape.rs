@@ -44,7 +44,7 @@ impl<T> Tape<T> {
     }
 }
 
-/// A request or an answer that a process wrote to a connection. It need not have arrived.
+/// A request or a response that a process wrote to a connection. It need not have arrived.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct SentFrame {
     /// The true time.

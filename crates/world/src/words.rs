@@ -11,7 +11,7 @@ pub(crate) enum Kind {
     Retransmit,
     Reset,
     Syn,
-    Answer,
+    ConnectResult,
     Established,
     Disk,
     Observed,

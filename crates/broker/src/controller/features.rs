@@ -2,8 +2,8 @@
 //! a release.
 //!
 //! The controller first checks the other features. Then this node begins a new epoch, in which the log begins to name
-//! the voters. It leads again at once, and answers the request with NOT_CONTROLLER: the client repeats it and finds the
-//! level as requested.
+//! the voters. It leads again at once, and responds to the request with NOT_CONTROLLER: the client repeats it and finds
+//! the level as requested.
 
 use metadata::controller::features::level_refused;
 use metadata::controller::{Request, Response};

@@ -1,4 +1,4 @@
-//! The requests that the controller answers on its listener.
+//! The requests that the controller responds on its listener.
 //!
 //! A response is sent once its records are committed. Some requests name a timeout. As in Kafka it covers only the
 //! wait before the controller takes the request, not the commit: with 0 or less nothing is done.
@@ -14,7 +14,7 @@ use protocol::messages::{
 use protocol::{ApiKey, Chunks, Decoder, EncodeError, Encoder, ErrorCode, Message, NodeId, Str};
 use runtime::Env;
 use transport::RequestHeader;
-use transport::server::{Answer, Reply, RequestContext, RequestFrame, response_body};
+use transport::server::{Reply, RequestContext, RequestFrame, ServiceResponse, response_body};
 
 use super::features;
 use super::principal::read_principal;
@@ -23,7 +23,7 @@ use crate::authorizer::CLUSTER_OPERATIONS;
 use crate::config::Voter;
 use crate::quorum;
 
-/// Answers requests on the controller listener. Clones are cheap.
+/// Responds to requests on the controller listener. Clones are cheap.
 #[derive(Clone, Debug)]
 pub struct Rpc {
     pub env: Env,
@@ -38,22 +38,22 @@ pub struct Rpc {
 
 impl Rpc {
     /// Starts to process a request, in the order of arrival. `None` if the request is not for the controller.
-    pub fn call(&self, context: &RequestContext, frame: &RequestFrame) -> Option<Answer> {
+    pub fn call(&self, context: &RequestContext, frame: &RequestFrame) -> Option<ServiceResponse> {
         Some(match context.api_key {
             ApiKey::Envelope => match frame.decode::<EnvelopeRequest>(context.api_version) {
                 Ok(envelope) => self.envelope(context, envelope),
-                Err(_) => Answer::CLOSE,
+                Err(_) => ServiceResponse::CLOSE,
             },
             ApiKey::DescribeCluster => match frame.decode::<DescribeClusterRequest>(context.api_version) {
-                Ok(request) => context.answer(&self.describe_cluster(&request, context.api_version)),
-                Err(_) => Answer::CLOSE,
+                Ok(request) => context.respond(&self.describe_cluster(&request, context.api_version)),
+                Err(_) => ServiceResponse::CLOSE,
             },
             api => match Request::decode(api, &mut Decoder::new(frame.body()), context.api_version)? {
                 Ok(request) => {
                     let context = context.clone();
-                    let asked = self.ask(request);
-                    Answer::later(async move {
-                        match asked.await {
+                    let requested = self.ask(request);
+                    ServiceResponse::later(async move {
+                        match requested.await {
                             Some(response) => reply(&context, &response),
                             None => Reply::Close,
                         }
@@ -61,7 +61,7 @@ impl Rpc {
                 }
                 Err(error) => {
                     tracing::warn!(api = ?context.api_key, peer = %context.peer, %error, "request cannot be read");
-                    Answer::CLOSE
+                    ServiceResponse::CLOSE
                 }
             },
         })
@@ -73,18 +73,18 @@ impl Rpc {
             Request::UpdateFeatures(update) if features::concerns_quorum(&update) => {
                 Box::pin(features::update(self.controller.clone(), self.quorum.clone(), update))
             }
-            request => Box::pin(self.ask_controller(request)),
+            request => Box::pin(self.call_controller(request)),
         }
     }
 
-    fn ask_controller(&self, request: Request) -> impl Future<Output = Option<Response>> + Send + 'static {
-        let answer = match request.patience_ms() {
+    fn call_controller(&self, request: Request) -> impl Future<Output = Option<Response>> + Send + 'static {
+        let response = match request.patience_ms() {
             Some(..=0) => Err(request.refused(ErrorCode::RequestTimedOut)),
             _ => Ok(self.controller.ask(request)),
         };
         async move {
-            match answer {
-                Ok(answer) => answer.await.ok(),
+            match response {
+                Ok(response) => response.await.ok(),
                 Err(late) => Some(late),
             }
         }
@@ -92,8 +92,8 @@ impl Rpc {
 
     /// A client's request that a broker forwards. The response contains the errors of the client's request. If that
     /// request cannot be read or is not for the controller, the envelope itself gets the error.
-    fn envelope(&self, context: &RequestContext, envelope: EnvelopeRequest) -> Answer {
-        let failed = |code| context.answer(&envelope_failed(code));
+    fn envelope(&self, context: &RequestContext, envelope: EnvelopeRequest) -> ServiceResponse {
+        let failed = |code| context.respond(&envelope_failed(code));
         let frame = Chunks::from(envelope.request_data);
         let Ok((header, body_at)) = RequestHeader::parse(&frame) else {
             return failed(ErrorCode::UnsupportedVersion);
@@ -114,23 +114,23 @@ impl Rpc {
         };
         let Ok(request) = request else { return failed(ErrorCode::UnsupportedVersion) };
         let context = context.clone();
-        let asked = self.ask(request);
-        Answer::later(async move {
-            let Some(response) = asked.await else { return Reply::Close };
+        let requested = self.ask(request);
+        ServiceResponse::later(async move {
+            let Some(response) = requested.await else { return Reply::Close };
             let elsewhere = response.is_not_controller();
             enveloped(&context, &header, elsewhere, |out| response.encode(out, header.api_version))
         })
     }
 
-    /// The quorum answers this request. If this node does not lead, its response says so at the partition.
-    fn describe_quorum(&self, context: &RequestContext, header: RequestHeader, body: Chunks) -> Answer {
+    /// The quorum responds to this request. If this node does not lead, its response says so at the partition.
+    fn describe_quorum(&self, context: &RequestContext, header: RequestHeader, body: Chunks) -> ServiceResponse {
         let Ok(request) = DescribeQuorumRequest::decode(&mut Decoder::new(body), header.api_version) else {
-            return context.answer(&envelope_failed(ErrorCode::UnsupportedVersion));
+            return context.respond(&envelope_failed(ErrorCode::UnsupportedVersion));
         };
         let context = context.clone();
-        let asked = self.quorum.describe(&request, header.api_version);
-        Answer::later(async move {
-            let Some(response) = asked.await else { return Reply::Close };
+        let requested = self.quorum.describe(&request, header.api_version);
+        ServiceResponse::later(async move {
+            let Some(response) = requested.await else { return Reply::Close };
             let mut partitions = response.topics.iter().flat_map(|topic| &topic.partitions);
             let elsewhere = partitions.any(|it| it.error_code == ErrorCode::NotLeaderOrFollower.code());
             enveloped(&context, &header, elsewhere, |out| response.encode(out, header.api_version))

@@ -30,9 +30,9 @@ impl Handle {
 
     /// Sends a request, which is in the controller's inbox when this returns. The receiver fails if the process ends.
     pub fn ask(&self, request: Request) -> oneshot::Receiver<Response> {
-        let (reply, answer) = oneshot::channel();
+        let (reply, response) = oneshot::channel();
         self.0.post(Message::Request { request, reply });
-        answer
+        response
     }
 }
 
@@ -95,7 +95,7 @@ pub fn start_with(env: &Env, config: &Config, cluster_id: Str, found: Found) -> 
         env: env.clone(),
         machine: if config.conduct().is_kafka() { machine.like_kafka() } else { machine },
         quorum: None,
-        askers: BTreeMap::new(),
+        requesters: BTreeMap::new(),
         next_id: 0,
         replies: Replies::default(),
         effects: Effects::new(),
@@ -114,7 +114,7 @@ struct Driver {
     machine: Controller,
     quorum: Option<quorum::Handle>,
     /// The receiver of each response that is not sent yet.
-    askers: BTreeMap<RequestId, oneshot::Sender<Response>>,
+    requesters: BTreeMap<RequestId, oneshot::Sender<Response>>,
     next_id: u64,
     replies: Replies<(RequestId, Response)>,
     effects: Effects,
@@ -162,7 +162,7 @@ impl Driver {
             Message::Request { request, reply } => {
                 let id = RequestId(self.next_id);
                 self.next_id += 1;
-                self.askers.insert(id, reply);
+                self.requesters.insert(id, reply);
                 self.step(Event::Request { id, request });
             }
             Message::Disk(is_full) => self.is_disk_full = is_full,
@@ -176,7 +176,7 @@ impl Driver {
                 let last = state.snapshot.id.end.plus(-1);
                 self.machine.load(last, state.records.iter().map(|value| decode_record(last, value)));
                 self.changed = true;
-                self.tell_state();
+                self.report_state();
             }
             HostEvent::Replay(batches) => {
                 for (offset, value) in batches.iter().flat_map(|batch| &batch.records) {
@@ -184,7 +184,7 @@ impl Driver {
                     self.changed |= !matches!(record, MetadataRecord::NoOp(_));
                     self.machine.replay(*offset, &record);
                 }
-                self.tell_state();
+                self.report_state();
             }
             HostEvent::Elected { epoch, start } => self.step(Event::Elected { epoch, start }),
             HostEvent::Appended { ticket, last } => {
@@ -192,16 +192,16 @@ impl Driver {
             }
             HostEvent::Committed { offset } => {
                 self.step(Event::Committed { offset });
-                self.tell_state();
+                self.report_state();
                 for (id, response) in self.replies.committed(offset) {
-                    self.answer(id, response);
+                    self.respond(id, response);
                 }
             }
             HostEvent::Lost { epoch } => {
                 self.step(Event::Lost { epoch });
                 // The next leader may commit these records or not, so the senders must repeat their requests.
                 for (id, response) in self.replies.lost() {
-                    self.answer(id, response.refused(ErrorCode::NotController));
+                    self.respond(id, response.refused(ErrorCode::NotController));
                 }
             }
             // `Lost` handles these cases.
@@ -233,7 +233,7 @@ impl Driver {
                     quorum.propose(epoch, ticket.0, values);
                     replies.into_iter().for_each(|reply| self.replies.push(last, reply));
                 }
-                Effect::Reply { to, response, after } if after.is_none() => self.answer(to, response),
+                Effect::Reply { to, response, after } if after.is_none() => self.respond(to, response),
                 Effect::Reply { to, response, after } => self.replies.push(after, (to, response)),
             }
             self.env.after(point);
@@ -241,7 +241,7 @@ impl Driver {
     }
 
     /// Reports a digest of the state to observers once all of it is committed.
-    fn tell_state(&mut self) {
+    fn report_state(&mut self) {
         if !self.changed || !self.env.observed() {
             return;
         }
@@ -255,10 +255,10 @@ impl Driver {
         }
     }
 
-    fn answer(&mut self, id: RequestId, response: Response) {
-        let asker = self.askers.remove(&id).expect("every request is answered once");
+    fn respond(&mut self, id: RequestId, response: Response) {
+        let requester = self.requesters.remove(&id).expect("every request is answered once");
         // The sender may have stopped waiting.
-        drop(asker.send(response));
+        drop(requester.send(response));
     }
 }
 

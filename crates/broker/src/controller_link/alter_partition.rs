@@ -6,7 +6,7 @@ use metadata::LeaderRecovery;
 use protocol::messages::alter_partition_request::{AlterPartitionRequest, BrokerState, PartitionData, TopicData};
 use protocol::messages::alter_partition_response::{self, AlterPartitionResponse};
 use protocol::{BrokerEpoch, ErrorCode, LeaderEpoch, Monotonic, NodeId, PartitionEpoch, TopicIdPartition, Uuid};
-use replication::{AlterAnswer, AlterPartition};
+use replication::{AlterPartition, AlterResponse};
 use runtime::Inbox;
 
 use super::channel::{Attempt, ControllerChannel};
@@ -20,7 +20,7 @@ pub struct IsrChange {
     /// Whether the leader has recovered from an unclean election.
     pub recovery: LeaderRecovery,
     /// Called exactly once with the outcome, in the task of this file: it must not wait.
-    pub done: Box<dyn FnOnce(AlterAnswer) + Send>,
+    pub done: Box<dyn FnOnce(AlterResponse) + Send>,
 }
 
 impl std::fmt::Debug for IsrChange {
@@ -50,12 +50,12 @@ pub async fn run(node: NodeId, shared: Shared, mut channel: ControllerChannel, m
                 hooks::sometimes!("controller_moved");
             }
             Attempt::Answer(response) => {
-                answer(std::mem::take(&mut waiting), &response);
+                respond(std::mem::take(&mut waiting), &response);
                 continue;
             }
             Attempt::Hopeless(error) => {
                 tracing::error!(%error, "the request to alter partitions cannot be sent");
-                std::mem::take(&mut waiting).into_values().for_each(|alter| (alter.done)(AlterAnswer::Unknown));
+                std::mem::take(&mut waiting).into_values().for_each(|alter| (alter.done)(AlterResponse::Unknown));
                 continue;
             }
             Attempt::Again => {}
@@ -66,7 +66,7 @@ pub async fn run(node: NodeId, shared: Shared, mut channel: ControllerChannel, m
 
 fn add(waiting: &mut BTreeMap<TopicIdPartition, IsrChange>, alter: IsrChange) {
     if let Some(older) = waiting.insert(alter.partition, alter) {
-        (older.done)(AlterAnswer::Unknown);
+        (older.done)(AlterResponse::Unknown);
     }
 }
 
@@ -97,38 +97,38 @@ fn request(node: NodeId, epoch: BrokerEpoch, waiting: &BTreeMap<TopicIdPartition
     }
 }
 
-fn answer(waiting: BTreeMap<TopicIdPartition, IsrChange>, response: &AlterPartitionResponse) {
-    let mut answers: BTreeMap<TopicIdPartition, AlterAnswer> = BTreeMap::new();
+fn respond(waiting: BTreeMap<TopicIdPartition, IsrChange>, response: &AlterPartitionResponse) {
+    let mut responses: BTreeMap<TopicIdPartition, AlterResponse> = BTreeMap::new();
     if response.error_code == 0 {
         for topic in &response.topics {
             for partition in &topic.partitions {
                 let id = TopicIdPartition { topic_id: topic.topic_id, partition: partition.partition_index };
-                answers.insert(id, outcome(partition));
+                responses.insert(id, outcome(partition));
             }
         }
     }
     // If the whole request is refused, or the response omits a partition, the outcome is unknown.
     for (id, alter) in waiting {
-        (alter.done)(answers.remove(&id).unwrap_or(AlterAnswer::Unknown));
+        (alter.done)(responses.remove(&id).unwrap_or(AlterResponse::Unknown));
     }
 }
 
-fn outcome(partition: &alter_partition_response::PartitionData) -> AlterAnswer {
+fn outcome(partition: &alter_partition_response::PartitionData) -> AlterResponse {
     match ErrorCode::from_code(partition.error_code) {
-        ErrorCode::None => AlterAnswer::Committed {
+        ErrorCode::None => AlterResponse::Committed {
             leader: NodeId(partition.leader_id),
             leader_epoch: LeaderEpoch(partition.leader_epoch),
             partition_epoch: PartitionEpoch(partition.partition_epoch),
             isr: partition.isr.iter().copied().map(NodeId).collect(),
         },
-        ErrorCode::IneligibleReplica | ErrorCode::OperationNotAttempted => AlterAnswer::NotDone,
+        ErrorCode::IneligibleReplica | ErrorCode::OperationNotAttempted => AlterResponse::NotDone,
         ErrorCode::UnknownTopicId
         | ErrorCode::UnknownTopicOrPartition
         | ErrorCode::FencedLeaderEpoch
         | ErrorCode::InvalidUpdateVersion
         | ErrorCode::InvalidRequest
-        | ErrorCode::NewLeaderElected => AlterAnswer::Superseded,
-        _ => AlterAnswer::Unknown,
+        | ErrorCode::NewLeaderElected => AlterResponse::Superseded,
+        _ => AlterResponse::Unknown,
     }
 }
 
@@ -138,7 +138,7 @@ mod tests {
 
     use super::*;
 
-    type Outcomes = Arc<Mutex<Vec<(i32, AlterAnswer)>>>;
+    type Outcomes = Arc<Mutex<Vec<(i32, AlterResponse)>>>;
 
     fn wish(partition: i32, epoch: i32, outcomes: &Outcomes) -> IsrChange {
         let outcomes = Arc::clone(outcomes);
@@ -150,7 +150,7 @@ mod tests {
                 isr: vec![(NodeId(1), BrokerEpoch::NONE), (NodeId(2), BrokerEpoch(20))],
             },
             recovery: LeaderRecovery::Recovered,
-            done: Box::new(move |answer| outcomes.lock().expect("one thread").push((partition, answer))),
+            done: Box::new(move |response| outcomes.lock().expect("one thread").push((partition, response))),
         }
     }
 
@@ -160,7 +160,7 @@ mod tests {
         let mut waiting = BTreeMap::new();
         add(&mut waiting, wish(0, 7, &outcomes));
         add(&mut waiting, wish(0, 8, &outcomes));
-        assert_eq!(*outcomes.lock().expect("one thread"), [(0, AlterAnswer::Unknown)]);
+        assert_eq!(*outcomes.lock().expect("one thread"), [(0, AlterResponse::Unknown)]);
         let request = request(NodeId(1), BrokerEpoch(10), &waiting);
         let sent = &request.topics[0].partitions[0];
         assert_eq!((request.broker_epoch, sent.partition_epoch), (10, 8));
@@ -196,15 +196,15 @@ mod tests {
             }],
             ..Default::default()
         };
-        answer(waiting, &response);
-        let committed = AlterAnswer::Committed {
+        respond(waiting, &response);
+        let committed = AlterResponse::Committed {
             leader: NodeId(1),
             leader_epoch: LeaderEpoch(3),
             partition_epoch: PartitionEpoch(8),
             isr: vec![NodeId(1), NodeId(2)],
         };
         let expected =
-            [(0, committed), (1, AlterAnswer::NotDone), (2, AlterAnswer::Superseded), (3, AlterAnswer::Unknown)];
+            [(0, committed), (1, AlterResponse::NotDone), (2, AlterResponse::Superseded), (3, AlterResponse::Unknown)];
         assert_eq!(*outcomes.lock().expect("one thread"), expected);
     }
 }

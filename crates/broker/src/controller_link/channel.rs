@@ -1,8 +1,8 @@
 //! The connection to the active controller, which is the leader of the quorum as far as this node knows.
 //!
-//! The channel sends one request at a time. After a lost connection, a time-out or NOT_CONTROLLER it repeats the
-//! request to the leader that is then known. A time-out also closes the connection: otherwise the next request would
-//! have to wait for TCP's retransmissions.
+//! The channel sends one request at a time. After a lost connection, a timeout or NOT_CONTROLLER it repeats the request
+//! to the leader that is then known. A timeout also closes the connection: otherwise the next request would have to
+//! wait for TCP's retransmissions.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -19,7 +19,7 @@ use crate::quorum;
 pub struct ControllerOptions {
     /// The voters from the configuration, for a quorum that does not name them.
     pub voters: Vec<Voter>,
-    /// `controller.socket.timeout.ms`: after this time without an answer the connection is closed.
+    /// `controller.socket.timeout.ms`: after this time without a response the connection is closed.
     pub request_timeout: Duration,
     /// The pause before another attempt, and while no leader is known.
     pub retry_backoff: Duration,
@@ -88,7 +88,7 @@ impl ControllerChannel {
     ) -> Result<R::Response, ChannelError> {
         loop {
             match self.attempt(request, give_up).await {
-                Attempt::Answer(answer) if !refused(&answer) => return Ok(answer),
+                Attempt::Answer(response) if !refused(&response) => return Ok(response),
                 Attempt::Hopeless(error) => return Err(ChannelError::Rpc(error)),
                 Attempt::Answer(_) => hooks::sometimes!("controller_moved"),
                 Attempt::Again => {}
@@ -118,7 +118,7 @@ impl ControllerChannel {
         };
         let patience = until.since(self.env.mono());
         match connection.send_within(request, version, patience).await {
-            Ok(answer) => Attempt::Answer(answer),
+            Ok(response) => Attempt::Answer(response),
             Err(error) if error.is_disconnect() => {
                 hooks::sometimes!("controller_request_lost");
                 Attempt::Again

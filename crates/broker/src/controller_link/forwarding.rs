@@ -1,4 +1,4 @@
-//! Forwards requests that only the controller may answer. They travel in an Envelope, one at a time, and so do the
+//! Forwards requests that only the controller may respond. They travel in an Envelope, one at a time, and so do the
 //! topics that this broker creates because clients asked for them.
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -28,7 +28,7 @@ const CREATING_MAX: usize = 10_000;
 /// Why a forwarded request has no response.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum ForwardError {
-    /// No controller answered in time (REQUEST_TIMED_OUT). It may have carried out the request.
+    /// No controller responded in time (REQUEST_TIMED_OUT). It may have carried out the request.
     TimedOut,
     /// The controller does not have this version. The client's connection is closed.
     UnsupportedVersion,

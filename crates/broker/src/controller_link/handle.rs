@@ -4,7 +4,7 @@ use protocol::messages::create_topics_request::CreatableTopic;
 use protocol::{BrokerEpoch, Decoder, ErrorCode, Message as _, Request, Str, Uuid};
 use runtime::{Env, Observation, Post, inbox};
 use tokio::sync::oneshot;
-use transport::server::{Answer, RequestContext, RequestFrame};
+use transport::server::{RequestContext, RequestFrame, ServiceResponse};
 
 use super::alter_partition::{self, IsrChange};
 use super::channel::{ControllerChannel, ControllerOptions};
@@ -56,16 +56,16 @@ impl Handle {
         self.alters.post(alter);
     }
 
-    /// Sends a client's request to the active controller in an Envelope. The answer is the controller's response, or an
-    /// error response if there is none. The request is queued when this returns.
-    pub fn forward(&self, context: &RequestContext, frame: &RequestFrame) -> Answer {
-        let (reply, answer) = oneshot::channel();
+    /// Sends a client's request to the active controller in an Envelope. The response is the controller's response, or
+    /// an error response if there is none. The request is queued when this returns.
+    pub fn forward(&self, context: &RequestContext, frame: &RequestFrame) -> ServiceResponse {
+        let (reply, response) = oneshot::channel();
         let forward = forwarding::Forward::new(context, frame.whole().clone(), reply);
         self.forwards.post(forwarding::Message::Forward(Box::new(forward)));
         let context = context.clone();
         let frame = frame.clone();
-        Answer::later(async move {
-            let result = answer.await.unwrap_or(Err(forwarding::ForwardError::TimedOut));
+        ServiceResponse::later(async move {
+            let result = response.await.unwrap_or(Err(forwarding::ForwardError::TimedOut));
             forwarding::reply(&context, &frame, result)
         })
     }
@@ -83,10 +83,11 @@ impl Handle {
         let version = context.api_version;
         let client_id = Some(context.client_id.clone());
         let frame = request.to_frame(version, context.correlation_id, client_id).expect("a part of what was read");
-        let (reply, answer) = oneshot::channel();
+        let (reply, response) = oneshot::channel();
         self.forwards.post(forwarding::Message::Forward(Box::new(forwarding::Forward::new(context, frame, reply))));
         async move {
-            let body = answer.await.unwrap_or(Err(forwarding::ForwardError::TimedOut)).map_err(|error| error.code())?;
+            let body =
+                response.await.unwrap_or(Err(forwarding::ForwardError::TimedOut)).map_err(|error| error.code())?;
             R::Response::decode(&mut Decoder::new(body), version).map_err(|_| ErrorCode::UnknownServerError)
         }
     }
@@ -152,11 +153,11 @@ pub fn start(start: Start<'_>, on_fatal: OnFatal) -> Handle {
         timeout: Config::ms(numbers.request_timeout_ms),
     };
     env.spawn_detached("forwarding", forwarding::run(env.clone(), channel(), creating.clone(), auto, forward_inbox));
-    let (asker, askers) = inbox(usize::MAX);
-    let producer_ids = producer_ids::ProducerIds::new(asker);
+    let (requester, requesters) = inbox(usize::MAX);
+    let producer_ids = producer_ids::ProducerIds::new(requester);
     env.spawn_detached(
         "producer-ids",
-        producer_ids::run(env.clone(), node, shared.clone(), channel(), producer_ids.clone(), askers),
+        producer_ids::run(env.clone(), node, shared.clone(), channel(), producer_ids.clone(), requesters),
     );
     let life = registration::Life::new(&start, shared.clone(), channel(), producer_ids.clone(), on_fatal);
     let incarnation = life.incarnation();

@@ -1,5 +1,5 @@
 //! The link of a broker to the active controller: registration, heartbeats, fencing, controlled shutdown, and requests
-//! that only the controller can answer.
+//! that only the controller can respond.
 //!
 //! The other parts of the broker use a [`Handle`]: shards change ISRs, handlers forward requests, and every part can
 //! read the [`BrokerStatus`]. Four tasks do the work, each with its own connection, so that a slow request of one kind

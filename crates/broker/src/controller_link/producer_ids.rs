@@ -19,7 +19,7 @@ const GIVE_UP: Duration = Duration::from_secs(60);
 #[derive(Clone, Debug)]
 pub struct ProducerIds {
     known: Arc<Mutex<Blocks>>,
-    asker: Post<()>,
+    requester: Post<()>,
 }
 
 #[derive(Debug, Default)]
@@ -30,12 +30,12 @@ struct Blocks {
     few: i64,
     next: Option<Range<i64>>,
     /// Whether a block has been requested.
-    asked: bool,
+    requested: bool,
 }
 
 impl ProducerIds {
-    pub fn new(asker: Post<()>) -> Self {
-        Self { known: Arc::default(), asker }
+    pub fn new(requester: Post<()>) -> Self {
+        Self { known: Arc::default(), requester }
     }
 
     /// A new id. `None` if none is available; then a block has been requested.
@@ -49,20 +49,20 @@ impl ProducerIds {
             blocks.current = next;
         }
         let id = blocks.current.next();
-        self.ask_in_time(&mut blocks);
+        self.request_in_time(&mut blocks);
         id
     }
 
     /// Requests the first block early: librdkafka repeats a failed request for an id only after 1.5 s.
     pub fn foresee(&self) {
-        self.ask_in_time(&mut self.blocks());
+        self.request_in_time(&mut self.blocks());
     }
 
-    fn ask_in_time(&self, blocks: &mut Blocks) {
+    fn request_in_time(&self, blocks: &mut Blocks) {
         let left = blocks.current.end - blocks.current.start;
-        if left <= blocks.few && blocks.next.is_none() && !blocks.asked {
-            blocks.asked = true;
-            self.asker.post(());
+        if left <= blocks.few && blocks.next.is_none() && !blocks.requested {
+            blocks.requested = true;
+            self.requester.post(());
         }
     }
 
@@ -70,9 +70,9 @@ impl ProducerIds {
         lock(&self.known)
     }
 
-    fn answered(&self, block: Option<Range<i64>>) {
+    fn on_response(&self, block: Option<Range<i64>>) {
         let mut blocks = self.blocks();
-        blocks.asked = false;
+        blocks.requested = false;
         if block.is_some() {
             blocks.next = block;
         }
@@ -112,7 +112,7 @@ pub async fn run(
                 None
             }
         };
-        ids.answered(block);
+        ids.on_response(block);
     }
 }
 
@@ -122,19 +122,19 @@ mod tests {
 
     #[test]
     fn the_next_block_is_requested_once_and_in_time() {
-        let (post, mut asked) = runtime::inbox(10);
+        let (post, mut requested) = runtime::inbox(10);
         let ids = ProducerIds::new(post);
         ids.foresee();
         assert_eq!((ids.take(), ids.take()), (None, None), "none has come yet");
-        assert_eq!((asked.try_recv(), asked.try_recv()), (Some(()), None));
-        ids.answered(Some(5000..5020));
+        assert_eq!((requested.try_recv(), requested.try_recv()), (Some(()), None));
+        ids.on_response(Some(5000..5020));
         let first: Vec<_> = (0..18).filter_map(|_| ids.take()).collect();
         assert_eq!(first, (5000..5018).collect::<Vec<_>>());
-        assert_eq!((asked.try_recv(), asked.try_recv()), (Some(()), None));
-        ids.answered(None);
+        assert_eq!((requested.try_recv(), requested.try_recv()), (Some(()), None));
+        ids.on_response(None);
         assert_eq!(ids.take(), Some(5018));
-        assert_eq!(asked.try_recv(), Some(()), "what failed is asked for again");
-        ids.answered(Some(7000..7020));
+        assert_eq!(requested.try_recv(), Some(()), "what failed is asked for again");
+        ids.on_response(Some(7000..7020));
         assert_eq!([ids.take(), ids.take(), ids.take()], [Some(5019), Some(7000), Some(7001)]);
     }
 }

@@ -11,7 +11,7 @@
 //!
 //! A registration is repeated after each heartbeat interval until `initial.broker.registration.timeout.ms` is over. A
 //! controlled shutdown ends when the controller agrees, after five minutes, or (not with Kafka's conduct) when no
-//! controller has answered for the time of a session.
+//! controller has responded for the time of a session.
 //!
 //! The task sends one heartbeat at a time, and gives it up after an interval. If the controller no longer knows the
 //! registration (STALE_BROKER_EPOCH), another process has registered with the same id. The broker then goes on sending
@@ -76,7 +76,7 @@ pub enum Message {
     Ready,
     /// Repeat the registration.
     RegisterAgain,
-    /// Begin a controlled shutdown, and answer when it has ended.
+    /// Begin a controlled shutdown, and respond when it has ended.
     Shutdown(oneshot::Sender<()>),
 }
 
@@ -90,7 +90,7 @@ pub struct Life {
     /// How long a controlled shutdown goes on without a response.
     patience: Duration,
     /// The time of the last heartbeat response.
-    answered_at: Monotonic,
+    responded_at: Monotonic,
     registration: BrokerRegistrationRequest,
     producer_ids: ProducerIds,
     /// What each heartbeat says of the room for replicas.
@@ -161,7 +161,7 @@ impl Life {
             } else {
                 Config::ms(config.numbers.broker_session_timeout_ms)
             },
-            answered_at: Monotonic::default(),
+            responded_at: Monotonic::default(),
             registration,
             producer_ids,
             limit: ReplicaLimit::new(FileBudget::of(config).replicas, config.descriptors_max),
@@ -196,8 +196,8 @@ impl Life {
             let asked_at = self.env.mono();
             let until = (asked_at + self.interval).min(give_up);
             let not_controller = ErrorCode::NotController.code();
-            let answer = self.channel.ask(&self.registration, until, |it| it.error_code == not_controller).await;
-            let problem = match answer {
+            let result = self.channel.ask(&self.registration, until, |it| it.error_code == not_controller).await;
+            let problem = match result {
                 Ok(response) if response.error_code == 0 => {
                     let epoch = BrokerEpoch(response.broker_epoch);
                     self.shared.set(BrokerStatus { state: BrokerState::Recovery, epoch });
@@ -233,7 +233,7 @@ impl Life {
     async fn beat_until_stopped(&mut self, inbox: &mut Inbox<Message>) {
         loop {
             while let Some(message) = inbox.try_recv() {
-                self.hear(message);
+                self.on_message(message);
             }
             let sent_at = self.env.mono();
             if self.amends {
@@ -241,8 +241,8 @@ impl Life {
             }
             let answered = match self.beat().await {
                 Some(response) => {
-                    self.answered_at = self.env.mono();
-                    self.answered(&response)
+                    self.responded_at = self.env.mono();
+                    self.on_response(&response)
                 }
                 // After a failure the next heartbeat is sent an interval later, as in Kafka.
                 None => Some(self.interval),
@@ -275,12 +275,12 @@ impl Life {
         }
     }
 
-    /// Whether the controlled shutdown should end without the controller. If no controller has answered for the time of
-    /// a session, the session is over, and with it the purpose of a controlled shutdown. (Kafka waits five minutes.)
+    /// Whether the controlled shutdown should end without the controller. If no controller has responded for the time
+    /// of a session, the session is over, and with it the purpose of a controlled shutdown. (Kafka waits five minutes.)
     fn shutdown_is_hopeless(&self) -> bool {
         let now = self.env.mono();
         self.shutdown.as_ref().is_some_and(|Shutdown { since, .. }| {
-            now >= *since + SHUTDOWN_MAX || now >= self.answered_at.max(*since) + self.patience
+            now >= *since + SHUTDOWN_MAX || now >= self.responded_at.max(*since) + self.patience
         })
     }
 
@@ -290,7 +290,7 @@ impl Life {
         loop {
             match self.env.timeout_at(at, inbox.recv()).await {
                 Ok(Some(message)) => {
-                    if self.hear(message) {
+                    if self.on_message(message) {
                         return true;
                     }
                 }
@@ -301,7 +301,7 @@ impl Life {
     }
 
     /// Returns whether the message requires a heartbeat at once.
-    fn hear(&mut self, message: Message) -> bool {
+    fn on_message(&mut self, message: Message) -> bool {
         match message {
             Message::Ready => !std::mem::replace(&mut self.ready, true),
             Message::RegisterAgain => !std::mem::replace(&mut self.amends, true),
@@ -362,7 +362,7 @@ impl Life {
 
     /// Processes a heartbeat response. Returns the time from that heartbeat to the next one, or `None` if the broker
     /// may stop.
-    fn answered(&mut self, response: &BrokerHeartbeatResponse) -> Option<Duration> {
+    fn on_response(&mut self, response: &BrokerHeartbeatResponse) -> Option<Duration> {
         if response.is_caught_up {
             self.know_of_registration();
         }

@@ -1,5 +1,5 @@
-//! Answers requests for functions that this version does not have, as Kafka answers them without those functions: an
-//! authorizer, SASL, and changes of the quorum's voters.
+//! Responds to requests for functions that this version does not have, as Kafka responds to them without those
+//! functions: an authorizer, SASL, and changes of the quorum's voters.
 
 use protocol::messages::create_acls_response::AclCreationResult;
 use protocol::messages::delete_acls_response::DeleteAclsFilterResult;
@@ -9,58 +9,58 @@ use protocol::messages::{
     SaslAuthenticateRequest, SaslAuthenticateResponse, SaslHandshakeRequest, SaslHandshakeResponse,
 };
 use protocol::{ApiKey, ErrorCode, Str};
-use transport::server::{Answer, RequestContext, RequestFrame};
+use transport::server::{RequestContext, RequestFrame, ServiceResponse};
 
 use super::read;
 
 const NO_AUTHORIZER: Str = Str::from_static("this cluster has no authorizer");
 
-/// Answers a request for one of these functions; `None` for any other request.
-pub fn call(context: &RequestContext, frame: &RequestFrame) -> Option<Answer> {
-    let answer = match context.api_key {
-        ApiKey::DescribeAcls => read::<DescribeAclsRequest>(context, frame).map(|_| context.answer(&acls())),
-        ApiKey::CreateAcls => read::<CreateAclsRequest>(context, frame).map(|asked| {
+/// Responds to a request for one of these functions; `None` for any other request.
+pub fn call(context: &RequestContext, frame: &RequestFrame) -> Option<ServiceResponse> {
+    let response = match context.api_key {
+        ApiKey::DescribeAcls => read::<DescribeAclsRequest>(context, frame).map(|_| context.respond(&acls())),
+        ApiKey::CreateAcls => read::<CreateAclsRequest>(context, frame).map(|requested| {
             let refused = AclCreationResult {
                 error_code: ErrorCode::SecurityDisabled.code(),
                 error_message: Some(NO_AUTHORIZER),
                 ..Default::default()
             };
-            let results = vec![refused; asked.creations.len()];
-            context.answer(&CreateAclsResponse { results, ..Default::default() })
+            let results = vec![refused; requested.creations.len()];
+            context.respond(&CreateAclsResponse { results, ..Default::default() })
         }),
-        ApiKey::DeleteAcls => read::<DeleteAclsRequest>(context, frame).map(|asked| {
+        ApiKey::DeleteAcls => read::<DeleteAclsRequest>(context, frame).map(|requested| {
             let refused = DeleteAclsFilterResult {
                 error_code: ErrorCode::SecurityDisabled.code(),
                 error_message: Some(NO_AUTHORIZER),
                 ..Default::default()
             };
-            let filter_results = vec![refused; asked.filters.len()];
-            context.answer(&DeleteAclsResponse { filter_results, ..Default::default() })
+            let filter_results = vec![refused; requested.filters.len()];
+            context.respond(&DeleteAclsResponse { filter_results, ..Default::default() })
         }),
-        ApiKey::SaslHandshake => read::<SaslHandshakeRequest>(context, frame).map(|asked| {
+        ApiKey::SaslHandshake => read::<SaslHandshakeRequest>(context, frame).map(|requested| {
             let listener = &context.listener;
 let peer = &context.peer;
-let mechanism = &asked.mechanism;
+let mechanism = &requested.mechanism;
             tracing::warn!(%listener, %peer, %mechanism, "a client tried SASL, but this listener has no authentication: the client's security.protocol must be PLAINTEXT");
             let error_code = ErrorCode::IllegalSaslState.code();
-            context.answer(&SaslHandshakeResponse { error_code, ..Default::default() })
+            context.respond(&SaslHandshakeResponse { error_code, ..Default::default() })
         }),
         ApiKey::SaslAuthenticate => read::<SaslAuthenticateRequest>(context, frame).map(|_| {
-            context.answer(&SaslAuthenticateResponse {
+            context.respond(&SaslAuthenticateResponse {
                 error_code: ErrorCode::IllegalSaslState.code(),
                 error_message: Some(Str::from_static("this listener has no authentication")),
                 ..Default::default()
             })
         }),
         ApiKey::AddRaftVoter => {
-            read::<AddRaftVoterRequest>(context, frame).map(|_| context.answer(&add_voter()))
+            read::<AddRaftVoterRequest>(context, frame).map(|_| context.respond(&add_voter()))
         }
         ApiKey::RemoveRaftVoter => {
-            read::<RemoveRaftVoterRequest>(context, frame).map(|_| context.answer(&remove_voter()))
+            read::<RemoveRaftVoterRequest>(context, frame).map(|_| context.respond(&remove_voter()))
         }
         _ => return None,
     };
-    Some(answer.unwrap_or(Answer::CLOSE))
+    Some(response.unwrap_or(ServiceResponse::CLOSE))
 }
 
 /// The response to DescribeAcls.

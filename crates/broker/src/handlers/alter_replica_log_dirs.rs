@@ -8,7 +8,7 @@ use protocol::messages::alter_replica_log_dirs_response::{
 };
 use protocol::messages::{AlterReplicaLogDirsRequest, AlterReplicaLogDirsResponse};
 use protocol::{ErrorCode, NodeId, Str, TopicPartition, Uuid};
-use transport::server::{Answer, Reply, RequestContext};
+use transport::server::{Reply, RequestContext, ServiceResponse};
 
 use super::HandlerContext;
 use super::describe_log_dirs::{log_sizes, path};
@@ -18,13 +18,13 @@ use super::lookup::find;
 const NAME_MAX: usize = 215;
 
 /// Starts an AlterReplicaLogDirs request. The shards report which logs they have.
-pub fn call(broker: &HandlerContext, context: &RequestContext, request: AlterReplicaLogDirsRequest) -> Answer {
+pub fn call(broker: &HandlerContext, context: &RequestContext, request: AlterReplicaLogDirsRequest) -> ServiceResponse {
     let sizes = log_sizes(broker);
     let own = path(broker);
     let image = broker.image.load();
     let node = broker.config.node_id;
     let context = context.clone();
-    Answer::later(async move {
+    ServiceResponse::later(async move {
         let Some(sizes) = sizes.await else { return Reply::Close };
         let replicas = Replicas { image: &image, node, online: sizes.into_iter().map(|size| size.name).collect() };
         // If the request names a partition twice, the last directory counts.

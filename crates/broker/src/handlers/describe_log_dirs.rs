@@ -8,19 +8,19 @@ use protocol::messages::describe_log_dirs_response::{
 };
 use protocol::messages::{DescribeLogDirsRequest, DescribeLogDirsResponse};
 use runtime::{DiskSpace, inbox};
-use transport::server::{Answer, Reply, RequestContext};
+use transport::server::{Reply, RequestContext, ServiceResponse};
 
 use super::HandlerContext;
 use crate::shard::ShardMessage;
 use crate::shard::requests::describe::LogSize;
 
 /// Starts a DescribeLogDirs request. Every shard reports its partitions.
-pub fn call(broker: &HandlerContext, context: &RequestContext, request: DescribeLogDirsRequest) -> Answer {
+pub fn call(broker: &HandlerContext, context: &RequestContext, request: DescribeLogDirsRequest) -> ServiceResponse {
     let sizes = log_sizes(broker);
     let dir = path(broker);
     let disk = broker.env.disk(&broker.config.log_dir);
     let context = context.clone();
-    Answer::later(async move {
+    ServiceResponse::later(async move {
         let Some(sizes) = sizes.await else { return Reply::Close };
         context.reply(&respond(dir.into(), disk.space().await.ok(), &request, sizes))
     })
@@ -33,7 +33,7 @@ pub(super) fn path(broker: &HandlerContext) -> String {
 
 /// Asks all shards for their logs. The future gives `None` if a shard has ended.
 pub(super) fn log_sizes(broker: &HandlerContext) -> impl Future<Output = Option<Vec<LogSize>>> + Send + use<> {
-    // The inbox needs no bound: each shard sends one answer.
+    // The inbox needs no bound: each shard sends one response.
     let (reply, mut inbox) = inbox(usize::MAX);
     let shards = broker.shards.count();
     for shard in 0..shards {
@@ -55,11 +55,12 @@ fn respond(
     sizes: Vec<LogSize>,
 ) -> DescribeLogDirsResponse {
     let bytes = |bytes: Option<u64>| bytes.map_or(-1, |bytes| i64::try_from(bytes).unwrap_or(i64::MAX));
-    let asked: Option<BTreeSet<(&Str, i32)>> = request.topics.as_ref().map(|topics| {
+    let requested: Option<BTreeSet<(&Str, i32)>> = request.topics.as_ref().map(|topics| {
         topics.iter().flat_map(|topic| topic.partitions.iter().map(move |index| (&topic.topic, *index))).collect()
     });
-    let wanted =
-        |size: &LogSize| asked.as_ref().is_none_or(|asked| asked.contains(&(&size.name.topic, size.name.partition)));
+    let wanted = |size: &LogSize| {
+        requested.as_ref().is_none_or(|requested| requested.contains(&(&size.name.topic, size.name.partition)))
+    };
     let mut topics: BTreeMap<Str, BTreeMap<i32, DescribeLogDirsPartition>> = BTreeMap::new();
     for size in sizes.into_iter().filter(wanted) {
         let partition = DescribeLogDirsPartition {

@@ -12,7 +12,7 @@ use protocol::{ErrorCode, NodeId, Str, Uuid};
 use super::metadata::{INTERNAL, is_topic_name};
 use crate::authorizer::TOPIC_OPERATIONS;
 
-/// Answers from `image`; `limit` is `max.request.partition.size.limit`.
+/// Responds from `image`; `limit` is `max.request.partition.size.limit`.
 pub fn handle(
     image: &Image,
     listener: &str,
@@ -32,8 +32,8 @@ pub fn handle(
     {
         return refused(request);
     }
-    let asked = usize::try_from(request.response_partition_limit).unwrap_or(0);
-    let mut left = limit.min(asked).max(1);
+    let requested = usize::try_from(request.response_partition_limit).unwrap_or(0);
+    let mut left = limit.min(requested).max(1);
     let mut response = DescribeTopicPartitionsResponse::default();
     for name in names {
         let first = from.filter(|cursor| cursor.topic_name == name).map_or(0, |cursor| cursor.partition_index);

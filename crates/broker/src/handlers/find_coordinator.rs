@@ -2,8 +2,8 @@
 //!
 //! The coordinator of a group leads the group's partition of `__consumer_offsets`, that of a transactional id its
 //! partition of `__transaction_state`. The first request creates the topic. A broker that serves no transactions gives
-//! the answer that Kafka gives while a coordinator's partition has no leader: COORDINATOR_NOT_AVAILABLE, which clients
-//! retry.
+//! the response that Kafka gives while a coordinator's partition has no leader: COORDINATOR_NOT_AVAILABLE, which
+//! clients retry.
 
 use metadata::Image;
 use protocol::messages::create_topics_request::{CreatableTopic, CreatableTopicConfig};
@@ -65,7 +65,7 @@ pub fn handle(
         };
         return (response, missing);
     }
-    let answer = |key: &Str| {
+    let result = |key: &Str| {
         let (error, (node, host, port)) = parts(find(key));
         Coordinator {
             key: key.clone(),
@@ -77,7 +77,7 @@ pub fn handle(
             ..Default::default()
         }
     };
-    let coordinators = request.coordinator_keys.iter().map(answer).collect();
+    let coordinators = request.coordinator_keys.iter().map(result).collect();
     (FindCoordinatorResponse { coordinators, ..Default::default() }, missing)
 }
 
@@ -91,7 +91,7 @@ fn leader(image: &Image, listener: &str, topic: &str, key: &str) -> Found {
     Ok((id, endpoint.host.clone(), i32::from(endpoint.port)))
 }
 
-/// The answer for keys that have no coordinator here.
+/// The response for keys that have no coordinator here.
 fn other(key_type: i8, version: i16, key: &str) -> Found {
     match key_type {
         TRANSACTION => Err(ErrorCode::CoordinatorNotAvailable),
@@ -172,9 +172,9 @@ mod tests {
             coordinator_keys: vec!["a".into(), "".into()],
             ..Default::default()
         };
-        let answer = |key_type, version| handle(&Image::new(), "PLAINTEXT", &request(key_type), version, false);
+        let respond = |key_type, version| handle(&Image::new(), "PLAINTEXT", &request(key_type), version, false);
         let codes = |key_type, version| -> Vec<i16> {
-            answer(key_type, version).0.coordinators.iter().map(|answer| answer.error_code).collect()
+            respond(key_type, version).0.coordinators.iter().map(|response| response.error_code).collect()
         };
         assert_eq!(codes(3, 6), [42, 42]);
         assert_eq!(codes(2, 5), [42, 42]);
@@ -185,9 +185,9 @@ mod tests {
             ..Default::default()
         };
         assert_eq!(handle(&Image::new(), "PLAINTEXT", &share, 6, false).0.coordinators[0].error_code, 15);
-        assert_eq!(answer(7, 3).0.error_code, 42);
-        // The first question for a group creates the topic of the offsets, that for a transactional id the other one.
-        assert_eq!((answer(0, 0).0.node_id, answer(0, 0).1, answer(1, 0).1), (-1, Some(OFFSETS_TOPIC), None));
+        assert_eq!(respond(7, 3).0.error_code, 42);
+        // The first request for a group creates the topic of the offsets, that for a transactional id the other one.
+        assert_eq!((respond(0, 0).0.node_id, respond(0, 0).1, respond(1, 0).1), (-1, Some(OFFSETS_TOPIC), None));
         let transactional = handle(&Image::new(), "PLAINTEXT", &request(1), 0, true);
         assert_eq!((transactional.0.error_code, transactional.1), (15, Some(TRANSACTIONS_TOPIC)));
     }

@@ -22,7 +22,7 @@ pub struct Outcome {
 
 /// The circumstances of a request.
 #[derive(Clone, Copy, Debug)]
-pub struct Asker<'a> {
+pub struct Requester<'a> {
     /// The listener on which the request arrived. The response names the addresses of the same listener.
     pub listener: &'a str,
     pub cluster_id: &'a Str,
@@ -33,15 +33,18 @@ pub struct Asker<'a> {
     pub version: i16,
 }
 
+#[doc(hidden)]
+pub use Requester as Asker;
+
 /// Topics that only Kafka itself should use.
 pub(super) const INTERNAL: &[&str] = &[OFFSETS_TOPIC, TRANSACTIONS_TOPIC, SHARE_GROUPS_TOPIC];
 
-pub fn handle(image: &Image, asker: Asker<'_>, request: &MetadataRequest) -> Outcome {
+pub fn handle(image: &Image, requester: Requester<'_>, request: &MetadataRequest) -> Outcome {
     let brokers: Vec<MetadataResponseBroker> = image
         .brokers()
         .filter(|broker| !broker.fenced)
         .filter_map(|broker| {
-            let endpoint = broker.endpoints.get(asker.listener)?;
+            let endpoint = broker.endpoints.get(requester.listener)?;
             Some(MetadataResponseBroker {
                 node_id: broker.id.0,
                 host: endpoint.host.clone(),
@@ -51,13 +54,13 @@ pub fn handle(image: &Image, asker: Asker<'_>, request: &MetadataRequest) -> Out
             })
         })
         .collect();
-    let controller_id = if brokers.is_empty() { -1 } else { brokers[asker.draw as usize % brokers.len()].node_id };
-    let mut lookup = Lookup { image, asker, topics: Vec::new(), to_create: Vec::new() };
+    let controller_id = if brokers.is_empty() { -1 } else { brokers[requester.draw as usize % brokers.len()].node_id };
+    let mut lookup = Lookup { image, requester, topics: Vec::new(), to_create: Vec::new() };
     match &request.topics {
         None => lookup.all(),
-        Some(topics) if topics.is_empty() && asker.version == 0 => lookup.all(),
+        Some(topics) if topics.is_empty() && requester.version == 0 => lookup.all(),
         Some(topics) if topics.iter().any(|topic| !topic.topic_id.is_zero()) => {
-            if asker.version < 12 {
+            if requester.version < 12 {
                 topics.iter().for_each(|topic| {
                     let name = topic.name.clone().unwrap_or_default();
                     lookup.refuse(Some(name), topic.topic_id, ErrorCode::InvalidRequest);
@@ -74,7 +77,7 @@ pub fn handle(image: &Image, asker: Asker<'_>, request: &MetadataRequest) -> Out
             lookup.refuse(Some(name), topic.topic_id, ErrorCode::InvalidRequest);
         }),
         Some(topics) => {
-            let may_create = asker.auto_create && (asker.version < 4 || request.allow_auto_topic_creation);
+            let may_create = requester.auto_create && (requester.version < 4 || request.allow_auto_topic_creation);
             let mut seen = BTreeSet::new();
             for name in topics.iter().filter_map(|topic| topic.name.as_ref()) {
                 if seen.insert(name) {
@@ -89,7 +92,7 @@ pub fn handle(image: &Image, asker: Asker<'_>, request: &MetadataRequest) -> Out
     }
     let response = MetadataResponse {
         brokers,
-        cluster_id: Some(asker.cluster_id.clone()),
+        cluster_id: Some(requester.cluster_id.clone()),
         controller_id,
         topics,
         cluster_authorized_operations: if request.include_cluster_authorized_operations {
@@ -104,7 +107,7 @@ pub fn handle(image: &Image, asker: Asker<'_>, request: &MetadataRequest) -> Out
 
 struct Lookup<'a> {
     image: &'a Image,
-    asker: Asker<'a>,
+    requester: Requester<'a>,
     topics: Vec<MetadataResponseTopic>,
     to_create: Vec<Str>,
 }
@@ -155,12 +158,12 @@ impl Lookup<'_> {
 
     fn partition(&self, index: i32, state: &PartitionRegistration) -> MetadataResponsePartition {
         let reachable = |node: &NodeId| {
-            self.image.live_broker(*node).is_some_and(|broker| broker.endpoints.contains_key(self.asker.listener))
+            self.image.live_broker(*node).is_some_and(|broker| broker.endpoints.contains_key(self.requester.listener))
         };
         let ids = |nodes: &[NodeId]| nodes.iter().map(|node| node.0).collect::<Vec<i32>>();
         let (error, leader) = if reachable(&state.leader) {
             (ErrorCode::None, state.leader.0)
-        } else if self.asker.version >= 6 && self.image.live_broker(state.leader).is_some() {
+        } else if self.requester.version >= 6 && self.image.live_broker(state.leader).is_some() {
             (ErrorCode::ListenerNotFound, -1)
         } else {
             (ErrorCode::LeaderNotAvailable, -1)
@@ -176,7 +179,7 @@ impl Lookup<'_> {
             offline_replicas: ids(&offline),
             ..Default::default()
         };
-        if self.asker.version == 0 && error == ErrorCode::None {
+        if self.requester.version == 0 && error == ErrorCode::None {
             // Version 0 lists only live replicas, and reports an error if some are missing.
             let missing = |nodes: &[i32]| nodes.iter().any(|id| offline.contains(&NodeId(*id)));
             if missing(&partition.replica_nodes) || missing(&partition.isr_nodes) {
@@ -242,8 +245,9 @@ mod tests {
     }
 
     fn ask(version: i16, topics: Option<Vec<MetadataRequestTopic>>) -> Outcome {
-        let asker = Asker { listener: "PLAINTEXT", cluster_id: &Str::EMPTY, auto_create: true, draw: 5, version };
-        handle(&image(), asker, &MetadataRequest { topics, allow_auto_topic_creation: true, ..Default::default() })
+        let requester =
+            Requester { listener: "PLAINTEXT", cluster_id: &Str::EMPTY, auto_create: true, draw: 5, version };
+        handle(&image(), requester, &MetadataRequest { topics, allow_auto_topic_creation: true, ..Default::default() })
     }
 
     fn named(name: &str) -> MetadataRequestTopic {

@@ -1,7 +1,7 @@
 //! Handlers of requests: one file for each request.
 //!
 //! The `call` of a handler starts the work before it returns, so that the requests of one connection take effect in
-//! their order. The future in its answer only waits. Handlers that need nothing but the image answer at once.
+//! their order. The future in its response only waits. Handlers that need nothing but the image respond at once.
 
 pub mod absent;
 pub(crate) mod alter_replica_log_dirs;

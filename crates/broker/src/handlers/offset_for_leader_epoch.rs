@@ -4,40 +4,40 @@
 use protocol::messages::offset_for_leader_epoch_response::{EpochEndOffset, OffsetForLeaderTopicResult};
 use protocol::messages::{OffsetForLeaderEpochRequest, OffsetForLeaderEpochResponse};
 use protocol::{ErrorCode, LeaderEpoch, Offset, Uuid};
-use transport::server::{Answer, Reply, RequestContext, RequestFrame};
+use transport::server::{Reply, RequestContext, RequestFrame, ServiceResponse};
 
 use super::lookup::find;
-use super::scatter::{PartitionOutcome, Questions, respond_when_complete};
+use super::scatter::{PartitionOutcome, ShardRequests, respond_when_complete};
 use super::{HandlerContext, read};
 use crate::shard::ShardMessage;
 use crate::shard::requests::offsets::EpochEnd;
 
 /// Starts an OffsetForLeaderEpoch request.
-pub fn call(broker: &HandlerContext, context: &RequestContext, frame: &RequestFrame) -> Answer {
-    let Some(request) = read::<OffsetForLeaderEpochRequest>(context, frame) else { return Answer::CLOSE };
+pub fn call(broker: &HandlerContext, context: &RequestContext, frame: &RequestFrame) -> ServiceResponse {
+    let Some(request) = read::<OffsetForLeaderEpochRequest>(context, frame) else { return ServiceResponse::CLOSE };
     let image = broker.image.load();
     let mut partitions: Vec<PartitionOutcome<(LeaderEpoch, Offset)>> = Vec::new();
-    let mut questions = Questions::new(&broker.shards);
+    let mut requests = ShardRequests::new(&broker.shards);
     for topic in &request.topics {
-        for asked in &topic.partitions {
+        for requested in &topic.partitions {
             let mut outcome = None;
-            match find(&image, false, &topic.topic, Uuid::ZERO, asked.partition) {
+            match find(&image, false, &topic.topic, Uuid::ZERO, requested.partition) {
                 Err(error) => outcome = Some(Err(error)),
                 Ok(named) => {
-                    let question = EpochEnd {
+                    let shard_request = EpochEnd {
                         part: partitions.len(),
                         partition: named.id,
-                        current_leader_epoch: LeaderEpoch(asked.current_leader_epoch),
-                        leader_epoch: LeaderEpoch(asked.leader_epoch),
+                        current_leader_epoch: LeaderEpoch(requested.current_leader_epoch),
+                        leader_epoch: LeaderEpoch(requested.leader_epoch),
                     };
-                    questions.add(&broker.shards, &named, question);
+                    requests.add(&broker.shards, &named, shard_request);
                 }
             }
-            partitions.push(PartitionOutcome { topic: topic.topic.clone(), partition: asked.partition, outcome });
+            partitions.push(PartitionOutcome { topic: topic.topic.clone(), partition: requested.partition, outcome });
         }
     }
-    let answers = questions.ask(&broker.shards, |parts, reply| ShardMessage::EpochEnds { parts, reply });
-    respond_when_complete(context, partitions, answers, respond)
+    let responses = requests.ask(&broker.shards, |parts, reply| ShardMessage::EpochEnds { parts, reply });
+    respond_when_complete(context, partitions, responses, respond)
 }
 
 fn respond(context: &RequestContext, partitions: &[PartitionOutcome<(LeaderEpoch, Offset)>]) -> Reply {
@@ -48,7 +48,7 @@ fn respond(context: &RequestContext, partitions: &[PartitionOutcome<(LeaderEpoch
             Some(Err(error)) => (error, (LeaderEpoch::NONE, Offset::NONE)),
             None => (ErrorCode::UnknownServerError, (LeaderEpoch::NONE, Offset::NONE)),
         };
-        let answer = EpochEndOffset {
+        let result = EpochEndOffset {
             error_code: error.code(),
             partition: part.partition,
             leader_epoch: epoch.0,
@@ -56,10 +56,10 @@ fn respond(context: &RequestContext, partitions: &[PartitionOutcome<(LeaderEpoch
             ..Default::default()
         };
         match response.topics.last_mut().filter(|topic| topic.topic == part.topic) {
-            Some(topic) => topic.partitions.push(answer),
+            Some(topic) => topic.partitions.push(result),
             None => response.topics.push(OffsetForLeaderTopicResult {
                 topic: part.topic.clone(),
-                partitions: vec![answer],
+                partitions: vec![result],
                 ..Default::default()
             }),
         }

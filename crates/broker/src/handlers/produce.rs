@@ -22,11 +22,11 @@ use replication::{ProduceGather, ProduceOutcome};
 use runtime::{Alarm, Inbox, Observation, Turn, Work, inbox};
 use smallvec::SmallVec;
 use tokio::sync::oneshot;
-use transport::server::{Answer, Reply, RequestContext, RequestFrame};
+use transport::server::{Reply, RequestContext, RequestFrame, ServiceResponse};
 
 use super::lookup::{Named, current_leader, find};
 use super::metadata::INTERNAL;
-use super::scatter::Questions;
+use super::scatter::ShardRequests;
 use super::transactions::question;
 use super::{HandlerContext, read};
 use crate::shard::requests::produce::{Produce, ProducePart, ProduceReply};
@@ -42,22 +42,22 @@ const LISTED_MAX: usize = 1_000;
 /// By how many bytes the batches of one request may grow when they get their topics' codecs, before the last of them.
 const GROWTH_MAX: usize = 32 << 20;
 
-pub fn call(broker: &HandlerContext, context: &RequestContext, frame: &RequestFrame) -> Answer {
-    let Some(request) = read::<ProduceRequest>(context, frame) else { return Answer::CLOSE };
-    let time_out = Duration::from_millis(u64::try_from(request.timeout_ms).unwrap_or(0));
+pub fn call(broker: &HandlerContext, context: &RequestContext, frame: &RequestFrame) -> ServiceResponse {
+    let Some(request) = read::<ProduceRequest>(context, frame) else { return ServiceResponse::CLOSE };
+    let timeout = Duration::from_millis(u64::try_from(request.timeout_ms).unwrap_or(0));
     let bytes = frame.whole().len();
     let mut producing = Producing::new(broker.clone(), context.clone(), request.acks, bytes);
-    let mut questions = Questions::new(&broker.shards);
-    producing.take(request, &mut questions);
+    let mut requests = ShardRequests::new(&broker.shards);
+    producing.take(request, &mut requests);
     if !producing.slow.is_empty() || broker.shards.produce_order().has_waiting(context) {
-        return in_order(producing, questions, time_out, bytes);
+        return in_order(producing, requests, timeout, bytes);
     }
-    let inbox = producing.send(questions);
+    let inbox = producing.send(requests);
     if producing.sent.is_empty() {
         return producing.reply().into();
     }
-    Answer::later(async move {
-        producing.gather(time_out, inbox).await;
+    ServiceResponse::later(async move {
+        producing.gather(timeout, inbox).await;
         producing.reply()
     })
 }
@@ -65,10 +65,10 @@ pub fn call(broker: &HandlerContext, context: &RequestContext, frame: &RequestFr
 /// Goes on with a request of so many bytes in a task of its own, after the earlier requests of its connection.
 fn in_order(
     mut producing: Producing,
-    mut questions: Questions<ProducePart>,
-    time_out: Duration,
+    mut requests: ShardRequests<ProducePart>,
+    timeout: Duration,
     bytes: usize,
-) -> Answer {
+) -> ServiceResponse {
     let env = producing.broker.env.clone();
     let mut place = producing.broker.shards.produce_order().line_up(&producing.context);
     // A producer that expects no response may close its connection at once.
@@ -88,11 +88,11 @@ fn in_order(
                 // No property of the topic tells the producer why.
                 producing.partitions[index].invalid = checked.clone().err();
             }
-            producing.checked(index, checked, &mut questions);
+            producing.checked(index, checked, &mut requests);
         }
-        let inbox = producing.send(questions);
+        let inbox = producing.send(requests);
         drop(place);
-        producing.gather(time_out, inbox).await;
+        producing.gather(timeout, inbox).await;
         producing.reply()
     };
     let (mut sender, reply) = oneshot::channel();
@@ -107,7 +107,7 @@ fn in_order(
         };
         drop(sender.send(reply));
     });
-    Answer::later(async move { reply.await.unwrap_or(Reply::Close) })
+    ServiceResponse::later(async move { reply.await.unwrap_or(Reply::Close) })
 }
 
 /// A produce request that is being processed.
@@ -116,7 +116,7 @@ struct Producing {
     context: RequestContext,
     acks: i16,
     partitions: SmallVec<[ProducedPartition; 1]>,
-    /// For each question to a shard, the index of its partition in `partitions`.
+    /// For each request to a shard, the index of its partition in `partitions`.
     sent: SmallVec<[usize; 4]>,
     transaction: Option<Transactional>,
     /// The batches that take too long to check on the task of the connection, with their indexes in `partitions`.
@@ -156,8 +156,8 @@ impl Producing {
         }
     }
 
-    /// Checks the batches, except the slow ones, and adds the valid ones to the questions for the shards.
-    fn take(&mut self, request: ProduceRequest, questions: &mut Questions<ProducePart>) {
+    /// Checks the batches, except the slow ones, and adds the valid ones to the requests for the shards.
+    fn take(&mut self, request: ProduceRequest, requests: &mut ShardRequests<ProducePart>) {
         let image = self.broker.image.load();
         let by_id = self.context.api_version >= 13;
         let mut indexes = BTreeMap::new();
@@ -215,14 +215,14 @@ impl Producing {
             };
             let has_time = index == 0 || self.broker.env.mono().since(self.context.arrival) < CHECKING_MAX;
             match has_time.then(|| validate_if_quick(&batch, &rules)).flatten() {
-                Some(checked) => self.checked(index, checked, questions),
+                Some(checked) => self.checked(index, checked, requests),
                 None => self.slow.push((index, batch, rules)),
             }
         }
     }
 
     /// Takes the result of a batch's validation.
-    fn checked(&mut self, index: usize, checked: Result<Batch, Invalid>, questions: &mut Questions<ProducePart>) {
+    fn checked(&mut self, index: usize, checked: Result<Batch, Invalid>, requests: &mut ShardRequests<ProducePart>) {
         let part = &mut self.partitions[index];
         let batch = match checked {
             Ok(_) if self.room == 0 => {
@@ -237,7 +237,7 @@ impl Producing {
                 part.outcome = failed(error);
                 return;
             }
-            // The shard answers, because the response to a batch that breaks the log's rules has the log start.
+            // The shard responds, because the response to a batch that breaks the log's rules has the log start.
             Err(mut invalid) => {
                 let error = invalid.error;
                 invalid.records.truncate(self.listable.max(1));
@@ -254,16 +254,16 @@ impl Producing {
             part.appended_at = batch.header.max_timestamp;
         }
         let transaction = self.transaction.clone().filter(|_| is_transactional(&batch));
-        let question = ProducePart { part: self.sent.len(), partition: named.id, batch, transaction };
-        questions.add(&self.broker.shards, named, question);
+        let request = ProducePart { part: self.sent.len(), partition: named.id, batch, transaction };
+        requests.add(&self.broker.shards, named, request);
         self.sent.push(index);
     }
 
-    /// Passes the batches to the shards, which answer to the result.
-    fn send(&self, questions: Questions<ProducePart>) -> Inbox<ProduceReply> {
+    /// Passes the batches to the shards, which send their responses to the result.
+    fn send(&self, requests: ShardRequests<ProducePart>) -> Inbox<ProduceReply> {
         let acks = self.acks;
         let (reply, inbox) = inbox(usize::MAX);
-        questions
+        requests
             .send(&self.broker.shards, |parts| ShardMessage::Produce(Produce { acks, parts, reply: reply.clone() }));
         inbox
     }
@@ -305,8 +305,8 @@ impl Producing {
         Ok(rules)
     }
 
-    async fn gather(&mut self, time_out: Duration, mut inbox: Inbox<ProduceReply>) {
-        let mut gather = ProduceGather::new(self.sent.len(), time_out);
+    async fn gather(&mut self, timeout: Duration, mut inbox: Inbox<ProduceReply>) {
+        let mut gather = ProduceGather::new(self.sent.len(), timeout);
         let env = self.broker.env.clone();
         let mut alarm = Alarm::new(&env);
         while !gather.is_done() {
@@ -353,16 +353,16 @@ impl Producing {
         let mut response = ProduceResponse { responses: Vec::with_capacity(1), ..ProduceResponse::default() };
         let mut endpoints = BTreeMap::new();
         for part in &self.partitions {
-            let mut answer = part.answer();
-            if version < 11 && answer.error_code == ErrorCode::TransactionAbortable.code() {
-                answer.error_code = ErrorCode::InvalidTxnState.code();
+            let mut result = part.response();
+            if version < 11 && result.error_code == ErrorCode::TransactionAbortable.code() {
+                result.error_code = ErrorCode::InvalidTxnState.code();
             }
             if part.outcome.error == ErrorCode::NotLeaderOrFollower
                 && version >= 10
                 && let Some(named) = &part.known
                 && let Some(leader) = current_leader(&image, &self.context, named.id)
             {
-                answer.current_leader =
+                result.current_leader =
                     LeaderIdAndEpoch { leader_id: leader.id.0, leader_epoch: leader.epoch.0, ..Default::default() };
                 if let Some((endpoint, rack)) = leader.endpoint {
                     endpoints.insert(leader.id, node_endpoint(leader.id, &endpoint, rack));
@@ -370,11 +370,11 @@ impl Producing {
             }
             let same = |topic: &&mut TopicProduceResponse| topic.name == part.topic && topic.topic_id == part.topic_id;
             match response.responses.last_mut().filter(same) {
-                Some(topic) => topic.partition_responses.push(answer),
+                Some(topic) => topic.partition_responses.push(result),
                 None => response.responses.push(TopicProduceResponse {
                     name: part.topic.clone(),
                     topic_id: part.topic_id,
-                    partition_responses: vec![answer],
+                    partition_responses: vec![result],
                     ..Default::default()
                 }),
             }
@@ -391,7 +391,7 @@ impl Producing {
         }
         for part in &self.partitions {
             if let (ErrorCode::None, Some(reply), Some(named)) = (part.outcome.error, &part.reply, &part.known)
-                // Observers hear nothing of a deleted topic: a new topic may already have its name.
+                // Observers learn nothing of a deleted topic: a new topic may already have its name.
                 && image.topic(named.id.topic_id).is_some()
             {
                 self.broker.env.observe(Observation::Acknowledged {
@@ -407,13 +407,13 @@ impl Producing {
 }
 
 impl ProducedPartition {
-    fn answer(&self) -> PartitionProduceResponse {
+    fn response(&self) -> PartitionProduceResponse {
         let ProduceOutcome { error, base, log_start_offset } = self.outcome;
         // For a repeated batch Kafka returns the largest timestamp in the log, whatever the timestamp type of the topic
         // is.
         let repeated = self.reply.as_ref().and_then(|reply| reply.repeated);
         let appended_at = repeated.unwrap_or(self.appended_at);
-        let mut answer = PartitionProduceResponse {
+        let mut response = PartitionProduceResponse {
             index: self.partition,
             error_code: error.code(),
             base_offset: base.0,
@@ -424,8 +424,8 @@ impl ProducedPartition {
         if let Some(invalid) = &self.invalid
             && invalid.error == error
         {
-            answer.error_message = Some(invalid.message.as_str().into());
-            answer.record_errors = invalid
+            response.error_message = Some(invalid.message.as_str().into());
+            response.record_errors = invalid
                 .records
                 .iter()
                 .map(|(index, text)| BatchIndexAndErrorMessage {
@@ -435,7 +435,7 @@ impl ProducedPartition {
                 })
                 .collect();
         }
-        answer
+        response
     }
 }
 

@@ -1,36 +1,36 @@
-//! Requests about many partitions: sends one message to each shard that owns some of them, and waits for all answers.
+//! Requests about many partitions: sends one message to each shard that owns some of them, and waits for all responses.
 
 use protocol::{ErrorCode, Str};
 use runtime::{Inbox, Post, inbox};
 use smallvec::SmallVec;
-use transport::server::{Answer, Reply, RequestContext};
+use transport::server::{Reply, RequestContext, ServiceResponse};
 
 use super::lookup::Named;
 use crate::shard::{ShardMessage, Shards};
 
-/// Questions about partitions, sorted by the shards that own them.
-pub(super) struct Questions<Q>(SmallVec<[Vec<Q>; 2]>);
+/// Requests about partitions, sorted by the shards that own them.
+pub(super) struct ShardRequests<Q>(SmallVec<[Vec<Q>; 2]>);
 
-impl<Q> Questions<Q> {
+impl<Q> ShardRequests<Q> {
     pub(super) fn new(shards: &Shards) -> Self {
         Self((0..shards.count()).map(|_| Vec::new()).collect())
     }
 
-    /// Adds a question about a partition, and returns the shard that will answer it.
-    pub(super) fn add(&mut self, shards: &Shards, partition: &Named, question: Q) -> usize {
+    /// Adds a request about a partition, and returns the shard that will serve it.
+    pub(super) fn add(&mut self, shards: &Shards, partition: &Named, request: Q) -> usize {
         let shard = shards.owner(&partition.name, partition.id.partition);
         // Most requests have one or two for a shard, and a list that grows by itself takes room for four.
-        let questions = &mut self.0[shard];
-        if questions.capacity() == 0 {
-            questions.reserve_exact(2);
+        let requests = &mut self.0[shard];
+        if requests.capacity() == 0 {
+            requests.reserve_exact(2);
         }
-        questions.push(question);
+        requests.push(request);
         shard
     }
 
-    /// The questions for each shard that has some, in the order of the shards.
+    /// The requests for each shard that has some, in the order of the shards.
     pub(super) fn by_shard(&mut self) -> impl Iterator<Item = (usize, &mut Vec<Q>)> {
-        self.0.iter_mut().enumerate().filter(|(_, questions)| !questions.is_empty())
+        self.0.iter_mut().enumerate().filter(|(_, requests)| !requests.is_empty())
     }
 
     pub(super) fn count(&self) -> usize {
@@ -38,59 +38,59 @@ impl<Q> Questions<Q> {
     }
 
     pub(super) fn retain(&mut self, keep: impl Fn(&Q) -> bool) {
-        self.0.iter_mut().for_each(|questions| questions.retain(&keep));
+        self.0.iter_mut().for_each(|requests| requests.retain(&keep));
     }
 
     pub(super) fn clear(&mut self) {
         self.0.iter_mut().for_each(Vec::clear);
     }
 
-    /// Sends one message to each shard that has questions, in the order of the shards.
+    /// Sends one message to each shard that has requests, in the order of the shards.
     pub(super) fn send(self, shards: &Shards, message: impl Fn(Vec<Q>) -> ShardMessage) {
-        for (shard, questions) in self.0.into_iter().enumerate().filter(|(_, questions)| !questions.is_empty()) {
-            shards.post(shard, message(questions));
+        for (shard, requests) in self.0.into_iter().enumerate().filter(|(_, requests)| !requests.is_empty()) {
+            shards.post(shard, message(requests));
         }
     }
 
-    /// Like [`send`](Self::send), for messages whose questions get one answer each.
+    /// Like [`send`](Self::send), for messages whose requests get one response each.
     pub(super) fn ask<A>(
         self,
         shards: &Shards,
         message: impl Fn(Vec<Q>, Post<(usize, A)>) -> ShardMessage,
-    ) -> Answers<A> {
-        // The inbox needs no bound: each question gets one answer.
+    ) -> ShardResponses<A> {
+        // The inbox needs no bound: each request gets one response.
         let (reply, inbox) = inbox(usize::MAX);
         let outstanding = self.count();
-        self.send(shards, |questions| message(questions, reply.clone()));
-        Answers { inbox, outstanding }
+        self.send(shards, |requests| message(requests, reply.clone()));
+        ShardResponses { inbox, outstanding }
     }
 }
 
-/// The answers that are still missing. Each comes with the index that its question named.
-pub(super) struct Answers<A> {
+/// The responses that are still missing. Each comes with the index that its request named.
+pub(super) struct ShardResponses<A> {
     inbox: Inbox<(usize, A)>,
     outstanding: usize,
 }
 
-impl<A> Answers<A> {
-    /// Whether all answers have arrived.
+impl<A> ShardResponses<A> {
+    /// Whether all responses have arrived.
     pub(super) const fn is_complete(&self) -> bool {
         self.outstanding == 0
     }
 
-    /// The next answer; `None` when all have arrived. An error means that a shard has ended, and the process with it.
+    /// The next response; `None` when all have arrived. An error means that a shard has ended, and the process with it.
     pub(super) async fn next(&mut self) -> Result<Option<(usize, A)>, ShardGone> {
         if self.outstanding == 0 {
             return Ok(None);
         }
-        let answer = self.inbox.recv().await.ok_or(ShardGone)?;
+        let response = self.inbox.recv().await.ok_or(ShardGone)?;
         self.outstanding -= 1;
-        Ok(Some(answer))
+        Ok(Some(response))
     }
 }
 
-impl<T> Answers<Result<T, ErrorCode>> {
-    /// Waits for all answers, and gives each to its partition.
+impl<T> ShardResponses<Result<T, ErrorCode>> {
+    /// Waits for all responses, and gives each to its partition.
     pub(super) async fn fill(mut self, partitions: &mut [PartitionOutcome<T>]) -> Result<(), ShardGone> {
         while let Some((index, outcome)) = self.next().await? {
             partitions[index].outcome = Some(outcome);
@@ -99,7 +99,7 @@ impl<T> Answers<Result<T, ErrorCode>> {
     }
 }
 
-/// A shard ended before it answered.
+/// A shard ended before it responded.
 pub(super) struct ShardGone;
 
 /// A partition that a request names, and its outcome once it is known.
@@ -113,14 +113,14 @@ pub(super) struct PartitionOutcome<T, E = ErrorCode> {
 pub(super) fn respond_when_complete<T: Send + 'static>(
     context: &RequestContext,
     mut partitions: Vec<PartitionOutcome<T>>,
-    answers: Answers<Result<T, ErrorCode>>,
+    responses: ShardResponses<Result<T, ErrorCode>>,
     respond: fn(&RequestContext, &[PartitionOutcome<T>]) -> Reply,
-) -> Answer {
-    if answers.is_complete() {
+) -> ServiceResponse {
+    if responses.is_complete() {
         return respond(context, &partitions).into();
     }
     let context = context.clone();
-    Answer::later(async move {
-        answers.fill(&mut partitions).await.map_or(Reply::Close, |()| respond(&context, &partitions))
+    ServiceResponse::later(async move {
+        responses.fill(&mut partitions).await.map_or(Reply::Close, |()| respond(&context, &partitions))
     })
 }

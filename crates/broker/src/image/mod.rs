@@ -17,7 +17,7 @@
 //! committed. Observers recognize repetitions by their offsets.
 //!
 //! When a snapshot is due, the task gives the image to a writer. When the quorum receives a snapshot, it replaces the
-//! image, and subscribers hear the differences.
+//! image, and subscribers learn the differences.
 
 use std::sync::{Arc, Mutex};
 
@@ -69,7 +69,7 @@ impl ImageCell {
         self.with(|cell| cell.applied.unwrap_or(Offset::NONE))
     }
 
-    /// Publishes an image that was held back. The subscribers hear of it soon.
+    /// Publishes an image that was held back. The subscribers learn of it soon.
     pub fn release(&self) {
         let publisher = self.with(|cell| std::mem::take(&mut cell.held_back).then(|| cell.publisher.clone()).flatten());
         if let Some(publisher) = publisher {
@@ -119,8 +119,8 @@ pub fn start(env: &Env, node: NodeId, cell: ImageCell, subscribers: Vec<Subscrib
     env.spawn_detached("image", publisher.run(inbox));
     // Whether this node leads is decided when the high watermark advances, since all other nodes learn of that from the
     // leader.
-    let asked = leads.clone();
-    (Box::new(move |event| post.post(Message::Quorum(event, asked.now()))), leads)
+    let requested = leads.clone();
+    (Box::new(move |event| post.post(Message::Quorum(event, requested.now()))), leads)
 }
 
 /// Knows whether this node leads the quorum. The quorum starts after the publisher, so its handle arrives later.
@@ -172,16 +172,16 @@ struct Publisher {
 impl Publisher {
     async fn run(mut self, mut inbox: Inbox<Message>) {
         while let Some(first) = inbox.recv().await {
-            self.hear(first);
+            self.on_message(first);
             while let Some(next) = inbox.try_recv() {
-                self.hear(next);
+                self.on_message(next);
             }
             self.cell.with(|cell| cell.applied = Some(self.image.offset()));
             self.publish();
         }
     }
 
-    fn hear(&mut self, message: Message) {
+    fn on_message(&mut self, message: Message) {
         let Message::Quorum(event, leads) = message else { return };
         let high_watermark = match event {
             ImageEvent::Load { state, high_watermark } => {

@@ -4,7 +4,7 @@ use bytes::Bytes;
 use protocol::{LeaderEpoch, Offset, Timestamp};
 use raft::Snapshot;
 
-/// The number that a writer gives to a proposal. The answer repeats it.
+/// The number that a writer gives to a proposal. The response repeats it.
 pub type ProposalId = u64;
 
 /// A committed batch of the metadata log. A controller appends each batch atomically.

@@ -7,8 +7,8 @@
 //! ```
 //!
 //! While the host leads, it has already applied its own records when it proposed them, and receives only `Committed`.
-//! Therefore `told` may be ahead of `next`, but never behind it. The content of a snapshot is passed on as soon as it
-//! is known to be committed.
+//! Therefore `reported` may be ahead of `next`, but never behind it. The content of a snapshot is passed on as soon as
+//! it is known to be committed.
 
 use std::sync::Arc;
 
@@ -26,7 +26,7 @@ pub struct Feed {
     /// The image has received everything below this offset.
     next: Offset,
     /// The host has received everything below this offset. Invariant: >= `next`.
-    told: Offset,
+    reported: Offset,
     high_watermark: Offset,
     /// The epoch in which the host leads.
     leads: Option<LeaderEpoch>,
@@ -36,9 +36,9 @@ impl Feed {
     /// `state` is the content of the newest snapshot.
     pub fn new(host: Option<HostCallback>, image: ImageCallback, state: Option<State>) -> Self {
         let next = Offset::ZERO;
-        let told = Offset::ZERO;
+        let reported = Offset::ZERO;
         let high_watermark = Offset::ZERO;
-        Self { host, image, state, next, told, high_watermark, leads: None }
+        Self { host, image, state, next, reported, high_watermark, leads: None }
     }
 
     /// Replaces the log by a snapshot from the leader.
@@ -59,16 +59,16 @@ impl Feed {
         assert!(end >= self.next, "a snapshot of offset {end} for an image that is at {}", self.next);
         let state = Arc::new(state);
         self.next = end;
-        if self.told < end {
-            self.told = end;
-            self.tell(HostEvent::Load(Arc::clone(&state)));
+        if self.reported < end {
+            self.reported = end;
+            self.notify(HostEvent::Load(Arc::clone(&state)));
         }
         (self.image)(ImageEvent::Load { state, high_watermark });
         true
     }
 
     /// Sends an event to the host.
-    pub fn tell(&mut self, event: HostEvent) {
+    pub fn notify(&mut self, event: HostEvent) {
         if let Some(host) = &mut self.host {
             host(event);
         }
@@ -78,20 +78,20 @@ impl Feed {
     pub fn raise(&mut self, offset: Offset) {
         self.high_watermark = offset;
         if self.leads.is_some() {
-            self.told = offset;
-            self.tell(HostEvent::Committed { offset });
+            self.reported = offset;
+            self.notify(HostEvent::Committed { offset });
         }
     }
 
     pub fn elected(&mut self, epoch: LeaderEpoch, start: Offset) {
-        assert_eq!(start, self.told, "the host has not replayed everything below its first record");
+        assert_eq!(start, self.reported, "the host has not replayed everything below its first record");
         self.leads = Some(epoch);
-        self.tell(HostEvent::Elected { epoch, start });
+        self.notify(HostEvent::Elected { epoch, start });
     }
 
     pub fn lost(&mut self, epoch: LeaderEpoch) {
         assert_eq!(self.leads.take(), Some(epoch), "the host lost an epoch that it did not lead");
-        self.tell(HostEvent::Lost { epoch });
+        self.notify(HostEvent::Lost { epoch });
     }
 
     /// The range that has to be read from the log next, if there is one. The end is exclusive.
@@ -106,7 +106,7 @@ impl Feed {
 
     /// The host has replayed everything below this offset. Without a host, the image has.
     pub fn replayed(&self) -> Offset {
-        self.told
+        self.reported
     }
 
     /// Passes batches on.
@@ -115,12 +115,12 @@ impl Feed {
         assert_eq!(batches[0].base, self.next, "a gap in what is committed");
         self.next = last.last.plus(1);
         let batches: Arc<[CommittedBatch]> = batches.into();
-        if self.leads.is_none() && self.told < self.next {
+        if self.leads.is_none() && self.reported < self.next {
             // After the end of an epoch the host may already know the first of these batches.
-            let heard = batches.partition_point(|batch| batch.base < self.told);
+            let heard = batches.partition_point(|batch| batch.base < self.reported);
             let news = if heard == 0 { Arc::clone(&batches) } else { batches[heard..].into() };
-            self.told = self.next;
-            self.tell(HostEvent::Replay(news));
+            self.reported = self.next;
+            self.notify(HostEvent::Replay(news));
         }
         (self.image)(ImageEvent::Replay { batches, high_watermark: self.high_watermark });
     }
@@ -145,9 +145,9 @@ mod tests {
     }
 
     fn feed() -> (Feed, Arc<Mutex<Vec<String>>>) {
-        let told = Arc::new(Mutex::new(Vec::new()));
-        let host = Arc::clone(&told);
-        let image = Arc::clone(&told);
+        let reported = Arc::new(Mutex::new(Vec::new()));
+        let host = Arc::clone(&reported);
+        let image = Arc::clone(&reported);
         let host: HostCallback = Box::new(move |event| {
             let line = match event {
                 HostEvent::Load(state) => format!("load {}", state.snapshot.id.end),
@@ -169,12 +169,12 @@ mod tests {
             };
             image.lock().unwrap().push(line);
         });
-        (Feed::new(Some(host), image, None), told)
+        (Feed::new(Some(host), image, None), reported)
     }
 
     #[test]
     fn a_host_receives_its_own_records_once() {
-        let (mut feed, told) = feed();
+        let (mut feed, reported) = feed();
         feed.raise(Offset(3));
         feed.hand_on(vec![batch(0, 0), batch(1, 2)]);
         feed.elected(LeaderEpoch(1), Offset(3));
@@ -182,14 +182,14 @@ mod tests {
         feed.lost(LeaderEpoch(1));
         feed.raise(Offset(8));
         feed.hand_on(vec![batch(3, 4), batch(5, 7)]);
-        let told = told.lock().unwrap();
+        let reported = reported.lock().unwrap();
         let expected = ["replay 0..2", "image 0..2", "elected 3", "committed 5", "lost", "replay 5..7", "image 3..7"];
-        assert_eq!(*told, expected);
+        assert_eq!(*reported, expected);
     }
 
     #[test]
     fn a_snapshot_is_passed_on_once_it_is_committed() {
-        let (mut feed, told) = feed();
+        let (mut feed, reported) = feed();
         let id = SnapshotId { end: Offset(5), epoch: LeaderEpoch(1) };
         feed.replace(State { snapshot: Snapshot { id, size: 1, timestamp: Timestamp(0) }, records: Vec::new() });
         feed.raise(Offset(4));
@@ -198,6 +198,6 @@ mod tests {
         assert!(feed.load());
         assert_eq!(feed.wants(), Some((Offset(5), Offset(8))));
         feed.hand_on(vec![batch(5, 7)]);
-        assert_eq!(*told.lock().unwrap(), ["load 5", "image 5", "replay 5..7", "image 5..7"]);
+        assert_eq!(*reported.lock().unwrap(), ["load 5", "image 5", "replay 5..7", "image 5..7"]);
     }
 }

@@ -13,7 +13,7 @@ use protocol::{ApiKey, ErrorCode, LeaderEpoch, NodeId, Offset};
 use raft::{Request, Response};
 use runtime::{Address, Post, lock};
 use tokio::sync::oneshot;
-use transport::server::{Answer, Reply, RequestContext, RequestFrame};
+use transport::server::{Reply, RequestContext, RequestFrame, ServiceResponse};
 
 use super::committed::ProposalId;
 use super::message::{Message, Replied};
@@ -80,9 +80,9 @@ impl Handle {
     /// Raises `kraft.version` to 1, so that the metadata log names the voters from now on. This node, which must be the
     /// leader, begins a new epoch with their names. `Err` contains the reason if that is not possible.
     pub async fn name_voters(&self) -> Result<(), String> {
-        let (reply, answer) = oneshot::channel();
+        let (reply, response) = oneshot::channel();
         self.post.post(Message::NameVoters { reply });
-        answer.await.unwrap_or_else(|_| Err("the quorum has ended".to_owned()))
+        response.await.unwrap_or_else(|_| Err("the quorum has ended".to_owned()))
     }
 
     /// Asks the quorum to append `records` (framed values) as one atomic batch in `epoch`. [`HostEvent::Appended`] or
@@ -103,56 +103,58 @@ impl Handle {
         let _ = stopped.await; // an error means that it had already ended
     }
 
-    /// Answers Vote, BeginQuorumEpoch, EndQuorumEpoch, Fetch (of the metadata topic), FetchSnapshot, DescribeQuorum and
-    /// UpdateRaftVoter on the controller listener. Any other request closes the connection.
-    pub fn call(&self, context: RequestContext, frame: RequestFrame) -> Answer {
+    /// Responds to Vote, BeginQuorumEpoch, EndQuorumEpoch, Fetch (of the metadata topic), FetchSnapshot, DescribeQuorum
+    /// and UpdateRaftVoter on the controller listener. Any other request closes the connection.
+    pub fn call(&self, context: RequestContext, frame: RequestFrame) -> ServiceResponse {
         let version = context.api_version;
         match context.api_key {
             ApiKey::Vote => {
-                let Ok(request) = frame.decode::<VoteRequest>(version) else { return Answer::CLOSE };
+                let Ok(request) = frame.decode::<VoteRequest>(version) else { return ServiceResponse::CLOSE };
                 match self.identity.read_vote_request(&request) {
                     Ok(request) => self.ask(context, Request::Vote(request)),
-                    Err(error) => context.answer(&VoteResponse { error_code: error.code(), ..Default::default() }),
+                    Err(error) => context.respond(&VoteResponse { error_code: error.code(), ..Default::default() }),
                 }
             }
             ApiKey::BeginQuorumEpoch => {
-                let Ok(request) = frame.decode::<BeginQuorumEpochRequest>(version) else { return Answer::CLOSE };
+                let Ok(request) = frame.decode::<BeginQuorumEpochRequest>(version) else {
+                    return ServiceResponse::CLOSE;
+                };
                 match self.identity.read_begin_request(&request) {
                     Ok(request) => self.ask(context, Request::Begin(request)),
                     Err(error) => {
-                        context.answer(&BeginQuorumEpochResponse { error_code: error.code(), ..Default::default() })
+                        context.respond(&BeginQuorumEpochResponse { error_code: error.code(), ..Default::default() })
                     }
                 }
             }
             ApiKey::EndQuorumEpoch => {
-                let Ok(request) = frame.decode::<EndQuorumEpochRequest>(version) else { return Answer::CLOSE };
+                let Ok(request) = frame.decode::<EndQuorumEpochRequest>(version) else { return ServiceResponse::CLOSE };
                 match self.identity.read_end_request(&request) {
                     Ok(request) => self.ask(context, Request::End(request)),
                     Err(error) => {
-                        context.answer(&EndQuorumEpochResponse { error_code: error.code(), ..Default::default() })
+                        context.respond(&EndQuorumEpochResponse { error_code: error.code(), ..Default::default() })
                     }
                 }
             }
             ApiKey::Fetch => {
-                let Ok(request) = frame.decode::<FetchRequest>(version) else { return Answer::CLOSE };
+                let Ok(request) = frame.decode::<FetchRequest>(version) else { return ServiceResponse::CLOSE };
                 match self.identity.read_fetch_request(&request) {
                     Ok(request) => self.ask(context, Request::Fetch(request)),
-                    Err(error) => context.answer(&Identity::fetch_error(error)),
+                    Err(error) => context.respond(&Identity::fetch_error(error)),
                 }
             }
             ApiKey::FetchSnapshot => {
-                let Ok(request) = frame.decode::<FetchSnapshotRequest>(version) else { return Answer::CLOSE };
+                let Ok(request) = frame.decode::<FetchSnapshotRequest>(version) else { return ServiceResponse::CLOSE };
                 match self.identity.read_snapshot_request(&request) {
                     Ok(request) => self.ask(context, Request::FetchSnapshot(request)),
                     Err(error) => {
-                        context.answer(&FetchSnapshotResponse { error_code: error.code(), ..Default::default() })
+                        context.respond(&FetchSnapshotResponse { error_code: error.code(), ..Default::default() })
                     }
                 }
             }
             ApiKey::DescribeQuorum => {
-                let Ok(request) = frame.decode::<DescribeQuorumRequest>(version) else { return Answer::CLOSE };
+                let Ok(request) = frame.decode::<DescribeQuorumRequest>(version) else { return ServiceResponse::CLOSE };
                 let described = self.describe(&request, version);
-                Answer::later(async move {
+                ServiceResponse::later(async move {
                     match described.await {
                         Some(response) => context.reply(&response),
                         None => Reply::Close,
@@ -160,16 +162,16 @@ impl Handle {
                 })
             }
             ApiKey::UpdateRaftVoter => self.update_voter(&context, &frame),
-            _ => Answer::CLOSE,
+            _ => ServiceResponse::CLOSE,
         }
     }
 
-    fn ask(&self, context: RequestContext, request: Request) -> Answer {
-        let (reply, answer) = oneshot::channel();
+    fn ask(&self, context: RequestContext, request: Request) -> ServiceResponse {
+        let (reply, result) = oneshot::channel();
         self.post.post(Message::Request { request, reply });
         let identity = Arc::clone(&self.identity);
-        Answer::later(async move {
-            let Ok(Replied { response, records }) = answer.await else { return Reply::Close };
+        ServiceResponse::later(async move {
+            let Ok(Replied { response, records }) = result.await else { return Reply::Close };
             let version = context.api_version;
             match response {
                 Response::Vote(response) => context.reply(&identity.vote_response(&response, version)),
@@ -190,21 +192,21 @@ impl Handle {
         request: &DescribeQuorumRequest,
         version: i16,
     ) -> impl Future<Output = Option<DescribeQuorumResponse>> + Send + 'static {
-        let (reply, answer) = oneshot::channel();
+        let (reply, response) = oneshot::channel();
         self.post.post(Message::Describe { reply });
         let refused = describe_refused(request);
         let identity = Arc::clone(&self.identity);
         async move {
-            let description = answer.await.ok()?;
+            let description = response.await.ok()?;
             Some(refused.unwrap_or_else(|| identity.describe_response(description.as_ref(), version)))
         }
     }
 
     /// Followers send this request to every new leader, even if the voters are static. Kafka's leader stores it for an
     /// upgrade to dynamic voters, which this version does not have.
-    fn update_voter(&self, context: &RequestContext, frame: &RequestFrame) -> Answer {
+    fn update_voter(&self, context: &RequestContext, frame: &RequestFrame) -> ServiceResponse {
         if frame.decode::<UpdateRaftVoterRequest>(context.api_version).is_err() {
-            return Answer::CLOSE;
+            return ServiceResponse::CLOSE;
         }
         let status = self.status();
         let leads = status.leader == Some(self.identity.node);
@@ -212,6 +214,6 @@ impl Handle {
         let mut response = UpdateRaftVoterResponse { error_code: error.code(), ..Default::default() };
         response.current_leader.leader_id = status.leader.unwrap_or(NodeId::NONE).0;
         response.current_leader.leader_epoch = status.epoch.0;
-        context.answer(&response)
+        context.respond(&response)
     }
 }

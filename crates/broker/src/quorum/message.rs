@@ -16,7 +16,7 @@ pub struct Replied {
     pub records: Chunks,
 }
 
-pub fn answer(reply: oneshot::Sender<Replied>, response: Response, records: Chunks) {
+pub fn respond(reply: oneshot::Sender<Replied>, response: Response, records: Chunks) {
     let _ = reply.send(Replied { response, records }); // the client may have disconnected
 }
 

@@ -10,7 +10,7 @@ use runtime::{Address, Env, Post};
 use transport::client::{Channel, ChannelOptions, ClientOptions, RpcError};
 
 use super::message::Message;
-use super::wire::{Identity, hear_endpoints};
+use super::wire::{Identity, learn_endpoints};
 
 pub struct Peers {
     env: Env,
@@ -22,7 +22,7 @@ pub struct Peers {
 }
 
 impl Peers {
-    /// Starts without connections. A request without an answer for `request_timeout` closes its connection.
+    /// Starts without connections. A request without a response for `request_timeout` closes its connection.
     pub fn new(
         env: &Env,
         identity: Identity,
@@ -64,27 +64,27 @@ impl Peers {
             Request::Vote(request) => {
                 let request = self.identity.vote_request(&request);
                 channel.submit(request, move |outcome| {
-                    answered(&post, correlation, outcome, |response| Identity::read_vote_response(&response));
+                    on_response(&post, correlation, outcome, |response| Identity::read_vote_response(&response));
                 });
             }
             Request::Begin(request) => {
                 let request = self.identity.begin_request(&request);
                 channel.submit(request, move |outcome| {
-                    answered(&post, correlation, outcome, |response| Identity::read_begin_response(&response));
+                    on_response(&post, correlation, outcome, |response| Identity::read_begin_response(&response));
                 });
             }
             Request::End(request) => {
                 let request = self.identity.end_request(&request);
                 channel.submit(request, move |outcome| {
-                    answered(&post, correlation, outcome, |response| Identity::read_end_response(&response));
+                    on_response(&post, correlation, outcome, |response| Identity::read_end_response(&response));
                 });
             }
             Request::Fetch(request) => {
                 let request = self.identity.fetch_request(&request);
                 let voters = self.identity.voters.clone();
                 channel.submit(request, move |outcome| {
-                    answered(&post, correlation, outcome, |response| {
-                        hear_endpoints(&voters, &response);
+                    on_response(&post, correlation, outcome, |response| {
+                        learn_endpoints(&voters, &response);
                         Identity::read_fetch_response(response)
                     });
                 });
@@ -92,14 +92,14 @@ impl Peers {
             Request::FetchSnapshot(request) => {
                 let request = self.identity.snapshot_request(&request);
                 channel.submit(request, move |outcome| {
-                    answered(&post, correlation, outcome, Identity::read_snapshot_response);
+                    on_response(&post, correlation, outcome, Identity::read_snapshot_response);
                 });
             }
         }
     }
 }
 
-fn answered<R>(
+fn on_response<R>(
     post: &Post<Message>,
     correlation: Correlation,
     outcome: Result<R, RpcError>,

@@ -263,7 +263,7 @@ impl Electorate {
     }
 
     /// Notes the address of a node that leads, or that asks for requests.
-    pub fn hear(&self, node: NodeId, address: Address) {
+    pub fn learn(&self, node: NodeId, address: Address) {
         self.with(|known| known.heard.insert(node, address));
     }
 

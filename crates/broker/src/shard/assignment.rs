@@ -200,7 +200,7 @@ impl Shard {
             return stopping.close(id);
         }
         if let Some(registration) = image.partition(id) {
-            self.tell(id, Event::Metadata(state(registration)));
+            self.notify(id, Event::Metadata(state(registration)));
         }
         // There may be room for others, too. With two for each success they soon open side by side.
         self.open_postponed();

@@ -37,15 +37,15 @@ pub struct Ends {
 }
 
 pub enum Report {
-    /// The offsets of a shard's logs. If they contain recovery points, the writer answers with
+    /// The offsets of a shard's logs. If they contain recovery points, the writer responds with
     /// [`ShardMessage::Checkpointed`].
     Ends { ends: Vec<Ends>, shard: Post<ShardMessage> },
-    /// New log starts. The writer answers each with [`ShardMessage::StartStored`].
+    /// New log starts. The writer responds to each with [`ShardMessage::StartStored`].
     Starts { starts: Vec<LogStart>, shard: Post<ShardMessage> },
-    /// A log is about to be removed. The writer answers once the checkpoints no longer mention it (or the disk has no
+    /// A log is about to be removed. The writer responds once the checkpoints no longer mention it (or the disk has no
     /// room to write them): an old entry must not apply to the next log of the same name.
     Gone(TopicPartition, oneshot::Sender<()>),
-    /// Write everything, then answer. A full disk is then a failure, since no later attempt follows.
+    /// Write everything, then respond. A full disk is then a failure, since no later attempt follows.
     Stop(oneshot::Sender<()>),
 }
 

@@ -75,7 +75,7 @@ pub struct Context {
     pub transactions: bool,
     /// Markers for the leaders of partitions, from the coordinators of transactions.
     pub markers: Vec<Markers>,
-    /// Questions for the coordinators of transactions, from partitions that got transactional batches.
+    /// Requests for the coordinators of transactions, from partitions that got transactional batches.
     pub verifications: Vec<Verify>,
     /// Coordinators that have loaded their groups.
     pub moves: Vec<Move>,

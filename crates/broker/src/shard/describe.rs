@@ -41,7 +41,7 @@ impl Shard {
             gone: self.gone,
             ..ShardVitals::default()
         };
-        // Kafka allows five minutes beyond the longest time-out.
+        // Kafka allows five minutes beyond the longest timeout.
         let late = self.ctx.now.wall.0 - self.ctx.config.numbers.transaction_max_timeout_ms - 300_000;
         for (id, slot) in &self.slots {
             let hosted = match slot {

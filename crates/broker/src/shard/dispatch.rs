@@ -159,7 +159,7 @@ impl Shard {
                     hosted.scan(&mut self.ctx, scan);
                     hosted.settle(&mut self.ctx);
                 }
-                _ => scan.answer(Err(self.absent(partition))),
+                _ => scan.respond(Err(self.absent(partition))),
             }
         }
     }

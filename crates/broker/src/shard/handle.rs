@@ -92,7 +92,7 @@ impl Shards {
         let sessions = Sessions::new(usize::try_from(slots).unwrap_or(usize::MAX), env.rng("fetch-sessions"));
         let unready = Arc::new(AtomicUsize::new(count));
         // The inboxes need no bound: connections limit their requests in flight, and these limit completions and
-        // answers.
+        // responses.
         let (posts, inboxes): (Vec<_>, Vec<_>) = (0..count).map(|_| inbox(usize::MAX)).unzip();
         let disk = storage.dir.disk().clone();
         let cleaner = Arc::new(Cleaner::new(env.clone(), Arc::clone(&config), disk, posts.clone()));

@@ -2,7 +2,7 @@
 
 use protocol::messages::{FetchResponse, ListOffsetsResponse};
 use protocol::{LeaderEpoch, NodeId, Offset, PartitionEpoch, Str, Timestamp, TopicIdPartition, TopicPartition};
-use replication::AlterAnswer;
+use replication::AlterResponse;
 use runtime::{DiskResult, Post};
 use storage::{DiskError, Log, OpenError, Token as DiskToken};
 use tokio::sync::oneshot;
@@ -25,7 +25,7 @@ use crate::image::ImageChanged;
 #[derive(Debug)]
 pub struct Opened {
     pub partition: TopicIdPartition,
-    /// The number of the opening: an answer with an older number is ignored.
+    /// The number of the opening: a response with an older number is ignored.
     pub opening: u64,
     /// The log and its checkpointed high watermark.
     pub result: Result<(Log, Offset), OpenError>,
@@ -46,7 +46,7 @@ pub enum ShardMessage {
         reply: Post<EpochEndReply>,
     },
     Producers {
-        /// For each question its place in the request, and the partition.
+        /// For each request its place in the request, and the partition.
         parts: Vec<(usize, TopicIdPartition)>,
         reply: Post<ProducersReply>,
     },
@@ -55,7 +55,7 @@ pub enum ShardMessage {
         parts: Vec<Deletion>,
         reply: Post<DeletionReply>,
     },
-    /// The time of a DeleteRecords request is over: all its partitions answer with their present low watermark.
+    /// The time of a DeleteRecords request is over: all its partitions respond with their present low watermark.
     EndDeletions(RequestId),
     /// A request about a group, for the partition of `__consumer_offsets` that has its records.
     Coordinate {
@@ -89,11 +89,11 @@ pub enum ShardMessage {
         parts: Vec<Mark>,
         reply: Post<ProduceReply>,
     },
-    /// A broker has answered the markers that a coordinator sent.
+    /// A broker has responded to the markers that a coordinator sent.
     Marked(Marked),
-    /// A coordinator has answered whether a partition belongs to a transaction.
+    /// A coordinator has responded whether a partition belongs to a transaction.
     Verified(Verified),
-    /// Asks for the sizes of all logs, in one answer.
+    /// Asks for the sizes of all logs, in one response.
     LogSizes(Post<Vec<LogSize>>),
     Image(ImageChanged),
     Opened(Box<Opened>),
@@ -111,26 +111,26 @@ pub enum ShardMessage {
         token: DiskToken,
         result: DiskResult,
     },
-    /// The controller has answered an AlterPartition.
+    /// The controller has responded to an AlterPartition.
     Altered {
         partition: TopicIdPartition,
         /// The leader epoch that the request named.
         leader_epoch: LeaderEpoch,
         /// The partition epoch that the request named.
         partition_epoch: PartitionEpoch,
-        answer: AlterAnswer,
+        answer: AlterResponse,
     },
-    /// A broker from which this shard copies has answered a Fetch.
+    /// A broker from which this shard copies has responded to a Fetch.
     Fetched {
         source: NodeId,
-        /// The number of the connection: answers of an older one are ignored.
+        /// The number of the connection: responses of an older one are ignored.
         generation: u64,
         result: Result<FetchResponse, RpcError>,
     },
-    /// A broker from which this shard copies has answered a ListOffsets.
+    /// A broker from which this shard copies has responded to a ListOffsets.
     Ranged {
         source: NodeId,
-        /// The number of the connection: answers of an older one are ignored.
+        /// The number of the connection: responses of an older one are ignored.
         generation: u64,
         partition: TopicIdPartition,
         /// The leader epoch that the request named.
@@ -149,11 +149,11 @@ pub enum ShardMessage {
     },
     /// The checkpoint with these recovery points is durable.
     Checkpointed(Vec<(TopicIdPartition, Offset)>),
-    /// A question of the cleaner.
+    /// A request of the cleaner.
     Cleaning(CleaningRequest),
     /// Asks for the state of all partitions, for metrics.
     Vitals(oneshot::Sender<ShardVitals>),
-    /// Closes all logs, then answers.
+    /// Closes all logs, then responds.
     Stop(oneshot::Sender<()>),
 }
 

@@ -2,7 +2,7 @@
 //! the machines and logs of its partitions, one timer queue, and the fetchers of what it copies.
 //!
 //! [`Shards`] is the way to them: a request posts at most one message to each shard, and metadata comes through
-//! [`Shards::subscriber`]. A partition answers at once and keeps watches; the gathers of the handlers wait.
+//! [`Shards::subscriber`]. A partition responds at once and keeps watches; the gathers of the handlers wait.
 //!
 //! | file | has |
 //! |---|---|
@@ -20,7 +20,7 @@
 //! | `coordinator/` | the groups and transactional ids whose records are in a partition that this broker leads |
 //! | `opening`, `checkpoint` | tasks that wait for the disk |
 //! | `state`, `context` | the fields that these files work with |
-//! | `requests/` | the questions of the handlers, and the answers |
+//! | `requests/` | the requests of the handlers, and the responses |
 //!
 //! Deliberately absent: locks on the state of a partition, a task for each partition, and any wait for a disk.
 

@@ -1,7 +1,7 @@
 //! The fetch sessions of this broker (KIP-227), shared by the handlers of Fetch and the shards.
 //!
-//! Handlers begin and answer fetches. Shards report changes of partitions that had nothing to read, and such a report
-//! wakes the waiting fetch; no task polls idle partitions. [`replication::SessionCache`] decides what a session
+//! Handlers begin and respond to fetches. Shards report changes of partitions that had nothing to read, and such a
+//! report wakes the waiting fetch; no task polls idle partitions. [`replication::SessionCache`] decides what a session
 //! contains and which one is evicted.
 
 use std::collections::BTreeMap;

@@ -19,7 +19,7 @@ use super::backlog::{Backlog, Slice};
 use super::checkpoint::{FatalCallback, Report};
 use super::cleaning::cleaner::Cleaner;
 use super::context::{Context, Lifecycle};
-use super::copying::source::{Source, SourceAnswer};
+use super::copying::source::{Source, SourceResponse};
 use super::message::ShardMessage;
 use super::opening::Storage;
 use super::partition::state::HostedPartition;
@@ -82,8 +82,8 @@ pub struct Shard {
     pub backlog: Backlog,
     pub tails: Tails,
     pub sources: BTreeMap<NodeId, Source>,
-    /// A buffer for the answers in one response of a source; empty between messages.
-    pub fetched: Vec<(TopicIdPartition, SourceAnswer)>,
+    /// A buffer for the responses in one response of a source; empty between messages.
+    pub fetched: Vec<(TopicIdPartition, SourceResponse)>,
     pub generations: u64,
     /// The connections over which coordinators of transactions send markers.
     pub marker_channels: BTreeMap<NodeId, Channel>,
@@ -188,7 +188,7 @@ impl Shard {
         }
     }
 
-    pub fn tell(&mut self, partition: TopicIdPartition, event: Event) {
+    pub fn notify(&mut self, partition: TopicIdPartition, event: Event) {
         if let Some(Slot::Open(hosted, _)) = self.slots.get_mut(&partition) {
             hosted.run(&mut self.ctx, event);
         }

@@ -44,11 +44,11 @@ impl Shard {
         }
         let is_patient = stopping.patience_ends != Monotonic::NEVER;
         loop {
-            stopping.closing.retain_mut(|(id, asked)| {
+            stopping.closing.retain_mut(|(id, requested)| {
                 let Some(Slot::Open(hosted, _)) = self.slots.get_mut(id) else { return false };
                 let is_cutting = hosted.log.available().is_err() && hosted.log.broken().is_none();
-                if !(*asked || is_cutting && is_patient) {
-                    *asked = true;
+                if !(*requested || is_cutting && is_patient) {
+                    *requested = true;
                     hosted.close(&mut self.ctx);
                 }
                 if let Some(why) = hosted.close_error.take() {

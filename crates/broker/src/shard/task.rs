@@ -132,7 +132,7 @@ impl Shard {
                 }
             }
             ShardMessage::Altered { partition, leader_epoch, partition_epoch, answer } => {
-                self.tell(partition, Event::Altered { leader_epoch, partition_epoch, answer });
+                self.notify(partition, Event::Altered { leader_epoch, partition_epoch, answer });
             }
             ShardMessage::Fetched { source, generation, result } => self.fetched(source, generation, result),
             ShardMessage::Ranged { source, generation, partition, leader_epoch, which, result } => {
@@ -239,7 +239,7 @@ impl Shard {
         self.act();
         if !(self.ctx.markers.is_empty() && self.ctx.verifications.is_empty() && self.ctx.moves.is_empty()) {
             self.send_markers();
-            self.ask_coordinators();
+            self.call_coordinators();
             self.move_groups();
         }
         if is_dirtier {

@@ -11,7 +11,7 @@ use transport::server::Server;
 use super::builder::Builder;
 use super::error::{StartError, StopError};
 use super::identity::Identity;
-use super::listeners::{Quotas, Signal, says_when_unfenced};
+use super::listeners::{Quotas, Signal, signal_when_unfenced};
 use super::reserve::Reserve;
 use super::subscribers::{names_directories, names_idle_features, names_single_replicas, unless_superseded};
 use crate::config::Config;
@@ -102,7 +102,7 @@ impl Broker {
             vec![names_idle_features(node, Arc::clone(&release)), names_idle_values(node), parts.quotas.subscriber()];
         let mut clients = Vec::new();
         if let Some((lifecycle, shards)) = &broker {
-            let (says, unfenced) = says_when_unfenced(node, lifecycle.incarnation());
+            let (says, unfenced) = signal_when_unfenced(node, lifecycle.incarnation());
             let shards_hear = unless_superseded(node, lifecycle, parts.fatal.clone(), shards.subscriber());
             subscribers.extend([shards_hear, says, names_directories(node, lifecycle.clone())]);
             if common.votes_alone() {
@@ -186,7 +186,7 @@ impl Broker {
         }
     }
 
-    /// The number of requests that all listeners have answered.
+    /// The number of requests that all listeners have responded.
     pub fn responses(&self) -> u64 {
         self.serves.iter().map(|server| server.counters().responses_total()).sum()
     }

@@ -22,7 +22,7 @@ use crate::service::ranges;
 /// Resolves for every waiting task when something has happened. Fails if it can no longer happen.
 pub type Signal = Shared<oneshot::Receiver<()>>;
 
-/// A listener that is not open yet, and the service that will answer there.
+/// A listener that is not open yet, and the service that will respond there.
 pub struct Unopened {
     address: Address,
     config: ServerConfig,
@@ -163,7 +163,7 @@ fn count(number: i64) -> usize {
 }
 
 /// Gives a signal when an image says that this process, with the incarnation `own`, is registered and unfenced.
-pub fn says_when_unfenced(node: NodeId, own: Uuid) -> (Subscriber, Signal) {
+pub fn signal_when_unfenced(node: NodeId, own: Uuid) -> (Subscriber, Signal) {
     let (unfenced, is_unfenced) = oneshot::channel();
     let mut unfenced = Some(unfenced);
     let subscriber = Box::new(move |changed: &ImageChanged| {

@@ -53,7 +53,7 @@ struct State {
 }
 
 enum Message {
-    /// Make the missing files, then answer.
+    /// Make the missing files, then respond.
     Restore(oneshot::Sender<()>),
     /// An operation found no room: make some, keeping `floor` files, and repeat it.
     Repeat { op: DiskOp, floor: usize, done: Completion },

@@ -46,11 +46,11 @@ pub fn names_directories(node: NodeId, lifecycle: controller_link::Handle) -> im
 /// Logs once which finalized features this build does not act on. A directory that Kafka wrote may have some. Their
 /// levels and their records stay in the metadata log.
 pub fn names_idle_features(node: NodeId, release: Arc<Release>) -> image::Subscriber {
-    let mut told = false;
+    let mut reported = false;
     Box::new(move |changed| {
         let features = changed.image.features().iter().filter(|(name, _)| !release.knows(name));
         let idle: Vec<_> = features.map(|(name, level)| format!("{name}={level}")).collect();
-        if !idle.is_empty() && !std::mem::replace(&mut told, true) {
+        if !idle.is_empty() && !std::mem::replace(&mut reported, true) {
             tracing::warn!(%node, features = idle.join(" "), "the cluster has features that this version does not act on");
         }
     })

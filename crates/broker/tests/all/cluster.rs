@@ -95,14 +95,14 @@ impl Tank {
         let client_host = world.add_host("client");
         let client = world.start(client_host);
         let partitions: Arc<Mutex<Partitions>> = Arc::default();
-        let told = Arc::clone(&partitions);
+        let reported = Arc::clone(&partitions);
         let brokers: Arc<Mutex<BTreeMap<NodeId, Option<BrokerEpoch>>>> = Arc::default();
         let registered = Arc::clone(&brokers);
         let crashes: Arc<Mutex<Vec<String>>> = Arc::default();
         let crashed = Arc::clone(&crashes);
         world.on_event(Box::new(move |event| match &event.what {
             Observation::PartitionCommitted { partition, leader, isr, .. } => {
-                told.lock().expect("one thread").insert(partition.clone(), (*leader, isr.clone()));
+                reported.lock().expect("one thread").insert(partition.clone(), (*leader, isr.clone()));
             }
             Observation::BrokerCommitted { broker, fenced, epoch, .. } => {
                 registered.lock().expect("one thread").insert(*broker, (!fenced).then_some(*epoch));
@@ -137,15 +137,15 @@ impl Tank {
         env.clone().spawn_detached("main", async move {
             let started = Broker::start(env.clone(), config(id, layout), Release::current()).await;
             let mut broker = started.unwrap_or_else(|error| panic!("broker {id}: {error}"));
-            let asked = {
+            let requested = {
                 let failed = std::pin::pin!(broker.failed());
-                let asked = std::pin::pin!(stopped.recv());
-                match select(asked, failed).await {
+                let requested = std::pin::pin!(stopped.recv());
+                match select(requested, failed).await {
                     Either::Left(_) => true,
                     Either::Right((why, _)) => panic!("broker {id} failed: {why}"),
                 }
             };
-            assert!(asked);
+            assert!(requested);
             broker.stop().await;
             world.stop(host, Stop::Exit);
         });
@@ -188,9 +188,9 @@ impl Tank {
 
     fn load(&self, topic: &str, partitions: i32, every: Duration) -> Load {
         let outcomes: Outcomes = Arc::default();
-        let told = Arc::clone(&outcomes);
+        let reported = Arc::clone(&outcomes);
         let producer = Producer::with_sink(&self.client, self.client_config("producer"), move |delivered| {
-            told.lock().expect("one thread").insert(delivered.tag, delivered.outcome);
+            reported.lock().expect("one thread").insert(delivered.tag, delivered.outcome);
         });
         let (stop, mut stopped) = inbox::<()>(1);
         let env = self.client.clone();
@@ -329,8 +329,8 @@ async fn raise(tank: &Tank, feature: &str, level: i16) {
     let request = UpdateFeaturesRequest { feature_updates: vec![update], timeout_ms: 10_000, ..Default::default() };
     let channel =
         Channel::new(&tank.client, Address::new("b1", 9092), ChannelOptions::new(ClientOptions::new("admin")));
-    let answer = tank.in_client("raise", async move { channel.send(request).await }).await.expect("an answer");
-    assert_eq!(answer.error_code, 0, "{:?}", answer.error_message);
+    let response = tank.in_client("raise", async move { channel.send(request).await }).await.expect("an answer");
+    assert_eq!(response.error_code, 0, "{:?}", response.error_message);
 }
 
 #[test]
@@ -371,7 +371,7 @@ fn acknowledged_records_survive_the_death_of_their_leader() {
         tank.until_in_sync("orders", 3).await;
         let (sent, outcomes) = load.end().await;
         let read = tank.read_back("orders", 3).await;
-        assert_eq!(judge(&outcomes, &read) as u64, sent, "a failover takes less than the delivery time-out");
+        assert_eq!(judge(&outcomes, &read) as u64, sent, "a failover takes less than the delivery timeout");
     });
 }
 

@@ -34,7 +34,7 @@ fn config(id: i32, more: &[(&str, &str)]) -> Config {
 /// Starts a broker that stops in good order when it is asked to. The second channel reports its end.
 async fn start(world: &World, id: i32, more: &[(&str, &str)]) -> (oneshot::Sender<()>, oneshot::Receiver<()>) {
     let env = world.start(world.add_host(&format!("b{id}")));
-    let (stop, asked) = oneshot::channel();
+    let (stop, requested) = oneshot::channel();
     let (ended, end) = oneshot::channel();
     let (is_ready, ready) = oneshot::channel::<()>();
     let config = config(id, more);
@@ -42,7 +42,7 @@ async fn start(world: &World, id: i32, more: &[(&str, &str)]) -> (oneshot::Sende
         let broker = Broker::start(env, config, Release::current()).await.expect("a good start");
         broker.ready().await;
         is_ready.send(()).expect("the test waits");
-        if asked.await.is_ok() {
+        if requested.await.is_ok() {
             broker.stop().await;
             ended.send(()).expect("the test waits");
         }
@@ -54,8 +54,8 @@ async fn start(world: &World, id: i32, more: &[(&str, &str)]) -> (oneshot::Sende
 /// The brokers that Metadata names to a client of this port.
 async fn brokers(client: &Env, port: u16) -> Vec<String> {
     let channel = Channel::new(client, Address::new("b1", port), ChannelOptions::new(ClientOptions::new("test")));
-    let answer = channel.send(MetadataRequest::default()).await.expect("an answer");
-    answer.brokers.iter().map(|broker| format!("{} at {}:{}", broker.node_id, broker.host, broker.port)).collect()
+    let response = channel.send(MetadataRequest::default()).await.expect("an answer");
+    response.brokers.iter().map(|broker| format!("{} at {}:{}", broker.node_id, broker.host, broker.port)).collect()
 }
 
 #[test]
@@ -97,10 +97,10 @@ fn a_stopping_broker_hands_leadership_over_unless_disabled() {
             let _first = start(&world, 1, &[]).await;
             let (stop, ended) = start(&world, 2, &[("controlled.shutdown.enable", enabled)]).await;
             let leader = Arc::new(Mutex::new(NodeId::NONE));
-            let told = Arc::clone(&leader);
+            let reported = Arc::clone(&leader);
             world.on_event(Box::new(move |event| {
                 if let Observation::PartitionCommitted { leader, .. } = &event.what {
-                    *told.lock().expect("one thread") = *leader;
+                    *reported.lock().expect("one thread") = *leader;
                 }
             }));
             let client = world.start(world.add_host("client"));

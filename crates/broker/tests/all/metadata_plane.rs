@@ -17,13 +17,13 @@ use protocol::messages::create_topics_request::{CreatableReplicaAssignment, Crea
 use protocol::messages::{ApiVersionsRequest, CreateTopicsRequest};
 use protocol::{ApiKey, BrokerEpoch, ErrorCode, NodeId, Str, TopicIdPartition, Uuid};
 use rand::RngExt;
-use replication::{AlterAnswer, AlterPartition};
+use replication::{AlterPartition, AlterResponse};
 use runtime::observation::ProcessEnd;
 use runtime::{Address, Env, Observation};
 use storage::{LogDir, MetaProperties};
 use transport::ApiRanges;
 use transport::client::{ClientOptions, Connection};
-use transport::server::{Answer, RequestContext, RequestFrame, ServerConfig, Service, serve};
+use transport::server::{RequestContext, RequestFrame, ServerConfig, Service, ServiceResponse, serve};
 use world::{FaultId, HostId, Link, NetworkFault, ProcessFault, Stop, World};
 
 const SESSION: Duration = Duration::from_millis(1_500);
@@ -47,18 +47,18 @@ struct Serves {
 }
 
 impl Service for Serves {
-    fn call(&self, context: RequestContext, frame: RequestFrame) -> Answer {
+    fn call(&self, context: RequestContext, frame: RequestFrame) -> ServiceResponse {
         if context.api_key == ApiKey::ApiVersions {
             let request: ApiVersionsRequest = frame.decode(context.api_version).expect("readable");
             let apis = &self.release.controller_apis;
             let version = context.api_version;
-            return context.answer(&handlers::api_versions::handle(&self.release, apis, &[], 0, &request, version));
+            return context.respond(&handlers::api_versions::handle(&self.release, apis, &[], 0, &request, version));
         }
         if context.listener == "PLAINTEXT" {
             return self.lifecycle.forward(&context, &frame);
         }
         match self.rpc.call(&context, &frame) {
-            Some(answer) => answer,
+            Some(response) => response,
             None => self.rpc.quorum.call(context, frame),
         }
     }
@@ -204,7 +204,7 @@ impl Tank {
     /// Creates a topic through the broker `via`.
     async fn create(&self, via: i32, topic: CreatableTopic) -> ErrorCode {
         let env = self.client.clone();
-        let asked = async move {
+        let requested = async move {
             let address = Address::new(format!("b{via}"), 9092);
             let options = ClientOptions::new("test");
             let connection = Connection::open(&env, address, &options).await.expect("connected");
@@ -212,7 +212,7 @@ impl Tank {
             let response = connection.send_version(&request, 7).await.expect("answered");
             ErrorCode::from_code(response.topics[0].error_code)
         };
-        self.client.spawn("create", asked).join().await.expect("no panic")
+        self.client.spawn("create", requested).join().await.expect("no panic")
     }
 
     async fn topic_on(&self, name: &str, brokers: &[i32]) -> TopicIdPartition {
@@ -369,8 +369,8 @@ fn an_isr_change_finds_the_new_controller() {
         let other = leader % 3 + 1;
         let orders = tank.topic_on("orders", &[leader, other, active]).await;
         let cut = tank.isolate(active);
-        let outcomes: Arc<Mutex<Vec<AlterAnswer>>> = Arc::default();
-        let told = Arc::clone(&outcomes);
+        let outcomes: Arc<Mutex<Vec<AlterResponse>>> = Arc::default();
+        let reported = Arc::clone(&outcomes);
         let state = tank.partition(leader, orders);
         tank.node(leader).lifecycle.alter_partition(IsrChange {
             partition: orders,
@@ -380,13 +380,13 @@ fn an_isr_change_finds_the_new_controller() {
                 isr: [leader, other].map(|id| (NodeId(id), BrokerEpoch::NONE)).to_vec(),
             },
             recovery: LeaderRecovery::Recovered,
-            done: Box::new(move |answer| told.lock().expect("one thread").push(answer)),
+            done: Box::new(move |response| reported.lock().expect("one thread").push(response)),
         });
         tank.until("it is answered", |_| !outcomes.lock().expect("one thread").is_empty()).await;
-        let answers = outcomes.lock().expect("one thread").clone();
+        let responses = outcomes.lock().expect("one thread").clone();
         assert!(
-            matches!(&answers[..], [AlterAnswer::Committed { leader: it, isr, .. }] if it.0 == leader && isr.len() == 2),
-            "{answers:?}"
+            matches!(&responses[..], [AlterResponse::Committed { leader: it, isr, .. }] if it.0 == leader && isr.len() == 2),
+            "{responses:?}"
         );
         tank.world.heal(cut);
         tank.until("the cut one runs again", |tank| {

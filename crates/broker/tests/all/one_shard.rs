@@ -20,7 +20,7 @@ use runtime::{Address, Env, os};
 use storage::{LogDir, MetaProperties};
 use transport::ApiRanges;
 use transport::client::{ClientOptions, Connection};
-use transport::server::{Answer, RequestContext, RequestFrame, Server, ServerConfig, Service, serve};
+use transport::server::{RequestContext, RequestFrame, Server, ServerConfig, Service, ServiceResponse, serve};
 use world::{End, World};
 
 const TOPIC: &str = "orders";
@@ -102,11 +102,11 @@ both_arms! {
 
     async fn pipelined_produces_append_in_order(env) {
         let (_server, client) = start(&env).await;
-        let answers: Vec<_> = (0..200_u32)
+        let responses: Vec<_> = (0..200_u32)
             .map(|index| client.send_version(&produce_request(1, &batch(&[&index.to_string()])), PRODUCE_VERSION))
             .collect();
-        for (answer, expected) in answers.into_iter().zip(0..) {
-            let response = answer.await.unwrap();
+        for (result, expected) in responses.into_iter().zip(0..) {
+            let response = result.await.unwrap();
             let part = &response.responses[0].partition_responses[0];
             assert_eq!((part.error_code, part.base_offset), (0, expected));
         }
@@ -117,10 +117,10 @@ both_arms! {
         let mut damaged = batch(&["hello"]).bytes.to_vec();
         let last = damaged.len() - 3;
         damaged[last] ^= 1;
-        let answer = client.send_version(&request_of(0, damaged.into()), PRODUCE_VERSION).await.unwrap();
-        assert_eq!(answer.responses[0].partition_responses[0].error_code, ErrorCode::CorruptMessage.code());
-        let answer = produce(&client, PARTITIONS, &batch(&["nobody's"])).await;
-        assert_eq!(answer.error_code, ErrorCode::UnknownTopicOrPartition.code());
+        let response = client.send_version(&request_of(0, damaged.into()), PRODUCE_VERSION).await.unwrap();
+        assert_eq!(response.responses[0].partition_responses[0].error_code, ErrorCode::CorruptMessage.code());
+        let response = produce(&client, PARTITIONS, &batch(&["nobody's"])).await;
+        assert_eq!(response.error_code, ErrorCode::UnknownTopicOrPartition.code());
         assert_eq!(fetch(&client, 0, 0, 1 << 20).await.high_watermark, 0);
     }
 
@@ -210,15 +210,15 @@ fn options() -> ClientOptions {
     ClientOptions { peer_speaks: Some(ApiRanges::stable()), ..ClientOptions::new("test") }
 }
 
-/// Answers only what a shard can answer.
+/// Responds only with what a shard can respond.
 struct OneShard(HandlerContext);
 
 impl Service for OneShard {
-    fn call(&self, context: RequestContext, frame: RequestFrame) -> Answer {
+    fn call(&self, context: RequestContext, frame: RequestFrame) -> ServiceResponse {
         match context.api_key {
             ApiKey::Produce => handlers::produce::call(&self.0, &context, &frame),
             ApiKey::Fetch => handlers::fetch::call(&self.0, &context, &frame),
-            _ => Answer::CLOSE,
+            _ => ServiceResponse::CLOSE,
         }
     }
 }
@@ -238,7 +238,8 @@ async fn start(env: &Env) -> (Server, Connection) {
         node_id: node,
         directory_id: Some(Uuid::from_halves(1, 1)),
     };
-    // No node answers this quorum and this link. The shard leads the partitions that the image gives it nevertheless.
+    // No node responds to this quorum and this link. The shard leads the partitions that the image gives it
+    // nevertheless.
     let quorum = quorum::open(env, &config, &dir, &properties).await.unwrap().handle();
     let image = ImageCell::new();
     let lifecycle = controller_link::start(

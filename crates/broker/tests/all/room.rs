@@ -54,7 +54,7 @@ impl Node {
         let env = self.world.start(self.host);
         let config = self.config.clone();
         let (ready, mut is_ready) = oneshot::channel();
-        let (stop, asked) = oneshot::channel();
+        let (stop, requested) = oneshot::channel();
         let (stopped, result) = oneshot::channel();
         self.running = Some((stop, result));
         env.clone().spawn_detached("node", async move {
@@ -64,7 +64,7 @@ impl Node {
             tokio::select! {
                 biased;
                 why = broker.failed() => panic!("the node cannot continue: {why}"),
-                _ = asked => {}
+                _ = requested => {}
             }
             drop(stopped.send(broker.try_stop().await));
         });

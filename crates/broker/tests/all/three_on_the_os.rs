@@ -1,7 +1,7 @@
 //! Three nodes on the operating system, with real sockets, files and threads.
 //!
 //! Each node has its own runtime in its own thread. A kill ends it between two polls, like the end of a process: its
-//! sockets are closed, and the page cache remains. The time-outs are short, but no test asserts a time: acknowledged
+//! sockets are closed, and the page cache remains. The timeouts are short, but no test asserts a time: acknowledged
 //! records must exist, and the cluster must recover.
 
 use std::net::Ipv4Addr;
@@ -86,8 +86,8 @@ impl Cluster {
     fn start_node(&mut self, id: NodeId) {
         let root = self.root.path().join(id.to_string());
         let config = self.config(id);
-        let (ask, asked) = oneshot::channel();
-        let thread = std::thread::spawn(move || serve(root, config, asked));
+        let (ask, requested) = oneshot::channel();
+        let thread = std::thread::spawn(move || serve(root, config, requested));
         self.nodes[index(id)] = Some(Node { ask, thread });
     }
 
@@ -125,13 +125,13 @@ fn free_ports(count: usize) -> Vec<u16> {
     taken.iter().map(|listener| listener.local_addr().expect("an address").port()).collect()
 }
 
-fn serve(root: PathBuf, config: Config, asked: oneshot::Receiver<Ask>) {
+fn serve(root: PathBuf, config: Config, requested: oneshot::Receiver<Ask>) {
     os::run(root, None, |env| async move {
         let Env::Os(process) = env.clone() else { unreachable!("this arm") };
         let mut broker = Broker::start(env, config, Release::current()).await.expect("a good start");
         let ask = tokio::select! {
             biased;
-            ask = asked => ask.unwrap_or(Ask::Kill),
+            ask = requested => ask.unwrap_or(Ask::Kill),
             why = broker.failed() => panic!("the node gave up: {why}"),
         };
         if let Ask::Stop = ask {

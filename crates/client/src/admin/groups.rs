@@ -1,4 +1,4 @@
-//! Questions about consumer groups, which only their coordinator can answer.
+//! Requests about consumer groups, which only their coordinator can respond.
 
 use std::collections::BTreeMap;
 
@@ -50,7 +50,7 @@ impl Admin {
         let code = |response: &protocol::messages::OffsetCommitResponse| {
             response.topics.iter().flat_map(|topic| &topic.partitions).next().map_or(-1, |it| it.error_code)
         };
-        self.ask_coordinator(group, &request, NAMES_TOPICS, code).await.map(drop)
+        self.call_coordinator(group, &request, NAMES_TOPICS, code).await.map(drop)
     }
 
     async fn stable_offsets(
@@ -58,10 +58,10 @@ impl Admin {
         group: &str,
         topics: Option<Vec<OffsetFetchRequestTopics>>,
     ) -> Result<BTreeMap<TopicPartition, (Offset, LeaderEpoch)>, AdminError> {
-        let asked = OffsetFetchRequestGroup { group_id: group.into(), topics, ..Default::default() };
-        let request = OffsetFetchRequest { groups: vec![asked], require_stable: true, ..Default::default() };
+        let requested = OffsetFetchRequestGroup { group_id: group.into(), topics, ..Default::default() };
+        let request = OffsetFetchRequest { groups: vec![requested], require_stable: true, ..Default::default() };
         let response = self
-            .ask_coordinator(group, &request, NAMES_TOPICS, |response| {
+            .call_coordinator(group, &request, NAMES_TOPICS, |response| {
                 let group = response.groups.first();
                 let parts = group.iter().flat_map(|group| &group.topics).flat_map(|topic| &topic.partitions);
                 let codes = parts.map(|partition| partition.error_code).find(|code| *code != 0);
@@ -85,7 +85,7 @@ impl Admin {
         let code = |response: &protocol::messages::DescribeGroupsResponse| {
             response.groups.first().map_or(-1, |group| group.error_code)
         };
-        let response = self.ask_coordinator(group, &request, i16::MAX, code).await?;
+        let response = self.call_coordinator(group, &request, i16::MAX, code).await?;
         Ok(response.groups.into_iter().next().unwrap_or_default())
     }
 
@@ -95,13 +95,13 @@ impl Admin {
         let code = |response: &protocol::messages::ConsumerGroupDescribeResponse| {
             response.groups.first().map_or(-1, |group| group.error_code)
         };
-        let response = self.ask_coordinator(group, &request, i16::MAX, code).await?;
+        let response = self.call_coordinator(group, &request, i16::MAX, code).await?;
         Ok(response.groups.into_iter().next().unwrap_or_default())
     }
 
-    /// Sends a request to the coordinator of a group, in `newest` or an older version, until it has an answer without a
-    /// passing error. `code` finds the error in a response.
-    async fn ask_coordinator<R: Request>(
+    /// Sends a request to the coordinator of a group, in `newest` or an older version, until it has a response without
+    /// a passing error. `code` finds the error in a response.
+    async fn call_coordinator<R: Request>(
         &self,
         group: &str,
         request: &R,

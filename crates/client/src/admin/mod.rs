@@ -1,4 +1,4 @@
-//! Administrative requests, which are repeated until they have an answer.
+//! Administrative requests, which are repeated until they have a response.
 
 mod groups;
 mod topics;
@@ -21,7 +21,7 @@ use crate::config::ClientConfig;
 use crate::consumer::{EARLIEST, LATEST, MAX_TIMESTAMP};
 use crate::metadata::{Metadata, address};
 
-/// Why a request has no successful answer.
+/// Why a request has no successful response.
 #[derive(Clone, Debug, thiserror::Error)]
 pub enum AdminError {
     /// The cluster refused the request.
@@ -29,10 +29,10 @@ pub enum AdminError {
     Code {
         /// The error code.
         code: ErrorCode,
-        /// The message of the answer; empty if there is none.
+        /// The message of the response; empty if there is none.
         message: String,
     },
-    /// There was no successful answer within `default.api.timeout.ms`. The text says how the last attempt failed.
+    /// There was no successful response within `default.api.timeout.ms`. The text says how the last attempt failed.
     #[error("no answer in time; last: {0}")]
     TimedOut(String),
 }
@@ -87,7 +87,7 @@ pub enum OffsetSpec {
 
 /// An offset as its leader reports it.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub struct OffsetAnswer {
+pub struct ListedOffset {
     /// The offset; [`Offset::NONE`] if there is none.
     pub offset: Offset,
     /// The timestamp of its record, if the request was by time.
@@ -127,7 +127,7 @@ impl Admin {
     }
 
     /// Creates topics, and returns their ids. Each creation is repeated until the topic exists or is refused for good.
-    /// If a topic exists already after an attempt without an answer, it counts as created by that attempt.
+    /// If a topic exists already after an attempt without a response, it counts as created by that attempt.
     pub async fn create_topics(&self, topics: &[NewTopic]) -> BTreeMap<Str, Result<Uuid, AdminError>> {
         let mut results = BTreeMap::new();
         let mut left: Vec<&NewTopic> = topics.iter().collect();
@@ -212,8 +212,8 @@ impl Admin {
         }
     }
 
-    /// Asks the leaders of partitions, each for its own ones, until all have answered or one refuses for good.
-    async fn ask_leaders<A: Clone, Q: Request, R>(
+    /// Asks the leaders of partitions, each for its own ones, until all have responded or one refuses for good.
+    async fn call_leaders<A: Clone, Q: Request, R>(
         &self,
         partitions: &[(TopicPartition, A)],
         request: impl Fn(&[(TopicPartition, A)]) -> Q,
@@ -230,18 +230,18 @@ impl Admin {
             match attempts.within(self.cluster.refresh(&topics)).await? {
                 Ok(metadata) => {
                     let mut by_leader: BTreeMap<NodeId, Vec<(TopicPartition, A)>> = BTreeMap::new();
-                    for asked in partitions.iter().filter(|(partition, _)| !found.contains_key(partition)) {
-                        if let Some((leader, _)) = metadata.leader(&asked.0.topic, asked.0.partition) {
-                            by_leader.entry(leader).or_default().push(asked.clone());
+                    for requested in partitions.iter().filter(|(partition, _)| !found.contains_key(partition)) {
+                        if let Some((leader, _)) = metadata.leader(&requested.0.topic, requested.0.partition) {
+                            by_leader.entry(leader).or_default().push(requested.clone());
                         }
                     }
-                    for (leader, asked) in by_leader {
+                    for (leader, requested) in by_leader {
                         let Some(channel) = self.cluster.channel(leader) else { continue };
-                        match attempts.within(channel.send(request(&asked))).await? {
+                        match attempts.within(channel.send(request(&requested))).await? {
                             Ok(response) => {
-                                for (partition, code, answer) in answers(&response) {
+                                for (partition, code, result) in answers(&response) {
                                     match ErrorCode::from_code(code) {
-                                        ErrorCode::None => drop(found.insert(partition, answer)),
+                                        ErrorCode::None => drop(found.insert(partition, result)),
                                         code if worth_another(code) => why = code.to_string(),
                                         code => return Err(refusal(code, None)),
                                     }
@@ -264,7 +264,7 @@ impl Admin {
     pub async fn list_offsets(
         &self,
         partitions: &[(TopicPartition, OffsetSpec)],
-    ) -> Result<BTreeMap<TopicPartition, OffsetAnswer>, AdminError> {
+    ) -> Result<BTreeMap<TopicPartition, ListedOffset>, AdminError> {
         let part = |(partition, spec): &(TopicPartition, OffsetSpec)| ListOffsetsPartition {
             partition_index: partition.partition,
             timestamp: match spec {
@@ -275,39 +275,39 @@ impl Admin {
             },
             ..ListOffsetsPartition::default()
         };
-        let request = |asked: &[(TopicPartition, OffsetSpec)]| ListOffsetsRequest {
+        let request = |requested: &[(TopicPartition, OffsetSpec)]| ListOffsetsRequest {
             isolation_level: self.cluster.config().isolation_level.code(),
             replica_id: NodeId::NONE.0,
-            topics: by_topic(asked)
-                .map(|(name, asked)| ListOffsetsTopic {
+            topics: by_topic(requested)
+                .map(|(name, requested)| ListOffsetsTopic {
                     name,
-                    partitions: asked.iter().map(part).collect(),
+                    partitions: requested.iter().map(part).collect(),
                     ..ListOffsetsTopic::default()
                 })
                 .collect(),
             ..ListOffsetsRequest::default()
         };
-        let answers = |response: &ListOffsetsResponse| {
+        let responses = |response: &ListOffsetsResponse| {
             let parts = response.topics.iter().flat_map(|topic| topic.partitions.iter().map(move |it| (topic, it)));
-            let answer = |(topic, answer): (&ListOffsetsTopicResponse, &ListOffsetsPartitionResponse)| {
-                let partition = TopicPartition::new(topic.name.detached(), answer.partition_index);
-                let found = OffsetAnswer {
-                    offset: Offset(answer.offset),
-                    timestamp: Timestamp(answer.timestamp),
-                    leader_epoch: LeaderEpoch(answer.leader_epoch),
+            let result = |(topic, result): (&ListOffsetsTopicResponse, &ListOffsetsPartitionResponse)| {
+                let partition = TopicPartition::new(topic.name.detached(), result.partition_index);
+                let found = ListedOffset {
+                    offset: Offset(result.offset),
+                    timestamp: Timestamp(result.timestamp),
+                    leader_epoch: LeaderEpoch(result.leader_epoch),
                 };
-                (partition, answer.error_code, found)
+                (partition, result.error_code, found)
             };
-            parts.map(answer).collect()
+            parts.map(result).collect()
         };
-        self.ask_leaders(partitions, request, answers).await
+        self.call_leaders(partitions, request, responses).await
     }
 }
 
 /// The partitions of a request, grouped by topic.
-fn by_topic<A>(asked: &[(TopicPartition, A)]) -> impl Iterator<Item = (Str, &[(TopicPartition, A)])> {
-    let chunks = asked.chunk_by(|(one, _), (next, _)| one.topic == next.topic);
-    chunks.map(|asked| (asked[0].0.topic.clone(), asked))
+fn by_topic<A>(requested: &[(TopicPartition, A)]) -> impl Iterator<Item = (Str, &[(TopicPartition, A)])> {
+    let chunks = requested.chunk_by(|(one, _), (next, _)| one.topic == next.topic);
+    chunks.map(|requested| (requested[0].0.topic.clone(), requested))
 }
 
 /// The attempts at one request until `default.api.timeout.ms` is over.
@@ -383,7 +383,8 @@ fn creatable(topic: &NewTopic) -> CreatableTopic {
     }
 }
 
-/// Moves the topics for which a response has a final answer from `left` to `results`. Returns why the others have none.
+/// Moves the topics for which a response has a final response from `left` to `results`. Returns why the others have
+/// none.
 fn settle(
     response: &CreateTopicsResponse,
     left: &mut Vec<&NewTopic>,
@@ -392,16 +393,16 @@ fn settle(
 ) -> String {
     let mut why = String::from("the answer leaves a topic out");
     left.retain(|topic| {
-        let Some(answer) = response.topics.iter().find(|answer| answer.name == topic.name) else { return true };
-        let code = ErrorCode::from_code(answer.error_code);
+        let Some(outcome) = response.topics.iter().find(|outcome| outcome.name == topic.name) else { return true };
+        let code = ErrorCode::from_code(outcome.error_code);
         let result = match code {
-            ErrorCode::None => Ok(answer.topic_id),
-            ErrorCode::TopicAlreadyExists if maybe_made => Ok(answer.topic_id),
+            ErrorCode::None => Ok(outcome.topic_id),
+            ErrorCode::TopicAlreadyExists if maybe_made => Ok(outcome.topic_id),
             code if worth_another(code) => {
                 why = code.to_string();
                 return true;
             }
-            code => Err(refusal(code, answer.error_message.as_deref())),
+            code => Err(refusal(code, outcome.error_message.as_deref())),
         };
         results.insert(topic.name.clone(), result);
         false

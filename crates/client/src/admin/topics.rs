@@ -26,15 +26,15 @@ const SET: i8 = 0;
 const DELETE: i8 = 1;
 
 impl Admin {
-    /// Deletes the topic with this id. If it no longer exists after an attempt without an answer, it counts as deleted
+    /// Deletes the topic with this id. If it no longer exists after an attempt without a response, it counts as deleted
     /// by that attempt.
     pub async fn delete_topic(&self, id: Uuid) -> Result<(), AdminError> {
         let topic = DeleteTopicState { topic_id: id, ..DeleteTopicState::default() };
         let request = DeleteTopicsRequest { topics: vec![topic], timeout_ms: self.patience(), ..Default::default() };
-        let answer = |response: &<DeleteTopicsRequest as Request>::Response| {
-            response.responses.first().map(|answer| (answer.error_code, answer.error_message.clone()))
+        let result = |response: &<DeleteTopicsRequest as Request>::Response| {
+            response.responses.first().map(|result| (result.error_code, result.error_message.clone()))
         };
-        self.until_done(&request, answer, &[ErrorCode::UnknownTopicId]).await
+        self.until_done(&request, result, &[ErrorCode::UnknownTopicId]).await
     }
 
     /// Sets properties of a topic. With `None` the topic inherits the value again.
@@ -52,10 +52,10 @@ impl Admin {
             ..AlterConfigsResource::default()
         };
         let request = IncrementalAlterConfigsRequest { resources: vec![resource], ..Default::default() };
-        let answer = |response: &<IncrementalAlterConfigsRequest as Request>::Response| {
-            response.responses.first().map(|answer| (answer.error_code, answer.error_message.clone()))
+        let result = |response: &<IncrementalAlterConfigsRequest as Request>::Response| {
+            response.responses.first().map(|result| (result.error_code, result.error_message.clone()))
         };
-        self.until_done(&request, answer, &[]).await
+        self.until_done(&request, result, &[]).await
     }
 
     /// Makes the preferred replicas the leaders of these partitions. Partitions whose preferred replica leads already
@@ -67,7 +67,7 @@ impl Admin {
             timeout_ms: self.patience(),
             ..ElectLeadersRequest::default()
         };
-        let answer = |response: &<ElectLeadersRequest as Request>::Response| {
+        let outcome = |response: &<ElectLeadersRequest as Request>::Response| {
             let results = response.replica_election_results.iter().flat_map(|topic| &topic.partition_result);
             let failed = results.map(|result| (result.error_code, result.error_message.clone()));
             let worth_telling = |(code, _): &(i16, _)| {
@@ -78,7 +78,7 @@ impl Admin {
             };
             Some(failed.into_iter().find(worth_telling).unwrap_or((response.error_code, None)))
         };
-        self.until_done(&request, answer, &[]).await
+        self.until_done(&request, outcome, &[]).await
     }
 
     /// Begins to move partitions of a topic to other replicas, with the preferred leader first (KIP-455). The
@@ -108,10 +108,10 @@ impl Admin {
         let topic = CreatePartitionsTopic { name: topic.clone(), count, assignments: None, ..Default::default() };
         let request =
             CreatePartitionsRequest { topics: vec![topic], timeout_ms: self.patience(), ..Default::default() };
-        let answer = |response: &<CreatePartitionsRequest as Request>::Response| {
-            response.results.first().map(|answer| (answer.error_code, answer.error_message.clone()))
+        let result = |response: &<CreatePartitionsRequest as Request>::Response| {
+            response.results.first().map(|result| (result.error_code, result.error_message.clone()))
         };
-        self.until_done(&request, answer, &[ErrorCode::InvalidPartitions]).await
+        self.until_done(&request, result, &[ErrorCode::InvalidPartitions]).await
     }
 
     /// Raises the level of a feature of the cluster (KIP-584).
@@ -119,10 +119,10 @@ impl Admin {
         let update = FeatureUpdateKey { feature: feature.clone(), max_version_level: level, ..Default::default() };
         let request =
             UpdateFeaturesRequest { feature_updates: vec![update], timeout_ms: self.patience(), ..Default::default() };
-        let answer = |response: &<UpdateFeaturesRequest as Request>::Response| {
+        let result = |response: &<UpdateFeaturesRequest as Request>::Response| {
             Some((response.error_code, response.error_message.clone()))
         };
-        self.until_done(&request, answer, &[]).await
+        self.until_done(&request, result, &[]).await
     }
 
     async fn alter_reassignments(&self, topic: &Str, partitions: Vec<ReassignablePartition>) -> Result<(), AdminError> {
@@ -132,14 +132,14 @@ impl Admin {
             topics: vec![topic],
             ..AlterPartitionReassignmentsRequest::default()
         };
-        let answer = |response: &<AlterPartitionReassignmentsRequest as Request>::Response| {
+        let result = |response: &<AlterPartitionReassignmentsRequest as Request>::Response| {
             let partitions = response.responses.iter().flat_map(|topic| &topic.partitions);
             let good = [ErrorCode::None.code(), ErrorCode::NoReassignmentInProgress.code()];
-            let mut failed = partitions.filter(|answer| !good.contains(&answer.error_code));
-            let failed = failed.next().map(|answer| (answer.error_code, answer.error_message.clone()));
+            let mut failed = partitions.filter(|result| !good.contains(&result.error_code));
+            let failed = failed.next().map(|result| (result.error_code, result.error_message.clone()));
             Some(failed.unwrap_or_else(|| (response.error_code, response.error_message.clone())))
         };
-        self.until_done(&request, answer, &[]).await
+        self.until_done(&request, result, &[]).await
     }
 
     /// Deletes the records of partitions below these offsets. Returns the new start of each partition on all its live
@@ -153,34 +153,34 @@ impl Admin {
             offset: below.0,
             ..DeleteRecordsPartition::default()
         };
-        let request = |asked: &[(TopicPartition, Offset)]| DeleteRecordsRequest {
-            topics: by_topic(asked)
-                .map(|(name, asked)| DeleteRecordsTopic {
+        let request = |requested: &[(TopicPartition, Offset)]| DeleteRecordsRequest {
+            topics: by_topic(requested)
+                .map(|(name, requested)| DeleteRecordsTopic {
                     name,
-                    partitions: asked.iter().map(part).collect(),
+                    partitions: requested.iter().map(part).collect(),
                     ..DeleteRecordsTopic::default()
                 })
                 .collect(),
             timeout_ms: self.patience(),
             ..DeleteRecordsRequest::default()
         };
-        let answers = |response: &DeleteRecordsResponse| {
+        let responses = |response: &DeleteRecordsResponse| {
             let parts = response.topics.iter().flat_map(|topic| topic.partitions.iter().map(move |it| (topic, it)));
-            let answer = |(topic, answer): (&DeleteRecordsTopicResult, &DeleteRecordsPartitionResult)| {
-                let partition = TopicPartition::new(topic.name.detached(), answer.partition_index);
-                (partition, answer.error_code, Offset(answer.low_watermark))
+            let result = |(topic, result): (&DeleteRecordsTopicResult, &DeleteRecordsPartitionResult)| {
+                let partition = TopicPartition::new(topic.name.detached(), result.partition_index);
+                (partition, result.error_code, Offset(result.low_watermark))
             };
-            parts.map(answer).collect()
+            parts.map(result).collect()
         };
-        self.ask_leaders(below, request, answers).await
+        self.call_leaders(below, request, responses).await
     }
 
     fn patience(&self) -> i32 {
         self.cluster.config().request_timeout.as_millis() as i32
     }
 
-    /// Repeats a request until its answer is success or a final error. `done` lists the codes that mean that an earlier
-    /// attempt has succeeded.
+    /// Repeats a request until its response is success or a final error. `done` lists the codes that mean that an
+    /// earlier attempt has succeeded.
     async fn until_done<R: Request + Clone>(
         &self,
         request: &R,

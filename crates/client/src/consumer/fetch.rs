@@ -1,4 +1,4 @@
-//! Fetch requests, one for each leader, and the effect of their answers on each partition.
+//! Fetch requests, one for each leader, and the effect of their responses on each partition.
 
 use std::collections::BTreeMap;
 
@@ -23,7 +23,7 @@ const NO_SESSION: i32 = -1;
 /// none.
 const DOUBTS_MAX: u32 = 10;
 
-/// What the complete batches of an answer contain.
+/// What the complete batches of a response contain.
 struct Read {
     records: Vec<Record>,
     position: Position,
@@ -35,9 +35,9 @@ struct Read {
 type Key<'a> = (&'a str, Uuid, i32);
 
 /// The partitions of a response, sorted. If it has one twice, the first counts.
-struct Answers<'a>(SmallVec<[(Key<'a>, &'a PartitionData); 4]>);
+struct Responses<'a>(SmallVec<[(Key<'a>, &'a PartitionData); 4]>);
 
-impl<'a> Answers<'a> {
+impl<'a> Responses<'a> {
     fn new(response: &'a FetchResponse) -> Self {
         let mut list = SmallVec::new();
         for topic in &response.responses {
@@ -79,7 +79,7 @@ impl Consumer {
             let epoch = if assigned.follower.is_some() { LeaderEpoch::NONE } else { epoch };
             let leader_epoch =
                 metadata.leader(&partition.topic, partition.partition).map_or(LeaderEpoch::NONE, |(_, epoch)| epoch);
-            let asked = FetchPartition {
+            let requested = FetchPartition {
                 partition: partition.partition,
                 current_leader_epoch: leader_epoch.0,
                 fetch_offset: offset.0,
@@ -88,10 +88,10 @@ impl Consumer {
                 ..FetchPartition::default()
             };
             match request.topics.last_mut() {
-                Some(last) if last.topic == partition.topic => last.partitions.push(asked),
+                Some(last) if last.topic == partition.topic => last.partitions.push(requested),
                 _ => {
                     let mut of_topic = Vec::with_capacity(partitions.len().min(8));
-                    of_topic.push(asked);
+                    of_topic.push(requested);
                     request.topics.push(FetchTopic {
                         topic: partition.topic.clone(),
                         topic_id: metadata.topics.get(partition.topic.as_str()).map_or(Uuid::ZERO, |topic| topic.id),
@@ -104,15 +104,15 @@ impl Consumer {
         if self.is_like_java {
             self.sessions.entry(node).or_default().shorten(&mut request);
         }
-        let asked = self.began(node, partitions);
+        let requested = self.began(node, partitions);
         self.counters.fetches += 1;
         let events = self.events.clone();
-        channel.submit(request, move |result| events.post(Event::Fetched(asked, result)));
+        channel.submit(request, move |result| events.post(Event::Fetched(requested, result)));
     }
 
     pub(super) fn fetched(
         &mut self,
-        asked: Vec<TopicPartition>,
+        requested: Vec<TopicPartition>,
         result: Result<FetchResponse, RpcError>,
         is_incremental: bool,
     ) {
@@ -120,18 +120,18 @@ impl Consumer {
             Ok(response) if response.error_code == 0 => response,
             // The broker has ended the session, and a full fetch follows at once.
             Ok(_) if is_incremental => return,
-            _ => return self.all_failed(&asked),
+            _ => return self.all_failed(&requested),
         };
         let endpoints: BTreeMap<NodeId, Address> =
             response.node_endpoints.iter().map(|node| (NodeId(node.node_id), address(&node.host, node.port))).collect();
         let metadata = self.cluster.metadata();
-        let answers = Answers::new(&response);
-        for partition in asked {
+        let responses = Responses::new(&response);
+        for partition in requested {
             let id = metadata.topics.get(partition.topic.as_str()).map_or(Uuid::ZERO, |topic| topic.id);
             // Since version 13, responses have the ids of topics instead of their names.
-            let by_id = answers.get(("", id, partition.partition));
-            match by_id.or_else(|| answers.get((partition.topic.as_str(), Uuid::ZERO, partition.partition))) {
-                Some(answer) => self.judge(partition, id, answer, &endpoints),
+            let by_id = responses.get(("", id, partition.partition));
+            match by_id.or_else(|| responses.get((partition.topic.as_str(), Uuid::ZERO, partition.partition))) {
+                Some(outcome) => self.judge(partition, id, outcome, &endpoints),
                 None if is_incremental => {}
                 None => {
                     self.refresh.wanted = true;
@@ -141,17 +141,17 @@ impl Consumer {
         }
     }
 
-    /// Acts on the answer for one partition.
+    /// Acts on the response for one partition.
     fn judge(
         &mut self,
         partition: TopicPartition,
         topic_id: Uuid,
-        answer: &PartitionData,
+        response: &PartitionData,
         endpoints: &BTreeMap<NodeId, Address>,
     ) {
         let Some(assigned) = self.partitions.get_mut(&partition) else { return };
         let Position::At { offset: from, epoch } = assigned.position else { return };
-        let error = ErrorCode::from_code(answer.error_code);
+        let error = ErrorCode::from_code(response.error_code);
         if !error.is_ok() {
             if assigned.follower.is_some() {
                 return self.rest(&partition);
@@ -162,8 +162,8 @@ impl Consumer {
             if error == ErrorCode::OffsetOutOfRange && is_resumed && known.is_none_or(|(_, known)| known < epoch) {
                 return self.all_failed(&[partition]);
             }
-            let leader = NodeId(answer.current_leader.leader_id);
-            let leader_epoch = LeaderEpoch(answer.current_leader.leader_epoch);
+            let leader = NodeId(response.current_leader.leader_id);
+            let leader_epoch = LeaderEpoch(response.current_leader.leader_epoch);
             let endpoint = endpoints.get(&leader).cloned();
             if self.cluster.learn_leader(&partition.topic, partition.partition, leader, leader_epoch, endpoint) {
                 return;
@@ -171,9 +171,9 @@ impl Consumer {
             return self.refused(partition, error, from);
         }
         assigned.failures = 0;
-        if answer.preferred_read_replica >= 0 {
+        if response.preferred_read_replica >= 0 {
             hooks::sometimes!("consumer_sent_to_follower");
-            let node = NodeId(answer.preferred_read_replica);
+            let node = NodeId(response.preferred_read_replica);
             let config = self.cluster.config();
             if self.cluster.metadata().brokers.contains_key(&node) {
                 assigned.follower = Some((node, self.cluster.env().mono() + config.metadata_max_age));
@@ -182,32 +182,32 @@ impl Consumer {
             }
             return;
         }
-        assigned.high_watermark = Offset(answer.high_watermark);
-        let diverging = &answer.diverging_epoch;
+        assigned.high_watermark = Offset(response.high_watermark);
+        let diverging = &response.diverging_epoch;
         if diverging.end_offset >= 0 {
             let to = Offset(diverging.end_offset).min(from);
             let epoch = LeaderEpoch(diverging.epoch);
             assigned.position = Position::At { offset: to, epoch };
-            return self.tell(ConsumerEvent::Truncated { partition, from, to, epoch });
+            return self.emit(ConsumerEvent::Truncated { partition, from, to, epoch });
         }
-        let Some(bytes) = answer.records.as_ref().filter(|bytes| !bytes.is_empty()).cloned() else { return };
+        let Some(bytes) = response.records.as_ref().filter(|bytes| !bytes.is_empty()).cloned() else { return };
         self.counters.bytes += bytes.len() as u64;
-        let aborted = Aborted::new(answer.aborted_transactions.as_deref().unwrap_or_default());
+        let aborted = Aborted::new(response.aborted_transactions.as_deref().unwrap_or_default());
         let read = read(bytes, from, epoch, aborted, self.cluster.config().check_crcs);
         if let Some(assigned) = self.partitions.get_mut(&partition) {
             assigned.position = read.position;
         }
         if !read.records.is_empty() {
             self.counters.records += read.records.len() as u64;
-            let high_watermark = Offset(answer.high_watermark);
+            let high_watermark = Offset(response.high_watermark);
             let partition = partition.clone();
             let records = read.records;
             let next = read.next;
-            self.tell(ConsumerEvent::Records { partition, topic_id, records, next, high_watermark });
+            self.emit(ConsumerEvent::Records { partition, topic_id, records, next, high_watermark });
         }
         if let Some(problem) = read.problem {
             self.rest(&partition);
-            self.tell(ConsumerEvent::Corrupt { partition, position: read.next, problem });
+            self.emit(ConsumerEvent::Corrupt { partition, position: read.next, problem });
         }
     }
 
@@ -227,7 +227,7 @@ impl Consumer {
                 if let Some(assigned) = self.partitions.get_mut(&partition) {
                     assigned.position = next;
                 }
-                self.tell(ConsumerEvent::OutOfRange { partition, position });
+                self.emit(ConsumerEvent::OutOfRange { partition, position });
             }
             E::NotLeaderOrFollower
             | E::UnknownTopicOrPartition
@@ -242,13 +242,13 @@ impl Consumer {
             E::UnknownLeaderEpoch => {}
             error => {
                 self.refresh.wanted |= error.is_invalid_metadata();
-                self.tell(ConsumerEvent::Failed { partition, error });
+                self.emit(ConsumerEvent::Failed { partition, error });
             }
         }
     }
 }
 
-/// Reads the complete batches of an answer from offset `from` on. An incomplete batch at the end is ignored.
+/// Reads the complete batches of a response from offset `from` on. An incomplete batch at the end is ignored.
 fn read(bytes: protocol::Chunks, from: Offset, epoch: LeaderEpoch, mut aborted: Aborted, check_crcs: bool) -> Read {
     let given = bytes.len();
     let mut out =

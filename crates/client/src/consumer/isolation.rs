@@ -6,7 +6,7 @@ use std::collections::BTreeSet;
 use protocol::batch::{Batch, ControlRecord, ControlType};
 use protocol::messages::fetch_response::AbortedTransaction;
 
-/// The aborted transactions in the answer for one partition, as they stand at a position in it.
+/// The aborted transactions in the response for one partition, as they stand at a position in it.
 #[derive(Debug, Default)]
 pub(super) struct Aborted {
     /// Producers and first offsets of the transactions that begin further on, with the nearest last.
@@ -16,7 +16,7 @@ pub(super) struct Aborted {
 }
 
 impl Aborted {
-    /// The state at the beginning of an answer with this list.
+    /// The state at the beginning of a response with this list.
     pub(super) fn new(listed: &[AbortedTransaction]) -> Self {
         let mut ahead: Vec<_> = listed.iter().map(|aborted| (aborted.producer_id, aborted.first_offset)).collect();
         ahead.sort_by_key(|(_, first)| std::cmp::Reverse(*first));

@@ -2,8 +2,8 @@
 //!
 //! The consumer has no task of its own: [`Consumer::next`] does all the work and returns one [`ConsumerEvent`] after
 //! the other. Each leader has at most one request in flight. A partition is fetched again when its last event has been
-//! taken, so that a slow reader holds at most one answer for each partition. A position includes the epoch of the batch
-//! before it. If the leader's log diverges from what was read, the leader reports that, and the consumer returns
+//! taken, so that a slow reader holds at most one response for each partition. A position includes the epoch of the
+//! batch before it. If the leader's log diverges from what was read, the leader reports that, and the consumer returns
 //! [`ConsumerEvent::Truncated`] (KIP-320, KIP-595).
 //!
 //! Control records are skipped. With `isolation.level=read_committed`, records of aborted transactions are skipped too.
@@ -46,7 +46,7 @@ pub enum ConsumerEvent {
         records: Vec<Record>,
         /// The position after them.
         next: Offset,
-        /// The high watermark of the same answer.
+        /// The high watermark of the same response.
         high_watermark: Offset,
     },
     /// The leader was asked for a position, at the start or because an offset did not exist.
@@ -85,7 +85,7 @@ pub enum ConsumerEvent {
         /// What is wrong.
         problem: String,
     },
-    /// The leader answered with an error that may or may not pass. Reading is tried again. Changes of leadership are
+    /// The leader responded with an error that may or may not pass. Reading is tried again. Changes of leadership are
     /// not reported.
     Failed {
         /// The partition.
@@ -125,13 +125,13 @@ pub struct ConsumerCounters {
 }
 
 enum Event {
-    Fetched(Asked, Result<FetchResponse, RpcError>),
-    Listed(Asked, Result<ListOffsetsResponse, RpcError>),
+    Fetched(InFlight, Result<FetchResponse, RpcError>),
+    Listed(InFlight, Result<ListOffsetsResponse, RpcError>),
     Refreshed(Result<Arc<Metadata>, ClusterError>),
 }
 
 /// A request in flight.
-struct Asked {
+struct InFlight {
     id: u64,
     node: NodeId,
     partitions: Vec<TopicPartition>,
@@ -225,7 +225,7 @@ impl Consumer {
         self.partitions.get(partition)?.offset()
     }
 
-    /// The high watermark of the last answer.
+    /// The high watermark of the last response.
     pub fn high_watermark(&self, partition: &TopicPartition) -> Option<Offset> {
         Some(self.partitions.get(partition)?.high_watermark).filter(|offset| !offset.is_none())
     }
@@ -275,7 +275,7 @@ impl Consumer {
         self.cluster.env().mono()
     }
 
-    fn tell(&mut self, event: ConsumerEvent) {
+    fn emit(&mut self, event: ConsumerEvent) {
         if let Some(assigned) = self.partitions.get_mut(event.partition()) {
             assigned.buffered += 1;
             self.ready.push_back(event);
@@ -284,14 +284,14 @@ impl Consumer {
 
     fn event(&mut self, event: Event) {
         match event {
-            Event::Fetched(asked, result) => {
-                let session = self.sessions.get_mut(&asked.node);
+            Event::Fetched(requested, result) => {
+                let session = self.sessions.get_mut(&requested.node);
                 let is_incremental = session.is_some_and(|session| session.ended(result.as_ref().ok()));
-                let partitions = self.ended(asked);
+                let partitions = self.ended(requested);
                 self.fetched(partitions, result, is_incremental);
             }
-            Event::Listed(asked, result) => {
-                let partitions = self.ended(asked);
+            Event::Listed(requested, result) => {
+                let partitions = self.ended(requested);
                 self.listed(partitions, result);
             }
             Event::Refreshed(result) => {
@@ -320,7 +320,7 @@ impl Consumer {
                 let leader = || metadata.leader(&partition.topic, partition.partition).map(|(leader, _)| leader);
                 unread.extend(assigned.follower.map(|(node, _)| node).or_else(leader));
             }
-            if assigned.asked.is_some() || assigned.buffered > 0 || assigned.position == Position::Nowhere {
+            if assigned.requested.is_some() || assigned.buffered > 0 || assigned.position == Position::Nowhere {
                 continue;
             }
             if assigned.not_before > now {
@@ -351,11 +351,11 @@ impl Consumer {
             }
         }
         self.wanted = wanted;
-        wake_at.min(self.ask(now))
+        wake_at.min(self.send_requests(now))
     }
 
     /// Asks for metadata if it is time. Returns when to look again.
-    fn ask(&mut self, now: Monotonic) -> Monotonic {
+    fn send_requests(&mut self, now: Monotonic) -> Monotonic {
         let due = self.refresh.due(self.cluster.config().metadata_max_age);
         if self.partitions.is_empty() {
             return Monotonic::NEVER;
@@ -377,26 +377,27 @@ impl Consumer {
     }
 
     /// Notes that a request for these partitions has been sent.
-    fn began(&mut self, node: NodeId, partitions: Vec<TopicPartition>) -> Asked {
+    fn began(&mut self, node: NodeId, partitions: Vec<TopicPartition>) -> InFlight {
         let id = self.next_request;
         self.next_request += 1;
         self.busy.insert(node);
         for partition in &partitions {
             if let Some(assigned) = self.partitions.get_mut(partition) {
-                assigned.asked = Some(id);
+                assigned.requested = Some(id);
             }
         }
-        Asked { id, node, partitions }
+        InFlight { id, node, partitions }
     }
 
     /// Notes that a request has an outcome. Returns its partitions without those whose position has been moved since.
-    fn ended(&mut self, mut asked: Asked) -> Vec<TopicPartition> {
-        self.busy.remove(&asked.node);
-        asked.partitions.retain(|partition| {
-            let assigned = self.partitions.get_mut(partition).filter(|assigned| assigned.asked == Some(asked.id));
-            assigned.map(|assigned| assigned.asked = None).is_some()
+    fn ended(&mut self, mut requested: InFlight) -> Vec<TopicPartition> {
+        self.busy.remove(&requested.node);
+        requested.partitions.retain(|partition| {
+            let assigned =
+                self.partitions.get_mut(partition).filter(|assigned| assigned.requested == Some(requested.id));
+            assigned.map(|assigned| assigned.requested = None).is_some()
         });
-        asked.partitions
+        requested.partitions
     }
 
     /// Delays the next request for this partition, which goes to its leader.

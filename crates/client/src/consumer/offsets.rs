@@ -25,47 +25,47 @@ impl Consumer {
             let epoch =
                 metadata.leader(&partition.topic, partition.partition).map_or(LeaderEpoch::NONE, |(_, epoch)| epoch);
             let latest = self.partitions.get(partition).is_some_and(|assigned| assigned.position == Position::Latest);
-            let asked = ListOffsetsPartition {
+            let requested = ListOffsetsPartition {
                 partition_index: partition.partition,
                 current_leader_epoch: epoch.0,
                 timestamp: if latest { LATEST } else { EARLIEST },
                 ..ListOffsetsPartition::default()
             };
             match request.topics.last_mut() {
-                Some(last) if last.name == partition.topic => last.partitions.push(asked),
+                Some(last) if last.name == partition.topic => last.partitions.push(requested),
                 _ => request.topics.push(ListOffsetsTopic {
                     name: partition.topic.clone(),
-                    partitions: vec![asked],
+                    partitions: vec![requested],
                     ..ListOffsetsTopic::default()
                 }),
             }
         }
-        let asked = self.began(node, partitions);
+        let requested = self.began(node, partitions);
         let events = self.events.clone();
-        channel.submit(request, move |result| events.post(Event::Listed(asked, result)));
+        channel.submit(request, move |result| events.post(Event::Listed(requested, result)));
     }
 
-    pub(super) fn listed(&mut self, asked: Vec<TopicPartition>, result: Result<ListOffsetsResponse, RpcError>) {
-        let Ok(response) = result else { return self.all_failed(&asked) };
-        for partition in asked {
-            let answer = response
+    pub(super) fn listed(&mut self, requested: Vec<TopicPartition>, result: Result<ListOffsetsResponse, RpcError>) {
+        let Ok(response) = result else { return self.all_failed(&requested) };
+        for partition in requested {
+            let outcome = response
                 .topics
                 .iter()
                 .filter(|topic| topic.name == partition.topic)
                 .flat_map(|topic| &topic.partitions)
-                .find(|answer| answer.partition_index == partition.partition);
-            let Some(answer) = answer else {
+                .find(|outcome| outcome.partition_index == partition.partition);
+            let Some(outcome) = outcome else {
                 self.rest(&partition);
                 continue;
             };
-            match ErrorCode::from_code(answer.error_code) {
+            match ErrorCode::from_code(outcome.error_code) {
                 ErrorCode::None => {
-                    let offset = Offset(answer.offset);
+                    let offset = Offset(outcome.offset);
                     if let Some(assigned) = self.partitions.get_mut(&partition) {
                         assigned.position = Position::At { offset, epoch: LeaderEpoch::NONE };
                         assigned.failures = 0;
                     }
-                    self.tell(ConsumerEvent::Positioned { partition, offset });
+                    self.emit(ConsumerEvent::Positioned { partition, offset });
                 }
                 error => self.refused(partition, error, Offset::NONE),
             }

@@ -39,7 +39,7 @@ pub(super) struct Assigned {
     pub(super) position: Position,
     pub(super) high_watermark: Offset,
     /// The request in flight that includes this partition.
-    pub(super) asked: Option<u64>,
+    pub(super) requested: Option<u64>,
     /// The follower to which the leader has sent this consumer (KIP-392), and until when that holds.
     pub(super) follower: Option<(NodeId, Monotonic)>,
     /// Events that have not been taken.
@@ -60,7 +60,7 @@ impl Assigned {
         Self {
             position,
             high_watermark: Offset::NONE,
-            asked: None,
+            requested: None,
             follower: None,
             buffered: 0,
             failures: 0,

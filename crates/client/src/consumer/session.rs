@@ -22,10 +22,10 @@ impl Session {
         (request.session_id, request.session_epoch) = (self.id, self.epoch);
         let mut before = std::mem::take(&mut self.known);
         for topic in &mut request.topics {
-            topic.partitions.retain(|asked| {
-                let key = (topic.topic.clone(), topic.topic_id, asked.partition);
-                let has_changed = before.remove(&key).as_ref() != Some(asked);
-                self.known.insert(key, asked.clone());
+            topic.partitions.retain(|requested| {
+                let key = (topic.topic.clone(), topic.topic_id, requested.partition);
+                let has_changed = before.remove(&key).as_ref() != Some(requested);
+                self.known.insert(key, requested.clone());
                 has_changed
             });
         }
@@ -64,13 +64,13 @@ mod tests {
 
     /// The session's id and epoch, and the listed and the forgotten partitions of a request for these offsets.
     fn next(session: &mut Session, offsets: &[(i32, i64)]) -> (i32, i32, Vec<i32>, Vec<i32>) {
-        let asked =
+        let requested =
             |&(partition, fetch_offset): &(i32, i64)| FetchPartition { partition, fetch_offset, ..Default::default() };
         let topic =
-            FetchTopic { topic: "t".into(), partitions: offsets.iter().map(asked).collect(), ..Default::default() };
+            FetchTopic { topic: "t".into(), partitions: offsets.iter().map(requested).collect(), ..Default::default() };
         let mut request = FetchRequest { topics: vec![topic], ..Default::default() };
         session.shorten(&mut request);
-        let listed = request.topics.iter().flat_map(|topic| &topic.partitions).map(|asked| asked.partition);
+        let listed = request.topics.iter().flat_map(|topic| &topic.partitions).map(|requested| requested.partition);
         let forgotten = request.forgotten_topics_data.iter().flat_map(|topic| topic.partitions.clone());
         (request.session_id, request.session_epoch, listed.collect(), forgotten.collect())
     }

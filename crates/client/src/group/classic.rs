@@ -15,7 +15,7 @@ use transport::client::RpcError;
 
 use super::assignor::{Assignment, assign};
 use super::subscription::{assigned, assignment, subscriber, subscription};
-use super::{Answer, Event, GroupConsumer, GroupEvent, NONE, Phase, milliseconds};
+use super::{Event, GroupConsumer, GroupEvent, NONE, Phase, RpcResult, milliseconds};
 use crate::config::GroupProtocol;
 use crate::metadata::Metadata;
 
@@ -25,7 +25,7 @@ const CONSUMER: &str = "consumer";
 impl GroupConsumer {
     /// Sends the next request about the membership if it is time. Returns when to look again.
     pub(super) fn take_part_classic(&mut self, now: Monotonic) -> Monotonic {
-        if self.asked {
+        if self.in_flight {
             return Monotonic::NEVER;
         }
         if self.attempts.not_before > now {
@@ -69,7 +69,7 @@ impl GroupConsumer {
             }],
             ..Default::default()
         };
-        // The answer comes when all members have joined.
+        // The response comes when all members have joined.
         let patience = config.max_poll_interval + config.request_timeout;
         let events = self.events.clone();
         self.cluster().env().spawn_detached("group-join", async move {
@@ -81,19 +81,19 @@ impl GroupConsumer {
             let result: Result<JoinGroupResponse, RpcError> = ask.await;
             events.post(Event::Joined(result));
         });
-        (self.asked, self.rejoins, self.phase) = (true, false, Phase::Joining);
+        (self.in_flight, self.rejoins, self.phase) = (true, false, Phase::Joining);
         self.led.clear();
         Monotonic::NEVER
     }
 
-    pub(super) fn joined(&mut self, result: Answer<JoinGroupResponse>) {
+    pub(super) fn joined(&mut self, result: RpcResult<JoinGroupResponse>) {
         use ErrorCode as E;
-        self.asked = false;
+        self.in_flight = false;
         if self.phase != Phase::Joining {
             return;
         }
         self.phase = Phase::Away;
-        let Ok(response) = result else { return self.unanswered() };
+        let Ok(response) = result else { return self.on_no_response() };
         match E::from_code(response.error_code) {
             E::None => {}
             E::MemberIdRequired => {
@@ -101,7 +101,7 @@ impl GroupConsumer {
                 return;
             }
             E::UnknownMemberId => return self.expelled(E::UnknownMemberId),
-            E::NotCoordinator | E::CoordinatorNotAvailable => return self.unanswered(),
+            E::NotCoordinator | E::CoordinatorNotAvailable => return self.on_no_response(),
             E::CoordinatorLoadInProgress | E::RebalanceInProgress => return self.wait_longer(),
             error if error.is_retriable() => return self.wait_longer(),
             error => return self.fail(error),
@@ -136,7 +136,7 @@ impl GroupConsumer {
         };
         let counts: BTreeMap<Str, i32> = self.subscribed().into_iter().filter_map(count).collect();
         match self.phase {
-            Phase::Syncing if !self.asked && !self.led.is_empty() => {
+            Phase::Syncing if !self.in_flight && !self.led.is_empty() => {
                 let assignment = assign(self.config().partition_assignment_strategy, &self.led, &counts);
                 self.assigned_by = counts;
                 self.sync(assignment);
@@ -183,22 +183,22 @@ impl GroupConsumer {
             assignments: assignments.collect(),
             ..Default::default()
         };
-        self.asked = true;
+        self.in_flight = true;
         let events = self.events.clone();
         channel.submit(request, move |result| events.post(Event::Synced(now, result)));
     }
 
-    pub(super) fn synced(&mut self, sent: Monotonic, result: Answer<SyncGroupResponse>) {
+    pub(super) fn synced(&mut self, sent: Monotonic, result: RpcResult<SyncGroupResponse>) {
         use ErrorCode as E;
-        self.asked = false;
+        self.in_flight = false;
         if self.phase != Phase::Syncing {
             return;
         }
         self.phase = Phase::Away;
-        let Ok(response) = result else { return self.unanswered() };
+        let Ok(response) = result else { return self.on_no_response() };
         match E::from_code(response.error_code) {
             E::None => {}
-            E::NotCoordinator | E::CoordinatorNotAvailable => return self.unanswered(),
+            E::NotCoordinator | E::CoordinatorNotAvailable => return self.on_no_response(),
             E::RebalanceInProgress => return,
             error @ (E::UnknownMemberId | E::IllegalGeneration) => return self.expelled(error),
             error if error.is_retriable() => return self.wait_longer(),
@@ -224,26 +224,26 @@ impl GroupConsumer {
             group_instance_id: self.config().group_instance_id.clone(),
             ..Default::default()
         };
-        self.asked = true;
+        self.in_flight = true;
         self.heartbeat_at = now + self.config().heartbeat_interval;
         let events = self.events.clone();
-        channel.submit(request, move |result| events.post(Event::Beaten(now, result)));
+        channel.submit(request, move |result| events.post(Event::ClassicHeartbeat(now, result)));
         Monotonic::NEVER
     }
 
-    pub(super) fn beaten(&mut self, sent: Monotonic, result: Answer<HeartbeatResponse>) {
+    pub(super) fn on_classic_heartbeat(&mut self, sent: Monotonic, result: RpcResult<HeartbeatResponse>) {
         use ErrorCode as E;
-        self.asked = false;
+        self.in_flight = false;
         if self.phase != Phase::Member {
             return;
         }
-        let Ok(response) = result else { return self.unanswered() };
+        let Ok(response) = result else { return self.on_no_response() };
         match E::from_code(response.error_code) {
             E::None => {
                 self.attempts.succeeded();
                 self.heard = sent;
             }
-            E::NotCoordinator | E::CoordinatorNotAvailable => self.unanswered(),
+            E::NotCoordinator | E::CoordinatorNotAvailable => self.on_no_response(),
             E::RebalanceInProgress if self.rejoins => {}
             E::RebalanceInProgress => self.join_again(),
             error @ (E::UnknownMemberId | E::IllegalGeneration) => self.expelled(error),
@@ -262,8 +262,8 @@ impl GroupConsumer {
         self.lose();
     }
 
-    /// The coordinator did not answer, or is another broker now. The membership lasts on.
-    pub(super) fn unanswered(&mut self) {
+    /// The coordinator did not respond, or is another broker now. The membership lasts on.
+    pub(super) fn on_no_response(&mut self) {
         self.coordinator_is_gone();
         self.wait_longer();
     }
@@ -278,7 +278,7 @@ impl GroupConsumer {
         let member = MemberIdentity { member_id: self.id.clone(), ..Default::default() };
         let group_id = self.config().group_id.clone();
         let request = LeaveGroupRequest { group_id, members: vec![member], ..Default::default() };
-        self.asked = true;
+        self.in_flight = true;
         let events = self.events.clone();
         channel.submit(request, move |_| events.post(Event::Left));
         Monotonic::NEVER

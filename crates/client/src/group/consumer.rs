@@ -1,4 +1,4 @@
-//! The protocol `consumer` (KIP-848): the coordinator assigns, and members hear of it in the answers to their
+//! The protocol `consumer` (KIP-848): the coordinator assigns, and members learn of it in the responses to their
 //! heartbeats.
 //!
 //! A member acknowledges what it gave up and took by naming all its partitions in the next heartbeat. After an error
@@ -12,7 +12,7 @@ use protocol::messages::{ConsumerGroupHeartbeatRequest, ConsumerGroupHeartbeatRe
 use protocol::{ErrorCode, Monotonic, TopicPartition, Uuid};
 
 use super::subscription::by_topic;
-use super::{Answer, Event, GroupConsumer, GroupEvent, Phase, milliseconds};
+use super::{Event, GroupConsumer, GroupEvent, Phase, RpcResult, milliseconds};
 
 /// The epoch with which a member joins.
 const JOINS: i32 = 0;
@@ -21,14 +21,14 @@ const LEAVES: i32 = -1;
 /// The epoch with which a static member leaves that may come back.
 const LEAVES_FOR_A_WHILE: i32 = -2;
 /// A heartbeat that was given up may arrive at any later time, and the coordinator names a new assignment only once: in
-/// its answer to that one. So from then on one heartbeat of so many has every field, which makes the coordinator repeat
-/// it.
+/// its response to that one. So from then on one heartbeat of so many has every field, which makes the coordinator
+/// repeat it.
 const FULL_EVERY: u8 = 8;
 
 impl GroupConsumer {
     /// Sends a heartbeat if it is time, or if there is something to tell. Returns when to look again.
     pub(super) fn take_part_consumer(&mut self, now: Monotonic) -> Monotonic {
-        if self.asked {
+        if self.in_flight {
             return Monotonic::NEVER;
         }
         if self.attempts.not_before > now {
@@ -48,7 +48,7 @@ impl GroupConsumer {
             wake_at = wake_at.min(self.watch_at);
         }
         let held = self.held();
-        let has_news = self.heartbeats.owned.as_ref().is_none_or(|told| *told != held);
+        let has_news = self.heartbeats.owned.as_ref().is_none_or(|reported| *reported != held);
         if self.phase == Phase::Member && !leaves && !has_news && self.heartbeat_at > now {
             return wake_at;
         }
@@ -57,13 +57,13 @@ impl GroupConsumer {
             Err(wake_at) => return wake_at,
         };
         let request = if leaves { self.farewell() } else { self.heartbeat(&held, has_news) };
-        self.asked = true;
+        self.in_flight = true;
         let events = self.events.clone();
         if leaves {
             channel.submit(request, move |_| events.post(Event::Left));
         } else {
             self.heartbeats.owned = Some(held);
-            channel.submit(request, move |result| events.post(Event::Answered(now, result)));
+            channel.submit(request, move |result| events.post(Event::ConsumerHeartbeat(now, result)));
         }
         Monotonic::NEVER
     }
@@ -106,15 +106,15 @@ impl GroupConsumer {
         }
     }
 
-    pub(super) fn answered(&mut self, sent: Monotonic, result: Answer<ConsumerGroupHeartbeatResponse>) {
+    pub(super) fn on_consumer_heartbeat(&mut self, sent: Monotonic, result: RpcResult<ConsumerGroupHeartbeatResponse>) {
         use ErrorCode as E;
-        self.asked = false;
+        self.in_flight = false;
         if self.phase == Phase::Over {
             return;
         }
         let Ok(response) = result else {
             (self.heartbeats.owned, self.heartbeats.in_doubt) = (None, Some(0));
-            return self.unanswered();
+            return self.on_no_response();
         };
         let error = E::from_code(response.error_code);
         if !error.is_ok() {
@@ -122,7 +122,7 @@ impl GroupConsumer {
         }
         match error {
             E::None => {}
-            E::NotCoordinator | E::CoordinatorNotAvailable => return self.unanswered(),
+            E::NotCoordinator | E::CoordinatorNotAvailable => return self.on_no_response(),
             E::FencedMemberEpoch | E::UnknownMemberId => return self.expelled(error),
             error if error.is_retriable() => return self.wait_longer(),
             error => return self.fail(error),

@@ -1,5 +1,5 @@
 //! Finds the coordinator of the group. Its requests have a connection of their own, because a JoinGroup holds back all
-//! later answers.
+//! later responses.
 
 use protocol::messages::FindCoordinatorRequest;
 use protocol::messages::FindCoordinatorResponse;
@@ -14,7 +14,7 @@ use crate::metadata::address;
 const GROUP: i8 = 0;
 
 impl GroupConsumer {
-    /// The way to the coordinator. If it is unknown, a question is sent, and the error says when to look again.
+    /// The way to the coordinator. If it is unknown, a request is sent, and the error says when to look again.
     pub(super) fn channel(&mut self, now: Monotonic) -> Result<Channel, Monotonic> {
         if let Some(channel) = &self.coordinator {
             return Ok(channel.clone());
@@ -62,7 +62,7 @@ impl GroupConsumer {
         self.finds.failed(now, backoff, &mut self.random);
     }
 
-    /// The broker does not coordinate the group any more, or does not answer.
+    /// The broker does not coordinate the group any more, or does not respond.
     pub(super) fn coordinator_is_gone(&mut self) {
         hooks::sometimes!("group_coordinator_lost");
         if self.coordinator.take().is_some() {

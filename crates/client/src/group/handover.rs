@@ -15,11 +15,11 @@ impl GroupConsumer {
     pub(super) fn hand_over(&mut self, now: Monotonic) -> Monotonic {
         let commits = (self.commit_wanted || self.committing.is_some()) && self.epoch != NONE;
         if let Some(giving) = &mut self.giving {
-            match giving.told {
+            match giving.reported {
                 Some(false) => return Monotonic::NEVER,
                 _ if commits && now < giving.until => return giving.until,
                 None => {
-                    giving.told = Some(false);
+                    giving.reported = Some(false);
                     let partitions = giving.partitions.iter().cloned().collect();
                     self.ready.push_back(GroupEvent::Revoked { partitions });
                     return Monotonic::NEVER;
@@ -40,7 +40,7 @@ impl GroupConsumer {
             partitions.iter().for_each(|partition| self.consumer.unassign(partition));
             self.commit_wanted |= self.config().enable_auto_commit;
             let until = now + self.config().max_poll_interval;
-            self.giving = Some(Giving { partitions, told: None, until });
+            self.giving = Some(Giving { partitions, reported: None, until });
             self.target = Some(target);
             // The commit is sent right after this; then there is more to do.
             return now;
@@ -87,10 +87,10 @@ impl GroupConsumer {
         self.phase = Phase::Away;
         (self.rejoins, self.gave, self.target) = (false, false, None);
         self.starting.clear();
-        let giving = self.giving.take().filter(|giving| giving.told.is_some());
-        let told = giving.map(|giving| giving.partitions).unwrap_or_default();
+        let giving = self.giving.take().filter(|giving| giving.reported.is_some());
+        let reported = giving.map(|giving| giving.partitions).unwrap_or_default();
         let owned = std::mem::take(&mut self.owned).into_keys();
-        let lost: Vec<TopicPartition> = owned.filter(|partition| !told.contains(partition)).collect();
+        let lost: Vec<TopicPartition> = owned.filter(|partition| !reported.contains(partition)).collect();
         lost.iter().for_each(|partition| self.consumer.unassign(partition));
         if !lost.is_empty() {
             hooks::sometimes!("group_partitions_lost");

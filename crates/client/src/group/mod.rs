@@ -11,7 +11,7 @@
 //! | `handover` | the way from the partitions that the member has to those that it should have |
 //! | `offsets` | commits, and where reading begins |
 //! | `coordinator` | finds the coordinator |
-//! | `assignor`, `subscription` | what the leader of a classic group decides, and the bytes in which members hear of it |
+//! | `assignor`, `subscription` | what the leader of a classic group decides, and the bytes in which members learn of it |
 
 mod assignor;
 mod classic;
@@ -47,24 +47,24 @@ use crate::metadata::Metadata;
 use assignor::Subscriber;
 pub use event::{Commit, CommitOutcome, GroupEvent, Membership};
 
-/// The answer to a request.
-type Answer<T> = Result<T, RpcError>;
+/// The response to a request.
+type RpcResult<T> = Result<T, RpcError>;
 
 enum Event {
     Found(Result<FindCoordinatorResponse, ClusterError>),
     Topics(Result<Arc<Metadata>, ClusterError>),
-    Joined(Answer<JoinGroupResponse>),
-    Synced(Monotonic, Answer<SyncGroupResponse>),
-    Beaten(Monotonic, Answer<HeartbeatResponse>),
-    Answered(Monotonic, Answer<ConsumerGroupHeartbeatResponse>),
-    Committed(Commit, Str, Answer<OffsetCommitResponse>),
-    Fetched(Monotonic, i32, Answer<OffsetFetchResponse>),
+    Joined(RpcResult<JoinGroupResponse>),
+    Synced(Monotonic, RpcResult<SyncGroupResponse>),
+    ClassicHeartbeat(Monotonic, RpcResult<HeartbeatResponse>),
+    ConsumerHeartbeat(Monotonic, RpcResult<ConsumerGroupHeartbeatResponse>),
+    Committed(Commit, Str, RpcResult<OffsetCommitResponse>),
+    Fetched(Monotonic, i32, RpcResult<OffsetFetchResponse>),
     Left,
 }
 
 /// Why a waiting member goes on.
 enum Woken {
-    Answer(Event),
+    Response(Event),
     Read(ConsumerEvent),
 }
 
@@ -92,7 +92,7 @@ struct Owned {
 struct Giving {
     partitions: BTreeSet<TopicPartition>,
     /// Whether the user has taken the event that says so.
-    told: Option<bool>,
+    reported: Option<bool>,
     /// The longest wait for commits.
     until: Monotonic,
 }
@@ -119,7 +119,7 @@ pub struct GroupConsumer {
     ready: VecDeque<GroupEvent>,
 
     coordinator: Option<Channel>,
-    /// Whether the answer to FindCoordinator is on its way.
+    /// Whether the response to FindCoordinator is on its way.
     finding: bool,
     finds: Attempts,
     /// Whether metadata are on their way.
@@ -130,7 +130,7 @@ pub struct GroupConsumer {
     /// The generation of a classic group, or the member's epoch; -1 if there is none.
     epoch: i32,
     /// Whether a request about the membership is in flight. There is never more than one.
-    asked: bool,
+    in_flight: bool,
     attempts: Attempts,
     heartbeat_at: Monotonic,
     heard: Monotonic,
@@ -202,7 +202,7 @@ impl GroupConsumer {
             phase: Phase::Away,
             id,
             epoch: NONE,
-            asked: false,
+            in_flight: false,
             attempts: Attempts::default(),
             heartbeat_at: Monotonic::NEVER,
             heard: Monotonic::default(),
@@ -235,24 +235,24 @@ impl GroupConsumer {
             let wake_at = self.pump();
             if let Some(event) = self.ready.pop_front() {
                 if let (GroupEvent::Revoked { .. }, Some(giving)) = (&event, &mut self.giving) {
-                    giving.told = Some(true);
+                    giving.reported = Some(true);
                 }
                 return event;
             }
             match self.wait(wake_at).await {
-                Some(Woken::Answer(event)) => self.event(event),
+                Some(Woken::Response(event)) => self.event(event),
                 Some(Woken::Read(event)) => return self.read(event),
                 None => {}
             }
         }
     }
 
-    /// Waits for an answer of the coordinator or for an event of a partition.
+    /// Waits for a response of the coordinator or for an event of a partition.
     async fn wait(&mut self, until: Monotonic) -> Option<Woken> {
         let Self { consumer, inbox, alarm, .. } = self;
         let mut read = pin!(consumer.next());
         let woken = poll_fn(|cx| match inbox.poll_recv(cx) {
-            Poll::Ready(event) => Poll::Ready(event.map(Woken::Answer)),
+            Poll::Ready(event) => Poll::Ready(event.map(Woken::Response)),
             Poll::Pending => read.as_mut().poll(cx).map(|event| Some(Woken::Read(event))),
         });
         alarm.timeout_at(until, woken).await.ok().flatten()
@@ -280,15 +280,15 @@ impl GroupConsumer {
     }
 
     /// Gives up all partitions and leaves the group. [`GroupConsumer::next`] must still be called until it returns
-    /// [`GroupEvent::Left`]. The coordinator does not hear of it from a static member, which may come back.
+    /// [`GroupEvent::Left`]. The coordinator does not learn of it from a static member, which may come back.
     pub fn leave(&mut self) {
         self.leaving = true;
         self.starting.clear();
         self.target = Some(BTreeSet::new());
     }
 
-    /// When the last request was sent to which the coordinator gave an answer for a member in good standing. The member
-    /// is certainly in its group for `session.timeout.ms` from then on.
+    /// When the last request was sent to which the coordinator gave a response for a member in good standing. The
+    /// member is certainly in its group for `session.timeout.ms` from then on.
     pub fn heard(&self) -> Monotonic {
         self.heard
     }
@@ -352,10 +352,10 @@ impl GroupConsumer {
             Event::Topics(result) => self.topics_known(result),
             Event::Joined(result) => self.joined(result),
             Event::Synced(sent, result) => self.synced(sent, result),
-            Event::Beaten(sent, result) => self.beaten(sent, result),
-            Event::Answered(sent, result) => self.answered(sent, result),
+            Event::ClassicHeartbeat(sent, result) => self.on_classic_heartbeat(sent, result),
+            Event::ConsumerHeartbeat(sent, result) => self.on_consumer_heartbeat(sent, result),
             Event::Committed(commit, id, result) => self.committed(commit, &id, result),
-            Event::Fetched(asked, epoch, result) => self.fetched(asked, epoch, result),
+            Event::Fetched(requested, epoch, result) => self.fetched(requested, epoch, result),
             Event::Left => self.end(GroupEvent::Left),
         }
     }
@@ -420,7 +420,7 @@ impl GroupConsumer {
 /// No generation, or no epoch.
 const NONE: i32 = -1;
 
-/// A time-out in the unit of requests.
+/// A timeout in the unit of requests.
 fn milliseconds(time: Duration) -> i32 {
     i32::try_from(time.as_millis()).unwrap_or(i32::MAX)
 }

@@ -8,7 +8,7 @@ use protocol::messages::{OffsetCommitRequest, OffsetCommitResponse, OffsetFetchR
 use protocol::{ErrorCode, LeaderEpoch, Monotonic, Offset, Str, TopicPartition, Uuid};
 
 use super::subscription::by_topic;
-use super::{Answer, Commit, CommitOutcome, Event, GroupConsumer, GroupEvent, NONE, Owned, Phase};
+use super::{Commit, CommitOutcome, Event, GroupConsumer, GroupEvent, NONE, Owned, Phase, RpcResult};
 use crate::config::{AutoOffsetReset, GroupProtocol};
 use crate::consumer::Start;
 
@@ -87,7 +87,7 @@ impl GroupConsumer {
         self.cluster().metadata().topics.get(name).map_or(Uuid::ZERO, |topic| topic.id)
     }
 
-    pub(super) fn committed(&mut self, commit: Commit, id: &Str, result: Answer<OffsetCommitResponse>) {
+    pub(super) fn committed(&mut self, commit: Commit, id: &Str, result: RpcResult<OffsetCommitResponse>) {
         self.committing = None;
         let is_present = commit.epoch == self.epoch && *id == self.id && self.phase == Phase::Member;
         let mut by_code: BTreeMap<i16, Vec<(TopicPartition, Offset)>> = BTreeMap::new();
@@ -102,10 +102,10 @@ impl GroupConsumer {
                     let name =
                         if topic.name.is_empty() { metadata.topic_of(topic.topic_id) } else { Some(&topic.name) };
                     let Some(name) = name.map(Str::detached) else { continue };
-                    for answer in &topic.partitions {
-                        let partition = TopicPartition::new(name.clone(), answer.partition_index);
+                    for entry in &topic.partitions {
+                        let partition = TopicPartition::new(name.clone(), entry.partition_index);
                         if let Some(offset) = offsets.get(&partition) {
-                            by_code.entry(answer.error_code).or_default().push((partition, *offset));
+                            by_code.entry(entry.error_code).or_default().push((partition, *offset));
                         }
                     }
                 }
@@ -195,7 +195,7 @@ impl GroupConsumer {
         Monotonic::NEVER
     }
 
-    pub(super) fn fetched(&mut self, asked: Monotonic, epoch: i32, result: Answer<OffsetFetchResponse>) {
+    pub(super) fn fetched(&mut self, asked: Monotonic, epoch: i32, result: RpcResult<OffsetFetchResponse>) {
         self.fetching = false;
         // Since then a partition may have had another owner and come back.
         if epoch != self.epoch {

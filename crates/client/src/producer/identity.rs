@@ -29,9 +29,9 @@ impl Identity {
         if self.asking.wanted { self.asking.due(Duration::MAX) } else { Monotonic::NEVER }
     }
 
-    /// Takes over an answer. Returns an error if no later attempt can succeed.
-    pub(super) fn take(&mut self, answer: Result<i64, ClusterError>) -> Result<(), ClusterError> {
-        match answer {
+    /// Takes over a response. Returns an error if no later attempt can succeed.
+    pub(super) fn take(&mut self, response: Result<i64, ClusterError>) -> Result<(), ClusterError> {
+        match response {
             Ok(id) => (self.id, self.asking.wanted) = (Some(id), false),
             Err(error @ ClusterError::Code(code)) if !code.is_retriable() => return Err(error),
             Err(error @ ClusterError::Rpc(RpcError::UnsupportedVersion { .. })) => return Err(error),
@@ -41,7 +41,7 @@ impl Identity {
     }
 }
 
-/// Asks the brokers for an id until one answers.
+/// Asks the brokers for an id until one responds.
 pub(super) async fn ask(cluster: &Cluster) -> Result<i64, ClusterError> {
     let request = InitProducerIdRequest {
         transactional_id: None,

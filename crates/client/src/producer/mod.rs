@@ -10,12 +10,12 @@
 //! order in which they were sent, with up to five batches of a partition in flight.
 
 mod accumulator;
-mod answers;
 mod identity;
 mod numbers;
 mod outcome;
 mod partition;
 mod record;
+mod responses;
 mod sender;
 mod sticky;
 
@@ -71,7 +71,8 @@ impl Producer {
     /// Makes a producer that passes the outcomes of [`Producer::submit`] to `sink`, in the order in which they become
     /// known. The producer's task calls `sink`.
     pub fn with_sink(env: &Env, config: ClientConfig, sink: impl FnMut(Delivered) + Send + 'static) -> Self {
-        // The inbox has no bound, because the buffer limits the records, and the requests in flight limit the answers.
+        // The inbox has no bound, because the buffer limits the records, and the requests in flight limit the
+        // responses.
         let (events, inbox) = inbox(usize::MAX);
         let cluster = Cluster::new(env, config.clone());
         let random = env.rng(&format!("partitioner {}", config.client_id));

@@ -108,7 +108,7 @@ impl Numbers {
         number
     }
 
-    /// Whether no older batch is without an outcome. Then the leader's answer about its number is final.
+    /// Whether no older batch is without an outcome. Then the leader's response about its number is final.
     pub(super) fn is_oldest(&self, batch: u64) -> bool {
         self.window.front().is_some_and(|oldest| oldest.batch == batch)
     }

@@ -41,7 +41,7 @@ pub enum Outcome {
 /// Why a record was not acknowledged.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum SendError {
-    /// The leader answered with this error.
+    /// The leader responded with this error.
     Code(ErrorCode),
     /// A connection could not be made, or ended.
     Connection(String),
@@ -62,7 +62,7 @@ impl fmt::Display for SendError {
         match self {
             Self::Code(code) => f.write_str(code.name()),
             Self::Connection(why) => f.write_str(why),
-            Self::TimedOut => f.write_str("delivery time-out"),
+            Self::TimedOut => f.write_str("delivery timeout"),
             Self::BufferFull => f.write_str("buffer full"),
             Self::TooLarge => f.write_str("record too large"),
             Self::NoSuchPartition => f.write_str("no such partition"),
@@ -126,10 +126,10 @@ pub(super) enum Completion {
     /// The producer's sink, with this tag.
     Tagged(u64),
     /// Nobody: the record got its outcome while its batch was in flight.
-    Told,
+    Reported,
 }
 
-/// Whether an answer with this code proves that the attempt wrote nothing and never will.
+/// Whether a response with this code proves that the attempt wrote nothing and never will.
 ///
 /// With acks=all a leader writes the records and then waits for its in-sync replicas. Meanwhile it may lose its
 /// leadership or the topic, so NOT_LEADER_OR_FOLLOWER and UNKNOWN_TOPIC_OR_PARTITION prove nothing then.
@@ -174,7 +174,7 @@ pub(super) const fn is_retriable(code: ErrorCode) -> bool {
     code.is_retriable()
 }
 
-/// Whether an attempt without an answer certainly wrote nothing.
+/// Whether an attempt without a response certainly wrote nothing.
 pub(super) const fn rpc_proves_absence(error: &RpcError) -> bool {
     !error.may_have_been_sent()
 }

@@ -1,4 +1,4 @@
-//! The producer's task. It sends batches to leaders and watches the time; `answers` handles the responses.
+//! The producer's task. It sends batches to leaders and watches the time; `responses` handles the responses.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};
@@ -38,8 +38,8 @@ pub(super) enum Event {
 
 /// The successful outcome of a request.
 pub(super) enum Produced {
-    /// The leader answered.
-    Answered(ProduceResponse),
+    /// The leader responded.
+    Response(ProduceResponse),
     /// With acks=0: the connection that was opened at this time has the request.
     Handed(Monotonic),
 }
@@ -56,7 +56,7 @@ pub(super) struct Sent {
     pub(super) topic: Str,
     pub(super) topic_id: Uuid,
     pub(super) partition: i32,
-    /// Whether every older batch had an outcome when this one was sent. Then the leader's answer about its number is
+    /// Whether every older batch had an outcome when this one was sent. Then the leader's response about its number is
     /// final.
     pub(super) oldest: bool,
     pub(super) batch: PendingBatch,
@@ -422,14 +422,14 @@ impl Sender {
         *self.busy.entry(node).or_default() += 1;
         let events = self.events.clone();
         if config.acks == Acks::None {
-            // With acks=0 no answer names a new leader. A broker that does not lead the partition closes the
+            // With acks=0 no response names a new leader. A broker that does not lead the partition closes the
             // connection, which is the only sign of it.
             self.refresh.wanted |= !channel.connected();
             channel.submit_unanswered(request, move |result| {
                 events.post(Event::Produced(id, result.map(Produced::Handed)));
             });
         } else {
-            channel.submit(request, move |result| events.post(Event::Produced(id, result.map(Produced::Answered))));
+            channel.submit(request, move |result| events.post(Event::Produced(id, result.map(Produced::Response))));
         }
         true
     }
@@ -496,11 +496,11 @@ impl Sender {
         Monotonic::NEVER
     }
 
-    fn identified(&mut self, answer: Result<i64, ClusterError>) {
+    fn identified(&mut self, response: Result<i64, ClusterError>) {
         let now = self.now();
         let backoff = self.cluster.config().backoff();
-        self.identity.asking.done(answer.is_err(), now, backoff, &mut self.random);
-        if let Err(error) = self.identity.take(answer) {
+        self.identity.asking.done(response.is_err(), now, backoff, &mut self.random);
+        if let Err(error) = self.identity.take(response) {
             // Without an id nothing can be sent. Later records will lead to a new request.
             let ended = with(&self.shared, Accumulator::take_all);
             self.give_up_all(ended, &error.into());

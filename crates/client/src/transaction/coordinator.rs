@@ -1,4 +1,4 @@
-//! Requests to a coordinator, which are repeated until they have a final answer.
+//! Requests to a coordinator, which are repeated until they have a final response.
 
 use std::time::Duration;
 
@@ -20,7 +20,7 @@ pub(super) struct Coordinator {
     pub(super) key: Str,
     channel: Option<Channel>,
     random: ChaCha8Rng,
-    /// The number of requests that got no answer and may still arrive.
+    /// The number of requests that got no response and may still arrive.
     pub(super) unanswered: u64,
     /// Whether all pauses between attempts have the same length, as those of Java's producer.
     pub(super) is_like_java: bool,
@@ -41,15 +41,15 @@ impl Coordinator {
         let until = self.cluster.env().mono() + self.cluster.config().default_api_timeout;
         let mut failures = 0;
         loop {
-            let answer = match self.channel().await {
+            let result = match self.channel().await {
                 Ok(channel) => {
-                    let answer = channel.send(request.clone()).await;
-                    self.unanswered += u64::from(answer.as_ref().is_err_and(RpcError::may_have_been_sent));
-                    answer.map_err(ClusterError::Rpc)
+                    let result = channel.send(request.clone()).await;
+                    self.unanswered += u64::from(result.as_ref().is_err_and(RpcError::may_have_been_sent));
+                    result.map_err(ClusterError::Rpc)
                 }
                 Err(error) => Err(error),
             };
-            let error = match answer {
+            let error = match result {
                 Ok(response) if code(&response) == 0 => return Ok(response),
                 Ok(response) => ClusterError::Code(ErrorCode::from_code(code(&response))),
                 Err(error) => error,

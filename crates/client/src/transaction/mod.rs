@@ -67,9 +67,10 @@ impl TransactionalProducer {
         config.max_in_flight_requests_per_connection = config.max_in_flight_requests_per_connection.min(5);
         let mut coordinator = None;
         if config.epoch_per_transaction {
-            let mut asked = Coordinator::new(&Cluster::new(env, config.clone()), Coordinated::Transaction, id.clone());
-            config.epoch_per_transaction = level(&mut asked).await.map_err(TransactionError::Fatal)? >= 2;
-            coordinator = Some(asked).filter(|_| config.epoch_per_transaction);
+            let mut requested =
+                Coordinator::new(&Cluster::new(env, config.clone()), Coordinated::Transaction, id.clone());
+            config.epoch_per_transaction = level(&mut requested).await.map_err(TransactionError::Fatal)? >= 2;
+            coordinator = Some(requested).filter(|_| config.epoch_per_transaction);
         }
         let producer = Producer::with_sink(env, config, sink);
         let coordinator =
@@ -111,7 +112,7 @@ impl TransactionalProducer {
         self.producer.cluster().config().epoch_per_transaction
     }
 
-    /// The number of requests to coordinators that got no answer and may still arrive.
+    /// The number of requests to coordinators that got no response and may still arrive.
     pub fn unanswered(&self) -> u64 {
         self.coordinator.unanswered + self.group.as_ref().map_or(0, |group| group.unanswered)
     }
@@ -264,11 +265,11 @@ impl TransactionalProducer {
             v3_and_below_topics: vec![topic],
             ..Default::default()
         };
-        let asked = self.coordinator.ask(request, |response| {
+        let requested = self.coordinator.ask(request, |response| {
             let mut results = response.results_by_topic_v3_and_below.iter().flat_map(|it| &it.results_by_partition);
             results.next().map_or(-1, |result| result.partition_error_code)
         });
-        asked.await.map(drop)
+        requested.await.map(drop)
     }
 
     async fn commit_offsets(
@@ -319,11 +320,11 @@ impl TransactionalProducer {
         let new = || Coordinator::new(self.producer.cluster(), Coordinated::Group, member.group.clone());
         let group = self.group.get_or_insert_with(new);
         group.is_like_java = self.coordinator.is_like_java;
-        let asked = group.ask(request, |response| {
+        let requested = group.ask(request, |response| {
             let partitions = response.topics.iter().flat_map(|topic| &topic.partitions);
             partitions.map(|partition| partition.error_code).find(|code| *code != 0).unwrap_or(0)
         });
-        asked.await.map(drop)
+        requested.await.map(drop)
     }
 }
 

@@ -1,4 +1,4 @@
-//! The events of a consumer and the answers to an admin client, with brokers that follow a script.
+//! The events of a consumer and the responses to an admin client, with brokers that follow a script.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -183,9 +183,9 @@ fn offsets_are_asked_of_the_leaders() {
     against(2, |env, fake| async move {
         append(&fake, 1, &["a", "b"]);
         let admin = Admin::new(&env, config(2));
-        let asked = [(partition(0), OffsetSpec::Latest), (partition(1), OffsetSpec::Latest)];
-        let offsets = admin.list_offsets(&asked).await.expect("an answer");
-        let offsets: Vec<i64> = offsets.values().map(|answer| answer.offset.0).collect();
+        let requested = [(partition(0), OffsetSpec::Latest), (partition(1), OffsetSpec::Latest)];
+        let offsets = admin.list_offsets(&requested).await.expect("an answer");
+        let offsets: Vec<i64> = offsets.values().map(|response| response.offset.0).collect();
         assert_eq!(offsets, [0, 2]);
     });
 }

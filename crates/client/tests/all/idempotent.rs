@@ -125,7 +125,7 @@ fn act() -> impl Strategy<Value = Act> {
         2 => Just(Act::AppendAndClose),
         1 => Just(Act::Silence),
         2 => (0u64..5_000).prop_map(Act::CloseAndAppendLate),
-        1 => (0u64..1_500).prop_map(Act::AnswerLate),
+        1 => (0u64..1_500).prop_map(Act::RespondLate),
     ]
 }
 

@@ -52,7 +52,7 @@ fn the_wait_for_room_ends_after_max_block() {
 fn the_delivery_timeout_does_not_wait_for_a_request_in_flight() {
     for is_like_java in [false, true] {
         against(1, move |env, fake| async move {
-            fake.script([Act::AnswerLate(800)]);
+            fake.script([Act::RespondLate(800)]);
             let config = ClientConfig { delivery_timeout: Duration::from_millis(500), ..config(1) };
             let producer = Producer::new(&env, config).like_java(is_like_java);
             let outcome = producer.send(record(1)).await.outcome;

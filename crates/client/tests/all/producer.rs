@@ -81,7 +81,7 @@ fn an_error_after_a_lost_response_is_unknown() {
 
 #[test]
 fn codes_that_may_follow_an_append_prove_nothing() {
-    // A leader can append a batch and then answer NOT_LEADER_OR_FOLLOWER only if it waited for other replicas.
+    // A leader can append a batch and then respond with NOT_LEADER_OR_FOLLOWER only if it waited for other replicas.
     for (first, acks, certain) in [
         (ErrorCode::NotEnoughReplicasAfterAppend, Acks::All, false),
         (ErrorCode::RequestTimedOut, Acks::All, false),

@@ -104,7 +104,7 @@ impl Group {
         for member in &record.members {
             group.insert(member.member_id.clone(), Member::loaded(member, &protocol));
             if !hooks::planted!(no_session_after_load) {
-                group.hear(core, &member.member_id);
+                group.renew_session(core, &member.member_id);
             }
         }
         group
@@ -140,7 +140,7 @@ impl Group {
         assert!(before.is_none(), "a member joined twice");
     }
 
-    /// Removes a member. The caller has answered its requests.
+    /// Removes a member. The caller has responded to its requests.
     pub fn remove(&mut self, id: &str) -> Option<Member> {
         let member = self.members.remove(id)?;
         self.joined -= usize::from(member.join.is_some());

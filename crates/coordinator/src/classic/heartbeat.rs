@@ -1,7 +1,7 @@
-//! Heartbeat: a member is alive, and hears whether it must join again.
+//! Heartbeat: a member is alive, and learns whether it must join again.
 //!
-//! The answer does not wait for commits of others, as it does in Kafka: it promises nothing that the log could lose. So
-//! members stay in their group while the partition has too few replicas.
+//! The response does not wait for commits of others, as it does in Kafka: it promises nothing that the log could lose.
+//! So members stay in their group while the partition has too few replicas.
 
 use protocol::ErrorCode;
 use protocol::messages::HeartbeatRequest;
@@ -17,7 +17,7 @@ impl Group {
         if request.generation_id != self.generation {
             return ErrorCode::IllegalGeneration;
         }
-        self.hear(core, &request.member_id);
+        self.renew_session(core, &request.member_id);
         match self.phase {
             Phase::Empty => ErrorCode::UnknownMemberId,
             Phase::Preparing { .. } if !hooks::planted!(heartbeat_hides_rebalance) => ErrorCode::RebalanceInProgress,

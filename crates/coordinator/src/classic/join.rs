@@ -49,7 +49,7 @@ impl Group {
         let same = self.members[id].matches(request);
         match self.phase {
             Phase::Empty => refuse(core, id, ErrorCode::UnknownMemberId),
-            // The member did not receive the answer to its first request.
+            // The member did not receive the response to its first request.
             Phase::Completing if same => core.reply_now(token, Response::Join(self.generation_of(id))),
             // The leader joins again when the topics have changed, which the metadata of members do not show.
             Phase::Stable if same && self.leader.as_ref() != Some(id) => {
@@ -90,7 +90,7 @@ impl Group {
         }
         self.leader.get_or_insert_with(|| id.clone());
         self.insert(id.clone(), member);
-        self.hear_newcomer(core, &id);
+        self.start_first_session(core, &id);
         self.rebalance(core);
     }
 
@@ -122,12 +122,13 @@ impl Group {
         if was_unsynced {
             self.unsynced.insert(id.clone());
         }
-        self.hear(core, &id);
+        self.renew_session(core, &id);
         let is_stable = self.phase == Phase::Stable
             || self.phase == Phase::Completing && hooks::planted!(static_return_while_completing);
         if is_stable && !owes_rejoin && self.choose_protocol() == self.protocol {
             hooks::sometimes!("static_member_replaced");
-            // The new id must be in the log before the member hears of it, or a new coordinator would know the old one.
+            // The new id must be in the log before the member learns of it, or a new coordinator would know the old
+            // one.
             if !hooks::planted!(static_id_not_written) {
                 self.write(core);
             }
@@ -173,7 +174,7 @@ impl Group {
         }
     }
 
-    /// The answer to a member of the present generation. The leader gets all members.
+    /// The response to a member of the present generation. The leader gets all members.
     pub fn generation_of(&self, id: &Str) -> JoinGroupResponse {
         JoinGroupResponse {
             generation_id: self.generation,

@@ -9,14 +9,15 @@ use crate::core::Core;
 
 impl Group {
     pub fn leave(&mut self, core: &mut Core, members: &[MemberIdentity]) -> Vec<MemberResponse> {
-        let answers: Vec<_> = members.iter().map(|member| answer(member, self.leave_one(core, member))).collect();
-        if answers.iter().any(|answer| answer.error_code == 0) && !hooks::planted!(leave_without_rebalance) {
+        let responses: Vec<_> =
+            members.iter().map(|member| member_response(member, self.leave_one(core, member))).collect();
+        if responses.iter().any(|response| response.error_code == 0) && !hooks::planted!(leave_without_rebalance) {
             match self.phase {
                 Phase::Completing | Phase::Stable => self.prepare(core),
                 Phase::Preparing { .. } | Phase::Empty => self.complete_if_joined(core),
             }
         }
-        answers
+        responses
     }
 
     fn leave_one(&mut self, core: &mut Core, member: &MemberIdentity) -> Result<(), ErrorCode> {
@@ -34,8 +35,8 @@ impl Group {
     }
 }
 
-/// The answer for one member of the request.
-pub fn answer(member: &MemberIdentity, outcome: Result<(), ErrorCode>) -> MemberResponse {
+/// The response for one member of the request.
+pub fn member_response(member: &MemberIdentity, outcome: Result<(), ErrorCode>) -> MemberResponse {
     MemberResponse {
         member_id: member.member_id.clone(),
         group_instance_id: member.group_instance_id.clone(),

@@ -129,12 +129,12 @@ impl Member {
     }
 }
 
-/// The rebalance time-out of a request or a record. Their first versions have one time-out for both.
+/// The rebalance timeout of a request or a record. Their first versions have one timeout for both.
 pub const fn rebalance_ms(rebalance: i32, session: i32) -> i32 {
     if rebalance == -1 { session } else { rebalance }
 }
 
-/// A time-out of a client. A negative one is over at once.
+/// A timeout of a client. A negative one is over at once.
 pub fn milliseconds(number: i32) -> Duration {
     Duration::from_millis(u64::try_from(number).unwrap_or(0))
 }

@@ -17,7 +17,7 @@
 //! | `group` | the fields of a group, and its record |
 //! | `member` | one member |
 //! | `join` | JoinGroup |
-//! | `phase` | the join phase from its beginning to the new generation; sessions and time-outs |
+//! | `phase` | the join phase from its beginning to the new generation; sessions and timeouts |
 //! | `sync` | SyncGroup |
 //! | `heartbeat`, `leave` | the requests of these names |
 //! | `subscription` | the topics that a group reads |
@@ -35,5 +35,5 @@ mod sync;
 
 pub use group::{CONSUMER, Group, Phase};
 pub use join::ID_REQUIRED_FROM;
-pub use leave::answer as leave_answer;
+pub use leave::member_response as leave_response;
 pub use member::{Member, milliseconds, rebalance_ms};

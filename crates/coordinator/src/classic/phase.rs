@@ -90,14 +90,14 @@ impl Group {
                 let response = self.generation_of(id);
                 core.reply_now(token, Response::Join(response));
             }
-            self.hear(core, id);
+            self.renew_session(core, id);
         }
         self.unsynced = ids.into_iter().collect();
         self.sync_until = core.now.mono + self.rebalance_timeout();
         self.remind(core, self.sync_until);
     }
 
-    /// Takes back the assignments of this generation, and answers the SyncGroup requests that wait.
+    /// Takes back the assignments of this generation, and responds to the SyncGroup requests that wait.
     pub fn refuse_syncs(&mut self, core: &mut Core, error: ErrorCode) {
         let mut answered = Vec::new();
         for (id, member) in &mut self.members {
@@ -107,7 +107,7 @@ impl Group {
                 answered.push(id.clone());
             }
         }
-        answered.iter().for_each(|id| self.hear(core, id));
+        answered.iter().for_each(|id| self.renew_session(core, id));
     }
 
     fn remind(&self, core: &mut Core, at: Monotonic) {
@@ -142,7 +142,7 @@ impl Group {
     }
 
     /// A member was heard from: its session begins anew.
-    pub fn hear(&mut self, core: &mut Core, id: &Str) {
+    pub fn renew_session(&mut self, core: &mut Core, id: &Str) {
         let Some(member) = self.members.get_mut(id) else { return };
         let until = core.now.mono + member.session_timeout;
         // An earlier alarm reminds of the later end, too.
@@ -154,8 +154,8 @@ impl Group {
         }
     }
 
-    /// Like [`hear`](Self::hear), for a member that does not know its id yet.
-    pub fn hear_newcomer(&mut self, core: &mut Core, id: &Str) {
+    /// Like [`renew_session`](Self::renew_session), for a member that does not know its id yet.
+    pub fn start_first_session(&mut self, core: &mut Core, id: &Str) {
         let until = core.now.mono + NEWCOMER_WAITS;
         if let Some(member) = self.members.get_mut(id) {
             member.session_until = until;
@@ -171,7 +171,7 @@ impl Group {
             return self.complete_if_joined(core);
         }
         let Some(member) = self.members.get_mut(id) else { return };
-        // A member cannot send heartbeats while it waits for an answer. Its next session begins with the answer.
+        // A member cannot send heartbeats while it waits for a response. Its next session begins with the response.
         if !member.is_new && (member.join.is_some() || member.sync.is_some()) {
             member.session_until = Monotonic::NEVER;
             return;
@@ -191,7 +191,7 @@ impl Group {
         }
     }
 
-    /// Removes a member, or an id that was given to a client, and answers its requests.
+    /// Removes a member, or an id that was given to a client, and responds to its requests.
     pub fn drop_member(&mut self, core: &mut Core, id: &Str) {
         self.pending.remove(id);
         let Some(member) = self.remove(id) else { return };
@@ -203,7 +203,7 @@ impl Group {
         }
     }
 
-    /// Answers all requests that wait, because this coordinator ends.
+    /// Responds to all requests that wait, because this coordinator ends.
     pub fn refuse_all(&mut self, core: &mut Core, error: ErrorCode) {
         for (id, member) in &mut self.members {
             if let Some(token) = member.join.take() {

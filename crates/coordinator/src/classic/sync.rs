@@ -75,7 +75,7 @@ impl Group {
             if let Some(token) = token {
                 let response = self.assignment_of(id);
                 core.reply(token, Response::Sync(response));
-                self.hear(core, id);
+                self.renew_session(core, id);
             }
         }
     }

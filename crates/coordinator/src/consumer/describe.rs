@@ -1,4 +1,4 @@
-//! What administrators hear of consumer groups: the state as of what is committed.
+//! What administrators learn of consumer groups: the state as of what is committed.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -82,7 +82,7 @@ fn committed_members<'a>(
 
 fn described(core: &Core, key: &MemberKey, member: &Subscription) -> Member {
     let current = core.state.assignments.get_committed(key).map_or_else(Current::new, |it| Current::read(it));
-    // The member still answers for what it must give up.
+    // The member is still responsible for what it must give up.
     let owned = current.assigned.into_keys().chain(current.revoking.into_keys());
     Member {
         member_id: key.member.clone(),

@@ -76,7 +76,7 @@ impl Groups {
         self.remove(core, name);
         new.enter(core, Phase::Stable);
         new.write(core);
-        ids.iter().for_each(|id| new.hear(core, id));
+        ids.iter().for_each(|id| new.renew_session(core, id));
         classic.entry(new.name.clone()).or_insert(new)
     }
 }

@@ -49,7 +49,7 @@ impl Group {
         let members = core.state.members.range(first..).take_while(|(key, _)| key.group == group.name);
         let members: Vec<Str> = members.map(|(key, _)| key.member.clone()).collect();
         for id in &members {
-            group.hear(core, id);
+            group.renew_session(core, id);
             group.await_revocation(core, id);
         }
         group.reported = Some(group.summary(core));
@@ -104,7 +104,7 @@ impl Group {
         (self.state(core), self.epoch(core), self.index.members)
     }
 
-    /// Tells observers what has changed.
+    /// Reports to observers what has changed.
     pub fn report(&mut self, core: &mut Core) {
         let now = self.summary(core);
         if self.reported.replace(now) != Some(now) {
@@ -159,7 +159,7 @@ impl Group {
     }
 
     /// A member was heard from: its session begins anew.
-    pub fn hear(&mut self, core: &mut Core, id: &Str) {
+    pub fn renew_session(&mut self, core: &mut Core, id: &Str) {
         let classic = self.member(core, id).and_then(|member| member.classic_member_metadata.as_ref());
         let time = match classic {
             Some(classic) => crate::classic::milliseconds(classic.session_timeout_ms),
@@ -169,7 +169,7 @@ impl Group {
         self.set_clock(core, id, |clock| clock.session = until);
     }
 
-    /// Gives a member its rebalance time-out to give up partitions, if it must. Classic members do it when they join.
+    /// Gives a member its rebalance timeout to give up partitions, if it must. Classic members do it when they join.
     pub fn await_revocation(&mut self, core: &mut Core, id: &Str) {
         let (Some(member), Some(assignment)) = (self.member(core, id), self.assignment(core, id)) else { return };
         let must = MemberState::of(assignment) == MemberState::Unrevoked && member.classic_member_metadata.is_none();

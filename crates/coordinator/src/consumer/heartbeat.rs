@@ -1,4 +1,4 @@
-//! ConsumerGroupHeartbeat: a member joins, says what it wants and owns, and hears what it should own.
+//! ConsumerGroupHeartbeat: a member joins, says what it wants and owns, and learns what it should own.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -133,7 +133,7 @@ impl Groups {
         let resolved_at = group.resolved_at(core);
         let before = group.member(core, &id).cloned();
         let change = match &before {
-            Some(before) if says_nothing_new(before, caller, request) => Resubscribed::default(),
+            Some(before) if has_no_news(before, caller, request) => Resubscribed::default(),
             _ => {
                 let after = subscription(before.as_deref(), caller, request);
                 group.resubscribe(core, &id, before.as_deref(), after)
@@ -146,7 +146,7 @@ impl Groups {
         let owned_before = group.assignment(core, &id).cloned();
         let has_resubscribed = change.names || change.regex;
         group.reconcile(core, &id, has_resubscribed, request.topic_partitions.as_deref());
-        group.hear(core, &id);
+        group.renew_session(core, &id);
         group.report(core);
 
         let now = group.assignment(core, &id).expect("a member that was reconciled has an assignment");
@@ -227,7 +227,7 @@ fn owns_only_assigned(current: &Assignment, request: &Request) -> bool {
 }
 
 /// Whether the request has nothing to say about the member that the group does not know. Most have not.
-fn says_nothing_new(before: &Subscription, caller: &Caller, request: &Request) -> bool {
+fn has_no_news(before: &Subscription, caller: &Caller, request: &Request) -> bool {
     let is_known = |new: &Option<Str>, old: &Option<Str>| new.is_none() || new == old;
     let timeout = request.rebalance_timeout_ms;
     is_known(&request.instance_id, &before.instance_id)

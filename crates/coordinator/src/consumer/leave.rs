@@ -1,6 +1,6 @@
 //! Members that leave, or are removed because their time is over.
 //!
-//! The partitions of a member that has left are free at once. The others hear of a new target assignment at their next
+//! The partitions of a member that has left are free at once. The others learn of a new target assignment at their next
 //! heartbeats.
 
 use std::collections::BTreeMap;

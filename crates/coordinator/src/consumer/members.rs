@@ -1,8 +1,7 @@
 //! Classic members of a consumer group: their JoinGroup, SyncGroup, Heartbeat and LeaveGroup.
 //!
-//! The coordinator assigns for them, too. A classic member that must move hears REBALANCE_IN_PROGRESS, joins again,
-//! says in its subscription what it still owns, and gets its assignment with SyncGroup. Its generation is its member
-//! epoch.
+//! The coordinator assigns for them, too. A classic member that must move gets REBALANCE_IN_PROGRESS, joins again, says
+//! in its subscription what it still owns, and gets its assignment with SyncGroup. Its generation is its member epoch.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -23,7 +22,7 @@ use super::groups::Groups;
 use super::index::sorted;
 use super::target::targeted;
 use crate::classic::embedded::{read_subscription, written};
-use crate::classic::{self, CONSUMER, ID_REQUIRED_FROM, leave_answer, milliseconds, rebalance_ms};
+use crate::classic::{self, CONSUMER, ID_REQUIRED_FROM, leave_response, milliseconds, rebalance_ms};
 use crate::config::Migration;
 use crate::core::Core;
 use crate::event::Token;
@@ -55,7 +54,7 @@ impl Groups {
         let before = group.member(core, &id).cloned();
         let after = subscription(before.as_deref(), caller, request, &read);
         let change = group.resubscribe(core, &id, before.as_deref(), after);
-        group.hear(core, &id);
+        group.renew_session(core, &id);
         let has_resubscribed = change.names || change.regex;
         if has_resubscribed || group.topics_seen != Some(self.topics.changes) {
             group.renew(core, &mut self.topics, has_resubscribed);
@@ -65,8 +64,9 @@ impl Groups {
             let is_current = group.target_epoch(core) == group.epoch(core);
             let group = self.downgrade(core, classic, name);
             if is_current {
-                let answer = JoinGroupResponse { members: Vec::new(), leader: Str::EMPTY, ..group.generation_of(&id) };
-                core.reply(token, Response::Join(answer));
+                let response =
+                    JoinGroupResponse { members: Vec::new(), leader: Str::EMPTY, ..group.generation_of(&id) };
+                core.reply(token, Response::Join(response));
             } else {
                 group.prepare(core);
                 group.join(core, token, caller, &JoinGroupRequest { member_id: id, ..request.clone() });
@@ -80,14 +80,14 @@ impl Groups {
         group.set_clock(core, &id, |clock| (clock.join, clock.sync) = (Monotonic::NEVER, until));
         group.report(core);
         let epoch = group.assignment(core, &id).map_or(0, |assignment| assignment.member_epoch);
-        let answer = JoinGroupResponse {
+        let response = JoinGroupResponse {
             generation_id: epoch,
             protocol_type: Some(Str::from_static(CONSUMER)),
             protocol_name: request.protocols.first().map(|protocol| protocol.name.clone()),
             member_id: id,
             ..Default::default()
         };
-        core.reply(token, Response::Join(answer));
+        core.reply(token, Response::Join(response));
         self.end(core, classic, name);
     }
 
@@ -95,12 +95,12 @@ impl Groups {
     pub fn sync(&mut self, core: &mut Core, token: Token, request: &SyncGroupRequest) {
         let Some(group) = self.all.get_mut(&request.group_id) else { return };
         match group.sync(core, request) {
-            Ok(answer) => core.reply(token, Response::Sync(answer)),
+            Ok(response) => core.reply(token, Response::Sync(response)),
             Err(error) => core.reply_now(token, Response::Sync(sync_error(error))),
         }
     }
 
-    /// Heartbeat: the member hears whether it must join again.
+    /// Heartbeat: the member learns whether it must join again.
     pub fn classic_heartbeat(&mut self, core: &mut Core, request: &HeartbeatRequest) -> ErrorCode {
         let Some(group) = self.all.get_mut(&request.group_id) else { return ErrorCode::UnknownMemberId };
         let id = &request.member_id;
@@ -109,7 +109,7 @@ impl Groups {
             Err(error) => error,
             Ok(epoch) if epoch != request.generation_id => ErrorCode::IllegalGeneration,
             Ok(_) => {
-                group.hear(core, id);
+                group.renew_session(core, id);
                 if group.must_join_again(core, id) { group.demand_join(core, id) } else { ErrorCode::None }
             }
         }
@@ -124,17 +124,17 @@ impl Groups {
         members: &[MemberIdentity],
     ) -> Vec<MemberResponse> {
         let Some(group) = self.all.get(name) else { return Vec::new() };
-        let mut answers = Vec::with_capacity(members.len());
+        let mut responses = Vec::with_capacity(members.len());
         let mut leaving = Vec::new();
         for member in members {
             let found = group.find(&member.member_id, member.group_instance_id.as_ref());
-            answers.push(leave_answer(member, found.as_ref().map(|_| ()).map_err(|error| *error)));
+            responses.push(leave_response(member, found.as_ref().map(|_| ()).map_err(|error| *error)));
             leaving.extend(found);
         }
         leaving.sort_unstable();
         leaving.dedup();
         self.remove_members(core, classic, name, &leaving);
-        answers
+        responses
     }
 }
 
@@ -166,7 +166,7 @@ impl Group {
         self.member(core, id).map(|member| milliseconds(member.rebalance_timeout_ms)).unwrap_or_default()
     }
 
-    /// Gives a member its rebalance time-out to join again.
+    /// Gives a member its rebalance timeout to join again.
     fn demand_join(&mut self, core: &mut Core, id: &Str) -> ErrorCode {
         let until = core.now.mono + self.rebalance_timeout(core, id);
         self.set_clock(core, id, |clock| clock.join = clock.join.min(until));
@@ -204,7 +204,7 @@ impl Group {
         }
         let metadata = protocol.metadata.clone();
         let assignment = self.assignment(core, id).ok_or(ErrorCode::UnknownMemberId)?;
-        // A member that must give up partitions has joined already. It hears of a newer target afterwards.
+        // A member that must give up partitions has joined already. It learns of a newer target afterwards.
         if epoch < self.target_epoch(core) && MemberState::of(assignment) != MemberState::Unrevoked {
             return Err(self.demand_join(core, id));
         }
@@ -215,7 +215,7 @@ impl Group {
         });
         let assigned = ConsumerProtocolAssignment { assigned_partitions: topics.collect(), ..Default::default() };
         self.set_clock(core, id, |clock| clock.sync = Monotonic::NEVER);
-        self.hear(core, id);
+        self.renew_session(core, id);
         Ok(SyncGroupResponse {
             protocol_type: request.protocol_type.clone(),
             protocol_name: request.protocol_name.clone(),

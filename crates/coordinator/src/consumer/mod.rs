@@ -22,7 +22,7 @@
 //! | `upgrade`, `downgrade` | groups that change their protocol while they have members |
 //! | `target`, `reconcile` | the target assignment, and the way of a member to it |
 //! | `resolve` | regular expressions over topics |
-//! | `offsets`, `describe` | rights to commit; questions of administrators |
+//! | `offsets`, `describe` | rights to commit; requests of administrators |
 //! | `group`, `index`, `clock` | one group: its records, counted, and the deadlines of its members |
 //! | `current`, `topics`, `settings`, `refusal` | what these need |
 

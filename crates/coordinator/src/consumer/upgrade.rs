@@ -133,7 +133,7 @@ impl Groups {
             let state = MemberState::Stable;
             let current = Current { epoch, previous: epoch, state, assigned: owned, revoking: Owned::new() };
             group.write_assignment(core, &id, Some(current.record()));
-            group.hear(core, &id);
+            group.renew_session(core, &id);
         }
         self.all.insert(name, group);
     }

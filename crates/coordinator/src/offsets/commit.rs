@@ -32,7 +32,7 @@ pub fn check_classic(core: &mut Core, group: &mut Group, request: &OffsetCommitR
     match group.phase {
         Phase::Completing => return Err(ErrorCode::RebalanceInProgress),
         // Members commit a last time before they join again.
-        Phase::Preparing { .. } | Phase::Stable => group.hear(core, id),
+        Phase::Preparing { .. } | Phase::Stable => group.renew_session(core, id),
         Phase::Empty => {}
     }
     Ok(())
@@ -61,8 +61,8 @@ pub fn write(
     check_partition: impl Fn(Uuid, i32) -> Result<(), ErrorCode>,
 ) -> Result<OffsetCommitResponse, ErrorCode> {
     for topic in &request.topics {
-        for asked in &topic.partitions {
-            check_partition(topic.topic_id, asked.partition_index)?;
+        for requested in &topic.partitions {
+            check_partition(topic.topic_id, requested.partition_index)?;
         }
     }
     let group = request.group_id.detached();
@@ -74,23 +74,23 @@ pub fn write(
         let known = core.image.topic(topic.topic_id).map(|known| known.name.clone());
         let name = known.unwrap_or_else(|| topic.name.detached());
         let mut partitions = Vec::with_capacity(topic.partitions.len());
-        for asked in &topic.partitions {
-            let is_too_large = is_longer(asked.committed_metadata.as_deref(), core.config.offset_metadata_max);
+        for requested in &topic.partitions {
+            let is_too_large = is_longer(requested.committed_metadata.as_deref(), core.config.offset_metadata_max);
             let error = if is_too_large { ErrorCode::OffsetMetadataTooLarge } else { ErrorCode::None };
             if error.is_ok() && !core.journal.is_too_large() {
-                let key = OffsetKey { group: group.clone(), topic: name.clone(), partition: asked.partition_index };
+                let key = OffsetKey { group: group.clone(), topic: name.clone(), partition: requested.partition_index };
                 core.commits += 1;
                 match producer {
                     // Kafka stores no topic id here.
                     Some(producer) => {
-                        let record = Record::Offset(key, Some(value(asked, Uuid::ZERO, now, expires)));
+                        let record = Record::Offset(key, Some(value(requested, Uuid::ZERO, now, expires)));
                         core.write_in_transaction(producer, record);
                     }
-                    None => core.write(Record::Offset(key, Some(value(asked, topic.topic_id, now, expires)))),
+                    None => core.write(Record::Offset(key, Some(value(requested, topic.topic_id, now, expires)))),
                 }
             }
             partitions.push(OffsetCommitResponsePartition {
-                partition_index: asked.partition_index,
+                partition_index: requested.partition_index,
                 error_code: error.code(),
                 ..Default::default()
             });
@@ -102,11 +102,11 @@ pub fn write(
     Ok(OffsetCommitResponse { topics, ..Default::default() })
 }
 
-fn value(asked: &OffsetCommitRequestPartition, topic_id: Uuid, now: i64, expires: i64) -> OffsetCommitValue {
-    let metadata = asked.committed_metadata.as_ref().filter(|metadata| !metadata.is_empty());
+fn value(requested: &OffsetCommitRequestPartition, topic_id: Uuid, now: i64, expires: i64) -> OffsetCommitValue {
+    let metadata = requested.committed_metadata.as_ref().filter(|metadata| !metadata.is_empty());
     OffsetCommitValue {
-        offset: asked.committed_offset,
-        leader_epoch: asked.committed_leader_epoch,
+        offset: requested.committed_offset,
+        leader_epoch: requested.committed_leader_epoch,
         metadata: metadata.map(Str::detached).unwrap_or_default(),
         commit_timestamp: now,
         expire_timestamp: expires,

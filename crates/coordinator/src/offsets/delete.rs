@@ -21,8 +21,8 @@ pub fn delete(
         let subscribed = is_subscribed(core, &topic.name);
         let error = if subscribed { ErrorCode::GroupSubscribedToTopic } else { ErrorCode::None };
         let mut partitions = Vec::with_capacity(topic.partitions.len());
-        for asked in &topic.partitions {
-            let partition_index = asked.partition_index;
+        for requested in &topic.partitions {
+            let partition_index = requested.partition_index;
             let key = OffsetKey { group: group.clone(), topic: topic.name.clone(), partition: partition_index };
             if !subscribed && !core.journal.is_too_large() {
                 remove(core, key);

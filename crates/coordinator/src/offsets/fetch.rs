@@ -1,7 +1,7 @@
 //! OffsetFetch for one group.
 //!
 //! A request without RequireStable reads what is committed, and is answered at once. One with it reads the newest
-//! state: then a partition with an offset in an open transaction has no answer yet, and the response waits for its
+//! state: then a partition with an offset in an open transaction has no response yet, and the response waits for its
 //! commit.
 
 use protocol::messages::offset_fetch_request::OffsetFetchRequestGroup;
@@ -19,7 +19,7 @@ pub fn fetch(core: &Core, request: &OffsetFetchRequestGroup, require_stable: boo
     let topics = match &request.topics {
         None => all(core, &request.group_id, require_stable),
         Some(topics) => {
-            let answer = |topic: &protocol::messages::offset_fetch_request::OffsetFetchRequestTopics| {
+            let response = |topic: &protocol::messages::offset_fetch_request::OffsetFetchRequestTopics| {
                 let mut key = OffsetKey { group: request.group_id.clone(), topic: topic.name.clone(), partition: 0 };
                 let partitions = topic.partition_indexes.iter().map(|partition| {
                     key.partition = *partition;
@@ -32,7 +32,7 @@ pub fn fetch(core: &Core, request: &OffsetFetchRequestGroup, require_stable: boo
                     ..Default::default()
                 }
             };
-            topics.iter().map(answer).collect()
+            topics.iter().map(response).collect()
         }
     };
     OffsetFetchResponseGroup { group_id: request.group_id.clone(), topics, ..Default::default() }
@@ -43,7 +43,7 @@ fn one(core: &Core, key: &OffsetKey, topic_id: Uuid, require_stable: bool) -> Of
         hooks::sometimes!("unstable_offset");
         return OffsetFetchResponsePartitions {
             error_code: ErrorCode::UnstableOffsetCommit.code(),
-            ..answer(key.partition, None)
+            ..partition_response(key.partition, None)
         };
     }
     let offsets = &core.state.offsets;
@@ -53,7 +53,7 @@ fn one(core: &Core, key: &OffsetKey, topic_id: Uuid, require_stable: bool) -> Of
         let of = found.value.topic_id;
         of.is_zero() || topic_id.is_zero() || of == topic_id
     };
-    answer(key.partition, found.filter(is_same))
+    partition_response(key.partition, found.filter(is_same))
 }
 
 /// All offsets of a group. Those in open transactions are left out unless the group has older ones.
@@ -79,7 +79,7 @@ fn all(core: &Core, group: &Str, require_stable: bool) -> Vec<OffsetFetchRespons
     topics
 }
 
-fn answer(partition_index: i32, found: Option<&Committed>) -> OffsetFetchResponsePartitions {
+fn partition_response(partition_index: i32, found: Option<&Committed>) -> OffsetFetchResponsePartitions {
     OffsetFetchResponsePartitions {
         partition_index,
         committed_offset: found.map_or(-1, |found| found.value.offset),

@@ -5,10 +5,10 @@ use std::time::Duration;
 /// See the module's documentation.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Config {
-    /// `transaction.max.timeout.ms`: the longest time-out that a producer may ask for.
+    /// `transaction.max.timeout.ms`: the longest timeout that a producer may ask for.
     pub timeout_max: Duration,
     /// `transaction.abort.timed.out.transaction.cleanup.interval.ms`: how often transactions are checked for their
-    /// time-out.
+    /// timeout.
     pub timeout_check: Duration,
     /// `transactional.id.expiration.ms`: how long an id without transactions is kept.
     pub id_expiration: Duration,

@@ -128,13 +128,13 @@ impl Core {
         self.revert(from)
     }
 
-    /// Answers the requests whose commit takes too long. Their ids go on answering CONCURRENT_TRANSACTIONS until the
-    /// record is committed or refused.
+    /// Responds to the requests whose commit takes too long. Their ids go on answering CONCURRENT_TRANSACTIONS until
+    /// the record is committed or refused.
     pub fn give_up(&mut self) {
         self.journal.give_up(self.now);
     }
 
-    /// Answers all requests that wait.
+    /// Responds to all requests that wait.
     pub fn refuse_all(&mut self, error: ErrorCode) {
         self.journal.refuse_all(error);
     }

@@ -107,7 +107,7 @@ pub fn prepare(core: &mut Core, id: &str, before: Transaction, phase: Phase) -> 
         version: 2,
         ..before
     };
-    let answer = if next_id == NO_ID { (next.producer_id, next.producer_epoch) } else { (next_id, 0) };
+    let response = if next_id == NO_ID { (next.producer_id, next.producer_epoch) } else { (next_id, 0) };
     core.write(id.into(), Some(next));
-    Ok(answer)
+    Ok(response)
 }

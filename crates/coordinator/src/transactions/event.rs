@@ -1,4 +1,4 @@
-//! What a coordinator of transactions is told, and what its host must do.
+//! What a coordinator of transactions receives, and what its host must do.
 
 use std::sync::Arc;
 
@@ -18,7 +18,7 @@ pub struct Flight {
     pub number: u64,
 }
 
-/// What a coordinator is told.
+/// What a coordinator receives.
 #[derive(Clone, Debug)]
 pub enum Event {
     /// Batches of the log that this coordinator did not write, in their order, before [`Event::Elected`].
@@ -42,7 +42,7 @@ pub enum Event {
     Request { token: Token, request: Box<Request> },
     /// An id for a producer that no other producer has. See [`View::wants_producer_id`].
     ProducerId(i64),
-    /// The answer to [`Effect::SendMarkers`]; `None` if there is none.
+    /// The response to [`Effect::SendMarkers`]; `None` if there is none.
     MarkersAnswered { flight: Flight, response: Option<WriteTxnMarkersResponse> },
     /// The cluster's metadata changed.
     Metadata { image: Arc<Image> },
@@ -60,7 +60,7 @@ pub enum Effect {
     Append { base: Offset, end: Offset, batch: Batch },
     /// Send the response.
     Reply { token: Token, response: Response },
-    /// Send markers to a broker, and tell its answer.
+    /// Send markers to a broker, and tell its response.
     SendMarkers { flight: Flight, broker: NodeId, request: WriteTxnMarkersRequest },
 }
 

@@ -1,6 +1,6 @@
 //! Requests that wait while their transactional id changes.
 //!
-//! The next transaction of a producer usually arrives while the markers of the last one are under way. An answer of
+//! The next transaction of a producer usually arrives while the markers of the last one are under way. A response of
 //! CONCURRENT_TRANSACTIONS would cost the producer a back-off of 20 to 100 ms. So the request waits, as if the network
 //! had delayed it, and is served when the change is committed or its time is over.
 

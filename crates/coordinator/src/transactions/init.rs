@@ -61,7 +61,7 @@ pub fn check(core: &Core, request: &InitProducerIdRequest) -> Result<(), ErrorCo
 }
 
 /// Whether the request comes from a new producer, from the present one, or from one that has used up its epochs and has
-/// not heard of its new id (KIP-360).
+/// not learned of its new id (KIP-360).
 fn is_known(transaction: &Transaction, request: &InitProducerIdRequest) -> bool {
     let id = request.producer_id;
     let epoch = request.producer_epoch;
@@ -98,7 +98,7 @@ fn renewed(core: &mut Core, before: Transaction, request: &InitProducerIdRequest
     } else if is_current {
         (before.producer_id, current + 1, current)
     } else if request.producer_epoch == before.last_epoch {
-        // It has not heard the response that gave it the present epoch.
+        // It has not received the response that gave it the present epoch.
         (before.producer_id, current, before.last_epoch)
     } else {
         return Err(ErrorCode::ProducerFenced);

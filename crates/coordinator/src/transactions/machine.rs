@@ -27,7 +27,7 @@ pub struct Coordinator {
     held: Held,
     open: upkeep::Open,
     phase: Serving,
-    /// When transactions are next checked for their time-out.
+    /// When transactions are next checked for their timeout.
     timeouts_at: Monotonic,
     /// When expired ids are next removed.
     expiry_at: Monotonic,
@@ -103,7 +103,7 @@ impl Coordinator {
                 self.release_until(Monotonic::NEVER);
             }
             Event::ProducerId(id) => self.core.spare_id = Some(id),
-            Event::MarkersAnswered { flight, response } => self.markers.answered(&mut self.core, flight, response),
+            Event::MarkersAnswered { flight, response } => self.markers.on_response(&mut self.core, flight, response),
             Event::Metadata { image } => {
                 self.core.image = image;
                 self.markers.metadata_changed(&mut self.core);
@@ -145,7 +145,7 @@ impl Coordinator {
         }
     }
 
-    /// Answers the requests whose wait ends by then.
+    /// Responds to the requests whose wait ends by then.
     fn release_until(&mut self, time: Monotonic) {
         while let Some((_, id)) = self.held.first().filter(|(until, _)| *until <= time) {
             self.release(id.clone());

@@ -140,7 +140,7 @@ impl Markers {
         }
     }
 
-    /// Sends what is due to brokers that have answered everything before.
+    /// Sends what is due to brokers that have responded to everything before.
     pub fn send(&mut self, core: &mut Core) {
         for (broker, targets) in std::mem::take(&mut self.due) {
             if self.sent.contains_key(&broker) {
@@ -163,8 +163,8 @@ impl Markers {
         }
     }
 
-    /// A broker has answered, or will not answer.
-    pub fn answered(&mut self, core: &mut Core, flight: Flight, response: Option<WriteTxnMarkersResponse>) {
+    /// A broker has responded, or will not respond.
+    pub fn on_response(&mut self, core: &mut Core, flight: Flight, response: Option<WriteTxnMarkersResponse>) {
         let Some(broker) = self.sent.iter().find(|(_, (sent, _))| *sent == flight).map(|(broker, _)| *broker) else {
             return;
         };
@@ -186,7 +186,7 @@ impl Markers {
                         | ErrorCode::UnsupportedVersion
                         | ErrorCode::UnsupportedForMessageFormat,
                     ) => self.done(&id, &partition),
-                    // There is a newer coordinator. This one will hear of it.
+                    // There is a newer coordinator. This one will learn of it.
                     Some(ErrorCode::TransactionCoordinatorFenced) => {
                         self.without_leader.entry(id.clone()).or_default().insert(partition);
                     }

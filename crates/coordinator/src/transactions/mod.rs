@@ -10,13 +10,13 @@
 //!
 //! The record of a Prepare state decides. Markers leave only when it is committed, and again after each election, so
 //! every partition gets one in the end. A transactional id whose last record is not committed yet, or whose markers are
-//! under way, lets requests wait a little, and then answers CONCURRENT_TRANSACTIONS, which clients retry. So no
+//! under way, lets requests wait a little, and then responds with CONCURRENT_TRANSACTIONS, which clients retry. So no
 //! response shows what may still be lost.
 //!
 //! Imports run downwards:
 //!
 //! 1. `machine`: passes events on
-//! 2. `init`, `add`, `end`, `admin`: the requests; `upkeep`: time-outs and expiry
+//! 2. `init`, `add`, `end`, `admin`: the requests; `upkeep`: timeouts and expiry
 //! 3. `markers`: markers on their way to the leaders of partitions; `held`: requests that wait for them; `listing`:
 //!    filters
 //! 4. `core`: what each of them reads and writes; `load`: the log after an election

@@ -77,7 +77,7 @@ impl Phase {
 pub struct Transaction {
     pub producer_id: i64,
     pub producer_epoch: i16,
-    /// The epoch before the last change, if the producer may still name it: it has perhaps not heard of the new one.
+    /// The epoch before the last change, if the producer may still name it: it has perhaps not learned of the new one.
     /// The log does not keep it.
     pub last_epoch: i16,
     /// The producer's id before the last change.

@@ -31,7 +31,7 @@ pub fn fence(core: &mut Core, id: &str, before: Transaction) -> Result<(), Error
 /// The transactions that were open at the last check: the epoch and start of each, and the first check that found it.
 pub type Open = BTreeMap<Str, ((i16, i64), Monotonic)>;
 
-/// Aborts the transactions that have been open for longer than their time-out, by the wall clock or by the monotonic
+/// Aborts the transactions that have been open for longer than their timeout, by the wall clock or by the monotonic
 /// one. So a transaction also ends if the clock that stamped its start was ahead.
 pub fn end_overdue(core: &mut Core, open: &mut Open) {
     let now = core.now;

@@ -113,7 +113,7 @@ impl Log {
             let is_control = batch.header.is_control();
             batch.records().expect("records").map(move |record| (record.expect("a record"), is_control))
         });
-        let told = |(record, is_control): (protocol::batch::Record, bool)| {
+        let reported = |(record, is_control): (protocol::batch::Record, bool)| {
             let key = record.key.as_ref().map_or_else(String::new, text);
             (
                 record.offset.0,
@@ -121,7 +121,7 @@ impl Log {
                 record.value.as_ref().filter(|_| !is_control).map(text),
             )
         };
-        records.map(told).collect()
+        records.map(reported).collect()
     }
 
     fn offsets(&self) -> Vec<i64> {

@@ -112,8 +112,8 @@ impl ProducerStates {
     /// Checks the marker at the end of a producer's transaction before its append. `epoch_each`: the producer gets an
     /// epoch for each transaction, and the marker has the next one (KIP-890).
     ///
-    /// A marker is accepted again, because its coordinator may not have heard the first answer. If the next transaction
-    /// has begun meanwhile, the epochs tell the two apart; without `epoch_each` they cannot.
+    /// A marker is accepted again, because its coordinator may not have heard the first response. If the next
+    /// transaction has begun meanwhile, the epochs tell the two apart; without `epoch_each` they cannot.
     pub fn check_marker(&self, id: i64, epoch: i16, coordinator_epoch: i32, epoch_each: bool) -> Result<(), ErrorCode> {
         let Some(known) = self.producers.get(&id) else { return Ok(()) };
         let is_open = !known.transaction_start.is_none() || hooks::planted!(tv2_strict_marker_epoch);

@@ -27,12 +27,12 @@ fn span(producer: BatchProducer, base: i64, records: u32) -> BatchSpan {
 
 /// A log whose producer states are asked before each append.
 #[derive(Default)]
-struct Asked {
+struct Requested {
     states: ProducerStates,
     next: i64,
 }
 
-impl Asked {
+impl Requested {
     fn send(&mut self, id: i64, epoch: i16, sequence: i32, records: u32) -> Result<i64, ErrorCode> {
         let producer = producer(id, epoch, sequence);
         match self.states.check(producer, records) {
@@ -52,7 +52,7 @@ const OUT_OF_ORDER: Result<i64, ErrorCode> = Err(ErrorCode::OutOfOrderSequenceNu
 
 #[test]
 fn the_last_five_batches_are_recognised_as_repeats() {
-    let mut log = Asked::default();
+    let mut log = Requested::default();
     for batch in 0..6 {
         assert_eq!(log.send(7, 0, batch * 10, 10), Ok(i64::from(batch) * 10));
     }
@@ -67,7 +67,7 @@ fn the_last_five_batches_are_recognised_as_repeats() {
 
 #[test]
 fn epochs_rise_and_begin_at_zero() {
-    let mut log = Asked::default();
+    let mut log = Requested::default();
     assert_eq!(log.send(7, 3, 100, 1), Ok(0), "an unknown producer may begin with any number");
     assert_eq!(log.send(7, 2, 0, 1), Err(ErrorCode::InvalidProducerEpoch));
     assert_eq!(log.send(7, 4, 101, 1), OUT_OF_ORDER);
@@ -79,11 +79,11 @@ fn epochs_rise_and_begin_at_zero() {
 
 #[test]
 fn after_the_largest_sequence_number_comes_zero() {
-    let mut log = Asked::default();
+    let mut log = Requested::default();
     assert_eq!(log.send(7, 0, i32::MAX - 1, 2), Ok(0));
     assert_eq!(log.send(7, 0, i32::MAX - 1, 2), Ok(0));
     assert_eq!(log.send(7, 0, 0, 1), Ok(2));
-    let mut log = Asked::default();
+    let mut log = Requested::default();
     assert_eq!(log.send(7, 0, i32::MAX - 1, 5), Ok(0), "inside a batch");
     assert_eq!(log.send(7, 0, i32::MAX - 1, 5), Ok(0));
     assert_eq!(log.states.get(7).expect("it wrote").last_sequence(), 2);
@@ -92,7 +92,7 @@ fn after_the_largest_sequence_number_comes_zero() {
 
 #[test]
 fn what_was_taken_back_is_no_repeat() {
-    let mut log = Asked::default();
+    let mut log = Requested::default();
     assert_eq!(log.send(7, 0, 0, 2), Ok(0));
     log.states.completed(Offset(2));
     assert_eq!(log.send(7, 0, 2, 2), Ok(2));
@@ -165,7 +165,7 @@ fn a_snapshot_has_kafkas_bytes() {
     }
 }
 
-/// A list of all batches, which is searched for every answer.
+/// A list of all batches, which is searched for every response.
 #[derive(Clone, Default)]
 struct Naive {
     written: Vec<BatchSpan>,
@@ -184,21 +184,23 @@ impl Naive {
         own.into_iter().take_while(|(it, _)| Some(it.epoch) == epoch).collect()
     }
 
-    fn check(&self, asked: BatchProducer, records: u32) -> Result<Option<i64>, ErrorCode> {
-        let own = self.of(asked.id);
+    fn check(&self, requested: BatchProducer, records: u32) -> Result<Option<i64>, ErrorCode> {
+        let own = self.of(requested.id);
         let Some((newest, span)) = own.first() else { return Ok(None) };
         let length = |span: &BatchSpan| span.last.0 - span.base.0 + 1;
         let same = own.iter().take(5).find(|(it, span)| {
-            it.base_sequence == asked.base_sequence && length(span) == i64::from(records) && it.epoch == asked.epoch
+            it.base_sequence == requested.base_sequence
+                && length(span) == i64::from(records)
+                && it.epoch == requested.epoch
         });
         if let Some((_, span)) = same {
             return Ok(Some(span.base.0));
         }
         let next = (i64::from(newest.base_sequence) + length(span)) % (1 << 31);
-        match asked.epoch.cmp(&newest.epoch) {
+        match requested.epoch.cmp(&newest.epoch) {
             std::cmp::Ordering::Less => Err(ErrorCode::InvalidProducerEpoch),
-            std::cmp::Ordering::Greater if asked.base_sequence == 0 => Ok(None),
-            std::cmp::Ordering::Equal if i64::from(asked.base_sequence) == next => Ok(None),
+            std::cmp::Ordering::Greater if requested.base_sequence == 0 => Ok(None),
+            std::cmp::Ordering::Equal if i64::from(requested.base_sequence) == next => Ok(None),
             _ => Err(ErrorCode::OutOfOrderSequenceNumber),
         }
     }
@@ -242,7 +244,7 @@ proptest! {
         // The number of completed batches.
         let mut completed = 0;
         for step in steps {
-            let asked = match step {
+            let requested = match step {
                 Step::Send { id, newer, off, records } => {
                     let (epoch, due) = match naive.of(id).first() {
                         None => (0, i32::MAX - 6),
@@ -296,15 +298,15 @@ proptest! {
                     None
                 }
             };
-            if let Some((asked, records)) = asked {
-                let verdict = match states.check(asked, records) {
+            if let Some((requested, records)) = requested {
+                let verdict = match states.check(requested, records) {
                     Verdict::Follows => Ok(None),
                     Verdict::Repeats(span) => Ok(Some(span.base.0)),
                     Verdict::Refused(error) => Err(error),
                 };
-                prop_assert_eq!(verdict, naive.check(asked, records), "{:?} of {}: {:?}", asked, records, states);
+                prop_assert_eq!(verdict, naive.check(requested, records), "{:?} of {}: {:?}", requested, records, states);
                 if verdict == Ok(None) {
-                    let span = span(asked, naive.end(), records);
+                    let span = span(requested, naive.end(), records);
                     naive.written.push(span);
                     states.take(&span);
                 }

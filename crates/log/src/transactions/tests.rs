@@ -210,14 +210,14 @@ proptest! {
             log.states.check_invariants();
         }
         let check = |log: &mut Story, high_watermark: i64| -> Result<(), TestCaseError> {
-            let (stable, mut told) = (log.stable(high_watermark), log.aborted(0, high_watermark));
-            told.sort_unstable();
+            let (stable, mut reported) = (log.stable(high_watermark), log.aborted(0, high_watermark));
+            reported.sort_unstable();
             let (expected, aborted) = naive(&log.batches, high_watermark);
             prop_assert_eq!(stable, expected);
             // Transactions whose marker lies above the reader's end are not decided for it, but they are listed all the
             // same.
-            prop_assert!(aborted.iter().all(|it| told.contains(it)), "{:?} of {:?}", told, aborted);
-            prop_assert!(told.iter().all(|it| aborted.contains(it) || it.1 >= stable), "{:?} of {:?}", told, aborted);
+            prop_assert!(aborted.iter().all(|it| reported.contains(it)), "{:?} of {:?}", reported, aborted);
+            prop_assert!(reported.iter().all(|it| aborted.contains(it) || it.1 >= stable), "{:?} of {:?}", reported, aborted);
             Ok(())
         };
         let end = log.end().0;

@@ -35,22 +35,23 @@ impl Work<'_> {
     ) -> IncrementalAlterConfigsResponse {
         let twice = twice(request.resources.iter().map(|it| (it.resource_type, &it.resource_name)));
         let mut response = IncrementalAlterConfigsResponse::default();
-        for asked in &request.resources {
-            let result = self.resource(asked.resource_type, &asked.resource_name, &twice).and_then(|resource| {
-                let mut changes = Changes::new();
-                for config in &asked.configs {
-                    let value =
-                        self.operate(&resource, &config.name, config.config_operation, config.value.as_ref())?;
-                    changes.insert(config.name.clone(), value);
-                }
-                self.alter(&resource, changes, request.validate_only)
-            });
+        for requested in &request.resources {
+            let result =
+                self.resource(requested.resource_type, &requested.resource_name, &twice).and_then(|resource| {
+                    let mut changes = Changes::new();
+                    for config in &requested.configs {
+                        let value =
+                            self.operate(&resource, &config.name, config.config_operation, config.value.as_ref())?;
+                        changes.insert(config.name.clone(), value);
+                    }
+                    self.alter(&resource, changes, request.validate_only)
+                });
             let (code, why) = outcome(result);
             response.responses.push(incremental_alter_configs_response::AlterConfigsResourceResponse {
                 error_code: code,
                 error_message: why,
-                resource_type: asked.resource_type,
-                resource_name: asked.resource_name.clone(),
+                resource_type: requested.resource_type,
+                resource_name: requested.resource_name.clone(),
                 ..Default::default()
             });
         }
@@ -60,24 +61,25 @@ impl Work<'_> {
     pub(super) fn alter_configs(&mut self, request: &AlterConfigsRequest) -> AlterConfigsResponse {
         let twice = twice(request.resources.iter().map(|it| (it.resource_type, &it.resource_name)));
         let mut response = AlterConfigsResponse::default();
-        for asked in &request.resources {
-            let result = self.resource(asked.resource_type, &asked.resource_name, &twice).and_then(|resource| {
-                let present = self.state.configs.get(&resource);
-                // Keys that the request does not name lose their value.
-                let mut changes: Changes =
-                    present.iter().flat_map(|configs| configs.keys()).map(|name| (name.clone(), None)).collect();
-                for config in &asked.configs {
-                    let null = || (ErrorCode::InvalidConfig, format!("null is no value of {}", config.name));
-                    changes.insert(config.name.clone(), Some(config.value.clone().ok_or_else(null)?));
-                }
-                self.alter(&resource, changes, request.validate_only)
-            });
+        for requested in &request.resources {
+            let result =
+                self.resource(requested.resource_type, &requested.resource_name, &twice).and_then(|resource| {
+                    let present = self.state.configs.get(&resource);
+                    // Keys that the request does not name lose their value.
+                    let mut changes: Changes =
+                        present.iter().flat_map(|configs| configs.keys()).map(|name| (name.clone(), None)).collect();
+                    for config in &requested.configs {
+                        let null = || (ErrorCode::InvalidConfig, format!("null is no value of {}", config.name));
+                        changes.insert(config.name.clone(), Some(config.value.clone().ok_or_else(null)?));
+                    }
+                    self.alter(&resource, changes, request.validate_only)
+                });
             let (code, why) = outcome(result);
             response.responses.push(alter_configs_response::AlterConfigsResourceResponse {
                 error_code: code,
                 error_message: why,
-                resource_type: asked.resource_type,
-                resource_name: asked.resource_name.clone(),
+                resource_type: requested.resource_type,
+                resource_name: requested.resource_name.clone(),
                 ..Default::default()
             });
         }

@@ -26,7 +26,7 @@ impl Work<'_> {
         let mut seen = BTreeSet::new();
         for topic in &request.topics {
             let known = self.state.topics.contains_key(&topic.topic_id);
-            let mut answer = alter_partition_response::TopicData { topic_id: topic.topic_id, ..Default::default() };
+            let mut outcome = alter_partition_response::TopicData { topic_id: topic.topic_id, ..Default::default() };
             for wish in &topic.partitions {
                 let id = TopicIdPartition { topic_id: topic.topic_id, partition: wish.partition_index };
                 let result = if !known {
@@ -36,7 +36,7 @@ impl Work<'_> {
                 } else {
                     self.alter_partition(sender, id, wish)
                 };
-                answer.partitions.push(match result {
+                outcome.partitions.push(match result {
                     Ok(partition) => alter_partition_response::PartitionData {
                         partition_index: wish.partition_index,
                         leader_id: partition.leader.0,
@@ -53,7 +53,7 @@ impl Work<'_> {
                     },
                 });
             }
-            response.topics.push(answer);
+            response.topics.push(outcome);
         }
         response
     }

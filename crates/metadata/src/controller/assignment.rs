@@ -60,3 +60,38 @@ impl Assignment {
         (is_complete && !isr.is_empty()).then_some((end, isr))
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn nodes(ids: &[i32]) -> Vec<NodeId> {
+        ids.iter().copied().map(NodeId).collect()
+    }
+
+    fn placed(ids: &[i32]) -> Vec<(NodeId, Uuid)> {
+        nodes(ids).into_iter().map(|id| (id, Uuid::ZERO)).collect()
+    }
+
+    #[test]
+    fn a_reassignment_ends_when_its_replicas_are_in_sync() {
+        for (from, to, isr, end) in [
+            (&[1, 2, 3][..], &[3, 2, 1][..], &[1][..], None),
+            (&[1, 2], &[1, 3], &[1, 2], None),
+            (&[1, 2], &[1, 3], &[1, 2, 3], Some(&[1, 3][..])),
+            (&[1, 2], &[1, 3], &[3], Some(&[3])),
+            (&[1], &[1, 2, 3], &[1, 2], None),
+            (&[1], &[1, 2, 3], &[1, 2, 3], Some(&[1, 2, 3])),
+            (&[1, 2, 3], &[2], &[1], None),
+            (&[1, 2, 3], &[2], &[1, 2], Some(&[2])),
+            (&[1, 2, 3, 4], &[3, 4, 5], &[1, 5], None),
+            (&[1, 2, 3, 4], &[3, 4, 5], &[1, 5, 4, 3], Some(&[5, 4, 3])),
+        ] {
+            let begun = Assignment { replicas: placed(from), adding: vec![], removing: vec![] }.towards(placed(to));
+            assert!(from.iter().chain(to).all(|id| begun.has(NodeId(*id))), "all of both: {begun:?}");
+            let expected =
+                end.map(|isr| (Assignment { replicas: placed(to), adding: vec![], removing: vec![] }, nodes(isr)));
+            assert_eq!(begun.ended(&nodes(isr)), expected, "{from:?} to {to:?} with {isr:?} in sync");
+        }
+    }
+}

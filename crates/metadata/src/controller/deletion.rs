@@ -16,26 +16,26 @@ impl Work<'_> {
         if !self.config.delete_topic_enable {
             return request.refused(ErrorCode::TopicDeletionDisabled);
         }
-        let mut asked = NamedTopics::default();
-        request.topic_names.iter().for_each(|name| asked.name(name));
+        let mut requested = NamedTopics::default();
+        request.topic_names.iter().for_each(|name| requested.name(name));
         for topic in &request.topics {
             match (&topic.name, topic.topic_id.is_zero()) {
-                (Some(name), true) => asked.name(name),
-                (None, false) => asked.id(topic.topic_id),
-                (None, true) => asked.refuse(None, Uuid::ZERO, "a topic needs its name or its id"),
+                (Some(name), true) => requested.name(name),
+                (None, false) => requested.id(topic.topic_id),
+                (None, true) => requested.refuse(None, Uuid::ZERO, "a topic needs its name or its id"),
                 (Some(name), false) => {
-                    asked.refuse(Some(name.clone()), topic.topic_id, "a topic has its name or its id, not both");
+                    requested.refuse(Some(name.clone()), topic.topic_id, "a topic has its name or its id, not both");
                 }
             }
         }
-        let NamedTopics { names, mut ids, mut refused } = asked;
+        let NamedTopics { names, mut ids, mut refused } = requested;
         let mut doomed = BTreeMap::new();
         for (name, times) in names {
             match self.state.ids.get(&name).copied() {
                 _ if times > 1 => refused.push(invalid(Some(name), Uuid::ZERO, "duplicate topic name")),
                 None => {
                     let why = format!("no topic has the name '{name}'");
-                    refused.push(answer(Some(name), Uuid::ZERO, ErrorCode::UnknownTopicOrPartition, why));
+                    refused.push(topic_result(Some(name), Uuid::ZERO, ErrorCode::UnknownTopicOrPartition, why));
                 }
                 Some(id) if ids.contains_key(&id) => {
                     // Name and id of one topic get one result, unless the id has errors of its own.
@@ -50,7 +50,7 @@ impl Work<'_> {
                 _ if times > 1 => refused.push(invalid(None, id, "duplicate topic id")),
                 None => {
                     let why = format!("no topic has the id {id}");
-                    refused.push(answer(None, id, ErrorCode::UnknownTopicId, why));
+                    refused.push(topic_result(None, id, ErrorCode::UnknownTopicId, why));
                 }
                 Some(name) => drop(doomed.insert(id, name.clone())),
             }
@@ -88,10 +88,10 @@ impl NamedTopics {
 }
 
 fn invalid(name: Option<Str>, topic_id: Uuid, why: impl Into<String>) -> DeletableTopicResult {
-    answer(name, topic_id, ErrorCode::InvalidRequest, why.into())
+    topic_result(name, topic_id, ErrorCode::InvalidRequest, why.into())
 }
 
-fn answer(name: Option<Str>, topic_id: Uuid, code: ErrorCode, why: String) -> DeletableTopicResult {
+fn topic_result(name: Option<Str>, topic_id: Uuid, code: ErrorCode, why: String) -> DeletableTopicResult {
     DeletableTopicResult {
         name,
         topic_id,

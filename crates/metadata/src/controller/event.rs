@@ -63,7 +63,7 @@ pub struct RequestId(pub u64);
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug)]
 pub struct AppendId(pub u64);
 
-/// What the controller is told.
+/// What the controller receives.
 #[derive(Clone, PartialEq, Debug)]
 pub enum Event {
     /// This node leads `epoch`, and everything below `start` was replayed (KAFKA-15345). The first record that the

@@ -16,7 +16,7 @@ impl Work<'_> {
             _ => return request.refused(ErrorCode::InvalidRequest),
         };
         // If the request is for all partitions, the response lists only those that needed an election.
-        let (asked, all): (Vec<(Str, Vec<i32>)>, bool) = match &request.topic_partitions {
+        let (requested, all): (Vec<(Str, Vec<i32>)>, bool) = match &request.topic_partitions {
             Some(topics) => (topics.iter().map(|it| (it.topic.clone(), it.partitions.clone())).collect(), false),
             None => {
                 let partitions = |id| self.state.partitions_of(id).into_iter().map(|it| it.partition).collect();
@@ -24,7 +24,7 @@ impl Work<'_> {
             }
         };
         let mut response = ElectLeadersResponse::default();
-        for (topic, partitions) in asked {
+        for (topic, partitions) in requested {
             let id = self.state.ids.get(&topic).copied();
             let mut result = ReplicaElectionResult { topic, ..Default::default() };
             for partition_id in partitions {

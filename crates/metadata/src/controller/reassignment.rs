@@ -31,18 +31,18 @@ impl Work<'_> {
         let mut room = self.room();
         let mut response = AlterPartitionReassignmentsResponse { error_message: None, ..Default::default() };
         for topic in &request.topics {
-            let mut answer = ReassignableTopicResponse { name: topic.name.clone(), ..Default::default() };
-            for asked in &topic.partitions {
-                let outcome = self.reassign(&topic.name, asked, allow, &mut room);
+            let mut result = ReassignableTopicResponse { name: topic.name.clone(), ..Default::default() };
+            for requested in &topic.partitions {
+                let outcome = self.reassign(&topic.name, requested, allow, &mut room);
                 let (code, why) = outcome.map_or_else(|(code, why)| (code, Some(why)), |()| (ErrorCode::None, None));
-                answer.partitions.push(ReassignablePartitionResponse {
-                    partition_index: asked.partition_index,
+                result.partitions.push(ReassignablePartitionResponse {
+                    partition_index: requested.partition_index,
                     error_code: code.code(),
                     error_message: why.map(Str::from),
                     ..Default::default()
                 });
             }
-            response.responses.push(answer);
+            response.responses.push(result);
         }
         response
     }
@@ -51,20 +51,20 @@ impl Work<'_> {
     fn reassign(
         &mut self,
         topic: &Str,
-        asked: &ReassignablePartition,
+        requested: &ReassignablePartition,
         allow_factor: bool,
         room: &mut Room,
     ) -> Result<(), Refusal> {
         let unknown = || {
-            let why = format!("there is no partition {} of a topic '{topic}'", asked.partition_index);
+            let why = format!("there is no partition {} of a topic '{topic}'", requested.partition_index);
             (ErrorCode::UnknownTopicOrPartition, why)
         };
         let topic_id = *self.state.ids.get(topic).ok_or_else(unknown)?;
-        let id = TopicIdPartition { topic_id, partition: asked.partition_index };
+        let id = TopicIdPartition { topic_id, partition: requested.partition_index };
         let partition = self.state.partitions.get(&id).cloned().ok_or_else(unknown)?;
         let acceptable = |node| self.state.is_active(node);
         let change = self.change_of(id, &partition, &acceptable);
-        let change = match &asked.replicas {
+        let change = match &requested.replicas {
             Some(target) => self.begin(change, target.iter().copied().map(NodeId).collect(), allow_factor)?,
             None => call_off(change)?,
         };
@@ -156,39 +156,4 @@ fn call_off(change: PartitionChange<'_>) -> Result<PartitionChange<'_>, Refusal>
         }
     }
     Ok(PartitionChange { assignment, target_isr: isr, ..change })
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    fn nodes(ids: &[i32]) -> Vec<NodeId> {
-        ids.iter().copied().map(NodeId).collect()
-    }
-
-    fn placed(ids: &[i32]) -> Vec<(NodeId, Uuid)> {
-        nodes(ids).into_iter().map(|id| (id, Uuid::ZERO)).collect()
-    }
-
-    #[test]
-    fn a_reassignment_ends_when_its_replicas_are_in_sync() {
-        for (from, to, isr, end) in [
-            (&[1, 2, 3][..], &[3, 2, 1][..], &[1][..], None),
-            (&[1, 2], &[1, 3], &[1, 2], None),
-            (&[1, 2], &[1, 3], &[1, 2, 3], Some(&[1, 3][..])),
-            (&[1, 2], &[1, 3], &[3], Some(&[3])),
-            (&[1], &[1, 2, 3], &[1, 2], None),
-            (&[1], &[1, 2, 3], &[1, 2, 3], Some(&[1, 2, 3])),
-            (&[1, 2, 3], &[2], &[1], None),
-            (&[1, 2, 3], &[2], &[1, 2], Some(&[2])),
-            (&[1, 2, 3, 4], &[3, 4, 5], &[1, 5], None),
-            (&[1, 2, 3, 4], &[3, 4, 5], &[1, 5, 4, 3], Some(&[5, 4, 3])),
-        ] {
-            let begun = Assignment { replicas: placed(from), adding: vec![], removing: vec![] }.towards(placed(to));
-            assert!(from.iter().chain(to).all(|id| begun.has(NodeId(*id))), "all of both: {begun:?}");
-            let expected =
-                end.map(|isr| (Assignment { replicas: placed(to), adding: vec![], removing: vec![] }, nodes(isr)));
-            assert_eq!(begun.ended(&nodes(isr)), expected, "{from:?} to {to:?} with {isr:?} in sync");
-        }
-    }
 }

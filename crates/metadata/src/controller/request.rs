@@ -27,8 +27,8 @@ use protocol::{ApiKey, DecodeError, Decoder, EncodeError, Encoder, ErrorCode, Me
 
 /// Makes the response that refuses a request.
 pub(super) trait RefuseRequest {
-    type Answer;
-    fn refused(&self, code: ErrorCode) -> Self::Answer;
+    type Output;
+    fn refused(&self, code: ErrorCode) -> Self::Output;
 }
 
 /// Makes the refusal from the response that was meant for the request.
@@ -143,7 +143,7 @@ asked! {
 }
 
 impl Request {
-    /// The time-out of the request in milliseconds, if it has one. With a time-out of 0 or less nothing is done.
+    /// The timeout of the request in milliseconds, if it has one. With a timeout of 0 or less nothing is done.
     pub const fn patience_ms(&self) -> Option<i32> {
         match self {
             Self::CreateTopics(request) => Some(request.timeout_ms),
@@ -160,7 +160,7 @@ impl Request {
 macro_rules! one_code {
     ($($request:ty => $response:ty;)*) => {$(
         impl RefuseRequest for $request {
-            type Answer = $response;
+            type Output = $response;
             fn refused(&self, code: ErrorCode) -> $response {
                 <$response>::default().refused(code)
             }
@@ -193,7 +193,7 @@ one_code! {
 macro_rules! code_for_each {
     ($($request:ident, $things:ident => $response:ident, $results:ident: |$it:ident, $code:ident| $result:expr;)*) => {$(
         impl RefuseRequest for $request {
-            type Answer = $response;
+            type Output = $response;
             fn refused(&self, $code: ErrorCode) -> $response {
                 let $results = self.$things.iter().map(|$it| $result).collect();
                 $response { $results, ..Default::default() }
@@ -237,7 +237,7 @@ code_for_each! {
 }
 
 impl RefuseRequest for DeleteTopicsRequest {
-    type Answer = DeleteTopicsResponse;
+    type Output = DeleteTopicsResponse;
     fn refused(&self, code: ErrorCode) -> DeleteTopicsResponse {
         let named = self.topic_names.iter().map(|name| (Some(name.clone()), Uuid::ZERO));
         let listed = self.topics.iter().map(|topic| (topic.name.clone(), topic.topic_id));
@@ -258,7 +258,7 @@ impl RefuseResponse for DeleteTopicsResponse {
 }
 
 impl RefuseRequest for AlterPartitionReassignmentsRequest {
-    type Answer = AlterPartitionReassignmentsResponse;
+    type Output = AlterPartitionReassignmentsResponse;
     fn refused(&self, code: ErrorCode) -> AlterPartitionReassignmentsResponse {
         let topics = self.topics.iter();
         let partitions = |it: &ReassignableTopic| it.partitions.iter().map(|it| it.partition_index).collect();
@@ -300,7 +300,7 @@ fn reassignments_refused(
 }
 
 impl RefuseRequest for ElectLeadersRequest {
-    type Answer = ElectLeadersResponse;
+    type Output = ElectLeadersResponse;
     fn refused(&self, code: ErrorCode) -> ElectLeadersResponse {
         let topics = self.topic_partitions.iter().flatten();
         elections_refused(topics.map(|it| (it.topic.clone(), it.partitions.clone())), code)

@@ -31,7 +31,7 @@ impl Work<'_> {
             *named.entry(&topic.name).or_insert(0) += 1;
         }
         let once: Vec<&CreatableTopic> = request.topics.iter().filter(|topic| named[&topic.name] == 1).collect();
-        let total: i64 = once.iter().map(|topic| self.partitions_asked(topic)).sum();
+        let total: i64 = once.iter().map(|topic| self.partitions_requested(topic)).sum();
 
         let mut room = self.room();
         let mut records = Vec::new();
@@ -72,7 +72,7 @@ impl Work<'_> {
         response
     }
 
-    fn partitions_asked(&self, topic: &CreatableTopic) -> i64 {
+    fn partitions_requested(&self, topic: &CreatableTopic) -> i64 {
         match topic.num_partitions {
             _ if !topic.assignments.is_empty() => topic.assignments.len() as i64,
             -1 => i64::from(self.config.num_partitions),
@@ -243,11 +243,11 @@ impl Work<'_> {
     /// it. If it has not registered any, as before 3.7-IV2, it reports later where its replicas are.
     pub(super) fn default_directory(&self, id: NodeId) -> Uuid {
         const UNASSIGNED: Uuid = Uuid::from_halves(0, 1);
-        const TO_BE_TOLD: Uuid = Uuid::ZERO;
+        const TO_BE_REPORTED: Uuid = Uuid::ZERO;
         match self.state.brokers.get(&id).map(|broker| &broker.log_dirs[..]) {
             Some([only]) => *only,
             Some([_, _, ..]) => UNASSIGNED,
-            _ => TO_BE_TOLD,
+            _ => TO_BE_REPORTED,
         }
     }
 

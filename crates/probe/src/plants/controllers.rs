@@ -26,7 +26,7 @@ pub(super) const PLANTS: &[Plant] = &[
     Plant {
         name: "no_flush_before_fetch",
         source: "KAFKA-10533",
-        about: "a voter of the quorum continues to fetch behind records that it has not synced",
+        about: "a voter of the quorum continues to fetch behind records that it has not fsynced",
     },
     Plant {
         name: "snapshot_lacks_last_change",
@@ -56,7 +56,7 @@ pub(super) const PLANTS: &[Plant] = &[
     Plant {
         name: "commit_before_own_sync",
         source: "etcd #14370",
-        about: "the leader of the quorum counts its own records before it has synced them",
+        about: "the leader of the quorum counts its own records before it has fsynced them",
     },
     Plant {
         name: "elected_before_replay",

@@ -56,7 +56,7 @@ pub(super) const PLANTS: &[Plant] = &[
     Plant {
         name: "heartbeat_hides_rebalance",
         source: "Kafka's rule for rebalances",
-        about: "the answers to heartbeats do not tell members that their group rebalances",
+        about: "the responses to heartbeats do not tell members that their group rebalances",
     },
     Plant {
         name: "offsets_expire_in_rebalance",
@@ -81,7 +81,7 @@ pub(super) const PLANTS: &[Plant] = &[
     Plant {
         name: "newcomer_never_expires",
         source: "KAFKA-9752",
-        about: "a member that dies in its first generation keeps the long time-out of a newcomer",
+        about: "a member that dies in its first generation keeps the long timeout of a newcomer",
     },
     Plant {
         name: "assignment_not_written",

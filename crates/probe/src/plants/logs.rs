@@ -56,7 +56,7 @@ pub(super) const PLANTS: &[Plant] = &[
     Plant {
         name: "no_fsync_producer_snapshot",
         source: "KAFKA-9892",
-        about: "snapshots of producers are not synced, and a damaged one counts as empty",
+        about: "snapshots of producers are not fsynced, and a damaged one counts as empty",
     },
     Plant {
         name: "clean_flag_late_delete",
@@ -71,7 +71,7 @@ pub(super) const PLANTS: &[Plant] = &[
     Plant {
         name: "recovered_not_synced",
         source: "KAFKA-10101",
-        about: "the recovery point passes recovered records that were never synced",
+        about: "the recovery point passes recovered records that were never fsynced",
     },
     Plant {
         name: "lookup_below_start",

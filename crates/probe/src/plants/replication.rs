@@ -16,7 +16,7 @@ pub(super) const PLANTS: &[Plant] = &[
     Plant {
         name: "latest_goes_back",
         source: "KIP-207, KAFKA-2334",
-        about: "a new leader answers ListOffsets(latest) before its high watermark has reached its epoch's start",
+        about: "a new leader serves ListOffsets(latest) before its high watermark has reached its epoch's start",
     },
     Plant {
         name: "fenced_joins_isr",
@@ -111,7 +111,7 @@ pub(super) const PLANTS: &[Plant] = &[
     Plant {
         name: "old_partition_state_applied",
         source: "KAFKA-13790",
-        about: "a leader applies metadata that are older than the answer to its AlterPartition",
+        about: "a leader applies metadata that are older than the response to its AlterPartition",
     },
     Plant {
         name: "pending_isr_forgotten",

@@ -36,7 +36,7 @@ pub(super) const PLANTS: &[Plant] = &[
     Plant {
         name: "markers_ack_before_materialize",
         source: "KAFKA-17507",
-        about: "the coordinator of a group answers a marker before it is committed",
+        about: "the coordinator of a group acknowledges a marker before it is committed",
     },
     Plant {
         name: "txn_start_in_memory",
@@ -46,7 +46,7 @@ pub(super) const PLANTS: &[Plant] = &[
     Plant {
         name: "end_answered_early",
         source: "KIP-98",
-        about: "EndTxn is answered before the decision is committed",
+        about: "EndTxn is acknowledged before the decision is committed",
     },
     Plant {
         name: "repeated_end_any_outcome",
@@ -58,9 +58,9 @@ pub(super) const PLANTS: &[Plant] = &[
         source: "KIP-890",
         about: "a partition that joins a transaction replaces one whose record is not committed yet",
     },
-    Plant { name: "unanswered_marker_done", source: "KIP-98", about: "a marker without an answer is not sent again" },
+    Plant { name: "unanswered_marker_done", source: "KIP-98", about: "a marker without a response is not sent again" },
     Plant { name: "leaderless_marker_dropped", source: "KIP-98", about: "a partition without a leader gets no marker" },
-    Plant { name: "marker_acks_one", source: "KIP-98", about: "a marker is answered before it is replicated" },
+    Plant { name: "marker_acks_one", source: "KIP-98", about: "a marker is acknowledged before it is replicated" },
     Plant {
         name: "aborted_offsets_kept",
         source: "KIP-98",

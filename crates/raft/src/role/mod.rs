@@ -142,7 +142,7 @@ impl Tally {
         self.record(node, granted);
     }
 
-    pub(crate) fn answered(&self, node: NodeId) -> bool {
+    pub(crate) fn has_responded(&self, node: NodeId) -> bool {
         self.granted.contains(&node) || self.refused.contains(&node)
     }
 }

@@ -1,6 +1,6 @@
 //! Candidate: the node has begun a new epoch with its own vote, which is durable before it asks for others.
 //!
-//! A candidate that a majority refused still waits for its time-out. This keeps losing candidates from competing again
+//! A candidate that a majority refused still waits for its timeout. This keeps losing candidates from competing again
 //! at once.
 
 use protocol::Now;
@@ -39,7 +39,7 @@ impl Quorum {
             self.become_prospective(now, out);
         } else if role.tally.refused.len() < self.config.majority() {
             let tally = role.tally.clone();
-            self.ask_for_votes(now, &tally, false, out);
+            self.request_votes(now, &tally, false, out);
         }
     }
 

@@ -37,7 +37,7 @@ impl Quorum {
     }
 
     /// Notes a successful response of `node`. Returns whether `node` is the current leader, which is then alive.
-    pub(crate) fn hear_leader_answer(&mut self, now: Now, node: NodeId) -> bool {
+    pub(crate) fn on_leader_response(&mut self, now: Now, node: NodeId) -> bool {
         let deadline = self.config.is_voter().then(|| now.mono + self.config.fetch_timeout);
         match &mut self.role {
             Role::Follower(role) if self.election.leader == Some(node) => {
@@ -56,7 +56,7 @@ impl Quorum {
         response: FetchResponse,
         out: &mut Effects,
     ) -> bool {
-        if !self.hear_leader_answer(now, node) {
+        if !self.on_leader_response(now, node) {
             return false;
         }
         if let Some(theirs) = response.diverging {
@@ -78,10 +78,10 @@ impl Quorum {
 
     fn cut_diverging(&mut self, theirs: EpochEnd, out: &mut Effects) {
         let to = if hooks::planted!(quorum_cut_by_offset) { theirs.end } else { self.log.cut_for(theirs) };
-        let asked = theirs.end.min(to);
+        let requested = theirs.end.min(to);
         let committed = self.committed();
-        if asked < committed {
-            return self.fatal(format!("asked to truncate to {asked}, below the high watermark {committed}"), out);
+        if requested < committed {
+            return self.fatal(format!("asked to truncate to {requested}, below the high watermark {committed}"), out);
         }
         if to < self.log.end() {
             hooks::sometimes!("quorum_truncated");
@@ -126,13 +126,13 @@ impl Quorum {
     }
 
     pub(crate) fn on_begin(&mut self, now: Now, from: RequestId, request: &BeginRequest, out: &mut Effects) {
-        let error = self.hear_leader(now, request.epoch, request.leader, out);
+        let error = self.on_leader(now, request.epoch, request.leader, out);
         let error = error.or_else(|| (!self.is_me(request.addressee)).then_some(ErrorCode::InvalidVoterKey));
         out.push(Effect::Reply { to: from, response: Response::Begin(self.header(error)) });
     }
 
     pub(crate) fn on_end(&mut self, now: Now, from: RequestId, request: &EndRequest, out: &mut Effects) {
-        let error = self.hear_leader(now, request.epoch, request.leader, out);
+        let error = self.on_leader(now, request.epoch, request.leader, out);
         if error.is_none() && self.election.leader == Some(request.leader) {
             hooks::sometimes!("quorum_successor");
             let wait =
@@ -146,7 +146,7 @@ impl Quorum {
         out.push(Effect::Reply { to: from, response: Response::End(self.header(error)) });
     }
 
-    fn hear_leader(&mut self, now: Now, epoch: LeaderEpoch, leader: NodeId, out: &mut Effects) -> Option<ErrorCode> {
+    fn on_leader(&mut self, now: Now, epoch: LeaderEpoch, leader: NodeId, out: &mut Effects) -> Option<ErrorCode> {
         if epoch < self.election.epoch {
             hooks::sometimes!("quorum_epoch_fenced");
             return Some(ErrorCode::FencedLeaderEpoch);
@@ -154,7 +154,7 @@ impl Quorum {
         if leader.0 < 0 {
             return Some(ErrorCode::InvalidRequest);
         }
-        self.hear_of(now, epoch, Some(leader), out);
+        self.learn_of(now, epoch, Some(leader), out);
         None
     }
 }

@@ -2,7 +2,7 @@
 //!
 //! A leader begins its epoch with a LeaderChange record, which the names of the voters follow if the log names them.
 //! Nothing is committed before this record is (KAFKA-12619). A leader resigns if a majority has not fetched for 1.5
-//! fetch time-outs (check-quorum).
+//! fetch timeouts (check-quorum).
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -59,16 +59,16 @@ impl Quorum {
             return self.become_resigned(now, out);
         }
         self.drain(now, out);
-        self.tell_voters(now, out);
-        self.answer_parked(now, out);
-        self.tell_host(out);
+        self.notify_voters(now, out);
+        self.respond_to_parked(now, out);
+        self.notify_host(out);
         self.leader().observers.retain(|_, replica| {
             replica.last_fetch.is_some_and(|fetch| now.mono.since(fetch.mono) < OBSERVER_REMEMBERED)
         });
     }
 
-    /// Sends BeginQuorumEpoch to the voters that have not fetched for half a fetch time-out.
-    fn tell_voters(&mut self, now: Now, out: &mut Effects) {
+    /// Sends BeginQuorumEpoch to the voters that have not fetched for half a fetch timeout.
+    fn notify_voters(&mut self, now: Now, out: &mut Effects) {
         let again = now.mono + self.config.fetch_timeout / 2;
         let epoch = self.election.epoch;
         let leader = self.config.node;
@@ -83,8 +83,8 @@ impl Quorum {
         }
     }
 
-    /// Tells the host that it is elected, once it has replayed everything up to the first record of this epoch.
-    fn tell_host(&mut self, out: &mut Effects) {
+    /// Reports to the host that it is elected, once it has replayed everything up to the first record of this epoch.
+    fn notify_host(&mut self, out: &mut Effects) {
         let epoch = self.election.epoch;
         let replayed = self.replayed;
         let epoch_start = self.leader().epoch_start;
@@ -155,7 +155,7 @@ impl Quorum {
                     LogMatch::Below(_) => hooks::sometimes!("quorum_snapshot_answered"),
                     _ => hooks::sometimes!("quorum_diverging_answered"),
                 }
-                out.push(Effect::Reply { to: from, response: self.fetch_answer(None, elsewhere) });
+                out.push(Effect::Reply { to: from, response: self.fetch_response(None, elsewhere) });
                 return;
             }
         }
@@ -163,7 +163,7 @@ impl Quorum {
         self.update_leader_high_watermark(out);
         let until = now.mono + Duration::from_millis(request.max_wait_ms.into());
         self.leader().parked.insert(from, Parked { request: *request, until });
-        self.answer_parked(now, out);
+        self.respond_to_parked(now, out);
     }
 
     /// Checks the fields that all fetches have. `sane` is whether the others are valid.
@@ -239,7 +239,7 @@ impl Quorum {
     }
 
     /// Responds to the fetches that need not wait any longer: there are records or news for them, or their time is up.
-    fn answer_parked(&mut self, now: Now, out: &mut Effects) {
+    fn respond_to_parked(&mut self, now: Now, out: &mut Effects) {
         let appended = self.log.appended();
         let leader = self.leader();
         let high_watermark = leader.high_watermark;
@@ -253,12 +253,12 @@ impl Quorum {
             leader.parked.iter().filter(|(_, parked)| is_ready(parked)).map(|(to, parked)| (*to, *parked)).collect();
         for (to, parked) in ready {
             self.leader().parked.remove(&to);
-            let response = self.fetch_answer(Some(&parked.request), LogMatch::Common);
+            let response = self.fetch_response(Some(&parked.request), LogMatch::Common);
             out.push(Effect::Reply { to, response });
         }
     }
 
-    fn fetch_answer(&self, request: Option<&FetchRequest>, place: LogMatch) -> Response {
+    fn fetch_response(&self, request: Option<&FetchRequest>, place: LogMatch) -> Response {
         let high_watermark = match &self.role {
             Role::Leader(leader) => leader.high_watermark,
             _ => None,

@@ -1,4 +1,4 @@
-//! Observers are nodes that are not voters, usually brokers. They are Unattached or Follower, have no time-outs, need
+//! Observers are nodes that are not voters, usually brokers. They are Unattached or Follower, have no timeouts, need
 //! not flush before they fetch, and do not count for a majority. An observer leaves its leader only when a response
 //! names another one.
 

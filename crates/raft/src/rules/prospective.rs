@@ -6,8 +6,8 @@
 //! this up to the wait time of a fetch apart, and the first one would otherwise wait for another whole round.
 //!
 //! Two nodes that ask at the same instant would both get pre-votes, both begin the next epoch and split its votes,
-//! which costs a whole election time-out. So one of them lets the other go first (`Quorum::give_way`). Kafka's voters
-//! do not.
+//! which costs a whole election timeout. So one of them lets the other go first (`Quorum::give_way`). Kafka's voters do
+//! not.
 
 use std::cmp::Reverse;
 
@@ -37,7 +37,7 @@ impl Quorum {
         }
         if let Role::Prospective(role) = &self.role {
             let tally = role.tally.clone();
-            self.ask_for_votes(now, &tally, true, out);
+            self.request_votes(now, &tally, true, out);
         }
     }
 

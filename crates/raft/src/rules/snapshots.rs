@@ -127,7 +127,7 @@ impl Quorum {
         response: FetchSnapshotResponse,
         out: &mut Effects,
     ) -> bool {
-        if !self.hear_leader_answer(now, node) {
+        if !self.on_leader_response(now, node) {
             return false;
         }
         let Role::Follower(role) = &mut self.role else { return false };
@@ -159,9 +159,9 @@ impl Quorum {
             Ok(size) => {
                 self.note_fetch(now, request.replica, None);
                 let len = (size - request.position).min(request.max_bytes.max(1).into());
-                self.piece_answer(request, None, size, Piece::Read(len))
+                self.piece_response(request, None, size, Piece::Read(len))
             }
-            Err(error) => self.piece_answer(request, Some(error), 0, Piece::None),
+            Err(error) => self.piece_response(request, Some(error), 0, Piece::None),
         };
         out.push(Effect::Reply { to: from, response });
     }
@@ -173,7 +173,7 @@ impl Quorum {
         if request.position < snapshot.size { Ok(snapshot.size) } else { Err(ErrorCode::PositionOutOfRange) }
     }
 
-    pub(crate) fn piece_answer(
+    pub(crate) fn piece_response(
         &self,
         request: &FetchSnapshotRequest,
         error: Option<ErrorCode>,

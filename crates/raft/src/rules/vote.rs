@@ -9,10 +9,10 @@ use crate::role::{Prospective, Role, Tally, Unattached};
 
 impl Quorum {
     /// Asks every voter that can be sent a request, unless it has responded. A voter that refused a pre-vote is asked
-    /// again, because it may change its answer; Kafka's voters ask only once.
-    pub(crate) fn ask_for_votes(&mut self, now: Now, tally: &Tally, pre_vote: bool, out: &mut Effects) {
+    /// again, because it may change its response; Kafka's voters ask only once.
+    pub(crate) fn request_votes(&mut self, now: Now, tally: &Tally, pre_vote: bool, out: &mut Effects) {
         let asks_again = pre_vote && self.shortens_elections;
-        let is_done = |node| if asks_again { tally.granted.contains(&node) } else { tally.answered(node) };
+        let is_done = |node| if asks_again { tally.granted.contains(&node) } else { tally.has_responded(node) };
         let others: Vec<_> = self.config.others().filter(|voter| !is_done(voter.id)).collect();
         for addressee in others {
             if self.peers.is_ready(addressee.id, now.mono) {
@@ -95,8 +95,8 @@ impl Quorum {
         })
     }
 
-    /// Makes the vote durable before the response is sent. The candidate gets a whole election time-out before this
-    /// node stands for election itself.
+    /// Makes the vote durable before the response is sent. The candidate gets a whole election timeout before this node
+    /// stands for election itself.
     fn give_vote(&mut self, now: Now, request: &VoteRequest, out: &mut Effects) {
         if self.election.voted.is_some() {
             return; // said yes again

@@ -28,7 +28,7 @@ impl Quorum {
                 self.become_candidate(now, out);
             }
         } else if are_others || voted != self.config.is_voter() {
-            // The time-outs and votes belonged to the former voters.
+            // The timeouts and votes belonged to the former voters.
             match self.election.leader.filter(|leader| *leader != self.config.node) {
                 Some(leader) => self.become_follower(now, self.election.epoch, leader, out),
                 None => self.become_unattached(now, self.election.epoch, None, out),

@@ -29,13 +29,13 @@ fn a_candidate_first_persists_its_own_vote() {
     node.wait(2_000);
     assert_eq!(node.role(), RoleName::Prospective);
     assert!(!node.out.iter().any(|effect| matches!(effect, Effect::Persist(_))), "a pre-vote leaves no trace");
-    node.answer_all(|request| vote(request, true));
+    node.respond_to_all(|request| vote(request, true));
     let written =
         position(&node.out, |effect| matches!(effect, Effect::Persist(election) if election.epoch == epoch(1)));
-    let asked = position(&node.out, |effect| {
+    let requested = position(&node.out, |effect| {
         matches!(effect, Effect::Send { request: Request::Vote(VoteRequest { pre_vote: false, .. }), .. })
     });
-    assert!(written < asked);
+    assert!(written < requested);
 }
 
 #[test]
@@ -62,7 +62,7 @@ fn a_leader_counts_only_its_flushed_records() {
 #[test]
 fn only_voters_flush_before_the_next_fetch() {
     let mut voter = Node::follower(20, 20);
-    voter.answer_fetch(fetched(3, 2, Some(20), None, batches(&[(20, 24, 3)])));
+    voter.respond_to_fetch(fetched(3, 2, Some(20), None, batches(&[(20, 24, 3)])));
     assert!(voter.sent().is_empty());
     voter.step(Event::Appended { generation: 0, end: offset(25) });
     assert!(voter.sent().is_empty(), "in the file is not on the disk");
@@ -70,7 +70,7 @@ fn only_voters_flush_before_the_next_fetch() {
     assert!(matches!(voter.sent()[0].2, Request::Fetch(FetchRequest { offset: Offset(25), .. })));
 
     let mut observer = Node::start_as(9, 1..=3, Some(election(3, 2, 0)), log(&[(3, 0)], 20));
-    observer.answer_fetch(fetched(3, 2, Some(20), None, batches(&[(20, 24, 3)])));
+    observer.respond_to_fetch(fetched(3, 2, Some(20), None, batches(&[(20, 24, 3)])));
     observer.step(Event::Appended { generation: 0, end: offset(25) });
     assert!(matches!(observer.sent()[0].2, Request::Fetch(FetchRequest { offset: Offset(25), .. })));
 }
@@ -145,7 +145,7 @@ fn a_lost_pre_vote_returns_to_the_leader() {
     let mut node = Node::follower(20, 20);
     node.wait(2_000);
     assert_eq!(node.role(), RoleName::Prospective);
-    node.answer_all(|request| vote(request, false));
+    node.respond_to_all(|request| vote(request, false));
     let view = node.quorum.view();
     assert_eq!((view.role, view.epoch, view.leader), (RoleName::Follower, epoch(3), Some(NodeId(2))));
 }
@@ -219,8 +219,8 @@ fn nothing_is_committed_before_the_leaders_own_record() {
     // Epoch 3 ended at 20, and a majority may have less of it. This leader of epoch 4 begins at 20.
     let mut node = Node::start(1..=3, Some(election(3, 0, 0)), log(&[(3, 0)], 20));
     node.wait(2_000);
-    node.answer_all(|request| vote(request, true));
-    node.answer_all(|request| vote(request, true));
+    node.respond_to_all(|request| vote(request, true));
+    node.respond_to_all(|request| vote(request, true));
     assert_eq!(node.role(), RoleName::Leader);
     node.disk(21);
     node.fetch(2, 20, 3);
@@ -275,8 +275,8 @@ fn a_waiting_fetch_ends_with_its_time() {
 fn a_diverging_replica_learns_where() {
     let mut node = Node::start(1..=3, Some(election(3, 0, 0)), log(&[(1, 0), (3, 10)], 20));
     node.wait(2_000);
-    node.answer_all(|request| vote(request, true));
-    node.answer_all(|request| vote(request, true));
+    node.respond_to_all(|request| vote(request, true));
+    node.respond_to_all(|request| vote(request, true));
     node.disk(21);
     let diverging = |response: Option<Response>| match response {
         Some(Response::Fetch(response)) => response.diverging.map(|end| (end.epoch.0, end.end.0)),
@@ -320,7 +320,7 @@ fn proposals_linger_unless_there_are_many() {
 #[test]
 fn divergence_cuts_the_log_without_a_high_watermark() {
     let mut node = Node::start(1..=3, Some(election(3, 2, 0)), log(&[(1, 0), (3, 10)], 20));
-    node.answer_fetch(fetched(3, 2, Some(18), Some((3, 16)), Records::None));
+    node.respond_to_fetch(fetched(3, 2, Some(18), Some((3, 16)), Records::None));
     assert!(node.out.contains(&Effect::Truncate { to: offset(16) }));
     assert_eq!(node.quorum.view().high_watermark, None, "KAFKA-14704");
     assert_eq!(node.quorum.view().log_end, offset(16));
@@ -329,9 +329,9 @@ fn divergence_cuts_the_log_without_a_high_watermark() {
 #[test]
 fn a_cut_below_the_high_watermark_stops_the_node() {
     let mut node = Node::start(1..=3, Some(election(3, 2, 0)), log(&[(1, 0), (3, 10)], 20));
-    node.answer_fetch(fetched(3, 2, Some(18), None, Records::None));
+    node.respond_to_fetch(fetched(3, 2, Some(18), None, Records::None));
     assert_eq!(node.quorum.view().high_watermark, Some(offset(18)));
-    node.answer_fetch(fetched(3, 2, None, Some((3, 16)), Records::None));
+    node.respond_to_fetch(fetched(3, 2, None, Some((3, 16)), Records::None));
     assert!(
         matches!(&node.out[0], Effect::Fatal { why } if why.contains("below the high watermark")),
         "{:?}",
@@ -342,7 +342,7 @@ fn a_cut_below_the_high_watermark_stops_the_node() {
 #[test]
 fn batches_of_later_epochs_wait_for_the_next_fetch() {
     let mut node = Node::start(1..=3, Some(election(3, 2, 0)), log(&[(3, 0)], 20));
-    node.answer_fetch(fetched(3, 2, None, None, batches(&[(20, 21, 3), (22, 22, 4)])));
+    node.respond_to_fetch(fetched(3, 2, None, None, batches(&[(20, 21, 3), (22, 22, 4)])));
     assert_eq!(node.quorum.view().log_end, offset(22), "KAFKA-18723");
 }
 
@@ -350,7 +350,7 @@ fn batches_of_later_epochs_wait_for_the_next_fetch() {
 fn two_leaders_of_an_epoch_stop_the_node() {
     let mut node = Node::follower(20, 20);
     let begin = BeginRequest { epoch: epoch(3), leader: NodeId(3), addressee: VoterKey::of(NodeId(1)) };
-    node.ask(Request::Begin(begin));
+    node.call(Request::Begin(begin));
     assert!(node.out.iter().any(|effect| matches!(effect, Effect::Fatal { .. })));
 }
 
@@ -362,10 +362,10 @@ fn the_first_successor_stands_at_once() {
         leader: NodeId(2),
         preferred_successors: successors.iter().map(|id| NodeId(*id)).collect(),
     };
-    node.ask(Request::End(end(&[1, 3])));
+    node.call(Request::End(end(&[1, 3])));
     assert_eq!(node.role(), RoleName::Prospective);
     let mut second = Node::follower(20, 20);
-    second.ask(Request::End(end(&[3, 1])));
+    second.call(Request::End(end(&[3, 1])));
     assert_eq!(second.role(), RoleName::Follower, "waits half of the longest");
     second.wait(500);
     assert_eq!(second.role(), RoleName::Prospective);
@@ -435,7 +435,7 @@ fn new_epochs_begin_with_the_voters_in_the_log() {
     let mut node = Node::leader();
     node.step(named(1..=3));
     assert_eq!((node.role(), node.quorum.view().epoch), (RoleName::Candidate, epoch(2)));
-    node.answer_all(|request| vote(request, true));
+    node.respond_to_all(|request| vote(request, true));
     let first = node.out.iter().find_map(|effect| match effect {
         Effect::Append { batches, .. } => Some((batches[0].base, batches[0].last, batches[0].epoch)),
         _ => None,
@@ -463,6 +463,6 @@ fn bootstrap_servers_lead_to_the_leader() {
     let mut node = Node::start_with(config, None, log(&[], 0));
     let asked = |node: &Node| node.sent().iter().map(|(to, ..)| to.0).collect::<Vec<_>>();
     assert!(matches!(asked(&node)[..], [-2 | -3]), "{:?}", node.out);
-    node.answer_fetch(fetched(5, 2, None, None, Records::None));
+    node.respond_to_fetch(fetched(5, 2, None, None, Records::None));
     assert_eq!((node.role(), asked(&node)), (RoleName::Follower, vec![2]));
 }

@@ -39,7 +39,7 @@ pub struct FetcherConfig {
 
 /// The result of a Fetch for a partition.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub enum Answer {
+pub enum FetchOutcome {
     /// No records.
     Empty,
     /// Records.
@@ -50,7 +50,7 @@ pub enum Answer {
     Error(ErrorCode),
 }
 
-/// What a fetcher is told.
+/// What a fetcher receives.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum FetcherEvent<K> {
     /// A partition is copied from this broker, or its position changed. This sends nothing yet: a
@@ -69,11 +69,11 @@ pub enum FetcherEvent<K> {
         /// The session in the response; 0 for none.
         session: SessionId,
         /// The results of the partitions in the response, which may include others than were fetched.
-        answers: Vec<(K, Answer)>,
+        answers: Vec<(K, FetchOutcome)>,
     },
     /// The whole Fetch was refused.
     Refused(ErrorCode),
-    /// The Fetch failed: no connection, a time-out.
+    /// The Fetch failed: no connection, a timeout.
     Failed,
     /// The log now fits the leader's range, which was requested after OFFSET_OUT_OF_RANGE, or the request for the range
     /// failed.
@@ -173,13 +173,13 @@ impl<K: Copy + Ord + std::fmt::Debug> Fetcher<K> {
                 self.change(partition, |followed| followed.state = State::Failed);
                 self.partitions.remove(&partition);
             }
-            FetcherEvent::Answered { session, answers } => self.answered(now, session, answers, out),
+            FetcherEvent::Answered { session, answers } => self.on_response(now, session, answers, out),
             FetcherEvent::Refused(error) => self.refused(now, error),
             FetcherEvent::Failed => {
                 self.in_flight = false;
                 // The leader may or may not have processed the Fetch.
-                let asked = self.session.reopen();
-                self.all_rest(now, asked);
+                let requested = self.session.reopen();
+                self.all_rest(now, requested);
             }
             FetcherEvent::Ranged { partition, known } => {
                 let state = if known { State::Fetching } else { State::RestingUntil(now.mono + self.config.backoff) };
@@ -269,36 +269,42 @@ impl<K: Copy + Ord + std::fmt::Debug> Fetcher<K> {
         });
     }
 
-    fn answered(&mut self, now: Now, session: SessionId, answers: Vec<(K, Answer)>, out: &mut Vec<FetcherEffect<K>>) {
+    fn on_response(
+        &mut self,
+        now: Now,
+        session: SessionId,
+        responses: Vec<(K, FetchOutcome)>,
+        out: &mut Vec<FetcherEffect<K>>,
+    ) {
         if !std::mem::take(&mut self.in_flight) {
             return;
         }
-        let mut strange = self.session.is_full() && answers.len() < self.session.len();
-        for (partition, answer) in answers {
+        let mut strange = self.session.is_full() && responses.len() < self.session.len();
+        for (partition, response) in responses {
             let Some(position) = self.session.position(partition) else {
                 strange = true;
                 continue;
             };
-            match answer {
-                Answer::Empty | Answer::Diverging => {}
-                Answer::Data => {
+            match response {
+                FetchOutcome::Empty | FetchOutcome::Diverging => {}
+                FetchOutcome::Data => {
                     let rank = self.rank();
                     self.change(partition, |followed| followed.rank = rank);
                 }
-                Answer::Error(ErrorCode::OffsetOutOfRange) => {
+                FetchOutcome::Error(ErrorCode::OffsetOutOfRange) => {
                     if self.outcome(partition, position, State::OutOfRange) {
                         out.push(FetcherEffect::AskRange(FetchPart { partition, position }));
                     }
                 }
-                Answer::Error(ErrorCode::CorruptMessage | ErrorCode::KafkaStorageError)
+                FetchOutcome::Error(ErrorCode::CorruptMessage | ErrorCode::KafkaStorageError)
                     if hooks::planted!(fetcher_ends_at_bad_read) =>
                 {
                     self.outcome(partition, position, State::Failed);
                 }
-                Answer::Error(error) if is_final(error) => {
+                FetchOutcome::Error(error) if is_final(error) => {
                     self.outcome(partition, position, State::Failed);
                 }
-                Answer::Error(_) => {
+                FetchOutcome::Error(_) => {
                     self.outcome(partition, position, State::RestingUntil(now.mono + self.config.backoff));
                 }
             }
@@ -307,7 +313,7 @@ impl<K: Copy + Ord + std::fmt::Debug> Fetcher<K> {
             // The leader's session has other partitions than this side expects.
             hooks::sometimes!("fetch_session_mistrusted");
             self.session.reopen();
-        } else if self.session.answered(session) {
+        } else if self.session.on_response(session) {
             return;
         }
         self.list_all();
@@ -326,8 +332,8 @@ impl<K: Copy + Ord + std::fmt::Debug> Fetcher<K> {
                 self.session.reopen();
             }
             _ => {
-                let asked = self.session.reopen();
-                return self.all_rest(now, asked);
+                let requested = self.session.reopen();
+                return self.all_rest(now, requested);
             }
         }
         hooks::sometimes!("full_fetch_after_error");
@@ -335,10 +341,10 @@ impl<K: Copy + Ord + std::fmt::Debug> Fetcher<K> {
     }
 
     /// All fetched partitions pause, because the broker has a problem.
-    fn all_rest(&mut self, now: Now, asked: BTreeMap<K, FetchPosition>) {
+    fn all_rest(&mut self, now: Now, requested: BTreeMap<K, FetchPosition>) {
         let until = now.mono + self.config.backoff;
         self.list_all();
-        for (partition, position) in asked {
+        for (partition, position) in requested {
             self.outcome(partition, position, State::RestingUntil(until));
         }
     }
@@ -351,8 +357,8 @@ impl<K: Copy + Ord + std::fmt::Debug> Fetcher<K> {
     }
 
     /// Sets the state of a fetched partition, unless it has got a new leader epoch since.
-    fn outcome(&mut self, partition: K, asked: FetchPosition, state: State) -> bool {
-        let current = self.partitions.get(&partition).is_some_and(|known| known.leader_epoch == asked.leader_epoch);
+    fn outcome(&mut self, partition: K, requested: FetchPosition, state: State) -> bool {
+        let current = self.partitions.get(&partition).is_some_and(|known| known.leader_epoch == requested.leader_epoch);
         if current || hooks::planted!(old_answer_fails_partition) {
             self.change(partition, |followed| followed.state = state);
         }

@@ -55,7 +55,7 @@ impl<K: Copy + Ord> Session<K> {
 
     /// Handles a response with session `id`. Returns whether this session continues; otherwise the leader has no
     /// partitions of it.
-    pub(super) fn answered(&mut self, id: SessionId) -> bool {
+    pub(super) fn on_response(&mut self, id: SessionId) -> bool {
         if id == 0 {
             self.lost();
             return false;

@@ -21,7 +21,7 @@ fn position(epoch: i32, offset: i64) -> FetchPosition {
 }
 
 /// The response of a leader that has no room for sessions.
-fn answered(answers: Vec<(u32, Answer)>) -> FetcherEvent<u32> {
+fn answered(answers: Vec<(u32, FetchOutcome)>) -> FetcherEvent<u32> {
     FetcherEvent::Answered { session: 0, answers }
 }
 
@@ -81,7 +81,7 @@ fn partitions_with_data_move_to_the_end() {
     let mut source = Source::new(3);
     source.sent();
     source.step(1, FetcherEvent::Follow { partition: 0, leader_epoch: LeaderEpoch(1), position: None });
-    source.step(1, answered(vec![(0, Answer::Data), (1, Answer::Empty), (2, Answer::Empty)]));
+    source.step(1, answered(vec![(0, FetchOutcome::Data), (1, FetchOutcome::Empty), (2, FetchOutcome::Empty)]));
     assert_eq!(source.sent(), None, "the log of partition 0 is busy");
     source.follow(0, 1, Some(5));
     assert_eq!(source.sent(), Some(vec![1, 2, 0]));
@@ -91,14 +91,14 @@ fn partitions_with_data_move_to_the_end() {
 fn errors_pause_the_partitions_that_they_concern() {
     let mut source = Source::new(2);
     source.sent();
-    source.step(10, answered(vec![(0, Answer::Error(ErrorCode::UnknownLeaderEpoch)), (1, Answer::Empty)]));
+    source.step(10, answered(vec![(0, FetchOutcome::Error(ErrorCode::UnknownLeaderEpoch)), (1, FetchOutcome::Empty)]));
     assert_eq!(source.sent(), Some(vec![1]));
     source.step(20, FetcherEvent::Failed);
     assert_eq!(source.sent(), None);
     assert_eq!(source.fetcher.deadline(), Some(at(1010).mono));
     source.step(1010, FetcherEvent::Tick);
     assert_eq!(source.sent(), Some(vec![0]));
-    source.step(1020, answered(vec![(0, Answer::Empty)]));
+    source.step(1020, answered(vec![(0, FetchOutcome::Empty)]));
     assert_eq!(source.sent(), Some(vec![0, 1]));
 }
 
@@ -107,7 +107,7 @@ fn a_partition_that_cannot_be_appended_to_rests() {
     let mut source = Source::new(1);
     source.sent();
     source.step(10, FetcherEvent::Rest { partition: 0 });
-    source.step(10, answered(vec![(0, Answer::Data)]));
+    source.step(10, answered(vec![(0, FetchOutcome::Data)]));
     source.follow(0, 1, Some(0));
     assert_eq!(source.sent(), None, "it would be asked for the same again");
     assert_eq!(source.fetcher.deadline(), Some(at(1010).mono));
@@ -119,7 +119,7 @@ fn a_partition_that_cannot_be_appended_to_rests() {
 fn a_fenced_partition_waits_for_a_new_epoch() {
     let mut source = Source::new(1);
     source.sent();
-    source.step(10, answered(vec![(0, Answer::Error(ErrorCode::FencedLeaderEpoch))]));
+    source.step(10, answered(vec![(0, FetchOutcome::Error(ErrorCode::FencedLeaderEpoch))]));
     assert_eq!(source.fetcher.deadline(), None);
     source.step(99_999, FetcherEvent::Tick);
     assert_eq!(source.sent(), None);
@@ -132,7 +132,7 @@ fn old_responses_do_not_pause_a_new_epoch() {
     let mut source = Source::new(1);
     source.sent();
     source.follow(0, 2, Some(0));
-    source.step(10, answered(vec![(0, Answer::Error(ErrorCode::FencedLeaderEpoch))]));
+    source.step(10, answered(vec![(0, FetchOutcome::Error(ErrorCode::FencedLeaderEpoch))]));
     assert_eq!(source.sent(), Some(vec![0]));
 }
 
@@ -140,7 +140,7 @@ fn old_responses_do_not_pause_a_new_epoch() {
 fn an_offset_out_of_range_requests_the_range_once() {
     let mut source = Source::new(1);
     source.sent();
-    source.step(10, answered(vec![(0, Answer::Error(ErrorCode::OffsetOutOfRange))]));
+    source.step(10, answered(vec![(0, FetchOutcome::Error(ErrorCode::OffsetOutOfRange))]));
     assert!(matches!(source.out.as_slice(), [FetcherEffect::AskRange(part)] if part.partition == 0));
     source.out.clear();
     source.step(20, FetcherEvent::Ranged { partition: 0, known: false });
@@ -163,7 +163,7 @@ fn order(source: &mut Source) -> (i32, i32, Vec<u32>, Vec<u32>) {
 fn with_session(partitions: u32) -> Source {
     let mut source = Source::new(partitions);
     assert_eq!(order(&mut source), (0, 0, (0..partitions).collect(), vec![]));
-    let answers = (0..partitions).map(|partition| (partition, Answer::Empty)).collect();
+    let answers = (0..partitions).map(|partition| (partition, FetchOutcome::Empty)).collect();
     source.step(1, FetcherEvent::Answered { session: 9, answers });
     source
 }
@@ -173,7 +173,7 @@ fn within_a_session_only_what_changed_is_listed() {
     let mut source = with_session(3);
     assert_eq!(order(&mut source), (9, 1, vec![], vec![]));
     source.follow(1, 1, Some(5));
-    source.step(2, FetcherEvent::Answered { session: 9, answers: vec![(1, Answer::Data)] });
+    source.step(2, FetcherEvent::Answered { session: 9, answers: vec![(1, FetchOutcome::Data)] });
     assert_eq!(order(&mut source), (9, 2, vec![1], vec![]));
     source.step(3, FetcherEvent::Answered { session: 9, answers: vec![] });
     assert_eq!(order(&mut source), (9, 3, vec![], vec![]));
@@ -183,7 +183,7 @@ fn within_a_session_only_what_changed_is_listed() {
 fn paused_partitions_leave_the_session_and_return() {
     let mut source = with_session(2);
     order(&mut source);
-    let refused = Answer::Error(ErrorCode::UnknownLeaderEpoch);
+    let refused = FetchOutcome::Error(ErrorCode::UnknownLeaderEpoch);
     source.step(2, FetcherEvent::Answered { session: 9, answers: vec![(0, refused)] });
     assert_eq!(order(&mut source), (9, 2, vec![], vec![0]));
     source.step(1010, FetcherEvent::Answered { session: 9, answers: vec![] });
@@ -229,6 +229,6 @@ fn a_failed_fetch_pauses_and_replaces_the_session() {
 fn unexpected_partitions_replace_the_session() {
     let mut source = with_session(1);
     order(&mut source);
-    source.step(2, FetcherEvent::Answered { session: 9, answers: vec![(7, Answer::Empty)] });
+    source.step(2, FetcherEvent::Answered { session: 9, answers: vec![(7, FetchOutcome::Empty)] });
     assert_eq!(order(&mut source), (9, 0, vec![0], vec![]));
 }

@@ -30,7 +30,7 @@ pub struct PartRead {
     pub readable: usize,
 }
 
-/// What a gather is told.
+/// What a gather receives.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum FetchGatherEvent {
     /// A partition was read.
@@ -139,7 +139,7 @@ impl FetchGather {
                 None
             }
             // The bytes that were read are all that is readable, so a second read is not necessary.
-            Phase::FirstReads if !self.changed => self.answer(),
+            Phase::FirstReads if !self.changed => self.respond(),
             Phase::FirstReads | Phase::Parked if ends => {
                 if !self.at_once && !self.has_enough() {
                     hooks::sometimes!("fetch_timed_out");
@@ -149,7 +149,7 @@ impl FetchGather {
                 self.unread = self.parts.len();
                 Some(FetchGatherEffect::ReadAnew)
             }
-            Phase::LastReads if self.unread == 0 => self.answer(),
+            Phase::LastReads if self.unread == 0 => self.respond(),
             _ => None,
         }
     }
@@ -173,7 +173,7 @@ impl FetchGather {
         self.readable >= self.min_bytes
     }
 
-    fn answer(&mut self) -> Option<FetchGatherEffect> {
+    fn respond(&mut self) -> Option<FetchGatherEffect> {
         self.phase = Phase::Answered;
         Some(FetchGatherEffect::Answer)
     }

@@ -20,7 +20,7 @@ pub struct ProduceOutcome {
 /// Waits for the partitions of one produce request.
 #[derive(Clone, Debug)]
 pub struct ProduceGather {
-    time_out: Duration,
+    timeout: Duration,
     deadline: Option<Monotonic>,
     parts: SmallVec<[AppendState; 1]>,
     /// Invariant: the number of parts that are not `Done`.
@@ -31,7 +31,7 @@ pub struct ProduceGather {
 
 #[derive(Clone, Copy, Debug)]
 enum AppendState {
-    /// The partition has not answered.
+    /// The partition has not responded.
     Sent,
     /// The batch is in the leader's log but not replicated yet.
     Appended(ProduceOutcome),
@@ -39,10 +39,10 @@ enum AppendState {
 }
 
 impl ProduceGather {
-    /// Waits for `parts` partitions. As in Kafka, the time-out begins when all of them have refused or appended,
-    /// because there is nothing to report before.
-    pub fn new(parts: usize, time_out: Duration) -> Self {
-        Self { time_out, deadline: None, parts: smallvec![AppendState::Sent; parts], open: parts, sent: parts }
+    /// Waits for `parts` partitions. As in Kafka, the timeout begins when all of them have refused or appended, because
+    /// there is nothing to report before.
+    pub fn new(parts: usize, timeout: Duration) -> Self {
+        Self { timeout, deadline: None, parts: smallvec![AppendState::Sent; parts], open: parts, sent: parts }
     }
 
     /// The partition has appended the batch and waits for replication.
@@ -105,7 +105,7 @@ impl ProduceGather {
 
     fn start_clock(&mut self, now: Now) {
         if self.sent == 0 && self.open > 0 && self.deadline.is_none() {
-            self.deadline = Some(now.mono + self.time_out);
+            self.deadline = Some(now.mono + self.timeout);
         }
     }
 }

@@ -107,7 +107,7 @@ pub struct Fetched {
 
 /// The result of an AlterPartition request for this partition.
 #[derive(Clone, PartialEq, Eq, Debug)]
-pub enum AlterAnswer {
+pub enum AlterResponse {
     /// The change was committed. The fields are the controller's current state.
     Committed { leader: NodeId, leader_epoch: LeaderEpoch, partition_epoch: PartitionEpoch, isr: Vec<NodeId> },
     /// INELIGIBLE_REPLICA, OPERATION_NOT_ATTEMPTED: the change was certainly not committed.
@@ -115,7 +115,7 @@ pub enum AlterAnswer {
     /// UNKNOWN_TOPIC_ID, UNKNOWN_TOPIC_OR_PARTITION, FENCED_LEADER_EPOCH, INVALID_UPDATE_VERSION, INVALID_REQUEST,
     /// NEW_LEADER_ELECTED: newer metadata will decide.
     Superseded,
-    /// Another error, a time-out or a lost connection: the result is unknown.
+    /// Another error, a timeout or a lost connection: the result is unknown.
     Unknown,
 }
 
@@ -134,7 +134,7 @@ pub enum WatchKind {
     LowWatermark,
 }
 
-/// What a partition is told.
+/// What a partition receives.
 #[derive(Clone, PartialEq, Debug)]
 pub enum Event {
     /// The state of this partition from the metadata log. An older state than the known one is ignored, and an equal
@@ -216,7 +216,7 @@ pub enum Event {
         leader_epoch: LeaderEpoch,
         /// The partition epoch of the request.
         partition_epoch: PartitionEpoch,
-        answer: AlterAnswer,
+        answer: AlterResponse,
     },
 
     /// At a follower: the leader's response to a fetch.

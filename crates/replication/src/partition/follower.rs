@@ -67,8 +67,8 @@ impl Follower {
 
     pub(super) fn fetched(&mut self, replica: &mut Replica, fetched: Fetched, out: &mut Effects) {
         // A response counts only if the follower would send the same fetch now (KAFKA-13207).
-        let asked = self.position(replica);
-        if asked.is_none_or(|now| now.offset != fetched.offset || now.leader_epoch != fetched.leader_epoch) {
+        let requested = self.position(replica);
+        if requested.is_none_or(|now| now.offset != fetched.offset || now.leader_epoch != fetched.leader_epoch) {
             return;
         }
         if let Some(diverging) = fetched.diverging {

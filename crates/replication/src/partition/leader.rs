@@ -8,7 +8,7 @@ use std::time::Duration;
 use protocol::{BrokerEpoch, ErrorCode, LeaderEpoch, Monotonic, NodeId, Now, Offset, PartitionEpoch};
 
 use super::effect::{AlterPartition, Effect, Effects, Fired};
-use super::event::{AlterAnswer, FollowerFetch, Token, WatchKind};
+use super::event::{AlterResponse, FollowerFetch, Token, WatchKind};
 use super::replica::{PendingAppend, Replica};
 
 /// The pause after an AlterPartition request whose result is unknown.
@@ -231,16 +231,16 @@ impl Leader {
         &mut self,
         replica: &mut Replica,
         now: Now,
-        asked: (LeaderEpoch, PartitionEpoch),
-        answer: AlterAnswer,
+        requested: (LeaderEpoch, PartitionEpoch),
+        response: AlterResponse,
         out: &mut Effects,
     ) {
         let Some(pending) = &mut self.pending else { return };
-        if asked != (pending.request.leader_epoch, pending.request.partition_epoch) {
+        if requested != (pending.request.leader_epoch, pending.request.partition_epoch) {
             return;
         }
-        match answer {
-            AlterAnswer::Committed { leader, leader_epoch, partition_epoch, isr } => {
+        match response {
+            AlterResponse::Committed { leader, leader_epoch, partition_epoch, isr } => {
                 if leader != replica.id
                     || leader_epoch != replica.leader_epoch
                     || partition_epoch < replica.partition_epoch
@@ -254,14 +254,14 @@ impl Leader {
                 self.isr_changed(replica);
                 self.maybe_increment_high_watermark(replica, now, out);
             }
-            AlterAnswer::NotDone => {
+            AlterResponse::NotDone => {
                 hooks::sometimes!("isr_change_refused");
                 self.pending = None;
                 self.isr_changed(replica);
                 self.maybe_increment_high_watermark(replica, now, out);
             }
-            AlterAnswer::Superseded => hooks::sometimes!("isr_change_superseded"),
-            AlterAnswer::Unknown => {
+            AlterResponse::Superseded => hooks::sometimes!("isr_change_superseded"),
+            AlterResponse::Unknown => {
                 hooks::sometimes!("isr_change_unknown");
                 pending.retry_at = Some(now.mono + ALTER_RETRY);
             }
@@ -316,7 +316,7 @@ impl Leader {
         }
         hooks::sometimes!("isr_expansion_asked");
         let isr = replica.isr.iter().copied().chain([id]).collect();
-        self.ask(replica, Some(id), isr, out);
+        self.request_isr(replica, Some(id), isr, out);
     }
 
     fn maybe_shrink(&mut self, replica: &mut Replica, now: Now, out: &mut Effects) {
@@ -329,11 +329,11 @@ impl Leader {
         if !replica.isr.iter().all(stays) {
             hooks::sometimes!("isr_shrink_asked");
             let isr = replica.isr.iter().copied().filter(stays).collect();
-            self.ask(replica, None, isr, out);
+            self.request_isr(replica, None, isr, out);
         }
     }
 
-    fn ask(&mut self, replica: &mut Replica, joining: Option<NodeId>, isr: Vec<NodeId>, out: &mut Effects) {
+    fn request_isr(&mut self, replica: &mut Replica, joining: Option<NodeId>, isr: Vec<NodeId>, out: &mut Effects) {
         let with_epoch = |id: NodeId| {
             let seen = self.followers.get(&id).and_then(|follower| follower.broker_epoch);
             (id, seen.filter(|_| !hooks::planted!(stale_broker_epoch_isr)).unwrap_or(BrokerEpoch::NONE))

@@ -38,7 +38,7 @@ impl Leader {
     /// The low watermark; [`Offset::NONE`] while the log start of a live replica is unknown.
     fn low_watermark(&self, replica: &Replica) -> Offset {
         // A member of the ISR counts although it is fenced. The partition's next state removes it, unless that replica
-        // has led in between: a leader that was paused hears of the brokers before it hears of its successor.
+        // has led in between: a leader that was paused learns of the brokers before it learns of its successor.
         let live =
             |id: &NodeId| replica.isr.contains(id) || replica.brokers.get(id).is_some_and(|broker| !broker.fenced);
         let followers = self.followers.iter().filter(|(id, _)| live(id));

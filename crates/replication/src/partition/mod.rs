@@ -34,10 +34,10 @@ use protocol::{ErrorCode, LeaderEpoch, Monotonic, NodeId, Now, Offset, Partition
 
 pub use effect::{AlterPartition, Effect, Effects, FetchPosition, Fired, Role, View};
 pub use event::{
-    AlterAnswer, BatchFacts, BrokerState, Brokers, Diverging, Event, Fetched, FollowerFetch, LogFacts, PartitionConfig,
-    PartitionState, Token, WatchKind,
+    AlterResponse, BatchFacts, BrokerState, Brokers, Diverging, Event, Fetched, FollowerFetch, LogFacts,
+    PartitionConfig, PartitionState, Token, WatchKind,
 };
-pub use plan::{FetchFrom, FetchPlan, ListOffsets, ListOffsetsPlan, OffsetAnswer, ReadLimit};
+pub use plan::{FetchFrom, FetchPlan, ListOffsets, ListOffsetsPlan, ListedOffset, ReadLimit};
 
 use follower::Follower;
 use leader::Leader;

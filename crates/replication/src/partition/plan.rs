@@ -1,4 +1,4 @@
-//! The questions of readers to a partition, and how to answer them.
+//! The requests of readers to a partition, and how to respond to them.
 
 use protocol::{BrokerEpoch, ErrorCode, LeaderEpoch, NodeId, Offset, Timestamp};
 
@@ -77,9 +77,9 @@ pub enum ListOffsets {
     Tiered,
 }
 
-/// The response to ListOffsets. It is [`OffsetAnswer::NONE`] if there is no such record.
+/// The response to ListOffsets. It is [`ListedOffset::NONE`] if there is no such record.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub struct OffsetAnswer {
+pub struct ListedOffset {
     pub offset: Offset,
     /// The record's timestamp; [`Timestamp::NONE`] for the start or end of a log.
     pub timestamp: Timestamp,
@@ -87,7 +87,7 @@ pub struct OffsetAnswer {
     pub leader_epoch: LeaderEpoch,
 }
 
-impl OffsetAnswer {
+impl ListedOffset {
     /// No such record.
     pub const NONE: Self = Self { offset: Offset::NONE, timestamp: Timestamp::NONE, leader_epoch: LeaderEpoch::NONE };
 }
@@ -96,7 +96,7 @@ impl OffsetAnswer {
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum ListOffsetsPlan {
     /// The response is known.
-    Answer(OffsetAnswer),
+    Answer(ListedOffset),
     /// Look the record up in the log, then call [`ListOffsetsPlan::found`].
     LookUp {
         /// The reader cannot see records at this offset or above.
@@ -112,13 +112,13 @@ impl ListOffsetsPlan {
     ///
     /// # Errors
     /// OFFSET_NOT_AVAILABLE.
-    pub fn found(self, found: Option<OffsetAnswer>) -> Result<OffsetAnswer, ErrorCode> {
+    pub fn found(self, found: Option<ListedOffset>) -> Result<ListedOffset, ErrorCode> {
         match self {
-            Self::Answer(answer) => Ok(answer),
+            Self::Answer(response) => Ok(response),
             Self::LookUp { limit, uncertain } => match found {
                 Some(found) if found.offset < limit => Ok(found),
                 Some(_) if uncertain => Err(ErrorCode::OffsetNotAvailable),
-                _ => Ok(OffsetAnswer::NONE),
+                _ => Ok(ListedOffset::NONE),
             },
         }
     }

@@ -3,7 +3,7 @@
 use protocol::{BrokerEpoch, ErrorCode, LeaderEpoch, NodeId, Offset, Timestamp};
 
 use super::event::Diverging;
-use super::plan::{FetchFrom, FetchPlan, ListOffsets, ListOffsetsPlan, OffsetAnswer, ReadLimit};
+use super::plan::{FetchFrom, FetchPlan, ListOffsets, ListOffsetsPlan, ListedOffset, ReadLimit};
 use super::replica::Replica;
 use super::{Partition, RoleState};
 
@@ -103,7 +103,7 @@ impl Partition {
         };
         let uncertain = is_consumer && epoch_start > replica.high_watermark;
         let end_answer = |offset, leader_epoch| {
-            ListOffsetsPlan::Answer(OffsetAnswer { offset, timestamp: Timestamp::NONE, leader_epoch })
+            ListOffsetsPlan::Answer(ListedOffset { offset, timestamp: Timestamp::NONE, leader_epoch })
         };
         Ok(match what {
             // KIP-207: otherwise a new leader would return its own high watermark, which may be lower than one that
@@ -113,7 +113,7 @@ impl Partition {
             }
             ListOffsets::Latest => end_answer(end, replica.leader_epoch),
             ListOffsets::Earliest => end_answer(replica.log_start_offset, replica.earliest_epoch()),
-            ListOffsets::Tiered => ListOffsetsPlan::Answer(OffsetAnswer::NONE),
+            ListOffsets::Tiered => ListOffsetsPlan::Answer(ListedOffset::NONE),
             ListOffsets::MaxTimestamp | ListOffsets::AtTimestamp(_) => {
                 ListOffsetsPlan::LookUp { limit: end, uncertain }
             }
@@ -141,11 +141,11 @@ impl Partition {
         }
     }
 
-    fn check_epoch(&self, asked: LeaderEpoch) -> Result<(), ErrorCode> {
+    fn check_epoch(&self, requested: LeaderEpoch) -> Result<(), ErrorCode> {
         let known = self.replica.leader_epoch;
-        if asked.is_none() || asked == known || hooks::planted!(no_fetch_epoch_fencing) {
+        if requested.is_none() || requested == known || hooks::planted!(no_fetch_epoch_fencing) {
             Ok(())
-        } else if asked < known {
+        } else if requested < known {
             Err(ErrorCode::FencedLeaderEpoch)
         } else {
             Err(ErrorCode::UnknownLeaderEpoch)

@@ -4,7 +4,7 @@ use protocol::{BrokerEpoch, ErrorCode, Monotonic, Offset};
 
 use super::held::Session;
 use super::request::{
-    Due, FINAL_EPOCH, INITIAL_EPOCH, PartitionAnswer, SessionEntry, SessionId, SessionRequest, next_epoch,
+    Due, FINAL_EPOCH, INITIAL_EPOCH, PartitionResponse, SessionEntry, SessionId, SessionRequest, next_epoch,
 };
 use super::shard::Shard;
 
@@ -204,9 +204,9 @@ impl<K: Clone + Ord> SessionCache<K> {
 
     /// Whether the response to an incremental Fetch must contain the partition. If so, the session notes the values
     /// that the client gets.
-    pub fn tell(&mut self, place: SessionEntry, told: PartitionAnswer) -> bool {
+    pub fn tell(&mut self, place: SessionEntry, reported: PartitionResponse) -> bool {
         match self.session(place.session) {
-            Some(session) => session.tell(place.rank, told),
+            Some(session) => session.tell(place.rank, reported),
             None => true,
         }
     }

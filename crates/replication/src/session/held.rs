@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use protocol::{BrokerEpoch, Monotonic, Offset};
 
-use super::request::{Due, INITIAL_EPOCH, PartitionAnswer, PartitionFetch, SessionRequest, next_epoch};
+use super::request::{Due, INITIAL_EPOCH, PartitionFetch, PartitionResponse, SessionRequest, next_epoch};
 
 /// One session.
 #[derive(Clone, Debug)]
@@ -31,7 +31,7 @@ struct Entry<K> {
     key: K,
     asked: PartitionFetch,
     /// The high watermark and log start that the client knows; [`Offset::NONE`] if none.
-    told: (Offset, Offset),
+    reported: (Offset, Offset),
     watched: Option<Watched>,
 }
 
@@ -46,7 +46,7 @@ struct Watched {
 
 impl<K> Entry<K> {
     fn is_quiet(&self) -> bool {
-        self.watched.is_some_and(|watched| watched.may_rest && watched.ends == self.told)
+        self.watched.is_some_and(|watched| watched.may_rest && watched.ends == self.reported)
     }
 
     fn due(&self, rank: u64) -> Due<K>
@@ -81,11 +81,11 @@ impl<K: Clone + Ord> Session<K> {
         for (key, asked) in listed {
             let rank = self.next_rank;
             self.next_rank += 1;
-            let told = match self.ranks.get_mut(&key) {
+            let reported = match self.ranks.get_mut(&key) {
                 Some(known) => {
                     let before = std::mem::replace(known, rank);
                     self.due.remove(&before);
-                    self.entries.remove(&before).expect("a rank is an entry's").told
+                    self.entries.remove(&before).expect("a rank is an entry's").reported
                 }
                 None => {
                     self.ranks.insert(key.clone(), rank);
@@ -93,7 +93,7 @@ impl<K: Clone + Ord> Session<K> {
                 }
             };
             self.due.insert(rank);
-            self.entries.insert(rank, Entry { key, asked, told, watched: None });
+            self.entries.insert(rank, Entry { key, asked, reported, watched: None });
         }
         for key in forgotten {
             if let Some(rank) = self.ranks.remove(&key) {
@@ -129,15 +129,15 @@ impl<K: Clone + Ord> Session<K> {
     }
 
     /// Whether the response must contain the partition. The client then knows these values.
-    pub(super) fn tell(&mut self, rank: u64, told: PartitionAnswer) -> bool {
-        let mut must = told.is_error || told.has_data;
+    pub(super) fn tell(&mut self, rank: u64, reported: PartitionResponse) -> bool {
+        let mut must = reported.is_error || reported.has_data;
         self.change(rank, |entry| {
-            let ends = (told.high_watermark, told.log_start_offset);
-            if told.is_error {
+            let ends = (reported.high_watermark, reported.log_start_offset);
+            if reported.is_error {
                 // The client must learn when the error has ended.
-                entry.told = (Offset::NONE, Offset::NONE);
-            } else if entry.told != ends {
-                entry.told = ends;
+                entry.reported = (Offset::NONE, Offset::NONE);
+            } else if entry.reported != ends {
+                entry.reported = ends;
                 must = true;
             }
         });

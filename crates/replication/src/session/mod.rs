@@ -23,6 +23,6 @@ mod tests;
 
 pub use cache::{Begun, Held, SessionCache};
 pub use request::{
-    Due, FINAL_EPOCH, INITIAL_EPOCH, PartitionAnswer, PartitionFetch, SessionEntry, SessionId, SessionRequest,
+    Due, FINAL_EPOCH, INITIAL_EPOCH, PartitionFetch, PartitionResponse, SessionEntry, SessionId, SessionRequest,
     next_epoch,
 };

@@ -65,7 +65,7 @@ pub struct Due<K> {
 
 /// The content of a response for a partition.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub struct PartitionAnswer {
+pub struct PartitionResponse {
     pub is_error: bool,
     /// Whether it has records, a diverging epoch, or another replica to read from.
     pub has_data: bool,

@@ -7,7 +7,7 @@ use proptest::prelude::*;
 use protocol::{BrokerEpoch, ErrorCode, LeaderEpoch, Monotonic, NodeId, Now, Offset, Timestamp};
 
 use super::*;
-use crate::{Answer, FetchOrder, FetchPosition, Fetcher, FetcherConfig, FetcherEffect, FetcherEvent};
+use crate::{FetchOrder, FetchOutcome, FetchPosition, Fetcher, FetcherConfig, FetcherEffect, FetcherEvent};
 
 const SECOND: Duration = Duration::from_secs(1);
 
@@ -64,8 +64,8 @@ impl Leader {
     }
 }
 
-fn told(high_watermark: i64) -> PartitionAnswer {
-    PartitionAnswer {
+fn told(high_watermark: i64) -> PartitionResponse {
+    PartitionResponse {
         is_error: false,
         has_data: false,
         high_watermark: Offset(high_watermark),
@@ -127,8 +127,8 @@ fn responses_contain_changes_and_errors() {
     let id = leader.open(at(0), &[1]);
     let place = SessionEntry { session: id, rank: 0 };
     let error =
-        PartitionAnswer { is_error: true, high_watermark: Offset::NONE, log_start_offset: Offset::NONE, ..told(0) };
-    let data = PartitionAnswer { has_data: true, ..told(6) };
+        PartitionResponse { is_error: true, high_watermark: Offset::NONE, log_start_offset: Offset::NONE, ..told(0) };
+    let data = PartitionResponse { has_data: true, ..told(6) };
     for (told, must) in [
         (told(5), true),
         (told(5), false),
@@ -195,7 +195,7 @@ fn full_caches_evict_in_kafkas_order() {
 enum Fate {
     Answered,
     RequestLost,
-    AnswerLost,
+    ResponseLost,
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -215,7 +215,7 @@ fn ops() -> impl Strategy<Value = Op> {
         6 => (0..PARTITIONS).prop_map(Op::Append),
         6 => (0..PARTITIONS).prop_map(Op::Commit),
         12 => Just(Op::Exchange(Fate::Answered)),
-        2 => prop_oneof![Just(Op::Exchange(Fate::RequestLost)), Just(Op::Exchange(Fate::AnswerLost))],
+        2 => prop_oneof![Just(Op::Exchange(Fate::RequestLost)), Just(Op::Exchange(Fate::ResponseLost))],
         1 => Just(Op::LeaderRestarts),
         1 => Just(Op::SessionEvicted),
         1 => (0..PARTITIONS).prop_map(Op::Unfollow),
@@ -353,7 +353,7 @@ impl Both {
             return self.step(FetcherEvent::Failed);
         }
         let (event, learnt) = self.serve(&order);
-        if let Fate::AnswerLost = fate {
+        if let Fate::ResponseLost = fate {
             return self.step(FetcherEvent::Failed);
         }
         for (partition, high_watermark) in learnt {
@@ -362,9 +362,9 @@ impl Both {
         if let FetcherEvent::Answered { answers, session } = &event {
             self.session = *session;
             // Positions come first, as in a broker's shard.
-            for (partition, answer) in answers.clone() {
+            for (partition, response) in answers.clone() {
                 let index = partition as usize;
-                if answer == Answer::Data && self.position(index) == self.fetcher.asked(partition) {
+                if response == FetchOutcome::Data && self.position(index) == self.fetcher.asked(partition) {
                     self.copies[index].end += 1;
                     self.follow(index);
                 }
@@ -420,25 +420,26 @@ impl Both {
             let truth = &mut self.truth[key as usize];
             let current = asked.current_leader_epoch == LeaderEpoch(truth.epoch);
             let has_data = current && asked.offset < Offset(truth.end);
-            let answer = match (current, has_data) {
-                (false, _) => Answer::Error(ErrorCode::UnknownLeaderEpoch),
-                (true, true) => Answer::Data,
-                (true, false) => Answer::Empty,
+            let response = match (current, has_data) {
+                (false, _) => FetchOutcome::Error(ErrorCode::UnknownLeaderEpoch),
+                (true, true) => FetchOutcome::Data,
+                (true, false) => FetchOutcome::Empty,
             };
             let high_watermark = Offset(truth.high_watermark);
             let Some(held) = held else {
-                answers.push((key, answer));
+                answers.push((key, response));
                 learnt.push((key, high_watermark.0));
                 continue;
             };
             let place = SessionEntry { session: held.id, rank };
-            if answer == Answer::Empty {
+            if response == FetchOutcome::Empty {
                 self.leader.cache.watched(place, high_watermark, Offset::ZERO, true);
                 truth.watched.push(place);
             }
-            let told = PartitionAnswer { is_error: !current, has_data, high_watermark, log_start_offset: Offset::ZERO };
-            if self.leader.cache.tell(place, told) || matches!(begun, Begun::Full(_)) {
-                answers.push((key, answer));
+            let reported =
+                PartitionResponse { is_error: !current, has_data, high_watermark, log_start_offset: Offset::ZERO };
+            if self.leader.cache.tell(place, reported) || matches!(begun, Begun::Full(_)) {
+                answers.push((key, response));
                 if current {
                     learnt.push((key, high_watermark.0));
                 }

@@ -2,7 +2,7 @@
 //!
 //! Each file has a [`Lane`], and so have the names of the disk. The operations of a lane run one after the other, in
 //! the order of their submission. Operations that do not block for long run at once on the submitter's thread: writes
-//! to the page cache, cuts, operations on names, and reads from the page cache. Syncs and other reads run on the
+//! to the page cache, cuts, operations on names, and reads from the page cache. Fsyncs and other reads run on the
 //! runtime's pool of threads, and operations that are submitted to the same lane meanwhile wait behind them.
 
 use std::collections::VecDeque;

@@ -10,7 +10,7 @@ use tokio::runtime::Builder;
 use super::process::Process;
 use crate::env::Env;
 
-/// The most threads for calls that may block: syncs, reads that miss the page cache, name look-ups.
+/// The most threads for calls that may block: fsyncs, reads that miss the page cache, name look-ups.
 const BLOCKING_THREADS_MAX: usize = 32;
 
 /// After how many polls of tasks a busy thread looks at sockets and timers. Each poll may take a whole

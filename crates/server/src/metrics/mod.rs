@@ -26,11 +26,11 @@ pub use text::text;
 /// The longest time for one request.
 const PATIENCE: Duration = Duration::from_secs(5);
 /// The largest size of a request.
-const QUESTION_MAX: usize = 8 * 1024;
+const REQUEST_MAX: usize = 8 * 1024;
 /// The most connections at a time, since each takes a descriptor. Further ones wait to be accepted.
 const SCRAPES_MAX: usize = 8;
 
-/// Starts to answer at `address`.
+/// Starts to respond at `address`.
 pub async fn serve(watcher: Watcher, address: Address) -> io::Result<()> {
     let env = watcher.env().clone();
     let listener = env.listen(address).await?;
@@ -50,7 +50,7 @@ async fn accept(watcher: Watcher, mut listener: Listener) {
                 let watcher = watcher.clone();
                 let windows = Arc::clone(&windows);
                 env.spawn_detached("scrape", async move {
-                    let scrape = answer(&watcher, &windows, connection);
+                    let scrape = respond(&watcher, &windows, connection);
                     let _ = watcher.env().timeout(PATIENCE, scrape).await;
                     drop(turn);
                 });
@@ -64,19 +64,19 @@ async fn accept(watcher: Watcher, mut listener: Listener) {
     }
 }
 
-/// Answers one request and closes the connection.
-async fn answer(watcher: &Watcher, windows: &Mutex<Windows>, mut connection: Connection) {
-    let mut question = Vec::new();
+/// Responds to one request and closes the connection.
+async fn respond(watcher: &Watcher, windows: &Mutex<Windows>, mut connection: Connection) {
+    let mut request = Vec::new();
     let mut pieces = VecDeque::new();
-    while !question.windows(4).any(|end| end == b"\r\n\r\n") {
-        match connection.reader.read(&mut pieces, QUESTION_MAX).await {
-            Ok(read) if read > 0 && question.len() < QUESTION_MAX => {
-                pieces.drain(..).for_each(|piece| question.extend_from_slice(&piece));
+    while !request.windows(4).any(|end| end == b"\r\n\r\n") {
+        match connection.reader.read(&mut pieces, REQUEST_MAX).await {
+            Ok(read) if read > 0 && request.len() < REQUEST_MAX => {
+                pieces.drain(..).for_each(|piece| request.extend_from_slice(&piece));
             }
             _ => return,
         }
     }
-    let line = question.split(|byte| *byte == b'\r').next().unwrap_or_default();
+    let line = request.split(|byte| *byte == b'\r').next().unwrap_or_default();
     let mut words = line.split(|byte| *byte == b' ');
     let method = words.next().unwrap_or_default();
     // A query after `?` is ignored.

@@ -92,8 +92,8 @@ fn on_a_full_disk_producers_get_errors_reads_go_on_and_service_resumes_with_spac
     let _mounted = match Mounted::new(small.clone(), 16 << 20) {
         Ok(mounted) => mounted,
         Err(why) => {
-            let said = "SKIPPED on_a_full_disk_producers_get_errors_reads_go_on_and_service_resumes_with_space";
-            return drop(writeln!(std::io::stderr(), "\n{said}: {why}"));
+            let reported = "SKIPPED on_a_full_disk_producers_get_errors_reads_go_on_and_service_resumes_with_space";
+            return drop(writeln!(std::io::stderr(), "\n{reported}: {why}"));
         }
     };
     let port = free_ports(1);
@@ -143,9 +143,9 @@ fn a_failing_disk_stops_the_broker_without_losing_records() {
         client.produce_until(false).await;
         let (status, errors) = program.end();
         assert_eq!(status.code(), Some(1), "{errors}");
-        let told =
+        let reported =
             ["cannot continue: log of orders/0: failed to append to orders-0/00000000000000000000.log at position"];
-        assert!(told.iter().all(|told| errors.contains(told)), "{errors}");
+        assert!(reported.iter().all(|reported| errors.contains(reported)), "{errors}");
         let mut program = Program::start(dir.path(), &["--listen", &listen]);
         program.until_ready();
         client.check().await;

@@ -53,11 +53,11 @@ impl Victim {
         line.trim().trim_end_matches(" kB").parse::<usize>().expect("a number") * 1024
     }
 
-    /// Checks that the program answers another client.
+    /// Checks that the program responds to another client.
     fn serves(&self) {
         let mut good = self.connect();
         good.write_all(&frame(ApiKey::ApiVersions, 0, &ApiVersionsRequest::default())).expect("a question");
-        assert!(answer(&mut good).is_some());
+        assert!(read_response(&mut good).is_some());
     }
 }
 
@@ -73,7 +73,7 @@ fn sized(bytes: &[u8]) -> Vec<u8> {
 }
 
 /// The next response; `None` if the connection was closed instead.
-fn answer(from: &mut Stream) -> Option<Vec<u8>> {
+fn read_response(from: &mut Stream) -> Option<Vec<u8>> {
     let mut size = [0; 4];
     from.read_exact(&mut size).ok()?;
     let mut body = vec![0; u32::from_be_bytes(size) as usize];
@@ -92,12 +92,12 @@ fn another_protocol_is_named_in_the_log() {
     for (opening, _) in openings {
         let mut stranger = victim.connect();
         stranger.write_all(opening).expect("a question");
-        assert_eq!(answer(&mut stranger), None);
+        assert_eq!(read_response(&mut stranger), None);
     }
     // A node that believes this to be the controller listener.
     let mut lost = victim.connect();
     lost.write_all(&frame(ApiKey::Vote, 2, &VoteRequest::default())).expect("a question");
-    assert_eq!(answer(&mut lost), None);
+    assert_eq!(read_response(&mut lost), None);
     victim.serves();
     victim.program.ask_to_end(false);
     let (_, errors) = victim.program.end();
@@ -126,7 +126,7 @@ fn an_invalid_request_closes_its_connection_and_takes_no_memory() {
     ] {
         let mut peer = victim.connect();
         peer.write_all(&bad).expect("it listens");
-        assert_eq!(answer(&mut peer), None, "{bad:?} is answered");
+        assert_eq!(read_response(&mut peer), None, "{bad:?} is answered");
         victim.serves();
     }
     // These connections only announce the largest possible frame, or send a part of it.
@@ -140,7 +140,7 @@ fn an_invalid_request_closes_its_connection_and_takes_no_memory() {
     let mut peer = victim.connect();
     let whole = frame(ApiKey::Metadata, 1, &MetadataRequest::default());
     peer.write_all(&sized(&[&whole[4..], &[0; 3]].concat())).expect("it listens");
-    assert!(answer(&mut peer).is_some());
+    assert!(read_response(&mut peer).is_some());
     let took = victim.memory() - before;
     assert!(took < 32 * MIB, "{took} bytes");
 }
@@ -150,13 +150,13 @@ fn ten_thousand_idle_connections_cost_little() {
     let victim = Victim::start();
     // This test process raises its own limit of open files as well.
     os::run(".", None, |_| async {});
-    let question = frame(ApiKey::ApiVersions, 0, &ApiVersionsRequest::default());
+    let request = frame(ApiKey::ApiVersions, 0, &ApiVersionsRequest::default());
     let before = victim.memory();
     let mut idle = Vec::new();
     while idle.len() < 10_000 {
         match Stream::connect(("127.0.0.1", victim.port)) {
             Ok(mut stream) => {
-                stream.write_all(&question).expect("it listens");
+                stream.write_all(&request).expect("it listens");
                 idle.push(stream);
             }
             // Some systems allow a process fewer files. The test then uses as many connections as possible.
@@ -165,18 +165,18 @@ fn ten_thousand_idle_connections_cost_little() {
         }
         // Every few hundred connections, the test reads the responses.
         if idle.len().is_multiple_of(500) {
-            idle.iter_mut().rev().take(500).for_each(|stream| assert!(answer(stream).is_some()));
+            idle.iter_mut().rev().take(500).for_each(|stream| assert!(read_response(stream).is_some()));
         }
     }
-    let asked = idle.len() % 500;
-    idle.iter_mut().rev().take(asked).for_each(|stream| assert!(answer(stream).is_some()));
+    let requested = idle.len() % 500;
+    idle.iter_mut().rev().take(requested).for_each(|stream| assert!(read_response(stream).is_some()));
     idle.pop();
     victim.serves();
     let each = (victim.memory() - before) / idle.len();
     assert!(each < 20_000, "{each} bytes for an idle connection");
     for stream in idle.iter_mut().step_by(997) {
-        stream.write_all(&question).expect("it listens");
-        assert!(answer(stream).is_some(), "it was kept");
+        stream.write_all(&request).expect("it listens");
+        assert!(read_response(stream).is_some(), "it was kept");
     }
 }
 
@@ -188,11 +188,12 @@ fn connections_leave_descriptors_for_files() {
         let options = ChannelOptions::new(ClientOptions::new("first"));
         let first = Channel::new(&env, server.clone(), options);
         first.send(MetadataRequest::default()).await.expect("an answer");
-        let question = frame(ApiKey::ApiVersions, 0, &ApiVersionsRequest::default());
+        let shard_request = frame(ApiKey::ApiVersions, 0, &ApiVersionsRequest::default());
         let peers: Vec<Stream> = (0..400).map(|_| victim.connect()).collect();
         // A closed connection may refuse a write.
         let served = |mut peer: &Stream| {
-            peer.write_all(&question).is_ok() && answer(&mut peer.try_clone().expect("a descriptor")).is_some()
+            peer.write_all(&shard_request).is_ok()
+                && read_response(&mut peer.try_clone().expect("a descriptor")).is_some()
         };
         assert_eq!(
             peers.iter().filter(|peer| served(peer)).count(),
@@ -242,13 +243,13 @@ fn a_client_that_never_reads_holds_two_responses() {
         let all = frame(ApiKey::Fetch, 4, &all);
         let mut reader = victim.connect();
         reader.write_all(&all).expect("it listens");
-        assert!(answer(&mut reader).is_some_and(|answer| answer.len() > RECORDS * 1_000_000));
+        assert!(read_response(&mut reader).is_some_and(|response| response.len() > RECORDS * 1_000_000));
         let before = victim.memory();
         let mut deaf = victim.connect();
         deaf.write_all(&all.repeat(60)).expect("it listens");
         for _ in 0..5 {
             reader.write_all(&all).expect("it listens");
-            answer(&mut reader).expect("others are served");
+            read_response(&mut reader).expect("others are served");
         }
         let took = victim.memory() - before;
         assert!(took < 3 * RECORDS * 1_000_000, "{took} bytes are held for one who does not read");

@@ -78,8 +78,8 @@ impl Reader {
         let request =
             FetchRequest { replica_id: -1, max_bytes: 1 << 20, session_epoch: -1, topics, ..Default::default() };
         // This is the last version that names topics instead of ids.
-        let answer = self.channel.connection().await.ok()?.send_version(&request, 12).await.ok()?;
-        Some(answer.responses.first()?.partitions.first()?.clone())
+        let response = self.channel.connection().await.ok()?.send_version(&request, 12).await.ok()?;
+        Some(response.responses.first()?.partitions.first()?.clone())
     }
 
     /// The same, once the node knows that everything below `end` is committed.
@@ -182,8 +182,8 @@ async fn features(env: &Env, port: u16) -> BTreeMap<String, i16> {
         client_software_version: "1".into(),
         ..Default::default()
     };
-    let answer = Channel::new(env, Address::new("127.0.0.1", port), options).send(request).await.expect("an answer");
-    answer.finalized_features.iter().map(|it| (it.name.to_string(), it.max_version_level)).collect()
+    let response = Channel::new(env, Address::new("127.0.0.1", port), options).send(request).await.expect("an answer");
+    response.finalized_features.iter().map(|it| (it.name.to_string(), it.max_version_level)).collect()
 }
 
 /// Starts a combined node on a directory that `kafka-storage format` made, twice, and checks its features.
@@ -234,10 +234,10 @@ fn data_of_another_release_are_refused_with_their_level() {
     kafka::write(&log.join("partition.metadata"), b"version: 0\ntopic_id: AAAAAAAAAAAAAAAAAAAAAQ");
     let (status, errors) = start(root.path(), 1).remove(0).program.end();
     assert_eq!(status.code(), Some(1), "{errors}");
-    for told in
+    for reported in
         ["metadata.version 31", "7 (3.3-IV3) to 30 (4.3-IV0)", "__cluster_metadata-0", "a newer release wrote it"]
     {
-        assert!(errors.contains(told), "`{told}` is not in {errors}");
+        assert!(errors.contains(reported), "`{reported}` is not in {errors}");
     }
 }
 
@@ -323,8 +323,8 @@ fn only_a_damaged_batch_is_refused() {
         let at = batches.last().expect("some come before").header.next_offset().0;
         let before = |record: &&serde_json::Value| record["offset"].as_i64() < Some(at);
         assert_records(&batches, &records.iter().filter(before).cloned().collect::<Vec<_>>(), "before it");
-        let spoilt = noted.iter().find(|batch| batch["baseOffset"] == at).expect("a batch begins there");
-        let behind = spoilt["lastOffset"].as_i64().expect("an offset") + 1;
+        let corrupted = noted.iter().find(|batch| batch["baseOffset"] == at).expect("a batch begins there");
+        let behind = corrupted["lastOffset"].as_i64().expect("an offset") + 1;
         let data = reader.committed(CRASH, behind, end).await;
         assert!(data.error_code == 0 && data.records.is_some_and(|records| !records.is_empty()));
     });
@@ -339,7 +339,7 @@ fn only_a_damaged_batch_is_refused() {
 fn damage_is_reported_and_the_records_are_served() {
     let undamaged = kafka::undamaged().records(CRASH);
     let end = undamaged.last().expect("records")["offset"].as_i64().expect("an offset") + 1;
-    for (case, told) in [
+    for (case, reported) in [
         ("hole", "are missing before segment"),
         ("clean-no-partition-metadata", "partition.metadata is written anew"),
         ("bad-hw-checkpoint", "replication-offset-checkpoint: "),
@@ -358,6 +358,6 @@ fn damage_is_reported_and_the_records_are_served() {
         });
         node.program.ask_to_end(true);
         let (_, errors) = node.program.end();
-        assert!(errors.contains(told), "{case}: `{told}` is not in {errors}");
+        assert!(errors.contains(reported), "{case}: `{reported}` is not in {errors}");
     }
 }

@@ -44,14 +44,14 @@ async fn check(env: &Env, server: &Address, topic: &str, count: u32) {
     env.timeout(PATIENCE, reading).await.expect("all that was acknowledged is read");
 }
 
-fn metrics(address: (&str, u16), question: &str) -> String {
+fn metrics(address: (&str, u16), request: &str) -> String {
     use std::io::Write as _;
     #[expect(clippy::disallowed_types, reason = "a scraper that is not ours")]
     let mut stream = std::net::TcpStream::connect(address).expect("metrics are served");
-    write!(stream, "{question} HTTP/1.1\r\nHost: here\r\n\r\n").expect("a question");
-    let mut answer = String::new();
-    stream.read_to_string(&mut answer).expect("an answer");
-    answer
+    write!(stream, "{request} HTTP/1.1\r\nHost: here\r\n\r\n").expect("a question");
+    let mut response = String::new();
+    stream.read_to_string(&mut response).expect("an answer");
+    response
 }
 
 #[test]
@@ -62,15 +62,15 @@ fn one_broker_keeps_acknowledged_records_and_reports_metrics() {
     let scrape = format!("127.0.0.1:{}", port + 1);
     let arguments = ["--listen", &listen, "--metrics", &scrape];
     let mut program = Program::start(dir.path(), &arguments);
-    let said = program.until_ready();
-    assert!(said.contains(&format!("bootstrap.servers={listen}")), "{said}");
+    let reported = program.until_ready();
+    assert!(reported.contains(&format!("bootstrap.servers={listen}")), "{reported}");
     os::run(dir.path().join("client"), None, |env| async move {
         let server = Address::new("127.0.0.1", port);
         create(&env, &server, NewTopic::new(TOPIC, 1, 1)).await;
         produce(&env, &server, TOPIC, 0, 10).await;
         check(&env, &server, TOPIC, 10).await;
-        let ask = |question: &str| metrics(("127.0.0.1", port + 1), question);
-        let answer = ask("GET /metrics");
+        let ask = |request: &str| metrics(("127.0.0.1", port + 1), request);
+        let response = ask("GET /metrics");
         for line in [
             "HTTP/1.1 200 OK",
             "kafka_controller_kafkacontroller_activecontrollercount 1",
@@ -83,13 +83,13 @@ fn one_broker_keeps_acknowledged_records_and_reports_metrics() {
             "kafka_coordinator_group_groupmetadatamanager_numgroups 0",
             "kafka_cluster_partition_underminisr{topic=\"orders\",partition=\"0\"} 0",
         ] {
-            assert!(answer.lines().any(|it| it == line), "no line `{line}` in {answer}");
+            assert!(response.lines().any(|it| it == line), "no line `{line}` in {response}");
         }
         let time = |suffix: &str, labels: &str| -> f64 {
             let series =
                 format!("kafka_network_requestmetrics_totaltimems{suffix}{{listener=\"PLAINTEXT\",{labels}}} ");
-            let value = answer.lines().find_map(|line| line.strip_prefix(&series)?.parse().ok());
-            value.unwrap_or_else(|| panic!("no series `{series}` in {answer}"))
+            let value = response.lines().find_map(|line| line.strip_prefix(&series)?.parse().ok());
+            value.unwrap_or_else(|| panic!("no series `{series}` in {response}"))
         };
         assert!(time("_count", r#"request="FetchConsumer""#) > 0.0);
         assert_eq!(time("_bucket", r#"request="CreateTopics",le="+Inf""#), 1.0);
@@ -161,8 +161,8 @@ fn three_processes_lose_nothing_when_one_is_killed() {
     let fast = ["--set", "broker.heartbeat.interval.ms=300", "--set", "broker.session.timeout.ms=1500"];
     let arguments = [["--listen", &listen, "--metrics", &scraped, "--brokers", "3"].as_slice(), &fast].concat();
     let mut program = Program::start(dir.path(), &arguments);
-    let said = program.until_ready();
-    let victim = said.split("b3 ").nth(1).and_then(|rest| rest.split(['\n', ',']).next()).expect("its process");
+    let reported = program.until_ready();
+    let victim = reported.split("b3 ").nth(1).and_then(|rest| rest.split(['\n', ',']).next()).expect("its process");
     let victim: u32 = victim.parse().expect("a number");
     os::run(dir.path().join("client"), None, |env| async move {
         let server = Address::new("127.0.0.1", port);

@@ -39,8 +39,8 @@ fn neither_messages_nor_debug_output_show_a_secret() {
         ("a.toml", "node.id = 1\n", "ssl.key.password=tulip\nssl.keystore.password:tulip"),
     ] {
         let read = settle(file(path, text), command_line);
-        let said = read.problems.render(&read.sources, false);
-        assert!(said.contains("[hidden]") && !said.contains("tulip"), "{said}");
+        let reported = read.problems.render(&read.sources, false);
+        assert!(reported.contains("[hidden]") && !reported.contains("tulip"), "{reported}");
         let debug = format!("{:?} {:?}", read.sources, read.settings);
         assert!(!debug.contains("tulip"), "{debug}");
     }
@@ -52,7 +52,10 @@ fn a_wrong_command_line_is_refused_without_its_secrets() {
         ["ssl.key.password=tulip", "--set ssl.key.password tulip", "--set a.secret = tulip", "--log-format pwd=tulip"]
     {
         let output = Command::new(env!("CARGO_BIN_EXE_wavetank-broker")).args(words.split(' ')).output().unwrap();
-        let said = String::from_utf8_lossy(&output.stderr);
-        assert!(output.status.code() == Some(2) && said.contains("[hidden]") && !said.contains("tulip"), "{said}");
+        let reported = String::from_utf8_lossy(&output.stderr);
+        assert!(
+            output.status.code() == Some(2) && reported.contains("[hidden]") && !reported.contains("tulip"),
+            "{reported}"
+        );
     }
 }

@@ -11,9 +11,9 @@ pub fn file(path: &str, text: &str) -> Option<Source> {
 /// The messages for a file and a command line.
 pub fn said(path: &str, text: &str, command_line: &str) -> String {
     let read = settle(file(path, text), command_line);
-    let said = read.problems.render(&read.sources, false);
-    assert_eq!(read.settings.is_none(), read.problems.has_errors(), "{said}");
-    said
+    let reported = read.problems.render(&read.sources, false);
+    assert_eq!(read.settings.is_none(), read.problems.has_errors(), "{reported}");
+    reported
 }
 
 pub fn good(file: Option<Source>, command_line: &str) -> broker::Config {

@@ -247,7 +247,7 @@ impl Loader<'_> {
         let time =
             if files.time { self.load_index(base, Kind::TimeIndex, entry, TimeIndex::parse).await? } else { None };
         let mut sound = index.is_some() && time.is_some();
-        let told = time.as_ref().and_then(TimeIndex::largest);
+        let reported = time.as_ref().and_then(TimeIndex::largest);
         let found = index.as_ref().and_then(OffsetIndex::last);
         let usable = trusted && written && sound;
         if let (true, Some((last, position)), Some(index), Some(time)) = (usable, found, index, time) {
@@ -287,7 +287,7 @@ impl Loader<'_> {
         let saved = usable && sound;
         let mut found = Found { segment, file, len, next, trusted, walk, bad: None, rebuilt: true, saved };
         self.walk(&mut found, None, crc).await?;
-        if found.saved && found.segment.time.largest() != told {
+        if found.saved && found.segment.time.largest() != reported {
             self.recovery.indexes_rebuilt.push(base);
             found.saved = false;
         }
@@ -333,9 +333,9 @@ impl Loader<'_> {
         Ok(segment)
     }
 
-    /// Writes the content of a file over itself. If a sync of the last process has failed, the page cache has bytes
-    /// that are not on the disk but count as clean, and no further sync would write them. (PostgreSQL writes them again
-    /// from its log.)
+    /// Writes the content of a file over itself. If an fsync of the last process has failed, the page cache has bytes
+    /// that are not on the disk but count as clean, and no further fsync would write them. (PostgreSQL writes them
+    /// again from its log.)
     async fn write_again(&self, file: &OpenFile, path: &str, len: u64) -> Result<(), OpenError> {
         let mut at = 0;
         while at < len {

@@ -51,31 +51,31 @@ pub struct Recovery {
 impl Recovery {
     /// What an operator of the broker should know, one sentence each.
     pub fn warnings(&self) -> Vec<String> {
-        let mut said = Vec::new();
+        let mut reported = Vec::new();
         if let Some(CutAt { segment, position, bytes, why }) = &self.cut {
-            said.push(format!("{bytes} bytes cut from position {position} of segment {segment} on: {why}"));
+            reported.push(format!("{bytes} bytes cut from position {position} of segment {segment} on: {why}"));
         }
         if !self.dropped.is_empty() {
             let why = if self.emptied { "the log ended below its start" } else { "the log ends before them" };
-            said.push(format!("segments {} taken out of the log: {why}", list(&self.dropped)));
+            reported.push(format!("segments {} taken out of the log: {why}", list(&self.dropped)));
         }
         if !self.kept.is_empty() {
-            said.push(format!("what was cut is kept in {} until retention passes it", self.kept.join(", ")));
+            reported.push(format!("what was cut is kept in {} until retention passes it", self.kept.join(", ")));
         }
         if let Some(why) = &self.not_kept {
-            said.push(format!("what was cut could not be kept: {why}"));
+            reported.push(format!("what was cut could not be kept: {why}"));
         }
         for (from, to) in &self.missing {
-            said.push(format!(
+            reported.push(format!(
                 "offsets {from} to {to} are missing before segment {to}: if a file was lost, stop the broker and restore it, or move the \
                  directory away if other replicas have the partition"
             ));
         }
         if !self.restored.is_empty() {
             let batches = list(&self.restored);
-            said.push(format!("base offsets that had rotted restored from the batches around them: {batches}"));
+            reported.push(format!("base offsets that had rotted restored from the batches around them: {batches}"));
         }
-        said
+        reported
     }
 
     pub(super) fn count(&self, clean: bool) {

@@ -1,9 +1,9 @@
 //! Cuts of a log: truncation, a new beginning, and the repair after a full disk.
 //!
 //! A cut first waits for the appends and the flush under way. Then the segments above it are removed, the last one
-//! first and each durably before the next, so that a power loss leaves no gap. Then the last segment is cut and synced,
-//! and the leader epochs are written. Only after that the next append is taken, so that old and new bytes can never
-//! mix.
+//! first and each durably before the next, so that a power loss leaves no gap. Then the last segment is cut and
+//! fsynced, and the leader epochs are written. Only after that the next append is taken, so that old and new bytes can
+//! never mix.
 
 use std::io;
 
@@ -25,12 +25,12 @@ impl Log {
     /// before (KAFKA-10706). Meanwhile appends are refused, and reads above `to` fail with [`LogError::Truncated`]. If
     /// `to` lies below the first segment, the log is emptied and begins there.
     pub fn truncate(&mut self, to: Offset) -> Ticket {
-        self.ask_cut(Goal::Truncate(to), to)
+        self.request_cut(Goal::Truncate(to), to)
     }
 
     /// Empties the log, which then begins at `start`. [`LogEvent::Truncated`] follows when that is durable.
     pub fn reset(&mut self, start: Offset) -> Ticket {
-        self.ask_cut(Goal::Reset(start), Offset(-1))
+        self.request_cut(Goal::Reset(start), Offset(-1))
     }
 
     /// Repeats an operation that waits for space on the disk, and returns whether there was one. The owner must call
@@ -46,7 +46,7 @@ impl Log {
         waits
     }
 
-    fn ask_cut(&mut self, goal: Goal, readable: Offset) -> Ticket {
+    fn request_cut(&mut self, goal: Goal, readable: Offset) -> Ticket {
         assert!(
             matches!(goal, Goal::Truncate(Offset(0..)) | Goal::Reset(Offset(0..))),
             "cut at a negative offset: {goal:?}"
@@ -65,7 +65,7 @@ impl Log {
             hooks::sometimes!("log_read_superseded");
             self.fail(read, LogError::Truncated);
         }
-        self.cuts.asked.push_back((goal, Some(ticket)));
+        self.cuts.queued.push_back((goal, Some(ticket)));
         self.progress();
         ticket
     }
@@ -73,8 +73,8 @@ impl Log {
     /// Repairs the log after an append failed for lack of space: segments, index entries and epochs may be ahead of the
     /// files.
     pub(super) fn repair(&mut self) {
-        if !self.cuts.asked.iter().any(|asked| asked.0 == Goal::Repair) {
-            self.cuts.asked.push_front((Goal::Repair, None));
+        if !self.cuts.queued.iter().any(|requested| requested.0 == Goal::Repair) {
+            self.cuts.queued.push_front((Goal::Repair, None));
         }
     }
 
@@ -98,7 +98,7 @@ impl Log {
             if busy || self.broken.is_some() {
                 return;
             }
-            let Some((goal, ticket)) = self.cuts.asked.pop_front() else { return };
+            let Some((goal, ticket)) = self.cuts.queued.pop_front() else { return };
             let goal = match goal {
                 Goal::Truncate(to) if to < self.segments[0].base => Goal::Reset(to),
                 goal => goal,

@@ -1,4 +1,4 @@
-//! Writes the leader epochs to `leader-epoch-checkpoint`: temporary file, sync, rename, sync of the directory.
+//! Writes the leader epochs to `leader-epoch-checkpoint`: temporary file, fsync, rename, fsync of the directory.
 
 use protocol::{Chunks, LeaderEpoch};
 use runtime::{DiskOp, DiskOutput, DiskResult, OpenMode};

@@ -1,7 +1,7 @@
 //! Flushes. One runs at a time and serves all waiting requests (group commit).
 //!
-//! A flush covers all offsets that were assigned when it began. It syncs the segments with these offsets, writes and
-//! syncs the indexes of the finished ones, waits until the leader epochs are on disk, and then syncs the directory.
+//! A flush covers all offsets that were assigned when it began. It fsyncs the segments with these offsets, writes and
+//! fsyncs the indexes of the finished ones, waits until the leader epochs are on disk, and then fsyncs the directory.
 
 use std::collections::BTreeMap;
 use std::io;
@@ -54,20 +54,20 @@ impl Log {
     }
 
     pub(super) fn request_flush_below(&mut self, target: Offset, ticket: Option<Ticket>) {
-        let asked = FlushRequest { target, ticket };
+        let requested = FlushRequest { target, ticket };
         match &mut self.flushes.current {
             Some(flush)
                 // The flush that closes the log writes more than the one under way, so the request cannot join that
                 // one.
-                if flush.target >= asked.target
+                if flush.target >= requested.target
                     && self.flushes.seal.is_none()
                     && !flush.outrun
                     && !flush.naming
                     && flush.epochs == self.epoch_file.version() =>
             {
-                flush.asked.push(asked);
+                flush.queued.push(requested);
             }
-            _ => self.flushes.asked.push(asked),
+            _ => self.flushes.queued.push(requested),
         }
         self.progress_flushes();
     }
@@ -82,7 +82,7 @@ impl Log {
                 self.progress_replacements();
                 self.progress_trims();
                 let end = self.submitted_end();
-                let wanted = self.flushes.asked.iter().any(|asked| asked.target <= end);
+                let wanted = self.flushes.queued.iter().any(|requested| requested.target <= end);
                 let allowed = !self.cuts.any() || (!self.cuts.is_running() && !self.pending.is_empty());
                 let allowed = allowed && !(self.flushes.seal.is_some() && self.replacements.is_running());
                 if !wanted || !allowed {
@@ -127,7 +127,7 @@ impl Log {
         let mut flush = Flush {
             target,
             seal,
-            asked: std::mem::take(&mut self.flushes.asked),
+            queued: std::mem::take(&mut self.flushes.queued),
             segments: Vec::new(),
             indexes: BTreeMap::new(),
             snapshots: BTreeMap::new(),
@@ -187,9 +187,9 @@ impl Log {
                 self.append_failed(first, &error);
             }
             // A close that waited for this flush fails with it, unless another flush follows.
-            let is_last = self.flushes.asked.is_empty();
+            let is_last = self.flushes.queued.is_empty();
             let seal = flush.seal.or_else(|| self.flushes.seal.take_if(|_| is_last));
-            for ticket in flush.asked.iter().filter_map(|asked| asked.ticket).chain(seal) {
+            for ticket in flush.queued.iter().filter_map(|requested| requested.ticket).chain(seal) {
                 self.fail(ticket, error.clone().into());
             }
             self.closing &= seal.is_none();
@@ -197,7 +197,7 @@ impl Log {
         }
         let target = flush.target;
         if flush.outrun {
-            self.flushes.asked.splice(..0, flush.asked);
+            self.flushes.queued.splice(..0, flush.queued);
             self.flushes.seal = self.flushes.seal.take().or(flush.seal);
             return;
         }
@@ -211,9 +211,10 @@ impl Log {
         let written = written.map_or(self.log_end_offset, |pending| pending.end);
         self.recovery_point = self.recovery_point.max(flush.target.min(written));
         self.release_held();
-        let (done, later): (Vec<_>, Vec<_>) = flush.asked.into_iter().partition(|asked| asked.target <= target);
-        self.flushes.asked.extend(later);
-        let tickets = done.iter().filter_map(|asked| asked.ticket).collect();
+        let (done, later): (Vec<_>, Vec<_>) =
+            flush.queued.into_iter().partition(|requested| requested.target <= target);
+        self.flushes.queued.extend(later);
+        let tickets = done.iter().filter_map(|requested| requested.ticket).collect();
         self.events.push_back(LogEvent::Flushed { tickets, end: self.recovery_point });
         self.progress_appends();
         if let Some(ticket) = flush.seal {
@@ -242,7 +243,7 @@ impl Log {
         }
     }
 
-    /// The rest of a partial write was submitted after the syncs, so another flush is needed.
+    /// The rest of a partial write was submitted after the fsyncs, so another flush is needed.
     pub(super) fn flush_outrun(&mut self) {
         if let Some(flush) = &mut self.flushes.current {
             flush.outrun = true;
@@ -292,7 +293,7 @@ impl Log {
         }
     }
 
-    /// The log closes without a file. What exists of it is stale or partial, so it is removed. The sync of the
+    /// The log closes without a file. What exists of it is stale or partial, so it is removed. The fsync of the
     /// directory that ends the close makes that durable.
     pub(super) fn omit(&mut self, path: String) {
         self.io.submit(DiskOp::Remove { path }, OpKind::Omitted);
@@ -306,7 +307,7 @@ impl Log {
         self.file_ended(self.dir.to_string(), result);
     }
 
-    /// A file of the flush is written and synced, or has failed.
+    /// A file of the flush is written and fsynced, or has failed.
     pub(super) fn file_ended(&mut self, path: String, result: io::Result<()>) {
         match result {
             Err(error) if error.kind() != io::ErrorKind::StorageFull => self.break_down("write", path, None, error),
@@ -335,7 +336,8 @@ impl Log {
     }
 }
 
-/// The next step of writing an opened file: its bytes, the rest after a partial write, then a sync. `None` at the end.
+/// The next step of writing an opened file: its bytes, the rest after a partial write, then an fsync. `None` at the
+/// end.
 pub(super) fn next_op(
     file: &mut Option<OpenFile>,
     output: DiskOutput,

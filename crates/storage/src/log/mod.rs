@@ -405,7 +405,7 @@ impl Log {
         self.progress_flushes();
     }
 
-    /// A write or a sync has failed for another reason than lack of space.
+    /// A write or an fsync has failed for another reason than lack of space.
     fn break_down(&mut self, what: &'static str, path: String, at: Option<u64>, error: io::Error) {
         let error = DiskError::new(what, path, at, error);
         if self.broken.is_some() {

@@ -1,7 +1,7 @@
 //! Snapshots of a log's producers, and the restoration of the producers after a cut.
 //!
 //! A snapshot is taken when a segment begins and when the log is closed. The flush that makes the batches below it
-//! durable writes and syncs it (KAFKA-9892). After a cut the producers are restored from the newest snapshot below it
+//! durable writes and fsyncs it (KAFKA-9892). After a cut the producers are restored from the newest snapshot below it
 //! and from batches, beginning some way before the snapshot.
 
 use std::collections::VecDeque;

@@ -32,7 +32,7 @@ enum Looked {
     /// There is no batch at an expected position.
     Lost,
     /// A batch is damaged.
-    Spoilt(BadBatch),
+    Corrupt(BadBatch),
 }
 
 impl Log {
@@ -193,8 +193,8 @@ impl Log {
                 self.read_done(ticket, read);
             }
             Looked::Lost if read.from_index => self.distrust(ticket),
-            Looked::Lost => self.read_spoilt(ticket, at, "no batch begins here".to_owned()),
-            Looked::Spoilt(bad) => self.read_spoilt(ticket, at, bad.to_string()),
+            Looked::Lost => self.read_corrupt(ticket, at, "no batch begins here".to_owned()),
+            Looked::Corrupt(bad) => self.read_corrupt(ticket, at, bad.to_string()),
         }
     }
 
@@ -211,7 +211,7 @@ impl Log {
             Some(next) if read.data.records.is_empty() && self.segments[next].base < read.bounds.upper => {
                 self.start_read(ticket, read.part, read.bounds, next);
             }
-            // librdkafka takes an answer with nothing but emptied batches for a sign that its fetch is too small, and
+            // librdkafka takes a response with nothing but emptied batches for a sign that its fetch is too small, and
             // reports an error after ten of them.
             Some(next) if !read.has_records && read.rest.is_empty() && self.segments[next].base < read.bounds.upper => {
                 let segment = self.segments[next].id;
@@ -274,7 +274,7 @@ impl Log {
     }
 
     /// Ends a read that has found no valid batch at the position `at`.
-    pub(super) fn read_spoilt(&mut self, ticket: Ticket, at: u64, why: String) {
+    pub(super) fn read_corrupt(&mut self, ticket: Ticket, at: u64, why: String) {
         hooks::sometimes!("log_read_spoilt");
         self.read_failed(ticket, at, io::Error::new(io::ErrorKind::InvalidData, why));
     }
@@ -333,7 +333,7 @@ fn look(read: &mut Read, unchecked: &mut Range<u64>, size: u64) -> Looked {
         if unchecked.contains(&at) {
             let batch = Stored { span, bytes: read.rest.slice(0, span.size as usize) };
             if let Err(bad) = batch.check_crc() {
-                return if first { Looked::Spoilt(bad) } else { Looked::Done };
+                return if first { Looked::Corrupt(bad) } else { Looked::Done };
             }
             if unchecked.start == at {
                 unchecked.start += u64::from(span.size);

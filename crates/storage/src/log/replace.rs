@@ -36,7 +36,7 @@ impl Log {
                 self.fail(ticket, error);
             }
             None => {
-                self.replacements.asked.push_back((cleaned, ticket));
+                self.replacements.queued.push_back((cleaned, ticket));
                 self.progress();
             }
         }
@@ -46,10 +46,10 @@ impl Log {
     pub(super) fn progress_replacements(&mut self) {
         self.retired.retain(|segment| self.reads.any_of(segment.id));
         let waits = self.flushes.is_running() || self.cuts.any() || self.trims.is_running();
-        if self.replacements.asked.is_empty() || self.replacements.is_running() || waits {
+        if self.replacements.queued.is_empty() || self.replacements.is_running() || waits {
             return;
         }
-        let (cleaned, ticket) = self.replacements.asked.pop_front().expect("there is one");
+        let (cleaned, ticket) = self.replacements.queued.pop_front().expect("there is one");
         match self.place_of(&cleaned) {
             _ if self.closing => self.fail(ticket, LogError::Busy("closed")),
             None => {
@@ -58,7 +58,7 @@ impl Log {
             }
             Some(place) if self.segments[place.clone()].iter().any(is_opening) => {
                 // Their names must not change before they are open.
-                self.replacements.asked.push_front((cleaned, ticket));
+                self.replacements.queued.push_front((cleaned, ticket));
             }
             Some(place) => self.start_replacement(*cleaned, ticket, place),
         }

@@ -73,8 +73,8 @@ impl Log {
         match checked {
             Ok(false) if !exhausted => self.read_more(ticket, CHECK_BYTES),
             _ if !found.is_empty() => self.send_until(ticket, found.end, Some(end)),
-            Ok(_) => self.read_spoilt(ticket, found.start, "the file ends inside a batch".to_owned()),
-            Err(bad) => self.read_spoilt(ticket, found.start, bad.to_string()),
+            Ok(_) => self.read_corrupt(ticket, found.start, "the file ends inside a batch".to_owned()),
+            Err(bad) => self.read_corrupt(ticket, found.start, bad.to_string()),
         }
     }
 

@@ -26,7 +26,7 @@ fn log(disk: &MemDisk, random: &mut Random, config: &LogConfig) {
 }
 
 /// Changes bits in some files, or zeroes or cuts them.
-fn spoil(disk: &MemDisk, random: &mut Random) {
+fn corrupt(disk: &MemDisk, random: &mut Random) {
     for _ in 0..1 + random.below(4) {
         let names = disk.names();
         let name = random.pick(&names).clone();
@@ -93,12 +93,12 @@ fn unchecked_batches_are_sent_from_the_file_up_to_the_damage() {
 }
 
 /// A log of four batches with two records each, one of them with another base offset, opened after a crash.
-fn with_base_offset(spoilt: usize, change: impl Fn(i64) -> i64, high_watermark: i64) -> Driver {
+fn with_base_offset(corrupted: usize, change: impl Fn(i64) -> i64, high_watermark: i64) -> Driver {
     let disk = MemDisk::default();
     let mut random = Random::new(1);
     let mut bytes = [0, 2, 4, 6].map(|base| batch(base, 0, 2, 10, base as u64).bytes.to_vec());
-    let base = change(2 * spoilt as i64).to_be_bytes();
-    bytes[spoilt][..8].copy_from_slice(&base);
+    let base = change(2 * corrupted as i64).to_be_bytes();
+    bytes[corrupted][..8].copy_from_slice(&base);
     disk.put(&format!("{DIR}/00000000000000000000.log"), &bytes[..2].concat());
     disk.put(&format!("{DIR}/00000000000000000004.log"), &bytes[2..].concat());
     let how = OpenHow { high_watermark: Offset(high_watermark), ..OpenHow::UNKNOWN };
@@ -106,7 +106,7 @@ fn with_base_offset(spoilt: usize, change: impl Fn(i64) -> i64, high_watermark: 
     let mut whole = [0, 2, 4, 6].map(|base| batch(base, 0, 2, 10, base as u64).bytes.to_vec()).concat();
     if driver.log.log_end_offset() <= Offset(8) {
         whole.truncate(driver.log.size() as usize);
-        assert_eq!(driver.read_all(&mut random, Offset(0), 1 << 20), whole, "batch {spoilt}");
+        assert_eq!(driver.read_all(&mut random, Offset(0), 1 << 20), whole, "batch {corrupted}");
     }
     driver
 }
@@ -116,12 +116,12 @@ fn with_base_offset(spoilt: usize, change: impl Fn(i64) -> i64, high_watermark: 
 #[test]
 fn damaged_base_offsets_are_restored_between_neighbours() {
     for change in [|base| base + (1 << 24), |base: i64| (base - 1).max(0), |base| base ^ 8, |base| base | 1 << 40] {
-        for spoilt in 0..3 {
-            let driver = with_base_offset(spoilt, change, 0);
-            let rotten = change(2 * spoilt as i64) != 2 * spoilt as i64;
-            assert_eq!(driver.log.log_end_offset(), Offset(8), "batch {spoilt}");
-            let restored = if rotten { vec![Offset(2 * spoilt as i64)] } else { Vec::new() };
-            assert_eq!((&driver.recovery.restored, driver.recovery.cut), (&restored, None), "batch {spoilt}");
+        for corrupted in 0..3 {
+            let driver = with_base_offset(corrupted, change, 0);
+            let rotten = change(2 * corrupted as i64) != 2 * corrupted as i64;
+            assert_eq!(driver.log.log_end_offset(), Offset(8), "batch {corrupted}");
+            let restored = if rotten { vec![Offset(2 * corrupted as i64)] } else { Vec::new() };
+            assert_eq!((&driver.recovery.restored, driver.recovery.cut), (&restored, None), "batch {corrupted}");
         }
     }
 }
@@ -151,7 +151,7 @@ fn damaged_disks_never_cause_a_panic() {
         };
         let disk = MemDisk::default();
         log(&disk, &mut random, &config);
-        spoil(&disk, &mut random);
+        corrupt(&disk, &mut random);
         let how = OpenHow {
             clean: random.chance(2),
             recovery_point: Offset(*random.pick(&[0, 10, 30, 1_000])),

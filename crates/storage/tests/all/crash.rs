@@ -1,5 +1,5 @@
 //! After a crash or a power loss at any point, the recovered log is the longest valid prefix and contains everything
-//! that was synced.
+//! that was fsynced.
 
 use crate::support::Random;
 use crate::support::model::Model;

@@ -68,8 +68,8 @@ fn unexplained_gaps_end_the_log() {
     let kept = ["cut-00000000000000000030", "cut-00000000000000000020"];
     assert_eq!(driver.recovery.kept, kept, "the empty one is not worth it");
     assert_eq!(disk.get(&format!("{DIR}/{}", kept[0])), Some(bytes(30, 2)));
-    let told = driver.recovery.warnings().join("\n");
-    assert!(told.contains("segments 10, 20, 30") && told.contains(kept[0]), "{told}");
+    let reported = driver.recovery.warnings().join("\n");
+    assert!(reported.contains("segments 10, 20, 30") && reported.contains(kept[0]), "{reported}");
 }
 
 /// A crash cannot lose anything below the recovery point, so a user has removed a file. The rest is served with a

@@ -372,7 +372,7 @@ fn damaged_logs_keep_at_least_what_kafka_keeps() {
     let batches = undamaged.batches(CRASH).expect("noted");
     let end = records.last().expect("records")["offset"].as_i64().expect("an offset") + 1;
     let mut whole = 0;
-    let mut spoilt = 0;
+    let mut corrupted = 0;
     for damaged in damaged_logs() {
         let name = &damaged.name;
         open(&damaged, async |mut opened: Opened, dir: LogDir| {
@@ -392,7 +392,7 @@ fn damaged_logs_keep_at_least_what_kafka_keeps() {
             assert!(at.0 > read, "{name}: {at}, Kafka's consumer read {read}");
             if let Err(error) = ended {
                 // The batches behind a damaged one can be read.
-                spoilt += 1;
+                corrupted += 1;
                 assert!(error.to_string().contains("crc is 0x"), "{name}: {error}");
                 let bad = batches.iter().find(|batch| batch["baseOffset"] == at.0).expect("a batch begins there");
                 at = Offset(bad["lastOffset"].as_i64().expect("an offset") + 1);
@@ -411,7 +411,7 @@ fn damaged_logs_keep_at_least_what_kafka_keeps() {
             }
         });
     }
-    assert!(whole > 0 && spoilt > 0, "{whole} whole, {spoilt} spoilt");
+    assert!(whole > 0 && corrupted > 0, "{whole} whole, {corrupted} spoilt");
 }
 
 #[test]

@@ -80,8 +80,8 @@ impl Connection {
         shared.peer_speaks = match &options.peer_speaks {
             Some(ranges) => ranges.clone(),
             None => {
-                let asked = negotiate::ask(&options.speaks, &orders, options.request_timeout).await;
-                asked.map_err(|error| match error {
+                let requested = negotiate::ask(&options.speaks, &orders, options.request_timeout).await;
+                requested.map_err(|error| match error {
                     RpcError::Lost(reason) | RpcError::NotSent(reason) => failed(reason),
                     error => error,
                 })?
@@ -104,7 +104,7 @@ impl Connection {
         self.send_within(request, version, self.shared.request_timeout)
     }
 
-    /// Sends a request in this version and with its own time-out, for requests that make the other end wait.
+    /// Sends a request in this version and with its own timeout, for requests that make the other end wait.
     pub fn send_within<R: Request>(&self, request: &R, version: i16, timeout: Duration) -> Response<R::Response> {
         match EncodedRequest::new(request, version) {
             Ok(request) => {

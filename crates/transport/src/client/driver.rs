@@ -1,4 +1,4 @@
-//! The task of a connection to a node. It writes requests, matches responses to them, and watches the time-outs.
+//! The task of a connection to a node. It writes requests, matches responses to them, and watches the timeouts.
 
 use std::collections::VecDeque;
 use std::future::Future;
@@ -109,7 +109,7 @@ impl Driver {
                         self.frames.push(piece);
                     }
                     while let Some(frame) = self.frames.next_frame()? {
-                        self.answer(frame)?;
+                        self.on_response(frame)?;
                     }
                     self.reader.0.expect(self.frames.missing());
                 }
@@ -145,7 +145,7 @@ impl Driver {
     }
 
     /// Matches a response to the oldest request.
-    fn answer(&mut self, mut frame: Chunks) -> Result<(), Reason> {
+    fn on_response(&mut self, mut frame: Chunks) -> Result<(), Reason> {
         let expected = self.in_flight.0.front().ok_or(Reason::Unasked)?;
         if frame.len() < size_of::<i32>() {
             return Err(crate::header::HeaderError::Truncated.into());

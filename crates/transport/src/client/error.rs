@@ -73,7 +73,7 @@ pub enum Reason {
     #[error("closed by the other end")]
     Eof,
     /// Connecting, or the response to a request, took too long.
-    #[error("time-out")]
+    #[error("timeout")]
     Timeout,
     /// This end closed it.
     #[error("closed")]
@@ -95,7 +95,7 @@ pub enum Reason {
     /// A response came while no request was in flight.
     #[error("a response that nobody asked for")]
     Unasked,
-    /// The other end's answer to ApiVersions is not usable.
+    /// The other end's response to ApiVersions is not usable.
     #[error("versions could not be agreed on")]
     Negotiation,
 }

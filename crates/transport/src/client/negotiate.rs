@@ -1,4 +1,4 @@
-//! ApiVersions: the client asks in its newest version, and in an older one if the answer says so (KIP-511).
+//! ApiVersions: the client asks in its newest version, and in an older one if the response says so (KIP-511).
 
 use std::time::Duration;
 
@@ -22,9 +22,9 @@ pub(super) async fn ask(speaks: &ApiRanges, orders: &Post<Order>, timeout: Durat
         };
         let body = driver::ask(orders, EncodedRequest::new(&request, version)?, timeout).await?;
         match read(body, version)? {
-            Answer::Ranges(ranges) => return Ok(ranges),
-            Answer::Unsupported(theirs) => {
-                // The version falls in each round, so the loop ends whatever the other end answers.
+            Negotiation::Ranges(ranges) => return Ok(ranges),
+            Negotiation::Unsupported(theirs) => {
+                // The version falls in each round, so the loop ends whatever the other end responds.
                 version = theirs.map_or(0, |(_, last)| last).min(version - 1);
                 if version < first {
                     return Err(RpcError::UnsupportedVersion {
@@ -34,19 +34,19 @@ pub(super) async fn ask(speaks: &ApiRanges, orders: &Post<Order>, timeout: Durat
                     });
                 }
             }
-            Answer::Refused => return Err(RpcError::Lost(Reason::Negotiation)),
+            Negotiation::Refused => return Err(RpcError::Lost(Reason::Negotiation)),
         }
     }
 }
 
-enum Answer {
+enum Negotiation {
     Ranges(ApiRanges),
     /// The other end does not know the version of the request. It supports these.
     Unsupported(Option<(i16, i16)>),
     Refused,
 }
 
-fn read(body: Chunks, version: i16) -> Result<Answer, RpcError> {
+fn read(body: Chunks, version: i16) -> Result<Negotiation, RpcError> {
     // Every version begins with the error code, and UNSUPPORTED_VERSION comes in version 0.
     let error = Decoder::new(body.clone()).i16()?;
     let unsupported = error == ErrorCode::UnsupportedVersion as i16;
@@ -56,9 +56,9 @@ fn read(body: Chunks, version: i16) -> Result<Answer, RpcError> {
         ranges.set(api.api_key, (api.min_version, api.max_version));
     }
     Ok(match error {
-        0 => Answer::Ranges(ranges),
-        _ if unsupported => Answer::Unsupported(ranges.get(ApiKey::ApiVersions)),
-        _ => Answer::Refused,
+        0 => Negotiation::Ranges(ranges),
+        _ if unsupported => Negotiation::Unsupported(ranges.get(ApiKey::ApiVersions)),
+        _ => Negotiation::Refused,
     })
 }
 
@@ -78,6 +78,6 @@ mod tests {
     fn kafkas_refusal_of_version_5_names_its_versions() {
         // The first response in tests/golden/wire/franz-go-1.22.jsonl: error 35, one entry, ApiVersions 0-4.
         let body = vec![0, 35, 0, 0, 0, 1, 0, 18, 0, 0, 0, 4];
-        assert!(matches!(read(body.into(), 5), Ok(Answer::Unsupported(Some((0, 4))))));
+        assert!(matches!(read(body.into(), 5), Ok(Negotiation::Unsupported(Some((0, 4))))));
     }
 }

@@ -25,7 +25,7 @@ pub struct ClientOptions {
 }
 
 impl ClientOptions {
-    /// Kafka's default time-outs, and every version that this build knows.
+    /// Kafka's default timeouts, and every version that this build knows.
     pub fn new(client_id: impl Into<Str>) -> Self {
         Self {
             client_id: Some(client_id.into()),

@@ -1,4 +1,5 @@
-//! One accepted connection. Its task reads requests, passes them to the service, waits for the answers and writes them.
+//! One accepted connection. Its task reads requests, passes them to the service, waits for the responses and writes
+//! them.
 
 use std::collections::VecDeque;
 use std::future::{Future, poll_fn};
@@ -13,14 +14,14 @@ use protocol::{ApiKey, Chunks, ErrorCode, Monotonic};
 use runtime::{Address, Sleep, Turn, Work};
 use tokio::sync::oneshot;
 
-use super::answer::{Answer, ConnectionId, Reply, RequestContext, RequestFrame};
 use super::budget::{ALLOWANCE, Lease, ORDINARY_MAX, PATIENCE, PROGRESS, Reservation};
 use super::intake::{Intake, Next, Request, Share};
 use super::output::Output;
+use super::service::{ConnectionId, Reply, RequestContext, RequestFrame, ServiceResponse};
 use super::shared::Shared;
 use crate::header::RequestHeader;
 
-/// While this much is waiting to be written, no request is taken, and further answers stay in their futures.
+/// While this much is waiting to be written, no request is taken, and further responses stay in their futures.
 const WRITE_MAX: usize = 1 << 20;
 
 /// A larger request takes too long to be decoded and checked on the thread of its connection.
@@ -75,7 +76,7 @@ pub(super) async fn run(
     drop(task);
     slots.retain(|slot| !slot.waits_for_peers() && slot.share.is_scarce());
     for slot in slots {
-        if let Answer::Later(reply) = slot.answer {
+        if let ServiceResponse::Later(reply) = slot.response {
             reply.await;
         }
     }
@@ -109,7 +110,7 @@ struct Slot {
     /// Whether the service is called on another thread, once the requests before are answered.
     is_large: bool,
     arrival: Monotonic,
-    answer: Answer,
+    response: ServiceResponse,
 }
 
 impl Slot {
@@ -123,7 +124,7 @@ impl Slot {
         matches!(self.api_key, ApiKey::Fetch | ApiKey::JoinGroup | ApiKey::SyncGroup)
     }
 
-    /// Whether the request collects an answer whose size depends on the node's state, not on the request.
+    /// Whether the request collects a response whose size depends on the node's state, not on the request.
     const fn is_listing(&self) -> bool {
         use ApiKey::*;
         matches!(
@@ -143,8 +144,8 @@ impl Slot {
 
     /// The size of the response, if it was known at once.
     const fn ready_bytes(&self) -> usize {
-        match &self.answer {
-            Answer::Now(Reply::Response(body)) => body.len(),
+        match &self.response {
+            ServiceResponse::Now(Reply::Response(body)) => body.len(),
             _ => 0,
         }
     }
@@ -170,7 +171,7 @@ struct ConnectionTask {
     has_unforeseen: bool,
     /// Completes when the server stops.
     stopped: Option<oneshot::Receiver<()>>,
-    /// Whether further requests are read. If not, the connection ends as soon as all answers are written.
+    /// Whether further requests are read. If not, the connection ends as soon as all responses are written.
     reading: bool,
     /// When bytes last went over the connection.
     active: Monotonic,
@@ -193,7 +194,7 @@ impl ConnectionTask {
         let turn = Turn::begin(&self.shared.env);
         // Each step can make another one possible, so the task rests only after a round in which no step did anything.
         loop {
-            let mut progress = self.collect_answers(cx);
+            let mut progress = self.collect_responses(cx);
             progress |= self.write(cx)?;
             if !self.reading && self.slots.is_empty() && self.output.is_empty() {
                 self.output.shutdown();
@@ -206,7 +207,7 @@ impl ConnectionTask {
             progress |= taken;
             if !progress && wants_bytes {
                 match self.intake.poll_read(cx)? {
-                    // The peer has closed the connection and will not read the remaining answers.
+                    // The peer has closed the connection and will not read the remaining responses.
                     Poll::Ready(0) => return Poll::Ready(Err(End::Closed)),
                     Poll::Ready(bytes) => {
                         self.active = self.shared.env.mono();
@@ -226,16 +227,16 @@ impl ConnectionTask {
         }
     }
 
-    /// Moves the answers that are ready into the output, in order. Returns whether there were any.
-    fn collect_answers(&mut self, cx: &mut Context<'_>) -> bool {
+    /// Moves the responses that are ready into the output, in order. Returns whether there were any.
+    fn collect_responses(&mut self, cx: &mut Context<'_>) -> bool {
         let mut progress = false;
         while self.output.unwritten.bytes < WRITE_MAX
             && let Some(slot) = self.slots.front_mut()
         {
             self.ready_bytes -= slot.ready_bytes();
-            let reply = match &mut slot.answer {
-                Answer::Now(reply) => std::mem::replace(reply, Reply::NoResponse),
-                Answer::Later(reply) => match reply.as_mut().poll(cx) {
+            let reply = match &mut slot.response {
+                ServiceResponse::Now(reply) => std::mem::replace(reply, Reply::NoResponse),
+                ServiceResponse::Later(reply) => match reply.as_mut().poll(cx) {
                     Poll::Ready(reply) => reply,
                     Poll::Pending => break,
                 },
@@ -252,7 +253,7 @@ impl ConnectionTask {
                     self.ready_bytes = 0;
                 }
             }
-            self.intake.answered(slot.share);
+            self.intake.responded(slot.share);
         }
         progress
     }
@@ -322,7 +323,7 @@ impl ConnectionTask {
         let is_large = (share.bytes > INLINE_MAX || share.cost > ORDINARY_MAX) && !self.shared.is_node(&header);
         let RequestHeader { api_key, mut api_version, correlation_id, client_id } = header;
         let arrival = env.mono();
-        let answer = if config.apis.contains(api_key, api_version) {
+        let response = if config.apis.contains(api_key, api_version) {
             counters.request(api_key, frame.len());
             env.charge_for(Work::Request, 0, frame.len());
             let context = RequestContext {
@@ -345,7 +346,7 @@ impl ConnectionTask {
             let range = config.apis.get(api_key).expect("the intake refuses all others than ApiVersions");
             Reply::Response(unsupported_version(range).into()).into()
         };
-        let slot = Slot { api_key, api_version, correlation_id, share, is_large, arrival, answer };
+        let slot = Slot { api_key, api_version, correlation_id, share, is_large, arrival, response };
         self.ready_bytes += slot.ready_bytes();
         self.has_unforeseen |= slot.ready_bytes() > 0 && !slot.is_foreseen();
         self.listings += usize::from(slot.is_listing());
@@ -410,13 +411,13 @@ impl ConnectionTask {
 }
 
 /// Calls the service on a thread for long computations.
-fn call_apart(shared: &Shared, context: RequestContext, frame: RequestFrame) -> Answer {
+fn call_apart(shared: &Shared, context: RequestContext, frame: RequestFrame) -> ServiceResponse {
     let env = shared.env.clone();
     let service = Arc::clone(&shared.service);
-    Answer::later(async move {
+    ServiceResponse::later(async move {
         match env.compute(move || service.call(context, frame)).await {
-            Answer::Now(reply) => reply,
-            Answer::Later(reply) => reply.await,
+            ServiceResponse::Now(reply) => reply,
+            ServiceResponse::Later(reply) => reply.await,
         }
     })
 }

@@ -91,7 +91,7 @@ pub(super) struct Intake {
     arrived: Option<Box<Request>>,
     /// The place in the queue of a pool.
     claim: Option<oneshot::Receiver<Lease>>,
-    /// The sums of the shares that were handed out and not [given back](Self::answered).
+    /// The sums of the shares that were handed out and not [given back](Self::responded).
     bytes: usize,
     cost: usize,
 }
@@ -118,7 +118,7 @@ impl Intake {
     }
 
     /// Takes back the share of a request.
-    pub fn answered(&mut self, share: Share) {
+    pub fn responded(&mut self, share: Share) {
         self.bytes -= share.bytes;
         self.cost -= share.cost;
     }

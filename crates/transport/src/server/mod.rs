@@ -1,13 +1,12 @@
-//! The end of a connection that answers requests.
+//! The end of a connection that responds to requests.
 //!
 //! [`serve`] runs one task for each listener and one for each connection. It calls [`Service::call`] for each request
-//! in the order of arrival. The call *starts* the work before it returns, and the answer that it returns only waits. So
-//! two requests of one connection take effect in their order though both are in flight, and their responses leave in
+//! in the order of arrival. The call *starts* the work before it returns, and the response that it returns only waits.
+//! So two requests of one connection take effect in their order though both are in flight, and their responses leave in
 //! that order too. Kafka processes one request of a connection at a time, which a client cannot distinguish from this.
 //!
 //! Invalid bytes from a peer end only that peer's connection, and a [`Budget`] bounds the memory of all of them.
 
-mod answer;
 mod budget;
 mod config;
 mod connection;
@@ -16,6 +15,7 @@ mod intake;
 mod latencies;
 mod output;
 mod quota;
+mod service;
 mod shared;
 mod stranger;
 
@@ -29,12 +29,14 @@ use protocol::{Monotonic, Str};
 use runtime::{Address, Env, Listener, Task, TaskHandle};
 use tokio::sync::{Semaphore, oneshot};
 
-pub use answer::{Answer, ConnectionId, Reply, RequestContext, RequestFrame, Service, response_body};
 pub use budget::{Budget, ENTRY_BYTES, Reservation};
 pub use config::ServerConfig;
 pub use counters::{Counters, RequestCounters};
 pub use latencies::{LATENCY_BUCKETS, Latencies, latency_bound};
 pub use quota::{Quota, TooMany};
+#[doc(hidden)]
+pub use service::ServiceResponse as Answer;
+pub use service::{ConnectionId, Reply, RequestContext, RequestFrame, Service, ServiceResponse, response_body};
 
 use self::quota::Taken;
 use self::shared::{Entry, Shared};
@@ -46,9 +48,9 @@ const ACCEPT_BACKOFF: Duration = Duration::from_millis(100);
 const BUSY_MAX: usize = 4;
 
 /// The least time between two warnings about too many connections.
-const TOO_MANY_TOLD: Duration = Duration::from_secs(60);
+const TOO_MANY_LOGGED: Duration = Duration::from_secs(60);
 
-/// Accepts connections and answers requests until [`Server::stop`]. The server continues if the handle is dropped.
+/// Accepts connections and responds to requests until [`Server::stop`]. The server continues if the handle is dropped.
 pub fn serve(env: &Env, listener: Listener, config: ServerConfig, service: Arc<dyn Service>) -> Server {
     serve_later(env, listener.local(), ready(Some(listener)), config, service)
 }
@@ -130,14 +132,14 @@ impl Server {
 }
 
 async fn accept(shared: Arc<Shared>, opening: impl Future<Output = Option<Listener>>, stopped: oneshot::Receiver<()>) {
-    let mut asked = pin!(async {
+    let mut requested = pin!(async {
         if stopped.await.is_err() {
             std::future::pending::<()>().await;
         }
     });
     let opened = tokio::select! {
         biased;
-        () = &mut asked => return,
+        () = &mut requested => return,
         opened = opening => opened,
     };
     let Some(mut listener) = opened else { return };
@@ -146,7 +148,7 @@ async fn accept(shared: Arc<Shared>, opening: impl Future<Output = Option<Listen
     loop {
         let accepted = tokio::select! {
             biased;
-            () = &mut asked => return,
+            () = &mut requested => return,
             accepted = listener.accept() => accepted,
         };
         match accepted {
@@ -168,7 +170,7 @@ async fn accept(shared: Arc<Shared>, opening: impl Future<Output = Option<Listen
 /// Counts the connections that were closed because there were too many.
 #[derive(Default)]
 struct Crowd {
-    told: Option<Monotonic>,
+    logged: Option<Monotonic>,
     since: u64,
 }
 
@@ -176,11 +178,11 @@ impl Crowd {
     fn closed(&mut self, shared: &Shared, peer: &Address, why: TooMany) {
         self.since += 1;
         let now = shared.env.mono();
-        if self.told.is_none_or(|told| now >= told + TOO_MANY_TOLD) {
+        if self.logged.is_none_or(|logged| now >= logged + TOO_MANY_LOGGED) {
             let listener = &shared.config.listener;
             let closed = self.since;
             tracing::warn!(%listener, %peer, %why, closed, "too many connections: closing new ones");
-            *self = Self { told: Some(now), since: 0 };
+            *self = Self { logged: Some(now), since: 0 };
         }
     }
 }

@@ -7,9 +7,9 @@ use std::task::Waker;
 use runtime::{Env, TaskHandle, lock};
 use tokio::sync::{Semaphore, oneshot};
 
-use super::answer::{ConnectionId, Service};
 use super::config::ServerConfig;
 use super::counters::Counters;
+use super::service::{ConnectionId, Service};
 use crate::header::RequestHeader;
 
 pub(super) struct Shared {

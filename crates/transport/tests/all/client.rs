@@ -14,7 +14,7 @@ use rand::RngExt;
 use runtime::Env;
 use transport::ApiRanges;
 use transport::client::{Channel, ChannelOptions, ClientOptions, Connection, Reason, RpcError};
-use transport::server::Answer;
+use transport::server::ServiceResponse;
 
 /// Options for a peer whose versions need no negotiation.
 fn known() -> ClientOptions {
@@ -32,8 +32,8 @@ fn topic(response: &MetadataResponse) -> String {
     response.topics[0].name.as_ref().unwrap().to_string()
 }
 
-/// The frame that answers a Metadata request with `topic`.
-fn metadata_answer(frame: &Chunks, topic: &str) -> Vec<u8> {
+/// The frame that responds to a Metadata request with `topic`.
+fn metadata_response(frame: &Chunks, topic: &str) -> Vec<u8> {
     let (header, _) = parsed(frame);
     let mut out = header.correlation_id.to_be_bytes().to_vec();
     if header.api_key.response_header_version(header.api_version) > 0 {
@@ -48,22 +48,22 @@ both_arms! {
         let gates = Gates::default();
         let server = start(&env, |_| (), gates.service()).await;
         let connection = Connection::open(&env, server.local().clone(), &known()).await.unwrap();
-        let answers: Vec<_> = ["a", "b", "c"].map(|topic| connection.send(&ask(topic))).into();
+        let responses: Vec<_> = ["a", "b", "c"].map(|topic| connection.send(&ask(topic))).into();
         gates.seen_at_least(&env, 3).await;
         for topic in ["c", "a", "b"] {
             gates.open(topic);
         }
-        for (answer, expected) in answers.into_iter().zip(["a", "b", "c"]) {
-            assert_eq!(topic(&answer.await.unwrap()), expected);
+        for (response, expected) in responses.into_iter().zip(["a", "b", "c"]) {
+            assert_eq!(topic(&response.await.unwrap()), expected);
         }
     }
 
     async fn versions_are_asked_for_and_stepped_down_to(env) {
-        let asked = Arc::new(Mutex::new(Vec::new()));
+        let requested = Arc::new(Mutex::new(Vec::new()));
         let service = {
-            let asked = Arc::clone(&asked);
+            let requested = Arc::clone(&requested);
             move |context: transport::server::RequestContext, request: transport::server::RequestFrame| {
-                asked.lock().unwrap().push((context.api_key, context.api_version));
+                requested.lock().unwrap().push((context.api_key, context.api_version));
                 if context.api_key == ApiKey::Metadata {
                     return echo(context, request);
                 }
@@ -77,7 +77,7 @@ both_arms! {
                         ..Default::default()
                     })
                     .into();
-                context.answer(&ApiVersionsResponse { api_keys, ..Default::default() })
+                context.respond(&ApiVersionsResponse { api_keys, ..Default::default() })
             }
         };
         let server = start(&env, |config| config.apis.set(ApiKey::ApiVersions.code(), (0, 2)), service).await;
@@ -85,7 +85,7 @@ both_arms! {
             Connection::open(&env, server.local().clone(), &ClientOptions::new("test")).await.unwrap();
         assert_eq!(connection.peer_range(ApiKey::Metadata), Some((0, 5)));
         assert_eq!(topic(&connection.send(&ask("a")).await.unwrap()), "a");
-        assert_eq!(*asked.lock().unwrap(), [(ApiKey::ApiVersions, 2), (ApiKey::Metadata, 5)]);
+        assert_eq!(*requested.lock().unwrap(), [(ApiKey::ApiVersions, 2), (ApiKey::Metadata, 5)]);
 
         let refused = connection.send(&ProduceRequest::default()).await.unwrap_err();
         assert!(matches!(refused, RpcError::UnsupportedVersion { api: ApiKey::Produce, theirs: None, .. }), "{refused}");
@@ -140,7 +140,7 @@ both_arms! {
         let second = connection.send(&ask("b"));
         for topic in ["a", "b"] {
             let frame = peer.frame().await.unwrap();
-            peer.write(metadata_answer(&frame, topic)).await;
+            peer.write(metadata_response(&frame, topic)).await;
         }
         assert_eq!(topic(&second.await.unwrap()), "b");
     }
@@ -149,9 +149,9 @@ both_arms! {
         let (connection, mut peer) = by_hand(&env, &known()).await;
         let first = connection.send(&ask("a"));
         let frame = peer.frame().await.unwrap();
-        let mut answer = metadata_answer(&frame, "a");
-        answer[7] ^= 1;
-        peer.write(answer).await;
+        let mut response = metadata_response(&frame, "a");
+        response[7] ^= 1;
+        peer.write(response).await;
         assert!(matches!(first.await, Err(RpcError::Lost(Reason::Correlation { expected: 0, got: 1 }))));
 
         let (connection, mut peer) = by_hand(&env, &known()).await;
@@ -170,9 +170,9 @@ both_arms! {
         let mut random = env.rng("garbage");
         for _ in 0..25 {
             let (connection, mut peer) = by_hand(&env, &options).await;
-            let answers: Vec<_> = ["a", "b"].map(|topic| connection.send(&ask(topic))).into();
+            let responses: Vec<_> = ["a", "b"].map(|topic| connection.send(&ask(topic))).into();
             let frame = peer.frame().await.unwrap();
-            let mut bytes = metadata_answer(&frame, "a");
+            let mut bytes = metadata_response(&frame, "a");
             for _ in 0..random.random_range(1..4) {
                 let at = random.random_range(0..bytes.len());
                 bytes[at] = random.random();
@@ -180,8 +180,8 @@ both_arms! {
             bytes.truncate(random.random_range(0..=bytes.len()));
             // The connection may be closed already, and then the bytes are lost.
             peer.stream.writer.write_chunks(bytes.into()).await.ok();
-            for answer in answers {
-                answer.await.ok();
+            for response in responses {
+                response.await.ok();
             }
         }
     }
@@ -190,10 +190,10 @@ both_arms! {
         let (connection, mut peer) = by_hand(&env, &known()).await;
         let (first, second) = (connection.send(&ask("a")), connection.send(&ask("b")));
         let frame = peer.frame().await.unwrap();
-        let whole = metadata_answer(&frame, "a");
+        let whole = metadata_response(&frame, "a");
         peer.write(framed(&whole[4..whole.len() - 3])).await;
         let frame = peer.frame().await.unwrap();
-        peer.write(metadata_answer(&frame, "b")).await;
+        peer.write(metadata_response(&frame, "b")).await;
         assert!(matches!(first.await, Err(RpcError::Decode(_))));
         assert_eq!(topic(&second.await.unwrap()), "b");
     }
@@ -203,7 +203,7 @@ both_arms! {
             let request: ProduceRequest = request.decode(context.api_version).unwrap();
             let records = request.topic_data[0].partition_data[0].records.as_ref().unwrap();
             let sum: u64 = records.iter().flat_map(|piece| piece.iter()).map(|byte| u64::from(*byte)).sum();
-            context.answer(&ProduceResponse { throttle_time_ms: i32::try_from(sum).unwrap(), ..Default::default() })
+            context.respond(&ProduceResponse { throttle_time_ms: i32::try_from(sum).unwrap(), ..Default::default() })
         };
         let server = start(&env, |_| (), service).await;
         let connection = Connection::open(&env, server.local().clone(), &known()).await.unwrap();
@@ -226,7 +226,7 @@ both_arms! {
                     assert!(frame.iter().any(|whole| whole.start <= part.start && part.end <= whole.end), "copied");
                 }
                 *received.lock().unwrap() = records;
-                context.answer(&ProduceResponse::default())
+                context.respond(&ProduceResponse::default())
             }
         };
         let server = start(&env, |_| (), service).await;
@@ -250,7 +250,7 @@ both_arms! {
             let calls = Arc::clone(&calls);
             move |context: transport::server::RequestContext, request| {
                 calls.lock().unwrap().push(context.api_key);
-                if context.api_key == ApiKey::Produce { Answer::NO_RESPONSE } else { echo(context, request) }
+                if context.api_key == ApiKey::Produce { ServiceResponse::NO_RESPONSE } else { echo(context, request) }
             }
         };
         let server = start(&env, |_| (), service).await;
@@ -272,9 +272,9 @@ both_arms! {
     async fn the_last_handle_dropped_still_lets_answers_in(env) {
         let server = start(&env, |_| (), echo).await;
         let connection = Connection::open(&env, server.local().clone(), &known()).await.unwrap();
-        let answer = connection.send(&ask("a"));
+        let response = connection.send(&ask("a"));
         drop(connection);
-        assert_eq!(topic(&answer.await.unwrap()), "a");
+        assert_eq!(topic(&response.await.unwrap()), "a");
         while server.counters().connections() > 0 {
             env.sleep(Duration::from_millis(1)).await;
         }

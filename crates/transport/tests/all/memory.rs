@@ -10,7 +10,7 @@ use protocol::ApiKey;
 use protocol::messages::MetadataRequest;
 use protocol::messages::metadata_request::MetadataRequestTopic;
 use runtime::Env;
-use transport::server::{Answer, Budget, Quota, Reply, RequestContext, RequestFrame, Server};
+use transport::server::{Budget, Quota, Reply, RequestContext, RequestFrame, Server, ServiceResponse};
 
 use crate::both_arms;
 use crate::common::*;
@@ -22,7 +22,7 @@ const MOMENT: Duration = Duration::from_millis(500);
 async fn limited(
     env: &Env,
     (requests, responses): (usize, usize),
-    service: impl Fn(RequestContext, RequestFrame) -> Answer + Send + Sync + 'static,
+    service: impl Fn(RequestContext, RequestFrame) -> ServiceResponse + Send + Sync + 'static,
 ) -> Server {
     let quota = Quota::new(usize::MAX, usize::MAX).with_budget(Arc::new(Budget::new(requests, responses)));
     start(env, |config| config.quota = Arc::new(quota), service).await
@@ -88,7 +88,7 @@ fn a_slow_sender_keeps_memory_that_nobody_needs() {
 #[test]
 fn others_wait_for_a_steady_sender_but_not_for_a_trickle() {
     // Ten chunks a second: 20 kB/s and 10 kB/s.
-    for (chunk, answer, refused) in [(2000, Some(1), 0), (1000, None, 1)] {
+    for (chunk, response, refused) in [(2000, Some(1), 0), (1000, None, 1)] {
         in_the_world(|env| async move {
             let server = limited(&env, (3 * MIB, 200 * MIB), echo).await;
             let mut rest = padded(1, "a", 600_000);
@@ -104,7 +104,7 @@ fn others_wait_for_a_steady_sender_but_not_for_a_trickle() {
                 }
                 env.sleep(MOMENT / 5).await;
             }
-            assert_eq!((slow.correlation().await, behind.correlation().await), (answer, Some(2)));
+            assert_eq!((slow.correlation().await, behind.correlation().await), (response, Some(2)));
             assert_eq!(server.counters().connections_refused(), refused);
         });
     }
@@ -189,12 +189,12 @@ both_arms! {
 
     async fn requests_with_too_many_entries_or_too_much_text_are_refused(env) {
         let server = start(&env, |_| (), echo).await;
-        for (count, answer) in [(100_000, Some(1)), (100_001, None)] {
+        for (count, response) in [(100_000, Some(1)), (100_001, None)] {
             let topics = vec![MetadataRequestTopic { name: Some("topic".into()), ..Default::default() }; count];
             let body = encoded(&MetadataRequest { topics: Some(topics), ..Default::default() }, 1);
             let mut peer = Raw::connect(&env, server.local()).await;
             peer.write(request(ApiKey::Metadata, 1, 1, &body)).await;
-            assert_eq!(peer.correlation().await, answer);
+            assert_eq!(peer.correlation().await, response);
         }
         let mut peer = Raw::connect(&env, server.local()).await;
         peer.write(padded(1, "a", 16 * MIB).slice(..2000)).await;

@@ -9,7 +9,7 @@ use crate::common::*;
 use protocol::messages::{MetadataRequest, MetadataResponse};
 use protocol::{ApiKey, ErrorCode};
 use rand::RngExt;
-use transport::server::{Answer, Quota, Reply};
+use transport::server::{Quota, Reply, ServiceResponse};
 
 const SOON: Duration = Duration::from_secs(10);
 
@@ -21,7 +21,7 @@ fn file_parts_keep_their_place_in_pipelined_responses() {
         let file = disk.open("log", runtime::OpenMode::CreateNew).await.unwrap();
         let bytes: Vec<u8> = (0..5_000_000_u32).map(|at| (at % 251) as u8).collect();
         disk.append(&file, bytes.clone().into()).await.unwrap();
-        let answer = move |_, _| {
+        let response = move |_, _| {
             let mut body = protocol::Chunks::from(b"before".to_vec());
             for (at, len) in [(0, 3_000_000), (3_000_000, 2_000_000)] {
                 body.push_file(disk.0.part(&file, at, len).expect("just written, so in the page cache"));
@@ -29,7 +29,7 @@ fn file_parts_keep_their_place_in_pipelined_responses() {
             }
             Reply::Response(body).into()
         };
-        let server = start(&env, |_| (), answer).await;
+        let server = start(&env, |_| (), response).await;
         let mut peer = Raw::connect(&env, server.local()).await;
         peer.write([metadata(1, "a"), metadata(2, "b"), metadata(3, "c")].concat()).await;
         let expected = [b"before", &bytes[..3_000_000], b"behind", &bytes[3_000_000..], b"behind"].concat();
@@ -139,8 +139,8 @@ both_arms! {
         for byte in metadata(5, &topic) {
             peer.write(vec![byte]).await;
         }
-        let answer = peer.frame().await.unwrap().to_vec();
-        assert!(String::from_utf8_lossy(&answer).contains(&topic));
+        let response = peer.frame().await.unwrap().to_vec();
+        assert!(String::from_utf8_lossy(&response).contains(&topic));
     }
 
     async fn the_pipeline_is_bounded_in_requests(env) {
@@ -173,7 +173,7 @@ both_arms! {
             let calls = Arc::clone(&calls);
             move |_, _| {
                 calls.fetch_add(1, Ordering::SeqCst);
-                Answer::Now(Reply::Response(body.clone().into()))
+                ServiceResponse::Now(Reply::Response(body.clone().into()))
             }
         };
         let server = start(&env, |config| config.requests_in_flight_max = 4, service).await;
@@ -193,8 +193,8 @@ both_arms! {
     async fn a_close_waits_for_earlier_responses(env) {
         let service = |context: transport::server::RequestContext, request: transport::server::RequestFrame| {
             match &*asked(&request, context.api_version) {
-                "silent" => Answer::NO_RESPONSE,
-                "close" => Answer::later(async { Reply::Close }),
+                "silent" => ServiceResponse::NO_RESPONSE,
+                "close" => ServiceResponse::later(async { Reply::Close }),
                 _ => echo(context, request),
             }
         };
@@ -304,12 +304,12 @@ both_arms! {
     }
 }
 
-/// Answers requests that can be decoded, and closes the connection for others.
-fn lenient(context: transport::server::RequestContext, request: transport::server::RequestFrame) -> Answer {
+/// Responds to requests that can be decoded, and closes the connection for others.
+fn lenient(context: transport::server::RequestContext, request: transport::server::RequestFrame) -> ServiceResponse {
     if context.api_key == ApiKey::Metadata && request.decode::<MetadataRequest>(context.api_version).is_ok() {
-        return context.answer(&MetadataResponse::default());
+        return context.respond(&MetadataResponse::default());
     }
-    Answer::CLOSE
+    ServiceResponse::CLOSE
 }
 
 /// Random bytes that may begin with a valid request.
@@ -329,13 +329,16 @@ fn garbage(random: &mut impl RngExt) -> Vec<u8> {
     bytes
 }
 
-/// Answers after a short wait, and counts the most requests in flight.
+/// Responds after a short wait, and counts the most requests in flight.
 fn counting(
     env: &runtime::Env,
     most: &Arc<AtomicUsize>,
     now: &Arc<AtomicUsize>,
-) -> impl Fn(transport::server::RequestContext, transport::server::RequestFrame) -> Answer + Send + Sync + 'static + use<>
-{
+) -> impl Fn(transport::server::RequestContext, transport::server::RequestFrame) -> ServiceResponse
++ Send
++ Sync
++ 'static
++ use<> {
     let env = env.clone();
     let most = Arc::clone(most);
     let now = Arc::clone(now);
@@ -344,7 +347,7 @@ fn counting(
         let topic = asked(&request, context.api_version);
         let env = env.clone();
         let now = Arc::clone(&now);
-        Answer::later(async move {
+        ServiceResponse::later(async move {
             env.sleep(Duration::from_millis(1)).await;
             now.fetch_sub(1, Ordering::SeqCst);
             context.reply(&told(topic))

@@ -15,7 +15,7 @@ use crate::inner::{Garbage, Inner};
 use crate::words::Kind;
 use crate::world::World;
 
-/// The most bytes of a sync for which its task pays. Another thread does a real sync, so a long one stops no task.
+/// The most bytes of an fsync for which its task pays. Another thread does a real fsync, so a long one stops no task.
 const SYNC_CHARGED: u64 = 1 << 20;
 
 /// The handle in [`OpenFile::raw`].
@@ -205,7 +205,7 @@ impl Inner {
         }
         if hit {
             let path = file.as_ref().map_or_else(|| Arc::from("the directory"), |(open, _)| Arc::clone(&open.path));
-            self.tell_hits(disk, &path, result.as_ref().err());
+            self.report_hits(disk, &path, result.as_ref().err());
         }
         let host = disk.host;
         let start = disk.start;
@@ -246,17 +246,17 @@ impl Inner {
         ends + spent
     }
 
-    /// Counts the effects of faults on an operation, and reports failed operations and spoilt bytes as observations.
-    fn tell_hits(&mut self, disk: &SimDisk, path: &str, error: Option<&io::Error>) {
+    /// Counts the effects of faults on an operation, and reports failed operations and corrupted bytes as observations.
+    fn report_hits(&mut self, disk: &SimDisk, path: &str, error: Option<&io::Error>) {
         for fault in self.count_hits(disk.host) {
             let word = self.faults.word(fault);
             let device = self.device_mut(disk.host, &disk.device);
             // A full disk is reported once for each process, because it makes all further writes fail.
-            let told =
-                word == "disk_full" && device.full_told.replace((disk.start, fault)) == Some((disk.start, fault));
-            if (error.is_some() && !told) || word == "misdirected_write" {
+            let reported =
+                word == "disk_full" && device.full_reported.replace((disk.start, fault)) == Some((disk.start, fault));
+            if (error.is_some() && !reported) || word == "misdirected_write" {
                 let error = error.is_some();
-                // A misdirected sector spoils two files: the one that lacks it, and the one that received it.
+                // A misdirected sector corrupts two files: the one that lacks it, and the one that received it.
                 let struck = std::mem::take(&mut device.struck);
                 let named = device.names.files().filter(|(_, id)| struck.contains(id));
                 let victims = named.map(|(victim, _)| victim.to_owned()).filter(|victim| victim != path);

@@ -39,7 +39,7 @@ pub(crate) struct Device {
     pub next_ticket: u64,
     /// Handles with an older number belong to a process that has ended.
     pub handles: u32,
-    /// Syncs with an older number were submitted before a power loss and have no effect.
+    /// Fsyncs with an older number were submitted before a power loss and have no effect.
     pub boot: u32,
     /// When the last operation on names completes.
     pub names_done: u64,
@@ -55,8 +55,8 @@ pub(crate) struct Device {
     /// Operations that do not complete while the disk is stalled, in order.
     pub held: VecDeque<Box<DiskEvent>>,
     /// The process and the fault for which a full disk was last reported.
-    pub full_told: Option<(u32, FaultId)>,
-    /// Names that are gone although a sync had called them durable, with the word of the fault.
+    pub full_reported: Option<(u32, FaultId)>,
+    /// Names that are gone although an fsync had called them durable, with the word of the fault.
     pub vanished: Vec<(String, &'static str)>,
 }
 
@@ -78,7 +78,7 @@ impl Device {
             hits: Vec::new(),
             struck: Vec::new(),
             held: VecDeque::new(),
-            full_told: None,
+            full_reported: None,
             vanished: Vec::new(),
         }
     }
@@ -159,7 +159,7 @@ impl Device {
         Ok(id)
     }
 
-    /// Changes names in one step. A sync of their directories makes the change durable.
+    /// Changes names in one step. An fsync of their directories makes the change durable.
     pub fn change(&mut self, now: u64, changes: Vec<(String, Option<Node>)>) {
         let op = self.names.change(now, changes);
         let mut gained = Vec::new();
@@ -250,7 +250,7 @@ impl Device {
         (time, slowed_by)
     }
 
-    /// How many times as long faults make the work of the drive, and a sync. The drive itself is slower only by a
+    /// How many times as long faults make the work of the drive, and an fsync. The drive itself is slower only by a
     /// factor that several kinds of operations share; a fault that gives each a time delays them without a queue.
     pub fn slower(&self) -> (f64, f64) {
         let DiskProfile { read, write, sync } = self.profile;
@@ -296,16 +296,16 @@ impl Device {
         names.files().map(|(path, id)| (path.to_owned(), read(id).unwrap_or_default())).collect()
     }
 
-    /// The bytes that faults have spoilt and that have not been written again.
+    /// The bytes that faults have corrupted and that have not been written again.
     pub fn damage(&self) -> Vec<Damage> {
         let of =
             |path: &str, &(from, to, word): &(u64, u64, &'static str)| Damage { path: path.to_owned(), from, to, word };
-        let spoilt = self.names.files().flat_map(|(path, id)| {
+        let corrupted = self.names.files().flat_map(|(path, id)| {
             let damage = self.files.get(&id).map_or(&[][..], |file| &file.damage);
             damage.iter().map(move |damage| of(path, damage))
         });
         let vanished = self.vanished.iter().map(|(path, word)| of(path, &(0, u64::MAX, word)));
-        spoilt.chain(vanished).collect()
+        corrupted.chain(vanished).collect()
     }
 
     /// Marks the damage of another disk, of which this one is a copy.

@@ -12,7 +12,7 @@ pub(crate) struct DiskEvent {
     pub start: u32,
     pub device: Arc<str>,
     pub boot: u32,
-    /// For a sync, what it covers and whether that becomes durable.
+    /// For an fsync, what it covers and whether that becomes durable.
     pub syncs: Option<(Synced, Fate)>,
     /// The operation's code in the trace.
     pub code: u8,
@@ -27,18 +27,18 @@ impl std::fmt::Debug for DiskEvent {
     }
 }
 
-/// What a sync covers: a file or the names, each with the number of the sync.
+/// What an fsync covers: a file or the names, each with the number of the fsync.
 #[derive(Clone, Copy)]
 pub(crate) enum Synced {
     File(u64, u64),
     Names(u64),
 }
 
-/// The effect of a sync on what it covers.
+/// The effect of an fsync on what it covers.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Fate {
     Durable,
-    /// `fsync_lie`: the sync succeeds and makes nothing durable.
+    /// `fsync_lie`: the fsync succeeds and makes nothing durable.
     Lied(FaultId),
     /// `fsync_error`: the dirty pages are dropped. If they are evicted too, the file reads as it did before the writes.
     Failed {

@@ -1,9 +1,9 @@
 //! One file: its content in the page cache, and the way back to its durable content.
 //!
 //! The content is stored once, as it is in the page cache. A [`Layer`] has what a power loss needs to undo the writes
-//! between two syncs: their positions, and the bytes that they replaced. An append replaces nothing, so an unsynced log
-//! needs no second copy. The pages that a failed sync dropped ([`Lost`]) are below all layers: the page cache shows
-//! them, and no later sync writes them.
+//! between two fsyncs: their positions, and the bytes that they replaced. An append replaces nothing, so an unsynced
+//! log needs no second copy. The pages that a failed fsync dropped ([`Lost`]) are below all layers: the page cache
+//! shows them, and no later fsync writes them.
 
 use std::collections::VecDeque;
 
@@ -18,10 +18,10 @@ pub(crate) const PAGE: u64 = 4096;
 pub(crate) struct File {
     pub content: Extents,
     pub len: u64,
-    /// The writes that are not durable, with the oldest first. All layers but the last are sealed, since their sync is
+    /// The writes that are not durable, with the oldest first. All layers but the last are sealed, since their fsync is
     /// in progress.
     pub layers: VecDeque<Layer>,
-    /// The pages that a failed sync dropped and that have not been written again.
+    /// The pages that a failed fsync dropped and that have not been written again.
     pub lost: Option<Lost>,
     /// Bytes that differ from what was written and called durable, with the word of the fault that caused it.
     pub damage: Vec<(u64, u64, &'static str)>,
@@ -33,12 +33,12 @@ pub(crate) struct File {
     pub last_done: u64,
 }
 
-/// The writes between two syncs.
+/// The writes between two fsyncs.
 #[derive(Clone)]
 pub(crate) struct Layer {
-    /// The number of the sync that makes it durable.
+    /// The number of the fsync that makes it durable.
     pub ticket: Option<u64>,
-    /// Whether a lying sync has called it durable.
+    /// Whether a lying fsync has called it durable.
     pub claimed: bool,
     pub len_before: u64,
     pub dirty: Ranges,
@@ -55,7 +55,7 @@ impl Layer {
     }
 }
 
-/// Pages that the kernel takes for clean although their sync has failed. If a page is written again, the whole page is
+/// Pages that the kernel takes for clean although their fsync has failed. If a page is written again, the whole page is
 /// dirty again.
 #[derive(Clone, Default)]
 pub(crate) struct Lost {
@@ -73,7 +73,7 @@ impl File {
             return;
         }
         self.dirty(at, end);
-        // If a process writes back spoilt bytes that it has read, they remain spoilt.
+        // If a process writes back corrupted bytes that it has read, they remain corrupted.
         let kept: Vec<_> =
             self.damage.iter().filter(|(from, to, _)| self.repeats(at, &data, *from, *to)).copied().collect();
         let mut place = at;
@@ -142,7 +142,7 @@ impl File {
         });
     }
 
-    /// Seals the present writes, because a sync of them was submitted.
+    /// Seals the present writes, because an fsync of them was submitted.
     pub fn seal(&mut self, ticket: u64) {
         if let Some(layer) = self.layers.back_mut()
             && layer.ticket.is_none()
@@ -151,7 +151,7 @@ impl File {
         }
     }
 
-    /// Makes durable what a completed sync covers.
+    /// Makes durable what a completed fsync covers.
     pub fn complete_sync(&mut self, ticket: u64) {
         while self.layers.front().and_then(|layer| layer.ticket).is_some_and(|sealed| sealed <= ticket) {
             self.layers.pop_front();
@@ -169,7 +169,7 @@ impl File {
         }
     }
 
-    /// Notes that a lying sync has called the writes durable that it covers. Returns whether there were any.
+    /// Notes that a lying fsync has called the writes durable that it covers. Returns whether there were any.
     pub fn complete_lying_sync(&mut self, ticket: u64) -> bool {
         let mut claimed = false;
         for layer in self.layers.iter_mut().filter(|layer| layer.ticket.is_some_and(|sealed| sealed <= ticket)) {
@@ -179,8 +179,8 @@ impl File {
         claimed
     }
 
-    /// Drops the dirty pages of a failed sync; they now count as clean. If they are `evicted`, the file reads as it did
-    /// before the writes, otherwise as it was written until the page cache is lost. Linux does one or the other,
+    /// Drops the dirty pages of a failed fsync; they now count as clean. If they are `evicted`, the file reads as it
+    /// did before the writes, otherwise as it was written until the page cache is lost. Linux does one or the other,
     /// depending on the file system (Rebello et al., "Can Applications Recover from fsync Failures?", ATC 2020).
     /// Returns whether there were any.
     pub fn fail_sync(&mut self, ticket: u64, evicted: bool) -> bool {
@@ -209,7 +209,7 @@ impl File {
             for (from, to) in lost.pages.take(0, u64::MAX) {
                 self.content.cut(from, to);
                 self.content.overlay(lost.covered.copy(from, to));
-                // A later sync that had nothing to write may have called pages of an earlier one durable.
+                // A later fsync that had nothing to write may have called pages of an earlier one durable.
                 self.mark_damaged(from, to, "fsync_error");
             }
             self.content.cut(self.len, u64::MAX);

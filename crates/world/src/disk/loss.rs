@@ -24,7 +24,7 @@ pub struct FileLoss {
     pub durable_len: u64,
     /// Its length in the page cache before.
     pub written_len: u64,
-    /// Its length now; `None` if the file is gone because its name had never been synced.
+    /// Its length now; `None` if the file is gone because its name had never been fsynced.
     pub kept_len: Option<u64>,
     /// The lowest position whose last write was lost; `None` if nothing was lost.
     pub first_lost: Option<u64>,
@@ -34,7 +34,7 @@ pub struct FileLoss {
     pub pages_old: u64,
     /// The number of pages that are torn now.
     pub pages_torn: u64,
-    /// The lowest lost position that a lying sync had called durable (`fsync_lie`).
+    /// The lowest lost position that a lying fsync had called durable (`fsync_lie`).
     pub first_claimed: Option<u64>,
     /// The number of zeros at its end (`zero_tail`).
     pub zeros: u64,

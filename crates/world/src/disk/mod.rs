@@ -1,8 +1,8 @@
 //! Disks of simulated hosts, with a page cache above the durable content.
 //!
 //! A [`device::Device`] has [`names`] and files. An operation changes the page cache when it is submitted, and
-//! completes later. Operations on one file complete in order. A sync makes durable what was submitted before it, at the
-//! moment when it completes. The end of a process loses nothing. [`power`] has the effects of a power loss, and
+//! completes later. Operations on one file complete in order. An fsync makes durable what was submitted before it, at
+//! the moment when it completes. The end of a process loses nothing. [`power`] has the effects of a power loss, and
 //! [`trouble`] those of faults on operations.
 //!
 //! Files share a queue and a bandwidth only if their host is on a machine with a drive (`hardware`).

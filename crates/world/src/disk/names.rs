@@ -1,6 +1,6 @@
 //! The names on a disk, and which of them are durable.
 //!
-//! Each change is atomic, as on a journaling file system: a rename happens as a whole or not at all. A sync of a
+//! Each change is atomic, as on a journaling file system: a rename happens as a whole or not at all. An fsync of a
 //! directory makes the changes to that directory durable, and the changes on which these depend. All other changes
 //! become durable by themselves after [`WRITE_BACK`].
 
@@ -9,7 +9,7 @@ use std::io;
 
 use runtime::DirEntry;
 
-/// The age at which changes become durable without a sync, in ns.
+/// The age at which changes become durable without an fsync, in ns.
 pub(crate) const WRITE_BACK: u64 = 30_000_000_000;
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -25,9 +25,9 @@ pub(crate) struct Names {
     /// The changes that are not durable, by number, with the oldest first.
     pending: BTreeMap<u64, Change>,
     next_change: u64,
-    /// The pending changes that no sync covers, by directory.
+    /// The pending changes that no fsync covers, by directory.
     unsealed: BTreeMap<String, BTreeSet<u64>>,
-    /// The pending changes that a sync covers, by the number of that sync.
+    /// The pending changes that an fsync covers, by the number of that fsync.
     sealed: BTreeMap<u64, Vec<u64>>,
 }
 
@@ -35,9 +35,9 @@ pub(crate) struct Names {
 struct Change {
     at: u64,
     paths: Vec<Renamed>,
-    /// The number of the sync that makes it durable.
+    /// The number of the fsync that makes it durable.
     ticket: Option<u64>,
-    /// Whether a lying sync has called it durable.
+    /// Whether a lying fsync has called it durable.
     claimed: bool,
 }
 
@@ -209,7 +209,7 @@ impl Names {
         range.take_while(move |(path, _)| path.starts_with(&prefix)).map(|(path, node)| (path.as_str(), *node))
     }
 
-    /// Seals the changes to the directory `path` and those on which they depend, because a sync of it was submitted.
+    /// Seals the changes to the directory `path` and those on which they depend, because an fsync of it was submitted.
     pub fn seal(&mut self, path: &str, ticket: u64) -> io::Result<()> {
         match self.get(path)? {
             Some(Node::Dir) => {}
@@ -217,7 +217,7 @@ impl Names {
             None => return Err(io::ErrorKind::NotFound.into()),
         }
         // The search goes from the newest change to the oldest, because a change depends only on older ones. If an
-        // earlier sync covers a change, it also covers everything on which that change depends.
+        // earlier fsync covers a change, it also covers everything on which that change depends.
         let mut reached = self.unsealed.get(path).cloned().unwrap_or_default();
         // Each directory is searched once, at the newest change that leads to it.
         let mut met = BTreeSet::from([path.to_owned()]);
@@ -236,7 +236,7 @@ impl Names {
         Ok(())
     }
 
-    /// Makes durable what a completed sync covers. Returns the files that were kept for these changes.
+    /// Makes durable what a completed fsync covers. Returns the files that were kept for these changes.
     pub fn complete_sync(&mut self, ticket: u64) -> Vec<u64> {
         let later = self.sealed.split_off(&(ticket + 1));
         let mut numbers: Vec<u64> = std::mem::replace(&mut self.sealed, later).into_values().flatten().collect();
@@ -308,7 +308,7 @@ impl Names {
         renames.flat_map(|change| &change.paths).filter(|renamed| renamed.added).map(|renamed| renamed.path.as_str())
     }
 
-    /// Notes that a lying sync has called the changes durable that it covers. Returns whether there were any.
+    /// Notes that a lying fsync has called the changes durable that it covers. Returns whether there were any.
     pub fn complete_lying_sync(&mut self, ticket: u64) -> bool {
         let mut claimed = false;
         for number in self.sealed.range(..=ticket).flat_map(|(_, numbers)| numbers) {
@@ -365,6 +365,6 @@ pub(crate) struct Undone {
     pub kept: Vec<u64>,
     /// The restored paths.
     pub paths: Vec<String>,
-    /// The restored paths whose change a sync had called durable.
+    /// The restored paths whose change an fsync had called durable.
     pub claimed: Vec<String>,
 }

@@ -1,6 +1,6 @@
 //! The effect of a power loss on a disk.
 //!
-//! Synced data remain. Each other page of 4 KiB is old, new, or torn at the units that a drive writes as a whole. An
+//! Fsynced data remain. Each other page of 4 KiB is old, new, or torn at the units that a drive writes as a whole. An
 //! unsynced length is the old or the new one. Unsynced changes of names are undone from one of them on.
 
 use std::sync::Arc;
@@ -111,7 +111,7 @@ struct Pages {
     old: u64,
     torn: u64,
     first_lost: Option<u64>,
-    /// Whether a sync had called durable what is being undone.
+    /// Whether an fsync had called durable what is being undone.
     claimed: bool,
     first_claimed: Option<u64>,
 }

@@ -17,12 +17,12 @@ pub struct DiskProfile {
     pub read: Duration,
     /// The time of a write to the page cache, or of a change of names.
     pub write: Duration,
-    /// The time of a sync of a file or directory.
+    /// The time of an fsync of a file or directory.
     pub sync: Duration,
 }
 
 impl Default for DiskProfile {
-    /// The profile `ideal`. Reads and writes are as fast as a page cache, and a sync as fast as a drive whose cache
+    /// The profile `ideal`. Reads and writes are as fast as a page cache, and an fsync as fast as a drive whose cache
     /// survives a power loss.
     fn default() -> Self {
         Self { read: Duration::from_micros(5), write: Duration::from_micros(5), sync: Duration::from_micros(100) }

@@ -27,9 +27,9 @@ pub(crate) enum Harm {
     ReadError(Which),
     /// Writes and cuts fail.
     WriteError(Which),
-    /// Syncs fail.
+    /// Fsyncs fail.
     SyncError(Which),
-    /// Syncs succeed and have no effect.
+    /// Fsyncs succeed and have no effect.
     SyncLie,
     /// The disk can hold only this many bytes.
     Full(u64),
@@ -79,7 +79,7 @@ impl Troubles {
         self.find(|harm| harm == Harm::Stall)
     }
 
-    /// The fault that makes syncs lie.
+    /// The fault that makes fsyncs lie.
     pub fn lies(&self) -> Option<FaultId> {
         self.find(|harm| harm == Harm::SyncLie)
     }

@@ -1,4 +1,4 @@
-//! Writes and syncs of a device with the effects of faults, and faults that change bytes at rest.
+//! Writes and fsyncs of a device with the effects of faults, and faults that change bytes at rest.
 
 use std::io;
 
@@ -123,7 +123,7 @@ impl Device {
         hit
     }
 
-    /// Submits a sync. Returns its result and the effect that it will have on completion.
+    /// Submits an fsync. Returns its result and the effect that it will have on completion.
     pub fn sync(&mut self) -> (Fate, DiskResult) {
         if let Err(error) = self.check_faults(Cost::Sync) {
             let evicted = below(&mut self.rng, 2) == 0;
@@ -133,7 +133,7 @@ impl Device {
         (fate, Ok(DiskOutput::Done))
     }
 
-    /// Applies the effect of a completed sync.
+    /// Applies the effect of a completed fsync.
     pub fn complete_sync(&mut self, what: Synced, fate: Fate) {
         match (what, fate) {
             (Synced::File(id, ticket), fate) => {
@@ -151,7 +151,7 @@ impl Device {
             (Synced::Names(ticket), Fate::Lied(fault)) => {
                 self.hits.extend(self.names.complete_lying_sync(ticket).then_some(fault))
             }
-            // The next sync writes the journal.
+            // The next fsync writes the journal.
             (Synced::Names(_), Fate::Failed { .. }) => {}
         }
     }

@@ -16,7 +16,7 @@ pub enum DiskFault {
         read: Option<Duration>,
         /// The time of a write.
         write: Option<Duration>,
-        /// The time of a sync.
+        /// The time of an fsync.
         fsync: Option<Duration>,
         /// A factor for all times.
         x: u32,
@@ -27,15 +27,15 @@ pub enum DiskFault {
     ReadError { disk: Drive, which: Which },
     /// `write_error`: writes and cuts of files fail with EIO and change nothing.
     WriteError { disk: Drive, which: Which },
-    /// `fsync_error`: syncs fail with EIO. The data that they cover are not on the medium, but their pages count as
-    /// clean, so the next sync succeeds without writing them. At random, the file reads as it was written until the
+    /// `fsync_error`: fsyncs fail with EIO. The data that they cover are not on the medium, but their pages count as
+    /// clean, so the next fsync succeeds without writing them. At random, the file reads as it was written until the
     /// page cache is lost, or as it was before.
     SyncError {
         disk: Drive,
-        /// Which syncs of files and directories fail.
+        /// Which fsyncs of files and directories fail.
         which: Which,
     },
-    /// `fsync_lie`: syncs succeed and make nothing durable. A later sync that does not lie covers everything.
+    /// `fsync_lie`: fsyncs succeed and make nothing durable. A later fsync that does not lie covers everything.
     SyncLie { disk: Drive },
     /// `disk_full`: writes beyond the limit fail with ENOSPC.
     Full {
@@ -45,8 +45,8 @@ pub enum DiskFault {
     },
     /// `short_write`: a write writes only a part of its bytes.
     ShortWrite { disk: Drive, which: Which },
-    /// `lost_rename`: a power loss removes every name that is not synced, whatever else it keeps. The earlier name of a
-    /// renamed file does not return. If a rename replaced a file, the name means the old file again.
+    /// `lost_rename`: a power loss removes every name that is not fsynced, whatever else it keeps. The earlier name of
+    /// a renamed file does not return. If a rename replaced a file, the name means the old file again.
     LostRename { disk: Drive },
     /// `bit_rot`: one bit changes in sectors at rest. This happens at once, and there is nothing to heal.
     BitRot {

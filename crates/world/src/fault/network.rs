@@ -50,7 +50,7 @@ impl Link {
 pub struct Messages {
     /// From where to where they go.
     pub link: Link,
-    /// Requests, or the answers to them.
+    /// Requests, or the responses to them.
     pub answers: bool,
     /// Messages of these kinds; empty for all.
     pub kinds: Vec<MessageKind>,
@@ -58,7 +58,7 @@ pub struct Messages {
     pub nth: Option<u64>,
 }
 
-/// Which requests, or answers to which requests.
+/// Which requests, or responses to which requests.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct MessageKind {
     /// Their API; `None` for all.
@@ -124,8 +124,8 @@ pub enum NetworkFault {
         /// How long the whole fault lasts.
         lasts: Duration,
     },
-    /// `hang`: the process accepts connections and never answers. Data that arrive on accepted connections stay in the
-    /// kernel's buffers, which acknowledge them as long as there is room. The process may still answer what it read
+    /// `hang`: the process accepts connections and never responds. Data that arrive on accepted connections stay in the
+    /// kernel's buffers, which acknowledge them as long as there is room. The process may still respond to what it read
     /// before. Its own connections to others and its timers continue, so that the others take it for healthy.
     Hang(HostId),
     /// `late_message`: these messages arrive late, and so does what follows them in their stream.

@@ -1,7 +1,7 @@
 //! When the operations of a drive with a page cache end. All files of a machine share it.
 //!
-//! This decides times only. Pages that were written back are not durable before a sync: a drive may still have them in
-//! its own cache.
+//! This decides times only. Pages that were written back are not durable before an fsync: a drive may still have them
+//! in its own cache.
 
 use std::collections::{BTreeMap, VecDeque};
 
@@ -38,7 +38,7 @@ pub(crate) struct Drive {
     dirty: u64,
     /// The time up to which the write-back is done.
     now: u64,
-    /// How many times as long a fault makes transfers and syncs.
+    /// How many times as long a fault makes transfers and fsyncs.
     slower: f64,
     rng: ChaCha8Rng,
 }
@@ -101,12 +101,12 @@ impl Drive {
         self.transfer(self.now, if is_evicted { bytes } else { 0 }, self.profile.read_bytes_per_second)
     }
 
-    /// The bytes that a sync of this file would write.
+    /// The bytes that an fsync of this file would write.
     pub fn dirty(&self, file: FileKey) -> u64 {
         self.files.get(&file).map_or(0, |pages| pages.dirty)
     }
 
-    /// Returns when the sync of a file or of a directory ends. A fault makes it `slower` times as long.
+    /// Returns when the fsync of a file or of a directory ends. A fault makes it `slower` times as long.
     pub fn sync(&mut self, file: Option<FileKey>, slower: f64) -> u64 {
         let written = file.map_or(self.now, |file| self.write_back(self.now, file, u64::MAX));
         let time = self.profile.sync.draw(&mut self.rng) as f64;

@@ -17,7 +17,7 @@ use crate::streams::Streams;
 pub struct Totals {
     /// Requests that were sent.
     pub requests: u64,
-    /// The time of all syncs, from their submission to their end.
+    /// The time of all fsyncs, from their submission to their end.
     pub sync_ns: u64,
 }
 

@@ -47,9 +47,9 @@ pub struct DriveProfile {
     pub write_bytes_per_second: u64,
     /// The most reads and writes a second.
     pub iops: u64,
-    /// How many syncs it works on at a time.
+    /// How many fsyncs it works on at a time.
     pub queue: u32,
-    /// The time of a sync whose pages are written.
+    /// The time of an fsync whose pages are written.
     pub sync: Quantiles,
     /// With more dirty bytes than this, writers wait for the drive. Write-back begins at half of it.
     pub dirty: u64,

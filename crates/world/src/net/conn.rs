@@ -10,7 +10,7 @@ use crate::net::pipe::Pipe;
 pub(crate) enum SocketState {
     /// A process holds the socket.
     Open,
-    /// After an RST or a time-out: the kernel has given up the connection, and the process still holds the socket.
+    /// After an RST or a timeout: the kernel has given up the connection, and the process still holds the socket.
     Broken,
     /// The process has closed the socket, and the kernel sends what is left.
     Closed,

@@ -209,7 +209,7 @@ impl Inner {
         self.start_recovery(id, depart);
     }
 
-    /// Answers data for a closed socket with RST.
+    /// Responds to data for a closed socket with RST.
     fn refuse_data(&mut self, id: PipeId, depart: u64) {
         let Some(conn) = self.net.get(id.conn) else { return };
         let from = conn.pipes[id.side].from;
@@ -366,7 +366,7 @@ impl Inner {
         self.wake(writer);
     }
 
-    /// Tells the writer that the reader has taken `bytes`.
+    /// Reports to the writer that the reader has taken `bytes`.
     pub fn consumed(&mut self, id: PipeId, bytes: usize) {
         let now = self.now;
         let Some(conn) = self.net.get(id.conn) else { return };

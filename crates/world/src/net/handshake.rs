@@ -41,7 +41,7 @@ impl Inner {
         let client = Socket::new(from, attempt.start, attempt.local_port);
         self.begin(Some(to), Kind::Syn, u64::from(port));
         let backlog = self.net.tcp.backlog;
-        // Either the SYN or the answer to it is lost.
+        // Either the SYN or the response to it is lost.
         if self.is_lost(from, to, depart) || self.is_struck(from, to) || self.drops(to, from) {
             self.syn_unanswered(id);
             return;
@@ -50,7 +50,7 @@ impl Inner {
         if !refusing.is_empty() {
             refusing.iter().for_each(|fault| self.faults.hit(*fault));
             let at = self.now + self.latency(to, from);
-            self.heap.push(at, Scheduled::Answer(id, ConnectOutcome::Refused));
+            self.heap.push(at, Scheduled::ConnectResult(id, ConnectOutcome::Refused));
             return;
         }
         let outcome = match self.host_mut(to).net.listeners.get_mut(&port) {
@@ -67,7 +67,7 @@ impl Inner {
             }
         };
         let at = self.now + self.latency(to, from);
-        self.heap.push(at, Scheduled::Answer(id, outcome));
+        self.heap.push(at, Scheduled::ConnectResult(id, outcome));
     }
 
     fn syn_unanswered(&mut self, id: AttemptId) {
@@ -81,7 +81,7 @@ impl Inner {
         // back-off from the first one on.
         let patience = nanos(tcp.syn_rto).saturating_mul((2 << tcp.syn_retries.min(30)) - 1);
         if attempt.tries >= tcp.syn_linear + tcp.syn_retries || next - attempt.began >= patience {
-            self.heap.push(next, Scheduled::Answer(id, ConnectOutcome::TimedOut));
+            self.heap.push(next, Scheduled::ConnectResult(id, ConnectOutcome::TimedOut));
             return;
         }
         attempt.tries += 1;
@@ -91,9 +91,9 @@ impl Inner {
         self.heap.push(at, Scheduled::Syn(id));
     }
 
-    pub fn answer_arrives(&mut self, id: AttemptId, outcome: ConnectOutcome) {
+    pub fn connect_result_arrives(&mut self, id: AttemptId, outcome: ConnectOutcome) {
         let Some(attempt) = self.net.attempts.get_mut(&id.0) else {
-            // The client is gone. Its machine answers the SYN-ACK with RST, which ends the handshake.
+            // The client is gone. Its machine responds to the SYN-ACK with RST, which ends the handshake.
             if let ConnectOutcome::Accepted(conn) = outcome {
                 self.forget_half_open(conn);
             }
@@ -108,7 +108,7 @@ impl Inner {
             ConnectOutcome::Refused => Err(io::ErrorKind::ConnectionRefused.into()),
             ConnectOutcome::TimedOut => Err(io::ErrorKind::TimedOut.into()),
         });
-        self.begin(Some(from), Kind::Answer, 0);
+        self.begin(Some(from), Kind::ConnectResult, 0);
         match outcome {
             ConnectOutcome::Accepted(conn) => {
                 self.counters.connections += 1;

@@ -24,7 +24,7 @@ pub(crate) struct PipeId {
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
 pub(crate) struct AttemptId(pub u64);
 
-/// The answer to a SYN.
+/// The response to a SYN.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) enum ConnectOutcome {
     Accepted(ConnId),

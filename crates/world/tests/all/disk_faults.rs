@@ -104,12 +104,12 @@ fn a_read_error_hits_the_chosen_reads() {
 #[test]
 fn a_write_error_changes_nothing() {
     on_a_disk(1, |world, host, disk| async move {
-        let said = Arc::new(Mutex::new(Vec::new()));
+        let reported = Arc::new(Mutex::new(Vec::new()));
         world.on_event(Box::new({
-            let said = Arc::clone(&said);
+            let reported = Arc::clone(&reported);
             move |event| {
                 if let Observation::DiskFault { fault, path, error } = &event.what {
-                    said.lock().expect("one thread").push((event.host, fault.clone(), path.clone(), *error));
+                    reported.lock().expect("one thread").push((event.host, fault.clone(), path.clone(), *error));
                 }
             }
         }));
@@ -122,11 +122,11 @@ fn a_write_error_changes_nothing() {
         assert_eq!(content(&disk, "log").await, b"abc");
         assert_eq!(hits(&world, fault), 3);
         let one = (Some(host), "write_error".to_owned(), "log".to_owned(), true);
-        assert_eq!(*said.lock().expect("one thread"), [one.clone(), one.clone(), one]);
+        assert_eq!(*reported.lock().expect("one thread"), [one.clone(), one.clone(), one]);
     });
 }
 
-/// The content of a file after a failed sync: in the page cache, and after a power loss.
+/// The content of a file after a failed fsync: in the page cache, and after a power loss.
 fn after_a_failed_sync(seed: u64, then: &'static [u8]) -> (Vec<u8>, Vec<u8>) {
     on_a_disk(seed, move |world, host, disk| async move {
         let file = log(&disk).await;
@@ -316,13 +316,13 @@ fn bit_rot_changes_one_bit_of_a_sector() {
         assert!((8..40).contains(&changed.len()), "{} of 100 sectors", changed.len());
         assert!(changed.iter().all(|at| *at < 51_200 && rotten[*at].count_ones() == 1), "{changed:?}");
         assert!(content(&disk, "other").await.iter().all(|byte| *byte == 0));
-        let told: Vec<_> = world.damage(host, "data").into_iter().map(|damage| damage.from as usize).collect();
-        assert_eq!(told, changed);
+        let reported: Vec<_> = world.damage(host, "data").into_iter().map(|damage| damage.from as usize).collect();
+        assert_eq!(reported, changed);
         let twin = world.add_host("a-twin");
         world.apply(ProcessFault::Twin { of: host, on: twin });
         assert_eq!(world.damage(twin, "data"), world.damage(host, "data"), "a copy is as rotten");
         disk.write_at(&file, 0, rotten[..51_200].to_vec().into()).await.expect("a write");
-        assert_eq!(world.damage(host, "data").len(), told.len(), "what is read and written again is as it was");
+        assert_eq!(world.damage(host, "data").len(), reported.len(), "what is read and written again is as it was");
         disk.write_at(&file, 0, chunks(&[0; 51_200])).await.expect("a write");
         assert_eq!(world.damage(host, "data"), [], "what is written again is sound");
     });

@@ -181,7 +181,7 @@ fn a_lost_host_closes_no_sockets() {
         world.stop(pair.b, Stop::Lost);
         write(&mut near, b"anybody?").await.expect("accepted");
         assert!(world.timeout(Duration::from_secs(60), read(&mut near, 1)).await.is_none());
-        // The machine returns without memory of the connection, so it answers the next retransmission with RST.
+        // The machine returns without memory of the connection, so it responds to the next retransmission with RST.
         world.start(pair.b);
         let error = read(&mut near, 1).await.expect_err("a reset");
         assert_eq!(error.kind(), ErrorKind::ConnectionReset);
@@ -376,11 +376,11 @@ fn healing_a_pause_does_not_affect_a_new_process() {
         let host = world.add_host("a");
         let env = world.start(host);
         let dropped = std::sync::Arc::<std::sync::atomic::AtomicBool>::default();
-        let told = Told(dropped.clone(), env.clone());
+        let reported = Told(dropped.clone(), env.clone());
         env.spawn_detached("sleeper", {
             let env = env.clone();
             async move {
-                let _told = told;
+                let _told = reported;
                 env.sleep(Duration::from_millis(1)).await;
                 std::future::pending().await
             }

@@ -168,7 +168,7 @@ fn a_torn_append_keeps_whole_units() {
     assert_eq!(kept.into_iter().collect::<Vec<_>>(), [700, 1024, 1536, 1700]);
 }
 
-/// After overwrites, appends and a power loss, every byte is one that was at its place at some time since the sync.
+/// After overwrites, appends and a power loss, every byte is one that was at its place at some time since the fsync.
 #[test]
 fn a_mixed_loss_leaves_synced_pages_whole() {
     let mut old = 0;
@@ -208,7 +208,7 @@ fn a_mixed_loss_leaves_synced_pages_whole() {
     assert!(old > 20 && torn > 20 && new > 20 && shorter > 5, "{old} {torn} {new} {shorter}");
 }
 
-/// Small files that must not be lost are replaced in this way: temporary file, sync, rename, sync of the directory.
+/// Small files that must not be lost are replaced in this way: temporary file, fsync, rename, fsync of the directory.
 #[test]
 fn a_replaced_file_is_either_old_or_new() {
     let mut olds = 0;

@@ -13,7 +13,7 @@ use protocol::messages::{
     incremental_alter_configs_response,
 };
 use protocol::{ErrorCode, Request, Str};
-use transport::server::{Answer, RequestContext};
+use transport::server::{RequestContext, ServiceResponse};
 
 use super::{BROKER, BROKER_LOGGER, CLIENT_METRICS, GROUP, Refusal, TOPIC, own_id};
 use crate::config::values::BrokerValues;
@@ -118,7 +118,7 @@ pub fn call<R: Alter>(
     link: &controller_link::Handle,
     context: &RequestContext,
     mut request: R,
-) -> Answer {
+) -> ServiceResponse {
     let resources = request.take();
     let ids: Vec<ResourceId> = resources.iter().map(R::id).collect();
     let mut outcomes = twice(&ids);
@@ -146,14 +146,14 @@ pub fn call<R: Alter>(
         R::respond(ids.into_iter().map(of).collect())
     };
     if rest.is_empty() {
-        return context.answer(&respond(outcomes));
+        return context.respond(&respond(outcomes));
     }
     let sent: Vec<ResourceId> = rest.iter().map(R::id).collect();
     request.put(rest);
-    let asked = link.forward_instead(context, &request);
+    let requested = link.forward_instead(context, &request);
     let context = context.clone();
-    Answer::later(async move {
-        match asked.await {
+    ServiceResponse::later(async move {
+        match requested.await {
             Ok(response) => outcomes.extend(R::outcomes(response)),
             Err(code) => outcomes.extend(sent.into_iter().map(|id| (id, (code.code(), None)))),
         }

@@ -28,22 +28,22 @@ const NOT_HERE: &str = "configurations of client metrics are not served here";
 /// The most keys and synonyms in a response. 10,000 topics have fewer keys.
 const VALUES_MAX: usize = 500_000;
 
-/// Answers from the image and the configuration file of this broker.
+/// Responds from the image and the configuration file of this broker.
 pub fn handle(image: &Image, config: &Config, request: &DescribeConfigsRequest) -> DescribeConfigsResponse {
     let describe = Describe { image, config, request };
-    let known = |asked: &DescribeConfigsResource| {
-        matches!(asked.resource_type, TOPIC | BROKER | BROKER_LOGGER | CLIENT_METRICS | GROUP)
+    let known = |requested: &DescribeConfigsResource| {
+        matches!(requested.resource_type, TOPIC | BROKER | BROKER_LOGGER | CLIENT_METRICS | GROUP)
     };
     // One resource of an unknown type makes the whole request invalid.
-    let spoilt = !request.resources.iter().all(known);
+    let has_unknown = !request.resources.iter().all(known);
     let mut values = 0;
-    let result = |asked: &DescribeConfigsResource| {
-        let described = if spoilt {
+    let result = |requested: &DescribeConfigsResource| {
+        let described = if has_unknown {
             Err((ErrorCode::InvalidRequest, "a resource has an unknown type".to_owned()))
         } else if values >= VALUES_MAX {
             Err((ErrorCode::InvalidRequest, format!("the response has {VALUES_MAX} values: ask for fewer resources")))
         } else {
-            describe.resource(asked)
+            describe.resource(requested)
         };
         let (code, why, configs) = match described {
             Ok(configs) => (ErrorCode::None, None, configs),
@@ -53,8 +53,8 @@ pub fn handle(image: &Image, config: &Config, request: &DescribeConfigsRequest) 
         DescribeConfigsResult {
             error_code: code.code(),
             error_message: why.map(Str::from),
-            resource_type: asked.resource_type,
-            resource_name: asked.resource_name.clone(),
+            resource_type: requested.resource_type,
+            resource_name: requested.resource_name.clone(),
             configs,
             ..Default::default()
         }
@@ -69,11 +69,11 @@ struct Describe<'a> {
 }
 
 impl Describe<'_> {
-    fn resource(&self, asked: &DescribeConfigsResource) -> Result<Vec<DescribeConfigsResourceResult>, Refusal> {
-        let keys: BTreeSet<&str> = asked.configuration_keys.iter().flatten().map(Str::as_str).collect();
+    fn resource(&self, requested: &DescribeConfigsResource) -> Result<Vec<DescribeConfigsResourceResult>, Refusal> {
+        let keys: BTreeSet<&str> = requested.configuration_keys.iter().flatten().map(Str::as_str).collect();
         let wanted = |name: &str| keys.is_empty() || keys.contains(name);
-        let name = &asked.resource_name;
-        match asked.resource_type {
+        let name = &requested.resource_name;
+        match requested.resource_type {
             TOPIC => self.topic(name, &wanted),
             BROKER if name.is_empty() => Ok(self.cluster(&wanted)),
             BROKER => own_id(name, self.config).map(|()| self.broker(&wanted)),
@@ -226,13 +226,13 @@ pub fn list(
 ) -> ListConfigResourcesResponse {
     const ALL: &[i8] = &[TOPIC, BROKER, BROKER_LOGGER, CLIENT_METRICS, GROUP];
     let offered = if version == 0 { &[CLIENT_METRICS][..] } else { ALL };
-    let asked = if request.resource_types.is_empty() { offered } else { &request.resource_types };
-    if !asked.iter().all(|kind| offered.contains(kind)) {
+    let requested = if request.resource_types.is_empty() { offered } else { &request.resource_types };
+    if !requested.iter().all(|kind| offered.contains(kind)) {
         return ListConfigResourcesResponse { error_code: ErrorCode::UnsupportedVersion.code(), ..Default::default() };
     }
     let mut config_resources = Vec::new();
     let mut add = |kind: i8, names: &mut dyn Iterator<Item = Str>| {
-        if asked.contains(&kind) {
+        if requested.contains(&kind) {
             config_resources.extend(names.map(|resource_name| list_config_resources_response::ConfigResource {
                 resource_name,
                 resource_type: kind,

@@ -28,9 +28,9 @@ pub(super) struct Watches {
     all: Shards,
     pub request: RequestId,
     pub shards: ShardSet,
-    /// The number of first reads without an answer. The shards that were asked for them may still place a watch.
+    /// The number of first reads without a response. The shards that were asked for them may still place a watch.
     pub unread: usize,
-    pub asked: ShardSet,
+    pub requested: ShardSet,
 }
 
 impl Watches {
@@ -40,7 +40,7 @@ impl Watches {
             all: broker.shards.clone(),
             shards: ShardSet::default(),
             unread: 0,
-            asked: ShardSet::default(),
+            requested: ShardSet::default(),
         }
     }
 }
@@ -48,7 +48,7 @@ impl Watches {
 impl Drop for Watches {
     fn drop(&mut self) {
         if self.unread > 0 {
-            self.asked.0.iter().for_each(|shard| self.shards.insert(*shard));
+            self.requested.0.iter().for_each(|shard| self.shards.insert(*shard));
         }
         for shard in &self.shards.0 {
             self.all.post(*shard, ShardMessage::Unwatch(self.request));
@@ -62,12 +62,12 @@ pub(super) struct SessionHold {
     pub held: Held,
     /// Whether the session began with this request. Then the client does not know the session before the response.
     pub is_new: bool,
-    pub answered: bool,
+    pub responded: bool,
 }
 
 impl SessionHold {
     pub(super) fn new(sessions: &Sessions, held: Held, is_new: bool) -> Self {
-        Self { sessions: sessions.clone(), held, is_new, answered: false }
+        Self { sessions: sessions.clone(), held, is_new, responded: false }
     }
 
     /// The number of partitions in the session.
@@ -79,7 +79,7 @@ impl SessionHold {
 impl Drop for SessionHold {
     fn drop(&mut self) {
         self.sessions.unpark(self.held);
-        if self.is_new && !self.answered {
+        if self.is_new && !self.responded {
             self.sessions.cache(|cache| cache.close(self.held.id));
         }
     }

@@ -22,10 +22,10 @@ use replication::{
 use runtime::{Alarm, Inbox, Post, inbox};
 use smallvec::SmallVec;
 use storage::Log;
-use transport::server::{Answer, ENTRY_BYTES, Reply, RequestContext, RequestFrame, Reservation};
+use transport::server::{ENTRY_BYTES, Reply, RequestContext, RequestFrame, Reservation, ServiceResponse};
 
 use super::lookup::find;
-use super::scatter::Questions;
+use super::scatter::ShardRequests;
 use super::{HandlerContext, READ_COMMITTED, read};
 use crate::shard::requests::fetch::{Fetch, FetchPart, FetchReply, PartData};
 use crate::shard::{SessionKey, ShardMessage};
@@ -37,14 +37,14 @@ const NAME_BYTES_MAX: usize = 249;
 /// The longest wait of a request that holds scarce memory. Consumers of many idle partitions then take turns.
 const SCARCE_WAIT_MAX: Duration = Duration::from_millis(100);
 
-pub fn call(broker: &HandlerContext, context: &RequestContext, frame: &RequestFrame) -> Answer {
-    let Some(request) = read::<FetchRequest>(context, frame) else { return Answer::CLOSE };
+pub fn call(broker: &HandlerContext, context: &RequestContext, frame: &RequestFrame) -> ServiceResponse {
+    let Some(request) = read::<FetchRequest>(context, frame) else { return ServiceResponse::CLOSE };
     let mut fetching = Fetching::new(broker.clone(), context.clone(), &request, frame);
     if !fetching.replica.is_none() {
         frame.count_as_follower();
     }
     if let Err(error) = fetching.begin(&request) {
-        return context.answer(&refused(error, 0));
+        return context.respond(&refused(error, 0));
     }
     if fetching.is_done() {
         return fetching.reply().into();
@@ -52,7 +52,7 @@ pub fn call(broker: &HandlerContext, context: &RequestContext, frame: &RequestFr
     let (reply, inbox) = inbox(usize::MAX);
     fetching.park(&reply);
     fetching.post(&reply, true);
-    Answer::later(async move {
+    ServiceResponse::later(async move {
         if fetching.gather(inbox, reply).await.is_none() {
             return Reply::Close;
         }
@@ -66,10 +66,10 @@ struct Fetching {
     context: RequestContext,
     session: Option<SessionHold>,
     partitions: SmallVec<[FetchedPartition; 2]>,
-    /// For each question to a shard, the index of its partition in `partitions`.
+    /// For each request to a shard, the index of its partition in `partitions`.
     sent: SmallVec<[usize; 4]>,
-    /// The questions for each shard.
-    questions: Questions<FetchPart>,
+    /// The requests for each shard.
+    requests: ShardRequests<FetchPart>,
     max_wait: Duration,
     max_bytes: usize,
     /// Whether the request has a negative size limit.
@@ -123,7 +123,7 @@ impl Fetching {
             records: frame.reservation(),
             unlisted: frame.reservation(),
             session: None,
-            questions: Questions::new(&broker.shards),
+            requests: ShardRequests::new(&broker.shards),
             broker,
             context,
             partitions: SmallVec::new(),
@@ -161,7 +161,7 @@ impl Fetching {
         let listed = request.topics.iter().flat_map(|topic| {
             // A session outlives the frame of the request.
             let name = if by_id || is_sessionless { topic.topic.clone() } else { topic.topic.detached() };
-            topic.partitions.iter().map(move |part| (key(topic.topic_id, &name, part.partition), asked(part)))
+            topic.partitions.iter().map(move |part| (key(topic.topic_id, &name, part.partition), partition_fetch(part)))
         });
         if is_sessionless {
             self.add_all(listed.collect());
@@ -210,7 +210,7 @@ impl Fetching {
         }
         let image = self.broker.image.load();
         self.partitions.reserve_exact(listed.len());
-        listed.into_iter().for_each(|(key, asked)| self.add(&image, key, &asked, None));
+        listed.into_iter().for_each(|(key, requested)| self.add(&image, key, &requested, None));
     }
 
     /// Adds the partitions of the session that have to be read.
@@ -234,7 +234,7 @@ impl Fetching {
         }
     }
 
-    fn add(&mut self, image: &Image, key: SessionKey, asked: &PartitionFetch, place: Option<SessionEntry>) {
+    fn add(&mut self, image: &Image, key: SessionKey, requested: &PartitionFetch, place: Option<SessionEntry>) {
         let version = self.context.api_version;
         let waits_for_session = self.waits_for_session();
         let found = find(image, version >= 13, &key.topic, key.topic_id, key.partition);
@@ -243,31 +243,31 @@ impl Fetching {
             place,
             id: found.as_ref().ok().map(|named| named.id),
             error: ErrorCode::None,
-            max_bytes: size(i64::from(asked.max_bytes)),
+            max_bytes: size(i64::from(requested.max_bytes)),
             shard: 0,
             read: None,
         };
         match found {
             Err(error) => part.error = error,
-            Ok(_) if asked.max_bytes < 0 || self.is_below_zero => part.error = ErrorCode::UnknownServerError,
+            Ok(_) if requested.max_bytes < 0 || self.is_below_zero => part.error = ErrorCode::UnknownServerError,
             Ok(named) => {
-                let question = FetchPart {
+                let request = FetchPart {
                     part: self.sent.len(),
                     partition: named.id,
                     from: FetchFrom {
                         replica: self.replica,
                         broker_epoch: self.broker_epoch,
-                        current_leader_epoch: asked.current_leader_epoch,
-                        last_fetched_epoch: asked.last_fetched_epoch,
-                        offset: asked.offset,
+                        current_leader_epoch: requested.current_leader_epoch,
+                        last_fetched_epoch: requested.last_fetched_epoch,
+                        offset: requested.offset,
                         leader_only: !self.replica.is_none() || version <= 10,
                         read_committed: self.read_committed,
                     },
-                    log_start_offset: asked.log_start_offset,
+                    log_start_offset: requested.log_start_offset,
                     max_bytes: part.max_bytes,
                     place: place.filter(|_| waits_for_session),
                 };
-                part.shard = self.questions.add(&self.broker.shards, &named, question);
+                part.shard = self.requests.add(&self.broker.shards, &named, request);
                 self.sent.push(self.partitions.len());
             }
         }
@@ -290,19 +290,19 @@ impl Fetching {
         }
     }
 
-    /// Sends the questions to the shards. `arrives` is true the first time, and false for a repeated read.
+    /// Sends the requests to the shards. `arrives` is true the first time, and false for a repeated read.
     fn post(&mut self, reply: &Post<FetchReply>, arrives: bool) {
         let may_wait = self.may_wait();
         let watches = !self.waits_for_session();
         let max_bytes = self.reserve();
-        for (shard, parts) in self.questions.by_shard() {
+        for (shard, parts) in self.requests.by_shard() {
             if arrives && may_wait && watches {
-                self.watches.asked.insert(shard);
+                self.watches.requested.insert(shard);
                 self.watches.unread += parts.len();
             }
             let fetch = Fetch {
                 request: self.watches.request,
-                // Only a request with watches repeats the same questions.
+                // Only a request with watches repeats the same requests.
                 parts: if arrives && watches { parts.clone() } else { std::mem::take(parts) },
                 max_bytes,
                 min_bytes: self.min_bytes,
@@ -325,7 +325,7 @@ impl Fetching {
             if self.broker.env.sends_from_files() { Log::SENT_FROM_MEMORY_MAX as usize } else { usize::MAX };
         let mut wanted = 0;
         let mut shards = 0;
-        for (_, parts) in self.questions.by_shard() {
+        for (_, parts) in self.requests.by_shard() {
             wanted += parts.iter().map(|part| part.max_bytes.min(in_memory_max)).sum::<usize>().min(self.max_bytes);
             shards += 1;
         }
@@ -335,7 +335,7 @@ impl Fetching {
         }
     }
 
-    /// Frees the records of a request that waits for more. It reads them again before it answers.
+    /// Frees the records of a request that waits for more. It reads them again before it responds.
     fn drop_records(&mut self) {
         self.partitions.iter_mut().filter_map(|part| part.read.as_mut()).for_each(|read| read.records = Chunks::new());
         self.records.set(0);
@@ -385,7 +385,7 @@ impl Fetching {
     fn begin_anew(&mut self) {
         self.partitions.clear();
         self.sent.clear();
-        self.questions.clear();
+        self.requests.clear();
         self.add_due();
     }
 
@@ -406,16 +406,16 @@ type Listed = SmallVec<[(SessionKey, PartitionFetch); 2]>;
 fn once_each(listed: Listed) -> Listed {
     let mut places = BTreeMap::new();
     let mut once = Listed::new();
-    for (key, asked) in listed {
+    for (key, requested) in listed {
         match *places.entry(key.clone()).or_insert(once.len()) {
-            place if place < once.len() => once[place].1 = asked,
-            _ => once.push((key, asked)),
+            place if place < once.len() => once[place].1 = requested,
+            _ => once.push((key, requested)),
         }
     }
     once
 }
 
-fn asked(part: &FetchPartition) -> PartitionFetch {
+fn partition_fetch(part: &FetchPartition) -> PartitionFetch {
     PartitionFetch {
         offset: Offset(part.fetch_offset),
         log_start_offset: Offset(part.log_start_offset),

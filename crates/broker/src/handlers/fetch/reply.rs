@@ -7,7 +7,7 @@ use protocol::messages::fetch_response::{
     AbortedTransaction, EpochEndOffset, FetchableTopicResponse, LeaderIdAndEpoch, NodeEndpoint, PartitionData,
 };
 use protocol::{Chunks, ErrorCode, NodeId, Offset};
-use replication::{PartitionAnswer, ResponseRoom, SessionCache};
+use replication::{PartitionResponse, ResponseRoom, SessionCache};
 use transport::server::{Reply, RequestContext};
 
 use super::{FetchedPartition, Fetching, refused};
@@ -34,7 +34,7 @@ impl Fetching {
         let version = self.context.api_version;
         let mut response = FetchResponse::default();
         if let Some(hold) = &mut self.session {
-            hold.answered = true;
+            hold.responded = true;
             response.session_id = hold.held.id;
         }
         let mut endpoints = BTreeMap::new();
@@ -44,17 +44,17 @@ impl Fetching {
             let records = part.read.as_ref().map(|read| &read.records).filter(|records| !records.is_empty());
             let given =
                 records.map_or(0, |records| room.give(records.len(), first_batch_size(records), part.max_bytes));
-            let mut answer = part.answer(given, version);
+            let mut result = part.partition_data(given, version);
             // The session records what the client is told of every partition. Only an incremental response omits
             // partitions without news.
             if let (Some(cache), Some(place)) = (&mut cache, part.place)
-                && !cache.tell(place, told(&answer))
+                && !cache.tell(place, summary(&result))
                 && is_incremental
             {
                 continue;
             }
             if version >= 16 {
-                part.say_leader(&self.broker, &self.context, &mut answer, &mut endpoints);
+                part.add_leader(&self.broker, &self.context, &mut result, &mut endpoints);
             }
             let key = &mut part.key;
             let same = |known: &&mut FetchableTopicResponse| known.topic == key.topic && known.topic_id == key.topic_id;
@@ -69,7 +69,7 @@ impl Fetching {
                     ..Default::default()
                 });
             }
-            response.responses.last_mut().expect("just made sure").partitions.push(answer);
+            response.responses.last_mut().expect("just made sure").partitions.push(result);
         }
         if !endpoints.is_empty() {
             response.node_endpoints = endpoints.into_values().collect();
@@ -80,20 +80,20 @@ impl Fetching {
 
 impl FetchedPartition {
     /// Names the leader if the client asked the wrong broker (KIP-951).
-    fn say_leader(
+    fn add_leader(
         &self,
         broker: &HandlerContext,
         context: &RequestContext,
-        answer: &mut PartitionData,
+        response: &mut PartitionData,
         endpoints: &mut BTreeMap<NodeId, NodeEndpoint>,
     ) {
-        let code = ErrorCode::from_code(answer.error_code);
+        let code = ErrorCode::from_code(response.error_code);
         if !matches!(code, ErrorCode::NotLeaderOrFollower | ErrorCode::FencedLeaderEpoch) {
             return;
         }
         let image = broker.image.load();
         let Some(leader) = self.id.and_then(|id| current_leader(&image, context, id)) else { return };
-        answer.current_leader =
+        response.current_leader =
             LeaderIdAndEpoch { leader_id: leader.id.0, leader_epoch: leader.epoch.0, ..Default::default() };
         if let Some((endpoint, rack)) = leader.endpoint {
             let endpoint = NodeEndpoint {
@@ -107,13 +107,13 @@ impl FetchedPartition {
         }
     }
 
-    fn answer(&mut self, given: usize, version: i16) -> PartitionData {
+    fn partition_data(&mut self, given: usize, version: i16) -> PartitionData {
         let error = self.read.as_ref().map_or(self.error, |read| read.error);
         let error = match error {
             ErrorCode::KafkaStorageError if version <= 5 => ErrorCode::NotLeaderOrFollower,
             error => error,
         };
-        let mut answer = PartitionData {
+        let mut response = PartitionData {
             partition_index: self.key.partition,
             error_code: error.code(),
             high_watermark: -1,
@@ -125,40 +125,40 @@ impl FetchedPartition {
         };
         if self.read.is_some() {
             // As in Kafka, the list is null if the read failed, and empty for an unknown partition.
-            answer.aborted_transactions = None;
+            response.aborted_transactions = None;
         }
         if let Some(read) = &mut self.read
             && error == ErrorCode::None
         {
-            answer.high_watermark = read.high_watermark.0;
-            answer.last_stable_offset = read.last_stable_offset.0;
-            answer.log_start_offset = read.log_start_offset.0;
+            response.high_watermark = read.high_watermark.0;
+            response.last_stable_offset = read.last_stable_offset.0;
+            response.log_start_offset = read.log_start_offset.0;
             // A response that omits the first batch because of its size does not list aborted transactions either.
             let aborted = read.aborted.as_ref().filter(|_| given > 0 || read.records.is_empty());
-            answer.aborted_transactions = aborted.map(|aborted| aborted.iter().map(told_aborted).collect());
+            response.aborted_transactions = aborted.map(|aborted| aborted.iter().map(aborted_entry).collect());
             if let Some(diverging) = read.diverging {
-                answer.diverging_epoch =
+                response.diverging_epoch =
                     EpochEndOffset { epoch: diverging.epoch.0, end_offset: diverging.end.0, ..Default::default() };
             }
-            answer.preferred_read_replica = read.preferred.0;
-            answer.records = Some(read.records.split_to(given.min(read.records.len())));
+            response.preferred_read_replica = read.preferred.0;
+            response.records = Some(read.records.split_to(given.min(read.records.len())));
         }
-        answer
+        response
     }
 }
 
-fn told_aborted(aborted: &log::AbortedTransaction) -> AbortedTransaction {
+fn aborted_entry(aborted: &log::AbortedTransaction) -> AbortedTransaction {
     AbortedTransaction { producer_id: aborted.producer, first_offset: aborted.first.0, ..Default::default() }
 }
 
-fn told(answer: &PartitionData) -> PartitionAnswer {
-    PartitionAnswer {
-        is_error: answer.error_code != 0,
-        has_data: answer.records.as_ref().is_some_and(|records| !records.is_empty())
-            || answer.diverging_epoch.epoch >= 0
-            || answer.preferred_read_replica >= 0,
-        high_watermark: Offset(answer.high_watermark),
-        log_start_offset: Offset(answer.log_start_offset),
+fn summary(response: &PartitionData) -> PartitionResponse {
+    PartitionResponse {
+        is_error: response.error_code != 0,
+        has_data: response.records.as_ref().is_some_and(|records| !records.is_empty())
+            || response.diverging_epoch.epoch >= 0
+            || response.preferred_read_replica >= 0,
+        high_watermark: Offset(response.high_watermark),
+        log_start_offset: Offset(response.log_start_offset),
     }
 }
 

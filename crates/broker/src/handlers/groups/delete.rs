@@ -8,20 +8,20 @@ use protocol::messages::delete_groups_response::DeletableGroupResult;
 use protocol::messages::offset_delete_response::{OffsetDeleteResponsePartition, OffsetDeleteResponseTopic};
 use protocol::messages::{DeleteGroupsRequest, DeleteGroupsResponse, OffsetDeleteRequest, OffsetDeleteResponse};
 use protocol::{ErrorCode, Str};
-use transport::server::{Answer, Reply, RequestContext};
+use transport::server::{Reply, RequestContext, ServiceResponse};
 
 use super::ask;
 use super::many::{ask_each, merge};
 use crate::handlers::HandlerContext;
 
-pub fn groups(broker: &HandlerContext, context: &RequestContext, request: DeleteGroupsRequest) -> Answer {
+pub fn groups(broker: &HandlerContext, context: &RequestContext, request: DeleteGroupsRequest) -> ServiceResponse {
     let mut seen: BTreeSet<Str> = BTreeSet::new();
     let names: Vec<Str> = request.groups_names.into_iter().filter(|name| seen.insert(name.clone())).collect();
-    let asked =
+    let requested =
         ask_each(broker, names.clone(), |broker, image, name| ask(broker, image, &name.clone(), Request::Delete(name)));
     let context = context.clone();
-    Answer::later(async move {
-        let Some(responses) = asked.await else { return Reply::Close };
+    ServiceResponse::later(async move {
+        let Some(responses) = requested.await else { return Reply::Close };
         let mut results = Vec::with_capacity(names.len());
         for (group_id, response) in names.into_iter().zip(responses) {
             let Response::Delete(error) = response else { return Reply::Close };
@@ -31,10 +31,10 @@ pub fn groups(broker: &HandlerContext, context: &RequestContext, request: Delete
     })
 }
 
-pub fn offsets(broker: &HandlerContext, context: &RequestContext, mut request: OffsetDeleteRequest) -> Answer {
+pub fn offsets(broker: &HandlerContext, context: &RequestContext, mut request: OffsetDeleteRequest) -> ServiceResponse {
     if request.group_id.is_empty() {
         let error_code = ErrorCode::InvalidGroupId.code();
-        return context.answer(&OffsetDeleteResponse { error_code, ..Default::default() });
+        return context.respond(&OffsetDeleteResponse { error_code, ..Default::default() });
     }
     let image = broker.image.load();
     let refused = take_unknown(&image, &mut request);
@@ -54,20 +54,21 @@ pub fn offsets(broker: &HandlerContext, context: &RequestContext, mut request: O
     })
 }
 
-/// Takes unknown partitions out of the request, and returns the answers for them.
+/// Takes unknown partitions out of the request, and returns the responses for them.
 fn take_unknown(image: &Image, request: &mut OffsetDeleteRequest) -> Vec<OffsetDeleteResponseTopic> {
     let mut refused = Vec::new();
     request.topics.retain_mut(|topic| {
         let known = image.topic_named(&topic.name);
         let is_known = |partition: i32| known.is_some_and(|topic| topic.partitions.contains_key(&partition));
-        let unknown: Vec<_> = topic.partitions.extract_if(.., |asked| !is_known(asked.partition_index)).collect();
+        let unknown: Vec<_> =
+            topic.partitions.extract_if(.., |requested| !is_known(requested.partition_index)).collect();
         if !unknown.is_empty() {
             let refusal = |partition_index| OffsetDeleteResponsePartition {
                 partition_index,
                 error_code: ErrorCode::UnknownTopicOrPartition.code(),
                 ..Default::default()
             };
-            let partitions = unknown.iter().map(|asked| refusal(asked.partition_index)).collect();
+            let partitions = unknown.iter().map(|requested| refusal(requested.partition_index)).collect();
             refused.push(OffsetDeleteResponseTopic { name: topic.name.clone(), partitions, ..Default::default() });
         }
         !topic.partitions.is_empty()

@@ -6,7 +6,7 @@ use protocol::messages::{
     ListGroupsRequest, ListGroupsResponse,
 };
 use protocol::{ErrorCode, Str, TopicIdPartition};
-use transport::server::{Answer, Reply, RequestContext};
+use transport::server::{Reply, RequestContext, ServiceResponse};
 
 use super::many::{admitted, ask_each};
 use super::{GROUP_OPERATIONS, ask, ask_partition};
@@ -36,23 +36,23 @@ fn filter(words: &[Str]) -> Vec<String> {
 }
 
 /// Lists the groups of all coordinators on this broker.
-pub fn list(broker: &HandlerContext, context: &RequestContext, request: &ListGroupsRequest) -> Answer {
+pub fn list(broker: &HandlerContext, context: &RequestContext, request: &ListGroupsRequest) -> ServiceResponse {
     let image = broker.image.load();
     let states = filter(&request.states_filter);
     let types = filter(&request.types_filter);
-    let Some(topic) = image.topic_named(OFFSETS_TOPIC) else { return context.answer(&ListGroupsResponse::default()) };
+    let Some(topic) = image.topic_named(OFFSETS_TOPIC) else { return context.respond(&ListGroupsResponse::default()) };
     let led = topic.partitions.iter().filter(|(_, partition)| partition.leader == broker.config.node_id);
-    let asked: Vec<_> = led
+    let requested: Vec<_> = led
         .map(|(partition, _)| {
             let partition = TopicIdPartition { topic_id: topic.id, partition: *partition };
             ask_partition(broker, partition, Request::List { states: states.clone(), types: types.clone() })
         })
         .collect();
     let context = context.clone();
-    Answer::later(async move {
+    ServiceResponse::later(async move {
         let mut response = ListGroupsResponse::default();
-        for asked in asked {
-            match asked.response().await {
+        for requested in requested {
+            match requested.response().await {
                 Some(Response::List(Ok(groups))) => response.groups.extend(groups),
                 // The partition has moved to another broker, which lists its groups.
                 Some(Response::List(Err(ErrorCode::NotCoordinator))) => {}
@@ -67,14 +67,14 @@ pub fn list(broker: &HandlerContext, context: &RequestContext, request: &ListGro
     })
 }
 
-pub fn describe(broker: &HandlerContext, context: &RequestContext, request: DescribeGroupsRequest) -> Answer {
+pub fn describe(broker: &HandlerContext, context: &RequestContext, request: DescribeGroupsRequest) -> ServiceResponse {
     let operations = request.include_authorized_operations;
-    let asked = ask_each(broker, admitted(request.groups), |broker, image, group| {
+    let requested = ask_each(broker, admitted(request.groups), |broker, image, group| {
         ask(broker, image, &group.clone(), Request::Describe(group))
     });
     let context = context.clone();
-    Answer::later(async move {
-        let Some(responses) = asked.await else { return Reply::Close };
+    ServiceResponse::later(async move {
+        let Some(responses) = requested.await else { return Reply::Close };
         let mut groups = Vec::with_capacity(responses.len());
         for response in responses {
             let Response::Describe(mut group) = response else { return Reply::Close };
@@ -97,14 +97,14 @@ pub fn describe_consumers(
     broker: &HandlerContext,
     context: &RequestContext,
     request: ConsumerGroupDescribeRequest,
-) -> Answer {
+) -> ServiceResponse {
     let operations = request.include_authorized_operations;
-    let asked = ask_each(broker, admitted(request.group_ids), |broker, image, group| {
+    let requested = ask_each(broker, admitted(request.group_ids), |broker, image, group| {
         ask(broker, image, &group.clone(), Request::DescribeConsumers(group))
     });
     let context = context.clone();
-    Answer::later(async move {
-        let Some(responses) = asked.await else { return Reply::Close };
+    ServiceResponse::later(async move {
+        let Some(responses) = requested.await else { return Reply::Close };
         let mut groups = Vec::with_capacity(responses.len());
         for response in responses {
             let Response::DescribeConsumers(mut group) = response else { return Reply::Close };

@@ -1,4 +1,4 @@
-//! OffsetFetch. From version 8 on, a request may name several groups, and each has its own answer.
+//! OffsetFetch. From version 8 on, a request may name several groups, and each has its own response.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -11,7 +11,7 @@ use protocol::messages::offset_fetch_response::{
 };
 use protocol::messages::{OffsetFetchRequest, OffsetFetchResponse};
 use protocol::{ErrorCode, Str, Uuid};
-use transport::server::{Answer, Reply, RequestContext};
+use transport::server::{Reply, RequestContext, ServiceResponse};
 
 use super::ask;
 use super::many::{Repeats, ask_each};
@@ -24,14 +24,14 @@ const BY_ID_FROM: i16 = 10;
 /// From this version on, an error of the whole group has a field of its own.
 const GROUP_ERROR_FROM: i16 = 2;
 
-/// A group of the request: the answers that are known already.
+/// A group of the request: the responses that are known already.
 struct Part {
     /// For an error that the client expects at each partition.
     topics: Vec<OffsetFetchRequestTopics>,
     refused: Vec<OffsetFetchResponseTopics>,
 }
 
-pub fn call(broker: &HandlerContext, context: &RequestContext, request: OffsetFetchRequest) -> Answer {
+pub fn call(broker: &HandlerContext, context: &RequestContext, request: OffsetFetchRequest) -> ServiceResponse {
     let image = broker.image.load();
     let require_stable = request.require_stable;
     let by_id = context.api_version >= BY_ID_FROM;
@@ -43,12 +43,12 @@ pub fn call(broker: &HandlerContext, context: &RequestContext, request: OffsetFe
         Part { topics: topics.cloned().unwrap_or_default(), refused }
     });
     let parts: Vec<Part> = parts.collect();
-    let asked = ask_each(broker, groups, move |broker, image, group| {
+    let requested = ask_each(broker, groups, move |broker, image, group| {
         ask(broker, image, &group.group_id.clone(), Request::FetchOffsets { group, require_stable })
     });
     let context = context.clone();
-    Answer::later(async move {
-        let Some(responses) = asked.await else { return Reply::Close };
+    ServiceResponse::later(async move {
+        let Some(responses) = requested.await else { return Reply::Close };
         let mut groups = Vec::with_capacity(parts.len());
         for (part, response) in parts.into_iter().zip(responses) {
             let Response::Offsets(mut group) = response else { return Reply::Close };
@@ -100,7 +100,7 @@ fn drop_repeats(groups: &mut Vec<OffsetFetchRequestGroup>) {
     });
 }
 
-/// Gives the topics their names, and takes unknown ones out of the request. Returns the answers for these.
+/// Gives the topics their names, and takes unknown ones out of the request. Returns the responses for these.
 fn name_topics(image: &Image, group: &mut OffsetFetchRequestGroup) -> Vec<OffsetFetchResponseTopics> {
     let mut refused = Vec::new();
     if let Some(topics) = &mut group.topics {

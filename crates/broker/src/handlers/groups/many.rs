@@ -4,10 +4,10 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use metadata::Image;
 
-use super::Asked;
+use super::Submitted;
 use crate::handlers::HandlerContext;
 
-/// The most questions of one request that are at the shards at a time, so that other requests get between them.
+/// The most requests of one request that are at the shards at a time, so that other requests get between them.
 const TURN: usize = 256;
 /// How often a request may repeat itself. Each repetition costs as much as what it names, however short the name is.
 const REPEATS_MAX: usize = 8;
@@ -21,20 +21,20 @@ pub fn ask_each<T, R, F>(
 ) -> impl Future<Output = Option<Vec<R>>> + use<T, R, F>
 where
     R: Send + 'static,
-    F: Fn(&HandlerContext, &Image, T) -> Asked<R>,
+    F: Fn(&HandlerContext, &Image, T) -> Submitted<R>,
 {
     let broker = broker.clone();
     let mut parts = parts.into_iter();
     let mut responses = Vec::with_capacity(parts.len());
-    let mut next_turn = move || -> Vec<Asked<R>> {
+    let mut next_turn = move || -> Vec<Submitted<R>> {
         let image = broker.image.load();
         parts.by_ref().take(TURN).map(|part| ask(&broker, &image, part)).collect()
     };
     let mut turn = next_turn();
     async move {
         while !turn.is_empty() {
-            for asked in turn {
-                responses.push(asked.response().await?);
+            for requested in turn {
+                responses.push(requested.response().await?);
             }
             turn = next_turn();
         }
@@ -63,7 +63,7 @@ pub fn admitted<K: Ord + Clone>(mut names: Vec<K>) -> Vec<K> {
     names
 }
 
-/// Adds the answers for topics to those that are there. `join` adds one to the first with the same `key`.
+/// Adds the responses for topics to those that are there. `join` adds one to the first with the same `key`.
 pub fn merge<T, K: Ord>(topics: &mut Vec<T>, more: Vec<T>, key: impl Fn(&T) -> K, join: impl Fn(&mut T, T)) {
     let mut places: BTreeMap<K, usize> = topics.iter().enumerate().rev().map(|(at, topic)| (key(topic), at)).collect();
     for topic in more {

@@ -8,7 +8,7 @@ use protocol::messages::{
     SyncGroupRequest, SyncGroupResponse,
 };
 use protocol::{ErrorCode, Str};
-use transport::server::{Answer, Reply, RequestContext};
+use transport::server::{Reply, RequestContext, ServiceResponse};
 
 use super::{ask, caller};
 use crate::handlers::HandlerContext;
@@ -20,10 +20,10 @@ const NAMES_PROTOCOL_FROM: i16 = 5;
 /// From this version on, LeaveGroup has a list of members.
 const LEAVES_MANY_FROM: i16 = 3;
 
-pub fn join(broker: &HandlerContext, context: &RequestContext, request: JoinGroupRequest) -> Answer {
+pub fn join(broker: &HandlerContext, context: &RequestContext, request: JoinGroupRequest) -> ServiceResponse {
     let group = request.group_id.clone();
-    let asked = ask(broker, &broker.image.load(), &group, Request::Join(caller(context), request));
-    asked.then(context, |context, response| {
+    let requested = ask(broker, &broker.image.load(), &group, Request::Join(caller(context), request));
+    requested.then(context, |context, response| {
         let Response::Join(mut response) = response else { return Reply::Close };
         if context.api_version < NO_PROTOCOL_FROM {
             response.protocol_name.get_or_insert(Str::EMPTY);
@@ -32,7 +32,7 @@ pub fn join(broker: &HandlerContext, context: &RequestContext, request: JoinGrou
     })
 }
 
-pub fn sync(broker: &HandlerContext, context: &RequestContext, request: SyncGroupRequest) -> Answer {
+pub fn sync(broker: &HandlerContext, context: &RequestContext, request: SyncGroupRequest) -> ServiceResponse {
     let error = if request.group_id.is_empty() {
         Some(ErrorCode::InvalidGroupId)
     } else {
@@ -40,7 +40,7 @@ pub fn sync(broker: &HandlerContext, context: &RequestContext, request: SyncGrou
         (context.api_version >= NAMES_PROTOCOL_FROM && !is_named).then_some(ErrorCode::InconsistentGroupProtocol)
     };
     if let Some(error) = error {
-        return context.answer(&SyncGroupResponse { error_code: error.code(), ..Default::default() });
+        return context.respond(&SyncGroupResponse { error_code: error.code(), ..Default::default() });
     }
     let group = request.group_id.clone();
     ask(broker, &broker.image.load(), &group, Request::Sync(request)).then(
@@ -52,23 +52,23 @@ pub fn sync(broker: &HandlerContext, context: &RequestContext, request: SyncGrou
     )
 }
 
-pub fn heartbeat(broker: &HandlerContext, context: &RequestContext, request: HeartbeatRequest) -> Answer {
+pub fn heartbeat(broker: &HandlerContext, context: &RequestContext, request: HeartbeatRequest) -> ServiceResponse {
     if request.group_id.is_empty() {
         let error_code = ErrorCode::InvalidGroupId.code();
-        return context.answer(&protocol::messages::HeartbeatResponse { error_code, ..Default::default() });
+        return context.respond(&protocol::messages::HeartbeatResponse { error_code, ..Default::default() });
     }
     let group = request.group_id.clone();
-    let asked = ask(broker, &broker.image.load(), &group, Request::Heartbeat(request));
-    asked.then(context, |context, response| match response {
+    let requested = ask(broker, &broker.image.load(), &group, Request::Heartbeat(request));
+    requested.then(context, |context, response| match response {
         Response::Heartbeat(response) => context.reply(&response),
         _ => Reply::Close,
     })
 }
 
-pub fn leave(broker: &HandlerContext, context: &RequestContext, request: LeaveGroupRequest) -> Answer {
+pub fn leave(broker: &HandlerContext, context: &RequestContext, request: LeaveGroupRequest) -> ServiceResponse {
     if request.group_id.is_empty() {
         let error_code = ErrorCode::InvalidGroupId.code();
-        return context.answer(&LeaveGroupResponse { error_code, ..Default::default() });
+        return context.respond(&LeaveGroupResponse { error_code, ..Default::default() });
     }
     let group = request.group_id;
     let mut members = request.members;
@@ -76,8 +76,8 @@ pub fn leave(broker: &HandlerContext, context: &RequestContext, request: LeaveGr
         members = vec![MemberIdentity { member_id: request.member_id, ..Default::default() }];
     }
     let name = group.clone();
-    let asked = ask(broker, &broker.image.load(), &name, Request::Leave { group, members });
-    asked.then(context, |context, response| {
+    let requested = ask(broker, &broker.image.load(), &name, Request::Leave { group, members });
+    requested.then(context, |context, response| {
         let Response::Leave(left) = response else { return Reply::Close };
         let (error, members): (i16, Vec<MemberResponse>) = match left {
             Err(error) => (error.code(), Vec::new()),
@@ -94,10 +94,10 @@ pub fn consumer_heartbeat(
     broker: &HandlerContext,
     context: &RequestContext,
     request: ConsumerGroupHeartbeatRequest,
-) -> Answer {
+) -> ServiceResponse {
     let group = request.group_id.clone();
-    let asked = ask(broker, &broker.image.load(), &group, Request::ConsumerHeartbeat(caller(context), request));
-    asked.then(context, |context, response| match response {
+    let requested = ask(broker, &broker.image.load(), &group, Request::ConsumerHeartbeat(caller(context), request));
+    requested.then(context, |context, response| match response {
         Response::ConsumerHeartbeat(response) => context.reply(&response),
         _ => Reply::Close,
     })

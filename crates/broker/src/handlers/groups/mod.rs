@@ -20,7 +20,7 @@ use coordinator::{Caller, Request, Response, partition_of};
 use metadata::Image;
 use protocol::{ErrorCode, Str, TopicIdPartition};
 use tokio::sync::oneshot;
-use transport::server::{Answer, Reply, RequestContext};
+use transport::server::{Reply, RequestContext, ServiceResponse};
 
 use super::HandlerContext;
 use crate::shard::{OFFSETS_TOPIC, ShardMessage};
@@ -36,28 +36,31 @@ pub fn partition(image: &Image, group: &str) -> Option<TopicIdPartition> {
 }
 
 /// A response of a coordinator that is on its way.
-pub enum Asked<R = Response> {
+pub enum Submitted<R = Response> {
     Soon(oneshot::Receiver<R>),
     Now(Box<R>),
 }
 
+#[doc(hidden)]
+pub use Submitted as Asked;
+
 /// Passes a request to the coordinator of a group.
-pub fn ask(broker: &HandlerContext, image: &Image, group: &str, request: Request) -> Asked {
+pub fn ask(broker: &HandlerContext, image: &Image, group: &str, request: Request) -> Submitted {
     match partition(image, group) {
         Some(partition) => ask_partition(broker, partition, request),
-        None => Asked::Now(Box::new(request.refused(ErrorCode::NotCoordinator))),
+        None => Submitted::Now(Box::new(request.refused(ErrorCode::NotCoordinator))),
     }
 }
 
 /// Passes a request to the coordinator of one partition of `__consumer_offsets`.
-pub fn ask_partition(broker: &HandlerContext, partition: TopicIdPartition, request: Request) -> Asked {
+pub fn ask_partition(broker: &HandlerContext, partition: TopicIdPartition, request: Request) -> Submitted {
     let (reply, response) = oneshot::channel();
     let shard = broker.shards.owner(OFFSETS_TOPIC, partition.partition);
     broker.shards.post(shard, ShardMessage::Coordinate { partition, request: Box::new(request), reply });
-    Asked::Soon(response)
+    Submitted::Soon(response)
 }
 
-impl<R: Send + 'static> Asked<R> {
+impl<R: Send + 'static> Submitted<R> {
     /// The response; `None` if the shard has ended, and the process with it.
     pub async fn response(self) -> Option<R> {
         match self {
@@ -66,14 +69,14 @@ impl<R: Send + 'static> Asked<R> {
         }
     }
 
-    /// An answer that waits for the response, and writes it with `reply`.
+    /// A response that waits for the response, and writes it with `reply`.
     pub fn then(
         self,
         context: &RequestContext,
         reply: impl FnOnce(&RequestContext, R) -> Reply + Send + 'static,
-    ) -> Answer {
+    ) -> ServiceResponse {
         let context = context.clone();
-        Answer::later(async move {
+        ServiceResponse::later(async move {
             match self.response().await {
                 Some(response) => reply(&context, response),
                 None => Reply::Close,

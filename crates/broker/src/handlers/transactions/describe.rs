@@ -5,20 +5,24 @@ use protocol::messages::{
     DescribeTransactionsRequest, DescribeTransactionsResponse, ListTransactionsRequest, ListTransactionsResponse,
 };
 use protocol::{ErrorCode, TopicIdPartition};
-use transport::server::{Answer, Reply, RequestContext};
+use transport::server::{Reply, RequestContext, ServiceResponse};
 
 use super::{ask, ask_partition};
 use crate::handlers::HandlerContext;
 use crate::handlers::groups::many::{admitted, ask_each};
 use crate::shard::TRANSACTIONS_TOPIC;
 
-pub fn describe(broker: &HandlerContext, context: &RequestContext, request: DescribeTransactionsRequest) -> Answer {
-    let asked = ask_each(broker, admitted(request.transactional_ids), |broker, image, id| {
+pub fn describe(
+    broker: &HandlerContext,
+    context: &RequestContext,
+    request: DescribeTransactionsRequest,
+) -> ServiceResponse {
+    let requested = ask_each(broker, admitted(request.transactional_ids), |broker, image, id| {
         ask(broker, image, &id.clone(), Request::Describe(id))
     });
     let context = context.clone();
-    Answer::later(async move {
-        let Some(responses) = asked.await else { return Reply::Close };
+    ServiceResponse::later(async move {
+        let Some(responses) = requested.await else { return Reply::Close };
         let mut transaction_states = Vec::with_capacity(responses.len());
         for response in responses {
             let Response::Describe(state) = response else { return Reply::Close };
@@ -29,14 +33,14 @@ pub fn describe(broker: &HandlerContext, context: &RequestContext, request: Desc
 }
 
 /// Lists the transactions of all coordinators on this broker.
-pub fn list(broker: &HandlerContext, context: &RequestContext, request: &ListTransactionsRequest) -> Answer {
+pub fn list(broker: &HandlerContext, context: &RequestContext, request: &ListTransactionsRequest) -> ServiceResponse {
     let image = broker.image.load();
     let Some(topic) = image.topic_named(TRANSACTIONS_TOPIC) else {
-        return context.answer(&ListTransactionsResponse::default());
+        return context.respond(&ListTransactionsResponse::default());
     };
     let by_age = ListTransactionsRequest { duration_filter: request.duration_filter, ..Default::default() };
     let led = topic.partitions.iter().filter(|(_, partition)| partition.leader == broker.config.node_id);
-    let asked: Vec<_> = led
+    let requested: Vec<_> = led
         .map(|(partition, _)| {
             let partition = TopicIdPartition { topic_id: topic.id, partition: *partition };
             ask_partition(broker, partition, Request::List(by_age.clone()))
@@ -45,10 +49,10 @@ pub fn list(broker: &HandlerContext, context: &RequestContext, request: &ListTra
     let env = broker.env.clone();
     let context = context.clone();
     let request = request.clone();
-    Answer::later(async move {
+    ServiceResponse::later(async move {
         let mut all = Vec::new();
-        for asked in asked {
-            let Some(Response::List(listed)) = asked.response().await else { return Reply::Close };
+        for requested in requested {
+            let Some(Response::List(listed)) = requested.response().await else { return Reply::Close };
             match ErrorCode::from_code(listed.error_code) {
                 ErrorCode::None => all.extend(listed.transaction_states),
                 // The partition has moved to another broker, which lists its transactions.

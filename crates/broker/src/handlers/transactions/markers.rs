@@ -1,5 +1,5 @@
-//! WriteTxnMarkers: the coordinator of a transaction tells the leaders of its partitions how it ended. The answer waits
-//! until the markers are replicated.
+//! WriteTxnMarkers: the coordinator of a transaction tells the leaders of its partitions how it ended. The response
+//! waits until the markers are replicated.
 
 use std::time::Duration;
 
@@ -10,13 +10,13 @@ use protocol::messages::write_txn_markers_response::{
 use protocol::messages::{WriteTxnMarkersRequest, WriteTxnMarkersResponse};
 use protocol::{ErrorCode, Str};
 use runtime::{Alarm, Post, inbox};
-use transport::server::{Answer, Reply, RequestContext};
+use transport::server::{Reply, RequestContext, ServiceResponse};
 
 use crate::config::Config;
 use crate::handlers::HandlerContext;
-use crate::handlers::groups::{Asked, ask_partition};
+use crate::handlers::groups::{Submitted, ask_partition};
 use crate::handlers::lookup::find;
-use crate::handlers::scatter::Questions;
+use crate::handlers::scatter::ShardRequests;
 use crate::shard::requests::markers::Mark;
 use crate::shard::requests::produce::ProduceReply;
 use crate::shard::{OFFSETS_TOPIC, ShardMessage};
@@ -37,7 +37,7 @@ struct Target {
     error: Option<ErrorCode>,
 }
 
-pub fn call(broker: &HandlerContext, context: &RequestContext, request: &WriteTxnMarkersRequest) -> Answer {
+pub fn call(broker: &HandlerContext, context: &RequestContext, request: &WriteTxnMarkersRequest) -> ServiceResponse {
     let mut targets = Vec::new();
     for (number, marker) in request.markers.iter().enumerate() {
         let end = TransactionEnd {
@@ -59,26 +59,26 @@ pub fn call(broker: &HandlerContext, context: &RequestContext, request: &WriteTx
             }
         }
     }
-    let (reply, mut answers) = inbox(usize::MAX);
+    let (reply, mut responses) = inbox(usize::MAX);
     let mut of_groups = send(broker, &mut targets, 0, &reply);
     let broker = broker.clone();
     let context = context.clone();
     let producers: Vec<i64> = request.markers.iter().map(|marker| marker.producer_id).collect();
     let until = broker.env.mono() + Config::ms(broker.config.numbers.request_timeout_ms);
-    Answer::later(async move {
+    ServiceResponse::later(async move {
         for first in (TURN..targets.len()).step_by(TURN) {
             broker.env.sleep(PAUSE).await;
             of_groups.extend(send(&broker, &mut targets, first, &reply));
         }
         drop(reply);
         let mut alarm = Alarm::new(&broker.env);
-        // The first answer for a partition says that the marker is in the leader's log, the last one has no more to
+        // The first response for a partition says that the marker is in the leader's log, the last one has no more to
         // wait for.
-        while let Ok(Some(answer)) = alarm.timeout_at(until, answers.recv()).await {
-            targets[answer.part].error = answer.error.or(targets[answer.part].error);
+        while let Ok(Some(result)) = alarm.timeout_at(until, responses.recv()).await {
+            targets[result.part].error = result.error.or(targets[result.part].error);
         }
-        for (part, asked) in of_groups {
-            targets[part].error = match alarm.timeout_at(until, answer_of_group(asked)).await {
+        for (part, requested) in of_groups {
+            targets[part].error = match alarm.timeout_at(until, response_of_group(requested)).await {
                 Ok(Some(error)) => Some(error),
                 Ok(None) => return Reply::Close,
                 Err(_) => None,
@@ -88,17 +88,17 @@ pub fn call(broker: &HandlerContext, context: &RequestContext, request: &WriteTx
     })
 }
 
-/// Sends the markers of the turn that begins at the target `first`. Partitions answer to `reply`; the answers of the
+/// Sends the markers of the turn that begins at the target `first`. Partitions respond to `reply`; the responses of the
 /// coordinators of groups are returned, each with the index of its target.
 fn send(
     broker: &HandlerContext,
     targets: &mut [Target],
     first: usize,
     reply: &Post<ProduceReply>,
-) -> Vec<(usize, Asked)> {
+) -> Vec<(usize, Submitted)> {
     let image = broker.image.load();
     let mut of_groups = Vec::new();
-    let mut questions = Questions::new(&broker.shards);
+    let mut requests = ShardRequests::new(&broker.shards);
     for (part, target) in targets.iter_mut().enumerate().skip(first).take(TURN) {
         let end = target.end;
         match &find(&image, false, &target.topic, Default::default(), target.partition) {
@@ -107,19 +107,19 @@ fn send(
                 of_groups.push((part, ask_partition(broker, named.id, Request::EndTransaction(end))));
             }
             Ok(named) => {
-                questions.add(&broker.shards, named, Mark { part, partition: named.id, end });
+                requests.add(&broker.shards, named, Mark { part, partition: named.id, end });
             }
             Err(error) => target.error = Some(*error),
         }
     }
-    questions.send(&broker.shards, |parts| ShardMessage::Mark { parts, reply: reply.clone() });
+    requests.send(&broker.shards, |parts| ShardMessage::Mark { parts, reply: reply.clone() });
     of_groups
 }
 
-/// The answer of a group's coordinator. Those of transactions look for the leader again after any error but those of
+/// The response of a group's coordinator. Those of transactions look for the leader again after any error but those of
 /// the log.
-async fn answer_of_group(asked: Asked) -> Option<ErrorCode> {
-    Some(match asked.response().await? {
+async fn response_of_group(requested: Submitted) -> Option<ErrorCode> {
+    Some(match requested.response().await? {
         Response::EndTransaction(
             error @ (ErrorCode::None | ErrorCode::InvalidProducerEpoch | ErrorCode::TransactionCoordinatorFenced),
         ) => error,

@@ -22,7 +22,7 @@ use protocol::{ErrorCode, Str, TopicIdPartition};
 use tokio::sync::oneshot;
 
 use super::HandlerContext;
-use super::groups::Asked;
+use super::groups::Submitted;
 use crate::config::values::BrokerValues;
 use crate::shard::requests::verification::Transactional;
 use crate::shard::{ShardMessage, TRANSACTIONS_TOPIC};
@@ -45,20 +45,20 @@ pub fn question(broker: &HandlerContext, image: &Image, id: Str, joins: bool) ->
 }
 
 /// Passes a request to the coordinator of a transactional id.
-fn ask(broker: &HandlerContext, image: &Image, id: &str, request: Request) -> Asked<Response> {
+fn ask(broker: &HandlerContext, image: &Image, id: &str, request: Request) -> Submitted<Response> {
     match partition(image, id) {
         Some(partition) => ask_partition(broker, partition, request),
-        None => Asked::Now(Box::new(request.refused(ErrorCode::NotCoordinator))),
+        None => Submitted::Now(Box::new(request.refused(ErrorCode::NotCoordinator))),
     }
 }
 
 /// Passes a request to the coordinator of one partition of `__transaction_state`.
-fn ask_partition(broker: &HandlerContext, partition: TopicIdPartition, request: Request) -> Asked<Response> {
+fn ask_partition(broker: &HandlerContext, partition: TopicIdPartition, request: Request) -> Submitted<Response> {
     let (reply, response) = oneshot::channel();
     let shard = broker.shards.owner(TRANSACTIONS_TOPIC, partition.partition);
     let request = Box::new(request);
     broker.shards.post(shard, ShardMessage::CoordinateTransaction { partition, request, reply });
-    Asked::Soon(response)
+    Submitted::Soon(response)
 }
 
 /// The error code for a client. Old versions know no PRODUCER_FENCED.

@@ -9,11 +9,11 @@ use protocol::messages::txn_offset_commit_response::{TxnOffsetCommitResponsePart
 use protocol::messages::{OffsetCommitRequest, TxnOffsetCommitRequest, TxnOffsetCommitResponse};
 use protocol::{ErrorCode, Str};
 use tokio::sync::oneshot;
-use transport::server::{Answer, Reply, RequestContext};
+use transport::server::{Reply, RequestContext, ServiceResponse};
 
 use super::question;
 use crate::handlers::HandlerContext;
-use crate::handlers::groups::{Asked, ask_partition, commit, partition};
+use crate::handlers::groups::{Submitted, ask_partition, commit, partition};
 use crate::shard::{OFFSETS_TOPIC, ShardMessage};
 
 /// From this version on, clients know COORDINATOR_LOAD_IN_PROGRESS.
@@ -23,7 +23,7 @@ const KNOWS_ABORTABLE_FROM: i16 = 4;
 /// From this version on, the group's partition joins the transaction with the offsets (KIP-890).
 const JOINS_FROM: i16 = 5;
 
-pub fn call(broker: &HandlerContext, context: &RequestContext, request: TxnOffsetCommitRequest) -> Answer {
+pub fn call(broker: &HandlerContext, context: &RequestContext, request: TxnOffsetCommitRequest) -> ServiceResponse {
     let image = broker.image.load();
     let producer_id = request.producer_id;
     let producer_epoch = request.producer_epoch;
@@ -38,16 +38,16 @@ pub fn call(broker: &HandlerContext, context: &RequestContext, request: TxnOffse
     };
     if request.group_id.is_empty() {
         let refused = coordinator::commit_response(&request, ErrorCode::InvalidGroupId).topics;
-        return context.answer(&response(refused));
+        return context.respond(&response(refused));
     }
     let refused = commit::take_unknown(&image, &mut request, false);
     if request.topics.is_empty() {
-        return context.answer(&response(refused));
+        return context.respond(&response(refused));
     }
     let group = request.group_id.clone();
     let request = Request::CommitInTransaction { producer_id, producer_epoch, request };
-    let asked = match (partition(&image, &group), transaction) {
-        (None, _) => Asked::Now(Box::new(request.refused(ErrorCode::NotCoordinator))),
+    let requested = match (partition(&image, &group), transaction) {
+        (None, _) => Submitted::Now(Box::new(request.refused(ErrorCode::NotCoordinator))),
         (Some(partition), None) => ask_partition(broker, partition, request),
         (Some(partition), Some(transaction)) => {
             let (reply, response) = oneshot::channel();
@@ -56,12 +56,12 @@ pub fn call(broker: &HandlerContext, context: &RequestContext, request: TxnOffse
             let request = Box::new(request);
             let message = ShardMessage::CommitInTransaction { partition, transaction, producer, request, reply };
             broker.shards.post(shard, message);
-            Asked::Soon(response)
+            Submitted::Soon(response)
         }
     };
-    asked.then(context, move |context, answer| {
-        let Response::Commit(mut answer) = answer else { return Reply::Close };
-        for partition in answer.topics.iter_mut().flat_map(|topic| &mut topic.partitions) {
+    requested.then(context, move |context, result| {
+        let Response::Commit(mut result) = result else { return Reply::Close };
+        for partition in result.topics.iter_mut().flat_map(|topic| &mut topic.partitions) {
             let is_loading = partition.error_code == ErrorCode::CoordinatorLoadInProgress.code();
             if is_loading && context.api_version < KNOWS_LOADING_FROM {
                 partition.error_code = ErrorCode::CoordinatorNotAvailable.code();
@@ -72,7 +72,7 @@ pub fn call(broker: &HandlerContext, context: &RequestContext, request: TxnOffse
             }
         }
         let mut topics = refused;
-        commit::merge(&mut topics, answer.topics);
+        commit::merge(&mut topics, result.topics);
         context.reply(&response(topics))
     })
 }

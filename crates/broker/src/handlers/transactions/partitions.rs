@@ -7,7 +7,7 @@ use protocol::messages::{
     AddOffsetsToTxnRequest, AddOffsetsToTxnResponse, AddPartitionsToTxnRequest, AddPartitionsToTxnResponse,
 };
 use protocol::{ErrorCode, Str};
-use transport::server::{Answer, Reply, RequestContext};
+use transport::server::{Reply, RequestContext, ServiceResponse};
 
 use super::{ask, known};
 use crate::handlers::groups::many::ask_each;
@@ -19,7 +19,7 @@ const MANY_FROM: i16 = 4;
 /// From this version of either request on, clients know PRODUCER_FENCED.
 const KNOWS_FENCED_FROM: i16 = 2;
 
-pub fn add(broker: &HandlerContext, context: &RequestContext, request: AddPartitionsToTxnRequest) -> Answer {
+pub fn add(broker: &HandlerContext, context: &RequestContext, request: AddPartitionsToTxnRequest) -> ServiceResponse {
     let epoch_each = context.api_version >= MANY_FROM;
     let transactions = if epoch_each {
         request.transactions
@@ -32,12 +32,12 @@ pub fn add(broker: &HandlerContext, context: &RequestContext, request: AddPartit
             ..Default::default()
         }]
     };
-    let asked = ask_each(broker, transactions, move |broker, image, transaction| {
+    let requested = ask_each(broker, transactions, move |broker, image, transaction| {
         ask(broker, image, &transaction.transactional_id.clone(), Request::Add { transaction, epoch_each })
     });
     let context = context.clone();
-    Answer::later(async move {
-        let Some(responses) = asked.await else { return Reply::Close };
+    ServiceResponse::later(async move {
+        let Some(responses) = requested.await else { return Reply::Close };
         let mut results = Vec::with_capacity(responses.len());
         for response in responses {
             let Response::Add(mut result) = response else { return Reply::Close };
@@ -57,12 +57,16 @@ pub fn add(broker: &HandlerContext, context: &RequestContext, request: AddPartit
     })
 }
 
-pub fn add_offsets(broker: &HandlerContext, context: &RequestContext, request: AddOffsetsToTxnRequest) -> Answer {
+pub fn add_offsets(
+    broker: &HandlerContext,
+    context: &RequestContext,
+    request: AddOffsetsToTxnRequest,
+) -> ServiceResponse {
     let image = broker.image.load();
     let Some(partition) = groups::partition(&image, &request.group_id) else {
         // The topic is being created. The client repeats this request.
         let error_code = ErrorCode::CoordinatorNotAvailable.code();
-        return context.answer(&AddOffsetsToTxnResponse { error_code, ..Default::default() });
+        return context.respond(&AddOffsetsToTxnResponse { error_code, ..Default::default() });
     };
     let topic = AddPartitionsToTxnTopic {
         name: Str::from_static(OFFSETS_TOPIC),

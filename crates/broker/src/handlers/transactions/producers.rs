@@ -2,7 +2,7 @@
 
 use coordinator::transactions::{Request, Response};
 use protocol::messages::{EndTxnRequest, InitProducerIdRequest};
-use transport::server::{Answer, Reply, RequestContext};
+use transport::server::{Reply, RequestContext, ServiceResponse};
 
 use super::{ask, known};
 use crate::handlers::HandlerContext;
@@ -14,7 +14,7 @@ const END_KNOWS_FENCED_FROM: i16 = 2;
 /// From this version of EndTxn on, a producer gets an epoch for each transaction (KIP-890).
 const EPOCH_EACH_FROM: i16 = 5;
 
-pub fn init(broker: &HandlerContext, context: &RequestContext, request: InitProducerIdRequest) -> Answer {
+pub fn init(broker: &HandlerContext, context: &RequestContext, request: InitProducerIdRequest) -> ServiceResponse {
     let id = request.transactional_id.clone().unwrap_or_default();
     ask(broker, &broker.image.load(), &id, Request::Init(request)).then(context, |context, response| {
         let Response::Init(mut response) = response else { return Reply::Close };
@@ -23,7 +23,7 @@ pub fn init(broker: &HandlerContext, context: &RequestContext, request: InitProd
     })
 }
 
-pub fn end(broker: &HandlerContext, context: &RequestContext, request: EndTxnRequest) -> Answer {
+pub fn end(broker: &HandlerContext, context: &RequestContext, request: EndTxnRequest) -> ServiceResponse {
     let id = request.transactional_id.clone();
     let request = Request::End { request, epoch_each: context.api_version >= EPOCH_EACH_FROM };
     ask(broker, &broker.image.load(), &id, request).then(context, |context, response| {

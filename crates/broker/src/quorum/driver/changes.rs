@@ -43,7 +43,7 @@ impl Driver {
                 }
                 None => tracing::info!(epoch = view.epoch.0, "no active controller is known"),
             }
-            self.feed.tell(HostEvent::Leader { epoch: view.epoch, leader });
+            self.feed.notify(HostEvent::Leader { epoch: view.epoch, leader });
         }
     }
 }

@@ -9,7 +9,7 @@ use super::state::{Appending, Driver};
 use crate::quorum::election::state_of;
 use crate::quorum::handle::Ended;
 use crate::quorum::host::HostEvent;
-use crate::quorum::message::answer;
+use crate::quorum::message::respond;
 use crate::quorum::records;
 use crate::quorum::voters::Voters;
 
@@ -88,8 +88,8 @@ impl Driver {
             Effect::Reply { to, response } => self.reply(to, response),
             Effect::Elected { epoch, start } => self.feed.elected(epoch, start),
             Effect::Lost { epoch } => self.feed.lost(epoch),
-            Effect::Proposed { ticket, last } => self.feed.tell(HostEvent::Appended { ticket, last }),
-            Effect::Refused { ticket } => self.feed.tell(HostEvent::Refused { ticket }),
+            Effect::Proposed { ticket, last } => self.feed.notify(HostEvent::Appended { ticket, last }),
+            Effect::Refused { ticket } => self.feed.notify(HostEvent::Refused { ticket }),
             Effect::Committed { offset } => {
                 self.env.observe(Observation::QuorumHighWatermark { offset });
                 self.feed.raise(offset);
@@ -141,19 +141,19 @@ impl Driver {
     }
 
     pub fn reply(&mut self, to: RequestId, response: Response) {
-        let reply = self.asked.remove(&to).expect("every request is answered once");
+        let reply = self.requested.remove(&to).expect("every request is answered once");
         if let Response::Fetch(fetch) = &response
             && let Records::From { offset, end, max_bytes } = fetch.records
         {
             match self.log.read(offset, end, max_bytes.into(), true) {
-                Ok(Reading::Ready(data)) => answer(reply, response, data.records),
+                Ok(Reading::Ready(data)) => respond(reply, response, data.records),
                 Ok(Reading::Pending(ticket)) => drop(self.reading.insert(ticket, (reply, response))),
                 Err(error) => self.fail(format!("the metadata log cannot be read: {error}")),
             }
         } else if matches!(response, Response::FetchSnapshot(_)) {
             self.reply_piece(reply, response);
         } else {
-            answer(reply, response, Chunks::new());
+            respond(reply, response, Chunks::new());
         }
     }
 }

@@ -8,7 +8,7 @@ use storage::{LogError, LogEvent, Reading, Ticket};
 use super::room::{RETRY, RoomIsComing};
 use super::state::Driver;
 use crate::quorum::committed::CommittedBatch;
-use crate::quorum::message::{Message, answer};
+use crate::quorum::message::{Message, respond};
 use crate::quorum::records;
 
 /// The largest number of committed bytes that are read at once.
@@ -55,7 +55,7 @@ impl Driver {
                     self.feeding = None;
                     self.hand_on(data.records);
                 } else if let Some((reply, response)) = self.reading.remove(&ticket) {
-                    answer(reply, response, data.records);
+                    respond(reply, response, data.records);
                 }
             }
             LogEvent::Failed { ticket, error } => self.log_failed(ticket, &error),

@@ -6,7 +6,7 @@
 //! | `effects` | what the machine orders |
 //! | `log_events` | what the metadata log reports |
 //! | `changes` | what observers, the host and the holders of handles hear |
-//! | `room` | what happens while the disk is full or does not answer |
+//! | `room` | what happens while the disk is full or does not respond |
 //! | `snapshots` | snapshots as files, and the start of the log |
 //! | `state` | the fields that all of them work with |
 

@@ -1,10 +1,10 @@
-//! What the quorum does while its disk is full or does not answer.
+//! What the quorum does while its disk is full or does not respond.
 //!
 //! A full disk is a temporary condition: the driver repeats failed appends once there is room, and the machine, which
-//! regards them as given to the log, hears of their completion only then. Until then the driver does not step the
+//! regards them as given to the log, learns of their completion only then. Until then the driver does not step the
 //! machine, so this node makes no promises. A leader resigns first, so that the other nodes need not wait for a
-//! time-out. A leader also resigns if an append does not complete within a fetch time-out. (Kafka writes in the thread
-//! of the quorum, and stops answering together with its disk.)
+//! timeout. A leader also resigns if an append does not complete within a fetch timeout. (Kafka writes in the thread of
+//! the quorum, and stops answering together with its disk.)
 
 use std::time::Duration;
 
@@ -174,7 +174,7 @@ impl Driver {
         Some(first.since + self.patience)
     }
 
-    /// Resigns if this node leads and its disk has not answered for too long.
+    /// Resigns if this node leads and its disk has not responded for too long.
     pub fn lose_patience(&mut self) {
         if self.patience_ends().is_some_and(|at| at <= self.env.mono()) {
             hooks::sometimes!("quorum_disk_stalled");

@@ -12,7 +12,7 @@ use storage::{DiskError, LogEvent, remove_files};
 use tokio::sync::oneshot;
 
 use super::state::Driver;
-use crate::quorum::message::{Message, Replied, answer};
+use crate::quorum::message::{Message, Replied, respond};
 use crate::quorum::snapshots::{Stored, store};
 use crate::quorum::writer::StateWriter;
 
@@ -31,7 +31,7 @@ impl Driver {
     pub fn snapshot_written(&mut self, written: Result<Option<Snapshot>, DiskError>) {
         match written {
             Ok(snapshot) => {
-                snapshot.inspect(|snapshot| self.tell_snapshot(snapshot.id));
+                snapshot.inspect(|snapshot| self.report_snapshot(snapshot.id));
                 self.events.push_back(Event::SnapshotWritten { snapshot });
                 self.look();
             }
@@ -54,7 +54,7 @@ impl Driver {
             Ok(Stored::Nothing) => Event::PieceRefused,
             Ok(Stored::All(whole)) => {
                 let snapshot = whole.state.snapshot;
-                self.tell_snapshot(snapshot.id);
+                self.report_snapshot(snapshot.id);
                 if self.history.replace(snapshot.id.end.plus(-1), whole.voters) {
                     self.voters_changed();
                 }
@@ -66,7 +66,7 @@ impl Driver {
         self.events.push_back(event);
     }
 
-    fn tell_snapshot(&self, id: SnapshotId) {
+    fn report_snapshot(&self, id: SnapshotId) {
         self.env.observe(Observation::QuorumSnapshot { end: id.end, epoch: id.epoch });
     }
 
@@ -118,13 +118,13 @@ impl Driver {
     /// response: the connection of the other node is closed, and it repeats its request.
     pub fn reply_piece(&self, reply: oneshot::Sender<Replied>, response: Response) {
         let Response::FetchSnapshot(fetch) = &response else { unreachable!("a piece of a snapshot") };
-        let Piece::Read(len) = fetch.piece else { return answer(reply, response, Chunks::new()) };
+        let Piece::Read(len) = fetch.piece else { return respond(reply, response, Chunks::new()) };
         let id = fetch.snapshot;
         let position = fetch.position;
         let files = self.snapshots.files.clone();
         self.env.spawn_detached("snapshot-read", async move {
             match files.read(id, position, len).await {
-                Ok(bytes) => answer(reply, response, bytes),
+                Ok(bytes) => respond(reply, response, bytes),
                 Err(error) if error.source.kind() == io::ErrorKind::NotFound => {}
                 Err(error) => tracing::warn!(%error, "a snapshot cannot be read for another node"),
             }

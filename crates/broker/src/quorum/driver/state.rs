@@ -59,7 +59,7 @@ pub struct Driver {
     pub feed: Feed,
     /// The pending read of committed batches.
     pub feeding: Option<Ticket>,
-    pub asked: BTreeMap<RequestId, oneshot::Sender<Replied>>,
+    pub requested: BTreeMap<RequestId, oneshot::Sender<Replied>>,
     pub next_request: RequestId,
     /// Responses that wait for their records.
     pub reading: BTreeMap<Ticket, (oneshot::Sender<Replied>, Response)>,
@@ -100,7 +100,7 @@ impl Driver {
             held: VecDeque::new(),
             events: VecDeque::new(),
             feeding: None,
-            asked: BTreeMap::new(),
+            requested: BTreeMap::new(),
             next_request: 0,
             reading: BTreeMap::new(),
             writing: BTreeMap::new(),

@@ -73,7 +73,7 @@ impl Driver {
             Message::Request { request, reply } => {
                 let from = self.next_request;
                 self.next_request += 1;
-                self.asked.insert(from, reply);
+                self.requested.insert(from, reply);
                 self.events.push_back(Event::Request { from, request });
             }
             Message::Describe { reply } => {

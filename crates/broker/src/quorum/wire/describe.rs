@@ -9,8 +9,8 @@ use super::{Identity, METADATA_TOPIC};
 use crate::config::Voter;
 
 impl Identity {
-    /// The quorum as its leader sees it. Other nodes answer NOT_LEADER_OR_FOLLOWER. Version 2 added directories and
-    /// listeners.
+    /// The quorum as its leader sees it. Other nodes respond with NOT_LEADER_OR_FOLLOWER. Version 2 added directories
+    /// and listeners.
     pub fn describe_response(&self, description: Option<&raft::Description>, version: i16) -> DescribeQuorumResponse {
         let replica_state = |replica: &raft::ReplicaDescription| described::ReplicaState {
             replica_id: replica.key.id.0,

@@ -382,12 +382,12 @@ impl Identity {
 }
 
 /// Notes the address of the leader, which a response names together with its id.
-pub(super) fn hear_endpoints(voters: &Electorate, response: &FetchResponse) {
+pub(super) fn learn_endpoints(voters: &Electorate, response: &FetchResponse) {
     for end in &response.node_endpoints {
         let (node, Ok(port)) = (NodeId(end.node_id), u16::try_from(end.port)) else { continue };
         let known = voters.address(node);
         if known.is_none_or(|known| (&*known.host, known.port) != (&*end.host, port)) {
-            voters.hear(node, Address::new(&*end.host, port));
+            voters.learn(node, Address::new(&*end.host, port));
         }
     }
 }

@@ -40,11 +40,11 @@ impl Identity {
         if (&*topic.name, partition.partition) != (METADATA_TOPIC, 0) {
             return Err(ErrorCode::UnknownTopicOrPartition);
         }
-        let asked = &partition.snapshot_id;
+        let requested = &partition.snapshot_id;
         Ok(raft::FetchSnapshotRequest {
             replica: VoterKey { id: NodeId(request.replica_id), directory: partition.replica_directory_id },
             epoch: LeaderEpoch(partition.current_leader_epoch),
-            snapshot: SnapshotId { end: Offset(asked.end_offset), epoch: LeaderEpoch(asked.epoch) },
+            snapshot: SnapshotId { end: Offset(requested.end_offset), epoch: LeaderEpoch(requested.epoch) },
             // A negative position is out of range, like one after the end.
             position: u64::try_from(partition.position).unwrap_or(u64::MAX),
             max_bytes: u32::try_from(request.max_bytes).unwrap_or(0),

@@ -120,9 +120,9 @@ impl Cleaner {
     async fn survey(&self) -> Option<Vec<Candidate>> {
         let mut all = Vec::new();
         for shard in &self.shards {
-            let (reply, answer) = oneshot::channel();
+            let (reply, response) = oneshot::channel();
             shard.post(ShardMessage::Cleaning(CleaningRequest::Survey(reply)));
-            all.extend(answer.await.ok()?);
+            all.extend(response.await.ok()?);
         }
         Some(all)
     }
@@ -142,16 +142,16 @@ impl Cleaner {
 
     /// Returns whether the log was cleaned.
     async fn clean(&self, chosen: &Candidate, secret: [u8; 16]) -> bool {
-        let (reply, answer) = oneshot::channel();
-        self.ask(CleaningRequest::Begin(chosen.log, reply), &chosen.name);
-        let Ok(job) = answer.await else { return false };
+        let (reply, response) = oneshot::channel();
+        self.submit(CleaningRequest::Begin(chosen.log, reply), &chosen.name);
+        let Ok(job) = response.await else { return false };
         let begun = self.env.mono();
         let alive = Arc::clone(&job.alive);
         let result = self.carry_out(chosen, *job, secret).await;
         let took = self.env.mono().since(begun);
         let end = match &result {
             Ok(Some(summary)) => {
-                self.tell(&chosen.name, summary, took);
+                self.report(&chosen.name, summary, took);
                 CleaningEnd::Clean(summary.to)
             }
             Ok(None) => CleaningEnd::Outrun,
@@ -167,7 +167,7 @@ impl Cleaner {
                 CleaningEnd::Failed
             }
         };
-        self.ask(CleaningRequest::End(chosen.log, end), &chosen.name);
+        self.submit(CleaningRequest::End(chosen.log, end), &chosen.name);
         matches!(end, CleaningEnd::Clean(_))
     }
 
@@ -193,9 +193,9 @@ impl Cleaner {
                 Ok(CleaningStep::Done(summary)) => return Ok(Some(summary)),
                 Ok(CleaningStep::Segment(segment)) => {
                     let files = segment.files();
-                    let (reply, answer) = oneshot::channel();
-                    self.ask(CleaningRequest::Replace(chosen.log, segment, reply), &chosen.name);
-                    if !answer.await.unwrap_or(false) {
+                    let (reply, response) = oneshot::channel();
+                    self.submit(CleaningRequest::Replace(chosen.log, segment, reply), &chosen.name);
+                    if !response.await.unwrap_or(false) {
                         for file in files {
                             // What is left is removed at the next start.
                             let _ = self.disk.remove(&file).await;
@@ -213,12 +213,12 @@ impl Cleaner {
         Ok(None)
     }
 
-    fn ask(&self, request: CleaningRequest, name: &TopicPartition) {
+    fn submit(&self, request: CleaningRequest, name: &TopicPartition) {
         let owner = owner(&name.topic, name.partition, self.shards.len());
         self.shards[owner].post(ShardMessage::Cleaning(request));
     }
 
-    fn tell(&self, partition: &TopicPartition, summary: &CleaningSummary, took: Duration) {
+    fn report(&self, partition: &TopicPartition, summary: &CleaningSummary, took: Duration) {
         let CleaningSummary { from, to, bytes_read, bytes_written, filtered, utilization } = *summary;
         let kept = filtered.kept;
         let records = filtered.records;

@@ -4,7 +4,7 @@
 //! |---|---|
 //! | `cleaner` | the task that reads and writes: it may wait for the disk, and its speed is limited |
 //! | `serve` | what the shards do for it: they own the logs, and put cleaned segments in their places |
-//! | `request` | the questions of the cleaner |
+//! | `request` | the requests of the cleaner |
 //! | `settings` | the cleaner's properties |
 //! | `state` | what a partition remembers of its cleanings |
 //!

@@ -14,9 +14,9 @@ pub type LogId = (TopicIdPartition, u64);
 pub enum CleaningRequest {
     /// Asks for all compacted logs that are not being cleaned.
     Survey(oneshot::Sender<Vec<Candidate>>),
-    /// Begins to clean a log. There is no answer if that is not possible now.
+    /// Begins to clean a log. There is no response if that is not possible now.
     Begin(LogId, oneshot::Sender<Box<CleaningJob>>),
-    /// Puts a cleaned segment in its place. The answer is whether the log has taken it.
+    /// Puts a cleaned segment in its place. The response is whether the log has taken it.
     Replace(LogId, Box<CleanedSegment>, oneshot::Sender<bool>),
     /// The cleaning has ended.
     End(LogId, CleaningEnd),

@@ -41,7 +41,7 @@ impl Hostable for Coordinator {
         if let Request::EndTransaction(end) = request {
             // The log checks the marker, so it must have the offsets that were written before.
             if partition.coordinator.as_ref().is_some_and(|hosted| !hosted.machine.is_flushed()) {
-                partition.tell_own::<Self>(ctx, GroupEvent::Flush);
+                partition.apply_own::<Self>(ctx, GroupEvent::Flush);
             }
             partition.check_marker(end)?;
             partition.refuse_ended(end);

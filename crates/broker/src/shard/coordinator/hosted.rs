@@ -38,7 +38,7 @@ pub trait Hostable: Machine {
 }
 
 impl HostedPartition {
-    /// Brings the coordinator up to date with the partition: after an election it loads the log, then it hears what is
+    /// Brings the coordinator up to date with the partition: after an election it loads the log, then it learns what is
     /// committed, and its records are appended.
     pub fn coordinate(&mut self, ctx: &mut Context, image: &Arc<Image>) {
         match self.coordinates {
@@ -78,9 +78,9 @@ impl HostedPartition {
             let view = hosted.machine.view();
             let Some(epoch) = view.epoch else { return };
             if epoch != self.view.leader_epoch {
-                self.tell_elected::<M>(ctx);
+                self.apply_elected::<M>(ctx);
             } else if view.is_flushed && self.view.next_offset < view.next_offset {
-                self.tell::<M>(ctx, Event::AppendFailed(self.view.next_offset));
+                self.apply::<M>(ctx, Event::AppendFailed(self.view.next_offset));
             } else if hooks::planted!(load_unload_reorder) && self.view.next_offset > view.next_offset {
                 return;
             } else if view.is_flushed && self.view.next_offset > view.next_offset {
@@ -89,9 +89,9 @@ impl HostedPartition {
                 self.dismiss::<M>(ctx);
                 return self.coordinate_with::<M>(ctx, image);
             } else if view.high_watermark < self.view.high_watermark {
-                self.tell::<M>(ctx, Event::Committed(self.view.high_watermark));
+                self.apply::<M>(ctx, Event::Committed(self.view.high_watermark));
             } else if !view.is_flushed {
-                self.tell::<M>(ctx, Event::Flush);
+                self.apply::<M>(ctx, Event::Flush);
             } else {
                 return;
             }
@@ -175,29 +175,29 @@ impl HostedPartition {
         let epoch = self.view.leader_epoch;
         let end = self.view.next_offset;
         tracing::info!(partition = %self.name, %epoch, %end, "{} loaded", M::WHAT);
-        self.tell_elected::<M>(ctx);
+        self.apply_elected::<M>(ctx);
         if self.coordinates == Some(Coordinated::Groups) {
             ctx.moves.push(Move { partition: self.id, tries: 0 });
         }
     }
 
-    fn tell_elected<M: Hostable>(&mut self, ctx: &mut Context) {
+    fn apply_elected<M: Hostable>(&mut self, ctx: &mut Context) {
         let epoch = self.view.leader_epoch;
         let start = self.view.next_offset;
         let high_watermark = self.view.high_watermark;
-        self.tell::<M>(ctx, Event::Elected { epoch, start, high_watermark });
+        self.apply::<M>(ctx, Event::Elected { epoch, start, high_watermark });
     }
 
-    fn tell<M: Hostable>(&mut self, ctx: &mut Context, event: Event<M::Request>) {
+    fn apply<M: Hostable>(&mut self, ctx: &mut Context, event: Event<M::Request>) {
         let observed = ctx.env.observed() && matches!(event, Event::Flush);
-        self.tell_own::<M>(ctx, M::event(event));
+        self.apply_own::<M>(ctx, M::event(event));
         if observed && let Some(hosted) = M::of(self) {
             hosted.machine.check_invariants();
         }
     }
 
     /// Gives an event to the coordinator and carries out its effects.
-    pub fn tell_own<M: Hostable>(&mut self, ctx: &mut Context, event: M::Event) {
+    pub fn apply_own<M: Hostable>(&mut self, ctx: &mut Context, event: M::Event) {
         let Some(hosted) = M::of(self) else { return };
         if let Err(error) = hosted.machine.step(ctx.now, event, &mut hosted.effects) {
             unreachable!("only a load can fail: {error}");
@@ -256,7 +256,7 @@ impl HostedPartition {
         hosted.next_token += 1;
         let token = Token(hosted.next_token);
         hosted.replies.insert(token, reply);
-        self.tell::<M>(ctx, Event::Request(token, request));
+        self.apply::<M>(ctx, Event::Request(token, request));
         // Its records are appended, and its deadline is looked at, when the shard looks after this partition.
         self.settle(ctx);
     }
@@ -266,7 +266,7 @@ impl HostedPartition {
         let Some(view) = self.coordinator.as_ref().map(|hosted| hosted.machine.view()) else { return };
         let high_watermark = self.view.high_watermark.min(view.next_offset);
         if view.high_watermark < high_watermark {
-            self.tell::<Coordinator>(ctx, Event::Committed(high_watermark));
+            self.apply::<Coordinator>(ctx, Event::Committed(high_watermark));
         }
     }
 
@@ -278,7 +278,7 @@ impl HostedPartition {
 
     fn dismiss<M: Hostable>(&mut self, ctx: &mut Context) {
         if M::of(self).is_some() {
-            self.tell::<M>(ctx, Event::Lost);
+            self.apply::<M>(ctx, Event::Lost);
             *M::of(self) = None;
             // The next coordinator reads from the start, and must not take this one's read for its own.
             for purpose in self.tickets.values_mut().filter(|purpose| matches!(purpose, Purpose::Load)) {
@@ -295,7 +295,7 @@ impl HostedPartition {
     fn image_for<M: Hostable>(&mut self, ctx: &mut Context, image: &Arc<Image>, removed: &[(Uuid, Str)]) {
         let Some(hosted) = M::of(self) else { return };
         hosted.machine.configure(ctx, image);
-        self.tell::<M>(ctx, Event::Metadata(Arc::clone(image), removed.to_vec()));
+        self.apply::<M>(ctx, Event::Metadata(Arc::clone(image), removed.to_vec()));
         self.settle(ctx);
     }
 
@@ -317,7 +317,7 @@ impl HostedPartition {
         if let Some(hosted) = M::of(self) {
             hosted.retry_at.take_if(|at| *at <= ctx.now.mono);
         }
-        self.tell::<M>(ctx, Event::Tick);
+        self.apply::<M>(ctx, Event::Tick);
     }
 }
 

@@ -56,21 +56,21 @@ impl Shard {
     pub fn send_markers(&mut self) {
         for Markers { partition, flight, broker, request } in std::mem::take(&mut self.ctx.markers) {
             let post = self.ctx.post.clone();
-            let answer = move |response| ShardMessage::Marked(Marked { partition, flight, response });
+            let marked = move |response| ShardMessage::Marked(Marked { partition, flight, response });
             match self.channel(broker, "txn-marker-sender", |shard| &mut shard.marker_channels) {
-                Some(channel) => channel.submit(request, move |result| post.post(answer(result.ok()))),
-                None => post.post(answer(None)),
+                Some(channel) => channel.submit(request, move |result| post.post(marked(result.ok()))),
+                None => post.post(marked(None)),
             }
         }
     }
 
-    /// Asks the coordinators of transactions about the partitions that got transactional batches. Those of one
-    /// Produce request share a question, so the coordinator writes one record for them.
-    pub fn ask_coordinators(&mut self) {
-        let mut questions = std::mem::take(&mut self.ctx.verifications).into_iter().peekable();
-        while let Some(first) = questions.next() {
+    /// Asks the coordinators of transactions about the partitions that got transactional batches. Those of one Produce
+    /// request share a request, so the coordinator writes one record for them.
+    pub fn call_coordinators(&mut self) {
+        let mut requests = std::mem::take(&mut self.ctx.verifications).into_iter().peekable();
+        while let Some(first) = requests.next() {
             let mut together = vec![first];
-            while let Some(next) = questions.next_if(|next| next.asker == together[0].asker) {
+            while let Some(next) = requests.next_if(|next| next.asker == together[0].asker) {
                 together.push(next);
             }
             let coordinator = self.image.as_ref().and_then(|image| coordinator(image, &together[0].asker.0.id));
@@ -80,17 +80,17 @@ impl Shard {
             let repeats = together[0].asker.0.joins
                 && together[0].name.topic != OFFSETS_TOPIC
                 && self.ctx.config.conduct().is_kafka();
-            let answer = move |response: Option<AddPartitionsToTxnResponse>| {
-                answers(&together, response).for_each(|answer| post.post(ShardMessage::Verified(answer)));
+            let respond = move |response: Option<AddPartitionsToTxnResponse>| {
+                answers(&together, response).for_each(|outcome| post.post(ShardMessage::Verified(outcome)));
             };
             match coordinator.and_then(|broker| self.coordinator_channel(broker)) {
                 Some(channel) if repeats => {
                     let patience = Config::ms(self.ctx.config.numbers.add_partitions_to_txn_retry_backoff_max_ms);
-                    let asked = ask_until_settled(self.ctx.env.clone(), channel, request, patience);
-                    self.ctx.env.spawn_detached("joining a transaction", async move { answer(asked.await) });
+                    let requested = call_until_settled(self.ctx.env.clone(), channel, request, patience);
+                    self.ctx.env.spawn_detached("joining a transaction", async move { respond(requested.await) });
                 }
-                Some(channel) => channel.submit(request, move |result| answer(result.ok())),
-                None => answer(None),
+                Some(channel) => channel.submit(request, move |result| respond(result.ok())),
+                None => respond(None),
             }
         }
     }
@@ -120,17 +120,17 @@ impl Shard {
         Some(channel)
     }
 
-    /// A broker has answered markers.
+    /// A broker has responded to markers.
     pub fn marked(&mut self, Marked { partition, flight, response }: Marked) {
         if let Some(Slot::Open(hosted, _)) = self.slots.get_mut(&partition) {
-            hosted.tell_own::<Coordinator>(&mut self.ctx, Event::MarkersAnswered { flight, response });
+            hosted.apply_own::<Coordinator>(&mut self.ctx, Event::MarkersAnswered { flight, response });
             hosted.settle(&mut self.ctx);
         }
     }
 }
 
 /// Repeats a request while it gets CONCURRENT_TRANSACTIONS, until `patience` is over.
-async fn ask_until_settled(
+async fn call_until_settled(
     env: Env,
     channel: Channel,
     request: AddPartitionsToTxnRequest,

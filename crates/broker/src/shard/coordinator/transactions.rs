@@ -35,7 +35,7 @@ impl Hostable for Coordinator {
     fn prepare(partition: &mut HostedPartition, ctx: &mut Context, _: &Request) -> Result<(), ErrorCode> {
         let wants_id = partition.transactions.as_ref().is_some_and(|hosted| hosted.machine.view().wants_producer_id);
         if wants_id && let Some(id) = ctx.lifecycle.take_producer_id() {
-            partition.tell_own::<Self>(ctx, TransactionEvent::ProducerId(id));
+            partition.apply_own::<Self>(ctx, TransactionEvent::ProducerId(id));
         }
         Ok(())
     }

@@ -1,17 +1,17 @@
-//! Copies records from other brokers: the shard's fetchers, and their answers on the way to the partitions.
+//! Copies records from other brokers: the shard's fetchers, and their responses on the way to the partitions.
 
 pub mod source;
 
 use protocol::messages::{FetchResponse, ListOffsetsResponse};
 use protocol::{ErrorCode, LeaderEpoch, NodeId, Timestamp, TopicIdPartition};
-use replication::{Answer, Event, FetcherEvent, Role};
+use replication::{Event, FetchOutcome, FetcherEvent, Role};
 use transport::client::RpcError;
 
-use self::source::{Source, SourceAnswer, SourceContext};
+use self::source::{Source, SourceContext, SourceResponse};
 use crate::shard::state::{Shard, Slot};
 
 impl Shard {
-    /// Tells the fetchers which leader a partition follows, and from which offset.
+    /// Reports to the fetchers which leader a partition follows, and from which offset.
     pub fn follow(&mut self, id: TopicIdPartition) {
         let Some(Slot::Open(hosted, _)) = self.slots.get_mut(&id) else { return };
         let view = &hosted.view;
@@ -64,14 +64,14 @@ impl Shard {
         };
         hooks::disorder(&mut parts, |(id, _)| *id, |(id, _)| address(id));
         for (partition, part) in parts.drain(..) {
-            let mut answer = part.summary();
-            if let (SourceAnswer::Fetched { fetched, records }, Some(Slot::Open(hosted, _))) =
+            let mut outcome = part.summary();
+            if let (SourceResponse::Fetched { fetched, records }, Some(Slot::Open(hosted, _))) =
                 (part, self.slots.get_mut(&partition))
                 && let Some(error) = hosted.append_fetched(&mut self.ctx, fetched, records)
             {
-                answer = Answer::Error(error);
+                outcome = FetchOutcome::Error(error);
             }
-            answers.push((partition, answer));
+            answers.push((partition, outcome));
         }
         self.fetched = parts;
         // The fetchers get the new positions first. Otherwise a partition whose log is busy would be fetched again from
@@ -94,7 +94,7 @@ impl Shard {
         let Some(from) = self.sources.get_mut(&source).filter(|known| known.is_current(generation)) else { return };
         let Some(range) = from.ranged(partition, which, result) else { return };
         if let Ok((start, end)) = range {
-            self.tell(partition, Event::LeaderRange { leader_epoch, start, end });
+            self.notify(partition, Event::LeaderRange { leader_epoch, start, end });
             self.follow(partition);
         }
         if let Some(from) = self.sources.get_mut(&source) {
@@ -136,7 +136,7 @@ impl Shard {
             idle |= source.fetcher.is_empty();
         }
         if idle {
-            // A source without partitions is closed. Its late answers carry an old generation and are ignored.
+            // A source without partitions is closed. Its late responses carry an old generation and are ignored.
             self.sources.retain(|_, source| !source.fetcher.is_empty());
         }
     }

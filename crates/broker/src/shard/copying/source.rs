@@ -10,7 +10,7 @@ use protocol::messages::list_offsets_request::{ListOffsetsPartition, ListOffsets
 use protocol::messages::{FetchRequest, FetchResponse, ListOffsetsRequest, ListOffsetsResponse, fetch_response};
 use protocol::{ApiKey, Chunks, ErrorCode, LeaderEpoch, NodeId, Now, Offset, Str, Timestamp, TopicIdPartition};
 use replication::{
-    Answer, BatchFacts, Diverging, FetchOrder, FetchPart, FetchPosition, Fetched, Fetcher, FetcherConfig,
+    BatchFacts, Diverging, FetchOrder, FetchOutcome, FetchPart, FetchPosition, Fetched, Fetcher, FetcherConfig,
     FetcherEffect, FetcherEvent,
 };
 use runtime::{Address, Env, Post, effect};
@@ -26,10 +26,10 @@ pub struct Source {
     /// The connection, and the cluster's level when it was made: it does not use newer versions of requests than that
     /// level allows.
     channel: Option<(Channel, MetadataVersion)>,
-    /// The number of this connection. Answers with an older number are ignored.
+    /// The number of this connection. Responds with an older number are ignored.
     generation: u64,
     effects: Vec<FetcherEffect<TopicIdPartition>>,
-    /// Log ranges that were asked for: the start and the end, as their answers arrive.
+    /// Log ranges that were asked for: the start and the end, as their responses arrive.
     ranges: BTreeMap<TopicIdPartition, (Option<Offset>, Option<Offset>)>,
 }
 
@@ -46,11 +46,11 @@ pub struct SourceContext<'a> {
     pub name: &'a dyn Fn(TopicIdPartition) -> Option<Str>,
 }
 
-/// The answer for one partition, prepared for its machine.
-pub enum SourceAnswer {
+/// The response for one partition, prepared for its machine.
+pub enum SourceResponse {
     Error(ErrorCode),
     /// The leader's fetch session contains a partition that this side did not ask for.
-    NotAsked,
+    NotSent,
     Fetched {
         fetched: Fetched,
         records: Chunks,
@@ -114,7 +114,7 @@ impl Source {
                 context.env.before(point);
                 match effect {
                     FetcherEffect::Send(order) => self.send(context, &channel, version, &order),
-                    FetcherEffect::AskRange(part) => self.ask_range(context, &channel, part),
+                    FetcherEffect::AskRange(part) => self.request_range(context, &channel, part),
                 }
                 context.env.after(point);
             }
@@ -197,7 +197,7 @@ impl Source {
     }
 
     /// Asks for the start and the end of the leader's log. For a replica, `latest` is the log end offset.
-    fn ask_range(&mut self, context: &SourceContext<'_>, channel: &Channel, part: FetchPart<TopicIdPartition>) {
+    fn request_range(&mut self, context: &SourceContext<'_>, channel: &Channel, part: FetchPart<TopicIdPartition>) {
         let FetchPart { partition, position } = part;
         self.ranges.insert(partition, (None, None));
         for which in [EARLIEST, LATEST] {
@@ -225,7 +225,7 @@ impl Source {
         }
     }
 
-    /// Takes one answer about a log range. Returns the start and the end once both have arrived, or an error if one
+    /// Takes one response about a log range. Returns the start and the end once both have arrived, or an error if one
     /// request failed.
     pub fn ranged(
         &mut self,
@@ -251,30 +251,30 @@ impl Source {
         Some(Ok((start, end)))
     }
 
-    /// Splits a response into the answers for the single partitions, and adds them to `parts`.
-    pub fn parts(&self, mut response: FetchResponse, parts: &mut Vec<(TopicIdPartition, SourceAnswer)>) {
+    /// Splits a response into the responses for the single partitions, and adds them to `parts`.
+    pub fn parts(&self, mut response: FetchResponse, parts: &mut Vec<(TopicIdPartition, SourceResponse)>) {
         for topic in &mut response.responses {
             for data in &mut topic.partitions {
                 let partition = TopicIdPartition { topic_id: topic.topic_id, partition: data.partition_index };
-                let answer = match self.fetcher.asked(partition) {
-                    Some(asked) => part(asked, data),
-                    None => SourceAnswer::NotAsked,
+                let result = match self.fetcher.asked(partition) {
+                    Some(requested) => part(requested, data),
+                    None => SourceResponse::NotSent,
                 };
-                parts.push((partition, answer));
+                parts.push((partition, result));
             }
         }
     }
 }
 
-impl SourceAnswer {
-    /// What the fetcher needs to know of the answer.
-    pub fn summary(&self) -> Answer {
+impl SourceResponse {
+    /// What the fetcher needs to know of the response.
+    pub fn summary(&self) -> FetchOutcome {
         match self {
-            Self::Error(error) => Answer::Error(*error),
-            Self::NotAsked => Answer::Empty,
-            Self::Fetched { fetched, .. } if fetched.diverging.is_some() => Answer::Diverging,
-            Self::Fetched { fetched, .. } if fetched.batches.is_empty() => Answer::Empty,
-            Self::Fetched { .. } => Answer::Data,
+            Self::Error(error) => FetchOutcome::Error(*error),
+            Self::NotSent => FetchOutcome::Empty,
+            Self::Fetched { fetched, .. } if fetched.diverging.is_some() => FetchOutcome::Diverging,
+            Self::Fetched { fetched, .. } if fetched.batches.is_empty() => FetchOutcome::Empty,
+            Self::Fetched { .. } => FetchOutcome::Data,
         }
     }
 }
@@ -294,9 +294,9 @@ fn forgotten(context: &SourceContext<'_>, partitions: &[TopicIdPartition]) -> Ve
     topics
 }
 
-fn part(asked: FetchPosition, data: &mut fetch_response::PartitionData) -> SourceAnswer {
+fn part(requested: FetchPosition, data: &mut fetch_response::PartitionData) -> SourceResponse {
     if data.error_code != 0 {
-        return SourceAnswer::Error(ErrorCode::from_code(data.error_code));
+        return SourceResponse::Error(ErrorCode::from_code(data.error_code));
     }
     let diverging = (data.diverging_epoch.epoch >= 0).then_some(Diverging {
         epoch: LeaderEpoch(data.diverging_epoch.epoch),
@@ -306,7 +306,7 @@ fn part(asked: FetchPosition, data: &mut fetch_response::PartitionData) -> Sourc
     let mut batches = Vec::new();
     for batch in AnyBatches::new(records.clone()) {
         // Only the headers are read here. The log checks the CRCs before it appends the batches.
-        let Ok(batch) = batch else { return SourceAnswer::Error(ErrorCode::CorruptMessage) };
+        let Ok(batch) = batch else { return SourceResponse::Error(ErrorCode::CorruptMessage) };
         batches.push(BatchFacts {
             base: batch.base_offset(),
             last: batch.last_offset(),
@@ -314,14 +314,14 @@ fn part(asked: FetchPosition, data: &mut fetch_response::PartitionData) -> Sourc
         });
     }
     let fetched = Fetched {
-        offset: asked.offset,
-        leader_epoch: asked.leader_epoch,
+        offset: requested.offset,
+        leader_epoch: requested.leader_epoch,
         high_watermark: Offset(data.high_watermark),
         log_start_offset: Offset(data.log_start_offset),
         diverging,
         batches,
     };
-    SourceAnswer::Fetched { fetched, records }
+    SourceResponse::Fetched { fetched, records }
 }
 
 /// The address at which brokers reach `node`, on their own listener.

@@ -1,8 +1,8 @@
-//! DeleteRecords at a partition. The answer waits until no live replica has the records any more.
+//! DeleteRecords at a partition. The response waits until no live replica has the records any more.
 //!
-//! A new log start is written to `log-start-offset-checkpoint` before the leader answers, and before a follower reports
-//! it in its next Fetch. Kafka writes it within a minute; a process that is killed before that serves the deleted
-//! records again.
+//! A new log start is written to `log-start-offset-checkpoint` before the leader responds, and before a follower
+//! reports it in its next Fetch. Kafka writes it within a minute; a process that is killed before that serves the
+//! deleted records again.
 
 use protocol::{ErrorCode, Offset};
 use replication::{Event, Token};
@@ -33,21 +33,21 @@ impl HostedPartition {
     pub fn deleted(&mut self, token: Token) {
         let low = self.machine.low_watermark();
         if low <= self.start.stored {
-            self.answer_deletion(token, Ok(low));
+            self.complete_deletion(token, Ok(low));
         } else {
             self.start.waiting.push((low, token));
         }
     }
 
     /// The time of the request is over. Records that were deleted here stay deleted. The timeout covers only the wait
-    /// for followers: a deletion that waits for nothing but this broker's checkpoint gets its answer from there.
+    /// for followers: a deletion that waits for nothing but this broker's checkpoint gets its response from there.
     pub fn end_deletions(&mut self, ctx: &mut Context, request: RequestId) {
         let of = |waiter: &Waiter| matches!(waiter, Waiter::Deletion(wait) if wait.request == request);
         let mut tokens: Vec<Token> = self.waiters.iter().filter(|(_, it)| of(it)).map(|(token, _)| *token).collect();
         tokens.retain(|token| !self.start.waiting.iter().any(|(_, waiting)| waiting == token));
         for token in tokens {
             if let Some(Waiter::Deletion(wait)) = self.waiters.remove(&token) {
-                wait.answer(Err((ErrorCode::RequestTimedOut, self.machine.low_watermark())));
+                wait.respond(Err((ErrorCode::RequestTimedOut, self.machine.low_watermark())));
             }
             self.run(ctx, Event::Unwatch { token });
         }
@@ -56,13 +56,13 @@ impl HostedPartition {
     /// The partition is removed, so no checkpoint will confirm its start.
     pub fn forget_deletions(&mut self) {
         for (_, token) in std::mem::take(&mut self.start.waiting) {
-            self.answer_deletion(token, Err((ErrorCode::UnknownTopicOrPartition, Offset::NONE)));
+            self.complete_deletion(token, Err((ErrorCode::UnknownTopicOrPartition, Offset::NONE)));
         }
     }
 
-    pub fn answer_deletion(&mut self, token: Token, outcome: Result<Offset, (ErrorCode, Offset)>) {
+    pub fn complete_deletion(&mut self, token: Token, outcome: Result<Offset, (ErrorCode, Offset)>) {
         if let Some(Waiter::Deletion(wait)) = self.waiters.remove(&token) {
-            wait.answer(outcome);
+            wait.respond(outcome);
         }
     }
 }

@@ -153,7 +153,7 @@ impl HostedPartition {
         let waits = data.read.end == FetchEnd::Waits;
         match part.place {
             Some(place) if waits && data.records.is_empty() => {
-                self.stand(ctx, place, part.from.replica, kind, (data.high_watermark, data.log_start_offset));
+                self.park(ctx, place, part.from.replica, kind, (data.high_watermark, data.log_start_offset));
             }
             Some(_) => {}
             None => data.watched = fetch.may_wait && fetch.arrives && waits && data.read.readable < fetch.min_bytes,
@@ -163,7 +163,7 @@ impl HostedPartition {
         watched
     }
 
-    /// Tells the machine how far a follower has come, when its fetch arrives.
+    /// Reports to the machine how far a follower has come, when its fetch arrives.
     fn count_follower(&mut self, ctx: &mut Context, fetch: &Fetch, part: &FetchPart) {
         let FetchFrom { replica, broker_epoch, offset, .. } = part.from;
         if fetch.arrives && !replica.is_none() {
@@ -181,7 +181,7 @@ impl HostedPartition {
         self.log.aborted().overlapping(from..read.end).copied().collect()
     }
 
-    /// Counts bytes sent to consumers and followers. Observers hear of those sent to consumers.
+    /// Counts bytes sent to consumers and followers. Observers learn of those sent to consumers.
     pub fn served(&mut self, ctx: &Context, read: &ReadData, consumer: bool, high_watermark: Offset) {
         ctx.env.charge_for(Work::Read, 0, read.records.len());
         let bytes = read.records.len() as u64;

@@ -132,7 +132,7 @@ impl HostedPartition {
                 LogError::Truncated => ErrorCode::NotLeaderOrFollower,
                 LogError::OutOfRange { .. } => ErrorCode::OffsetOutOfRange,
             }),
-            Some(Purpose::Scan(scan)) => scan.answer(Err(ErrorCode::KafkaStorageError)),
+            Some(Purpose::Scan(scan)) => scan.respond(Err(ErrorCode::KafkaStorageError)),
             Some(Purpose::Load) => self.loaded(ctx, Err(error.to_string())),
             Some(Purpose::Close) => {
                 self.closed = true;

@@ -29,7 +29,7 @@ impl HostedPartition {
         let ready = |(needed, _): &mut (Offset, Token)| !done || *needed <= stored;
         for (_, token) in self.start.waiting.extract_if(.., ready).collect::<Vec<_>>() {
             let low = self.machine.low_watermark();
-            self.answer_deletion(token, if done { Ok(low) } else { Err((ErrorCode::KafkaStorageError, low)) });
+            self.complete_deletion(token, if done { Ok(low) } else { Err((ErrorCode::KafkaStorageError, low)) });
         }
         self.settle(ctx);
     }

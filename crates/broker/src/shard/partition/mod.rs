@@ -5,10 +5,10 @@
 //! |---|---|
 //! | `step` | an event through the machine, and its effects in order |
 //! | `log_events` | what the log reports, on the way to the machine |
-//! | `observe` | what observers hear of a step |
+//! | `observe` | what observers learn of a step |
 //! | `produce`, `fetch`, `offsets`, `deletions`, `markers` | the requests, named as in `shard::requests` |
 //! | `verification` | transactional batches that wait for their coordinator |
-//! | `watches`, `sessions` | the answers to requests that waited |
+//! | `watches`, `sessions` | the responses to requests that waited |
 //! | `replication` | records copied from the leader |
 //! | `retention`, `log_start` | the start of the log |
 //! | `scan`, `waiting` | what waits for the disk or for a condition |

@@ -5,7 +5,7 @@
 use std::time::Duration;
 
 use protocol::{ErrorCode, LeaderEpoch, Offset};
-use replication::{ListOffsets, ListOffsetsPlan, OffsetAnswer};
+use replication::{ListOffsets, ListOffsetsPlan, ListedOffset};
 use runtime::Post;
 use storage::{Newest, ReadData, Reading};
 
@@ -26,8 +26,8 @@ impl HostedPartition {
             Ok(plan) => plan,
             Err(error) => return reply.post((ask.part, Err(error))),
         };
-        if let ListOffsetsPlan::Answer(answer) = plan {
-            return reply.post((ask.part, Ok(answer)));
+        if let ListOffsetsPlan::Answer(response) = plan {
+            return reply.post((ask.part, Ok(response)));
         }
         let start = self.view.log_start_offset;
         let end = self.view.log_end_offset;
@@ -51,14 +51,14 @@ impl HostedPartition {
                     // The record is so new that it is not written yet, or there is no such record.
                     Some(offset) => {
                         let leader_epoch = self.view.leader_epoch;
-                        let found = OffsetAnswer { offset, timestamp: at_least, leader_epoch };
-                        return scan.answer(scan.plan.found(Some(found)));
+                        let found = ListedOffset { offset, timestamp: at_least, leader_epoch };
+                        return scan.respond(scan.plan.found(Some(found)));
                     }
-                    None => return scan.answer(scan.plan.found(None)),
+                    None => return scan.respond(scan.plan.found(None)),
                 }
             }
             match self.log.read(scan.next, scan.end, SCAN_BYTES, true) {
-                Err(_) => return scan.answer(Err(ErrorCode::KafkaStorageError)),
+                Err(_) => return scan.respond(Err(ErrorCode::KafkaStorageError)),
                 Ok(Reading::Pending(ticket)) => {
                     self.tickets.insert(ticket, Purpose::Scan(Box::new(scan)));
                     return;
@@ -80,7 +80,7 @@ impl HostedPartition {
     /// Gives a scan the records that were read. Returns it if it needs more now.
     fn look(&self, ctx: &mut Context, mut scan: Scan, data: ReadData) -> Option<Scan> {
         match scan.look(data, || ctx.env.mono().since(ctx.now.mono) > BUSY_MAX) {
-            Looked::Answer(found) => scan.answer(found),
+            Looked::Done(found) => scan.respond(found),
             Looked::More => return Some(scan),
             Looked::Slow(batch) => {
                 let env = ctx.env.clone();
@@ -90,7 +90,7 @@ impl HostedPartition {
                 ctx.env.spawn_detached("scan", async move {
                     let (found, scan) = env.compute(move || (scan.look_slowly(batch), scan)).await;
                     if let Some(found) = found {
-                        return scan.answer(found);
+                        return scan.respond(found);
                     }
                     let reply = scan.reply.clone();
                     unfinished.post((log, scan));

@@ -126,10 +126,10 @@ impl HostedPartition {
         }
     }
 
-    pub fn answer_produce(&mut self, token: Token, error: ErrorCode) {
+    pub fn complete_produce(&mut self, token: Token, error: ErrorCode) {
         let wait = match self.waiters.remove(&token) {
             Some(Waiter::Produce(wait)) => wait,
-            Some(Waiter::Deletion(wait)) => return wait.answer(Err((error, Offset::NONE))),
+            Some(Waiter::Deletion(wait)) => return wait.respond(Err((error, Offset::NONE))),
             _ => return,
         };
         let known = !matches!(error, ErrorCode::NotLeaderOrFollower | ErrorCode::KafkaStorageError);

@@ -2,7 +2,7 @@
 
 use protocol::batch::{AnyBatch, AnyBatches, BatchError, Codec};
 use protocol::{Chunks, ErrorCode, Offset, Timestamp, TopicIdPartition};
-use replication::{ListOffsetsPlan, OffsetAnswer};
+use replication::{ListOffsetsPlan, ListedOffset};
 use runtime::Post;
 use storage::ReadData;
 
@@ -16,7 +16,7 @@ const QUICK_BYTES: u64 = 4 << 20;
 
 /// What came of the records that a scan has read.
 pub enum Looked {
-    Answer(Result<OffsetAnswer, ErrorCode>),
+    Done(Result<ListedOffset, ErrorCode>),
     /// It must read more.
     More,
     /// It goes on with [`Scan::look_slowly`], apart from the shard.
@@ -46,7 +46,7 @@ pub struct Scan {
 }
 
 impl Scan {
-    pub fn answer(&self, found: Result<OffsetAnswer, ErrorCode>) {
+    pub fn respond(&self, found: Result<ListedOffset, ErrorCode>) {
         self.reply.post((self.part, found));
     }
 
@@ -58,26 +58,26 @@ impl Scan {
         };
         let empty = data.records.is_empty();
         for batch in AnyBatches::new(data.records) {
-            let Ok(batch) = batch else { return Looked::Answer(Err(ErrorCode::CorruptMessage)) };
+            let Ok(batch) = batch else { return Looked::Done(Err(ErrorCode::CorruptMessage)) };
             let may_have_it = self.at_least.is_some_and(|at_least| batch.max_timestamp() >= at_least);
             if (may_have_it || self.is_partly_deleted(&batch)) && is_slow(&batch) {
                 self.next = self.next.max(batch.last_offset().plus(1));
                 return Looked::Slow(Some(alone(batch)));
             }
-            if let Some(answer) = self.take(batch) {
-                return Looked::Answer(answer);
+            if let Some(response) = self.take(batch) {
+                return Looked::Done(response);
             }
         }
         self.next = if empty { self.end } else { self.next.max(data.end) };
         match &self.largest {
             _ if self.next < self.end => Looked::More,
             Some((_, largest)) if is_slow(largest) => Looked::Slow(None),
-            _ => Looked::Answer(self.conclude()),
+            _ => Looked::Done(self.conclude()),
         }
     }
 
-    /// Does what [`Scan::look`] has left. Returns the answer if the scan is complete.
-    pub fn look_slowly(&mut self, batch: Option<AnyBatch>) -> Option<Result<OffsetAnswer, ErrorCode>> {
+    /// Does what [`Scan::look`] has left. Returns the response if the scan is complete.
+    pub fn look_slowly(&mut self, batch: Option<AnyBatch>) -> Option<Result<ListedOffset, ErrorCode>> {
         batch.and_then(|batch| self.take(batch)).or_else(|| (self.next >= self.end).then(|| self.conclude()))
     }
 
@@ -86,8 +86,8 @@ impl Scan {
         self.wants_newest && batch.base_offset() < self.start
     }
 
-    /// Examines a batch. Returns the answer if the batch has it.
-    fn take(&mut self, batch: AnyBatch) -> Option<Result<OffsetAnswer, ErrorCode>> {
+    /// Examines a batch. Returns the response if the batch has it.
+    fn take(&mut self, batch: AnyBatch) -> Option<Result<ListedOffset, ErrorCode>> {
         let mut time = batch.max_timestamp();
         if self.is_partly_deleted(&batch) {
             let Ok(newest) = newest_from(&batch, self.start) else { return Some(Err(ErrorCode::CorruptMessage)) };
@@ -110,8 +110,8 @@ impl Scan {
         None
     }
 
-    /// The answer when all batches are examined.
-    fn conclude(&self) -> Result<OffsetAnswer, ErrorCode> {
+    /// The response when all batches are examined.
+    fn conclude(&self) -> Result<ListedOffset, ErrorCode> {
         let Some((newest, largest)) = &self.largest else { return self.plan.found(None) };
         self.plan.found(first_at_least(largest, *newest, self.start)?)
     }
@@ -154,7 +154,7 @@ fn newest_from(batch: &AnyBatch, start: Offset) -> Result<Timestamp, BatchError>
 }
 
 /// The first record of a batch at or above the offset `start` with at least the timestamp `time`.
-fn first_at_least(batch: &AnyBatch, time: Timestamp, start: Offset) -> Result<Option<OffsetAnswer>, ErrorCode> {
+fn first_at_least(batch: &AnyBatch, time: Timestamp, start: Offset) -> Result<Option<ListedOffset>, ErrorCode> {
     let start = if hooks::planted!(lookup_below_start) { Offset::ZERO } else { start };
     let time = if hooks::planted!(lookup_names_batch) { Timestamp::NONE } else { time };
     let mut found = None;
@@ -165,7 +165,7 @@ fn first_at_least(batch: &AnyBatch, time: Timestamp, start: Offset) -> Result<Op
         return Err(ErrorCode::CorruptMessage);
     }
     let names_last = hooks::planted!(newest_is_last_of_batch) && is_compressed(batch);
-    Ok(found.map(|(offset, timestamp)| OffsetAnswer {
+    Ok(found.map(|(offset, timestamp)| ListedOffset {
         offset: if names_last { batch.last_offset() } else { offset },
         timestamp,
         leader_epoch: batch.leader_epoch(),

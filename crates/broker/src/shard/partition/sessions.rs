@@ -5,27 +5,28 @@ use protocol::{NodeId, Offset};
 use replication::{Effects, Event, SessionEntry, View, WatchKind};
 
 use super::state::HostedPartition;
-use super::waiting::Standing;
+use super::waiting::ParkedSession;
 use crate::shard::context::Context;
 
 /// With this many waiting sessions, the partition looks for those that have ended.
-const STANDING_MANY: usize = 8;
+const PARKED_MANY: usize = 8;
 
 impl HostedPartition {
     /// Reports the latest fetches of the waiting followers to the machine before the log end advances: they have
     /// repeated a fetch at the old end, which proves that they are in sync.
     pub fn recall_fetches(&mut self, ctx: &Context, effects: &mut Effects) {
-        for standing in self.standing.iter().filter(|standing| !standing.replica.is_none()) {
-            if let Some((at, broker_epoch)) = ctx.sessions.last_asked(standing.place) {
-                let event = Event::StillFetched { replica: standing.replica, broker_epoch, at };
+        for parked_sessions in self.parked_sessions.iter().filter(|parked_sessions| !parked_sessions.replica.is_none())
+        {
+            if let Some((at, broker_epoch)) = ctx.sessions.last_asked(parked_sessions.place) {
+                let event = Event::StillFetched { replica: parked_sessions.replica, broker_epoch, at };
                 self.machine.step(ctx.now, event, effects);
             }
         }
     }
 
-    /// Registers a session whose fetch found no records, so that it hears of changes. `ends` are the high watermark and
-    /// the log start that it was told.
-    pub fn stand(
+    /// Registers a session whose fetch found no records, so that it learns of changes. `ends` are the high watermark
+    /// and the log start that it was told.
+    pub fn park(
         &mut self,
         ctx: &Context,
         place: SessionEntry,
@@ -33,18 +34,18 @@ impl HostedPartition {
         kind: WatchKind,
         ends: (Offset, Offset),
     ) {
-        let same = |standing: &mut Standing| {
-            standing.place.session == place.session || (!replica.is_none() && standing.replica == replica)
+        let same = |parked_sessions: &mut ParkedSession| {
+            parked_sessions.place.session == place.session || (!replica.is_none() && parked_sessions.replica == replica)
         };
         // This fetch may be the last one of a process that has ended. Then the session that loses its place is the
         // living one, which must read again to get it back.
-        for displaced in self.standing.extract_if(.., same).filter(|displaced| displaced.place != place) {
+        for displaced in self.parked_sessions.extract_if(.., same).filter(|displaced| displaced.place != place) {
             ctx.sessions.changed(displaced.place, false);
         }
-        if self.standing.len() >= STANDING_MANY {
-            self.standing.retain(|standing| ctx.sessions.last_asked(standing.place).is_some());
+        if self.parked_sessions.len() >= PARKED_MANY {
+            self.parked_sessions.retain(|parked_sessions| ctx.sessions.last_asked(parked_sessions.place).is_some());
         }
-        self.standing.push(Standing { place, replica, kind });
+        self.parked_sessions.push(ParkedSession { place, replica, kind });
         // A follower that may join the ISR has to be examined at each of its fetches.
         let may_rest = ends == (self.view.high_watermark, self.view.log_start_offset)
             && (replica.is_none() || self.view.isr.contains(&replica));
@@ -52,8 +53,8 @@ impl HostedPartition {
     }
 
     /// Notifies the waiting sessions of a change. Sessions that now have something to read are no longer registered.
-    pub fn tell_sessions(&mut self, ctx: &Context, before: &View) {
-        if self.standing.is_empty() {
+    pub fn notify_sessions(&mut self, ctx: &Context, before: &View) {
+        if self.parked_sessions.is_empty() {
             return;
         }
         let now = &self.view;
@@ -65,14 +66,14 @@ impl HostedPartition {
         if !(role || end || high_watermark || stable || other) {
             return;
         }
-        self.standing.retain(|standing| {
+        self.parked_sessions.retain(|parked_sessions| {
             let wakes = role
-                || match standing.kind {
+                || match parked_sessions.kind {
                     WatchKind::LogEnd => end,
                     WatchKind::LastStable => stable,
                     WatchKind::HighWatermark | WatchKind::Replicated | WatchKind::LowWatermark => high_watermark,
                 };
-            ctx.sessions.changed(standing.place, wakes);
+            ctx.sessions.changed(parked_sessions.place, wakes);
             !wakes
         });
     }

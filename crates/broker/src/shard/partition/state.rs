@@ -8,7 +8,7 @@ use protocol::{ErrorCode, LeaderEpoch, Monotonic, NodeId, Offset, TopicIdPartiti
 use replication::{Effect, Event, LogFacts, Partition, Role, Token, View};
 use storage::{Log, Ticket};
 
-use super::waiting::{Incoming, Purpose, Standing, StoredStart, Verifications, Waiter};
+use super::waiting::{Incoming, ParkedSession, Purpose, StoredStart, Verifications, Waiter};
 use crate::shard::cleaning::state::CleaningState;
 use crate::shard::coordinator::machine::{Coordinated, Hosted};
 use crate::shard::rules::LogUpkeep;
@@ -35,7 +35,7 @@ pub struct HostedPartition {
     /// The truncations that are under way. They are not among `tickets`, because every append asks for them.
     pub cuts: BTreeSet<Ticket>,
     /// Fetch sessions that wait for a change of this partition.
-    pub standing: Vec<Standing>,
+    pub parked_sessions: Vec<ParkedSession>,
     /// The error if the log refused an append of the current step.
     pub append_error: Option<ErrorCode>,
     /// Effects that wait until the log has been truncated.
@@ -49,7 +49,7 @@ pub struct HostedPartition {
     /// The leader from which the fetchers copy.
     pub following: Option<NodeId>,
     pub touched: bool,
-    /// The leader gave a contradictory answer in this epoch.
+    /// The leader gave a contradictory response in this epoch.
     pub mistrusted: bool,
     /// An append has failed, and the fetchers do not know it yet.
     pub starved: bool,
@@ -105,7 +105,7 @@ impl HostedPartition {
             unreported: VecDeque::new(),
             tickets: BTreeMap::new(),
             cuts: BTreeSet::new(),
-            standing: Vec::new(),
+            parked_sessions: Vec::new(),
             append_error: None,
             behind_cut: VecDeque::new(),
             unassigned: None,

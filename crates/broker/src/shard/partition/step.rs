@@ -1,7 +1,7 @@
 //! Takes events through the machine of a partition.
 //!
 //! [`HostedPartition::run`] gives an event to the machine and carries out its effects in order. Events of the log that
-//! result go back to the machine at once. After each step observers hear the difference between the old view of the
+//! result go back to the machine at once. After each step observers learn the difference between the old view of the
 //! machine and the new one, so that no change can be forgotten.
 
 use protocol::{ErrorCode, NodeId, Offset};
@@ -70,7 +70,7 @@ impl HostedPartition {
         }
         let view = self.machine.view();
         if effects.iter().any(|effect| matches!(effect, Effect::Restart { .. })) {
-            // The log loses all its records, durable or not. Observers hear it before the new ends, which the old log
+            // The log loses all its records, durable or not. Observers learn it before the new ends, which the old log
             // could not explain.
             ctx.env.observe(Observation::Truncating { partition: self.name.clone(), to: Offset::ZERO });
         }
@@ -89,7 +89,7 @@ impl HostedPartition {
                 }
             }
             self.observe(ctx, &before);
-            self.tell_sessions(ctx, &before);
+            self.notify_sessions(ctx, &before);
             let is_kept = hooks::planted!(load_unload_reorder) || hooks::planted!(hw_after_leadership_loss);
             if before.role == Role::Leader && self.view.role != Role::Leader && !is_kept {
                 self.dismiss_coordinator(ctx);
@@ -97,7 +97,7 @@ impl HostedPartition {
         }
         if of_brokers {
             // A follower that joined the ISR with an older registration has to be examined again.
-            self.standing.iter().for_each(|standing| ctx.sessions.changed(standing.place, false));
+            self.parked_sessions.iter().for_each(|parked_sessions| ctx.sessions.changed(parked_sessions.place, false));
         }
         if !effects.is_empty() {
             for effect in effects.drain(..) {
@@ -151,7 +151,7 @@ impl HostedPartition {
                     }
                 }
             }
-            Effect::Refuse { token, error } => self.answer_produce(token, error),
+            Effect::Refuse { token, error } => self.complete_produce(token, error),
             Effect::AssignEpoch { epoch, .. } => {
                 let ticket = self.log.assign_epoch(epoch);
                 self.tickets.insert(ticket, Purpose::Epoch(epoch));

@@ -2,7 +2,7 @@
 //! confirms that the partition has joined (KIP-890).
 //!
 //! Otherwise a late batch of a transaction that has ended would begin one that no marker ever ends. A transaction that
-//! is open in the log needs no further question. A marker that arrives meanwhile ends the wait, because the answer may
+//! is open in the log needs no further request. A marker that arrives meanwhile ends the wait, because the response may
 //! be older than the marker.
 
 use std::collections::BTreeMap;
@@ -66,7 +66,7 @@ impl HostedPartition {
         is_open && !self.verifications.waiting.contains_key(&id) || self.verifications.confirmed == Some((id, epoch))
     }
 
-    /// Keeps a batch until the coordinator has answered.
+    /// Keeps a batch until the coordinator has responded.
     pub fn verify(
         &mut self,
         ctx: &mut Context,
@@ -102,7 +102,7 @@ impl HostedPartition {
         self.verifications.waiting.insert(id, Verification { number, epoch, leader_epoch, batches });
     }
 
-    /// Keeps a group's offsets until the coordinator of their transaction has answered.
+    /// Keeps a group's offsets until the coordinator of their transaction has responded.
     pub fn verify_commit(&mut self, ctx: &mut Context, transaction: Transactional, commit: UnverifiedCommit) {
         if self.view.role != Role::Leader {
             return drop(commit.reply.send(commit.request.refused(ErrorCode::NotCoordinator)));
@@ -121,10 +121,10 @@ impl HostedPartition {
     }
 
     /// The coordinator has responded.
-    pub fn verified(&mut self, ctx: &mut Context, answer: &Verified) {
-        if let Some(commit) = self.verifications.commits.remove(&answer.number) {
+    pub fn verified(&mut self, ctx: &mut Context, response: &Verified) {
+        if let Some(commit) = self.verifications.commits.remove(&response.number) {
             let UnverifiedCommit { producer, leader_epoch, request, reply } = commit;
-            return match answer.error {
+            return match response.error {
                 // Another leader may have had the marker meanwhile.
                 _ if leader_epoch != self.view.leader_epoch => {
                     drop(reply.send(request.refused(ErrorCode::NotCoordinator)))
@@ -136,10 +136,10 @@ impl HostedPartition {
                 error => drop(reply.send(request.refused(error))),
             };
         }
-        let found = self.verifications.waiting.iter().find(|(_, waiting)| waiting.number == answer.number);
+        let found = self.verifications.waiting.iter().find(|(_, waiting)| waiting.number == response.number);
         let Some(id) = found.map(|(id, _)| *id) else { return };
-        if !answer.error.is_ok() {
-            return self.refuse_unverified(id, answer.error);
+        if !response.error.is_ok() {
+            return self.refuse_unverified(id, response.error);
         }
         if self.verifications.waiting[&id].leader_epoch != self.view.leader_epoch {
             // Another leader may have had the marker meanwhile.

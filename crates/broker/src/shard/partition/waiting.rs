@@ -52,13 +52,13 @@ pub struct DeletionWait {
 }
 
 impl DeletionWait {
-    pub fn answer(self, outcome: Result<Offset, (ErrorCode, Offset)>) {
+    pub fn respond(self, outcome: Result<Offset, (ErrorCode, Offset)>) {
         self.reply.post((self.part, outcome));
     }
 }
 
 /// A fetch session that found no records in this partition.
-pub struct Standing {
+pub struct ParkedSession {
     pub place: SessionEntry,
     /// [`NodeId::NONE`] for a consumer.
     pub replica: NodeId,
@@ -77,7 +77,7 @@ pub enum Purpose {
     Load,
     /// A read for a coordinator that was dismissed.
     Abandoned,
-    /// A cleaned segment takes its place. The cleaner waits for the answer.
+    /// A cleaned segment takes its place. The cleaner waits for the response.
     Replace(oneshot::Sender<bool>),
     Close,
 }
@@ -99,12 +99,12 @@ pub struct ReadWait {
 pub struct Verifications {
     /// Batches by the ids of their producers.
     pub waiting: BTreeMap<i64, Verification>,
-    /// Offsets of groups, by the numbers of the questions.
+    /// Offsets of groups, by the numbers of the requests.
     pub commits: BTreeMap<u64, UnverifiedCommit>,
     /// The epoch and the lowest sequence number that producers have sent of which the log knows nothing yet. A later
-    /// batch must not overtake one whose question has failed.
+    /// batch must not overtake one whose request has failed.
     pub first: BTreeMap<i64, (i16, i32)>,
-    /// The number of the last question.
+    /// The number of the last request.
     pub number: u64,
     /// The id and epoch of a producer whose batches are being appended after their wait.
     pub confirmed: Option<(i64, i16)>,

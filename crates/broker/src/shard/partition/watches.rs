@@ -1,4 +1,4 @@
-//! Answers requests whose watch has ended: the condition is reached, or cannot be reached any more.
+//! Responds to requests whose watch has ended: the condition is reached, or cannot be reached any more.
 
 use protocol::{ErrorCode, Offset};
 use replication::{Fired, Token};
@@ -39,7 +39,7 @@ impl HostedPartition {
                 self.waiters.insert(token, wait);
                 self.deleted(token);
             }
-            Some(Waiter::Deletion(wait)) => wait.answer(match why {
+            Some(Waiter::Deletion(wait)) => wait.respond(match why {
                 Fired::Reached | Fired::NotLeader | Fired::Changed | Fired::NotEnoughReplicas => {
                     Err((ErrorCode::NotLeaderOrFollower, Offset::NONE))
                 }

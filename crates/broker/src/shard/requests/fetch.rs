@@ -1,4 +1,4 @@
-//! Fetch: what one shard is asked to read, and its answers.
+//! Fetch: what one shard is asked to read, and its responses.
 
 use std::sync::Arc;
 
@@ -20,7 +20,7 @@ pub struct FetchPart {
     pub log_start_offset: Offset,
     /// The largest number of bytes from this partition.
     pub max_bytes: usize,
-    /// Set if the request waits for its fetch session. If there are no records, the session hears of changes, and no
+    /// Set if the request waits for its fetch session. If there are no records, the session learns of changes, and no
     /// watch is placed.
     pub place: Option<SessionEntry>,
 }
@@ -56,11 +56,11 @@ pub enum FetchReply {
     Changed,
 }
 
-/// The answer of one partition.
+/// The response of one partition.
 #[derive(Clone, Debug)]
 pub struct PartData {
     pub part: usize,
-    /// How the answer counts for the request's wait.
+    /// How the response counts for the request's wait.
     pub read: PartRead,
     /// If this is not [`ErrorCode::None`], the fields below do not count.
     pub error: ErrorCode,

@@ -15,7 +15,7 @@ pub struct Markers {
     pub request: WriteTxnMarkersRequest,
 }
 
-/// The answer to [`Markers`]; `None` if there is none.
+/// The response to [`Markers`]; `None` if there is none.
 #[derive(Debug)]
 pub struct Marked {
     pub partition: TopicIdPartition,

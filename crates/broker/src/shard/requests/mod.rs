@@ -1,6 +1,6 @@
-//! The questions of handlers to a shard, and its answers: one file for each kind of request.
+//! The requests of handlers to a shard, and its responses: one file for each kind of request.
 //!
-//! Each question names its place in the client's request, and the answer repeats it. `shard::partition` has a file of
+//! Each request names its place in the client's request, and the response repeats it. `shard::partition` has a file of
 //! the same name, which carries the request out.
 
 pub mod deletions;

@@ -1,7 +1,7 @@
 //! ListOffsets and OffsetForLeaderEpoch, of one partition each.
 
 use protocol::{ErrorCode, LeaderEpoch, Offset, TopicIdPartition};
-use replication::{OffsetAnswer, ReadLimit};
+use replication::{ListedOffset, ReadLimit};
 
 /// A ListOffsets of one partition.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -12,13 +12,13 @@ pub struct ListOffset {
     pub current_leader_epoch: LeaderEpoch,
     /// Up to which offset the client may read.
     pub limit: ReadLimit,
-    /// Whether only the leader may answer.
+    /// Whether only the leader may respond.
     pub leader_only: bool,
     pub what: replication::ListOffsets,
 }
 
 /// The place in the request, and the offset that was found.
-pub type OffsetReply = (usize, Result<OffsetAnswer, ErrorCode>);
+pub type OffsetReply = (usize, Result<ListedOffset, ErrorCode>);
 
 /// An OffsetForLeaderEpoch of one partition.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]

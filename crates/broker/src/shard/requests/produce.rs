@@ -11,7 +11,7 @@ use super::verification::Transactional;
 pub struct ProducePart {
     pub part: usize,
     pub partition: TopicIdPartition,
-    /// The validated batch, or the error. The answer to an error contains the log start, which the shard knows.
+    /// The validated batch, or the error. The response to an error contains the log start, which the shard knows.
     pub batch: Result<Batch, ErrorCode>,
     /// The transaction of the batch, if it has one.
     pub transaction: Option<Transactional>,

@@ -1,4 +1,4 @@
-//! Questions of partitions to the coordinators of transactions: has this partition joined?
+//! Requests of partitions to the coordinators of transactions: has this partition joined?
 
 use std::collections::BTreeMap;
 
@@ -14,18 +14,18 @@ pub struct Transactional {
     pub joins: bool,
 }
 
-/// A question to a coordinator.
+/// A request to a coordinator.
 #[derive(Debug)]
 pub struct Verify {
     pub partition: TopicIdPartition,
-    /// The number of the question at its partition.
+    /// The number of the request at its partition.
     pub number: u64,
     pub name: TopicPartition,
     /// The transaction, and its producer's id and epoch.
     pub asker: (Transactional, (i64, i16)),
 }
 
-/// The answer to [`Verify`].
+/// The response to [`Verify`].
 #[derive(Debug)]
 pub struct Verified {
     pub partition: TopicIdPartition,
@@ -33,14 +33,14 @@ pub struct Verified {
     pub error: ErrorCode,
 }
 
-/// The request for questions that have one asker. There is at least one.
-pub fn request(questions: &[Verify]) -> AddPartitionsToTxnRequest {
-    let topics = questions.chunk_by(|a, b| a.name.topic == b.name.topic).map(|of_topic| AddPartitionsToTxnTopic {
+/// The request for requests that have one requester. There is at least one.
+pub fn request(requests: &[Verify]) -> AddPartitionsToTxnRequest {
+    let topics = requests.chunk_by(|a, b| a.name.topic == b.name.topic).map(|of_topic| AddPartitionsToTxnTopic {
         name: of_topic[0].name.topic.clone(),
-        partitions: of_topic.iter().map(|question| question.name.partition).collect(),
+        partitions: of_topic.iter().map(|request| request.name.partition).collect(),
         ..Default::default()
     });
-    let (Transactional { id, joins }, (producer_id, producer_epoch)) = questions[0].asker.clone();
+    let (Transactional { id, joins }, (producer_id, producer_epoch)) = requests[0].asker.clone();
     let transaction = AddPartitionsToTxnTransaction {
         transactional_id: id,
         producer_id,
@@ -52,22 +52,22 @@ pub fn request(questions: &[Verify]) -> AddPartitionsToTxnRequest {
     AddPartitionsToTxnRequest { transactions: vec![transaction], ..Default::default() }
 }
 
-/// The answer to each question of a [`request`].
-pub fn answers(questions: &[Verify], response: Option<AddPartitionsToTxnResponse>) -> impl Iterator<Item = Verified> {
+/// The response to each request of a [`request`].
+pub fn answers(requests: &[Verify], response: Option<AddPartitionsToTxnResponse>) -> impl Iterator<Item = Verified> {
     let mut codes = BTreeMap::new();
     for topic in response.into_iter().flat_map(|it| it.results_by_transaction).flat_map(|it| it.topic_results) {
         for result in topic.results_by_partition {
             codes.insert(TopicPartition::new(topic.name.clone(), result.partition_index), result.partition_error_code);
         }
     }
-    questions.iter().map(move |it| Verified {
+    requests.iter().map(move |it| Verified {
         partition: it.partition,
         number: it.number,
         error: outcome(codes.get(&it.name).copied(), it.asker.0.joins),
     })
 }
 
-/// What the answer of a coordinator says about a partition, in the words of a Produce response. Producers repeat a
+/// What the response of a coordinator says about a partition, in the words of a Produce response. Producers repeat a
 /// request that got NOT_ENOUGH_REPLICAS. Those whose partitions join with the data know CONCURRENT_TRANSACTIONS as
 /// well.
 fn outcome(code: Option<i16>, joins: bool) -> ErrorCode {

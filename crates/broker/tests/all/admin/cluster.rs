@@ -259,16 +259,16 @@ impl Cluster {
     pub async fn producers(&self, at: i32, name: &str, partition: i32) -> (ErrorCode, Vec<ProducerState>) {
         let topic = TopicRequest { name: name.into(), partition_indexes: vec![partition], ..Default::default() };
         let request = DescribeProducersRequest { topics: vec![topic], ..Default::default() };
-        let answer = self.ask(at, &request).await.topics.remove(0).partitions.remove(0);
-        (ErrorCode::from_code(answer.error_code), answer.active_producers)
+        let response = self.ask(at, &request).await.topics.remove(0).partitions.remove(0);
+        (ErrorCode::from_code(response.error_code), response.active_producers)
     }
 
     pub async fn delete_records(&self, at: i32, offset: i64, timeout_ms: i32) -> (ErrorCode, i64) {
         let partition = DeleteRecordsPartition { partition_index: 0, offset, ..Default::default() };
         let topic = DeleteRecordsTopic { name: TOPIC.into(), partitions: vec![partition], ..Default::default() };
         let request = DeleteRecordsRequest { topics: vec![topic], timeout_ms, ..Default::default() };
-        let answer = self.ask(at, &request).await.topics.remove(0).partitions.remove(0);
-        (ErrorCode::from_code(answer.error_code), answer.low_watermark)
+        let response = self.ask(at, &request).await.topics.remove(0).partitions.remove(0);
+        (ErrorCode::from_code(response.error_code), response.low_watermark)
     }
 
     /// The directories of a topic on the disk of a host. A topic that was deleted while the broker was down is set

@@ -67,8 +67,8 @@ async fn write(cluster: &Cluster, leader: i32, index: i32, key: Vec<u8>, value: 
     let data = TopicProduceData { topic_id: topic.topic_id, partition_data: vec![data], ..Default::default() };
     let request = ProduceRequest { acks: -1, timeout_ms: 5_000, topic_data: vec![data], ..Default::default() };
     assert!(ApiKey::Produce.max_version() >= 13, "topics are named by their ids");
-    let answer = channel.send(request).await.expect("an answer");
-    assert_eq!(answer.responses[0].partition_responses[0].error_code, 0);
+    let response = channel.send(request).await.expect("an answer");
+    assert_eq!(response.responses[0].partition_responses[0].error_code, 0);
 }
 
 /// The key of the offset that [`GROUP`] has committed for partition 0 of `orders`.

@@ -17,28 +17,28 @@ use protocol::messages::{
 use protocol::{Str, Uuid};
 
 use super::cluster::{Cluster, TOPIC};
-use super::versions::Asker;
+use super::versions::Requester;
 
 pub const GROUP: Str = Str::from_static("g");
 
-/// The coordinator of the group, as the broker `asked` knows it. The first question creates it.
-pub async fn coordinator(cluster: &Cluster, asked: i32) -> i32 {
+/// The coordinator of the group, as the broker `asked` knows it. The first request creates it.
+pub async fn coordinator(cluster: &Cluster, requested: i32) -> i32 {
     loop {
         let request = FindCoordinatorRequest { coordinator_keys: vec![GROUP], ..Default::default() };
-        let connection = cluster.channels[asked as usize - 1].connection().await.expect("a connection");
-        let answer = connection.send_version(&request, 4).await.expect("an answer");
-        if answer.coordinators[0].error_code == 0 {
-            return answer.coordinators[0].node_id;
+        let connection = cluster.channels[requested as usize - 1].connection().await.expect("a connection");
+        let response = connection.send_version(&request, 4).await.expect("an answer");
+        if response.coordinators[0].error_code == 0 {
+            return response.coordinators[0].node_id;
         }
         cluster.world.sleep(Duration::from_millis(20)).await;
     }
 }
 
 /// Sends every request about groups to the coordinator, and to a broker that is none.
-pub async fn ask(asker: &mut Asker<'_>, topic_id: Uuid) {
-    let own = coordinator(asker.cluster, 1).await;
+pub async fn ask(requester: &mut Requester<'_>, topic_id: Uuid) {
+    let own = coordinator(requester.cluster, 1).await;
     let brokers = &[own, own % 3 + 1];
-    asker
+    requester
         .each(brokers, |version| {
             let named = |it: Str| if version < 10 { it } else { Str::EMPTY };
             let partition = OffsetCommitRequestPartition {
@@ -56,7 +56,7 @@ pub async fn ask(asker: &mut Asker<'_>, topic_id: Uuid) {
             OffsetCommitRequest { group_id: GROUP, topics: vec![topic], ..Default::default() }
         })
         .await;
-    asker
+    requester
         .each(brokers, |version| {
             if version < 8 {
                 let partition_indexes = vec![0, 1];
@@ -74,7 +74,7 @@ pub async fn ask(asker: &mut Asker<'_>, topic_id: Uuid) {
             OffsetFetchRequest { groups: vec![some, all], require_stable: true, ..Default::default() }
         })
         .await;
-    asker
+    requester
         .each(brokers, |_| {
             let protocol = JoinGroupRequestProtocol { name: "range".into(), ..Default::default() };
             JoinGroupRequest {
@@ -89,7 +89,7 @@ pub async fn ask(asker: &mut Asker<'_>, topic_id: Uuid) {
         })
         .await;
     let member = || Str::from_static("nobody");
-    asker
+    requester
         .each(brokers, |version| {
             let name = |text: &'static str| (version >= 5).then(|| Str::from_static(text));
             SyncGroupRequest {
@@ -101,8 +101,8 @@ pub async fn ask(asker: &mut Asker<'_>, topic_id: Uuid) {
             }
         })
         .await;
-    asker.each(brokers, |_| HeartbeatRequest { group_id: GROUP, member_id: member(), ..Default::default() }).await;
-    asker
+    requester.each(brokers, |_| HeartbeatRequest { group_id: GROUP, member_id: member(), ..Default::default() }).await;
+    requester
         .each(brokers, |version| {
             let identity = MemberIdentity { member_id: member(), ..Default::default() };
             LeaveGroupRequest {
@@ -113,7 +113,7 @@ pub async fn ask(asker: &mut Asker<'_>, topic_id: Uuid) {
             }
         })
         .await;
-    asker
+    requester
         .each(brokers, |_| ConsumerGroupHeartbeatRequest {
             group_id: "k".into(),
             member_id: "k-1".into(),
@@ -123,32 +123,32 @@ pub async fn ask(asker: &mut Asker<'_>, topic_id: Uuid) {
             ..Default::default()
         })
         .await;
-    asker
+    requester
         .each(brokers, |_| ConsumerGroupDescribeRequest {
             group_ids: vec!["k".into(), "unknown".into()],
             include_authorized_operations: true,
             ..Default::default()
         })
         .await;
-    asker
+    requester
         .each(brokers, |version| DescribeGroupsRequest {
             groups: vec![GROUP, "unknown".into()],
             include_authorized_operations: version >= 3,
             ..Default::default()
         })
         .await;
-    asker
+    requester
         .each(brokers, |version| ListGroupsRequest {
             states_filter: if version >= 4 { vec!["Empty".into()] } else { Vec::new() },
             ..Default::default()
         })
         .await;
-    asker
+    requester
         .each(brokers, |_| {
             let partitions = vec![OffsetDeleteRequestPartition::default()];
             let topic = OffsetDeleteRequestTopic { name: TOPIC.into(), partitions, ..Default::default() };
             OffsetDeleteRequest { group_id: GROUP, topics: vec![topic], ..Default::default() }
         })
         .await;
-    asker.each(brokers, |_| DeleteGroupsRequest { groups_names: vec![GROUP], ..Default::default() }).await;
+    requester.each(brokers, |_| DeleteGroupsRequest { groups_names: vec![GROUP], ..Default::default() }).await;
 }

@@ -48,8 +48,8 @@ fn a_topic_created_again_under_its_name_starts_empty() {
             assert_eq!(cluster.produce(id, first, 0, 10).await.error_code, ErrorCode::UnknownTopicId.code());
             assert_eq!(cluster.fetch(id, first, 0, "").await.error_code, ErrorCode::UnknownTopicId.code());
             let topic = MetadataRequestTopic { topic_id: first, name: None, ..Default::default() };
-            let asked = MetadataRequest { topics: Some(vec![topic]), ..Default::default() };
-            assert_eq!(cluster.ask(id, &asked).await.topics[0].error_code, ErrorCode::UnknownTopicId.code());
+            let requested = MetadataRequest { topics: Some(vec![topic]), ..Default::default() };
+            assert_eq!(cluster.ask(id, &requested).await.topics[0].error_code, ErrorCode::UnknownTopicId.code());
         }
         assert_eq!(cluster.produce(1, second, 0, 10).await.base_offset, 0);
         cluster.until(async || cluster.fetch(3, second, 0, "").await.high_watermark == 1).await;
@@ -279,21 +279,21 @@ fn any_broker_describes_the_quorum_and_its_own_logs() {
         };
         let mut leaders = BTreeMap::new();
         for broker in 1..=3 {
-            let asked = DescribeQuorumRequest { topics: vec![topic.clone()], ..Default::default() };
-            let answer = cluster.ask(broker, &asked).await;
-            let quorum = &answer.topics[0].partitions[0];
+            let requested = DescribeQuorumRequest { topics: vec![topic.clone()], ..Default::default() };
+            let response = cluster.ask(broker, &requested).await;
+            let quorum = &response.topics[0].partitions[0];
             assert_eq!((quorum.error_code, quorum.current_voters.len()), (0, 3));
             leaders.insert(quorum.leader_id, ());
         }
         assert_eq!(leaders.len(), 1);
         for (broker, has) in [(1, true), (2, true), (3, false)] {
-            let answer = cluster.ask(broker, &DescribeLogDirsRequest { topics: None, ..Default::default() }).await;
+            let response = cluster.ask(broker, &DescribeLogDirsRequest { topics: None, ..Default::default() }).await;
             let sizes: Vec<i64> =
-                answer.results[0].topics.iter().flat_map(|it| &it.partitions).map(|it| it.partition_size).collect();
+                response.results[0].topics.iter().flat_map(|it| &it.partitions).map(|it| it.partition_size).collect();
             assert_eq!(sizes.len(), usize::from(has), "broker {broker}");
             assert!(sizes.iter().all(|size| *size > 100));
             assert_eq!(
-                answer.results[0].total_bytes,
+                response.results[0].total_bytes,
                 i64::MAX,
                 "a disk of the world has no end unless it is given one"
             );

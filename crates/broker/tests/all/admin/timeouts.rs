@@ -29,8 +29,8 @@ fn slow_disks(cluster: &Cluster) {
 async fn produce(cluster: &Cluster, topic_id: Uuid, acks: i16, timeout_ms: i32) -> (ErrorCode, i64) {
     let mut batch = BatchBuilder::new(Codec::None);
     batch.append(Timestamp(1), None, None, &[]);
-    let answer = cluster.write_batch(1, topic_id, 0, batch, acks, timeout_ms).await;
-    (ErrorCode::from_code(answer.error_code), answer.base_offset)
+    let response = cluster.write_batch(1, topic_id, 0, batch, acks, timeout_ms).await;
+    (ErrorCode::from_code(response.error_code), response.base_offset)
 }
 
 #[test]

@@ -19,7 +19,7 @@ use world::ProcessFault;
 
 use super::cluster::{Cluster, TOPIC, run_release};
 use super::groups::{GROUP, coordinator as group_coordinator};
-use super::versions::Asker;
+use super::versions::Requester;
 
 pub const ID: &str = "payments";
 
@@ -37,12 +37,12 @@ pub struct Producer<'a> {
 }
 
 /// The coordinator of [`ID`], as this broker knows it.
-pub async fn coordinator(cluster: &Cluster, asked: i32) -> i32 {
+pub async fn coordinator(cluster: &Cluster, requested: i32) -> i32 {
     loop {
         let request = FindCoordinatorRequest { key_type: 1, coordinator_keys: vec![ID.into()], ..Default::default() };
-        let answer = cluster.ask(asked, &request).await;
-        if answer.coordinators[0].error_code == 0 {
-            return answer.coordinators[0].node_id;
+        let response = cluster.ask(requested, &request).await;
+        if response.coordinators[0].error_code == 0 {
+            return response.coordinators[0].node_id;
         }
         cluster.world.sleep(std::time::Duration::from_millis(20)).await;
     }
@@ -56,17 +56,17 @@ fn is_passing(code: i16) -> bool {
 }
 
 impl<'a> Producer<'a> {
-    pub async fn new(cluster: &'a Cluster, topic_id: Uuid, asked: i32, epoch_each: bool) -> Self {
-        let coordinator = coordinator(cluster, asked).await;
+    pub async fn new(cluster: &'a Cluster, topic_id: Uuid, requested: i32, epoch_each: bool) -> Self {
+        let coordinator = coordinator(cluster, requested).await;
         let request = InitProducerIdRequest {
             transactional_id: Some(ID.into()),
             transaction_timeout_ms: 60_000,
             ..Default::default()
         };
-        let answer = until(cluster, coordinator, &request, None, |answer| answer.error_code).await;
-        assert_eq!(answer.error_code, 0);
-        let id = answer.producer_id;
-        let epoch = answer.producer_epoch;
+        let response = until(cluster, coordinator, &request, None, |response| response.error_code).await;
+        assert_eq!(response.error_code, 0);
+        let id = response.producer_id;
+        let epoch = response.producer_epoch;
         Self { cluster, topic_id, coordinator, id, epoch, sequence: 0, epoch_each }
     }
 
@@ -93,13 +93,13 @@ impl<'a> Producer<'a> {
             }
         };
         let version = if self.epoch_each { 5 } else { 3 };
-        let code = |answer: &protocol::messages::AddPartitionsToTxnResponse| {
-            let of_transaction = answer.results_by_transaction.first().map(|it| &it.topic_results);
-            let topics = of_transaction.unwrap_or(&answer.results_by_topic_v3_and_below);
+        let code = |response: &protocol::messages::AddPartitionsToTxnResponse| {
+            let of_transaction = response.results_by_transaction.first().map(|it| &it.topic_results);
+            let topics = of_transaction.unwrap_or(&response.results_by_topic_v3_and_below);
             topics[0].results_by_partition[0].partition_error_code
         };
-        let answer = until(self.cluster, self.coordinator, &request, Some(version), code).await;
-        ErrorCode::from_code(code(&answer))
+        let response = until(self.cluster, self.coordinator, &request, Some(version), code).await;
+        ErrorCode::from_code(code(&response))
     }
 
     /// Writes a record, and returns its offset.
@@ -123,12 +123,12 @@ impl<'a> Producer<'a> {
             topic_data: vec![topic],
             ..Default::default()
         };
-        let code = |answer: &ProduceResponse| answer.responses[0].partition_responses[0].error_code;
-        let answer = until(self.cluster, leader, &request, Some(version), code).await;
-        match ErrorCode::from_code(code(&answer)) {
+        let code = |response: &ProduceResponse| response.responses[0].partition_responses[0].error_code;
+        let response = until(self.cluster, leader, &request, Some(version), code).await;
+        match ErrorCode::from_code(code(&response)) {
             ErrorCode::None => {
                 self.sequence += 1;
-                Ok(answer.responses[0].partition_responses[0].base_offset)
+                Ok(response.responses[0].partition_responses[0].base_offset)
             }
             error => Err(error),
         }
@@ -143,15 +143,16 @@ impl<'a> Producer<'a> {
             ..Default::default()
         };
         let version = if self.epoch_each { 5 } else { 4 };
-        let answer = until(self.cluster, self.coordinator, &request, Some(version), |answer| answer.error_code).await;
-        if self.epoch_each && answer.error_code == 0 {
-            (self.id, self.epoch, self.sequence) = (answer.producer_id, answer.producer_epoch, 0);
+        let response =
+            until(self.cluster, self.coordinator, &request, Some(version), |response| response.error_code).await;
+        if self.epoch_each && response.error_code == 0 {
+            (self.id, self.epoch, self.sequence) = (response.producer_id, response.producer_epoch, 0);
         }
-        ErrorCode::from_code(answer.error_code)
+        ErrorCode::from_code(response.error_code)
     }
 }
 
-/// The first answer that is not a passing error.
+/// The first response that is not a passing error.
 async fn until<R: Request + Clone>(
     cluster: &Cluster,
     at: i32,
@@ -160,15 +161,15 @@ async fn until<R: Request + Clone>(
     code: impl Fn(&R::Response) -> i16,
 ) -> R::Response {
     loop {
-        let answer = match version {
+        let response = match version {
             None => cluster.ask(at, request).await,
             Some(version) => {
                 let connection = cluster.channels[at as usize - 1].connection().await.expect("a connection");
                 connection.send_version(request, version).await.expect("an answer")
             }
         };
-        if !is_passing(code(&answer)) {
-            return answer;
+        if !is_passing(code(&response)) {
+            return response;
         }
         cluster.world.sleep(std::time::Duration::from_millis(20)).await;
     }
@@ -311,7 +312,8 @@ fn offsets_move_with_the_transaction() {
                 topics: vec![topic],
                 ..Default::default()
             };
-            let code = |answer: &protocol::messages::TxnOffsetCommitResponse| answer.topics[0].partitions[0].error_code;
+            let code =
+                |response: &protocol::messages::TxnOffsetCommitResponse| response.topics[0].partitions[0].error_code;
             let early = until(&cluster, of_group, &commit, Some(4), code).await;
             assert_eq!(code(&early), ErrorCode::TransactionAbortable.code(), "the group's partition has not joined");
             let add = AddOffsetsToTxnRequest {
@@ -321,7 +323,7 @@ fn offsets_move_with_the_transaction() {
                 group_id: GROUP,
                 ..Default::default()
             };
-            let added = until(&cluster, producer.coordinator, &add, None, |answer| answer.error_code).await;
+            let added = until(&cluster, producer.coordinator, &add, None, |response| response.error_code).await;
             assert_eq!(added.error_code, 0);
             assert_eq!(code(&until(&cluster, of_group, &commit, Some(4), code).await), 0);
             assert_eq!(committed().await, Some((ErrorCode::UnstableOffsetCommit.code(), -1)));
@@ -332,7 +334,7 @@ fn offsets_move_with_the_transaction() {
 }
 
 /// Sends each request of transactions in every version.
-pub async fn ask(asker: &mut Asker<'_>) {
+pub async fn ask(requester: &mut Requester<'_>) {
     let all = &[1, 2, 3];
     let add = |version| {
         let topics = vec![AddPartitionsToTxnTopic { name: TOPIC.into(), partitions: vec![0, 7], ..Default::default() }];
@@ -346,22 +348,24 @@ pub async fn ask(asker: &mut Asker<'_>) {
         let transaction = AddPartitionsToTxnTransaction { transactional_id: ID.into(), topics, ..Default::default() };
         AddPartitionsToTxnRequest { transactions: vec![transaction], ..Default::default() }
     };
-    asker.each(all, add).await;
-    asker
+    requester.each(all, add).await;
+    requester
         .each(all, |_| AddOffsetsToTxnRequest { transactional_id: ID.into(), group_id: GROUP, ..Default::default() })
         .await;
-    asker.each(all, |_| EndTxnRequest { transactional_id: ID.into(), ..Default::default() }).await;
+    requester.each(all, |_| EndTxnRequest { transactional_id: ID.into(), ..Default::default() }).await;
     let topics = vec![TxnOffsetCommitRequestTopic {
         name: TOPIC.into(),
         partitions: vec![Default::default()],
         ..Default::default()
     }];
     let commit = TxnOffsetCommitRequest { transactional_id: ID.into(), group_id: GROUP, topics, ..Default::default() };
-    asker.each(all, |_| commit.clone()).await;
+    requester.each(all, |_| commit.clone()).await;
     let topics =
         vec![WritableTxnMarkerTopic { name: TOPIC.into(), partition_indexes: vec![0, 7], ..Default::default() }];
     let marker = WritableTxnMarker { producer_id: 99, topics, ..Default::default() };
-    asker.each(all, |_| WriteTxnMarkersRequest { markers: vec![marker.clone()], ..Default::default() }).await;
-    asker.each(all, |_| DescribeTransactionsRequest { transactional_ids: vec![ID.into()], ..Default::default() }).await;
-    asker.each(all, |_| ListTransactionsRequest::default()).await;
+    requester.each(all, |_| WriteTxnMarkersRequest { markers: vec![marker.clone()], ..Default::default() }).await;
+    requester
+        .each(all, |_| DescribeTransactionsRequest { transactional_ids: vec![ID.into()], ..Default::default() })
+        .await;
+    requester.each(all, |_| ListTransactionsRequest::default()).await;
 }

@@ -30,7 +30,7 @@ enum To {
     Leader(i32),
 }
 
-/// A producer that repeats its requests, at the next leader or coordinator, until it gets an answer that counts.
+/// A producer that repeats its requests, at the next leader or coordinator, until it gets a response that counts.
 struct Producer<'a> {
     cluster: &'a Cluster,
     id: i64,
@@ -44,19 +44,19 @@ struct Producer<'a> {
 impl Producer<'_> {
     /// Asks any live broker for the target.
     async fn find(&self, to: To) -> Option<i32> {
-        for asked in 0..3 {
-            let Ok(connection) = self.cluster.channels[asked].connection().await else { continue };
+        for requested in 0..3 {
+            let Ok(connection) = self.cluster.channels[requested].connection().await else { continue };
             let found = match to {
                 To::Coordinator => {
                     let coordinator_keys = vec![Str::from_static(ID)];
                     let request = FindCoordinatorRequest { key_type: 1, coordinator_keys, ..Default::default() };
-                    let answer = connection.send(&request).await.ok();
-                    answer.map(|it| it.coordinators[0].node_id)
+                    let response = connection.send(&request).await.ok();
+                    response.map(|it| it.coordinators[0].node_id)
                 }
                 To::Leader(partition) => {
-                    let answer = connection.send(&MetadataRequest { topics: None, ..Default::default() }).await.ok();
+                    let response = connection.send(&MetadataRequest { topics: None, ..Default::default() }).await.ok();
                     let topic =
-                        answer.and_then(|it| it.topics.into_iter().find(|it| it.name.as_deref() == Some(TOPIC)));
+                        response.and_then(|it| it.topics.into_iter().find(|it| it.name.as_deref() == Some(TOPIC)));
                     let partitions = topic.map(|topic| topic.partitions).unwrap_or_default();
                     partitions.iter().find(|it| it.partition_index == partition).map(|it| it.leader_id)
                 }
@@ -73,10 +73,10 @@ impl Producer<'_> {
         loop {
             if let Some(node) = self.find(to).await
                 && let Ok(connection) = self.cluster.channels[node as usize - 1].connection().await
-                && let Ok(answer) = connection.send_version(&request, version).await
-                && !ErrorCode::from_code(code(&answer)).is_retriable()
+                && let Ok(response) = connection.send_version(&request, version).await
+                && !ErrorCode::from_code(code(&response)).is_retriable()
             {
-                return answer;
+                return response;
             }
             assert!(self.cluster.world.now().since(start) < Duration::from_secs(50), "never: {version}");
             self.cluster.world.sleep(Duration::from_millis(50)).await;
@@ -89,9 +89,9 @@ impl Producer<'_> {
             transaction_timeout_ms: 60_000,
             ..Default::default()
         };
-        let answer = self.ask(To::Coordinator, request, 5, |answer| answer.error_code).await;
-        assert_eq!(answer.error_code, 0);
-        (self.id, self.epoch) = (answer.producer_id, answer.producer_epoch);
+        let response = self.ask(To::Coordinator, request, 5, |response| response.error_code).await;
+        assert_eq!(response.error_code, 0);
+        (self.id, self.epoch) = (response.producer_id, response.producer_epoch);
         self.sequences.clear();
     }
 
@@ -107,8 +107,8 @@ impl Producer<'_> {
                 v3_and_below_topics: vec![topic],
                 ..Default::default()
             };
-            let code = |answer: &protocol::messages::AddPartitionsToTxnResponse| {
-                answer.results_by_topic_v3_and_below[0].results_by_partition[0].partition_error_code
+            let code = |response: &protocol::messages::AddPartitionsToTxnResponse| {
+                response.results_by_topic_v3_and_below[0].results_by_partition[0].partition_error_code
             };
             let added = code(&self.ask(To::Coordinator, request, 3, code).await);
             assert_eq!(ErrorCode::from_code(added), ErrorCode::None);
@@ -128,7 +128,8 @@ impl Producer<'_> {
             ..Default::default()
         };
         let version = if self.epoch_each { 12 } else { 11 };
-        let code = |answer: &protocol::messages::ProduceResponse| answer.responses[0].partition_responses[0].error_code;
+        let code =
+            |response: &protocol::messages::ProduceResponse| response.responses[0].partition_responses[0].error_code;
         ErrorCode::from_code(code(&self.ask(To::Leader(partition), request, version, code).await))
     }
 
@@ -141,10 +142,10 @@ impl Producer<'_> {
             ..Default::default()
         };
         let version = if self.epoch_each { 5 } else { 4 };
-        let answer = self.ask(To::Coordinator, request, version, |answer| answer.error_code).await;
-        assert_eq!(ErrorCode::from_code(answer.error_code), ErrorCode::None, "committed: {committed}");
+        let response = self.ask(To::Coordinator, request, version, |response| response.error_code).await;
+        assert_eq!(ErrorCode::from_code(response.error_code), ErrorCode::None, "committed: {committed}");
         if self.epoch_each {
-            (self.id, self.epoch) = (answer.producer_id, answer.producer_epoch);
+            (self.id, self.epoch) = (response.producer_id, response.producer_epoch);
             self.sequences.clear();
         }
     }

@@ -39,12 +39,12 @@ use super::cluster::{Cluster, TOPIC, run};
 use super::{groups, transactions};
 
 /// Sends requests in every version, and records which ones it has sent.
-pub struct Asker<'a> {
+pub struct Requester<'a> {
     pub cluster: &'a Cluster,
     asked: BTreeSet<i16>,
 }
 
-impl Asker<'_> {
+impl Requester<'_> {
     /// Sends a request to `brokers` in every version. If a version could not express the response, the error code would
     /// be UNSUPPORTED_VERSION.
     pub async fn each<R: Request<Response: std::fmt::Debug>>(&mut self, brokers: &[i32], request: impl Fn(i16) -> R) {
@@ -52,9 +52,9 @@ impl Asker<'_> {
         for version in R::KEY.versions() {
             for broker in brokers {
                 let connection = self.cluster.channels[*broker as usize - 1].connection().await.expect("a connection");
-                let answer = connection.send_version(&request(version), version).await;
-                let answer = answer.unwrap_or_else(|error| panic!("{} v{version} at {broker}: {error}", R::KEY));
-                let text = format!("{answer:?}");
+                let response = connection.send_version(&request(version), version).await;
+                let response = response.unwrap_or_else(|error| panic!("{} v{version} at {broker}: {error}", R::KEY));
+                let text = format!("{response:?}");
                 assert!(!text.contains("error_code: 35"), "{} v{version} at {broker}: {text}", R::KEY);
             }
         }
@@ -86,20 +86,20 @@ fn every_api_is_answered_in_every_version() {
             let batch = BatchBuilder::new(Codec::None).producer(7, 0, sequence);
             assert_eq!(cluster.write(1, id, 0, batch, 10).await.error_code, 0);
         }
-        let mut asker = Asker { cluster: &cluster, asked: BTreeSet::new() };
-        groups::ask(&mut asker, id).await;
-        transactions::ask(&mut asker).await;
+        let mut requester = Requester { cluster: &cluster, asked: BTreeSet::new() };
+        groups::ask(&mut requester, id).await;
+        transactions::ask(&mut requester).await;
         // Broker 3 is down and gets a replica, so that some replicas are offline and some are being added.
         cluster.world.apply(ProcessFault::Kill(cluster.hosts[2]));
         cluster.until(async || cluster.metadata(1).await.brokers.len() == 2).await;
         let partition = ReassignablePartition { replicas: Some(vec![3, 1]), ..Default::default() };
         let moved = ReassignableTopic { name: TOPIC.into(), partitions: vec![partition], ..Default::default() };
 
-        asker
+        requester
             .each(&[1], |_| AlterPartitionReassignmentsRequest { topics: vec![moved.clone()], ..Default::default() })
             .await;
-        asker.each(&[1, 2], |_| ListPartitionReassignmentsRequest { topics: None, ..Default::default() }).await;
-        asker
+        requester.each(&[1, 2], |_| ListPartitionReassignmentsRequest { topics: None, ..Default::default() }).await;
+        requester
             .each(&[1, 2], |version| MetadataRequest {
                 topics: Some(vec![MetadataRequestTopic { name: Some(TOPIC.into()), ..Default::default() }]),
                 include_cluster_authorized_operations: (8..=10).contains(&version),
@@ -107,7 +107,7 @@ fn every_api_is_answered_in_every_version() {
                 ..Default::default()
             })
             .await;
-        asker
+        requester
             .each(&[1, 2], |_| {
                 let mut batch = BatchBuilder::new(Codec::None);
                 batch.append(Timestamp(1), None, Some(Bytes::from_static(b"x")), &[]);
@@ -122,9 +122,9 @@ fn every_api_is_answered_in_every_version() {
                 ProduceRequest { acks: -1, timeout_ms: 5_000, topic_data: vec![topic], ..Default::default() }
             })
             .await;
-        asker.each(&[1, 2], |version| fetch(id, 0, version)).await;
-        asker.each(&[1], |version| fetch(id, 1_000, version)).await;
-        asker
+        requester.each(&[1, 2], |version| fetch(id, 0, version)).await;
+        requester.each(&[1], |version| fetch(id, 1_000, version)).await;
+        requester
             .each(&[1, 2], |version| {
                 let partition = ListOffsetsPartition { timestamp: -1, ..Default::default() };
                 let topic = ListOffsetsTopic { name: TOPIC.into(), partitions: vec![partition], ..Default::default() };
@@ -132,7 +132,7 @@ fn every_api_is_answered_in_every_version() {
                 ListOffsetsRequest { replica_id: -1, isolation_level, topics: vec![topic], ..Default::default() }
             })
             .await;
-        asker
+        requester
             .each(&[1, 2], |_| {
                 let partition = OffsetForLeaderPartition::default();
                 let topic =
@@ -140,23 +140,23 @@ fn every_api_is_answered_in_every_version() {
                 OffsetForLeaderEpochRequest { topics: vec![topic], ..Default::default() }
             })
             .await;
-        asker
+        requester
             .each(&[1], |version| FindCoordinatorRequest {
                 key: if version <= 3 { "g".into() } else { Str::EMPTY },
                 coordinator_keys: if version <= 3 { Vec::new() } else { vec!["g".into()] },
                 ..Default::default()
             })
             .await;
-        asker.each(&[1], |_| SaslHandshakeRequest { mechanism: "PLAIN".into(), ..Default::default() }).await;
-        asker.each(&[1], |_| SaslAuthenticateRequest::default()).await;
-        asker
+        requester.each(&[1], |_| SaslHandshakeRequest { mechanism: "PLAIN".into(), ..Default::default() }).await;
+        requester.each(&[1], |_| SaslAuthenticateRequest::default()).await;
+        requester
             .each(&[1], |_| ApiVersionsRequest {
                 client_software_name: "test".into(),
                 client_software_version: "1".into(),
                 ..Default::default()
             })
             .await;
-        asker
+        requester
             .each(&[1, 2], |version| {
                 let topic = |name: &str| CreatableTopic {
                     name: name.into(),
@@ -168,7 +168,7 @@ fn every_api_is_answered_in_every_version() {
                 CreateTopicsRequest { topics, timeout_ms: 5_000, ..Default::default() }
             })
             .await;
-        asker
+        requester
             .each(&[1], |version| {
                 let names = [format!("made-{}", version + 1), "nobody".to_owned()].map(Str::from);
                 let state = |name: &Str| DeleteTopicState { name: Some(name.clone()), ..Default::default() };
@@ -180,7 +180,7 @@ fn every_api_is_answered_in_every_version() {
                 }
             })
             .await;
-        asker
+        requester
             .each(&[1], |_| {
                 let topic = |name: &str| CreatePartitionsTopic { name: name.into(), count: 1, ..Default::default() };
                 CreatePartitionsRequest {
@@ -190,7 +190,7 @@ fn every_api_is_answered_in_every_version() {
                 }
             })
             .await;
-        asker
+        requester
             .each(&[1, 2], |_| {
                 let partition = DeleteRecordsPartition { offset: 1, ..Default::default() };
                 let topic =
@@ -198,10 +198,12 @@ fn every_api_is_answered_in_every_version() {
                 DeleteRecordsRequest { topics: vec![topic], timeout_ms: 1_000, ..Default::default() }
             })
             .await;
-        asker.each(&[1], |_| InitProducerIdRequest { transactional_id: None, ..Default::default() }).await;
-        asker.each(&[1], |_| DescribeAclsRequest::default()).await;
-        asker.each(&[1], |_| CreateAclsRequest { creations: vec![AclCreation::default()], ..Default::default() }).await;
-        asker
+        requester.each(&[1], |_| InitProducerIdRequest { transactional_id: None, ..Default::default() }).await;
+        requester.each(&[1], |_| DescribeAclsRequest::default()).await;
+        requester
+            .each(&[1], |_| CreateAclsRequest { creations: vec![AclCreation::default()], ..Default::default() })
+            .await;
+        requester
             .each(&[1], |_| DeleteAclsRequest { filters: vec![DeleteAclsFilter::default()], ..Default::default() })
             .await;
         let described = |kind: i8, name: &str| DescribeConfigsResource {
@@ -210,7 +212,7 @@ fn every_api_is_answered_in_every_version() {
             configuration_keys: None,
             ..Default::default()
         };
-        asker
+        requester
             .each(&[1], |version| DescribeConfigsRequest {
                 resources: vec![described(2, TOPIC), described(4, "1"), described(2, "nobody")],
                 include_synonyms: true,
@@ -218,7 +220,7 @@ fn every_api_is_answered_in_every_version() {
                 ..Default::default()
             })
             .await;
-        asker
+        requester
             .each(&[1], |_| {
                 let config = AlterableConfig { name: "x".into(), value: Some("1".into()), ..Default::default() };
                 let resource = AlterConfigsResource {
@@ -230,7 +232,7 @@ fn every_api_is_answered_in_every_version() {
                 IncrementalAlterConfigsRequest { resources: vec![resource], ..Default::default() }
             })
             .await;
-        asker
+        requester
             .each(&[1], |_| {
                 // The longest possible string, which leaves no room in the error message.
                 let config = alter::AlterableConfig {
@@ -247,15 +249,15 @@ fn every_api_is_answered_in_every_version() {
                 AlterConfigsRequest { resources: vec![resource], ..Default::default() }
             })
             .await;
-        asker.each(&[1], |_| AlterReplicaLogDirsRequest::default()).await;
-        asker.each(&[1], |_| DescribeLogDirsRequest { topics: None, ..Default::default() }).await;
-        asker
+        requester.each(&[1], |_| AlterReplicaLogDirsRequest::default()).await;
+        requester.each(&[1], |_| DescribeLogDirsRequest { topics: None, ..Default::default() }).await;
+        requester
             .each(&[1, 2], |_| {
                 let topic = TopicPartitions { topic: TOPIC.into(), partitions: vec![0, 7], ..Default::default() };
                 ElectLeadersRequest { topic_partitions: Some(vec![topic]), ..Default::default() }
             })
             .await;
-        asker
+        requester
             .each(&[1, 2], |_| {
                 let partitions = vec![describe_quorum_request::PartitionData::default()];
                 let topic_name = "__cluster_metadata".into();
@@ -263,28 +265,28 @@ fn every_api_is_answered_in_every_version() {
                 DescribeQuorumRequest { topics: vec![topic], ..Default::default() }
             })
             .await;
-        asker
+        requester
             .each(&[1], |_| {
                 let update = FeatureUpdateKey { feature: "nothing".into(), max_version_level: 1, ..Default::default() };
                 UpdateFeaturesRequest { feature_updates: vec![update], ..Default::default() }
             })
             .await;
-        asker
+        requester
             .each(&[1], |version| DescribeClusterRequest {
                 include_cluster_authorized_operations: true,
                 include_fenced_brokers: version >= 2,
                 ..Default::default()
             })
             .await;
-        asker
+        requester
             .each(&[1, 2], |_| {
                 let topic = TopicRequest { name: TOPIC.into(), partition_indexes: vec![0, 7], ..Default::default() };
                 DescribeProducersRequest { topics: vec![topic], ..Default::default() }
             })
             .await;
-        asker.each(&[1], |_| UnregisterBrokerRequest { broker_id: 77, ..Default::default() }).await;
-        asker.each(&[1], |_| ListConfigResourcesRequest::default()).await;
-        asker
+        requester.each(&[1], |_| UnregisterBrokerRequest { broker_id: 77, ..Default::default() }).await;
+        requester.each(&[1], |_| ListConfigResourcesRequest::default()).await;
+        requester
             .each(&[1], |_| DescribeTopicPartitionsRequest {
                 topics: vec![of_topic::TopicRequest { name: TOPIC.into(), ..Default::default() }],
                 ..Default::default()
@@ -295,6 +297,6 @@ fn every_api_is_answered_in_every_version() {
         let refused = [ApiKey::AddRaftVoter, ApiKey::RemoveRaftVoter];
         let served = Release::current().broker_apis.into_iter().map(|api| api.key).filter(|key| !refused.contains(key));
         let served: BTreeSet<i16> = served.map(ApiKey::code).collect();
-        assert_eq!(asker.asked, served);
+        assert_eq!(requester.asked, served);
     });
 }

@@ -8,7 +8,7 @@ use protocol::messages::{
 };
 use protocol::{ApiKey, Request as _, Uuid};
 
-use super::{Frame, answer};
+use super::{Frame, decode_response};
 
 /// The recorded topic ids and fetch sessions, and those of the broker under test.
 #[derive(Default)]
@@ -53,7 +53,7 @@ impl Ids {
         let nothing = ["".to_owned(), Uuid::ZERO.to_string()];
         let is_tainted = named.iter().any(|name| !nothing.contains(name) && self.tainted.contains(name));
         if let (true, ApiKey::Fetch, Some(theirs)) = (is_tainted, frame.key, &frame.response) {
-            let session = answer::<FetchResponse>(theirs, frame.key, frame.version).session_id;
+            let session = decode_response::<FetchResponse>(theirs, frame.key, frame.version).session_id;
             self.tainted.extend((session != 0).then(|| format!("session {session}")));
         }
         is_tainted
@@ -63,12 +63,12 @@ impl Ids {
     pub fn learn(&mut self, frame: &Frame, theirs: &[u8], ours: &[u8]) {
         let named = |bytes: &[u8]| -> BTreeMap<String, Uuid> {
             match frame.key {
-                ApiKey::CreateTopics => answer::<CreateTopicsResponse>(bytes, frame.key, frame.version)
+                ApiKey::CreateTopics => decode_response::<CreateTopicsResponse>(bytes, frame.key, frame.version)
                     .topics
                     .iter()
                     .map(|topic| (topic.name.to_string(), topic.topic_id))
                     .collect(),
-                ApiKey::Metadata => answer::<MetadataResponse>(bytes, frame.key, frame.version)
+                ApiKey::Metadata => decode_response::<MetadataResponse>(bytes, frame.key, frame.version)
                     .topics
                     .iter()
                     .filter_map(|topic| Some((topic.name.as_ref()?.to_string(), topic.topic_id)))
@@ -77,7 +77,7 @@ impl Ids {
             }
         };
         if frame.key == ApiKey::Fetch {
-            let session = |bytes: &[u8]| answer::<FetchResponse>(bytes, frame.key, frame.version).session_id;
+            let session = |bytes: &[u8]| decode_response::<FetchResponse>(bytes, frame.key, frame.version).session_id;
             self.sessions.insert(session(theirs), session(ours));
         }
         let ours = named(ours);

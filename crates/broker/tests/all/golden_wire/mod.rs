@@ -100,8 +100,8 @@ impl Frame {
         let Some(response) = &self.response else { return Vec::new() };
         match self.key {
             ApiKey::Metadata => {
-                let told: MetadataResponse = answer(response, self.key, self.version);
-                let there = told.topics.into_iter().filter(|topic| topic.error_code == 0 && !topic.is_internal);
+                let reported: MetadataResponse = decode_response(response, self.key, self.version);
+                let there = reported.topics.into_iter().filter(|topic| topic.error_code == 0 && !topic.is_internal);
                 let partition = |topic: MetadataResponseTopic| {
                     let name = topic.name.unwrap_or_default();
                     topic.partitions.into_iter().map(move |it| (name.clone(), it.partition_index))
@@ -109,12 +109,12 @@ impl Frame {
                 there.flat_map(partition).collect()
             }
             ApiKey::Produce if self.version < 13 => {
-                let told: ProduceResponse = answer(response, self.key, self.version);
+                let reported: ProduceResponse = decode_response(response, self.key, self.version);
                 let parts = |topic: TopicProduceResponse| {
                     let good = topic.partition_responses.into_iter().filter(|it| it.error_code == 0);
                     good.map(move |it| (topic.name.clone(), it.index))
                 };
-                told.responses.into_iter().flat_map(parts).collect()
+                reported.responses.into_iter().flat_map(parts).collect()
             }
             _ => Vec::new(),
         }
@@ -140,7 +140,7 @@ fn drop_body<R: Request>(frame: &Frame) -> bool {
 }
 
 /// The body of a response, which must be decodable to its end.
-fn answer<M: Message>(frame: &[u8], key: ApiKey, version: i16) -> M {
+fn decode_response<M: Message>(frame: &[u8], key: ApiKey, version: i16) -> M {
     let mut input = Decoder::from(Bytes::copy_from_slice(frame));
     ResponseHeader::decode_for(&mut input, key, version).expect("a header");
     M::decode_exact(input, version).unwrap_or_else(|error| panic!("{key} v{version}: {error}"))
@@ -151,7 +151,7 @@ macro_rules! shapes {
         fn shape_of(frame: &[u8], key: ApiKey, version: i16) -> Option<Shape> {
             match key {
                 $(ApiKey::$name => {
-                    Some(Printed::shape(&answer::<<requests::$name as Request>::Response>(frame, key, version)))
+                    Some(Printed::shape(&decode_response::<<requests::$name as Request>::Response>(frame, key, version)))
                 })*
                 _ => None,
             }
@@ -274,7 +274,7 @@ fn recorded_requests_get_responses_of_kafkas_shape() {
                     let ours = shape_of(&ours, frame.key, frame.version).expect("as theirs");
                     // Kafka had no producer id available yet.
                     let was_empty = frame.key == ApiKey::InitProducerId
-                        && answer::<InitProducerIdResponse>(theirs, frame.key, frame.version).error_code == 14;
+                        && decode_response::<InitProducerIdResponse>(theirs, frame.key, frame.version).error_code == 14;
                     if frame.is_of_coordinators() || is_tainted || was_empty {
                         continue;
                     }

@@ -17,7 +17,7 @@ use protocol::{ApiKey, ErrorCode, Request, Str};
 use runtime::{Address, Env};
 
 use super::raw::Raw;
-use super::{Frame, PATIENCE, answer};
+use super::{Frame, PATIENCE, decode_response};
 
 /// A node on its own ports, and the means to stop it.
 pub struct Node {
@@ -55,7 +55,7 @@ impl Node {
         let mut client = Raw::open(env, &self.address).await;
         client.send(&request.to_frame(version, 1, None).expect("a frame").to_vec()).await;
         let frame = env.timeout(PATIENCE, client.receive()).await.expect("in time").expect("an answer");
-        answer(&frame, R::KEY, version)
+        decode_response(&frame, R::KEY, version)
     }
 
     /// Creates the topics that the frame names or writes to (the recording omits repeated Metadata requests), and waits
@@ -79,8 +79,8 @@ impl Node {
             if counts.contains_key(&name) {
                 self.ask(env, &grow, 3).await;
             }
-            let asked = MetadataRequestTopic { name: Some(name), ..Default::default() };
-            let known = MetadataRequest { topics: Some(vec![asked]), ..Default::default() };
+            let requested = MetadataRequestTopic { name: Some(name), ..Default::default() };
+            let known = MetadataRequest { topics: Some(vec![requested]), ..Default::default() };
             let is_led = |response: MetadataResponse| {
                 let topic = &response.topics[0];
                 let led = topic.partitions.iter().filter(|partition| partition.leader_id >= 0);
@@ -113,7 +113,7 @@ impl Node {
         let mut client = Raw::open(env, &self.address).await;
         client.send(&frame.to_vec()).await;
         match env.timeout(PATIENCE, client.receive()).await {
-            Ok(Some(frame)) => answer::<MetadataResponse>(&frame, ApiKey::Metadata, 12).brokers.len() == 1,
+            Ok(Some(frame)) => decode_response::<MetadataResponse>(&frame, ApiKey::Metadata, 12).brokers.len() == 1,
             _ => false,
         }
     }

@@ -82,7 +82,7 @@ async fn ms_of_a_write_after_a_reset(rig: &Rig) -> u128 {
     rig.time(rig.put(0, 10)).await
 }
 
-/// The time until a follower gives up a leader that does not answer, and connects again.
+/// The time until a follower gives up a leader that does not respond, and connects again.
 async fn ms_until_reconnection(rig: &Rig) -> u128 {
     rig.three(&[("replica.fetch.backoff.ms", "10")]).await;
     rig.put(0, 10).await;

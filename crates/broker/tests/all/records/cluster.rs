@@ -25,12 +25,12 @@ use protocol::{
     ApiKey, BrokerEpoch, Bytes, Chunks, LeaderEpoch, MetadataRecord as Record, NodeId, Offset, Timestamp,
     TopicIdPartition, Uuid,
 };
-use replication::AlterAnswer;
+use replication::AlterResponse;
 use runtime::{Address, Env};
 use storage::LogDir;
 use transport::ApiRanges;
 use transport::client::{ClientOptions, Connection};
-use transport::server::{Answer, RequestContext, RequestFrame, Server, ServerConfig, Service, serve};
+use transport::server::{RequestContext, RequestFrame, Server, ServerConfig, Service, ServiceResponse, serve};
 
 pub const TOPIC: Uuid = Uuid::from_halves(7, 1);
 
@@ -43,8 +43,8 @@ struct Model {
     image: Arc<Image>,
     history: Vec<Vec<Record>>,
     nodes: BTreeMap<i32, Node>,
-    /// While this is set, answers to AlterPartition are lost although the changes are made.
-    lose_answers: bool,
+    /// While this is set, responses to AlterPartition are lost although the changes are made.
+    lose_responses: bool,
 }
 
 struct Node {
@@ -67,8 +67,8 @@ impl Lifecycle for Life {
     }
 
     fn alter_partition(&self, alter: IsrChange) {
-        let answer = self.cluster.alter(self.node, self.epoch, &alter);
-        (alter.done)(answer);
+        let response = self.cluster.alter(self.node, self.epoch, &alter);
+        (alter.done)(response);
     }
 
     fn ready(&self) {
@@ -79,7 +79,7 @@ impl Lifecycle for Life {
 struct Router(HandlerContext);
 
 impl Service for Router {
-    fn call(&self, context: RequestContext, frame: RequestFrame) -> Answer {
+    fn call(&self, context: RequestContext, frame: RequestFrame) -> ServiceResponse {
         match context.api_key {
             ApiKey::Produce => handlers::produce::call(&self.0, &context, &frame),
             ApiKey::Fetch => handlers::fetch::call(&self.0, &context, &frame),
@@ -90,9 +90,9 @@ impl Service for Router {
                 let request = frame.decode::<ApiVersionsRequest>(context.api_version).expect("a good request");
                 let apis = &release.broker_apis;
                 let response = handlers::api_versions::handle(&release, apis, &[], 0, &request, context.api_version);
-                context.answer(&response)
+                context.respond(&response)
             }
-            _ => Answer::CLOSE,
+            _ => ServiceResponse::CLOSE,
         }
     }
 }
@@ -247,35 +247,35 @@ impl Cluster {
         model.elect();
     }
 
-    fn alter(&self, node: i32, epoch: BrokerEpoch, alter: &IsrChange) -> AlterAnswer {
+    fn alter(&self, node: i32, epoch: BrokerEpoch, alter: &IsrChange) -> AlterResponse {
         let mut model = self.model();
         let partition = alter.partition.partition;
-        let Some(now) = model.image.partition(alter.partition).cloned() else { return AlterAnswer::Superseded };
+        let Some(now) = model.image.partition(alter.partition).cloned() else { return AlterResponse::Superseded };
         if model.image.broker(NodeId(node)).is_none_or(|broker| broker.epoch != epoch) {
-            return AlterAnswer::Unknown;
+            return AlterResponse::Unknown;
         }
         let change = &alter.change;
         if now.leader != NodeId(node)
             || now.leader_epoch != change.leader_epoch
             || now.partition_epoch != change.partition_epoch
         {
-            return AlterAnswer::Superseded;
+            return AlterResponse::Superseded;
         }
         let eligible = |(id, seen): &(NodeId, BrokerEpoch)| {
             model.image.broker(*id).is_some_and(|broker| !broker.fenced && (seen.is_none() || *seen == broker.epoch))
         };
         if !change.isr.iter().all(eligible) {
-            return AlterAnswer::NotDone;
+            return AlterResponse::NotDone;
         }
         let isr: Vec<i32> = change.isr.iter().map(|(id, _)| id.0).collect();
         let record =
             PartitionChangeRecord { partition_id: partition, topic_id: TOPIC, isr: Some(isr), ..Default::default() };
         model.publish(vec![Record::PartitionChange(record)]);
         let now = model.partition(partition);
-        if model.lose_answers {
-            return AlterAnswer::Unknown;
+        if model.lose_responses {
+            return AlterResponse::Unknown;
         }
-        AlterAnswer::Committed {
+        AlterResponse::Committed {
             leader: now.leader,
             leader_epoch: now.leader_epoch,
             partition_epoch: now.partition_epoch,

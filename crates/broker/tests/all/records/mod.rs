@@ -92,9 +92,9 @@ both_arms! {
     async fn what_is_produced_is_fetched_byte_for_byte(env, host) {
         let (_cluster, connection) = single(&env, host, &[]).await;
         for (offset, value) in ["a", "b", "c"].into_iter().enumerate() {
-            let answer = produce(&connection, 0, [-1, 1, -1][offset], &batch(value)).await;
-            assert_eq!((answer.error_code, answer.base_offset), (0, offset as i64));
-            assert_eq!((answer.log_start_offset, answer.log_append_time_ms), (0, -1));
+            let response = produce(&connection, 0, [-1, 1, -1][offset], &batch(value)).await;
+            assert_eq!((response.error_code, response.base_offset), (0, offset as i64));
+            assert_eq!((response.log_start_offset, response.log_append_time_ms), (0, -1));
         }
         let data = fetch(&connection, 0, 0, 0).await;
         assert_eq!((data.error_code, data.high_watermark, data.last_stable_offset, data.log_start_offset), (0, 3, 3, 0));
@@ -163,12 +163,12 @@ both_arms! {
 
     async fn requests_pipelined_on_a_connection_keep_their_order(env, host) {
         let (_cluster, connection) = single(&env, host, &[]).await;
-        let answers: Vec<_> = (0..50)
+        let responses: Vec<_> = (0..50)
             .map(|n| connection.send(&produce_request(0, -1, &batch(&n.to_string()))))
             .collect();
-        for (n, answer) in answers.into_iter().enumerate() {
-            let answer = answer.await.unwrap();
-            assert_eq!(answer.responses[0].partition_responses[0].base_offset, n as i64);
+        for (n, response) in responses.into_iter().enumerate() {
+            let response = response.await.unwrap();
+            assert_eq!(response.responses[0].partition_responses[0].base_offset, n as i64);
         }
         let all = read_all(&connection, 0).await;
         assert!(all.iter().enumerate().all(|(n, (offset, value))| *offset == n as i64 && *value == n.to_string()), "{all:?}");
@@ -293,8 +293,8 @@ fn an_acknowledged_batch_is_on_every_in_sync_replica() {
         let three = Three::new(world, "2", &[]).await;
         let leader = three.connect().await;
         for n in 0..20 {
-            let answer = produce(&leader, 0, -1, &batch(&n.to_string())).await;
-            assert_eq!((answer.error_code, answer.base_offset), (0, n));
+            let response = produce(&leader, 0, -1, &batch(&n.to_string())).await;
+            assert_eq!((response.error_code, response.base_offset), (0, n));
         }
         assert_eq!(three.in_sync(), 3);
         // From version 11 on, consumers may read from a follower, up to the high watermark that it knows.
@@ -319,9 +319,9 @@ fn a_killed_leader_loses_no_acknowledged_record() {
                 let connection = three.connect().await;
                 for n in 0..10 {
                     let value = format!("{round}-{n}");
-                    let answer = produce(&connection, 0, -1, &batch(&value)).await;
-                    assert_eq!(answer.error_code, 0, "seed {seed} round {round} {value}");
-                    acknowledged.push((answer.base_offset, value));
+                    let response = produce(&connection, 0, -1, &batch(&value)).await;
+                    assert_eq!(response.error_code, 0, "seed {seed} round {round} {value}");
+                    acknowledged.push((response.base_offset, value));
                 }
                 // No client waits for these records.
                 let _unknown: Vec<_> = (0..5)
@@ -352,8 +352,8 @@ fn a_silent_follower_leaves_the_isr_and_comes_back() {
         three.world.pause(host);
         // The follower counts until it has left the ISR. This request therefore times out, and its record stays in the
         // log.
-        let answer = produce(&leader, 0, -1, &batch("b")).await;
-        assert_eq!((answer.error_code, answer.base_offset), (7, 1));
+        let response = produce(&leader, 0, -1, &batch("b")).await;
+        assert_eq!((response.error_code, response.base_offset), (7, 1));
         three.until("3 leaves", || three.cluster.partition(0).isr == [NodeId(1), NodeId(2)]).await;
         assert_eq!(produce(&leader, 0, -1, &batch("c")).await.error_code, 0);
         three.world.resume(host);
@@ -425,9 +425,9 @@ fn flushed_appends_survive_a_power_loss_of_all_brokers() {
             let connection = three.connect().await;
             let mut acknowledged = Vec::new();
             for n in 0..15 {
-                let answer = produce(&connection, 0, -1, &batch(&n.to_string())).await;
-                assert_eq!(answer.error_code, 0);
-                acknowledged.push((answer.base_offset, n.to_string()));
+                let response = produce(&connection, 0, -1, &batch(&n.to_string())).await;
+                assert_eq!(response.error_code, 0);
+                acknowledged.push((response.base_offset, n.to_string()));
             }
             let hosts: Vec<_> = (1..=3).map(|id| three.world.host(&format!("b{id}")).unwrap()).collect();
             for id in 1..=3 {

@@ -11,7 +11,7 @@ use protocol::messages::offset_fetch_response::{
 };
 use protocol::messages::*;
 use protocol::{ApiKey, ErrorCode, Str, Uuid};
-use transport::server::{Answer, RequestContext, RequestFrame};
+use transport::server::{RequestContext, RequestFrame, ServiceResponse};
 
 /// The state of the group.
 #[derive(Default)]
@@ -28,26 +28,26 @@ pub struct Group {
 }
 
 impl Group {
-    /// Answers a request about the group. `None` if it is about something else.
-    pub fn answer(&mut self, node: i32, context: &RequestContext, request: &RequestFrame) -> Option<Answer> {
+    /// Responds to a request about the group. `None` if it is about something else.
+    pub fn respond(&mut self, node: i32, context: &RequestContext, request: &RequestFrame) -> Option<ServiceResponse> {
         let version = context.api_version;
         let code = self.refusals.get_mut(&context.api_key).and_then(VecDeque::pop_front).unwrap_or(ErrorCode::None);
         Some(match context.api_key {
-            ApiKey::FindCoordinator => context.answer(&found(node, code)),
-            ApiKey::JoinGroup => context.answer(&self.join(&request.decode(version).expect("a request"), code)),
+            ApiKey::FindCoordinator => context.respond(&found(node, code)),
+            ApiKey::JoinGroup => context.respond(&self.join(&request.decode(version).expect("a request"), code)),
             ApiKey::SyncGroup => {
                 let request: SyncGroupRequest = request.decode(version).expect("a request");
                 let own = request.assignments.into_iter().find(|own| own.member_id == request.member_id);
                 let assignment = own.filter(|_| code.is_ok()).map(|own| own.assignment).unwrap_or_default();
-                context.answer(&SyncGroupResponse { error_code: code.code(), assignment, ..Default::default() })
+                context.respond(&SyncGroupResponse { error_code: code.code(), assignment, ..Default::default() })
             }
-            ApiKey::Heartbeat => context.answer(&HeartbeatResponse { error_code: code.code(), ..Default::default() }),
+            ApiKey::Heartbeat => context.respond(&HeartbeatResponse { error_code: code.code(), ..Default::default() }),
             ApiKey::ConsumerGroupHeartbeat => {
-                context.answer(&self.beat(&request.decode(version).expect("a request"), code))
+                context.respond(&self.beat(&request.decode(version).expect("a request"), code))
             }
-            ApiKey::OffsetCommit => context.answer(&self.commit(request.decode(version).expect("a request"), code)),
-            ApiKey::OffsetFetch => context.answer(&self.fetch(request.decode(version).expect("a request"), code)),
-            ApiKey::LeaveGroup => context.answer(&LeaveGroupResponse::default()),
+            ApiKey::OffsetCommit => context.respond(&self.commit(request.decode(version).expect("a request"), code)),
+            ApiKey::OffsetFetch => context.respond(&self.fetch(request.decode(version).expect("a request"), code)),
+            ApiKey::LeaveGroup => context.respond(&LeaveGroupResponse::default()),
             _ => return None,
         })
     }
@@ -89,12 +89,12 @@ impl Group {
         let mut topics = Vec::new();
         for topic in request.topics {
             let mut partitions = Vec::new();
-            for asked in topic.partitions {
+            for requested in topic.partitions {
                 if code.is_ok() {
-                    self.committed.insert(asked.partition_index, asked.committed_offset);
+                    self.committed.insert(requested.partition_index, requested.committed_offset);
                 }
                 partitions.push(OffsetCommitResponsePartition {
-                    partition_index: asked.partition_index,
+                    partition_index: requested.partition_index,
                     error_code: code.code(),
                     ..Default::default()
                 });
@@ -107,21 +107,21 @@ impl Group {
     }
 
     fn fetch(&self, mut request: OffsetFetchRequest, code: ErrorCode) -> OffsetFetchResponse {
-        let asked = request.groups.pop().expect("one group");
+        let requested = request.groups.pop().expect("one group");
         let offset = |index: i32| OffsetFetchResponsePartitions {
             partition_index: index,
             committed_offset: self.committed.get(&index).copied().unwrap_or(-1),
             metadata: Some(Str::EMPTY),
             ..Default::default()
         };
-        let topics = asked.topics.into_iter().flatten().map(|topic| OffsetFetchResponseTopics {
+        let topics = requested.topics.into_iter().flatten().map(|topic| OffsetFetchResponseTopics {
             name: topic.name,
             topic_id: topic.topic_id,
             partitions: topic.partition_indexes.into_iter().map(offset).collect(),
             ..Default::default()
         });
         let group = OffsetFetchResponseGroup {
-            group_id: asked.group_id,
+            group_id: requested.group_id,
             topics: topics.filter(|_| code.is_ok()).collect(),
             error_code: code.code(),
             ..Default::default()

@@ -24,7 +24,7 @@ use protocol::messages::*;
 use protocol::{ApiKey, Chunks, ErrorCode, Str, Uuid};
 use runtime::{Address, Env};
 use transport::ApiRanges;
-use transport::server::{Answer, RequestContext, RequestFrame, ServerConfig, Service, serve};
+use transport::server::{RequestContext, RequestFrame, ServerConfig, Service, ServiceResponse, serve};
 use world::World;
 
 pub use group::Group;
@@ -33,22 +33,22 @@ pub use log::Log;
 /// What a broker does with the next Produce (all its partitions) or CreateTopics.
 #[derive(Clone, Copy, PartialEq, Debug)]
 pub enum Act {
-    /// It appends the batch and answers.
+    /// It appends the batch and responses.
     Accept,
-    /// It appends nothing and answers with this code.
+    /// It appends nothing and responds with this code.
     Refuse(ErrorCode),
-    /// It appends the batch and answers with this code nevertheless.
+    /// It appends the batch and responds with this code nevertheless.
     AppendAndRefuse(ErrorCode),
     /// It appends nothing and closes the connection.
     Close,
     /// It appends the batch and closes the connection.
     AppendAndClose,
-    /// It appends nothing and never answers.
+    /// It appends nothing and never responds.
     Silence,
     /// It closes the connection, and appends the batch this many milliseconds later.
     CloseAndAppendLate(u64),
-    /// It appends the batch, and answers this many milliseconds later.
-    AnswerLate(u64),
+    /// It appends the batch, and responds after this many milliseconds.
+    RespondLate(u64),
 }
 
 #[derive(Default)]
@@ -124,21 +124,21 @@ struct Broker {
 }
 
 impl Service for Broker {
-    fn call(&self, context: RequestContext, request: RequestFrame) -> Answer {
+    fn call(&self, context: RequestContext, request: RequestFrame) -> ServiceResponse {
         self.fake.with(|state| *state.asked.entry((self.node, context.api_key)).or_default() += 1);
         let version = context.api_version;
         match context.api_key {
-            ApiKey::ApiVersions => context.answer(&api_versions()),
-            ApiKey::Metadata => context.answer(&self.metadata(&request.decode(version).expect("a request"))),
-            ApiKey::DescribeCluster => context.answer(&self.describe()),
+            ApiKey::ApiVersions => context.respond(&api_versions()),
+            ApiKey::Metadata => context.respond(&self.metadata(&request.decode(version).expect("a request"))),
+            ApiKey::DescribeCluster => context.respond(&self.describe()),
             ApiKey::Produce => self.produce(&context, request.decode(version).expect("a request")),
-            ApiKey::InitProducerId => context.answer(&self.identify()),
+            ApiKey::InitProducerId => context.respond(&self.identify()),
             ApiKey::CreateTopics => self.create(&context, &request.decode(version).expect("a request")),
-            ApiKey::ListOffsets => context.answer(&self.list(&request.decode(version).expect("a request"))),
+            ApiKey::ListOffsets => context.respond(&self.list(&request.decode(version).expect("a request"))),
             ApiKey::Fetch => self.fetch(context, request.decode(version).expect("a request")),
             _ => {
-                let answer = self.fake.with(|state| state.group.answer(self.node, &context, &request));
-                answer.unwrap_or(Answer::CLOSE)
+                let response = self.fake.with(|state| state.group.respond(self.node, &context, &request));
+                response.unwrap_or(ServiceResponse::CLOSE)
             }
         }
     }
@@ -190,7 +190,7 @@ impl Broker {
                     }
                 }
             };
-            let names = request.topics.iter().flatten().filter_map(|asked| asked.name.as_ref());
+            let names = request.topics.iter().flatten().filter_map(|requested| requested.name.as_ref());
             MetadataResponse {
                 brokers: state.brokers.iter().map(broker).collect(),
                 controller_id: self.node,
@@ -228,7 +228,7 @@ impl Broker {
         })
     }
 
-    fn produce(&self, context: &RequestContext, request: ProduceRequest) -> Answer {
+    fn produce(&self, context: &RequestContext, request: ProduceRequest) -> ServiceResponse {
         let act = self.fake.with(|state| state.script.pop_front().unwrap_or(Act::Accept));
         let version = context.api_version;
         match act {
@@ -240,35 +240,39 @@ impl Broker {
                     env.sleep(Duration::from_millis(after)).await;
                     fake.with(|state| carry_out(state, node, Act::Accept, &request, version));
                 });
-                Answer::CLOSE
+                ServiceResponse::CLOSE
             }
             act => {
                 let response = self.fake.with(|state| carry_out(state, self.node, act, &request, version));
                 match act {
                     _ if request.acks == 0 => {
                         let refused = |topic: &TopicProduceResponse| {
-                            topic.partition_responses.iter().any(|answer| answer.error_code != 0)
+                            topic.partition_responses.iter().any(|result| result.error_code != 0)
                         };
                         // With acks=0 a broker can report an error only by closing the connection.
-                        if response.responses.iter().any(refused) { Answer::CLOSE } else { Answer::NO_RESPONSE }
+                        if response.responses.iter().any(refused) {
+                            ServiceResponse::CLOSE
+                        } else {
+                            ServiceResponse::NO_RESPONSE
+                        }
                     }
-                    Act::Close | Act::AppendAndClose => Answer::CLOSE,
-                    Act::Silence => Answer::later(std::future::pending()),
-                    Act::AnswerLate(after) => {
+                    Act::Close | Act::AppendAndClose => ServiceResponse::CLOSE,
+                    Act::Silence => ServiceResponse::later(std::future::pending()),
+                    Act::RespondLate(after) => {
                         let env = self.env.clone();
                         let context = context.clone();
-                        Answer::later(async move {
+                        ServiceResponse::later(async move {
                             env.sleep(Duration::from_millis(after)).await;
                             context.reply(&response)
                         })
                     }
-                    _ => context.answer(&response),
+                    _ => context.respond(&response),
                 }
             }
         }
     }
 
-    fn create(&self, context: &RequestContext, request: &CreateTopicsRequest) -> Answer {
+    fn create(&self, context: &RequestContext, request: &CreateTopicsRequest) -> ServiceResponse {
         let act = self.fake.with(|state| state.script.pop_front().unwrap_or(Act::Accept));
         let mut response = CreateTopicsResponse::default();
         self.fake.with(|state| {
@@ -292,8 +296,8 @@ impl Broker {
             }
         });
         match act {
-            Act::Close | Act::AppendAndClose => Answer::CLOSE,
-            _ => context.answer(&response),
+            Act::Close | Act::AppendAndClose => ServiceResponse::CLOSE,
+            _ => context.respond(&response),
         }
     }
 
@@ -301,13 +305,13 @@ impl Broker {
         self.fake.with(|state| {
             let topics = request.topics.iter().map(|topic| {
                 let logs = &state.topics.get(topic.name.as_str()).expect("a known topic").1;
-                let partitions = topic.partitions.iter().map(|asked| {
-                    let log = &logs[asked.partition_index as usize];
+                let partitions = topic.partitions.iter().map(|requested| {
+                    let log = &logs[requested.partition_index as usize];
                     let error = if log.leader == self.node { ErrorCode::None } else { ErrorCode::NotLeaderOrFollower };
                     ListOffsetsPartitionResponse {
-                        partition_index: asked.partition_index,
+                        partition_index: requested.partition_index,
                         error_code: error.code(),
-                        offset: if asked.timestamp == -1 { log.end() } else { log.start },
+                        offset: if requested.timestamp == -1 { log.end() } else { log.start },
                         leader_epoch: log.epoch,
                         ..Default::default()
                     }
@@ -322,14 +326,14 @@ impl Broker {
         })
     }
 
-    fn fetch(&self, context: RequestContext, request: FetchRequest) -> Answer {
+    fn fetch(&self, context: RequestContext, request: FetchRequest) -> ServiceResponse {
         let fake = self.fake.clone();
         let env = self.env.clone();
         let node = self.node;
-        Answer::later(async move {
+        ServiceResponse::later(async move {
             let deadline = env.now().mono + Duration::from_millis(request.max_wait_ms as u64);
             loop {
-                let (response, news) = fake.with(|state| answer(state, node, &request));
+                let (response, news) = fake.with(|state| respond(state, node, &request));
                 if news || env.now().mono >= deadline {
                     return context.reply(&response);
                 }
@@ -339,14 +343,14 @@ impl Broker {
     }
 }
 
-/// Carries out one item of the script for a Produce, and answers it.
+/// Carries out one item of the script for a Produce, and responds to it.
 fn carry_out(state: &mut State, node: i32, act: Act, request: &ProduceRequest, version: i16) -> ProduceResponse {
     let append = !matches!(act, Act::Refuse(_) | Act::Close | Act::Silence);
     let mut response = ProduceResponse::default();
     for topic in &request.topic_data {
         let known = state.topics.iter_mut().find(|(name, (id, _))| **name == topic.name || *id == topic.topic_id);
         let (_, (_, logs)) = known.expect("a known topic");
-        let mut answers = Vec::new();
+        let mut responses = Vec::new();
         for data in &topic.partition_data {
             let log = &mut logs[data.index as usize];
             let batch = single(data.records.clone().expect("records"), version).expect("a batch");
@@ -362,7 +366,7 @@ fn carry_out(state: &mut State, node: i32, act: Act, request: &ProduceRequest, v
             };
             let hint = state.hints && code == ErrorCode::NotLeaderOrFollower;
             let leader = LeaderIdAndEpoch { leader_id: log.leader, leader_epoch: log.epoch, ..Default::default() };
-            answers.push(PartitionProduceResponse {
+            responses.push(PartitionProduceResponse {
                 index: data.index,
                 error_code: code.code(),
                 base_offset: appended.unwrap_or(-1),
@@ -373,7 +377,7 @@ fn carry_out(state: &mut State, node: i32, act: Act, request: &ProduceRequest, v
         response.responses.push(TopicProduceResponse {
             name: topic.name.clone(),
             topic_id: topic.topic_id,
-            partition_responses: answers,
+            partition_responses: responses,
             ..Default::default()
         });
     }
@@ -384,28 +388,28 @@ fn carry_out(state: &mut State, node: i32, act: Act, request: &ProduceRequest, v
     response
 }
 
-/// The answer to a Fetch, and whether it has any content.
-fn answer(state: &mut State, node: i32, request: &FetchRequest) -> (FetchResponse, bool) {
+/// The response to a Fetch, and whether it has any content.
+fn respond(state: &mut State, node: i32, request: &FetchRequest) -> (FetchResponse, bool) {
     let mut news = false;
     let mut response = FetchResponse::default();
     for topic in &request.topics {
         let known = state.topics.iter().find(|(name, (id, _))| **name == topic.topic || *id == topic.topic_id);
         let (_, (_, logs)) = known.expect("a known topic");
         let mut partitions = Vec::new();
-        for asked in &topic.partitions {
-            let log = &logs[asked.partition as usize];
+        for requested in &topic.partitions {
+            let log = &logs[requested.partition as usize];
             let mut data = PartitionData {
-                partition_index: asked.partition,
+                partition_index: requested.partition,
                 high_watermark: log.end(),
                 records: Some(Chunks::new()),
                 ..Default::default()
             };
-            let diverges = state.diverging.filter(|(offset, _, _)| *offset == asked.fetch_offset);
+            let diverges = state.diverging.filter(|(offset, _, _)| *offset == requested.fetch_offset);
             let code = if log.leader != node {
                 ErrorCode::NotLeaderOrFollower
-            } else if asked.current_leader_epoch < log.epoch {
+            } else if requested.current_leader_epoch < log.epoch {
                 ErrorCode::FencedLeaderEpoch
-            } else if !(log.start..=log.end()).contains(&asked.fetch_offset) {
+            } else if !(log.start..=log.end()).contains(&requested.fetch_offset) {
                 ErrorCode::OffsetOutOfRange
             } else {
                 ErrorCode::None
@@ -416,7 +420,7 @@ fn answer(state: &mut State, node: i32, request: &FetchRequest) -> (FetchRespons
                     (data.diverging_epoch.epoch, data.diverging_epoch.end_offset) = (epoch, end);
                     state.diverging = None;
                 } else if let Some(batch) =
-                    log.batches.iter().find(|batch| batch.header.next_offset().0 > asked.fetch_offset)
+                    log.batches.iter().find(|batch| batch.header.next_offset().0 > requested.fetch_offset)
                 {
                     let mut bytes = batch.bytes.to_vec();
                     if let Some(left) = state.corrupt.get_mut(&batch.header.base_offset.0).filter(|left| **left > 0) {

@@ -101,7 +101,7 @@ fn kafkas_cases_have_its_results() {
             if name == "range" {
                 assert_eq!(ours, theirs, "{name}: {line}");
             } else {
-                // Kafka's answer follows the order of Java's hash tables.
+                // Kafka's response follows the order of Java's hash tables.
                 assert!(
                     imbalance(ours.iter()) <= imbalance(theirs.iter()),
                     "{name} is less balanced: {line}\n{ours:?}"

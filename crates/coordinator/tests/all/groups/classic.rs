@@ -37,7 +37,7 @@ impl Host {
     }
 
     pub fn joined(&mut self, token: Token) -> JoinGroupResponse {
-        match self.answer(token) {
+        match self.response(token) {
             Response::Join(response) => response,
             other => panic!("no response to a join: {other:?}"),
         }
@@ -71,7 +71,7 @@ impl Host {
     }
 
     fn synced(&mut self, token: Token) -> SyncGroupResponse {
-        match self.answer(token) {
+        match self.response(token) {
             Response::Sync(response) => response,
             other => panic!("no response to a sync: {other:?}"),
         }
@@ -81,7 +81,7 @@ impl Host {
         let group_id = "g".into();
         let member_id = member.clone();
         let request = HeartbeatRequest { group_id, member_id, generation_id: generation, ..Default::default() };
-        match self.ask(Request::Heartbeat(request)) {
+        match self.call(Request::Heartbeat(request)) {
             Response::Heartbeat(response) => ErrorCode::from_code(response.error_code),
             other => panic!("no response to a heartbeat: {other:?}"),
         }
@@ -116,7 +116,7 @@ impl Host {
 }
 
 fn state(host: &mut Host) -> String {
-    match host.ask(Request::Describe("g".into())) {
+    match host.call(Request::Describe("g".into())) {
         Response::Describe(group) => group.group_state.to_string(),
         other => panic!("no description: {other:?}"),
     }
@@ -155,13 +155,16 @@ fn a_new_member_makes_the_others_join_again() {
     let (_, join_c) = host.arrive();
     assert_eq!(host.beat(&a, generation), ErrorCode::RebalanceInProgress);
     // The last commit before joining again is accepted.
-    assert_eq!(commit_errors(host.ask(commit("g", &b, generation, 0, 5))), [0]);
+    assert_eq!(commit_errors(host.call(commit("g", &b, generation, 0, 5))), [0]);
     let join_a = host.join(&a, None);
     let join_b = host.join(&b, None);
     let generations = [join_a, join_b, join_c].map(|token| host.joined(token).generation_id);
     assert_eq!(generations, [generation + 1; 3]);
-    assert_eq!(commit_errors(host.ask(commit("g", &b, generation, 0, 6))), [ErrorCode::IllegalGeneration.code()]);
-    assert_eq!(commit_errors(host.ask(commit("g", &b, generation + 1, 0, 6))), [ErrorCode::RebalanceInProgress.code()]);
+    assert_eq!(commit_errors(host.call(commit("g", &b, generation, 0, 6))), [ErrorCode::IllegalGeneration.code()]);
+    assert_eq!(
+        commit_errors(host.call(commit("g", &b, generation + 1, 0, 6))),
+        [ErrorCode::RebalanceInProgress.code()]
+    );
 }
 
 #[test]
@@ -218,13 +221,13 @@ fn the_last_member_leaves_an_empty_group() {
     let (a, b, generation) = host.pair();
     let leave = |member: &Str| MemberIdentity { member_id: member.clone(), ..Default::default() };
     let request = Request::Leave { group: "g".into(), members: vec![leave(&a), leave(&b), leave(&"x".into())] };
-    let Response::Leave(Ok(left)) = host.ask(request) else { panic!("no list of members") };
+    let Response::Leave(Ok(left)) = host.call(request) else { panic!("no list of members") };
     let errors: Vec<_> = left.iter().map(|member| member.error_code).collect();
     assert_eq!(errors, [0, 0, ErrorCode::UnknownMemberId.code()]);
     assert_eq!(state(&mut host), "Empty");
     assert_eq!(host.changes.last().map(|change| change.generation), Some(generation + 1));
     // Administrators may set its offsets now.
-    assert_eq!(commit_errors(host.ask(commit("g", "", -1, 0, 9))), [0]);
+    assert_eq!(commit_errors(host.call(commit("g", "", -1, 0, 9))), [0]);
 }
 
 #[test]
@@ -249,7 +252,7 @@ fn a_static_member_returns_without_a_rebalance() {
         group_instance_id: Some("one".into()),
         ..Default::default()
     });
-    let Response::Heartbeat(response) = host.ask(old) else { panic!("no response to a heartbeat") };
+    let Response::Heartbeat(response) = host.call(old) else { panic!("no response to a heartbeat") };
     assert_eq!(response.error_code, ErrorCode::FencedInstanceId.code());
     // The new id is in the log.
     host.fail_over();

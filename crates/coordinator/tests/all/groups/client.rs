@@ -78,7 +78,7 @@ impl Client {
     }
 
     /// Takes note of a response.
-    pub fn hear(&mut self, response: &ConsumerGroupHeartbeatResponse) {
+    pub fn receive(&mut self, response: &ConsumerGroupHeartbeatResponse) {
         match ErrorCode::from_code(response.error_code) {
             ErrorCode::None => {
                 (self.epoch, self.is_unsure, self.has_news) = (response.member_epoch, false, false);
@@ -118,16 +118,16 @@ impl Host {
 
     pub fn heartbeat(&mut self, request: ConsumerGroupHeartbeatRequest) -> ConsumerGroupHeartbeatResponse {
         let token = self.send_heartbeat(request);
-        match self.answer(token) {
+        match self.response(token) {
             Response::ConsumerHeartbeat(response) => response,
             other => panic!("no response to a heartbeat: {other:?}"),
         }
     }
 
-    /// A client sends its heartbeat, hears the response and does what it says. Returns the error.
+    /// A client sends its heartbeat, gets the response and does what it says. Returns the error.
     pub fn round(&mut self, client: &mut Client) -> ErrorCode {
         let response = self.heartbeat(client.request());
-        client.hear(&response);
+        client.receive(&response);
         client.adopt();
         ErrorCode::from_code(response.error_code)
     }
@@ -151,7 +151,7 @@ impl Host {
     }
 
     pub fn group_state(&mut self) -> String {
-        match self.ask(Request::DescribeConsumers("g".into())) {
+        match self.call(Request::DescribeConsumers("g".into())) {
             Response::DescribeConsumers(group) => group.group_state.to_string(),
             other => panic!("no description: {other:?}"),
         }

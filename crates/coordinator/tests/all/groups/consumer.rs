@@ -57,7 +57,7 @@ fn a_partition_changes_hands_when_its_owner_has_given_it_up() {
     assert_eq!((b.epoch, b.owned.len()), (3, 0), "everything has an owner");
 
     let response = host.heartbeat(a.request());
-    a.hear(&response);
+    a.receive(&response);
     assert_eq!((a.epoch, a.wanted.len(), a.owned.len()), (2, 4, 8), "it keeps its epoch until it has obeyed");
     host.round(&mut b);
     assert_eq!(b.owned.len(), 0, "the other may still read");
@@ -79,7 +79,7 @@ fn a_partition_that_comes_back_to_its_owner_is_not_free() {
     host.pass(SECOND);
     host.round(&mut b);
     let response = host.heartbeat(a.request());
-    a.hear(&response);
+    a.receive(&response);
     assert_eq!(a.wanted.len(), 2, "it must give up two");
     host.heartbeat(ConsumerGroupHeartbeatRequest { member_epoch: -1, ..b.request() });
     host.pass(SECOND);
@@ -141,9 +141,9 @@ fn members_leave_an_empty_group_behind() {
     assert_eq!(host.group_state(), "Empty");
     assert_eq!(host.heartbeat(leave(&a)).error_code, ErrorCode::UnknownMemberId.code());
     let from = host.log.len();
-    assert_eq!(host.ask(Request::Delete("g".into())), Response::Delete(ErrorCode::None));
+    assert_eq!(host.call(Request::Delete("g".into())), Response::Delete(ErrorCode::None));
     assert_eq!(kinds(&host, from), [6, 4, 3]);
-    assert_eq!(host.ask(Request::Delete("g".into())), Response::Delete(ErrorCode::GroupIdNotFound));
+    assert_eq!(host.call(Request::Delete("g".into())), Response::Delete(ErrorCode::GroupIdNotFound));
 }
 
 #[test]
@@ -215,7 +215,7 @@ fn requests_are_refused_for_their_reasons() {
     let mut refused = |version: i16, change: &dyn Fn(&mut ConsumerGroupHeartbeatRequest)| {
         let mut request = join.clone();
         change(&mut request);
-        let Response::ConsumerHeartbeat(response) = host.ask(Request::ConsumerHeartbeat(caller(version), request))
+        let Response::ConsumerHeartbeat(response) = host.call(Request::ConsumerHeartbeat(caller(version), request))
         else {
             panic!("no response to a heartbeat")
         };
@@ -271,7 +271,7 @@ fn a_group_follows_its_topics() {
     let change = |host: &mut Host, partitions: &[i32], removed: Vec<_>| {
         host.image = image(partitions);
         let image = Arc::clone(&host.image);
-        host.tell(Event::Metadata { image, removed });
+        host.apply(Event::Metadata { image, removed });
         host.flush();
         host.pass(SECOND);
     };
@@ -306,7 +306,7 @@ fn a_group_has_times_of_its_own_within_the_bounds() {
     ];
     let next = host.image.offset().plus(1);
     let image = Arc::new(host.image.apply(next, LeaderEpoch(1), &values.map(set)).0);
-    host.tell(Event::Metadata { image, removed: Vec::new() });
+    host.apply(Event::Metadata { image, removed: Vec::new() });
     assert_eq!(host.heartbeat(a.request()).heartbeat_interval_ms, 7_000);
     host.round(&mut a);
     // The assignment follows at once. A session lasts 45 s at least.
@@ -347,8 +347,8 @@ fn members_hear_of_partitions_only_when_that_is_committed() {
     let gets = host.send_heartbeat(a.request());
     assert!(host.is_waiting(leaves) && host.is_waiting(gets));
     host.commit();
-    let Response::ConsumerHeartbeat(response) = host.answer(gets) else { panic!("no response to a heartbeat") };
-    a.hear(&response);
+    let Response::ConsumerHeartbeat(response) = host.response(gets) else { panic!("no response to a heartbeat") };
+    a.receive(&response);
     assert_eq!(a.wanted.len(), 8);
 
     // A heartbeat without news promises nothing that the log could lose.
@@ -399,17 +399,17 @@ fn an_older_epoch_commits_what_the_member_has_kept() {
     let kept: Vec<i32> = a.owned.iter().map(|it| it.partition).collect();
     let lost: Vec<i32> = b.owned.iter().map(|it| it.partition).collect();
     let stale = ErrorCode::StaleMemberEpoch.code();
-    assert_eq!(commit_errors(host.ask(commit("g", "a", old, kept[0], 7))), [0]);
-    assert_eq!(commit_errors(host.ask(commit("g", "a", old, lost[0], 7))), [stale]);
-    assert_eq!(commit_errors(host.ask(commit("g", "a", a.epoch + 1, kept[0], 7))), [stale]);
-    assert_eq!(commit_errors(host.ask(commit("g", "b", old, lost[0], 7))), [stale], "it did not have it then");
-    assert_eq!(commit_errors(host.ask(commit("g", "b", b.epoch, lost[0], 8))), [0]);
-    assert_eq!(commit_errors(host.ask(commit("g", "x", 1, 0, 7))), [ErrorCode::UnknownMemberId.code()]);
-    assert_eq!(commit_errors(host.ask(commit("g", "", -1, 0, 7))), [ErrorCode::UnknownMemberId.code()]);
+    assert_eq!(commit_errors(host.call(commit("g", "a", old, kept[0], 7))), [0]);
+    assert_eq!(commit_errors(host.call(commit("g", "a", old, lost[0], 7))), [stale]);
+    assert_eq!(commit_errors(host.call(commit("g", "a", a.epoch + 1, kept[0], 7))), [stale]);
+    assert_eq!(commit_errors(host.call(commit("g", "b", old, lost[0], 7))), [stale], "it did not have it then");
+    assert_eq!(commit_errors(host.call(commit("g", "b", b.epoch, lost[0], 8))), [0]);
+    assert_eq!(commit_errors(host.call(commit("g", "x", 1, 0, 7))), [ErrorCode::UnknownMemberId.code()]);
+    assert_eq!(commit_errors(host.call(commit("g", "", -1, 0, 7))), [ErrorCode::UnknownMemberId.code()]);
     let Request::Commit(_, request) = commit("g", "b", b.epoch, lost[0], 9) else { panic!("a commit") };
     let unsupported = ErrorCode::UnsupportedVersion.code();
-    assert_eq!(commit_errors(host.ask(Request::Commit(caller(8), request))), [unsupported]);
-    assert_eq!(offsets(host.ask(fetch("g", &[kept[0], lost[0]], true))), [7, 8]);
+    assert_eq!(commit_errors(host.call(Request::Commit(caller(8), request))), [unsupported]);
+    assert_eq!(offsets(host.call(fetch("g", &[kept[0], lost[0]], true))), [7, 8]);
 }
 
 #[test]
@@ -420,7 +420,7 @@ fn a_member_fetches_offsets_in_its_present_epoch() {
         let mut asked = |member: Option<&str>, epoch: i32| {
             let Request::FetchOffsets { mut group, .. } = fetch("g", &[0], stable) else { panic!("a fetch") };
             (group.member_id, group.member_epoch) = (member.map(Str::from), epoch);
-            match host.ask(Request::FetchOffsets { group, require_stable: stable }) {
+            match host.call(Request::FetchOffsets { group, require_stable: stable }) {
                 Response::Offsets(response) => ErrorCode::from_code(response.error_code),
                 other => panic!("no response to a fetch: {other:?}"),
             }
@@ -443,7 +443,7 @@ fn regular_expressions_follow_the_topics() {
     assert_eq!((a.epoch, a.owned.len()), (2, 8));
     host.image = image(&[4, 4, 2]);
     let image = Arc::clone(&host.image);
-    host.tell(Event::Metadata { image, removed: Vec::new() });
+    host.apply(Event::Metadata { image, removed: Vec::new() });
     host.round(&mut a);
     host.pass(11 * SECOND);
     host.settle(&mut [&mut a]);
@@ -461,7 +461,7 @@ fn a_described_group_shows_targets_and_owners() {
     let mut host = Host::new(Config::default());
     let mut a = Client { assignor: Some("range".into()), ..Client::fixed("a", "one", &["t0"]) };
     host.round(&mut a);
-    let Response::DescribeConsumers(group) = host.ask(Request::DescribeConsumers("g".into())) else {
+    let Response::DescribeConsumers(group) = host.call(Request::DescribeConsumers("g".into())) else {
         panic!("no description")
     };
     assert_eq!((group.group_epoch, group.assignment_epoch, &*group.assignor_name), (2, 2, "range"));
@@ -470,11 +470,11 @@ fn a_described_group_shows_targets_and_owners() {
     assert_eq!(member.assignment, member.target_assignment);
     assert_eq!(&*member.assignment.topic_partitions[0].topic_name, "t0");
     assert_eq!(member.assignment.topic_partitions[0].partitions, [0, 1, 2, 3]);
-    let Response::List(Ok(groups)) = host.ask(Request::List { states: vec!["stable".into()], types: vec![] }) else {
+    let Response::List(Ok(groups)) = host.call(Request::List { states: vec!["stable".into()], types: vec![] }) else {
         panic!("a list")
     };
     assert_eq!((groups.len(), &*groups[0].group_type, &*groups[0].protocol_type), (1, "consumer", "consumer"));
-    let Response::Describe(classic) = host.ask(Request::Describe("g".into())) else { panic!("no description") };
+    let Response::Describe(classic) = host.call(Request::Describe("g".into())) else { panic!("no description") };
     assert_eq!((classic.error_code, &*classic.group_state), (ErrorCode::GroupIdNotFound.code(), "Dead"));
 }
 
@@ -482,14 +482,14 @@ fn a_described_group_shows_targets_and_owners() {
 fn offsets_of_unsubscribed_topics_expire() {
     let mut host = Host::new(Config::default());
     let mut a = Client::new("a", &["t1"]);
-    host.ask(commit("g", "", -1, 0, 5));
+    host.call(commit("g", "", -1, 0, 5));
     host.settle(&mut [&mut a]);
     host.now.wall.0 += 8 * 86_400_000;
     for _ in 0..130 {
         host.pass(5 * SECOND);
         host.round(&mut a);
     }
-    assert_eq!(offsets(host.ask(fetch("g", &[0], false))), [-1]);
+    assert_eq!(offsets(host.call(fetch("g", &[0], false))), [-1]);
     assert_eq!(host.group_state(), "Stable");
 }
 

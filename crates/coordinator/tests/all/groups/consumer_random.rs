@@ -96,7 +96,7 @@ struct Run {
 impl Run {
     /// The members that the coordinator knows, each with the partitions of `t0` that it owns or must give up.
     fn members(&mut self) -> BTreeMap<Str, Vec<i32>> {
-        let Response::DescribeConsumers(group) = self.host.ask(Request::DescribeConsumers("g".into())) else {
+        let Response::DescribeConsumers(group) = self.host.call(Request::DescribeConsumers("g".into())) else {
             panic!("no description")
         };
         let owned = |member: &Member| {
@@ -121,7 +121,7 @@ impl Run {
     fn commit(&mut self, index: usize, partition: i32, lag: i32, offset: i64) {
         let id = self.clients[index].id.clone();
         let epoch = self.clients[index].epoch;
-        let errors = commit_errors(self.host.ask(commit("g", &id, (epoch - lag).max(0), partition, offset)));
+        let errors = commit_errors(self.host.call(commit("g", &id, (epoch - lag).max(0), partition, offset)));
         if errors == [0] {
             // In its present epoch a member may commit the offsets of any partition, as in Kafka.
             let owns = self.members().get(&id).is_some_and(|owned| owned.contains(&partition));
@@ -146,7 +146,7 @@ impl Run {
             Op::Beat(index) => {
                 let client = &mut self.clients[pick(index)];
                 let response = self.host.heartbeat(client.request());
-                client.hear(&response);
+                client.receive(&response);
             }
             Op::BeatInVain(index) => {
                 let client = &mut self.clients[pick(index)];
@@ -185,15 +185,15 @@ impl Run {
                 self.partitions = self.partitions.max(partitions);
                 self.host.image = image(&[self.partitions, 4]);
                 let image = Arc::clone(&self.host.image);
-                self.host.tell(Event::Metadata { image, removed: Vec::new() });
+                self.host.apply(Event::Metadata { image, removed: Vec::new() });
                 self.host.flush();
             }
             Op::Pass(milliseconds) => self.host.pass(Duration::from_millis(milliseconds)),
             Op::FailOver => {
-                let before = self.host.ask(Request::DescribeConsumers("g".into()));
+                let before = self.host.call(Request::DescribeConsumers("g".into()));
                 self.host.fail_over();
                 assert_eq!(
-                    self.host.ask(Request::DescribeConsumers("g".into())),
+                    self.host.call(Request::DescribeConsumers("g".into())),
                     before,
                     "the log tells another story"
                 );
@@ -259,7 +259,7 @@ proptest! {
         run.settle();
         run.check();
         for (partition, offset) in run.committed.clone() {
-            prop_assert_eq!(offsets(run.host.ask(fetch("g", &[partition], true))), [offset]);
+            prop_assert_eq!(offsets(run.host.call(fetch("g", &[partition], true))), [offset]);
         }
         // Only a member of the group has an owner's rights.
         for client in &run.clients {

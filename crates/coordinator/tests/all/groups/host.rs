@@ -81,11 +81,11 @@ impl Host {
             checks: true,
             next_token: 0,
         };
-        host.tell(Event::Elected { epoch: LeaderEpoch(1), start: Offset::ZERO, high_watermark: Offset::ZERO });
+        host.apply(Event::Elected { epoch: LeaderEpoch(1), start: Offset::ZERO, high_watermark: Offset::ZERO });
         host
     }
 
-    pub fn tell(&mut self, event: Event) {
+    pub fn apply(&mut self, event: Event) {
         // What a request has done is checked when it is appended.
         let checks = self.checks && !matches!(event, Event::Request { .. } | Event::Committed { .. });
         let mut effects = Vec::new();
@@ -113,13 +113,13 @@ impl Host {
     pub fn send(&mut self, request: Request) -> Token {
         self.next_token += 1;
         let token = Token(self.next_token);
-        self.tell(Event::Request { token, request: Box::new(request) });
+        self.apply(Event::Request { token, request: Box::new(request) });
         self.flush();
         token
     }
 
     pub fn flush(&mut self) {
-        self.tell(Event::Flush);
+        self.apply(Event::Flush);
         if self.commits {
             self.commit();
         }
@@ -127,7 +127,7 @@ impl Host {
 
     /// Commits everything.
     pub fn commit(&mut self) {
-        self.tell(Event::Committed { high_watermark: self.end });
+        self.apply(Event::Committed { high_watermark: self.end });
     }
 
     /// Lets time pass, with a tick at each deadline.
@@ -135,7 +135,7 @@ impl Host {
         let until = self.now.mono + time;
         while let Some(at) = self.machine.deadline().filter(|at| *at <= until) {
             self.move_to(at.max(self.now.mono));
-            self.tell(Event::Tick);
+            self.apply(Event::Tick);
             self.flush();
         }
         self.move_to(until);
@@ -147,7 +147,7 @@ impl Host {
     }
 
     /// The response to a request that must have one.
-    pub fn answer(&mut self, token: Token) -> Response {
+    pub fn response(&mut self, token: Token) -> Response {
         self.replies.remove(&token).expect("the request was not answered")
     }
 
@@ -156,9 +156,9 @@ impl Host {
     }
 
     /// Sends a request that is answered at once.
-    pub fn ask(&mut self, request: Request) -> Response {
+    pub fn call(&mut self, request: Request) -> Response {
         let token = self.send(request);
-        self.answer(token)
+        self.response(token)
     }
 
     /// The log gets these records instead of its own, for the next coordinator.
@@ -174,15 +174,15 @@ impl Host {
 
     /// The coordinator is gone. Another one loads the log and takes over.
     pub fn fail_over(&mut self) {
-        self.tell(Event::Lost);
+        self.apply(Event::Lost);
         self.epoch = self.epoch.next();
         let random = ChaCha8Rng::seed_from_u64(self.epoch.0 as u64);
         self.machine = Coordinator::new(self.config.clone(), Arc::clone(&self.image), self.now, random);
         let batches: Vec<AnyBatch> = self.log.iter().cloned().map(AnyBatch::Now).collect();
         for batch in batches {
-            self.tell(Event::Load { batches: vec![batch] });
+            self.apply(Event::Load { batches: vec![batch] });
         }
-        self.tell(Event::Elected { epoch: self.epoch, start: self.end, high_watermark: self.end });
+        self.apply(Event::Elected { epoch: self.epoch, start: self.end, high_watermark: self.end });
     }
 }
 

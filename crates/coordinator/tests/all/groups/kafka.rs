@@ -36,7 +36,7 @@ fn loaded(end: i64) -> Host {
 }
 
 fn described(host: &mut Host, group: &str) -> DescribedGroup {
-    match host.ask(Request::DescribeConsumers(group.into())) {
+    match host.call(Request::DescribeConsumers(group.into())) {
         Response::DescribeConsumers(group) => group,
         other => panic!("no description: {other:?}"),
     }

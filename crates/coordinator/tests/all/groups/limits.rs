@@ -26,38 +26,38 @@ fn commit_many(group: &str, partitions: i32) -> Request {
 fn a_commit_fits_if_its_batch_does() {
     const GROUP: &str = "a-group-with-a-name-of-32-bytes.";
     let mut host = Host::new(Config::default());
-    assert_eq!(commit_errors(host.ask(commit_many(GROUP, 10_000))), [0; 10_000]);
+    assert_eq!(commit_errors(host.call(commit_many(GROUP, 10_000))), [0; 10_000]);
     let size = host.log[0].bytes.len();
     assert_eq!(host.machine.take_oversized(), None);
 
     host.machine.configure(Config { batch_max: size - 1, ..Config::default() });
-    assert_eq!(commit_errors(host.ask(commit_many(GROUP, 10_000))), [-1; 10_000]);
+    assert_eq!(commit_errors(host.call(commit_many(GROUP, 10_000))), [-1; 10_000]);
     let oversized = host.machine.take_oversized().expect("a refusal");
     assert_eq!((&*oversized.name, oversized.size, oversized.limit), (GROUP, size, size - 1));
     host.machine.configure(Config { batch_max: size, ..Config::default() });
-    assert_eq!(commit_errors(host.ask(commit_many(GROUP, 10_000))), [0; 10_000]);
+    assert_eq!(commit_errors(host.call(commit_many(GROUP, 10_000))), [0; 10_000]);
 }
 
 #[test]
 fn a_long_name_is_not_copied_for_each_partition() {
     let mut host = Host::new(Config::default());
     let group = "g".repeat(32_000);
-    assert_eq!(commit_errors(host.ask(commit_many(&group, 2_000))), [-1; 2_000]);
+    assert_eq!(commit_errors(host.call(commit_many(&group, 2_000))), [-1; 2_000]);
     assert!(host.machine.take_oversized().is_some_and(|it| it.size < it.limit + 33_000));
     let many = fetch(&group, &[0; 50_000], false);
-    assert_eq!(host.ask(many.clone()), many.refused(ErrorCode::InvalidRequest));
+    assert_eq!(host.call(many.clone()), many.refused(ErrorCode::InvalidRequest));
 }
 
 #[test]
 fn offsets_stay_while_their_tombstones_do_not_fit() {
     let mut host = Host::new(Config { offsets_retention: SECOND, ..Config::default() });
-    host.ask(commit("g", "", -1, 0, 7));
+    host.call(commit("g", "", -1, 0, 7));
     host.machine.configure(Config { batch_max: 0, ..host.config.clone() });
     host.pass(601 * SECOND);
-    assert_eq!(offsets(host.ask(fetch("g", &[0], false))), [7]);
+    assert_eq!(offsets(host.call(fetch("g", &[0], false))), [7]);
     host.machine.configure(host.config.clone());
     host.pass(601 * SECOND);
-    assert_eq!(offsets(host.ask(fetch("g", &[0], false))), [-1]);
+    assert_eq!(offsets(host.call(fetch("g", &[0], false))), [-1]);
 }
 
 #[test]
@@ -79,11 +79,11 @@ fn a_member_may_repeat_a_protocol_and_have_the_longest_name() {
 fn a_costly_expression_is_resolved_in_turns_with_those_of_other_groups() {
     let mut host = Host::new(Config::default());
     host.checks = false;
-    host.tell(Event::Metadata { image: image(&[1; 2_000]), removed: Vec::new() });
+    host.apply(Event::Metadata { image: image(&[1; 2_000]), removed: Vec::new() });
     let client = |regex: &str| Client { regex: Some(regex.into()), ..Client::new("a", &[]) };
     let other = client("((.?){100}){10}7").request();
     let other = protocol::messages::ConsumerGroupHeartbeatRequest { group_id: "other".into(), ..other };
-    host.ask(Request::ConsumerHeartbeat(caller(1), other));
+    host.call(Request::ConsumerHeartbeat(caller(1), other));
     let mut member = client(r"((x?){100}){4}t1?7\d\d");
     host.round(&mut member);
     host.round(&mut member);

@@ -67,7 +67,7 @@ impl Classic {
     /// Joins a consumer group and asks for its assignment.
     fn join(&mut self, host: &mut Host) {
         for _ in 0..2 {
-            let Response::Join(response) = host.ask(Request::Join(caller(9), self.request())) else {
+            let Response::Join(response) = host.call(Request::Join(caller(9), self.request())) else {
                 panic!("no response to a join")
             };
             self.id = response.member_id;
@@ -82,7 +82,7 @@ impl Classic {
 
     fn sync(&mut self, host: &mut Host) {
         let sync = host.sync(&self.id, self.generation, &[]);
-        let Response::Sync(response) = host.answer(sync) else { panic!("no response to a sync") };
+        let Response::Sync(response) = host.response(sync) else { panic!("no response to a sync") };
         assert_eq!(response.error_code, 0);
         self.take(&response.assignment);
     }
@@ -94,7 +94,7 @@ impl Classic {
         self.owned = assignment.assigned_partitions.into_iter().flat_map(|topic| topic.partitions).collect();
     }
 
-    /// A heartbeat, and what follows from its answer.
+    /// A heartbeat, and what follows from its response.
     fn round(&mut self, host: &mut Host) -> ErrorCode {
         let error = host.beat(&self.id, self.generation);
         if error == ErrorCode::RebalanceInProgress {
@@ -107,13 +107,13 @@ impl Classic {
 /// A stable classic group with one member, which owns all of `t0`.
 fn classic_group(host: &mut Host) -> Classic {
     let mut member = Classic::new();
-    let Response::Join(response) = host.ask(Request::Join(caller(9), member.request())) else { panic!("no response") };
+    let Response::Join(response) = host.call(Request::Join(caller(9), member.request())) else { panic!("no response") };
     member.id = response.member_id;
     let join = host.send(Request::Join(caller(9), member.request()));
     host.pass(4 * SECOND);
     member.generation = host.joined(join).generation_id;
     let sync = host.sync_with(&member.id, member.generation, assigned(&[0, 1, 2, 3]));
-    let Response::Sync(response) = host.answer(sync) else { panic!("no response to a sync") };
+    let Response::Sync(response) = host.response(sync) else { panic!("no response to a sync") };
     member.take(&response.assignment);
     assert_eq!(member.owned, [0, 1, 2, 3]);
     member
@@ -140,9 +140,9 @@ fn a_classic_group_takes_a_new_consumer_and_goes_on() {
     let mut host = Host::new(Config::default());
     let (mut old, mut new) = mixed(&mut host);
     // Both commit, each in its epoch.
-    assert_eq!(commit_errors(host.ask(commit("g", &old.id, old.generation, old.owned[0], 5))), [0]);
+    assert_eq!(commit_errors(host.call(commit("g", &old.id, old.generation, old.owned[0], 5))), [0]);
     let stale = commit("g", &old.id, old.generation + 1, old.owned[0], 5);
-    assert_eq!(commit_errors(host.ask(stale)), [ErrorCode::IllegalGeneration.code()]);
+    assert_eq!(commit_errors(host.call(stale)), [ErrorCode::IllegalGeneration.code()]);
     host.fail_over();
     assert_eq!((old.round(&mut host), host.round(&mut new)), (ErrorCode::None, ErrorCode::None));
     // Another classic member joins at any time.
@@ -164,7 +164,7 @@ fn a_group_becomes_classic_when_its_last_new_consumer_leaves() {
     let mut host = Host::new(Config::default());
     let (old, new) = mixed(&mut host);
     host.heartbeat(ConsumerGroupHeartbeatRequest { member_epoch: -1, ..new.request() });
-    let Response::Describe(group) = host.ask(Request::Describe("g".into())) else { panic!("no description") };
+    let Response::Describe(group) = host.call(Request::Describe("g".into())) else { panic!("no description") };
     assert_eq!((group.error_code, &*group.group_state), (0, "PreparingRebalance"));
     let join = host.send(Request::Join(caller(9), old.request()));
     let response = host.joined(join);
@@ -218,7 +218,7 @@ fn the_policy_decides_who_may_change_a_group() {
 
     let mut host = with(Migration::Disabled);
     host.settle(&mut [&mut Client::new("new", &["t0"])]);
-    let Response::Join(response) = host.ask(Request::Join(caller(9), Classic::new().request())) else {
+    let Response::Join(response) = host.call(Request::Join(caller(9), Classic::new().request())) else {
         panic!("no response to a join")
     };
     assert_eq!(response.error_code, ErrorCode::InconsistentGroupProtocol.code());
@@ -239,7 +239,7 @@ fn a_group_with_a_foreign_assignment_stays_classic() {
 fn classic_members_of_a_consumer_group_keep_its_times() {
     let mut host = Host::new(Config::default());
     let (mut old, mut new) = mixed(&mut host);
-    // A classic member that hears of a rebalance and does not join again in time.
+    // A classic member that learns of a rebalance and does not join again in time.
     let mut third = Client::new("third", &["t0"]);
     host.round(&mut third);
     for _ in 0..14 {
@@ -258,7 +258,7 @@ fn an_administrator_removes_members_of_both_protocols() {
     let (old, new) = mixed(&mut host);
     let member = |id: &Str| MemberIdentity { member_id: id.clone(), ..Default::default() };
     let members = vec![member(&old.id), member(&new.id), member(&"x".into())];
-    let Response::Leave(Ok(left)) = host.ask(Request::Leave { group: "g".into(), members }) else {
+    let Response::Leave(Ok(left)) = host.call(Request::Leave { group: "g".into(), members }) else {
         panic!("no list of members")
     };
     let errors: Vec<_> = left.iter().map(|member| member.error_code).collect();

@@ -94,11 +94,11 @@ fn step(host: &mut Host, members: &mut [Known], sent: &mut Vec<(usize, Token)>, 
                 generation_id: epoch,
                 ..Default::default()
             };
-            host.ask(Request::Heartbeat(request));
+            host.call(Request::Heartbeat(request));
         }
         Op::Leave(Who(who)) => {
             let member = MemberIdentity { member_id: members[who].id.clone(), ..Default::default() };
-            host.ask(Request::Leave { group: "g".into(), members: vec![member] });
+            host.call(Request::Leave { group: "g".into(), members: vec![member] });
         }
         Op::Consumer { who: Who(who), epoch, owned } => {
             let known = &members[who];
@@ -113,15 +113,15 @@ fn step(host: &mut Host, members: &mut [Known], sent: &mut Vec<(usize, Token)>, 
             }
         }
         Op::Commit { who: Who(who), partition } => {
-            host.ask(commit("g", &members[who].id, members[who].epoch, partition, 1));
+            host.call(commit("g", &members[who].id, members[who].epoch, partition, 1));
         }
         Op::Pass(milliseconds) => host.pass(Duration::from_millis(milliseconds)),
         Op::FailOver => {
-            let before = host.ask(Request::DescribeConsumers("g".into()));
+            let before = host.call(Request::DescribeConsumers("g".into()));
             host.fail_over();
-            assert_eq!(host.ask(Request::DescribeConsumers("g".into())), before, "the log tells another story");
+            assert_eq!(host.call(Request::DescribeConsumers("g".into())), before, "the log tells another story");
         }
-        Op::Delete => drop(host.ask(Request::Delete("g".into()))),
+        Op::Delete => drop(host.call(Request::Delete("g".into()))),
     }
 }
 
@@ -156,7 +156,7 @@ proptest! {
                 Some(_) => false,
             });
         }
-        host.tell(Event::Lost);
+        host.apply(Event::Lost);
         prop_assert!(sent.iter().all(|(_, token)| host.replies.contains_key(token)), "a request was forgotten");
     }
 }

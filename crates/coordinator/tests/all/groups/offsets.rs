@@ -15,45 +15,45 @@ const DAY: Duration = Duration::from_secs(86_400);
 #[test]
 fn a_committed_offset_is_returned_for_ever() {
     let mut host = Host::new(Config::default());
-    assert_eq!(commit_errors(host.ask(commit("g", "", -1, 0, 7))), [0]);
-    assert_eq!(commit_errors(host.ask(commit("g", "", -1, 1, 8))), [0]);
-    assert_eq!(commit_errors(host.ask(commit("g", "", -1, 0, 3))), [0], "a consumer may go back");
-    assert_eq!(offsets(host.ask(fetch("g", &[0, 1, 2], false))), [3, 8, -1]);
+    assert_eq!(commit_errors(host.call(commit("g", "", -1, 0, 7))), [0]);
+    assert_eq!(commit_errors(host.call(commit("g", "", -1, 1, 8))), [0]);
+    assert_eq!(commit_errors(host.call(commit("g", "", -1, 0, 3))), [0], "a consumer may go back");
+    assert_eq!(offsets(host.call(fetch("g", &[0, 1, 2], false))), [3, 8, -1]);
     host.fail_over();
-    assert_eq!(offsets(host.ask(fetch("g", &[0, 1, 2], true))), [3, 8, -1]);
-    assert_eq!(offsets(host.ask(fetch("other", &[0], false))), [-1]);
+    assert_eq!(offsets(host.call(fetch("g", &[0, 1, 2], true))), [3, 8, -1]);
+    assert_eq!(offsets(host.call(fetch("other", &[0], false))), [-1]);
 }
 
 #[test]
 fn a_commit_is_visible_once_it_is_committed() {
     let mut host = Host::new(Config::default());
-    host.ask(commit("g", "", -1, 0, 1));
+    host.call(commit("g", "", -1, 0, 1));
     host.commits = false;
     let late = host.send(commit("g", "", -1, 0, 2));
     assert!(host.is_waiting(late));
-    assert_eq!(offsets(host.ask(fetch("g", &[0], false))), [1]);
+    assert_eq!(offsets(host.call(fetch("g", &[0], false))), [1]);
     let newest = host.send(fetch("g", &[0], true));
     assert!(host.is_waiting(newest), "it has seen what is not committed");
     host.commit();
-    assert_eq!(commit_errors(host.answer(late)), [0]);
-    let response = host.answer(newest);
+    assert_eq!(commit_errors(host.response(late)), [0]);
+    let response = host.response(newest);
     assert_eq!(offsets(response), [2]);
 }
 
 #[test]
 fn a_commit_that_the_log_refuses_has_not_happened() {
     let mut host = Host::new(Config::default());
-    host.ask(commit("g", "", -1, 0, 1));
+    host.call(commit("g", "", -1, 0, 1));
     host.commits = false;
     let kept = host.end;
     let refused = host.send(commit("g", "", -1, 0, 2));
-    host.tell(Event::AppendFailed { from: kept });
+    host.apply(Event::AppendFailed { from: kept });
     (host.end, host.commits) = (kept, true);
     host.log.pop();
-    assert_eq!(commit_errors(host.answer(refused)), [ErrorCode::CoordinatorNotAvailable.code()]);
-    assert_eq!(offsets(host.ask(fetch("g", &[0], true))), [1]);
-    host.ask(commit("g", "", -1, 0, 3));
-    assert_eq!(offsets(host.ask(fetch("g", &[0], false))), [3]);
+    assert_eq!(commit_errors(host.response(refused)), [ErrorCode::CoordinatorNotAvailable.code()]);
+    assert_eq!(offsets(host.call(fetch("g", &[0], true))), [1]);
+    host.call(commit("g", "", -1, 0, 3));
+    assert_eq!(offsets(host.call(fetch("g", &[0], false))), [3]);
 }
 
 #[test]
@@ -61,11 +61,11 @@ fn a_group_of_members_refuses_commits_of_others() {
     let mut host = Host::new(Config::default());
     let (a, _, generation) = host.pair();
     let unknown = ErrorCode::UnknownMemberId.code();
-    assert_eq!(commit_errors(host.ask(commit("g", "", -1, 0, 1))), [unknown]);
-    assert_eq!(commit_errors(host.ask(commit("g", "x", generation, 0, 1))), [unknown]);
-    assert_eq!(commit_errors(host.ask(commit("g", &a, generation - 1, 0, 1))), [ErrorCode::IllegalGeneration.code()]);
-    assert_eq!(commit_errors(host.ask(commit("new", "x", 1, 0, 1))), [ErrorCode::GroupIdNotFound.code()]);
-    assert_eq!(offsets(host.ask(fetch("g", &[0], false))), [-1]);
+    assert_eq!(commit_errors(host.call(commit("g", "", -1, 0, 1))), [unknown]);
+    assert_eq!(commit_errors(host.call(commit("g", "x", generation, 0, 1))), [unknown]);
+    assert_eq!(commit_errors(host.call(commit("g", &a, generation - 1, 0, 1))), [ErrorCode::IllegalGeneration.code()]);
+    assert_eq!(commit_errors(host.call(commit("new", "x", 1, 0, 1))), [ErrorCode::GroupIdNotFound.code()]);
+    assert_eq!(offsets(host.call(fetch("g", &[0], false))), [-1]);
 }
 
 #[test]
@@ -77,22 +77,22 @@ fn long_metadata_refuses_one_partition_only() {
     request.topics[0].partitions[0].committed_metadata = Some("é".repeat(4096).into());
     (long.partition_index, long.committed_metadata) = (1, Some("x".repeat(4097).into()));
     request.topics[0].partitions.push(long);
-    let errors = commit_errors(host.ask(Request::Commit(caller, request)));
+    let errors = commit_errors(host.call(Request::Commit(caller, request)));
     assert_eq!(errors, [0, ErrorCode::OffsetMetadataTooLarge.code()]);
-    assert_eq!(offsets(host.ask(fetch("g", &[0, 1], false))), [1, -1]);
+    assert_eq!(offsets(host.call(fetch("g", &[0, 1], false))), [1, -1]);
 }
 
 #[test]
 fn offsets_expire_a_week_after_their_last_commit() {
     let mut host = Host::new(Config::default());
-    host.ask(commit("g", "", -1, 0, 1));
+    host.call(commit("g", "", -1, 0, 1));
     host.pass(4 * DAY);
-    host.ask(commit("g", "", -1, 1, 2));
+    host.call(commit("g", "", -1, 1, 2));
     host.pass(4 * DAY);
-    assert_eq!(offsets(host.ask(fetch("g", &[0, 1], false))), [-1, 2]);
+    assert_eq!(offsets(host.call(fetch("g", &[0, 1], false))), [-1, 2]);
     host.pass(4 * DAY);
-    assert_eq!(offsets(host.ask(fetch("g", &[0, 1], false))), [-1, -1]);
-    let Response::List(Ok(groups)) = host.ask(Request::List { states: vec![], types: vec![] }) else {
+    assert_eq!(offsets(host.call(fetch("g", &[0, 1], false))), [-1, -1]);
+    let Response::List(Ok(groups)) = host.call(Request::List { states: vec![], types: vec![] }) else {
         panic!("a list")
     };
     assert!(groups.is_empty(), "a group without offsets and members is gone: {groups:?}");
@@ -102,7 +102,7 @@ fn offsets_expire_a_week_after_their_last_commit() {
 fn a_group_with_members_keeps_the_offsets_of_its_topics() {
     let mut host = Host::new(Config::default());
     let (a, b, generation) = host.pair();
-    host.ask(commit("g", &a, generation, 0, 1));
+    host.call(commit("g", &a, generation, 0, 1));
     // Heartbeats for eight days would take long: these sessions are renewed by hand.
     host.now.wall.0 += 8 * 86_400_000;
     for _ in 0..200 {
@@ -110,51 +110,51 @@ fn a_group_with_members_keeps_the_offsets_of_its_topics() {
         host.beat(&a, generation);
         host.beat(&b, generation);
     }
-    assert_eq!(offsets(host.ask(fetch("g", &[0], false))), [1]);
+    assert_eq!(offsets(host.call(fetch("g", &[0], false))), [1]);
 }
 
 #[test]
 fn an_administrator_deletes_offsets_and_groups() {
     let mut host = Host::new(Config::default());
-    host.ask(commit("g", "", -1, 0, 1));
-    host.ask(commit("g", "", -1, 1, 2));
+    host.call(commit("g", "", -1, 0, 1));
+    host.call(commit("g", "", -1, 1, 2));
     let partition = OffsetDeleteRequestPartition { partition_index: 0, ..Default::default() };
     let topic = OffsetDeleteRequestTopic { name: "t0".into(), partitions: vec![partition], ..Default::default() };
     let request = OffsetDeleteRequest { group_id: "g".into(), topics: vec![topic], ..Default::default() };
-    let Response::DeleteOffsets(response) = host.ask(Request::DeleteOffsets(request.clone())) else {
+    let Response::DeleteOffsets(response) = host.call(Request::DeleteOffsets(request.clone())) else {
         panic!("no answer")
     };
     assert_eq!((response.error_code, response.topics[0].partitions[0].error_code), (0, 0));
-    assert_eq!(offsets(host.ask(fetch("g", &[0, 1], false))), [-1, 2]);
-    assert_eq!(host.ask(Request::Delete("g".into())), Response::Delete(ErrorCode::None));
-    assert_eq!(host.ask(Request::Delete("g".into())), Response::Delete(ErrorCode::GroupIdNotFound));
-    assert_eq!(offsets(host.ask(fetch("g", &[1], false))), [-1]);
+    assert_eq!(offsets(host.call(fetch("g", &[0, 1], false))), [-1, 2]);
+    assert_eq!(host.call(Request::Delete("g".into())), Response::Delete(ErrorCode::None));
+    assert_eq!(host.call(Request::Delete("g".into())), Response::Delete(ErrorCode::GroupIdNotFound));
+    assert_eq!(offsets(host.call(fetch("g", &[1], false))), [-1]);
 
     host.pair();
-    assert_eq!(host.ask(Request::Delete("g".into())), Response::Delete(ErrorCode::NonEmptyGroup));
-    let Response::DeleteOffsets(response) = host.ask(Request::DeleteOffsets(request)) else { panic!("no answer") };
+    assert_eq!(host.call(Request::Delete("g".into())), Response::Delete(ErrorCode::NonEmptyGroup));
+    let Response::DeleteOffsets(response) = host.call(Request::DeleteOffsets(request)) else { panic!("no answer") };
     assert_eq!(response.topics[0].partitions[0].error_code, ErrorCode::GroupSubscribedToTopic.code());
 }
 
 #[test]
 fn a_deleted_topic_takes_its_offsets_along() {
     let mut host = Host::new(Config::default());
-    host.ask(commit("g", "", -1, 0, 1));
+    host.call(commit("g", "", -1, 0, 1));
     let removed = vec![(topic_id(0), Str::from("t0"))];
-    host.tell(Event::Metadata { image: image(&[]), removed });
+    host.apply(Event::Metadata { image: image(&[]), removed });
     host.flush();
-    assert_eq!(offsets(host.ask(fetch("g", &[0], false))), [-1]);
+    assert_eq!(offsets(host.call(fetch("g", &[0], false))), [-1]);
 }
 
 #[test]
 fn all_offsets_of_a_group_are_listed_by_topic() {
     let mut host = Host::new(Config::default());
     for partition in [2, 0] {
-        host.ask(commit("g", "", -1, partition, 5));
+        host.call(commit("g", "", -1, partition, 5));
     }
-    host.ask(commit("h", "", -1, 1, 5));
+    host.call(commit("h", "", -1, 1, 5));
     let group = OffsetFetchRequestGroup { group_id: "g".into(), topics: None, ..Default::default() };
-    let Response::Offsets(all) = host.ask(Request::FetchOffsets { group, require_stable: false }) else {
+    let Response::Offsets(all) = host.call(Request::FetchOffsets { group, require_stable: false }) else {
         panic!("offsets")
     };
     let found: Vec<_> = all.topics[0].partitions.iter().map(|it| it.partition_index).collect();

@@ -84,15 +84,15 @@ proptest! {
                         Some(known) => commit("g", &known.id, known.generation, partition, number),
                         None => commit("g", "", -1, partition, number),
                     };
-                    if commit_errors(host.ask(request)) == [0] {
+                    if commit_errors(host.call(request)) == [0] {
                         committed[partition as usize] = number;
                     }
                 }
                 Op::Pass(milliseconds) => host.pass(Duration::from_millis(milliseconds)),
                 Op::FailOver => host.fail_over(),
                 Op::Delete => {
-                    let answer = host.ask(Request::Delete("g".into()));
-                    if answer == Response::Delete(protocol::ErrorCode::None) {
+                    let result = host.call(Request::Delete("g".into()));
+                    if result == Response::Delete(protocol::ErrorCode::None) {
                         committed = [-1; 3];
                     }
                 }
@@ -110,10 +110,10 @@ proptest! {
                 }
                 Some(other) => panic!("no response to a join: {other:?}"),
             });
-            prop_assert_eq!(offsets(host.ask(fetch("g", &[0, 1, 2], true))), committed);
+            prop_assert_eq!(offsets(host.call(fetch("g", &[0, 1, 2], true))), committed);
         }
         // Every request is answered in the end.
-        host.tell(Event::Lost);
+        host.apply(Event::Lost);
         prop_assert!(joins.iter().all(|(token, _)| host.replies.contains_key(token)), "a join was forgotten");
     }
 }

@@ -16,7 +16,7 @@ fn rebalance(members: usize, partitions: i32) {
     host.checks = false;
     host.image = image(&[partitions; 100]);
     let image = Arc::clone(&host.image);
-    host.tell(Event::Metadata { image, removed: Vec::new() });
+    host.apply(Event::Metadata { image, removed: Vec::new() });
     let topics: Vec<String> = (0..100).map(|number| format!("t{number}")).collect();
     let topics: Vec<&str> = topics.iter().map(String::as_str).collect();
     let mut clients: Vec<Client> = (0..members).map(|number| Client::new(&format!("m{number}"), &topics)).collect();

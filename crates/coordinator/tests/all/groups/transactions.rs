@@ -30,17 +30,17 @@ const UNSTABLE: i64 = -1088;
 fn offsets_count_when_their_transaction_is_committed() {
     for committed in [true, false] {
         let mut host = Host::new(Config::default());
-        assert_eq!(commit_errors(host.ask(commit("g", "", -1, 0, 10))), [0]);
-        assert_eq!(commit_errors(host.ask(in_transaction(PRODUCER, "", -1, 0, 20))), [0]);
-        assert_eq!(offsets(host.ask(fetch("g", &[0], false))), [10]);
-        assert_eq!(offsets(host.ask(fetch("g", &[0], true))), [UNSTABLE]);
+        assert_eq!(commit_errors(host.call(commit("g", "", -1, 0, 10))), [0]);
+        assert_eq!(commit_errors(host.call(in_transaction(PRODUCER, "", -1, 0, 20))), [0]);
+        assert_eq!(offsets(host.call(fetch("g", &[0], false))), [10]);
+        assert_eq!(offsets(host.call(fetch("g", &[0], true))), [UNSTABLE]);
         host.fail_over();
-        assert_eq!(offsets(host.ask(fetch("g", &[0], true))), [UNSTABLE], "another coordinator knows it");
-        assert_eq!(host.ask(end(PRODUCER, committed)), Response::EndTransaction(ErrorCode::None));
+        assert_eq!(offsets(host.call(fetch("g", &[0], true))), [UNSTABLE], "another coordinator knows it");
+        assert_eq!(host.call(end(PRODUCER, committed)), Response::EndTransaction(ErrorCode::None));
         let expected = if committed { 20 } else { 10 };
-        assert_eq!(offsets(host.ask(fetch("g", &[0], true))), [expected]);
+        assert_eq!(offsets(host.call(fetch("g", &[0], true))), [expected]);
         host.fail_over();
-        assert_eq!(offsets(host.ask(fetch("g", &[0], true))), [expected], "the log says the same");
+        assert_eq!(offsets(host.call(fetch("g", &[0], true))), [expected], "the log says the same");
     }
 }
 
@@ -55,7 +55,7 @@ fn a_transaction_has_batches_of_its_own() {
         commit("g", "", -1, 2, 30),
     ];
     for (token, request) in (1000..).zip(requests) {
-        host.tell(Event::Request { token: coordinator::Token(token), request: Box::new(request) });
+        host.apply(Event::Request { token: coordinator::Token(token), request: Box::new(request) });
     }
     host.flush();
     let headers: Vec<_> = host
@@ -77,20 +77,20 @@ fn a_transaction_has_batches_of_its_own() {
     let marker = host.log[2].records().expect("a whole batch").next().expect("a record").expect("a whole record");
     let Ok(Some(ControlRecord::Commit(marker))) = ControlRecord::decode(&marker) else { panic!("no marker") };
     assert_eq!(marker.coordinator_epoch, 5);
-    assert_eq!(offsets(host.ask(fetch("g", &[0, 1, 2], true))), [10, 20, 30]);
+    assert_eq!(offsets(host.call(fetch("g", &[0, 1, 2], true))), [10, 20, 30]);
 }
 
 #[test]
 fn a_marker_is_answered_when_it_is_committed() {
     let mut host = Host::new(Config::default());
-    host.ask(in_transaction(PRODUCER, "", -1, 0, 20));
+    host.call(in_transaction(PRODUCER, "", -1, 0, 20));
     host.commits = false;
     let ended = host.send(end(PRODUCER, true));
     assert!(host.is_waiting(ended));
-    assert_eq!(offsets(host.ask(fetch("g", &[0], false))), [-1]);
+    assert_eq!(offsets(host.call(fetch("g", &[0], false))), [-1]);
     host.commit();
-    assert_eq!(host.answer(ended), Response::EndTransaction(ErrorCode::None));
-    assert_eq!(offsets(host.ask(fetch("g", &[0], false))), [20]);
+    assert_eq!(host.response(ended), Response::EndTransaction(ErrorCode::None));
+    assert_eq!(offsets(host.call(fetch("g", &[0], false))), [20]);
 }
 
 #[test]
@@ -98,13 +98,13 @@ fn only_members_commit_in_the_name_of_members() {
     let mut host = Host::new(Config::default());
     let illegal = ErrorCode::IllegalGeneration.code();
     let unknown = ErrorCode::UnknownMemberId.code();
-    assert_eq!(commit_errors(host.ask(in_transaction(PRODUCER, "m", 1, 0, 1))), [illegal], "there is no such group");
+    assert_eq!(commit_errors(host.call(in_transaction(PRODUCER, "m", 1, 0, 1))), [illegal], "there is no such group");
     let (member, _, generation) = host.pair();
-    let mut ask =
-        |member: &str, generation| commit_errors(host.ask(in_transaction(PRODUCER, member, generation, 0, 1)));
-    assert_eq!(ask(&member, generation), [0]);
-    assert_eq!(ask(&member, generation - 1), [illegal]);
-    assert_eq!(ask("other", generation), [unknown]);
-    // A producer that knows no member: the application answers for that.
-    assert_eq!(ask("", -1), [0]);
+    let mut call =
+        |member: &str, generation| commit_errors(host.call(in_transaction(PRODUCER, member, generation, 0, 1)));
+    assert_eq!(call(&member, generation), [0]);
+    assert_eq!(call(&member, generation - 1), [illegal]);
+    assert_eq!(call("other", generation), [unknown]);
+    // A producer that knows no member: the application is responsible for that.
+    assert_eq!(call("", -1), [0]);
 }

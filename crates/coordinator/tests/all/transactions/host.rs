@@ -21,7 +21,7 @@ use protocol::messages::write_txn_markers_response::{
 use protocol::messages::{EndTxnRequest, InitProducerIdRequest, WriteTxnMarkersRequest, WriteTxnMarkersResponse};
 use protocol::{ErrorCode, LeaderEpoch, Monotonic, NodeId, Now, Offset, Str, Timestamp, TopicPartition, Uuid};
 
-/// A request with markers that a broker has not answered yet.
+/// A request with markers that a broker has not responded yet.
 #[derive(Clone, Debug)]
 pub struct Sent {
     pub flight: Flight,
@@ -44,7 +44,7 @@ pub struct Host {
     pub commits: bool,
     /// Whether the log refuses appends, because replicas are missing.
     pub refuses: bool,
-    /// Whether brokers answer markers with success at once.
+    /// Whether brokers respond to markers with success at once.
     pub marks: bool,
     pub sent: Vec<Sent>,
     pub replies: BTreeMap<Token, Response>,
@@ -108,10 +108,10 @@ impl Host {
         let epoch = self.epoch;
         let start = self.end;
         let high_watermark = self.high_watermark;
-        self.tell(Event::Elected { epoch, start, high_watermark });
+        self.apply(Event::Elected { epoch, start, high_watermark });
     }
 
-    pub fn tell(&mut self, event: Event) {
+    pub fn apply(&mut self, event: Event) {
         let mut effects = Vec::new();
         self.machine.step(self.now, event, &mut effects).expect("a good log");
         let mut refused = None;
@@ -134,7 +134,7 @@ impl Host {
         }
         self.machine.check_invariants();
         if let Some(from) = refused {
-            self.tell(Event::AppendFailed { from });
+            self.apply(Event::AppendFailed { from });
         }
     }
 
@@ -142,12 +142,12 @@ impl Host {
     pub fn run(&mut self) {
         loop {
             if !self.machine.is_flushed() {
-                self.tell(Event::Flush);
+                self.apply(Event::Flush);
             } else if self.commits && self.high_watermark < self.end {
                 self.commit(self.end);
             } else if self.marks && !self.sent.is_empty() {
                 let sent = self.sent.remove(0);
-                self.answer_markers(&sent, |_, _| ErrorCode::None);
+                self.respond_to_markers(&sent, |_, _| ErrorCode::None);
             } else {
                 return;
             }
@@ -156,36 +156,36 @@ impl Host {
 
     pub fn commit(&mut self, high_watermark: Offset) {
         self.high_watermark = high_watermark;
-        self.tell(Event::Committed { high_watermark });
+        self.apply(Event::Committed { high_watermark });
     }
 
-    /// A broker answers a request with markers. `error` says what became of each producer's partition.
-    pub fn answer_markers(&mut self, sent: &Sent, error: impl Fn(i64, &TopicPartition) -> ErrorCode) {
+    /// A broker responds to a request with markers. `error` says what became of each producer's partition.
+    pub fn respond_to_markers(&mut self, sent: &Sent, error: impl Fn(i64, &TopicPartition) -> ErrorCode) {
         let response = marked(&sent.request, error);
-        self.tell(Event::MarkersAnswered { flight: sent.flight, response: Some(response) });
+        self.apply(Event::MarkersAnswered { flight: sent.flight, response: Some(response) });
     }
 
     /// Sends a request, and does what is due then.
     pub fn send(&mut self, request: Request) -> Token {
         if self.machine.view().wants_producer_id {
             self.next_producer_id += 1;
-            self.tell(Event::ProducerId(self.next_producer_id - 1));
+            self.apply(Event::ProducerId(self.next_producer_id - 1));
         }
         self.next_token += 1;
         let token = Token(self.next_token);
-        self.tell(Event::Request { token, request: Box::new(request) });
+        self.apply(Event::Request { token, request: Box::new(request) });
         self.run();
         token
     }
 
     /// Sends a request that is answered at once.
-    pub fn ask(&mut self, request: Request) -> Response {
+    pub fn call(&mut self, request: Request) -> Response {
         let token = self.send(request);
-        self.answer(token)
+        self.response(token)
     }
 
     /// The response to a request that must have one.
-    pub fn answer(&mut self, token: Token) -> Response {
+    pub fn response(&mut self, token: Token) -> Response {
         self.replies.remove(&token).expect("the request was not answered")
     }
 
@@ -194,7 +194,7 @@ impl Host {
         let until = self.now.mono + time;
         while let Some(at) = self.machine.deadline().filter(|at| *at <= until) {
             self.move_to(at.max(self.now.mono));
-            self.tell(Event::Tick);
+            self.apply(Event::Tick);
             self.run();
         }
         self.move_to(until);
@@ -208,7 +208,7 @@ impl Host {
     /// The coordinator is gone, with what it has not committed above this offset. Another one loads the log and takes
     /// over.
     pub fn fail_over(&mut self, kept: Offset) {
-        self.tell(Event::Lost);
+        self.apply(Event::Lost);
         self.sent.clear();
         self.log.retain(|batch| batch.header.base_offset < kept);
         self.end = self.log.last().map_or(Offset::ZERO, |last| last.header.last_offset().plus(1));
@@ -216,7 +216,7 @@ impl Host {
         self.epoch = self.epoch.next();
         self.machine = Coordinator::new(self.config.clone(), Arc::clone(&self.image), self.now);
         let batches = self.log.iter().cloned().map(AnyBatch::Now).collect();
-        self.tell(Event::Load { batches });
+        self.apply(Event::Load { batches });
         self.elect();
         self.run();
     }
@@ -232,12 +232,12 @@ impl Host {
 
     pub fn set_image(&mut self, image: Arc<Image>) {
         self.image = Arc::clone(&image);
-        self.tell(Event::Metadata { image });
+        self.apply(Event::Metadata { image });
         self.run();
     }
 
     pub fn describe(&mut self, id: &str) -> TransactionState {
-        match self.ask(Request::Describe(id.into())) {
+        match self.call(Request::Describe(id.into())) {
             Response::Describe(described) => described,
             other => panic!("no description: {other:?}"),
         }
@@ -362,7 +362,7 @@ impl Host {
 
     /// The producer's id and epoch that a request returns, or its only error.
     pub fn done(&mut self, request: Request) -> Result<(i64, i16), ErrorCode> {
-        let (errors, producer) = outcome(&self.ask(request));
+        let (errors, producer) = outcome(&self.call(request));
         match errors[..] {
             [ErrorCode::None] => Ok(producer),
             [error] => Err(error),

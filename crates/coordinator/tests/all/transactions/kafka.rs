@@ -63,7 +63,7 @@ fn the_requests_behind_kafkas_log_lead_to_the_same_records() {
                 if known.remove(id).is_some_and(|_| changes[number - 1].1.is_some()) {
                     host.now.wall = Timestamp(host.now.wall.0 + 1_000_000);
                     host.now.mono = Monotonic(host.now.mono.0 + 4_000_000_000_000);
-                    host.tell(Event::Tick);
+                    host.apply(Event::Tick);
                     host.run();
                 }
                 continue;
@@ -73,7 +73,7 @@ fn the_requests_behind_kafkas_log_lead_to_the_same_records() {
             match next.phase {
                 Phase::Empty => {
                     if !known.contains_key(id) {
-                        host.tell(Event::ProducerId(next.producer_id));
+                        host.apply(Event::ProducerId(next.producer_id));
                     }
                     let request = InitProducerIdRequest {
                         transactional_id: Some(id.clone()),
@@ -98,14 +98,14 @@ fn the_requests_behind_kafkas_log_lead_to_the_same_records() {
                     // The markers of other producers fail and are sent again, until they are due in Kafka's log.
                     while host.state(id).0 != next.phase.name() {
                         for sent in std::mem::take(&mut host.sent) {
-                            host.answer_markers(&sent, |producer, _| {
+                            host.respond_to_markers(&sent, |producer, _| {
                                 let is_due = producer == next.producer_id;
                                 if is_due { ErrorCode::None } else { ErrorCode::NotLeaderOrFollower }
                             });
                         }
                         host.run();
                         host.now.mono = host.now.mono + host.config.retry_backoff;
-                        host.tell(Event::Tick);
+                        host.apply(Event::Tick);
                         host.run();
                     }
                 }

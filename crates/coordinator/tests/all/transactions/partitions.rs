@@ -41,7 +41,7 @@ fn a_transaction_ends_when_every_partition_has_its_marker() {
         let sent = take(&mut host);
         assert_eq!(targets(&sent.request), names(&["a/0", "a/1"], committed));
         assert_eq!((sent.request.markers[0].producer_epoch, sent.request.markers[0].coordinator_epoch), (0, 1));
-        host.answer_markers(&sent, |_, _| ErrorCode::None);
+        host.respond_to_markers(&sent, |_, _| ErrorCode::None);
         host.run();
         assert_eq!(host.state("t"), (complete.into(), 0));
         assert_eq!(host.end("t", producer, committed), Ok(()), "the response was lost");
@@ -58,7 +58,7 @@ fn each_transaction_has_its_own_epoch() {
     let sent = take(&mut host);
     let marker = &sent.request.markers[0];
     assert_eq!((marker.producer_epoch, marker.transaction_version), (1, 2));
-    host.answer_markers(&sent, |_, _| ErrorCode::None);
+    host.respond_to_markers(&sent, |_, _| ErrorCode::None);
     host.run();
     assert_eq!(host.end_with_epoch("t", producer, true), Ok(next), "the response was lost");
     assert_eq!(host.end_with_epoch("t", producer, false), Err(ErrorCode::InvalidTxnState));
@@ -91,7 +91,7 @@ fn a_partition_that_has_joined_is_not_written_again() {
     let verify = |host: &mut Host, producer, partitions: &[(&str, i32)]| {
         let mut transaction = transaction("t", producer, partitions);
         transaction.verify_only = true;
-        outcome(&host.ask(Request::Add { transaction, epoch_each: true })).0
+        outcome(&host.call(Request::Add { transaction, epoch_each: true })).0
     };
     let both = [ErrorCode::None, ErrorCode::TransactionAbortable];
     assert_eq!(verify(&mut host, producer, &[("a", 0), ("b", 0)]), both);
@@ -105,7 +105,7 @@ fn a_partition_that_has_joined_is_not_written_again() {
 fn an_unknown_partition_keeps_the_others_out() {
     let (mut host, producer) = open(0);
     let transaction = transaction("t", producer, &[("b", 0), ("b", 2)]);
-    let response = host.ask(Request::Add { transaction, epoch_each: false });
+    let response = host.call(Request::Add { transaction, epoch_each: false });
     assert_eq!(outcome(&response).0, [ErrorCode::OperationNotAttempted, ErrorCode::UnknownTopicOrPartition]);
     assert_eq!(host.describe("t").topics.len(), 1);
 }
@@ -115,7 +115,7 @@ fn markers_are_sent_until_they_are_written() {
     let (mut host, producer) = open(0);
     host.end("t", producer, true).expect("it is decided");
     let first = take(&mut host);
-    host.answer_markers(&first, |_, partition| match partition.partition {
+    host.respond_to_markers(&first, |_, partition| match partition.partition {
         0 => ErrorCode::None,
         _ => ErrorCode::NotLeaderOrFollower,
     });
@@ -124,12 +124,12 @@ fn markers_are_sent_until_they_are_written() {
     let second = take(&mut host);
     assert_eq!(targets(&second.request), names(&["a/1"], true));
     // The connection is lost.
-    host.tell(coordinator::transactions::Event::MarkersAnswered { flight: second.flight, response: None });
+    host.apply(coordinator::transactions::Event::MarkersAnswered { flight: second.flight, response: None });
     host.pass(Duration::from_millis(100));
     let third = take(&mut host);
-    host.answer_markers(&second, |_, _| ErrorCode::None);
+    host.respond_to_markers(&second, |_, _| ErrorCode::None);
     assert_eq!(host.state("t").0, "PrepareCommit", "a late answer means nothing");
-    host.answer_markers(&third, |_, _| ErrorCode::InvalidProducerEpoch);
+    host.respond_to_markers(&third, |_, _| ErrorCode::InvalidProducerEpoch);
     host.run();
     assert_eq!(host.state("t").0, "CompleteCommit");
 }
@@ -139,7 +139,7 @@ fn a_coordinator_that_was_replaced_leaves_the_rest_to_the_next() {
     let (mut host, producer) = open(0);
     host.end("t", producer, true).expect("it is decided");
     let sent = take(&mut host);
-    host.answer_markers(&sent, |_, _| ErrorCode::TransactionCoordinatorFenced);
+    host.respond_to_markers(&sent, |_, _| ErrorCode::TransactionCoordinatorFenced);
     host.pass(Duration::from_secs(60));
     assert!(host.sent.is_empty() && host.state("t").0 == "PrepareCommit");
 }
@@ -153,7 +153,7 @@ fn deleted_partitions_need_no_markers() {
     let sent = take(&mut host);
     assert_eq!(targets(&sent.request), names(&["a/0"], true));
     // The last one goes while its marker is under way.
-    host.answer_markers(&sent, |_, _| ErrorCode::UnknownTopicOrPartition);
+    host.respond_to_markers(&sent, |_, _| ErrorCode::UnknownTopicOrPartition);
     host.set_image(image(0, &[]));
     host.pass(Duration::from_millis(100));
     assert_eq!(host.state("t").0, "CompleteCommit");
@@ -182,9 +182,9 @@ fn a_new_coordinator_sends_the_markers_of_all_decided_transactions() {
     host.add("u", other, &[("b", 0)]).expect("another transaction");
     host.end_with_epoch("t", producer, true).expect("it is decided");
     host.end("u", other, false).expect("it is decided");
-    // The first coordinator got an answer for one partition, which no record says.
+    // The first coordinator got a response for one partition, which no record says.
     let sent = take(&mut host);
-    host.answer_markers(&sent, |_, partition| match partition.partition {
+    host.respond_to_markers(&sent, |_, partition| match partition.partition {
         0 => ErrorCode::None,
         _ => ErrorCode::RequestTimedOut,
     });
@@ -194,7 +194,7 @@ fn a_new_coordinator_sends_the_markers_of_all_decided_transactions() {
     all.extend(names(&["b/0"], false));
     assert_eq!(targets(&sent.request), all);
     assert!(sent.request.markers.iter().all(|marker| marker.coordinator_epoch == 2));
-    host.answer_markers(&sent, |_, _| ErrorCode::None);
+    host.respond_to_markers(&sent, |_, _| ErrorCode::None);
     host.run();
     assert_eq!((host.state("t").0, host.state("u").0), ("CompleteCommit".into(), "CompleteAbort".into()));
 }
@@ -218,7 +218,7 @@ fn transactions_are_listed_by_state_producer_age_and_name() {
     let (mut host, producer) = open(0);
     host.init("other", NEW).expect("another id");
     host.pass(Duration::from_secs(5));
-    let mut list = |request: ListTransactionsRequest| match host.ask(Request::List(request)) {
+    let mut list = |request: ListTransactionsRequest| match host.call(Request::List(request)) {
         Response::List(response) => {
             let ids = response.transaction_states.iter().map(|it| it.transactional_id.to_string()).collect::<Vec<_>>();
             (response.error_code, ids.join(" "), response.unknown_state_filters.len())
@@ -251,7 +251,7 @@ fn only_a_coordinator_like_kafkas_refuses_a_partition_while_another_one_joins() 
             host.send(Request::Add { transaction: transaction("t", producer, &[("a", partition)]), epoch_each: true })
         });
         host.commit(host.end);
-        outcome(&host.answer(token)).0
+        outcome(&host.response(token)).0
     };
     let config = coordinator::transactions::Config { hold: Duration::from_millis(100), ..Default::default() };
     let new = || Host::with(config.clone(), image(2, &[("a", 2)]));

@@ -115,17 +115,17 @@ fn a_transaction_with_the_last_epoch_ends_with_a_new_id() {
 #[test]
 fn without_a_producer_id_the_client_must_wait() {
     let mut host = Host::new(2);
-    let ask = |host: &mut Host, token| {
+    let call = |host: &mut Host, token| {
         let token = coordinator::Token(token);
         let request = Box::new(init("t", NEW));
-        host.tell(Event::Request { token, request });
+        host.apply(Event::Request { token, request });
         host.run();
-        crate::transactions::host::outcome(&host.answer(token))
+        crate::transactions::host::outcome(&host.response(token))
     };
     assert!(host.machine.view().wants_producer_id);
-    assert_eq!(ask(&mut host, 1).0, [ErrorCode::CoordinatorLoadInProgress]);
-    host.tell(Event::ProducerId(5));
-    assert_eq!(ask(&mut host, 2), (vec![ErrorCode::None], (5, 0)));
+    assert_eq!(call(&mut host, 1).0, [ErrorCode::CoordinatorLoadInProgress]);
+    host.apply(Event::ProducerId(5));
+    assert_eq!(call(&mut host, 2), (vec![ErrorCode::None], (5, 0)));
     assert!(host.machine.view().wants_producer_id);
 }
 
@@ -157,7 +157,7 @@ fn an_uncommitted_change_is_never_seen() {
     assert_eq!(host.describe("t").error_code, ErrorCode::TransactionalIdNotFound.code());
     assert!(!host.replies.contains_key(&first), "its record may be lost");
     host.commit(host.end);
-    let Response::Init(response) = host.answer(first) else { panic!("no response to InitProducerId") };
+    let Response::Init(response) = host.response(first) else { panic!("no response to InitProducerId") };
     let producer = (response.producer_id, response.producer_epoch);
     let begun = host.send(Request::Add { transaction: transaction("t", producer, &[("a", 0)]), epoch_each: true });
     assert_eq!(host.state("t").0, "Empty");
@@ -165,7 +165,7 @@ fn an_uncommitted_change_is_never_seen() {
     assert_eq!(host.end("t", producer, true), Err(ErrorCode::ConcurrentTransactions));
     // The next leader does not have it.
     host.fail_over(Offset(1));
-    let lost = crate::transactions::host::outcome(&host.answer(begun)).0;
+    let lost = crate::transactions::host::outcome(&host.response(begun)).0;
     assert_eq!((lost, host.state("t").0), (vec![ErrorCode::NotCoordinator], "Empty".into()));
     host.commits = true;
     assert_eq!(host.done(end("t", producer, true, true)), Err(ErrorCode::InvalidTxnState));

@@ -1,6 +1,7 @@
 //! Random requests, elections, refused appends, and lost, failed and late markers.
 //!
-//! The test reads the log by itself, and knows from it what the coordinator may answer and which markers it may send.
+//! The test reads the log by itself, and knows from it what the coordinator may respond with and which markers it may
+//! send.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -32,12 +33,12 @@ enum Op {
     },
     /// Some of the appended batches are committed.
     Commit(usize),
-    /// A broker answers markers, or the connection is lost.
+    /// A broker responds to markers, or the connection is lost.
     Mark {
         which: usize,
         answer: Option<bool>,
     },
-    /// A broker answers what it has answered before, or what another coordinator sent.
+    /// A broker responds to what it has responded before, or what another coordinator sent.
     MarkLate(usize),
     Pass(u64),
     /// The next coordinator has so many of the uncommitted batches.
@@ -69,7 +70,7 @@ const IDS: [&str; 3] = ["s", "t", "u"];
 const PARTITIONS: [(&str, i32); 4] = [("a", 0), ("a", 1), ("b", 0), ("b", 1)];
 
 /// A request that waits for its response.
-struct Asked {
+struct Requested {
     token: Token,
     /// The partition that joins, or those that had joined when the end was asked for.
     partitions: BTreeSet<TopicPartition>,
@@ -88,7 +89,7 @@ enum Kind {
 /// What the test knows.
 struct World {
     host: Host,
-    asked: Vec<Asked>,
+    asked: Vec<Requested>,
     /// Every producer that there was: its transactional id, and what it was told.
     producers: Vec<(&'static str, (i64, i16))>,
     /// The producer that was last told its id and epoch.
@@ -135,7 +136,7 @@ impl World {
         }
     }
 
-    fn ask(&mut self, id: &'static str, producer: (i64, i16), kind: Kind, request: Request) {
+    fn call(&mut self, id: &'static str, producer: (i64, i16), kind: Kind, request: Request) {
         let partitions = match (kind, &request) {
             (Kind::End { .. }, _) => self.added.remove(&producer).unwrap_or_default(),
             (_, Request::Add { transaction, .. }) => {
@@ -161,7 +162,7 @@ impl World {
             };
             assert!(errors == [ErrorCode::ConcurrentTransactions] || is_refused, "{id} is changing: {errors:?}");
         }
-        self.asked.push(Asked { token, partitions, id, producer, kind });
+        self.asked.push(Requested { token, partitions, id, producer, kind });
     }
 
     /// One of the last producers.
@@ -177,16 +178,16 @@ impl World {
                 let producer = self.latest.get(id).copied().filter(|_| goes_on).unwrap_or(NEW);
                 let Request::Init(request) = init(id, producer) else { unreachable!("it is one") };
                 let request = InitProducerIdRequest { transaction_timeout_ms: 5000, ..request };
-                self.ask(id, producer, Kind::Init, Request::Init(request));
+                self.call(id, producer, Kind::Init, Request::Init(request));
             }
             Op::Add { producer, partition } if !self.producers.is_empty() => {
                 let (id, producer) = self.producer(producer);
                 let transaction = transaction(id, producer, &[PARTITIONS[partition]]);
-                self.ask(id, producer, Kind::Add, Request::Add { transaction, epoch_each: producer.0 % 2 == 0 });
+                self.call(id, producer, Kind::Add, Request::Add { transaction, epoch_each: producer.0 % 2 == 0 });
             }
             Op::End { producer, committed, epoch_each } if !self.producers.is_empty() => {
                 let (id, producer) = self.producer(producer);
-                self.ask(id, producer, Kind::End { committed }, end(id, producer, committed, epoch_each));
+                self.call(id, producer, Kind::End { committed }, end(id, producer, committed, epoch_each));
             }
             Op::Commit(count) => {
                 let open = self.host.log.iter().filter(|it| it.header.base_offset >= self.host.high_watermark);
@@ -200,7 +201,7 @@ impl World {
             }
             Op::MarkLate(which) if !self.old.is_empty() => {
                 let sent = self.old[pick(which, self.old.len())].clone();
-                self.host.answer_markers(&sent, |_, _| ErrorCode::None);
+                self.host.respond_to_markers(&sent, |_, _| ErrorCode::None);
             }
             Op::Pass(milliseconds) => self.host.pass(Duration::from_millis(milliseconds)),
             Op::FailOver(kept) => {
@@ -219,13 +220,13 @@ impl World {
         }
         self.host.run();
         self.check_markers();
-        self.hear();
+        self.receive();
     }
 
-    /// A broker writes the markers and answers. Or it writes only those of partitions with the number 0, and says so or
-    /// is not heard.
-    fn mark(&mut self, sent: &Sent, answer: Option<bool>) {
-        let is_written = |partition: i32| answer == Some(true) || partition == 0;
+    /// A broker writes the markers and responses. Or it writes only those of partitions with the number 0, and says so
+    /// or is not heard.
+    fn mark(&mut self, sent: &Sent, result: Option<bool>) {
+        let is_written = |partition: i32| result == Some(true) || partition == 0;
         for marker in &sent.request.markers {
             for topic in &marker.topics {
                 for partition in topic.partition_indexes.iter().filter(|partition| is_written(**partition)) {
@@ -236,10 +237,10 @@ impl World {
             }
         }
         self.old.push(sent.clone());
-        if answer.is_none() {
-            self.host.tell(Event::MarkersAnswered { flight: sent.flight, response: None });
+        if result.is_none() {
+            self.host.apply(Event::MarkersAnswered { flight: sent.flight, response: None });
         } else {
-            self.host.answer_markers(sent, |_, partition| {
+            self.host.respond_to_markers(sent, |_, partition| {
                 if is_written(partition.partition) { ErrorCode::None } else { ErrorCode::NotLeaderOrFollower }
             });
         }
@@ -263,18 +264,18 @@ impl World {
     }
 
     /// Reads the responses, each of which is true.
-    fn hear(&mut self) {
+    fn receive(&mut self) {
         if self.host.replies.is_empty() {
             return;
         }
         let committed = records(&self.host, self.host.high_watermark);
-        for asked in std::mem::take(&mut self.asked) {
-            let Some(response) = self.host.replies.remove(&asked.token) else {
-                self.asked.push(asked);
+        for requested in std::mem::take(&mut self.asked) {
+            let Some(response) = self.host.replies.remove(&requested.token) else {
+                self.asked.push(requested);
                 continue;
             };
-            let Asked { partitions, id, producer, kind, .. } = asked;
-            let (errors, told) = outcome(&response);
+            let Requested { partitions, id, producer, kind, .. } = requested;
+            let (errors, reported) = outcome(&response);
             if errors != [ErrorCode::None] {
                 continue;
             }
@@ -285,7 +286,9 @@ impl World {
                     assert_eq!(last.phase, Phase::Ongoing, "{id} has no transaction");
                     self.added.entry(producer).or_default().extend(partitions);
                 }
-                Kind::Init => assert_eq!((last.producer_id, last.producer_epoch), told, "{id} has another producer"),
+                Kind::Init => {
+                    assert_eq!((last.producer_id, last.producer_epoch), reported, "{id} has another producer")
+                }
                 Kind::End { committed: was_commit } => {
                     let wanted = if was_commit {
                         [Phase::PrepareCommit, Phase::CompleteCommit]
@@ -298,9 +301,9 @@ impl World {
                     assert!(partitions.is_subset(&decided.partitions), "{partitions:?} ended before: {decided:?}");
                 }
             }
-            if told != NEW {
-                self.latest.insert(id, told);
-                self.producers.push((id, told));
+            if reported != NEW {
+                self.latest.insert(id, reported);
+                self.producers.push((id, reported));
             }
         }
     }
@@ -310,7 +313,7 @@ impl World {
         self.apply(Op::Refuse(false));
         for _ in 0..3 {
             self.host.now.mono = self.host.now.mono + self.host.config.retry_backoff;
-            self.host.tell(Event::Tick);
+            self.host.apply(Event::Tick);
             self.host.run();
             while self.host.high_watermark < self.host.end || !self.host.sent.is_empty() {
                 self.apply(Op::Commit(usize::MAX - 1));

@@ -1,4 +1,4 @@
-//! Time-outs, expiry, and appends that fail.
+//! Timeouts, expiry, and appends that fail.
 
 use std::time::Duration;
 
@@ -96,9 +96,9 @@ fn the_fate_of_a_late_commit_stays_open() {
     host.add("t", producer, &[("a", 0)]).expect("an open transaction");
     host.commits = false;
     let late = host.send(end("t", producer, true, false));
-    // Longer than the client waits, and longer than the time-out of the transaction.
+    // Longer than the client waits, and longer than the timeout of the transaction.
     host.pass(Duration::from_secs(120));
-    assert_eq!(outcome(&host.answer(late)).0, [ErrorCode::CoordinatorNotAvailable]);
+    assert_eq!(outcome(&host.response(late)).0, [ErrorCode::CoordinatorNotAvailable]);
     assert_eq!(host.end("t", producer, false), Err(ErrorCode::ConcurrentTransactions));
     host.commits = true;
     host.run();
@@ -157,7 +157,7 @@ fn a_clock_that_was_set_back_does_not_keep_a_transaction_open() {
 #[test]
 fn the_next_transaction_waits_for_the_markers_of_the_last_one() {
     const HOLD: Duration = Duration::from_millis(100);
-    let answer = |then: fn(&mut Host)| {
+    let errors_after = |then: fn(&mut Host)| {
         let mut host = Host::with(Config { hold: HOLD, ..Config::default() }, image(2, &[("a", 1)]));
         let producer = host.init("t", NEW).expect("a new id");
         host.add("t", producer, &[("a", 0)]).expect("an open transaction");
@@ -167,13 +167,13 @@ fn the_next_transaction_waits_for_the_markers_of_the_last_one() {
         assert!(!host.replies.contains_key(&token));
         then(&mut host);
         host.run();
-        outcome(&host.answer(token)).0
+        outcome(&host.response(token)).0
     };
     let marked = |host: &mut Host| {
         let sent = host.sent.remove(0);
-        host.answer_markers(&sent, |_, _| ErrorCode::None);
+        host.respond_to_markers(&sent, |_, _| ErrorCode::None);
     };
-    assert_eq!(answer(marked), [ErrorCode::None]);
-    assert_eq!(answer(|host| host.pass(HOLD)), [ErrorCode::ConcurrentTransactions]);
-    assert_eq!(answer(|host| host.tell(Event::Lost)), [ErrorCode::NotCoordinator]);
+    assert_eq!(errors_after(marked), [ErrorCode::None]);
+    assert_eq!(errors_after(|host| host.pass(HOLD)), [ErrorCode::ConcurrentTransactions]);
+    assert_eq!(errors_after(|host| host.apply(Event::Lost)), [ErrorCode::NotCoordinator]);
 }

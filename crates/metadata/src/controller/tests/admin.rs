@@ -24,8 +24,8 @@ macro_rules! asks {
     ($($name:ident: $kind:ident, $request:ident => $response:ident;)*) => {
         impl Cluster {
             $(fn $name(&mut self, request: $request) -> protocol::messages::$response {
-                let id = self.ask(Request::$kind(request));
-                match self.answer(id) {
+                let id = self.call(Request::$kind(request));
+                match self.response(id) {
                     Response::$kind(response) => response.clone(),
                     other => panic!("{other:?}"),
                 }
@@ -144,12 +144,12 @@ fn invalid_deletions_delete_nothing() {
         by_id(ids[4]),
     ];
     let response = cluster.delete(DeleteTopicsRequest { topics, ..Default::default() });
-    let mut answers: Vec<_> = response
+    let mut responses: Vec<_> = response
         .responses
         .iter()
         .map(|it| (it.name.as_deref().unwrap_or("-").to_owned(), it.topic_id, ErrorCode::from_code(it.error_code)))
         .collect();
-    answers.sort_by(|a, b| (&a.0, a.1).cmp(&(&b.0, b.1)));
+    responses.sort_by(|a, b| (&a.0, a.1).cmp(&(&b.0, b.1)));
     let invalid = ErrorCode::InvalidRequest;
     let mut expected = vec![
         ("a".to_owned(), Uuid::ZERO, invalid),
@@ -162,7 +162,7 @@ fn invalid_deletions_delete_nothing() {
         ("e".to_owned(), ids[4], ErrorCode::None),
     ];
     expected.sort_by(|a, b| (&a.0, a.1).cmp(&(&b.0, b.1)));
-    assert_eq!(answers, expected);
+    assert_eq!(responses, expected);
     assert_eq!(cluster.image().topics().map(|topic| topic.name.to_string()).collect::<Vec<_>>(), ["a", "b", "c", "d"]);
 }
 
@@ -188,11 +188,11 @@ fn new_partitions_copy_the_replication_factor() {
     let mut cluster = Cluster::new(3);
     let first = cluster.topic_on("orders", &[1, 2]);
     let before = cluster.partition(first);
-    let asked = CreatePartitionsRequest { topics: vec![more("orders", 4, None)], ..Default::default() };
-    let checked = cluster.grow(CreatePartitionsRequest { validate_only: true, ..asked.clone() });
+    let requested = CreatePartitionsRequest { topics: vec![more("orders", 4, None)], ..Default::default() };
+    let checked = cluster.grow(CreatePartitionsRequest { validate_only: true, ..requested.clone() });
     assert_eq!(checked.results[0].error_code, 0);
     assert_eq!(cluster.image().topic_named("orders").expect("it is there").partitions.len(), 1);
-    assert_eq!(cluster.grow(asked).results[0].error_code, 0);
+    assert_eq!(cluster.grow(requested).results[0].error_code, 0);
     let image = cluster.image();
     let topic = image.topic_named("orders").expect("it is there");
     assert_eq!(topic.partitions.keys().copied().collect::<Vec<_>>(), [0, 1, 2, 3]);
@@ -211,7 +211,7 @@ fn new_partitions_copy_the_replication_factor() {
 fn every_check_of_more_partitions_has_its_code() {
     let mut cluster = Cluster::new(3);
     cluster.topic_on("orders", &[1, 2]);
-    for (expected, asked) in [
+    for (expected, requested) in [
         (ErrorCode::UnknownTopicOrPartition, more("nobody", 2, None)),
         (ErrorCode::InvalidPartitions, more("orders", 1, None)),
         (ErrorCode::InvalidPartitions, more("orders", 0, None)),
@@ -224,13 +224,13 @@ fn every_check_of_more_partitions_has_its_code() {
         (ErrorCode::InvalidReplicaAssignment, more("orders", 2, Some(&[&[]]))),
         (ErrorCode::None, more("orders", 2, Some(&[&[2, 3]]))),
     ] {
-        let response = cluster.grow(CreatePartitionsRequest { topics: vec![asked.clone()], ..Default::default() });
-        assert_eq!(ErrorCode::from_code(response.results[0].error_code), expected, "{asked:?}");
+        let response = cluster.grow(CreatePartitionsRequest { topics: vec![requested.clone()], ..Default::default() });
+        assert_eq!(ErrorCode::from_code(response.results[0].error_code), expected, "{requested:?}");
     }
     let topics = vec![more("b", 2, None), more("orders", 3, None), more("orders", 4, None)];
     let response = cluster.grow(CreatePartitionsRequest { topics, ..Default::default() });
-    let answers: Vec<_> = response.results.iter().map(|it| (&*it.name, it.error_code)).collect();
-    assert_eq!(answers, [("orders", 42), ("b", 3)], "duplicates come first");
+    let responses: Vec<_> = response.results.iter().map(|it| (&*it.name, it.error_code)).collect();
+    assert_eq!(responses, [("orders", 42), ("b", 3)], "duplicates come first");
 }
 
 #[test]
@@ -344,7 +344,7 @@ fn a_preferred_leader_comes_back_when_somebody_asks() {
     let id = cluster.topic_on("t", &[1, 2]);
     cluster.beat_with(1, |beat| beat.want_fence = true);
     assert_eq!(cluster.state(id).0, 2);
-    let ask = |election_type, partition| ElectLeadersRequest {
+    let request = |election_type, partition| ElectLeadersRequest {
         election_type,
         topic_partitions: Some(vec![TopicPartitions {
             topic: "t".into(),
@@ -356,17 +356,17 @@ fn a_preferred_leader_comes_back_when_somebody_asks() {
     let code = |response: &protocol::messages::ElectLeadersResponse| {
         ErrorCode::from_code(response.replica_election_results[0].partition_result[0].error_code)
     };
-    assert_eq!(code(&cluster.elect_leaders(ask(0, 0))), ErrorCode::PreferredLeaderNotAvailable);
-    assert_eq!(code(&cluster.elect_leaders(ask(1, 0))), ErrorCode::ElectionNotNeeded);
-    assert_eq!(code(&cluster.elect_leaders(ask(0, 7))), ErrorCode::UnknownTopicOrPartition);
-    assert_eq!(code(&cluster.elect_leaders(ask(5, 0))), ErrorCode::InvalidRequest);
+    assert_eq!(code(&cluster.elect_leaders(request(0, 0))), ErrorCode::PreferredLeaderNotAvailable);
+    assert_eq!(code(&cluster.elect_leaders(request(1, 0))), ErrorCode::ElectionNotNeeded);
+    assert_eq!(code(&cluster.elect_leaders(request(0, 7))), ErrorCode::UnknownTopicOrPartition);
+    assert_eq!(code(&cluster.elect_leaders(request(5, 0))), ErrorCode::InvalidRequest);
     assert!(!cluster.beat(1).is_fenced);
     assert_eq!(cluster.set_isr(id, &[2, 1]).error_code, 0);
     let epoch = cluster.partition(id).leader_epoch;
-    assert_eq!(code(&cluster.elect_leaders(ask(0, 0))), ErrorCode::None);
+    assert_eq!(code(&cluster.elect_leaders(request(0, 0))), ErrorCode::None);
     assert_eq!(cluster.state(id).0, 1);
     assert_eq!(cluster.partition(id).leader_epoch, epoch.next());
-    assert_eq!(code(&cluster.elect_leaders(ask(0, 0))), ErrorCode::ElectionNotNeeded);
+    assert_eq!(code(&cluster.elect_leaders(request(0, 0))), ErrorCode::ElectionNotNeeded);
     let all = cluster.elect_leaders(ElectLeadersRequest { topic_partitions: None, ..Default::default() });
     assert_eq!(
         (&*all.replica_election_results[0].topic, all.replica_election_results[0].partition_result.len()),

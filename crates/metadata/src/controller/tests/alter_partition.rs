@@ -13,9 +13,12 @@ fn code(response: &AlterPartitionResponse) -> ErrorCode {
 fn a_valid_change_returns_the_new_state() {
     let mut cluster = Cluster::new(3);
     let orders = cluster.topic_on("orders", &[1, 2, 3]);
-    let answer = cluster.set_isr(orders, &[1, 2]);
-    assert_eq!((answer.error_code, answer.leader_id, answer.leader_epoch, answer.partition_epoch), (0, 1, 0, 1));
-    assert_eq!(answer.isr, [1, 2]);
+    let response = cluster.set_isr(orders, &[1, 2]);
+    assert_eq!(
+        (response.error_code, response.leader_id, response.leader_epoch, response.partition_epoch),
+        (0, 1, 0, 1)
+    );
+    assert_eq!(response.isr, [1, 2]);
     assert_eq!(cluster.state(orders), (1, vec![1, 2]));
     cluster.set_isr(orders, &[1, 2, 3]);
     assert_eq!(cluster.state(orders), (1, vec![1, 2, 3]));
@@ -26,8 +29,8 @@ fn an_unchanged_isr_succeeds_without_a_record() {
     let mut cluster = Cluster::new(2);
     let orders = cluster.topic_on("orders", &[1, 2]);
     let end = cluster.log.len();
-    let answer = cluster.set_isr(orders, &[1, 2]);
-    assert_eq!((answer.error_code, answer.partition_epoch), (0, 0));
+    let response = cluster.set_isr(orders, &[1, 2]);
+    assert_eq!((response.error_code, response.partition_epoch), (0, 0));
     assert_eq!(cluster.log.len(), end);
 }
 
@@ -126,8 +129,8 @@ fn a_repeated_partition_is_changed_once() {
     let mut request = cluster.wish(orders, &[1, 2], |_| ());
     let again = cluster.wish(orders, &[1, 3], |_| ()).topics[0].partitions[0].clone();
     request.topics[0].partitions.push(again);
-    let answers = cluster.alter(request).topics[0].partitions.iter().map(|it| it.error_code).collect::<Vec<_>>();
-    assert_eq!(answers, [0, ErrorCode::InvalidRequest.code()]);
+    let responses = cluster.alter(request).topics[0].partitions.iter().map(|it| it.error_code).collect::<Vec<_>>();
+    assert_eq!(responses, [0, ErrorCode::InvalidRequest.code()]);
     assert_eq!(cluster.state(orders), (1, vec![1, 2]));
 }
 

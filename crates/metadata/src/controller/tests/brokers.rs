@@ -172,14 +172,14 @@ fn new_incarnations_leave_isrs_unless_they_are_last() {
 fn a_controlled_shutdown_moves_leaders_and_ends_the_session() {
     let mut cluster = Cluster::new(2);
     let orders = cluster.topic_on("orders", &[1, 2]);
-    let answer = cluster.beat_with(1, |request| request.want_shut_down = true);
-    assert!(!answer.should_shut_down && !answer.is_fenced);
+    let response = cluster.beat_with(1, |request| request.want_shut_down = true);
+    assert!(!response.should_shut_down && !response.is_fenced);
     assert_eq!(cluster.state(orders), (2, vec![2]));
     // Broker 2 has not reported that it knows of the change.
     assert!(!cluster.beat_with(1, |request| request.want_shut_down = true).should_shut_down);
     cluster.beat(2);
-    let answer = cluster.beat_with(1, |request| request.want_shut_down = true);
-    assert!(answer.should_shut_down && answer.is_fenced);
+    let response = cluster.beat_with(1, |request| request.want_shut_down = true);
+    assert!(response.should_shut_down && response.is_fenced);
     assert!(cluster.try_register(1, 99).is_ok(), "no session is left to wait out");
 }
 
@@ -225,8 +225,8 @@ fn unregistered_brokers_leave_isrs_and_can_return() {
     let mut cluster = Cluster::new(2);
     let orders = cluster.topic_on("orders", &[1, 2]);
     let mut unregister = |broker_id| {
-        let id = cluster.ask(Request::UnregisterBroker(UnregisterBrokerRequest { broker_id, ..Default::default() }));
-        match cluster.answer(id) {
+        let id = cluster.call(Request::UnregisterBroker(UnregisterBrokerRequest { broker_id, ..Default::default() }));
+        match cluster.response(id) {
             Response::UnregisterBroker(response) => ErrorCode::from_code(response.error_code),
             other => panic!("{other:?}"),
         }

@@ -59,8 +59,8 @@ impl Cluster {
             ..Default::default()
         };
         let request = IncrementalAlterConfigsRequest { resources: vec![resource], ..Default::default() };
-        let id = self.ask(Request::IncrementalAlterConfigs(request));
-        match self.answer(id) {
+        let id = self.call(Request::IncrementalAlterConfigs(request));
+        match self.response(id) {
             Response::IncrementalAlterConfigs(response) => ErrorCode::from_code(response.responses[0].error_code),
             other => panic!("{other:?}"),
         }
@@ -191,8 +191,8 @@ fn update(
     let feature_updates = vec![update("metadata.version", 30, 1), update(feature, level, upgrade_type)];
     let request = UpdateFeaturesRequest { feature_updates, validate_only, ..Default::default() };
     let before = cluster.log.len();
-    let id = cluster.ask(Request::UpdateFeatures(request));
-    let Response::UpdateFeatures(response) = cluster.answer(id) else { panic!("another answer") };
+    let id = cluster.call(Request::UpdateFeatures(request));
+    let Response::UpdateFeatures(response) = cluster.response(id) else { panic!("another answer") };
     let code = ErrorCode::from_code(response.error_code);
     assert_eq!(response.results.len(), if code == ErrorCode::None { 2 } else { 0 });
     (code, cluster.log.len() > before)

@@ -49,17 +49,17 @@ fn responses_wait_for_everything_they_have_read() {
     let mut cluster = Cluster::new(1);
     cluster.commits_at_once = false;
     let request = CreateTopicsRequest { topics: vec![topic("x", 1, 1)], ..Default::default() };
-    let first = cluster.ask(Request::CreateTopics(request.clone()));
+    let first = cluster.call(Request::CreateTopics(request.clone()));
     let end = Offset(cluster.log.len() as i64);
     // This request writes nothing, but its refusal depends on a topic that is not committed.
-    let second = cluster.ask(Request::CreateTopics(request));
-    assert!(!cluster.answered.contains_key(&first) && !cluster.answered.contains_key(&second));
+    let second = cluster.call(Request::CreateTopics(request));
+    assert!(!cluster.responded.contains_key(&first) && !cluster.responded.contains_key(&second));
     cluster.commit(end.plus(-1));
-    assert!(!cluster.answered.contains_key(&first));
+    assert!(!cluster.responded.contains_key(&first));
     cluster.commit(end);
-    assert!(matches!(cluster.answer(first), Response::CreateTopics(it) if it.topics[0].error_code == 0));
+    assert!(matches!(cluster.response(first), Response::CreateTopics(it) if it.topics[0].error_code == 0));
     let exists = ErrorCode::TopicAlreadyExists.code();
-    assert!(matches!(cluster.answer(second), Response::CreateTopics(it) if it.topics[0].error_code == exists));
+    assert!(matches!(cluster.response(second), Response::CreateTopics(it) if it.topics[0].error_code == exists));
 }
 
 #[test]
@@ -67,9 +67,9 @@ fn losing_leadership_reverts_uncommitted_records() {
     let mut cluster = Cluster::new(1);
     cluster.commits_at_once = false;
     let id = cluster
-        .ask(Request::CreateTopics(CreateTopicsRequest { topics: vec![topic("x", 1, 1)], ..Default::default() }));
+        .call(Request::CreateTopics(CreateTopicsRequest { topics: vec![topic("x", 1, 1)], ..Default::default() }));
     cluster.lose(0);
-    assert!(cluster.answer(id).is_not_controller());
+    assert!(cluster.response(id).is_not_controller());
     cluster.commits_at_once = true;
     cluster.elect();
     assert_eq!(cluster.create(topic("x", 1, 1)), ErrorCode::None, "the name is free again");
@@ -80,9 +80,9 @@ fn refused_requests_can_survive_a_change_of_leader() {
     let mut cluster = Cluster::new(1);
     cluster.commits_at_once = false;
     let id = cluster
-        .ask(Request::CreateTopics(CreateTopicsRequest { topics: vec![topic("x", 1, 1)], ..Default::default() }));
+        .call(Request::CreateTopics(CreateTopicsRequest { topics: vec![topic("x", 1, 1)], ..Default::default() }));
     cluster.lose(2);
-    assert!(cluster.answer(id).is_not_controller());
+    assert!(cluster.response(id).is_not_controller());
     cluster.commits_at_once = true;
     cluster.elect();
     assert_eq!(cluster.create(topic("x", 1, 1)), ErrorCode::TopicAlreadyExists);

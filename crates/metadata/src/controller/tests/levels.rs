@@ -23,8 +23,8 @@ fn raise(cluster: &mut Cluster, level: i16, upgrade_type: i8) -> ErrorCode {
     let feature = Str::from_static(METADATA_VERSION);
     let update = FeatureUpdateKey { feature, max_version_level: level, upgrade_type, ..Default::default() };
     let request = UpdateFeaturesRequest { feature_updates: vec![update], ..Default::default() };
-    let id = cluster.ask(Request::UpdateFeatures(request));
-    let Response::UpdateFeatures(response) = cluster.answer(id) else { panic!("another answer") };
+    let id = cluster.call(Request::UpdateFeatures(request));
+    let Response::UpdateFeatures(response) = cluster.response(id) else { panic!("another answer") };
     ErrorCode::from_code(response.error_code)
 }
 
@@ -98,8 +98,8 @@ fn missing_features_get_levels_only_with_a_release() {
         (vec![share, version, update(ELR_VERSION, 1)], ErrorCode::None),
     ] {
         let request = UpdateFeaturesRequest { feature_updates, ..Default::default() };
-        let id = cluster.ask(Request::UpdateFeatures(request));
-        let Response::UpdateFeatures(response) = cluster.answer(id) else { panic!("another answer") };
+        let id = cluster.call(Request::UpdateFeatures(request));
+        let Response::UpdateFeatures(response) = cluster.response(id) else { panic!("another answer") };
         assert_eq!(ErrorCode::from_code(response.error_code), expected, "{:?}", response.error_message);
     }
     let image = cluster.image();
@@ -118,8 +118,8 @@ fn directories_are_registered_from_their_level_on() {
         (broker.epoch, broker.incarnation)
     };
     let request = BrokerRegistrationRequest { incarnation_id: incarnation, ..Cluster::registration(1, 0) };
-    let id = cluster.ask(Request::BrokerRegistration(request));
-    let Response::BrokerRegistration(response) = cluster.answer(id) else { panic!("another answer") };
+    let id = cluster.call(Request::BrokerRegistration(request));
+    let Response::BrokerRegistration(response) = cluster.response(id) else { panic!("another answer") };
     assert_eq!((response.error_code, response.broker_epoch), (0, epoch.0), "it is the same registration");
     assert!(!silent(&cluster) && !cluster.image().broker(NodeId(1)).expect("registered").fenced);
 }

@@ -50,7 +50,7 @@ struct Cluster {
     epoch: i32,
     now: Monotonic,
     replies: Replies<(RequestId, Response)>,
-    answered: BTreeMap<RequestId, Response>,
+    responded: BTreeMap<RequestId, Response>,
     next_id: u64,
     /// The sizes of the appended batches.
     batches: Vec<usize>,
@@ -69,7 +69,7 @@ impl Cluster {
             epoch: 0,
             now: Monotonic(1_000_000_000),
             replies: Replies::default(),
-            answered: BTreeMap::new(),
+            responded: BTreeMap::new(),
             next_id: 0,
             batches: Vec::new(),
             ends: Vec::new(),
@@ -114,7 +114,7 @@ impl Cluster {
                     self.controller.step(self.now(), Event::Appended { ticket, last }, &mut Effects::new());
                 }
                 Effect::Reply { to, response, after } if after.is_none() => {
-                    self.answered.insert(to, response);
+                    self.responded.insert(to, response);
                 }
                 Effect::Reply { to, response, after } => self.replies.push(after, (to, response)),
             }
@@ -135,7 +135,7 @@ impl Cluster {
         self.high_watermark = high_watermark;
         self.controller.step(self.now(), Event::Committed { offset: high_watermark }, &mut Effects::new());
         self.controller.check_invariants();
-        self.answered.extend(self.replies.committed(high_watermark));
+        self.responded.extend(self.replies.committed(high_watermark));
     }
 
     /// The end of the last whole batch at or below `offset`.
@@ -148,7 +148,7 @@ impl Cluster {
     fn lose(&mut self, keep: usize) {
         self.step(Event::Lost { epoch: LeaderEpoch(self.epoch) });
         for (id, response) in self.replies.lost() {
-            self.answered.insert(id, response.refused(ErrorCode::NotController));
+            self.responded.insert(id, response.refused(ErrorCode::NotController));
         }
         self.log.truncate(self.batch_end(self.high_watermark.0 as usize + keep));
         self.ends.retain(|end| *end <= self.log.len());
@@ -169,15 +169,15 @@ impl Cluster {
         self.step(Event::Elected { epoch: LeaderEpoch(self.epoch), start: self.high_watermark });
     }
 
-    fn ask(&mut self, request: Request) -> RequestId {
+    fn call(&mut self, request: Request) -> RequestId {
         self.next_id += 1;
         let id = RequestId(self.next_id);
         self.step(Event::Request { id, request });
         id
     }
 
-    fn answer(&self, id: RequestId) -> &Response {
-        self.answered.get(&id).unwrap_or_else(|| panic!("{id:?} has no answer"))
+    fn response(&self, id: RequestId) -> &Response {
+        self.responded.get(&id).unwrap_or_else(|| panic!("{id:?} has no answer"))
     }
 
     fn advance(&mut self, duration: Duration) {
@@ -211,8 +211,8 @@ impl Cluster {
     }
 
     fn register(&mut self, request: BrokerRegistrationRequest) -> BrokerRegistrationResponse {
-        let id = self.ask(Request::BrokerRegistration(request));
-        match self.answer(id) {
+        let id = self.call(Request::BrokerRegistration(request));
+        match self.response(id) {
             Response::BrokerRegistration(response) => response.clone(),
             other => panic!("{other:?}"),
         }
@@ -239,8 +239,8 @@ impl Cluster {
             ..Default::default()
         };
         change(&mut request);
-        let id = self.ask(Request::BrokerHeartbeat(request));
-        match self.answer(id) {
+        let id = self.call(Request::BrokerHeartbeat(request));
+        match self.response(id) {
             Response::BrokerHeartbeat(response) => response.clone(),
             other => panic!("{other:?}"),
         }
@@ -259,8 +259,8 @@ impl Cluster {
     }
 
     fn create_all(&mut self, request: CreateTopicsRequest) -> CreateTopicsResponse {
-        let id = self.ask(Request::CreateTopics(request));
-        match self.answer(id) {
+        let id = self.call(Request::CreateTopics(request));
+        match self.response(id) {
             Response::CreateTopics(response) => response.clone(),
             other => panic!("{other:?}"),
         }
@@ -292,8 +292,8 @@ impl Cluster {
     }
 
     fn alter(&mut self, request: AlterPartitionRequest) -> AlterPartitionResponse {
-        let id = self.ask(Request::AlterPartition(request));
-        match self.answer(id) {
+        let id = self.call(Request::AlterPartition(request));
+        match self.response(id) {
             Response::AlterPartition(response) => response.clone(),
             other => panic!("{other:?}"),
         }

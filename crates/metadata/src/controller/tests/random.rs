@@ -249,7 +249,7 @@ fn configure(cluster: &mut Cluster, resource_type: i8, resource_name: Str, name:
     };
     let resource = AlterConfigsResource { resource_type, resource_name, configs: vec![config], ..Default::default() };
     let request = IncrementalAlterConfigsRequest { resources: vec![resource], ..Default::default() };
-    cluster.ask(Request::IncrementalAlterConfigs(request));
+    cluster.call(Request::IncrementalAlterConfigs(request));
 }
 
 fn run(ops: Vec<Op>, elr: bool) {
@@ -272,7 +272,7 @@ fn run(ops: Vec<Op>, elr: bool) {
                 let previous_broker_epoch = if clean { cluster.broker_epoch(broker) } else { -1 };
                 let request = Cluster::registration(broker, incarnation);
                 let request = BrokerRegistrationRequest { previous_broker_epoch, ..request };
-                cluster.ask(Request::BrokerRegistration(request));
+                cluster.call(Request::BrokerRegistration(request));
             }
             Op::Beat { broker, want_fence, want_shut_down, lag } => {
                 let request = BrokerHeartbeatRequest {
@@ -283,7 +283,7 @@ fn run(ops: Vec<Op>, elr: bool) {
                     want_shut_down,
                     ..Default::default()
                 };
-                cluster.ask(Request::BrokerHeartbeat(request));
+                cluster.call(Request::BrokerHeartbeat(request));
             }
             Op::Create { partitions, factor, unclean } => {
                 names += 1;
@@ -291,7 +291,7 @@ fn run(ops: Vec<Op>, elr: bool) {
                 let topic = topic(&format!("t{names}"), partitions, factor);
                 let topic = with_config(topic, "unclean.leader.election.enable", Some(unclean));
                 let request = CreateTopicsRequest { topics: vec![topic], ..Default::default() };
-                cluster.ask(Request::CreateTopics(request));
+                cluster.call(Request::CreateTopics(request));
             }
             Op::Alter { pick, isr, stale } => {
                 let ids: Vec<_> = cluster.controller.state.partitions.iter().map(|(id, _)| *id).collect();
@@ -308,19 +308,19 @@ fn run(ops: Vec<Op>, elr: bool) {
                     2 => wish.new_isr_with_epochs.iter_mut().for_each(|it| it.broker_epoch = -1),
                     _ => {}
                 });
-                cluster.ask(Request::AlterPartition(request));
+                cluster.call(Request::AlterPartition(request));
             }
             Op::Delete { pick } => {
                 let Some((_, name)) = picked(&cluster, pick) else { continue };
                 let request = DeleteTopicsRequest { topic_names: vec![name], ..Default::default() };
-                cluster.ask(Request::DeleteTopics(request));
+                cluster.call(Request::DeleteTopics(request));
             }
             Op::Grow { pick, by } => {
                 let Some((id, name)) = picked(&cluster, pick) else { continue };
                 let count = cluster.controller.state.partitions_of(id).len() as i32 + by;
                 let topics = vec![CreatePartitionsTopic { name, count, assignments: None, ..Default::default() }];
                 let request = CreatePartitionsRequest { topics, ..Default::default() };
-                cluster.ask(Request::CreatePartitions(request));
+                cluster.call(Request::CreatePartitions(request));
             }
             Op::Configure { pick, unclean } => {
                 let Some((_, name)) = picked(&cluster, pick) else { continue };
@@ -352,11 +352,11 @@ fn run(ops: Vec<Op>, elr: bool) {
             Op::Elect { unclean } => {
                 let election_type = i8::from(unclean);
                 let request = ElectLeadersRequest { election_type, topic_partitions: None, ..Default::default() };
-                cluster.ask(Request::ElectLeaders(request));
+                cluster.call(Request::ElectLeaders(request));
             }
             Op::Unregister { broker } => {
                 let request = UnregisterBrokerRequest { broker_id: broker, ..Default::default() };
-                cluster.ask(Request::UnregisterBroker(request));
+                cluster.call(Request::UnregisterBroker(request));
             }
             Op::Advance { ms } => {
                 cluster.advance(Duration::from_millis(ms));
@@ -386,7 +386,7 @@ fn run(ops: Vec<Op>, elr: bool) {
     assert_eq!(now_of(&cluster.controller), now_of(&replayed(&cluster, cluster.log.len())));
     cluster.commit(Offset(cluster.log.len() as i64));
     for id in (1..=cluster.next_id).map(RequestId) {
-        cluster.answer(id);
+        cluster.response(id);
     }
 }
 

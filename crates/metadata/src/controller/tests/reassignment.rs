@@ -10,12 +10,12 @@ impl Cluster {
     pub(super) fn reassign(&mut self, topic: &str, partition: ReassignablePartition) -> ErrorCode {
         let topics = vec![ReassignableTopic { name: topic.into(), partitions: vec![partition], ..Default::default() }];
         let request = AlterPartitionReassignmentsRequest { topics, ..Default::default() };
-        self.answer_of(request)
+        self.response_of(request)
     }
 
-    fn answer_of(&mut self, request: AlterPartitionReassignmentsRequest) -> ErrorCode {
-        let id = self.ask(Request::AlterPartitionReassignments(request));
-        match self.answered.get(&id) {
+    fn response_of(&mut self, request: AlterPartitionReassignmentsRequest) -> ErrorCode {
+        let id = self.call(Request::AlterPartitionReassignments(request));
+        match self.responded.get(&id) {
             Some(Response::AlterPartitionReassignments(it)) => {
                 ErrorCode::from_code(it.responses[0].partitions[0].error_code)
             }
@@ -34,8 +34,8 @@ impl Cluster {
     /// The replicas of a partition that is being moved, and those of them that are being added and removed.
     fn moving(&mut self) -> Option<(Vec<i32>, Vec<i32>, Vec<i32>)> {
         let request = ListPartitionReassignmentsRequest { topics: None, ..Default::default() };
-        let id = self.ask(Request::ListPartitionReassignments(request));
-        let Response::ListPartitionReassignments(response) = self.answer(id) else { panic!("another answer") };
+        let id = self.call(Request::ListPartitionReassignments(request));
+        let Response::ListPartitionReassignments(response) = self.response(id) else { panic!("another answer") };
         let partition = response.topics.first()?.partitions[0].clone();
         Some((partition.replicas, partition.adding_replicas, partition.removing_replicas))
     }
@@ -142,5 +142,5 @@ fn invalid_reassignments_get_kafkas_error_codes() {
         topics: vec![topic],
         ..Default::default()
     };
-    assert_eq!(cluster.answer_of(request), ErrorCode::InvalidReplicationFactor);
+    assert_eq!(cluster.response_of(request), ErrorCode::InvalidReplicationFactor);
 }

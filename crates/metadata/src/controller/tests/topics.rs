@@ -93,8 +93,8 @@ fn duplicates_are_answered_once_behind_all_others() {
     let mut cluster = Cluster::new(1);
     let topics = vec![topic("a", 1, 1), topic("b", 1, 1), topic("a", 1, 1)];
     let response = cluster.create_all(CreateTopicsRequest { topics, ..Default::default() });
-    let answers: Vec<_> = response.topics.iter().map(|it| (&*it.name, ErrorCode::from_code(it.error_code))).collect();
-    assert_eq!(answers, [("b", ErrorCode::None), ("a", ErrorCode::InvalidRequest)]);
+    let responses: Vec<_> = response.topics.iter().map(|it| (&*it.name, ErrorCode::from_code(it.error_code))).collect();
+    assert_eq!(responses, [("b", ErrorCode::None), ("a", ErrorCode::InvalidRequest)]);
 }
 
 #[test]

@@ -75,8 +75,8 @@ impl Node {
     pub fn leader() -> Self {
         let mut node = Self::start(1..=3, None, log(&[], 0));
         node.wait(2_000);
-        node.answer_all(|request| vote(request, true));
-        node.answer_all(|request| vote(request, true));
+        node.respond_to_all(|request| vote(request, true));
+        node.respond_to_all(|request| vote(request, true));
         assert_eq!(node.role(), RoleName::Leader);
         node.disk(1);
         node
@@ -85,7 +85,7 @@ impl Node {
     /// One of three voters, which follows node 2 in epoch 3 and has fetched from it.
     pub fn follower(end: i64, high_watermark: i64) -> Self {
         let mut node = Self::start(1..=3, Some(election(3, 2, 0)), log(&[(1, 0), (3, 10)], end));
-        node.answer_fetch(fetched(3, 2, Some(high_watermark), None, Records::None));
+        node.respond_to_fetch(fetched(3, 2, Some(high_watermark), None, Records::None));
         assert_eq!(node.role(), RoleName::Follower);
         node
     }
@@ -109,7 +109,7 @@ impl Node {
     }
 
     /// Sends a request and returns the response, if the node responds at once.
-    pub fn ask(&mut self, request: Request) -> Option<Response> {
+    pub fn call(&mut self, request: Request) -> Option<Response> {
         self.requests += 1;
         let from = self.requests;
         self.step(Event::Request { from, request });
@@ -134,16 +134,16 @@ impl Node {
     }
 
     /// Responds to all requests of the last step.
-    pub fn answer_all(&mut self, answer: impl Fn(&Request) -> Response) {
+    pub fn respond_to_all(&mut self, respond: impl Fn(&Request) -> Response) {
         let mut all = Effects::new();
         for (_, correlation, request) in self.sent() {
-            let result = Ok(answer(&request));
+            let result = Ok(respond(&request));
             self.quorum.step(self.now, Event::Response { correlation, result }, &mut all);
         }
         self.out = all;
     }
 
-    pub fn answer_fetch(&mut self, response: Response) -> &Effects {
+    pub fn respond_to_fetch(&mut self, response: Response) -> &Effects {
         let sent = self.sent();
         let (_, correlation, _) = sent.into_iter().find(|(_, _, request)| is_fetch(request)).expect("a fetch was sent");
         self.step(Event::Response { correlation, result: Ok(response) })
@@ -160,7 +160,7 @@ impl Node {
 
     pub fn fetch(&mut self, node: i32, at: i64, last_epoch: i32) -> Option<Response> {
         let view = self.quorum.view();
-        self.ask(Request::Fetch(FetchRequest {
+        self.call(Request::Fetch(FetchRequest {
             replica: VoterKey::of(NodeId(node)),
             epoch: view.epoch,
             offset: offset(at),
@@ -180,7 +180,7 @@ impl Node {
             last_offset: offset(last.1),
             pre_vote,
         };
-        match self.ask(Request::Vote(request)) {
+        match self.call(Request::Vote(request)) {
             Some(Response::Vote(response)) => response,
             other => panic!("a vote is answered at once: {other:?}"),
         }

@@ -30,18 +30,18 @@ fn leader() -> Node {
     let snapshots = [snapshot(20, 2), snapshot(30, 3)];
     let mut node = Node::start(1..=3, Some(election(3, 0, 0)), log_from(20, &[(2, 20), (3, 25)], 40, &snapshots));
     node.wait(2_000);
-    node.answer_all(|request| vote(request, true));
-    node.answer_all(|request| vote(request, true));
+    node.respond_to_all(|request| vote(request, true));
+    node.respond_to_all(|request| vote(request, true));
     assert_eq!(node.role(), RoleName::Leader);
     node.disk(41);
     node
 }
 
-fn ask_piece(node: &mut Node, snapshot: SnapshotId, position: u64) -> FetchSnapshotResponse {
+fn request_piece(node: &mut Node, snapshot: SnapshotId, position: u64) -> FetchSnapshotResponse {
     let replica = VoterKey::of(NodeId(2));
     let epoch = node.quorum.view().epoch;
     let request = FetchSnapshotRequest { replica, epoch, snapshot, position, max_bytes: 60 };
-    match node.ask(Request::FetchSnapshot(request)) {
+    match node.call(Request::FetchSnapshot(request)) {
         Some(Response::FetchSnapshot(response)) => response,
         other => panic!("answered at once: {other:?}"),
     }
@@ -49,10 +49,10 @@ fn ask_piece(node: &mut Node, snapshot: SnapshotId, position: u64) -> FetchSnaps
 
 /// The response to a fetch that names a snapshot.
 fn sent_to(snapshot: SnapshotId) -> Response {
-    let Response::Fetch(answer) = fetched(3, 2, Some(99), None, Records::None) else {
+    let Response::Fetch(response) = fetched(3, 2, Some(99), None, Records::None) else {
         unreachable!("a fetch's answer")
     };
-    Response::Fetch(FetchResponse { snapshot: Some(snapshot), ..answer })
+    Response::Fetch(FetchResponse { snapshot: Some(snapshot), ..response })
 }
 
 fn piece(snapshot: SnapshotId, position: u64, bytes: usize, error: Option<ErrorCode>) -> Response {
@@ -68,40 +68,40 @@ fn piece(snapshot: SnapshotId, position: u64, bytes: usize, error: Option<ErrorC
 #[test]
 fn replicas_below_the_log_get_the_latest_snapshot() {
     let mut leader = leader();
-    let mut answer = |at, of| match leader.fetch(2, at, of) {
+    let mut respond = |at, of| match leader.fetch(2, at, of) {
         Some(Response::Fetch(response)) => (response.snapshot, response.diverging.map(|end| (end.epoch.0, end.end.0))),
         other => panic!("answered at once: {other:?}"),
     };
     let latest = (Some(id(30, 3)), None);
-    assert_eq!(answer(0, 0), latest, "an empty log");
-    assert_eq!(answer(12, 2), latest, "below the start");
-    assert_eq!(answer(20, 1), latest, "at the start, with another record before it");
-    assert_eq!(answer(33, 1), latest, "longer, but parted before the start");
-    assert_eq!(answer(20, 2), (None, None), "at the start");
-    assert_eq!(answer(33, 2), (None, Some((2, 25))), "parted behind the start");
+    assert_eq!(respond(0, 0), latest, "an empty log");
+    assert_eq!(respond(12, 2), latest, "below the start");
+    assert_eq!(respond(20, 1), latest, "at the start, with another record before it");
+    assert_eq!(respond(33, 1), latest, "longer, but parted before the start");
+    assert_eq!(respond(20, 2), (None, None), "at the start");
+    assert_eq!(respond(33, 2), (None, Some((2, 25))), "parted behind the start");
 }
 
 #[test]
 fn replicas_with_an_empty_log_get_a_snapshot() {
     let whole = log_from(0, &[(1, 0)], 40, &[snapshot(30, 1)]);
     let mut node = Node::start(1..=1, Some(election(1, 0, 0)), whole);
-    let Some(Response::Fetch(answer)) = node.fetch(9, 0, 0) else { panic!("answered at once") };
-    assert_eq!(answer.snapshot, Some(id(30, 1)));
-    let Some(Response::Fetch(answer)) = node.fetch(9, 10, 1) else { panic!("answered at once") };
-    assert_eq!(answer.snapshot, None, "who has a beginning gets the rest");
+    let Some(Response::Fetch(response)) = node.fetch(9, 0, 0) else { panic!("answered at once") };
+    assert_eq!(response.snapshot, Some(id(30, 1)));
+    let Some(Response::Fetch(response)) = node.fetch(9, 10, 1) else { panic!("answered at once") };
+    assert_eq!(response.snapshot, None, "who has a beginning gets the rest");
 }
 
 #[test]
 fn snapshots_are_sent_in_pieces_which_prove_life() {
     let mut leader = leader();
-    assert_eq!(ask_piece(&mut leader, id(30, 3), 0).piece, Piece::Read(60));
-    let rest = ask_piece(&mut leader, id(30, 3), 60);
+    assert_eq!(request_piece(&mut leader, id(30, 3), 0).piece, Piece::Read(60));
+    let rest = request_piece(&mut leader, id(30, 3), 60);
     assert_eq!((rest.size, rest.piece), (100, Piece::Read(40)));
     let error = |response: FetchSnapshotResponse| response.header.error;
-    assert_eq!(error(ask_piece(&mut leader, id(30, 3), 100)), Some(ErrorCode::PositionOutOfRange));
-    assert_eq!(error(ask_piece(&mut leader, id(30, 2), 0)), Some(ErrorCode::SnapshotNotFound));
+    assert_eq!(error(request_piece(&mut leader, id(30, 3), 100)), Some(ErrorCode::PositionOutOfRange));
+    assert_eq!(error(request_piece(&mut leader, id(30, 2), 0)), Some(ErrorCode::SnapshotNotFound));
     leader.wait(2_000);
-    ask_piece(&mut leader, id(30, 3), 0);
+    request_piece(&mut leader, id(30, 3), 0);
     leader.wait(2_000);
     assert_eq!(leader.role(), RoleName::Leader, "one other voter is a majority's worth");
 }
@@ -109,17 +109,17 @@ fn snapshots_are_sent_in_pieces_which_prove_life() {
 #[test]
 fn a_fetched_snapshot_replaces_the_followers_log() {
     let mut node = Node::follower(15, 10);
-    node.answer_fetch(sent_to(id(30, 3)));
+    node.respond_to_fetch(sent_to(id(30, 3)));
     let asked = |node: &Node| match &node.sent()[..] {
         [(NodeId(2), _, Request::FetchSnapshot(request))] => (request.snapshot, request.position),
         other => panic!("one piece is asked for: {other:?}"),
     };
     assert_eq!(asked(&node), (id(30, 3), 0));
-    node.answer_fetch(piece(id(30, 3), 0, 60, None));
+    node.respond_to_fetch(piece(id(30, 3), 0, 60, None));
     assert!(matches!(node.out[..], [Effect::StorePiece { position: 0, last: false, .. }]), "{:?}", node.out);
     node.step(Event::PieceStored { whole: None });
     assert_eq!(asked(&node), (id(30, 3), 60), "the next piece once the first is stored");
-    node.answer_fetch(piece(id(30, 3), 60, 40, None));
+    node.respond_to_fetch(piece(id(30, 3), 60, 40, None));
     assert!(matches!(node.out[..], [Effect::StorePiece { position: 60, last: true, .. }]), "{:?}", node.out);
     node.step(Event::PieceStored { whole: Some(snapshot(30, 3)) });
     assert_eq!(node.out[..2], [Effect::Reset { start: id(30, 3) }, Effect::Committed { offset: offset(30) }]);
@@ -133,16 +133,16 @@ fn a_fetched_snapshot_replaces_the_followers_log() {
 #[test]
 fn a_lost_snapshot_returns_the_follower_to_fetching() {
     let mut node = Node::follower(15, 10);
-    node.answer_fetch(sent_to(id(30, 3)));
-    node.answer_fetch(piece(id(30, 3), 0, 0, Some(ErrorCode::SnapshotNotFound)));
-    let asked = node.sent();
-    assert!(matches!(asked[..], [(NodeId(3), _, Request::Fetch(_))]), "the leader rests a while: {asked:?}");
+    node.respond_to_fetch(sent_to(id(30, 3)));
+    node.respond_to_fetch(piece(id(30, 3), 0, 0, Some(ErrorCode::SnapshotNotFound)));
+    let requested = node.sent();
+    assert!(matches!(requested[..], [(NodeId(3), _, Request::Fetch(_))]), "the leader rests a while: {requested:?}");
 }
 
 #[test]
 fn a_snapshot_below_committed_records_stops_the_node() {
     let mut node = Node::follower(20, 20);
-    node.answer_fetch(sent_to(id(20, 3)));
+    node.respond_to_fetch(sent_to(id(20, 3)));
     assert!(matches!(&node.out[..], [Effect::Fatal { .. }]), "{:?}", node.out);
 }
 

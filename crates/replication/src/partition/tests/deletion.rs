@@ -107,7 +107,7 @@ fn followers_reveal_their_ends_only_for_debugging() {
         follower.partition.plan_list_offsets(LeaderEpoch(1), ReadLimit::LogEnd, leader_only, ListOffsets::Latest)
     };
     assert_eq!(ask(true), Err(ErrorCode::NotLeaderOrFollower));
-    let end = OffsetAnswer { offset: Offset(4), timestamp: Timestamp::NONE, leader_epoch: LeaderEpoch(1) };
+    let end = ListedOffset { offset: Offset(4), timestamp: Timestamp::NONE, leader_epoch: LeaderEpoch(1) };
     assert_eq!(ask(false), Ok(ListOffsetsPlan::Answer(end)));
 }
 

@@ -193,11 +193,11 @@ fn joining_replicas_count_until_the_result_is_known() {
     // The result is unknown, so the request is repeated.
     story.took();
     let asked = |answer| Event::Altered { leader_epoch: LeaderEpoch(1), partition_epoch: PartitionEpoch(2), answer };
-    story.step(asked(AlterAnswer::Unknown)).wait(Duration::from_millis(50));
+    story.step(asked(AlterResponse::Unknown)).wait(Duration::from_millis(50));
     assert!(matches!(&story.took()[..], [Effect::AlterPartition(_)]));
     assert_eq!(story.view().high_watermark, Offset(0));
 
-    story.step(asked(AlterAnswer::NotDone));
+    story.step(asked(AlterResponse::NotDone));
     assert_eq!(story.isr(), (vec![1, 2], vec![1, 2]));
     assert_eq!(story.view().high_watermark, Offset(1));
 }
@@ -206,7 +206,7 @@ fn joining_replicas_count_until_the_result_is_known() {
 fn replicas_about_to_join_hold_the_high_watermark() {
     let mut story = Story::new(1, 1, 0, 0);
     story.metadata(1, 1, 2, &[1, 2]).fetch(2, 0).fetch(3, 0);
-    let refused = AlterAnswer::NotDone;
+    let refused = AlterResponse::NotDone;
     story.step(Event::Altered { leader_epoch: LeaderEpoch(1), partition_epoch: PartitionEpoch(2), answer: refused });
     story.produce().fetch(2, 1);
     assert_eq!(story.view().high_watermark, Offset(0), "3 is caught up though not in the ISR");
@@ -221,12 +221,12 @@ fn slow_replicas_count_until_they_left_the_isr() {
     story.fetch(2, 0).fetch(3, 0).produce();
     story.took();
     story.wait(LAG / 2).fetch(2, 1).wait(LAG / 2).wait(LAG / 2).fetch(2, 1);
-    let asked = story.took();
-    let Some(Effect::AlterPartition(alter)) = asked.last() else { panic!("no shrink: {asked:?}") };
+    let requested = story.took();
+    let Some(Effect::AlterPartition(alter)) = requested.last() else { panic!("no shrink: {requested:?}") };
     assert_eq!(alter.isr, [(NodeId(1), BrokerEpoch::NONE), (NodeId(2), BrokerEpoch(2))]);
     assert_eq!(story.isr(), (vec![1, 2, 3], vec![1, 2, 3]));
     assert_eq!(story.view().high_watermark, Offset(0));
-    let answer = AlterAnswer::Committed {
+    let answer = AlterResponse::Committed {
         leader: NodeId(1),
         leader_epoch: LeaderEpoch(1),
         partition_epoch: PartitionEpoch(2),
@@ -377,12 +377,12 @@ fn the_latest_offset_waits_for_the_epochs_start() {
         |story: &Story, what| story.partition.plan_list_offsets(LeaderEpoch(1), ReadLimit::HighWatermark, true, what);
     assert_eq!(ask(&story, ListOffsets::Latest), Err(ErrorCode::OffsetNotAvailable));
     let plan = ask(&story, ListOffsets::AtTimestamp(Timestamp(0))).unwrap();
-    let found = |offset| OffsetAnswer { offset, timestamp: Timestamp(1), leader_epoch: LeaderEpoch(0) };
+    let found = |offset| ListedOffset { offset, timestamp: Timestamp(1), leader_epoch: LeaderEpoch(0) };
     assert_eq!(plan.found(Some(found(Offset(3)))), Err(ErrorCode::OffsetNotAvailable));
     assert_eq!(plan.found(Some(found(Offset(1)))), Ok(found(Offset(1))));
-    assert_eq!(plan.found(None), Ok(OffsetAnswer::NONE));
+    assert_eq!(plan.found(None), Ok(ListedOffset::NONE));
     assert!(
-        matches!(ask(&story, ListOffsets::Earliest), Ok(ListOffsetsPlan::Answer(answer)) if answer.offset == Offset(0))
+        matches!(ask(&story, ListOffsets::Earliest), Ok(ListOffsetsPlan::Answer(response)) if response.offset == Offset(0))
     );
     story.fetch(2, 5).fetch(3, 5);
     let latest = ask(&story, ListOffsets::Latest).unwrap().found(None).unwrap();

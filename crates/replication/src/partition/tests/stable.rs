@@ -94,7 +94,7 @@ fn read_committed_ends_at_the_last_stable_offset() {
     assert_eq!(plan(&story, 2, false), (3, 2));
     let latest = |limit| {
         let plan = story.partition.plan_list_offsets(LeaderEpoch(1), limit, true, ListOffsets::Latest);
-        plan.and_then(|plan| plan.found(None)).map(|answer| answer.offset.0)
+        plan.and_then(|plan| plan.found(None)).map(|response| response.offset.0)
     };
     assert_eq!((latest(ReadLimit::LastStable), latest(ReadLimit::HighWatermark)), (Ok(2), Ok(3)));
 }

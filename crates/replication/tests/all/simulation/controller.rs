@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use protocol::{BrokerEpoch, LeaderEpoch, NodeId, PartitionEpoch};
-use replication::{AlterAnswer, AlterPartition, BrokerState, Brokers, PartitionState};
+use replication::{AlterPartition, AlterResponse, BrokerState, Brokers, PartitionState};
 
 pub struct Controller {
     /// All committed states, each with the brokers at that time. The nodes have read a prefix.
@@ -61,28 +61,33 @@ impl Controller {
         epoch
     }
 
-    pub fn alter_partition(&mut self, id: NodeId, broker_epoch: BrokerEpoch, request: &AlterPartition) -> AlterAnswer {
+    pub fn alter_partition(
+        &mut self,
+        id: NodeId,
+        broker_epoch: BrokerEpoch,
+        request: &AlterPartition,
+    ) -> AlterResponse {
         let (mut state, brokers) = self.current();
         if broker_epoch != brokers[&id].epoch {
-            return AlterAnswer::Unknown;
+            return AlterResponse::Unknown;
         }
         if request.leader_epoch != state.leader_epoch
             || request.partition_epoch != state.partition_epoch
             || state.leader != id
         {
-            return AlterAnswer::Superseded;
+            return AlterResponse::Superseded;
         }
         for (member, epoch) in &request.isr {
             let broker = &brokers[member];
             if broker.fenced || (!epoch.is_none() && *epoch != broker.epoch) {
-                return AlterAnswer::NotDone;
+                return AlterResponse::NotDone;
             }
         }
         state.isr = request.isr.iter().map(|(member, _)| *member).collect();
         assert!(state.isr.contains(&id));
         self.commit(state, brokers, None);
         let (state, _) = self.current();
-        AlterAnswer::Committed {
+        AlterResponse::Committed {
             leader: state.leader,
             leader_epoch: state.leader_epoch,
             partition_epoch: state.partition_epoch,

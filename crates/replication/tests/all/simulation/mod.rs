@@ -12,7 +12,7 @@ use std::time::Duration;
 
 use proptest::prelude::*;
 use protocol::{Monotonic, NodeId, Now, Offset, Timestamp};
-use replication::{AlterAnswer, Effect, Event, FetchFrom, FetchPlan, Fetched, Fired, FollowerFetch, Role, Token};
+use replication::{AlterResponse, Effect, Event, FetchFrom, FetchPlan, Fetched, Fired, FollowerFetch, Role, Token};
 
 use controller::Controller;
 use node::{Batch, Node, Request};
@@ -80,11 +80,11 @@ impl Simulation {
             0..=14 => self.produce(index, action.arg),
             15..=34 => self.complete(index),
             35..=49 => self.fetch_arrives(index),
-            50..=64 => self.answer_arrives(index),
+            50..=64 => self.response_arrives(index),
             65..=67 => self.nodes[index].exchange = None,
             68..=76 => self.metadata_arrives(index),
             77..=82 => self.alter_arrives(index),
-            83..=86 => self.alter_answer_arrives(index, action.arg.is_multiple_of(4)),
+            83..=86 => self.alter_response_arrives(index, action.arg.is_multiple_of(4)),
             87..=90 => {
                 self.now = self.now + LAG_TIME_MAX / (1 + u32::from(action.arg % 8));
                 for node in 0..3 {
@@ -211,15 +211,15 @@ impl Simulation {
         self.nodes[index].exchange = event.map(|(event, batches)| Request { event, batches });
     }
 
-    fn answer_arrives(&mut self, index: usize) {
+    fn response_arrives(&mut self, index: usize) {
         let node = &mut self.nodes[index];
         if !node.is_alive() {
             return;
         }
-        let Some(answer) = node.exchange.take() else { return };
+        let Some(response) = node.exchange.take() else { return };
         let queued = node.disk.len();
-        let all: Vec<Batch> = answer.batches;
-        self.step(index, answer.event);
+        let all: Vec<Batch> = response.batches;
+        self.step(index, response.event);
         let appended = self.nodes[index].disk.iter().skip(queued).find_map(|effect| match effect {
             Effect::Append { batches, .. } => Some(*batches),
             _ => None,
@@ -244,18 +244,18 @@ impl Simulation {
         let node = &mut self.nodes[index];
         let id = node.id;
         let broker_epoch = node.broker_epoch;
-        if let Some((request, answer @ None)) = &mut node.alter {
-            *answer = Some(self.controller.alter_partition(id, broker_epoch, request));
+        if let Some((request, response @ None)) = &mut node.alter {
+            *response = Some(self.controller.alter_partition(id, broker_epoch, request));
         }
     }
 
-    fn alter_answer_arrives(&mut self, index: usize, lost: bool) {
+    fn alter_response_arrives(&mut self, index: usize, lost: bool) {
         let node = &mut self.nodes[index];
         if !node.is_alive() || !matches!(node.alter, Some((_, Some(_)))) {
             return;
         }
         let Some((request, Some(answer))) = node.alter.take() else { return };
-        let answer = if lost { AlterAnswer::Unknown } else { answer };
+        let answer = if lost { AlterResponse::Unknown } else { answer };
         let leader_epoch = request.leader_epoch;
         let partition_epoch = request.partition_epoch;
         self.step(index, Event::Altered { leader_epoch, partition_epoch, answer });
@@ -390,9 +390,9 @@ impl Simulation {
                     self.step(index, Event::Tick);
                 }
                 self.alter_arrives(index);
-                self.alter_answer_arrives(index, false);
+                self.alter_response_arrives(index, false);
                 self.fetch_arrives(index);
-                self.answer_arrives(index);
+                self.response_arrives(index);
                 self.judge()?;
             }
             if round == 30 {

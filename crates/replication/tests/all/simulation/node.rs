@@ -6,7 +6,8 @@ use std::sync::Arc;
 use log::{LeaderEpochCache, OpenTransactions};
 use protocol::{BrokerEpoch, LeaderEpoch, Monotonic, NodeId, Now, Offset};
 use replication::{
-    AlterAnswer, AlterPartition, BatchFacts, Effect, Effects, Event, LogFacts, Partition, PartitionConfig, Token, View,
+    AlterPartition, AlterResponse, BatchFacts, Effect, Effects, Event, LogFacts, Partition, PartitionConfig, Token,
+    View,
 };
 
 use super::LAG_TIME_MAX;
@@ -56,7 +57,7 @@ pub struct Node {
     /// The fetch in flight, with its response.
     pub exchange: Option<Request>,
     /// The AlterPartition in flight, with the response once the controller has handled it.
-    pub alter: Option<(AlterPartition, Option<AlterAnswer>)>,
+    pub alter: Option<(AlterPartition, Option<AlterResponse>)>,
 }
 
 impl Node {

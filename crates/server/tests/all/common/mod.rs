@@ -54,12 +54,12 @@ impl Program {
 
     /// Reads the output until the program says how to connect, and returns it.
     pub fn until_ready(&mut self) -> String {
-        let mut said = String::new();
-        while !said.contains("connect with") {
-            let read = self.out.read_line(&mut said).expect("text");
-            assert!(read > 0, "it ended: {said}{}", self.errors());
+        let mut reported = String::new();
+        while !reported.contains("connect with") {
+            let read = self.out.read_line(&mut reported).expect("text");
+            assert!(read > 0, "it ended: {reported}{}", self.errors());
         }
-        said
+        reported
     }
 
     fn errors(&mut self) -> String {

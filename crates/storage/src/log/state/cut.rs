@@ -25,22 +25,22 @@ pub(crate) enum CutStep {
     /// that none can describe offsets that are appended after the cut. A log that is emptied loses all of them: if a
     /// crash restores its old batches, no snapshot describes their producers wrongly.
     Disown(usize),
-    /// The directory is being synced.
+    /// The directory is being fsynced.
     Disowned,
     /// The last segment's file is being renamed.
     Rename,
-    /// The directory is being synced.
+    /// The directory is being fsynced.
     Unname,
     /// The files of the removed segment are being removed, with this many left.
     Sweep(usize),
     /// The batch at the cut is being searched, in the bytes from a position that begins a batch. `newest` is the newest
     /// batch before it so far.
     Find { position: u64, rest: Chunks, newest: Option<TimeEntry> },
-    /// The segment is being cut and synced, with this many operations left. The log then ends at `end`.
+    /// The segment is being cut and fsynced, with this many operations left. The log then ends at `end`.
     Shorten { left: u32, position: u64, end: Offset, newest: Option<TimeEntry> },
     /// The first file of a log that was emptied is being created.
     Make,
-    /// The directory is being synced.
+    /// The directory is being fsynced.
     Name,
     /// The leader epochs of a log that is emptied are being removed. This happens before its last segment is removed,
     /// so that an empty log never has old epochs.
@@ -75,7 +75,7 @@ impl Cut {
 
 #[derive(Debug, Default)]
 pub(crate) struct Cuts {
-    pub asked: VecDeque<(Goal, Option<Ticket>)>,
+    pub queued: VecDeque<(Goal, Option<Ticket>)>,
     pub current: Option<Cut>,
     /// The number of cuts since the log was opened.
     pub done: u64,
@@ -86,7 +86,7 @@ pub(crate) struct Cuts {
 impl Cuts {
     /// Whether a cut is requested or under way. Appends are then refused.
     pub(crate) fn any(&self) -> bool {
-        self.current.is_some() || !self.asked.is_empty()
+        self.current.is_some() || !self.queued.is_empty()
     }
 
     /// Whether a cut is changing files.
@@ -96,7 +96,7 @@ impl Cuts {
 
     /// The offset up to which the log can be read.
     pub(crate) fn readable(&self) -> Result<Offset, LogError> {
-        let goals = self.current.iter().map(|cut| cut.goal).chain(self.asked.iter().map(|asked| asked.0));
+        let goals = self.current.iter().map(|cut| cut.goal).chain(self.queued.iter().map(|requested| requested.0));
         goals
             .map(|goal| match goal {
                 Goal::Truncate(to) => Ok(to),
@@ -107,7 +107,7 @@ impl Cuts {
     }
 
     pub(crate) fn clear(&mut self) -> Vec<Ticket> {
-        let asked = self.asked.drain(..).filter_map(|asked| asked.1);
-        self.current.take().and_then(|cut| cut.ticket).into_iter().chain(asked).collect()
+        let requested = self.queued.drain(..).filter_map(|requested| requested.1);
+        self.current.take().and_then(|cut| cut.ticket).into_iter().chain(requested).collect()
     }
 }

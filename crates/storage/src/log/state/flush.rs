@@ -23,7 +23,7 @@ pub(crate) struct Flush {
     pub target: Offset,
     /// The request to close the log. This flush writes all indexes.
     pub seal: Option<Ticket>,
-    pub asked: Vec<FlushRequest>,
+    pub queued: Vec<FlushRequest>,
     /// Segments whose bytes, names or indexes this flush makes durable.
     pub segments: Vec<SegmentId>,
     pub indexes: BTreeMap<(SegmentId, Kind), Option<OpenFile>>,
@@ -33,9 +33,9 @@ pub(crate) struct Flush {
     pub under_way: usize,
     /// The version of the leader epochs that must be on disk.
     pub epochs: u64,
-    /// Whether the directory is being synced or has been.
+    /// Whether the directory is being fsynced or has been.
     pub naming: bool,
-    /// Whether the rest of a partial write was submitted after the syncs. The requests then need another flush.
+    /// Whether the rest of a partial write was submitted after the fsyncs. The requests then need another flush.
     pub outrun: bool,
     pub failed: Option<DiskError>,
 }
@@ -45,13 +45,13 @@ pub(crate) struct Flushes {
     /// The highest offset for which a flush was requested.
     pub requested: Offset,
     pub current: Option<Flush>,
-    pub asked: Vec<FlushRequest>,
+    pub queued: Vec<FlushRequest>,
     pub seal: Option<Ticket>,
 }
 
 impl Flushes {
     pub(crate) const fn new(end: Offset) -> Self {
-        Self { requested: end, current: None, asked: Vec::new(), seal: None }
+        Self { requested: end, current: None, queued: Vec::new(), seal: None }
     }
 
     pub(crate) const fn requested(&self) -> Offset {
@@ -65,15 +65,15 @@ impl Flushes {
     /// Adapts the requests to a log that now ends at `end`.
     pub(crate) fn cut(&mut self, end: Offset) {
         self.requested = end;
-        for asked in &mut self.asked {
-            asked.target = asked.target.min(end);
+        for requested in &mut self.queued {
+            requested.target = requested.target.min(end);
         }
     }
 
     pub(crate) fn clear(&mut self) -> Vec<Ticket> {
         let current = self.current.take();
         let seal = self.seal.take().into_iter().chain(current.iter().filter_map(|flush| flush.seal));
-        let running = current.iter().flat_map(|flush| flush.asked.iter());
-        running.chain(&self.asked).filter_map(|asked| asked.ticket).chain(seal).collect()
+        let running = current.iter().flat_map(|flush| flush.queued.iter());
+        running.chain(&self.queued).filter_map(|requested| requested.ticket).chain(seal).collect()
     }
 }

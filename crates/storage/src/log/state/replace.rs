@@ -31,7 +31,7 @@ pub(crate) struct Replacement {
 
 #[derive(Debug, Default)]
 pub(crate) struct Replacements {
-    pub asked: VecDeque<(Box<CleanedSegment>, Ticket)>,
+    pub queued: VecDeque<(Box<CleanedSegment>, Ticket)>,
     pub current: Option<Replacement>,
 }
 
@@ -41,7 +41,7 @@ impl Replacements {
     }
 
     pub(crate) fn clear(&mut self) -> Vec<Ticket> {
-        let asked = self.asked.drain(..).map(|asked| asked.1);
-        self.current.take().map(|current| current.ticket).into_iter().chain(asked).collect()
+        let requested = self.queued.drain(..).map(|requested| requested.1);
+        self.current.take().map(|current| current.ticket).into_iter().chain(requested).collect()
     }
 }

@@ -8,11 +8,11 @@ use crate::names::CutName;
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) enum TrimStep {
-    /// The directory is being synced, so that the first remaining segment and its snapshot are durable.
+    /// The directory is being fsynced, so that the first remaining segment and its snapshot are durable.
     Before,
     /// The log's file is being renamed.
     Rename,
-    /// The directory is being synced.
+    /// The directory is being fsynced.
     Name,
     /// The other files of the segment are being renamed, with this many left.
     Beside(usize),

@@ -1,8 +1,8 @@
 //! A disk in memory that can lose its process or its power at any point.
 //!
 //! Operations wait until the test lets one happen. Operations on one file keep their order, all others happen in any
-//! order. After a power loss a file has its synced content; each other page is old, new or torn, and its length is
-//! anything in between. Each change of a name that was not synced has happened or not.
+//! order. After a power loss a file has its fsynced content; each other page is old, new or torn, and its length is
+//! anything in between. Each change of a name that was not fsynced has happened or not.
 
 use std::any::Any;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
@@ -79,7 +79,7 @@ impl File {
     }
 }
 
-/// A change of a name that is not synced yet.
+/// A change of a name that is not fsynced yet.
 #[derive(Clone, Debug)]
 enum Change {
     Make(String, u64),
@@ -128,13 +128,13 @@ struct State {
     waiting: VecDeque<Waiting>,
     /// How many bytes appends may still write; `None` for no limit.
     space: Option<u64>,
-    /// The number of syncs until one fails; `None` for never.
+    /// The number of fsyncs until one fails; `None` for never.
     sync_fails: Option<u64>,
     /// One of so many writes is partial.
     short: Option<u64>,
     writes: u64,
     ops: u64,
-    /// The number of file syncs so far.
+    /// The number of file fsyncs so far.
     syncs: u64,
 }
 
@@ -203,7 +203,7 @@ impl MemDisk {
         self.0.lock().unwrap().short = every;
     }
 
-    /// Lets `n` syncs succeed and the next one fail with EIO.
+    /// Lets `n` fsyncs succeed and the next one fail with EIO.
     pub fn fail_sync(&self, n: u64) {
         self.0.lock().unwrap().sync_fails = Some(n);
     }
@@ -239,7 +239,7 @@ impl MemDisk {
         self.0.lock().unwrap().names.keys().cloned().collect()
     }
 
-    /// The number of files that were synced.
+    /// The number of files that were fsynced.
     #[allow(dead_code, reason = "each test binary has its own copy")]
     pub fn syncs(&self) -> u64 {
         self.0.lock().unwrap().syncs

@@ -52,9 +52,9 @@ pub fn told(log: &storage::Log) -> Transactions {
 /// The aborted transactions that a log reports to a reader of `range`, and those with records or their marker there.
 pub fn overlapping(log: &storage::Log, range: Range<i64>) -> (Vec<Aborted>, Vec<Aborted>) {
     let overlap = log.aborted().overlapping(Offset(range.start)..Offset(range.end));
-    let told = overlap.map(|it| (it.producer, it.first.0, it.last.0)).collect();
+    let reported = overlap.map(|it| (it.producer, it.first.0, it.last.0)).collect();
     let all = self::told(log).aborted.into_iter();
-    (told, all.filter(|(_, first, last)| *first < range.end && *last >= range.start).collect())
+    (reported, all.filter(|(_, first, last)| *first < range.end && *last >= range.start).collect())
 }
 
 /// A batch in a transaction of one of a few producers, the end of a transaction, or a batch without one.

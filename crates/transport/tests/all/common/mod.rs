@@ -13,7 +13,7 @@ use protocol::messages::{MetadataRequest, MetadataResponse};
 use protocol::{ApiKey, Encoder, Message, Str};
 use runtime::{Address, Chunks, Connection, Env};
 use tokio::sync::oneshot;
-use transport::server::{Answer, RequestContext, RequestFrame, Server, ServerConfig, Service, serve};
+use transport::server::{RequestContext, RequestFrame, Server, ServerConfig, Service, ServiceResponse, serve};
 use transport::{ApiRanges, FrameDecoder, RequestHeader};
 use world::{End, World};
 
@@ -67,8 +67,8 @@ macro_rules! both_arms {
 /// A service that is a closure.
 pub struct Fake<F>(pub F);
 
-impl<F: Fn(RequestContext, RequestFrame) -> Answer + Send + Sync + 'static> Service for Fake<F> {
-    fn call(&self, context: RequestContext, request: RequestFrame) -> Answer {
+impl<F: Fn(RequestContext, RequestFrame) -> ServiceResponse + Send + Sync + 'static> Service for Fake<F> {
+    fn call(&self, context: RequestContext, request: RequestFrame) -> ServiceResponse {
         (self.0)(context, request)
     }
 }
@@ -86,7 +86,7 @@ pub fn here(env: &Env) -> Address {
 pub async fn start(
     env: &Env,
     configure: impl FnOnce(&mut ServerConfig),
-    service: impl Fn(RequestContext, RequestFrame) -> Answer + Send + Sync + 'static,
+    service: impl Fn(RequestContext, RequestFrame) -> ServiceResponse + Send + Sync + 'static,
 ) -> Server {
     let listener = env.listen(here(env)).await.unwrap();
     let mut config = ServerConfig::new("PLAINTEXT", ApiRanges::stable());
@@ -111,10 +111,10 @@ pub fn told(topic: Str) -> MetadataResponse {
     MetadataResponse { topics: vec![topic], ..Default::default() }
 }
 
-/// Answers a Metadata request with the topic that it asks for.
-pub fn echo(context: RequestContext, request: RequestFrame) -> Answer {
+/// Responds to a Metadata request with the topic that it asks for.
+pub fn echo(context: RequestContext, request: RequestFrame) -> ServiceResponse {
     let topic = asked(&request, context.api_version);
-    context.answer(&told(topic))
+    context.respond(&told(topic))
 }
 
 /// A peer that sends raw bytes.
@@ -193,7 +193,7 @@ pub fn parsed(frame: &Chunks) -> (RequestHeader, Chunks) {
     (header, frame.slice(end, frame.len()))
 }
 
-/// Lets tests hold back answers, by topic.
+/// Lets tests hold back responses, by topic.
 #[derive(Clone, Default)]
 pub struct Gates(Arc<Mutex<Vec<Gate>>>);
 
@@ -224,12 +224,12 @@ impl Gates {
         gate.1.take().unwrap().send(()).ok();
     }
 
-    pub fn service(&self) -> impl Fn(RequestContext, RequestFrame) -> Answer + Send + Sync + 'static + use<> {
+    pub fn service(&self) -> impl Fn(RequestContext, RequestFrame) -> ServiceResponse + Send + Sync + 'static + use<> {
         let gates = self.clone();
         move |context, request| {
             let topic = asked(&request, context.api_version);
             let gate = gates.wait(&topic);
-            Answer::later(async move {
+            ServiceResponse::later(async move {
                 gate.await.ok();
                 context.reply(&told(topic))
             })

@@ -19,7 +19,7 @@ use crate::conformance::arm::{read_exactly, text};
 pub const ECHO: &str = "e";
 /// Sends a byte every 20 ms.
 pub const TICK: &str = "t";
-/// Writes a file without a sync, and then sends one byte.
+/// Writes a file without an fsync, and then sends one byte.
 pub const WRITE: &str = "w";
 /// Panics in a task.
 pub const PANIC: &str = "p";

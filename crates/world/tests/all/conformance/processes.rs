@@ -54,8 +54,8 @@ with_a_peer! {
         let mut during = peer.told(ECHO).await;
         during.writer.write_chunks(text("new")).await.unwrap();
         for connection in [&mut before, &mut during] {
-            let answer = peer.env.timeout(300 * MS, connection.reader.read(&mut VecDeque::new(), 1)).await;
-            assert!(answer.is_err(), "{answer:?}");
+            let response = peer.env.timeout(300 * MS, connection.reader.read(&mut VecDeque::new(), 1)).await;
+            assert!(response.is_err(), "{response:?}");
         }
         peer.go_on();
         assert_eq!(read_exactly(&mut before.reader, 3).await, b"old");

@@ -292,7 +292,7 @@ both! {
         let (client, mut server) = arm.pair().await;
         drop(client);
         assert_eq!(read_to_end(&mut server.reader).await, b"");
-        // The first write succeeds. Only its answer shows that the other end is gone.
+        // The first write succeeds. Only its response shows that the other end is gone.
         server.writer.write_chunks(text("x")).await.unwrap();
         let error = loop {
             arm.settle().await;

@@ -100,7 +100,7 @@ both! {
         assert!(arm.world.is_none() || arm.a.now().mono == start + MS * 20);
     }
 
-    async fn a_time_out_drops_its_future(arm) {
+    async fn a_timeout_drops_its_future(arm) {
         let dropped = counter();
         let guard = Counts(Arc::clone(&dropped));
         let outcome = arm.a.timeout(MS, async move {

@@ -2,7 +2,7 @@
 //!
 //! Making namespaces needs a privilege such as that of root. Without it the `os` test reports on standard error that it
 //! was skipped and why, and [`skipped`] counts it. Both sides run with fewer retransmissions than the defaults, so that
-//! a time-out takes only seconds: [`RETRIES`], [`SYN_RETRIES`], [`BACKLOG`].
+//! a timeout takes only seconds: [`RETRIES`], [`SYN_RETRIES`], [`BACKLOG`].
 //!
 //! A socket belongs to the namespace of the thread that makes it. So everything that `b` opens is opened by a task of
 //! the runtime of `b`.
@@ -78,22 +78,22 @@ impl Wire {
     }
 
     pub async fn listen(&self) -> Doorman {
-        let (tell, mut told) = inbox(1);
-        let (ask, mut asked) = inbox::<()>(1);
+        let (tell, mut reported) = inbox(1);
+        let (ask, mut requested) = inbox::<()>(1);
         let (post, accepted) = inbox(1);
         let env = self.b.clone();
         let at = Address::new(self.b_host, 0);
         self.b.spawn_detached("doorman", async move {
             let mut listener = env.listen(at).await.expect("a free port");
             tell.post(listener.local().port);
-            while asked.recv().await.is_some() {
+            while requested.recv().await.is_some() {
                 let Ok(connection) = listener.accept().await else { return };
                 if post.send(connection).await.is_err() {
                     return;
                 }
             }
         });
-        let port = told.recv().await.expect("the doorman listens");
+        let port = reported.recv().await.expect("the doorman listens");
         Doorman { address: Address::new(self.b_host, port), ask, accepted }
     }
 

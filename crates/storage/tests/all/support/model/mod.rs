@@ -15,7 +15,7 @@ use super::oracle::{Seen, longest_prefix};
 use super::{NOW, Random, batch, producers, transactions};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Asked {
+enum Requested {
     Append { base: i64 },
     Flush { end: i64 },
     Truncate { to: i64 },
@@ -51,7 +51,7 @@ pub struct Model {
     /// The log has reported everything below as durable.
     synced: i64,
     epoch: i32,
-    asked: BTreeMap<Ticket, Asked>,
+    asked: BTreeMap<Ticket, Requested>,
     /// The recovery point in the checkpoint file, or either of two during a write.
     checkpoint: (i64, Option<i64>),
     pub crashes: u64,
@@ -111,8 +111,8 @@ impl Model {
         self.batches.last().map_or(self.first, |last| last.last + 1)
     }
 
-    fn cut_asked(&self) -> bool {
-        self.asked.values().any(|asked| matches!(asked, Asked::Truncate { .. } | Asked::Reset { .. }))
+    fn cut_requested(&self) -> bool {
+        self.asked.values().any(|requested| matches!(requested, Requested::Truncate { .. } | Requested::Reset { .. }))
     }
 
     /// Performs a random action of the owner or the disk.
@@ -168,36 +168,36 @@ impl Model {
         match result {
             Ok(assigned) => {
                 assert_eq!((assigned.base.0, assigned.end.0), (self.end(), base));
-                self.asked.insert(assigned.ticket.expect("batches were given"), Asked::Append { base: self.end() });
+                self.asked.insert(assigned.ticket.expect("batches were given"), Requested::Append { base: self.end() });
                 self.batches.extend(seen);
                 self.epoch = epoch;
             }
             Err(AppendError::TooLarge { bytes, .. }) => assert!(bytes > self.config.segment_bytes),
-            Err(AppendError::Log(LogError::Busy(_))) => assert!(self.cut_asked() || !self.ghosts.is_empty()),
+            Err(AppendError::Log(LogError::Busy(_))) => assert!(self.cut_requested() || !self.ghosts.is_empty()),
             Err(other) => panic!("append: {other}"),
         }
     }
 
     fn flush(&mut self) {
         let ticket = self.driver.log.flush();
-        self.asked.insert(ticket, Asked::Flush { end: self.end() });
+        self.asked.insert(ticket, Requested::Flush { end: self.end() });
     }
 
     fn truncate(&mut self, random: &mut Random) {
         let to = (self.end() + 1 - random.below(20) as i64).max(self.start);
         let ticket = self.driver.log.truncate(Offset(to));
-        self.asked.insert(ticket, Asked::Truncate { to });
+        self.asked.insert(ticket, Requested::Truncate { to });
     }
 
     fn reset(&mut self, random: &mut Random) {
         let start = (self.end() + random.below(20) as i64 - 9).max(0);
         let ticket = self.driver.log.reset(Offset(start));
-        self.asked.insert(ticket, Asked::Reset { start });
+        self.asked.insert(ticket, Requested::Reset { start });
     }
 
     /// Raises the log's start and removes the segments below.
     fn trim(&mut self, random: &mut Random) {
-        if self.cut_asked() || !self.ghosts.is_empty() {
+        if self.cut_requested() || !self.ghosts.is_empty() {
             return;
         }
         let to = self.start + random.below((self.completed - self.start + 1) as u64) as i64;
@@ -210,7 +210,7 @@ impl Model {
 
     /// Lookups by time give the same results as a scan of all batches.
     fn seek(&self, random: &mut Random) {
-        if self.cut_asked() || !self.ghosts.is_empty() {
+        if self.cut_requested() || !self.ghosts.is_empty() {
             return;
         }
         let time = NOW.0 - 510 + random.below(1020) as i64;
@@ -237,7 +237,7 @@ impl Model {
 
     /// Handles the removal of segments below the log's start.
     fn first_segment_moved(&mut self) {
-        if self.cut_asked() || !self.ghosts.is_empty() {
+        if self.cut_requested() || !self.ghosts.is_empty() {
             return;
         }
         let first = self.driver.log.first_segment().0;
@@ -252,12 +252,12 @@ impl Model {
     }
 
     fn assign_epoch(&mut self) {
-        if self.cut_asked() || self.driver.log.available().is_err() {
+        if self.cut_requested() || self.driver.log.available().is_err() {
             return;
         }
         self.epoch += 1;
         let ticket = self.driver.log.assign_epoch(LeaderEpoch(self.epoch));
-        self.asked.insert(ticket, Asked::Epoch(self.epoch));
+        self.asked.insert(ticket, Requested::Epoch(self.epoch));
     }
 
     fn checkpoint(&mut self, random: &mut Random) {
@@ -279,14 +279,14 @@ impl Model {
     /// A read returns what was appended.
     fn read(&mut self, random: &mut Random) {
         self.events();
-        if self.cut_asked() || !self.ghosts.is_empty() {
+        if self.cut_requested() || !self.ghosts.is_empty() {
             return;
         }
         let log_end = self.driver.log.log_end_offset().0;
         let from = self.start + random.below((log_end - self.start + 2) as u64) as i64;
         let upper = from + random.below(30) as i64;
-        let (told, expected) = transactions::overlapping(&self.driver.log, from..upper);
-        assert_eq!(told, expected, "aborted transactions for {from}..{upper}");
+        let (reported, expected) = transactions::overlapping(&self.driver.log, from..upper);
+        assert_eq!(reported, expected, "aborted transactions for {from}..{upper}");
         let bytes = random.below(800);
         let min_one = random.chance(2);
         let outcome = self.driver.read(random, Offset(from), Offset(upper), bytes, min_one);
@@ -334,7 +334,7 @@ impl Model {
         for event in self.driver.take_events() {
             match event {
                 LogEvent::Appended { ticket, base, end, batches } => {
-                    assert_eq!(self.asked.remove(&ticket), Some(Asked::Append { base: base.0 }));
+                    assert_eq!(self.asked.remove(&ticket), Some(Requested::Append { base: base.0 }));
                     assert_eq!(base.0, self.completed, "appends complete in order");
                     assert_eq!(batches.last().map(|last| last.end()), Some(end));
                     self.completed = end.0;
@@ -348,19 +348,19 @@ impl Model {
                 }
                 LogEvent::Flushed { tickets, end } => {
                     for ticket in tickets {
-                        let Some(Asked::Flush { end: asked }) = self.asked.remove(&ticket) else {
+                        let Some(Requested::Flush { end: requested }) = self.asked.remove(&ticket) else {
                             panic!("a flush that nobody asked for")
                         };
-                        assert!(end.0 >= asked, "flushed below {end}, asked for {asked}");
+                        assert!(end.0 >= requested, "flushed below {end}, asked for {requested}");
                     }
                     self.synced = self.synced.max(end.0);
                 }
                 LogEvent::Truncated { ticket, end, .. } => self.truncated(ticket, end.0),
                 LogEvent::EpochStored { ticket, epoch, .. } => {
-                    assert_eq!(self.asked.remove(&ticket), Some(Asked::Epoch(epoch.0)));
+                    assert_eq!(self.asked.remove(&ticket), Some(Requested::Epoch(epoch.0)));
                 }
                 LogEvent::Failed { ticket, error } => self.failed(ticket, &error),
-                LogEvent::Closed { ticket } => assert_eq!(self.asked.remove(&ticket), Some(Asked::Close)),
+                LogEvent::Closed { ticket } => assert_eq!(self.asked.remove(&ticket), Some(Requested::Close)),
                 LogEvent::Read { .. } => panic!("a read that nobody waits for"),
                 LogEvent::Trimmed { files } => {
                     // The log may be removing more segments by now.
@@ -380,13 +380,13 @@ impl Model {
         // Segments may have been removed just before the cut that ended now.
         self.first_segment_moved();
         // A cut that has ended may have delayed this check above.
-        if !self.cut_asked() && self.ghosts.is_empty() {
+        if !self.cut_requested() && self.ghosts.is_empty() {
             self.first_segment_moved();
         }
         if self.asked.is_empty() && self.ghosts.is_empty() {
             assert_eq!(self.driver.log.next_offset().0, self.end());
         }
-        if !self.cut_asked() {
+        if !self.cut_requested() {
             // This also holds while a failed append is still to be cut off.
             self.producers_are_known();
             self.transactions_are_known();
@@ -396,7 +396,7 @@ impl Model {
 
     /// This does not hold during a cut that the log has not reported yet.
     fn below_the_recovery_point_all_is_durable(&self) {
-        if self.cut_asked() || !self.ghosts.is_empty() {
+        if self.cut_requested() || !self.ghosts.is_empty() {
             return;
         }
         let log = &self.driver.log;
@@ -419,31 +419,31 @@ impl Model {
         self.failures += 1;
         let full = matches!(error, LogError::Disk(error) if error.is_full());
         match self.asked.remove(&ticket).expect("a ticket comes once") {
-            Asked::Append { base } => {
+            Requested::Append { base } => {
                 assert!(full, "{error}");
                 let kept = self.batches.partition_point(|batch| batch.base < base);
                 let gone = self.batches.split_off(kept);
                 self.ghosts.splice(0..0, gone);
                 self.flushes_end_at(base);
             }
-            Asked::Flush { .. } | Asked::Epoch(_) | Asked::Close => {
+            Requested::Flush { .. } | Requested::Epoch(_) | Requested::Close => {
                 assert!(full || matches!(error, LogError::Busy(_)), "{error}");
             }
-            Asked::Truncate { .. } | Asked::Reset { .. } => panic!("a cut failed: {error}"),
+            Requested::Truncate { .. } | Requested::Reset { .. } => panic!("a cut failed: {error}"),
         }
     }
 
     fn truncated(&mut self, ticket: Option<Ticket>, end: i64) {
         let expected = match ticket.map(|ticket| self.asked.remove(&ticket).expect("a ticket comes once")) {
             None => self.completed,
-            Some(Asked::Truncate { to }) if to < self.first => self.begin_at(to),
-            Some(Asked::Truncate { to }) => {
+            Some(Requested::Truncate { to }) if to < self.first => self.begin_at(to),
+            Some(Requested::Truncate { to }) => {
                 assert!(self.ghosts.is_empty(), "the log is put in order first");
                 assert_eq!(self.completed, self.end(), "appends complete before a cut");
                 let held = self.batches.iter().find(|batch| (batch.base..=batch.last).contains(&to));
                 held.map_or_else(|| to.min(self.end()), |batch| batch.base)
             }
-            Some(Asked::Reset { start }) => self.begin_at(start),
+            Some(Requested::Reset { start }) => self.begin_at(start),
             Some(other) => panic!("{other:?} ended with a truncation"),
         };
         assert_eq!(end, expected);
@@ -458,9 +458,9 @@ impl Model {
 
     /// Batches that were removed need not be flushed.
     fn flushes_end_at(&mut self, end: i64) {
-        for asked in self.asked.values_mut() {
-            if let Asked::Flush { end: asked } = asked {
-                *asked = end.min(*asked);
+        for requested in self.asked.values_mut() {
+            if let Requested::Flush { end: requested } = requested {
+                *requested = end.min(*requested);
             }
         }
     }

@@ -23,7 +23,7 @@ impl Model {
         self.driver.settle(random);
         self.events();
         let ticket = self.driver.log.close();
-        self.asked.insert(ticket, Asked::Close);
+        self.asked.insert(ticket, Requested::Close);
         self.driver.settle(random);
         self.events();
         assert!(self.asked.is_empty(), "everything is answered: {:?}", self.asked);
@@ -79,13 +79,13 @@ impl Model {
         let mut floor = self.synced;
         let mut begun_anew = false;
         let mut begins_anew = false;
-        for asked in self.asked.values() {
-            match asked {
-                Asked::Truncate { to } if *to >= self.first => {
+        for requested in self.asked.values() {
+            match requested {
+                Requested::Truncate { to } if *to >= self.first => {
                     let held = self.batches.iter().find(|batch| (batch.base..=batch.last).contains(to));
                     floor = floor.min(held.map_or(*to, |batch| batch.base));
                 }
-                Asked::Truncate { to: start } | Asked::Reset { start } => {
+                Requested::Truncate { to: start } | Requested::Reset { start } => {
                     floor = 0;
                     begins_anew = true;
                     begun_anew |= (first, end) == (*start, *start) || (first, end) == (0, 0);

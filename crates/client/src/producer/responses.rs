@@ -32,7 +32,7 @@ impl Sender {
                     self.finish(sent, &outcome);
                 }
             }
-            Ok(Produced::Answered(response)) => {
+            Ok(Produced::Response(response)) => {
                 let endpoints: BTreeMap<NodeId, _> = response
                     .node_endpoints
                     .iter()
@@ -41,11 +41,11 @@ impl Sender {
                 // A request by name may have reached a newer topic of that name.
                 let by_name = response.responses.iter().any(|topic| topic.topic_id.is_zero());
                 for mut sent in batches {
-                    let answer = answer(&response, &sent);
+                    let entry = partition_response(&response, &sent);
                     if by_name {
                         sent.topic_id = Uuid::ZERO;
                     }
-                    self.judge(sent, answer, &endpoints);
+                    self.judge(sent, entry, &endpoints);
                 }
             }
             Err(error) => {
@@ -60,26 +60,26 @@ impl Sender {
         }
     }
 
-    /// Handles the answer for one batch, or its absence from the response.
+    /// Handles the response for one batch, or its absence from the response.
     fn judge(
         &mut self,
         mut sent: Sent,
-        answer: Option<&PartitionProduceResponse>,
+        response: Option<&PartitionProduceResponse>,
         endpoints: &BTreeMap<NodeId, runtime::Address>,
     ) {
-        let Some(answer) = answer else {
+        let Some(response) = response else {
             sent.batch.maybe_written = true;
             sent.batch.last_error = Some(SendError::Code(ErrorCode::UnknownServerError));
             return self.retry(sent);
         };
-        let code = ErrorCode::from_code(answer.error_code);
+        let code = ErrorCode::from_code(response.error_code);
         // A leader may know that a batch is a repetition without knowing its offset. The batch is in the log all the
         // same.
         if code.is_ok() || code == ErrorCode::DuplicateSequenceNumber {
             let topic_id = sent.topic_id;
             let partition = sent.partition;
-            let offset = Offset(answer.base_offset);
-            let log_append_time = Timestamp(answer.log_append_time_ms);
+            let offset = Offset(response.base_offset);
+            let log_append_time = Timestamp(response.log_append_time_ms);
             return self.finish(sent, &Outcome::Ok { topic_id, partition, offset, log_append_time });
         }
         sent.batch.maybe_written |= !proves_absence(code, self.cluster.config().acks);
@@ -99,13 +99,13 @@ impl Sender {
             }
             _ => {}
         }
-        let leader = NodeId(answer.current_leader.leader_id);
-        let epoch = LeaderEpoch(answer.current_leader.leader_epoch);
+        let leader = NodeId(response.current_leader.leader_id);
+        let epoch = LeaderEpoch(response.current_leader.leader_epoch);
         let endpoint = endpoints.get(&leader).cloned();
         let news = self.cluster.learn_leader(&sent.topic, sent.partition, leader, epoch, endpoint);
         self.refresh.wanted |= code.is_invalid_metadata() && !news;
         match (is_retriable(code), news) {
-            // The answer names the new leader, so the batch is sent there at once.
+            // The response names the new leader, so the batch is sent there at once.
             (true, true) => {
                 hooks::sometimes!("producer_learned_leader");
                 self.again(sent);
@@ -151,19 +151,19 @@ impl Sender {
             queue.settle(&batch, matches!(outcome, Outcome::Ok { .. }));
             accumulator.ended(&batch);
         });
-        self.tell_all(batch, outcome);
+        self.report_all(batch, outcome);
     }
 
     /// Completes batches that were not in flight and will not be sent.
     pub(super) fn give_up_all(&mut self, batches: Vec<PendingBatch>, reason: &SendError) {
         for batch in batches {
             let outcome = given_up(&batch, reason);
-            self.tell_all(batch, &outcome);
+            self.report_all(batch, &outcome);
         }
     }
 
     /// Reports the outcome of a batch for each of its records.
-    fn tell_all(&mut self, batch: PendingBatch, outcome: &Outcome) {
+    fn report_all(&mut self, batch: PendingBatch, outcome: &Outcome) {
         for (index, completion) in batch.completions.into_iter().enumerate() {
             let mut outcome = outcome.clone();
             if let Outcome::Ok { offset, .. } = &mut outcome
@@ -174,7 +174,7 @@ impl Sender {
             let attempts = batch.attempts;
             let first_sent = batch.first_sent;
             let connection = batch.connection;
-            self.tell(completion, Delivered { tag: 0, outcome, attempts, first_sent, connection, done: self.now() });
+            self.report(completion, Delivered { tag: 0, outcome, attempts, first_sent, connection, done: self.now() });
         }
     }
 
@@ -187,27 +187,27 @@ impl Sender {
         for Sent { batch, .. } in self.in_flight.values_mut().flat_map(|request| &mut request.batches) {
             if now < batch.since + timeout {
                 next = next.min(batch.since + timeout);
-            } else if !matches!(batch.completions.first(), Some(Completion::Told)) {
+            } else if !matches!(batch.completions.first(), Some(Completion::Reported)) {
                 let attempts = batch.attempts;
                 let first_sent = batch.first_sent;
-                let told = batch.completions.iter_mut().map(|to| std::mem::replace(to, Completion::Told));
-                expired.extend(told.map(|to| (to, attempts, first_sent)));
+                let reported = batch.completions.iter_mut().map(|to| std::mem::replace(to, Completion::Reported));
+                expired.extend(reported.map(|to| (to, attempts, first_sent)));
             }
         }
         for (to, attempts, first_sent) in expired {
             let outcome = Outcome::Unknown { error: SendError::TimedOut };
-            self.tell(to, Delivered { tag: 0, outcome, attempts, first_sent, connection: None, done: now });
+            self.report(to, Delivered { tag: 0, outcome, attempts, first_sent, connection: None, done: now });
         }
         next
     }
 
     /// Completes a record that was never sent and will not be.
     pub(super) fn refuse(&mut self, to: Completion, error: SendError) {
-        self.tell(to, Delivered::refused(error, 0, self.now()));
+        self.report(to, Delivered::refused(error, 0, self.now()));
     }
 
-    fn tell(&mut self, to: Completion, mut delivered: Delivered) {
-        if matches!(to, Completion::Told) {
+    fn report(&mut self, to: Completion, mut delivered: Delivered) {
+        if matches!(to, Completion::Reported) {
             return;
         }
         with(&self.shared, |accumulator| {
@@ -229,7 +229,7 @@ impl Sender {
                 delivered.tag = tag;
                 (self.sink)(delivered);
             }
-            Completion::Told => {}
+            Completion::Reported => {}
         }
     }
 }
@@ -240,11 +240,11 @@ fn given_up(batch: &PendingBatch, reason: &SendError) -> Outcome {
     if batch.maybe_written { Outcome::Unknown { error } } else { Outcome::Failed { error } }
 }
 
-/// The answer for a batch in a response. Since version 13, responses have the ids of topics instead of their names.
-fn answer<'a>(response: &'a ProduceResponse, sent: &Sent) -> Option<&'a PartitionProduceResponse> {
+/// The response for a batch in a response. Since version 13, responses have the ids of topics instead of their names.
+fn partition_response<'a>(response: &'a ProduceResponse, sent: &Sent) -> Option<&'a PartitionProduceResponse> {
     let topics = response
         .responses
         .iter()
         .filter(|topic| if topic.name.is_empty() { topic.topic_id == sent.topic_id } else { topic.name == sent.topic });
-    topics.flat_map(|topic| &topic.partition_responses).find(|answer| answer.index == sent.partition)
+    topics.flat_map(|topic| &topic.partition_responses).find(|result| result.index == sent.partition)
 }

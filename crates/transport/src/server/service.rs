@@ -1,4 +1,4 @@
-//! A request as a service receives it, and the answers that a service may give.
+//! A request as a service receives it, and the responses that a service may give.
 
 use std::future::Future;
 use std::pin::Pin;
@@ -12,12 +12,12 @@ use runtime::Address;
 
 use super::budget::{Budget, Reservation};
 
-/// Answers the requests of a server's connections.
+/// Responds to the requests of a server's connections.
 pub trait Service: Send + Sync + 'static {
-    /// Starts the work of a request at once and in order, and says where its answer comes from. Only keys and versions
-    /// in [`ServerConfig::apis`](super::ServerConfig::apis) reach a service. The call must not block. That of a large
-    /// request is made on another thread, and the connection waits for its answer before the next one.
-    fn call(&self, context: RequestContext, request: RequestFrame) -> Answer;
+    /// Starts the work of a request at once and in order, and says where its response comes from. Only keys and
+    /// versions in [`ServerConfig::apis`](super::ServerConfig::apis) reach a service. The call must not block. That of
+    /// a large request is made on another thread, and the connection waits for its response before the next one.
+    fn call(&self, context: RequestContext, request: RequestFrame) -> ServiceResponse;
 
     /// Whether this is the name that another node of the cluster gives itself. Its requests do not wait for the memory
     /// that clients hold.
@@ -70,9 +70,15 @@ impl RequestContext {
         Ok(encoder.finish())
     }
 
-    /// An answer with this response.
-    pub fn answer<M: Message>(&self, response: &M) -> Answer {
+    /// A response with this response.
+    pub fn respond<M: Message>(&self, response: &M) -> ServiceResponse {
         self.reply(response).into()
+    }
+
+    /// The former name of [`RequestContext::respond`].
+    #[doc(hidden)]
+    pub fn answer<M: Message>(&self, response: &M) -> ServiceResponse {
+        self.respond(response)
     }
 
     /// A reply with this response.
@@ -161,33 +167,33 @@ impl RequestFrame {
     }
 }
 
-/// The answer to a request.
-pub enum Answer {
+/// The response to a request.
+pub enum ServiceResponse {
     /// The reply is known.
     Now(Reply),
-    /// The reply comes later. The future only waits, and it is polled once the answers before it have left.
+    /// The reply comes later. The future only waits, and it is polled once the responses before it have left.
     Later(Pin<Box<dyn Future<Output = Reply> + Send>>),
 }
 
-impl Answer {
+impl ServiceResponse {
     /// No response, as for Produce with acks=0.
     pub const NO_RESPONSE: Self = Self::Now(Reply::NoResponse);
-    /// Closes the connection once the answers before this one have left.
+    /// Closes the connection once the responses before this one have left.
     pub const CLOSE: Self = Self::Now(Reply::Close);
 
-    /// An answer whose reply comes later.
+    /// A response whose reply comes later.
     pub fn later(reply: impl Future<Output = Reply> + Send + 'static) -> Self {
         Self::Later(Box::pin(reply))
     }
 }
 
-impl From<Reply> for Answer {
+impl From<Reply> for ServiceResponse {
     fn from(reply: Reply) -> Self {
         Self::Now(reply)
     }
 }
 
-impl std::fmt::Debug for Answer {
+impl std::fmt::Debug for ServiceResponse {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         match self {
             Self::Now(reply) => write!(f, "Now({reply:?})"),
@@ -203,7 +209,7 @@ pub enum Reply {
     Response(Chunks),
     /// No response, as for Produce with acks=0.
     NoResponse,
-    /// The connection is closed once the answers before it have left.
+    /// The connection is closed once the responses before it have left.
     Close,
 }
 
