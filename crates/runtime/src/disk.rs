@@ -304,5 +304,5 @@ impl Disk {
 }
 
 fn unexpected<T>(op: &str, output: &DiskOutput) -> io::Result<T> {
-    unreachable!("a disk answered {op} with {output:?}")
+    unreachable!("a disk completed {op} with {output:?}")
 }

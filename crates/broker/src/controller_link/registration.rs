@@ -193,8 +193,8 @@ impl Life {
     async fn register(&mut self, inbox: &mut Inbox<Message>) -> bool {
         let give_up = self.env.mono() + self.registration_timeout;
         loop {
-            let asked_at = self.env.mono();
-            let until = (asked_at + self.interval).min(give_up);
+            let sent_at = self.env.mono();
+            let until = (sent_at + self.interval).min(give_up);
             let not_controller = ErrorCode::NotController.code();
             let result = self.channel.ask(&self.registration, until, |it| it.error_code == not_controller).await;
             let problem = match result {
@@ -223,7 +223,7 @@ impl Life {
                 (self.on_fatal)(why);
                 return false;
             }
-            if !self.wait_until((asked_at + self.interval).min(give_up), inbox).await || self.shutdown.is_some() {
+            if !self.wait_until((sent_at + self.interval).min(give_up), inbox).await || self.shutdown.is_some() {
                 return false;
             }
         }

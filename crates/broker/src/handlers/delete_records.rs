@@ -62,7 +62,8 @@ pub fn call(broker: &HandlerContext, context: &RequestContext, request: DeleteRe
     }
     let id = broker.shards.request_id();
     let requested: Vec<usize> = requests.by_shard().map(|(shard, _)| shard).collect();
-    let mut responses = requests.ask(&broker.shards, |parts, reply| ShardMessage::Delete { request: id, parts, reply });
+    let mut responses =
+        requests.submit(&broker.shards, |parts, reply| ShardMessage::Delete { request: id, parts, reply });
     let context = context.clone();
     if responses.is_complete() {
         return respond(&context, &partitions).into();

@@ -48,7 +48,7 @@ pub fn call(broker: &HandlerContext, context: &RequestContext, request: &Describ
         }
         response.topics.push(TopicResponse { name: topic.name.clone(), partitions, ..Default::default() });
     }
-    let mut responses = requests.ask(&broker.shards, |parts, reply| ShardMessage::Producers { parts, reply });
+    let mut responses = requests.submit(&broker.shards, |parts, reply| ShardMessage::Producers { parts, reply });
     if responses.is_complete() {
         return context.respond(&response);
     }

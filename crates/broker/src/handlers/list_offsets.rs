@@ -76,7 +76,7 @@ pub fn call(broker: &HandlerContext, context: &RequestContext, frame: &RequestFr
     // A partition that the request names twice gets an error, and its shard is not asked.
     requests.retain(|shard_request| partitions[shard_request.part].outcome.is_none());
     by_time.retain(|(_, shard_request)| partitions[shard_request.part].outcome.is_none());
-    let responses = requests.ask(&broker.shards, message);
+    let responses = requests.submit(&broker.shards, message);
     if by_time.is_empty() {
         return respond_when_complete(context, partitions, responses, respond);
     }
@@ -107,7 +107,7 @@ async fn look_up(
         for (named, request) in some {
             requests.add(shards, named, *request);
         }
-        requests.ask(shards, message).fill(partitions).await?;
+        requests.submit(shards, message).fill(partitions).await?;
     }
     Ok(())
 }

@@ -36,7 +36,7 @@ pub fn call(broker: &HandlerContext, context: &RequestContext, frame: &RequestFr
             partitions.push(PartitionOutcome { topic: topic.topic.clone(), partition: requested.partition, outcome });
         }
     }
-    let responses = requests.ask(&broker.shards, |parts, reply| ShardMessage::EpochEnds { parts, reply });
+    let responses = requests.submit(&broker.shards, |parts, reply| ShardMessage::EpochEnds { parts, reply });
     respond_when_complete(context, partitions, responses, respond)
 }
 

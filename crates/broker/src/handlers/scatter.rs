@@ -53,7 +53,7 @@ impl<Q> ShardRequests<Q> {
     }
 
     /// Like [`send`](Self::send), for messages whose requests get one response each.
-    pub(super) fn ask<A>(
+    pub(super) fn submit<A>(
         self,
         shards: &Shards,
         message: impl Fn(Vec<Q>, Post<(usize, A)>) -> ShardMessage,

@@ -111,7 +111,7 @@ impl Handle {
             ApiKey::Vote => {
                 let Ok(request) = frame.decode::<VoteRequest>(version) else { return ServiceResponse::CLOSE };
                 match self.identity.read_vote_request(&request) {
-                    Ok(request) => self.ask(context, Request::Vote(request)),
+                    Ok(request) => self.submit(context, Request::Vote(request)),
                     Err(error) => context.respond(&VoteResponse { error_code: error.code(), ..Default::default() }),
                 }
             }
@@ -120,7 +120,7 @@ impl Handle {
                     return ServiceResponse::CLOSE;
                 };
                 match self.identity.read_begin_request(&request) {
-                    Ok(request) => self.ask(context, Request::Begin(request)),
+                    Ok(request) => self.submit(context, Request::Begin(request)),
                     Err(error) => {
                         context.respond(&BeginQuorumEpochResponse { error_code: error.code(), ..Default::default() })
                     }
@@ -129,7 +129,7 @@ impl Handle {
             ApiKey::EndQuorumEpoch => {
                 let Ok(request) = frame.decode::<EndQuorumEpochRequest>(version) else { return ServiceResponse::CLOSE };
                 match self.identity.read_end_request(&request) {
-                    Ok(request) => self.ask(context, Request::End(request)),
+                    Ok(request) => self.submit(context, Request::End(request)),
                     Err(error) => {
                         context.respond(&EndQuorumEpochResponse { error_code: error.code(), ..Default::default() })
                     }
@@ -138,14 +138,14 @@ impl Handle {
             ApiKey::Fetch => {
                 let Ok(request) = frame.decode::<FetchRequest>(version) else { return ServiceResponse::CLOSE };
                 match self.identity.read_fetch_request(&request) {
-                    Ok(request) => self.ask(context, Request::Fetch(request)),
+                    Ok(request) => self.submit(context, Request::Fetch(request)),
                     Err(error) => context.respond(&Identity::fetch_error(error)),
                 }
             }
             ApiKey::FetchSnapshot => {
                 let Ok(request) = frame.decode::<FetchSnapshotRequest>(version) else { return ServiceResponse::CLOSE };
                 match self.identity.read_snapshot_request(&request) {
-                    Ok(request) => self.ask(context, Request::FetchSnapshot(request)),
+                    Ok(request) => self.submit(context, Request::FetchSnapshot(request)),
                     Err(error) => {
                         context.respond(&FetchSnapshotResponse { error_code: error.code(), ..Default::default() })
                     }
@@ -166,7 +166,7 @@ impl Handle {
         }
     }
 
-    fn ask(&self, context: RequestContext, request: Request) -> ServiceResponse {
+    fn submit(&self, context: RequestContext, request: Request) -> ServiceResponse {
         let (reply, result) = oneshot::channel();
         self.post.post(Message::Request { request, reply });
         let identity = Arc::clone(&self.identity);

@@ -33,7 +33,7 @@ pub enum AdminError {
         message: String,
     },
     /// There was no successful response within `default.api.timeout.ms`. The text says how the last attempt failed.
-    #[error("no answer in time; last: {0}")]
+    #[error("no response in time; last: {0}")]
     TimedOut(String),
 }
 
@@ -321,7 +321,7 @@ struct Attempts<'a> {
 impl<'a> Attempts<'a> {
     fn new(admin: &'a Admin) -> Self {
         let deadline = admin.cluster.env().mono() + admin.cluster.config().default_api_timeout;
-        Self { admin, deadline, failures: 0, last: "nobody answered".into() }
+        Self { admin, deadline, failures: 0, last: "no node responded".into() }
     }
 
     fn timed_out(&self) -> AdminError {
@@ -391,7 +391,7 @@ fn settle(
     results: &mut BTreeMap<Str, Result<Uuid, AdminError>>,
     maybe_made: bool,
 ) -> String {
-    let mut why = String::from("the answer leaves a topic out");
+    let mut why = String::from("the response omits a topic");
     left.retain(|topic| {
         let Some(outcome) = response.topics.iter().find(|outcome| outcome.name == topic.name) else { return true };
         let code = ErrorCode::from_code(outcome.error_code);

@@ -70,13 +70,13 @@ impl Admin {
         let outcome = |response: &<ElectLeadersRequest as Request>::Response| {
             let results = response.replica_election_results.iter().flat_map(|topic| &topic.partition_result);
             let failed = results.map(|result| (result.error_code, result.error_message.clone()));
-            let worth_telling = |(code, _): &(i16, _)| {
+            let is_reportable = |(code, _): &(i16, _)| {
                 !matches!(
                     ErrorCode::from_code(*code),
                     ErrorCode::None | ErrorCode::ElectionNotNeeded | ErrorCode::PreferredLeaderNotAvailable
                 )
             };
-            Some(failed.into_iter().find(worth_telling).unwrap_or((response.error_code, None)))
+            Some(failed.into_iter().find(is_reportable).unwrap_or((response.error_code, None)))
         };
         self.until_done(&request, outcome, &[]).await
     }
@@ -184,14 +184,14 @@ impl Admin {
     async fn until_done<R: Request + Clone>(
         &self,
         request: &R,
-        answer: impl Fn(&R::Response) -> Option<(i16, Option<Str>)>,
+        result_of: impl Fn(&R::Response) -> Option<(i16, Option<Str>)>,
         done: &[ErrorCode],
     ) -> Result<(), AdminError> {
         let mut attempts = Attempts::new(self);
         loop {
             let why = match attempts.within(self.cluster.ask_anybody(request)).await? {
-                Ok(response) => match answer(&response) {
-                    None => "the answer leaves it out".to_owned(),
+                Ok(response) => match result_of(&response) {
+                    None => "the response omits it".to_owned(),
                     Some((code, message)) => match ErrorCode::from_code(code) {
                         ErrorCode::None => return Ok(()),
                         code if done.contains(&code) => return Ok(()),

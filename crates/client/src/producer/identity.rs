@@ -13,26 +13,26 @@ use crate::refresh::Refresh;
 #[derive(Default)]
 pub(super) struct Identity {
     id: Option<i64>,
-    pub(super) asking: Refresh,
+    pub(super) requesting: Refresh,
 }
 
 impl Identity {
     /// An id other than `spent`. If there is none, the producer will ask for one.
     pub(super) fn other_than(&mut self, spent: Option<i64>) -> Option<i64> {
         let id = self.id.filter(|id| Some(*id) != spent);
-        self.asking.wanted |= id.is_none();
+        self.requesting.wanted |= id.is_none();
         id
     }
 
     /// When to ask for an id.
     pub(super) fn due(&self) -> Monotonic {
-        if self.asking.wanted { self.asking.due(Duration::MAX) } else { Monotonic::NEVER }
+        if self.requesting.wanted { self.requesting.due(Duration::MAX) } else { Monotonic::NEVER }
     }
 
     /// Takes over a response. Returns an error if no later attempt can succeed.
     pub(super) fn take(&mut self, response: Result<i64, ClusterError>) -> Result<(), ClusterError> {
         match response {
-            Ok(id) => (self.id, self.asking.wanted) = (Some(id), false),
+            Ok(id) => (self.id, self.requesting.wanted) = (Some(id), false),
             Err(error @ ClusterError::Code(code)) if !code.is_retriable() => return Err(error),
             Err(error @ ClusterError::Rpc(RpcError::UnsupportedVersion { .. })) => return Err(error),
             Err(_) => {}
@@ -42,7 +42,7 @@ impl Identity {
 }
 
 /// Asks the brokers for an id until one responds.
-pub(super) async fn ask(cluster: &Cluster) -> Result<i64, ClusterError> {
+pub(super) async fn request_id(cluster: &Cluster) -> Result<i64, ClusterError> {
     let request = InitProducerIdRequest {
         transactional_id: None,
         transaction_timeout_ms: i32::MAX,

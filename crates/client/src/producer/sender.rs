@@ -207,7 +207,7 @@ impl Sender {
             let blocked_until = with(&self.shared, |accumulator| accumulator.blocked_until());
             again = again.min(self.expire_in_flight(now)).min(blocked_until.unwrap_or(Monotonic::NEVER));
         }
-        let again = again.min(self.ask(now)).min(self.identify(now));
+        let again = again.min(self.request_metadata(now)).min(self.identify(now));
         assert!(again > now, "the producer would look again at once, for ever");
         again
     }
@@ -435,7 +435,7 @@ impl Sender {
     }
 
     /// Asks for metadata if it is time. Returns when to look again.
-    fn ask(&mut self, now: Monotonic) -> Monotonic {
+    fn request_metadata(&mut self, now: Monotonic) -> Monotonic {
         let due = self.refresh.due(self.cluster.config().metadata_max_age);
         if due > now {
             return due;
@@ -487,11 +487,11 @@ impl Sender {
         if due > now {
             return due;
         }
-        self.identity.asking.begin();
+        self.identity.requesting.begin();
         let cluster = self.cluster.clone();
         let events = self.events.clone();
         self.cluster.env().spawn_detached("producer-id", async move {
-            events.post(Event::Identified(identity::ask(&cluster).await));
+            events.post(Event::Identified(identity::request_id(&cluster).await));
         });
         Monotonic::NEVER
     }
@@ -499,7 +499,7 @@ impl Sender {
     fn identified(&mut self, response: Result<i64, ClusterError>) {
         let now = self.now();
         let backoff = self.cluster.config().backoff();
-        self.identity.asking.done(response.is_err(), now, backoff, &mut self.random);
+        self.identity.requesting.done(response.is_err(), now, backoff, &mut self.random);
         if let Err(error) = self.identity.take(response) {
             // Without an id nothing can be sent. Later records will lead to a new request.
             let ended = with(&self.shared, Accumulator::take_all);

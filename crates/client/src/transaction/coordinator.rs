@@ -33,7 +33,7 @@ impl Coordinator {
     }
 
     /// Repeats a request for `default.api.timeout.ms` while its error may pass. `code` finds the error in a response.
-    pub(super) async fn ask<R: Request + Clone>(
+    pub(super) async fn call<R: Request + Clone>(
         &mut self,
         request: R,
         code: fn(&R::Response) -> i16,

@@ -211,7 +211,7 @@ impl TransactionalProducer {
             producer_epoch: self.identity.1,
             ..Default::default()
         };
-        let response = self.coordinator.ask(request, |response| response.error_code).await?;
+        let response = self.coordinator.call(request, |response| response.error_code).await?;
         self.begin_epoch((response.producer_id, response.producer_epoch));
         Ok(())
     }
@@ -225,7 +225,7 @@ impl TransactionalProducer {
         let transactional_id = self.coordinator.key.clone();
         let (producer_id, producer_epoch) = self.identity;
         let request = EndTxnRequest { transactional_id, producer_id, producer_epoch, committed, ..Default::default() };
-        let response = self.coordinator.ask(request, |response| response.error_code).await?;
+        let response = self.coordinator.call(request, |response| response.error_code).await?;
         if self.has_epoch_per_transaction() {
             self.begin_epoch((response.producer_id, response.producer_epoch));
         }
@@ -265,7 +265,7 @@ impl TransactionalProducer {
             v3_and_below_topics: vec![topic],
             ..Default::default()
         };
-        let requested = self.coordinator.ask(request, |response| {
+        let requested = self.coordinator.call(request, |response| {
             let mut results = response.results_by_topic_v3_and_below.iter().flat_map(|it| &it.results_by_partition);
             results.next().map_or(-1, |result| result.partition_error_code)
         });
@@ -289,7 +289,7 @@ impl TransactionalProducer {
                 group_id,
                 ..Default::default()
             };
-            self.coordinator.ask(request, |response| response.error_code).await?;
+            self.coordinator.call(request, |response| response.error_code).await?;
         }
         let partition =
             |(partition, offset, epoch): &(TopicPartition, Offset, LeaderEpoch)| TxnOffsetCommitRequestPartition {
@@ -320,7 +320,7 @@ impl TransactionalProducer {
         let new = || Coordinator::new(self.producer.cluster(), Coordinated::Group, member.group.clone());
         let group = self.group.get_or_insert_with(new);
         group.is_like_java = self.coordinator.is_like_java;
-        let requested = group.ask(request, |response| {
+        let requested = group.call(request, |response| {
             let partitions = response.topics.iter().flat_map(|topic| &topic.partitions);
             partitions.map(|partition| partition.error_code).find(|code| *code != 0).unwrap_or(0)
         });
@@ -335,6 +335,6 @@ async fn level(coordinator: &mut Coordinator) -> Result<i16, SendError> {
         client_software_version: Str::from_static(env!("CARGO_PKG_VERSION")),
         ..Default::default()
     };
-    let features = coordinator.ask(request, |response| response.error_code).await?.finalized_features;
+    let features = coordinator.call(request, |response| response.error_code).await?.finalized_features;
     Ok(features.iter().find(|it| it.name == "transaction.version").map_or(0, |it| it.max_version_level))
 }

@@ -195,7 +195,7 @@ impl<R: BufRead> Walker<R> {
             return Err(BatchError::Count(header.count));
         }
         let kind = header.timestamp_type();
-        let mut tell = |index, facts: RecordFacts, key: H| {
+        let mut report = |index, facts: RecordFacts, key: H| {
             let timestamp = match kind {
                 TimestampType::CreateTime => Timestamp(header.base_timestamp.0.wrapping_add(facts.timestamp.0)),
                 TimestampType::LogAppendTime => header.max_timestamp,
@@ -214,7 +214,7 @@ impl<R: BufRead> Walker<R> {
             {
                 let mut hashed = hasher.clone();
                 hashed.write(key);
-                tell(index, facts, hashed);
+                report(index, facts, hashed);
                 used += size;
                 index += 1;
             }
@@ -223,7 +223,7 @@ impl<R: BufRead> Walker<R> {
             if index < header.count {
                 let mut hashed = hasher.clone();
                 let facts = self.record(&mut hashed)?;
-                tell(index, facts, hashed);
+                report(index, facts, hashed);
                 self.index += 1;
             }
         }

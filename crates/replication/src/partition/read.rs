@@ -102,7 +102,7 @@ impl Partition {
             ReadLimit::LastStable => (replica.last_stable_offset, true),
         };
         let uncertain = is_consumer && epoch_start > replica.high_watermark;
-        let end_answer = |offset, leader_epoch| {
+        let listed = |offset, leader_epoch| {
             ListOffsetsPlan::Answer(ListedOffset { offset, timestamp: Timestamp::NONE, leader_epoch })
         };
         Ok(match what {
@@ -111,8 +111,8 @@ impl Partition {
             ListOffsets::Latest if uncertain && !hooks::planted!(latest_goes_back) => {
                 return Err(ErrorCode::OffsetNotAvailable);
             }
-            ListOffsets::Latest => end_answer(end, replica.leader_epoch),
-            ListOffsets::Earliest => end_answer(replica.log_start_offset, replica.earliest_epoch()),
+            ListOffsets::Latest => listed(end, replica.leader_epoch),
+            ListOffsets::Earliest => listed(replica.log_start_offset, replica.earliest_epoch()),
             ListOffsets::Tiered => ListOffsetsPlan::Answer(ListedOffset::NONE),
             ListOffsets::MaxTimestamp | ListOffsets::AtTimestamp(_) => {
                 ListOffsetsPlan::LookUp { limit: end, uncertain }

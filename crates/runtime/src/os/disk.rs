@@ -120,7 +120,7 @@ impl Shared {
     pub(super) fn send(&self, to: impl std::os::fd::AsFd, mut at: u64, len: usize) -> io::Result<usize> {
         let cuts = self.file.cuts();
         if *cuts != self.cuts {
-            return Err(io::Error::new(ErrorKind::InvalidData, "the file was cut before all of an answer was sent"));
+            return Err(io::Error::new(ErrorKind::InvalidData, "the file was cut before all of a response was sent"));
         }
         match rustix::fs::sendfile(to, &self.file.file, Some(&mut at), len)? {
             0 => Err(ErrorKind::UnexpectedEof.into()),

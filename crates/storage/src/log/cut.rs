@@ -335,7 +335,7 @@ impl Log {
             }
             CutStep::Find { .. } => match output {
                 DiskOutput::Read(chunks) => self.found(chunks),
-                other => unreachable!("a disk answered ReadAt with {other:?}"),
+                other => unreachable!("a disk completed ReadAt with {other:?}"),
             },
             CutStep::Shorten { left, position, end, newest } => {
                 *left -= 1;

@@ -86,7 +86,7 @@ impl Log {
                 self.epochs_saved();
                 return self.write_epochs();
             }
-            (step, other) => unreachable!("a disk answered {step:?} with {other:?}"),
+            (step, other) => unreachable!("a disk completed {step:?} with {other:?}"),
         };
         writing.step = step;
         self.io.submit(op, OpKind::Epochs);

@@ -380,7 +380,7 @@ impl Log {
     fn file_opened(&mut self, id: SegmentId, result: DiskResult) {
         let result = result.map(|output| match output {
             DiskOutput::Opened(file) => file,
-            other => unreachable!("a disk answered Open with {other:?}"),
+            other => unreachable!("a disk completed Open with {other:?}"),
         });
         let Some(segment) = self.segment(id) else { return };
         segment.new &= result.is_err();

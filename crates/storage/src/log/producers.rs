@@ -152,7 +152,7 @@ impl Log {
                 }
                 self.rebuild_next();
             }
-            (stage, output) => unreachable!("a disk answered {stage:?} with {output:?}"),
+            (stage, output) => unreachable!("a disk completed {stage:?} with {output:?}"),
         }
     }
 

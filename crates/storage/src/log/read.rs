@@ -164,7 +164,7 @@ impl Log {
         let at = read.position;
         let chunks = match result {
             Ok(DiskOutput::Read(chunks)) => chunks,
-            Ok(other) => unreachable!("a disk answered ReadAt with {other:?}"),
+            Ok(other) => unreachable!("a disk completed ReadAt with {other:?}"),
             Err(error) => {
                 hooks::sometimes!("log_read_failed");
                 return self.read_failed(ticket, at, error);

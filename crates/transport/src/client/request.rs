@@ -65,7 +65,7 @@ pub(super) fn decode<M: Message>(body: Chunks, version: i16) -> Result<M, RpcErr
 }
 
 /// Waits for a response. If it is dropped, the request remains sent and the response is ignored.
-#[must_use = "the request is sent, but nobody waits for the answer"]
+#[must_use = "the request is sent, but nobody waits for the response"]
 pub struct Response<M> {
     state: State,
     message: PhantomData<fn() -> M>,

@@ -107,7 +107,7 @@ pub fn response_body(
         written = write(&mut out);
     }
     let Err(error) = written else { return Some(out.finish()) };
-    tracing::error!(%api, version, %error, "a response cannot be written, an error is answered instead");
+    tracing::error!(%api, version, %error, "a response cannot be written, an error is sent instead");
     let mut out = Encoder::refusing(ErrorCode::UnsupportedVersion.code());
     write(&mut out).ok()?;
     Some(out.finish())

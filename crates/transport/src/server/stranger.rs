@@ -40,7 +40,7 @@ const OPENINGS: &[(&[u8], &str)] = &[
     (b"mntr", ZOOKEEPER),
     (b"stat", ZOOKEEPER),
     (b"AMQP", "this is an AMQP client, as RabbitMQ has them"),
-    (b"JRMI", "this is a JMX client, and no Java runs here: metrics are told over HTTP"),
+    (b"JRMI", "this is a JMX client, and no Java runs here: metrics are served over HTTP"),
     (b"\0\0\0\x08\x04\xd2\x16\x2f", "this is a PostgreSQL client"),
     (b"*1\r\n", "this is a Redis client"),
 ];

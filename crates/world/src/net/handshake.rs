@@ -43,7 +43,7 @@ impl Inner {
         let backlog = self.net.tcp.backlog;
         // Either the SYN or the response to it is lost.
         if self.is_lost(from, to, depart) || self.is_struck(from, to) || self.drops(to, from) {
-            self.syn_unanswered(id);
+            self.syn_without_response(id);
             return;
         }
         let refusing = if from == to { Vec::new() } else { self.host(to).net.refusing.clone() };
@@ -56,7 +56,7 @@ impl Inner {
         let outcome = match self.host_mut(to).net.listeners.get_mut(&port) {
             None => ConnectOutcome::Refused,
             Some(listening) if listening.half_open + listening.queue.len() > backlog => {
-                self.syn_unanswered(id);
+                self.syn_without_response(id);
                 return;
             }
             Some(listening) => {
@@ -70,7 +70,7 @@ impl Inner {
         self.heap.push(at, Scheduled::ConnectResult(id, outcome));
     }
 
-    fn syn_unanswered(&mut self, id: AttemptId) {
+    fn syn_without_response(&mut self, id: AttemptId) {
         let tcp = self.net.tcp;
         let Some(attempt) = self.net.attempts.get_mut(&id.0) else { return };
         let wait = nanos(tcp.syn_rto) << attempt.tries.saturating_sub(tcp.syn_linear).min(30);

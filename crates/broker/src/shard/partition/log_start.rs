@@ -11,8 +11,8 @@ impl HostedPartition {
     /// Reports the start of the log to the checkpoint if it has changed.
     pub fn store_start(&mut self, ctx: &mut Context) {
         let start = self.log.log_start_offset();
-        if start != self.start.asked {
-            self.start.asked = start;
+        if start != self.start.requested {
+            self.start.requested = start;
             ctx.starts.push(LogStart { of: (self.id, self.opening), name: self.name.clone(), start });
         }
     }
@@ -23,7 +23,7 @@ impl HostedPartition {
             self.start.stored = start;
         } else {
             // The next call of `retry` reports the start again.
-            self.start.asked = self.start.stored;
+            self.start.requested = self.start.stored;
         }
         let stored = self.start.stored;
         let ready = |(needed, _): &mut (Offset, Token)| !done || *needed <= stored;

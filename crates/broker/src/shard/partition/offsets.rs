@@ -20,26 +20,30 @@ use crate::shard::requests::offsets::{ListOffset, OffsetReply};
 const BUSY_MAX: Duration = Duration::from_millis(10);
 
 impl HostedPartition {
-    pub fn list_offset(&mut self, ctx: &mut Context, ask: &ListOffset, reply: &Post<OffsetReply>) {
-        let plan = match self.machine.plan_list_offsets(ask.current_leader_epoch, ask.limit, ask.leader_only, ask.what)
-        {
+    pub fn list_offset(&mut self, ctx: &mut Context, lookup: &ListOffset, reply: &Post<OffsetReply>) {
+        let plan = match self.machine.plan_list_offsets(
+            lookup.current_leader_epoch,
+            lookup.limit,
+            lookup.leader_only,
+            lookup.what,
+        ) {
             Ok(plan) => plan,
-            Err(error) => return reply.post((ask.part, Err(error))),
+            Err(error) => return reply.post((lookup.part, Err(error))),
         };
         if let ListOffsetsPlan::Answer(response) = plan {
-            return reply.post((ask.part, Ok(response)));
+            return reply.post((lookup.part, Ok(response)));
         }
         let start = self.view.log_start_offset;
         let end = self.view.log_end_offset;
-        let at_least = match (ask.what, self.log.newest()) {
+        let at_least = match (lookup.what, self.log.newest()) {
             (ListOffsets::AtTimestamp(time), _) => Some(time),
-            (_, Newest::Nowhere) => return reply.post((ask.part, plan.found(None))),
+            (_, Newest::Nowhere) => return reply.post((lookup.part, plan.found(None))),
             (_, Newest::At { timestamp, .. }) => Some(timestamp),
             (_, Newest::Hidden) => None,
         };
-        let part = ask.part;
+        let part = lookup.part;
         let reply = reply.clone();
-        let wants_newest = !matches!(ask.what, ListOffsets::AtTimestamp(_));
+        let wants_newest = !matches!(lookup.what, ListOffsets::AtTimestamp(_));
         self.scan(ctx, Scan { part, plan, at_least, wants_newest, start, next: start, end, largest: None, reply });
     }
 

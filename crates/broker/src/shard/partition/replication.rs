@@ -12,7 +12,7 @@ impl HostedPartition {
     /// the next Fetch reports it.
     pub fn fetch_position(&self) -> Option<FetchPosition> {
         let stored = self.start.stored;
-        let position = self.view.fetch.filter(|_| self.start.asked == stored)?;
+        let position = self.view.fetch.filter(|_| self.start.requested == stored)?;
         Some(FetchPosition { log_start_offset: position.log_start_offset.min(stored), ..position })
     }
 

@@ -143,13 +143,13 @@ pub struct StoredStart {
     /// The start that the checkpoint has, or that the first segment implies.
     pub stored: Offset,
     /// The start that was reported to the checkpoint; equal to `stored` if no report is on its way.
-    pub asked: Offset,
+    pub requested: Offset,
     /// Deletions that are complete once the start is durable up to this offset.
     pub waiting: Vec<(Offset, Token)>,
 }
 
 impl StoredStart {
     pub const fn new(start: Offset) -> Self {
-        Self { stored: start, asked: start, waiting: Vec::new() }
+        Self { stored: start, requested: start, waiting: Vec::new() }
     }
 }
