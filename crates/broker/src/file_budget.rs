@@ -2,9 +2,8 @@
 
 use std::sync::Arc;
 
+use config::Config;
 use tokio::sync::Semaphore;
-
-use crate::config::Config;
 
 /// The shares of the limit of open files. Together they never exceed it, so whatever a node serves, it can close and
 /// open again.

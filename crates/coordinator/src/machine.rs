@@ -11,12 +11,12 @@ use protocol::{ErrorCode, LeaderEpoch, Monotonic, Now, Offset, Str};
 use rand_chacha::ChaCha8Rng;
 
 use crate::alarms::Alarm;
-use crate::classic::{CONSUMER, Group, Phase, leave_answer};
+use crate::classic::subscription::subscription;
+use crate::classic::{CONSUMER, Group, Phase, leave_response};
 use crate::config::Config;
 use crate::consumer;
 use crate::core::Core;
 use crate::event::{Effects, Event, Token, View};
-use crate::groups::subscription;
 use crate::journal::Oversized;
 use crate::load::{LoadError, Names, load};
 use crate::offsets;
@@ -166,7 +166,7 @@ impl Coordinator {
     /// log has, as after an election.
     fn append_failed(&mut self, from: Offset) {
         let Serving::In(epoch) = self.phase else { return };
-        probe::sometimes!("group_append_failed");
+        hooks::sometimes!("group_append_failed");
         self.lose(ErrorCode::CoordinatorNotAvailable);
         self.core.append_failed(from);
         self.build();
@@ -213,7 +213,7 @@ impl Coordinator {
                     None if self.consumer.contains(&group) => {
                         Ok(self.consumer.leave_many(core, &mut self.classic, &group, &members))
                     }
-                    None => Ok(members.iter().map(|it| leave_answer(it, Err(ErrorCode::UnknownMemberId))).collect()),
+                    None => Ok(members.iter().map(|it| leave_response(it, Err(ErrorCode::UnknownMemberId))).collect()),
                 };
                 self.core.reply(token, Response::Leave(left));
                 self.consumer.end(&mut self.core, &mut self.classic, &group);
@@ -240,7 +240,7 @@ impl Coordinator {
             Request::EndTransaction(end) => {
                 core.end_transaction(&end);
                 let response = Response::EndTransaction(ErrorCode::None);
-                if probe::planted!(markers_ack_before_materialize) {
+                if hooks::planted!(markers_ack_before_materialize) {
                     core.reply_now(token, response);
                 } else {
                     core.reply(token, response);

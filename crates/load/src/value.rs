@@ -7,6 +7,7 @@
 
 use bytes::Bytes;
 use history::Value;
+use protocol::hash::splitmix64;
 
 /// The size of the smallest value.
 pub const SIZE_MIN: usize = 16;
@@ -19,9 +20,9 @@ pub fn make(id: u64, size: usize) -> Bytes {
     *head = id.to_be_bytes();
     let mut state = id;
     for word in words {
-        *word = next(&mut state).to_be_bytes();
+        *word = splitmix64(&mut state).to_be_bytes();
     }
-    let last = next(&mut state).to_be_bytes();
+    let last = splitmix64(&mut state).to_be_bytes();
     tail.copy_from_slice(&last[..tail.len()]);
     Bytes::from(out)
 }
@@ -36,20 +37,11 @@ pub fn read(bytes: &[u8], size_of: impl FnOnce(u64) -> Option<usize>) -> Value {
         return Value::Foreign;
     }
     let mut state = id;
-    if words.iter().any(|word| u64::from_be_bytes(*word) != next(&mut state)) {
+    if words.iter().any(|word| u64::from_be_bytes(*word) != splitmix64(&mut state)) {
         return Value::Foreign;
     }
-    let last = next(&mut state).to_be_bytes();
+    let last = splitmix64(&mut state).to_be_bytes();
     if *tail == last[..tail.len()] { Value::Of(id) } else { Value::Foreign }
-}
-
-/// SplitMix64.
-fn next(state: &mut u64) -> u64 {
-    *state = state.wrapping_add(0x9e37_79b9_7f4a_7c15);
-    let mut z = *state;
-    z = (z ^ (z >> 30)).wrapping_mul(0xbf58_476d_1ce4_e5b9);
-    z = (z ^ (z >> 27)).wrapping_mul(0x94d0_49bb_1331_11eb);
-    z ^ (z >> 31)
 }
 
 #[cfg(test)]

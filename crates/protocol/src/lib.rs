@@ -12,6 +12,8 @@ mod chunks;
 pub mod codec;
 mod commit;
 mod error_code;
+pub mod hash;
+mod headers;
 pub mod ids;
 mod message;
 #[allow(clippy::all, unused, reason = "generated")]
@@ -21,6 +23,7 @@ mod pieces;
 mod spare;
 mod str;
 pub mod time;
+pub mod topics;
 pub mod versioned;
 mod weight;
 

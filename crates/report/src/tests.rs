@@ -2,10 +2,11 @@
 
 use audit::event::Stamped;
 use check::{Finding, Judgement, Violation};
+use scenario::timers::Bound;
 
 use super::*;
 use crate::measure::{FaultSpan, Gauge, Input, Window, gaps, measure};
-use crate::result::{Bound, Build, CheckOutcome, CheckRow, ReachRow, RunResult, SloRow, SloVerdict, Verdict};
+use crate::result::{Build, CheckOutcome, CheckRow, ReachRow, RunResult, SloRow, SloVerdict, Verdict};
 use crate::story::check_rows;
 
 const S: u64 = 1_000_000_000;

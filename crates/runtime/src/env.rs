@@ -47,7 +47,7 @@ impl Env {
         }
     }
 
-    /// The time of the monotonic clock alone, for time-outs and durations.
+    /// The time of the monotonic clock alone, for timeouts and durations.
     pub fn mono(&self) -> Monotonic {
         match self {
             Self::Os(process) => process.mono(),
@@ -138,6 +138,15 @@ impl Env {
         match self {
             Self::Os(process) => process.rng(purpose),
             Self::Sim(host) => host.rng(purpose),
+        }
+    }
+
+    /// The number of earlier calls with this purpose since this process started. It distinguishes things of one name,
+    /// which would get the same stream from [`Env::rng`].
+    pub fn serial(&self, purpose: &str) -> u32 {
+        match self {
+            Self::Os(process) => process.serials.next(purpose),
+            Self::Sim(host) => host.serial(purpose),
         }
     }
 

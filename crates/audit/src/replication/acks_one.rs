@@ -57,7 +57,7 @@ impl Memory {
                 continue;
             }
             let Some((acked, why)) = self.illegally_lost(send, offset) else {
-                probe::sometimes!("acks_one_lost");
+                hooks::sometimes!("acks_one_lost");
                 continue;
             };
             self.acks_one.breach(|| {

@@ -1,10 +1,9 @@
 //! ApiVersions: the requests and features of this node. Every client may ask for them, and asks for them first.
 
+use config::release::{Release, ServedApi};
 use protocol::messages::api_versions_response::{ApiVersion, FinalizedFeatureKey, SupportedFeatureKey};
 use protocol::messages::{ApiVersionsRequest, ApiVersionsResponse};
 use protocol::{ErrorCode, Str};
-
-use crate::release::{Release, ServedApi};
 
 /// The response in `version`. `finalized` are the levels in force, and `finalized_epoch` is the metadata offset of
 /// their last change.

@@ -3,6 +3,7 @@
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
+use config::{Conduct, Config};
 use log::Retention;
 use protocol::{MetadataRecord, Offset, Str, TopicPartition, Uuid};
 use raft::{Election, Quorum, Restored, RestoredLog, SnapshotId, VoterKey};
@@ -21,7 +22,6 @@ use super::survey::{Unknown, check_snapshot, survey};
 use super::voters::{Electorate, History, Voters};
 use super::wire::{Identity, METADATA_TOPIC};
 use super::{records, snapshots};
-use crate::config::{Conduct, Config};
 use crate::file_budget::FileBudget;
 
 /// Why a quorum cannot be opened.

@@ -8,14 +8,13 @@
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};
 
+use config::{Config, Voter};
 use protocol::batch::{Batch, BatchError, Batches, ControlRecord};
 use protocol::messages::voters_record::{self, Endpoint, KRaftVersionFeature};
 use protocol::messages::{KRaftVersionRecord, VotersRecord};
 use protocol::{Chunks, NodeId, Offset, Str, Uuid};
 use raft::VoterKey;
 use runtime::{Address, lock};
-
-use crate::config::{Config, Voter};
 
 /// The voters, and where they are named.
 #[derive(Clone, PartialEq, Debug)]
@@ -263,7 +262,7 @@ impl Electorate {
     }
 
     /// Notes the address of a node that leads, or that asks for requests.
-    pub fn hear(&self, node: NodeId, address: Address) {
+    pub fn learn(&self, node: NodeId, address: Address) {
         self.with(|known| known.heard.insert(node, address));
     }
 

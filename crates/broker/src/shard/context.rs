@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use config::Config;
 use protocol::{BrokerEpoch, NodeId, Now, TopicIdPartition};
 use replication::{Effects, Token};
 use runtime::{Disk, Env, Inbox, Post};
@@ -15,7 +16,6 @@ use super::requests::markers::Markers;
 use super::requests::moves::Move;
 use super::requests::verification::Verify;
 use super::sessions::Sessions;
-use crate::config::Config;
 use crate::controller_link::{self, IsrChange};
 
 /// What shards need from the broker's link to the controller.
@@ -75,7 +75,7 @@ pub struct Context {
     pub transactions: bool,
     /// Markers for the leaders of partitions, from the coordinators of transactions.
     pub markers: Vec<Markers>,
-    /// Questions for the coordinators of transactions, from partitions that got transactional batches.
+    /// Requests for the coordinators of transactions, from partitions that got transactional batches.
     pub verifications: Vec<Verify>,
     /// Coordinators that have loaded their groups.
     pub moves: Vec<Move>,

@@ -3,6 +3,8 @@
 
 use std::time::Duration;
 
+use config::values::BrokerValues;
+use config::{Config, RecordValidation};
 use log::Retention;
 use log::cleaning::CleaningRules;
 use metadata::configs::{Inherited, set};
@@ -11,9 +13,6 @@ use protocol::batch::{Codec, Rules, TimestampType};
 use protocol::{Str, Timestamp};
 use replication::PartitionConfig;
 use storage::LogConfig;
-
-use crate::config::values::BrokerValues;
-use crate::config::{Config, RecordValidation};
 
 /// The part of a log's configuration that the shard carries out itself.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]

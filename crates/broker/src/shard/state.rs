@@ -1,15 +1,17 @@
 //! The state of a shard: its partitions, and what it needs to look after them.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
 use std::sync::atomic::AtomicUsize;
 
+use config::{Config, MemoryLimits};
 use metadata::Image;
 use protocol::{Monotonic, NodeId, TopicIdPartition, TopicPartition};
 use rand_chacha::ChaCha8Rng;
 use replication::{Brokers, Event, Token};
 use runtime::{Env, Post};
 use smallvec::SmallVec;
+use tokio::sync::oneshot;
 use transport::client::Channel;
 
 use super::admission::Admission;
@@ -18,7 +20,7 @@ use super::backlog::{Backlog, Slice};
 use super::checkpoint::{FatalCallback, Report};
 use super::cleaning::cleaner::Cleaner;
 use super::context::{Context, Lifecycle};
-use super::copying::source::{Source, SourceAnswer};
+use super::copying::source::{Source, SourceResponse};
 use super::message::ShardMessage;
 use super::opening::Storage;
 use super::partition::state::HostedPartition;
@@ -27,10 +29,8 @@ use super::requests::fetch::Fetch;
 use super::requests::offsets::{ListOffset, OffsetReply};
 use super::requests::produce::{ProducePart, ProduceReply};
 use super::sessions::Sessions;
-use super::stopping::Stopping;
 use super::tails::Tails;
 use super::vitals::Traffic;
-use crate::config::{Config, MemoryLimits};
 
 /// What a shard is started with.
 pub struct Start {
@@ -82,8 +82,8 @@ pub struct Shard {
     pub backlog: Backlog,
     pub tails: Tails,
     pub sources: BTreeMap<NodeId, Source>,
-    /// A buffer for the answers in one response of a source; empty between messages.
-    pub fetched: Vec<(TopicIdPartition, SourceAnswer)>,
+    /// A buffer for the responses in one response of a source; empty between messages.
+    pub fetched: Vec<(TopicIdPartition, SourceResponse)>,
     pub generations: u64,
     /// The connections over which coordinators of transactions send markers.
     pub marker_channels: BTreeMap<NodeId, Channel>,
@@ -188,9 +188,30 @@ impl Shard {
         }
     }
 
-    pub fn tell(&mut self, partition: TopicIdPartition, event: Event) {
+    pub fn notify(&mut self, partition: TopicIdPartition, event: Event) {
         if let Some(Slot::Open(hosted, _)) = self.slots.get_mut(&partition) {
             hosted.run(&mut self.ctx, event);
         }
+    }
+}
+
+/// A stop that has begun.
+pub struct Stopping {
+    /// `None` once all logs are closed.
+    pub done: Option<oneshot::Sender<()>>,
+    /// The logs that wait for their turn.
+    pub queue: VecDeque<TopicIdPartition>,
+    /// The logs whose turn it is, each with whether it was asked to close.
+    pub closing: Vec<(TopicIdPartition, bool)>,
+    /// Until when cuts are waited for; [`Monotonic::NEVER`] afterwards.
+    pub patience_ends: Monotonic,
+    /// The number of logs that did not close, and why the first one did not.
+    pub failed: Option<(usize, String)>,
+}
+
+impl Stopping {
+    /// Adds a log to those that must be closed.
+    pub fn close(&mut self, id: TopicIdPartition) {
+        self.queue.push_back(id);
     }
 }

@@ -2,6 +2,8 @@
 
 use std::sync::Arc;
 
+use config::Config;
+use config::release::Release;
 use protocol::BrokerEpoch;
 use runtime::{Env, Post};
 use storage::{LogDir, Startup};
@@ -12,10 +14,8 @@ use super::error::StartError;
 use super::identity::Identity;
 use super::listeners::{Quotas, Unopened};
 use super::reserve::Reserve;
-use crate::config::Config;
 use crate::handlers::HandlerContext;
 use crate::image::ImageCell;
-use crate::release::Release;
 use crate::service::{BrokerService, Common, ControllerService};
 use crate::shard::{Settings, Shards, Storage};
 use crate::{controller, controller_link, quorum};

@@ -1,11 +1,10 @@
 //! The identity of a node. The log directory contains it; a new directory is formatted.
 
+use config::Config;
 use protocol::{NodeId, Str, Uuid};
 use rand::Rng;
 use runtime::Env;
 use storage::{DiskError, LogDir, MetaProperties, Startup};
-
-use crate::config::Config;
 
 /// Why a log directory cannot be used by this node.
 #[derive(Debug, thiserror::Error)]

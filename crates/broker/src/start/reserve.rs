@@ -9,17 +9,18 @@
 
 use std::io::{self, ErrorKind};
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering::Relaxed};
+use std::sync::atomic::Ordering::Relaxed;
+use std::sync::atomic::{AtomicBool, AtomicUsize};
 use std::time::Duration;
 
 use bytes::Bytes;
+use config::Config;
 use protocol::{Chunks, FilePart, Monotonic};
 use rand::Rng as _;
 use runtime::{Completion, Disk, DiskOp, DiskResult, Env, Inbox, OpenFile, OpenMode, Post, RawDisk, inbox};
 use storage::NoRoomToSpare;
 use tokio::sync::oneshot;
 
-use crate::config::Config;
 use crate::quorum::{METADATA_TOPIC, RoomIsComing};
 use crate::shard::{OFFSETS_TOPIC, TRANSACTIONS_TOPIC};
 use crate::throttle::Throttle;
@@ -53,7 +54,7 @@ struct State {
 }
 
 enum Message {
-    /// Make the missing files, then answer.
+    /// Make the missing files, then respond.
     Restore(oneshot::Sender<()>),
     /// An operation found no room: make some, keeping `floor` files, and repeat it.
     Repeat { op: DiskOp, floor: usize, done: Completion },

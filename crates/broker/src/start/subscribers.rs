@@ -2,13 +2,12 @@
 
 use std::sync::Arc;
 
+use config::release::Release;
 use protocol::NodeId;
 use runtime::Post;
 
-use crate::controller_link;
-use crate::image;
-use crate::release::Release;
 use crate::shard::{OFFSETS_TOPIC, TRANSACTIONS_TOPIC};
+use crate::{controller_link, image};
 
 /// Passes images on until one says that another process has this node's id, and then ends the node. Otherwise this
 /// process would lead the partitions of the other one in the same epoch but with its own log, and two logs that differ
@@ -26,7 +25,7 @@ pub fn unless_superseded(
         if registered == own && !superseded {
             hand_on(changed);
         } else if !std::mem::replace(&mut superseded, true) {
-            probe::sometimes!("broker_superseded");
+            hooks::sometimes!("broker_superseded");
             fatal.post(format!("another process has registered under node.id {node}"));
         }
     })
@@ -46,11 +45,11 @@ pub fn names_directories(node: NodeId, lifecycle: controller_link::Handle) -> im
 /// Logs once which finalized features this build does not act on. A directory that Kafka wrote may have some. Their
 /// levels and their records stay in the metadata log.
 pub fn names_idle_features(node: NodeId, release: Arc<Release>) -> image::Subscriber {
-    let mut told = false;
+    let mut reported = false;
     Box::new(move |changed| {
         let features = changed.image.features().iter().filter(|(name, _)| !release.knows(name));
         let idle: Vec<_> = features.map(|(name, level)| format!("{name}={level}")).collect();
-        if !idle.is_empty() && !std::mem::replace(&mut told, true) {
+        if !idle.is_empty() && !std::mem::replace(&mut reported, true) {
             tracing::warn!(%node, features = idle.join(" "), "the cluster has features that this version does not act on");
         }
     })

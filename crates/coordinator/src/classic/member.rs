@@ -97,8 +97,11 @@ impl Member {
 
     /// Whether it was told to give up partitions, which get their next owner only when it joins again (KIP-429).
     pub fn owes_rejoin(&self, protocol: &str) -> bool {
-        let owned = (protocol == "cooperative-sticky").then(|| read_subscription(&self.metadata(protocol))).flatten();
-        let Some((owned, assigned)) = owned.zip(read_assignment(&self.assignment)) else { return false };
+        if protocol != "cooperative-sticky" {
+            return false;
+        }
+        let Some(owned) = read_subscription(&self.metadata(protocol)) else { return false };
+        let Some(assigned) = read_assignment(&self.assignment) else { return false };
         let assigned: BTreeSet<_> = assigned
             .assigned_partitions
             .iter()
@@ -126,12 +129,12 @@ impl Member {
     }
 }
 
-/// The rebalance time-out of a request or a record. Their first versions have one time-out for both.
+/// The rebalance timeout of a request or a record. Their first versions have one timeout for both.
 pub const fn rebalance_ms(rebalance: i32, session: i32) -> i32 {
     if rebalance == -1 { session } else { rebalance }
 }
 
-/// A time-out of a client. A negative one is over at once.
+/// A timeout of a client. A negative one is over at once.
 pub fn milliseconds(number: i32) -> Duration {
     Duration::from_millis(u64::try_from(number).unwrap_or(0))
 }

@@ -56,7 +56,7 @@ impl Group {
         let late = |member: &super::Member| member.join.is_none() && member.instance.is_none();
         let late: Vec<Str> = self.members.iter().filter(|(_, member)| late(member)).map(|(id, _)| id.clone()).collect();
         for id in &late {
-            probe::sometimes!("member_too_late_to_join");
+            hooks::sometimes!("member_too_late_to_join");
             self.remove(id);
         }
         let has_joined = |id: &Str| self.members.get(id).is_some_and(|member| member.join.is_some());
@@ -90,14 +90,14 @@ impl Group {
                 let response = self.generation_of(id);
                 core.reply_now(token, Response::Join(response));
             }
-            self.hear(core, id);
+            self.renew_session(core, id);
         }
         self.unsynced = ids.into_iter().collect();
         self.sync_until = core.now.mono + self.rebalance_timeout();
         self.remind(core, self.sync_until);
     }
 
-    /// Takes back the assignments of this generation, and answers the SyncGroup requests that wait.
+    /// Takes back the assignments of this generation, and responds to the SyncGroup requests that wait.
     pub fn refuse_syncs(&mut self, core: &mut Core, error: ErrorCode) {
         let mut answered = Vec::new();
         for (id, member) in &mut self.members {
@@ -107,7 +107,7 @@ impl Group {
                 answered.push(id.clone());
             }
         }
-        answered.iter().for_each(|id| self.hear(core, id));
+        answered.iter().for_each(|id| self.renew_session(core, id));
     }
 
     fn remind(&self, core: &mut Core, at: Monotonic) {
@@ -134,7 +134,7 @@ impl Group {
             self.sync_until = Monotonic::NEVER;
             let late = std::mem::take(&mut self.unsynced);
             if !late.is_empty() {
-                probe::sometimes!("member_too_late_to_sync");
+                hooks::sometimes!("member_too_late_to_sync");
                 late.iter().for_each(|id| drop(self.remove(id)));
                 self.prepare(core);
             }
@@ -142,20 +142,20 @@ impl Group {
     }
 
     /// A member was heard from: its session begins anew.
-    pub fn hear(&mut self, core: &mut Core, id: &Str) {
+    pub fn renew_session(&mut self, core: &mut Core, id: &Str) {
         let Some(member) = self.members.get_mut(id) else { return };
         let until = core.now.mono + member.session_timeout;
         // An earlier alarm reminds of the later end, too.
         let is_set = member.session_until <= until
-            || probe::planted!(newcomer_never_expires) && member.session_until < Monotonic::NEVER;
+            || hooks::planted!(newcomer_never_expires) && member.session_until < Monotonic::NEVER;
         member.session_until = until;
         if !is_set {
             core.alarm(until, Alarm::Session { group: self.name.clone(), member: id.clone() });
         }
     }
 
-    /// Like [`hear`](Self::hear), for a member that does not know its id yet.
-    pub fn hear_newcomer(&mut self, core: &mut Core, id: &Str) {
+    /// Like [`renew_session`](Self::renew_session), for a member that does not know its id yet.
+    pub fn start_first_session(&mut self, core: &mut Core, id: &Str) {
         let until = core.now.mono + NEWCOMER_WAITS;
         if let Some(member) = self.members.get_mut(id) {
             member.session_until = until;
@@ -171,7 +171,7 @@ impl Group {
             return self.complete_if_joined(core);
         }
         let Some(member) = self.members.get_mut(id) else { return };
-        // A member cannot send heartbeats while it waits for an answer. Its next session begins with the answer.
+        // A member cannot send heartbeats while it waits for a response. Its next session begins with the response.
         if !member.is_new && (member.join.is_some() || member.sync.is_some()) {
             member.session_until = Monotonic::NEVER;
             return;
@@ -183,7 +183,7 @@ impl Group {
             }
             return;
         }
-        probe::sometimes!("group_session_expired");
+        hooks::sometimes!("group_session_expired");
         self.drop_member(core, id);
         match self.phase {
             Phase::Completing | Phase::Stable => self.prepare(core),
@@ -191,7 +191,7 @@ impl Group {
         }
     }
 
-    /// Removes a member, or an id that was given to a client, and answers its requests.
+    /// Removes a member, or an id that was given to a client, and responds to its requests.
     pub fn drop_member(&mut self, core: &mut Core, id: &Str) {
         self.pending.remove(id);
         let Some(member) = self.remove(id) else { return };
@@ -203,7 +203,7 @@ impl Group {
         }
     }
 
-    /// Answers all requests that wait, because this coordinator ends.
+    /// Responds to all requests that wait, because this coordinator ends.
     pub fn refuse_all(&mut self, core: &mut Core, error: ErrorCode) {
         for (id, member) in &mut self.members {
             if let Some(token) = member.join.take() {

@@ -86,7 +86,7 @@ impl Markers {
             };
             let queue = match core.image.live_broker(registration.leader) {
                 Some(broker) => self.due.entry(broker.id).or_default(),
-                None if probe::planted!(leaderless_marker_dropped) => {
+                None if hooks::planted!(leaderless_marker_dropped) => {
                     self.done(&id, &partition);
                     continue;
                 }
@@ -140,7 +140,7 @@ impl Markers {
         }
     }
 
-    /// Sends what is due to brokers that have answered everything before.
+    /// Sends what is due to brokers that have responded to everything before.
     pub fn send(&mut self, core: &mut Core) {
         for (broker, targets) in std::mem::take(&mut self.due) {
             if self.sent.contains_key(&broker) {
@@ -163,8 +163,8 @@ impl Markers {
         }
     }
 
-    /// A broker has answered, or will not answer.
-    pub fn answered(&mut self, core: &mut Core, flight: Flight, response: Option<WriteTxnMarkersResponse>) {
+    /// A broker has responded, or will not respond.
+    pub fn on_response(&mut self, core: &mut Core, flight: Flight, response: Option<WriteTxnMarkersResponse>) {
         let Some(broker) = self.sent.iter().find(|(_, (sent, _))| *sent == flight).map(|(broker, _)| *broker) else {
             return;
         };
@@ -175,7 +175,7 @@ impl Markers {
             let mut failed = BTreeSet::new();
             for partition in partitions {
                 match results.get(&(producer, partition.clone())).copied().map(ErrorCode::from_code) {
-                    Some(ErrorCode::InvalidProducerEpoch) if probe::planted!(tv2_strict_marker_epoch) => {
+                    Some(ErrorCode::InvalidProducerEpoch) if hooks::planted!(tv2_strict_marker_epoch) => {
                         failed.insert(partition);
                     }
                     // With INVALID_PRODUCER_EPOCH the partition has a later epoch of the producer: this transaction is
@@ -186,11 +186,11 @@ impl Markers {
                         | ErrorCode::UnsupportedVersion
                         | ErrorCode::UnsupportedForMessageFormat,
                     ) => self.done(&id, &partition),
-                    // There is a newer coordinator. This one will hear of it.
+                    // There is a newer coordinator. This one will learn of it.
                     Some(ErrorCode::TransactionCoordinatorFenced) => {
                         self.without_leader.entry(id.clone()).or_default().insert(partition);
                     }
-                    None if probe::planted!(unanswered_marker_done) => self.done(&id, &partition),
+                    None if hooks::planted!(unanswered_marker_done) => self.done(&id, &partition),
                     _ => drop(failed.insert(partition)),
                 }
             }

@@ -6,6 +6,7 @@ use protocol::messages::create_topics_request::{CreatableReplicaAssignment, Crea
 use protocol::messages::create_topics_response::{CreatableTopicConfigs, CreatableTopicResult, CreateTopicsResponse};
 use protocol::messages::partition_record::PartitionRecord;
 use protocol::messages::topic_record::TopicRecord;
+use protocol::topics::METADATA_TOPIC;
 use protocol::{ErrorCode, MetadataRecord as Record, NodeId, Str, Uuid};
 use rand::Rng;
 
@@ -23,9 +24,6 @@ pub(super) type Refusal = (ErrorCode, String);
 /// The most partitions in one request.
 const PARTITIONS_MAX: i64 = 10_000;
 
-/// The topic of the metadata log.
-const METADATA_TOPIC: &str = "__cluster_metadata";
-
 impl Work<'_> {
     pub(super) fn create_topics(&mut self, request: &CreateTopicsRequest) -> CreateTopicsResponse {
         let mut named: BTreeMap<&Str, usize> = BTreeMap::new();
@@ -33,7 +31,7 @@ impl Work<'_> {
             *named.entry(&topic.name).or_insert(0) += 1;
         }
         let once: Vec<&CreatableTopic> = request.topics.iter().filter(|topic| named[&topic.name] == 1).collect();
-        let total: i64 = once.iter().map(|topic| self.partitions_asked(topic)).sum();
+        let total: i64 = once.iter().map(|topic| self.partitions_requested(topic)).sum();
 
         let mut room = self.room();
         let mut records = Vec::new();
@@ -74,7 +72,7 @@ impl Work<'_> {
         response
     }
 
-    fn partitions_asked(&self, topic: &CreatableTopic) -> i64 {
+    fn partitions_requested(&self, topic: &CreatableTopic) -> i64 {
         match topic.num_partitions {
             _ if !topic.assignments.is_empty() => topic.assignments.len() as i64,
             -1 => i64::from(self.config.num_partitions),
@@ -116,7 +114,7 @@ impl Work<'_> {
 
     /// The record of a new partition. At least one of `replicas` must be active.
     pub(super) fn new_partition(&self, topic_id: Uuid, partition_id: i32, replicas: &[NodeId]) -> Record {
-        let is_active = |id: &NodeId| self.state.is_active(*id) || probe::planted!(fenced_in_new_isr);
+        let is_active = |id: &NodeId| self.state.is_active(*id) || hooks::planted!(fenced_in_new_isr);
         let isr: Vec<NodeId> = replicas.iter().copied().filter(is_active).collect();
         let record = PartitionRecord {
             partition_id,
@@ -245,11 +243,11 @@ impl Work<'_> {
     /// it. If it has not registered any, as before 3.7-IV2, it reports later where its replicas are.
     pub(super) fn default_directory(&self, id: NodeId) -> Uuid {
         const UNASSIGNED: Uuid = Uuid::from_halves(0, 1);
-        const TO_BE_TOLD: Uuid = Uuid::ZERO;
+        const TO_BE_REPORTED: Uuid = Uuid::ZERO;
         match self.state.brokers.get(&id).map(|broker| &broker.log_dirs[..]) {
             Some([only]) => *only,
             Some([_, _, ..]) => UNASSIGNED,
-            _ => TO_BE_TOLD,
+            _ => TO_BE_REPORTED,
         }
     }
 

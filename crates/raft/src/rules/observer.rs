@@ -1,4 +1,4 @@
-//! Observers are nodes that are not voters, usually brokers. They are Unattached or Follower, have no time-outs, need
+//! Observers are nodes that are not voters, usually brokers. They are Unattached or Follower, have no timeouts, need
 //! not flush before they fetch, and do not count for a majority. An observer leaves its leader only when a response
 //! names another one.
 
@@ -18,7 +18,7 @@ impl Quorum {
     /// (KAFKA-10533).
     pub(crate) fn log_is_settled(&self) -> bool {
         // KAFKA-10533: the fetch of a voter acknowledges all records below its offset, so they must be durable.
-        let votes = self.config.is_voter() && !probe::planted!(no_flush_before_fetch);
+        let votes = self.config.is_voter() && !hooks::planted!(no_flush_before_fetch);
         let settled = if votes { self.log.flushed() } else { self.log.appended() };
         settled == self.log.end()
     }

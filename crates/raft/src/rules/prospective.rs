@@ -6,8 +6,8 @@
 //! this up to the wait time of a fetch apart, and the first one would otherwise wait for another whole round.
 //!
 //! Two nodes that ask at the same instant would both get pre-votes, both begin the next epoch and split its votes,
-//! which costs a whole election time-out. So one of them lets the other go first (`Quorum::give_way`). Kafka's voters
-//! do not.
+//! which costs a whole election timeout. So one of them lets the other go first (`Quorum::give_way`). Kafka's voters do
+//! not.
 
 use std::cmp::Reverse;
 
@@ -37,18 +37,18 @@ impl Quorum {
         }
         if let Role::Prospective(role) = &self.role {
             let tally = role.tally.clone();
-            self.ask_for_votes(now, &tally, true, out);
+            self.request_votes(now, &tally, true, out);
         }
     }
 
     pub(crate) fn count_pre_votes(&mut self, now: Now, out: &mut Effects) {
         let Role::Prospective(role) = &self.role else { return };
-        if role.tally.granted.len() >= self.config.majority() || probe::planted!(no_prevote) {
+        if role.tally.granted.len() >= self.config.majority() || hooks::planted!(no_prevote) {
             if role.after_you.is_none() {
                 self.become_candidate(now, out);
             }
         } else if role.tally.refused.len() >= self.config.majority() {
-            probe::sometimes!("quorum_pre_vote_lost");
+            hooks::sometimes!("quorum_pre_vote_lost");
             self.lose_pre_vote(now, out);
         }
     }
@@ -62,7 +62,7 @@ impl Quorum {
         if let Role::Prospective(role) = &mut self.role
             && theirs > own
         {
-            probe::sometimes!("quorum_gave_way");
+            hooks::sometimes!("quorum_gave_way");
             role.after_you.get_or_insert(now.mono + moment);
         }
     }

@@ -29,7 +29,7 @@ impl Quorum {
     pub(crate) fn on_snapshot_written(&mut self, snapshot: Option<Snapshot>, out: &mut Effects) {
         self.pace.writing = false;
         if let Some(snapshot) = snapshot {
-            probe::sometimes!("quorum_snapshot_written");
+            hooks::sometimes!("quorum_snapshot_written");
             self.take_in(snapshot, out);
         }
     }
@@ -37,7 +37,7 @@ impl Quorum {
     pub(crate) fn on_piece_stored(&mut self, now: Now, whole: Option<Snapshot>, out: &mut Effects) {
         self.storing = false;
         if let Some(snapshot) = whole {
-            probe::sometimes!("quorum_snapshot_fetched");
+            hooks::sometimes!("quorum_snapshot_fetched");
             self.forget_download();
             self.pace = Pace { writing: self.pace.writing, ..Pace::new(now.mono) };
             self.take_in(snapshot, out);
@@ -114,7 +114,7 @@ impl Quorum {
     /// The leader does not have the snapshot that it named, or has removed it. The response to the next Fetch names
     /// another one. Returns whether the next request may be sent at once.
     pub(crate) fn on_snapshot_refused(&mut self) -> bool {
-        probe::sometimes!("quorum_snapshot_gone");
+        hooks::sometimes!("quorum_snapshot_gone");
         self.forget_download();
         false
     }
@@ -127,7 +127,7 @@ impl Quorum {
         response: FetchSnapshotResponse,
         out: &mut Effects,
     ) -> bool {
-        if !self.hear_leader_answer(now, node) {
+        if !self.on_leader_response(now, node) {
             return false;
         }
         let Role::Follower(role) = &mut self.role else { return false };
@@ -159,9 +159,9 @@ impl Quorum {
             Ok(size) => {
                 self.note_fetch(now, request.replica, None);
                 let len = (size - request.position).min(request.max_bytes.max(1).into());
-                self.piece_answer(request, None, size, Piece::Read(len))
+                self.piece_response(request, None, size, Piece::Read(len))
             }
-            Err(error) => self.piece_answer(request, Some(error), 0, Piece::None),
+            Err(error) => self.piece_response(request, Some(error), 0, Piece::None),
         };
         out.push(Effect::Reply { to: from, response });
     }
@@ -173,7 +173,7 @@ impl Quorum {
         if request.position < snapshot.size { Ok(snapshot.size) } else { Err(ErrorCode::PositionOutOfRange) }
     }
 
-    pub(crate) fn piece_answer(
+    pub(crate) fn piece_response(
         &self,
         request: &FetchSnapshotRequest,
         error: Option<ErrorCode>,

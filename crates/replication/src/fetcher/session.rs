@@ -3,7 +3,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::{FetchOrder, FetchPart};
+use super::order::{FetchOrder, FetchPart};
 use crate::partition::FetchPosition;
 use crate::session::{INITIAL_EPOCH, SessionId, next_epoch};
 
@@ -55,7 +55,7 @@ impl<K: Copy + Ord> Session<K> {
 
     /// Handles a response with session `id`. Returns whether this session continues; otherwise the leader has no
     /// partitions of it.
-    pub(super) fn answered(&mut self, id: SessionId) -> bool {
+    pub(super) fn on_response(&mut self, id: SessionId) -> bool {
         if id == 0 {
             self.lost();
             return false;

@@ -34,10 +34,10 @@ use protocol::{ErrorCode, LeaderEpoch, Monotonic, NodeId, Now, Offset, Partition
 
 pub use effect::{AlterPartition, Effect, Effects, FetchPosition, Fired, Role, View};
 pub use event::{
-    AlterAnswer, BatchFacts, BrokerState, Brokers, Diverging, Event, Fetched, FollowerFetch, LogFacts, PartitionConfig,
-    PartitionState, Token, WatchKind,
+    AlterResponse, BatchFacts, BrokerState, Brokers, Diverging, Event, Fetched, FollowerFetch, LogFacts,
+    PartitionConfig, PartitionState, Token, WatchKind,
 };
-pub use plan::{FetchFrom, FetchPlan, ListOffsets, ListOffsetsPlan, OffsetAnswer, ReadLimit};
+pub use plan::{FetchFrom, FetchPlan, ListOffsets, ListOffsetsPlan, ListedOffset, ReadLimit};
 
 use follower::Follower;
 use leader::Leader;
@@ -245,7 +245,7 @@ impl Partition {
 
     fn metadata(&mut self, now: Now, state: PartitionState, out: &mut Effects) {
         let is_old =
-            state.partition_epoch < self.replica.partition_epoch && !probe::planted!(old_partition_state_applied);
+            state.partition_epoch < self.replica.partition_epoch && !hooks::planted!(old_partition_state_applied);
         if is_old || state.leader_epoch < self.replica.leader_epoch {
             return;
         }

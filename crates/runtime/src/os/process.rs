@@ -11,6 +11,7 @@ use std::pin::Pin;
 use std::sync::{Arc, Mutex};
 
 use futures_util::FutureExt;
+use protocol::hash::fnv1a;
 use protocol::{Monotonic, Now};
 use rand::SeedableRng;
 use rand_chacha::ChaCha8Rng;
@@ -24,6 +25,7 @@ use super::net;
 use super::timer::Sleep;
 use crate::disk::RawDisk;
 use crate::net::{Address, Connection, RawListener};
+use crate::serials::Serials;
 use crate::sync::lock;
 use crate::task::TaskHandle;
 
@@ -54,6 +56,7 @@ pub struct Process {
     pub(crate) compute: Apart,
     /// The threads of [`Env::in_background`](crate::Env::in_background).
     pub(crate) background: Apart,
+    pub(crate) serials: Serials,
     panics: Mutex<Vec<TaskPanic>>,
     on_panic: Mutex<Option<PanicHook>>,
 }
@@ -79,6 +82,7 @@ impl Process {
             blocks: Arc::default(),
             compute: Apart::new(COMPUTE_THREADS),
             background: Apart::new(BACKGROUND_THREADS),
+            serials: Serials::default(),
             panics: Mutex::new(Vec::new()),
             on_panic: Mutex::new(None),
         })
@@ -136,7 +140,7 @@ impl Process {
 
     pub(crate) fn rng(&self, purpose: &str) -> ChaCha8Rng {
         let mut rng = ChaCha8Rng::from_seed(self.key);
-        rng.set_stream(fnv1a(purpose.as_bytes()));
+        rng.set_stream(fnv1a(purpose.bytes()));
         rng
     }
 
@@ -166,9 +170,4 @@ fn key(seed: Option<u64>) -> [u8; 32] {
         part.copy_from_slice(&hasher.finish().to_le_bytes());
     }
     key
-}
-
-/// FNV-1a with 64 bits. It numbers the stream of a purpose, the same in every build.
-fn fnv1a(bytes: &[u8]) -> u64 {
-    bytes.iter().fold(0xcbf2_9ce4_8422_2325, |hash, byte| (hash ^ u64::from(*byte)).wrapping_mul(0x0100_0000_01b3))
 }

@@ -51,54 +51,54 @@ pub struct Recovery {
 impl Recovery {
     /// What an operator of the broker should know, one sentence each.
     pub fn warnings(&self) -> Vec<String> {
-        let mut said = Vec::new();
+        let mut reported = Vec::new();
         if let Some(CutAt { segment, position, bytes, why }) = &self.cut {
-            said.push(format!("{bytes} bytes cut from position {position} of segment {segment} on: {why}"));
+            reported.push(format!("{bytes} bytes cut from position {position} of segment {segment} on: {why}"));
         }
         if !self.dropped.is_empty() {
             let why = if self.emptied { "the log ended below its start" } else { "the log ends before them" };
-            said.push(format!("segments {} taken out of the log: {why}", list(&self.dropped)));
+            reported.push(format!("segments {} taken out of the log: {why}", list(&self.dropped)));
         }
         if !self.kept.is_empty() {
-            said.push(format!("what was cut is kept in {} until retention passes it", self.kept.join(", ")));
+            reported.push(format!("what was cut is kept in {} until retention passes it", self.kept.join(", ")));
         }
         if let Some(why) = &self.not_kept {
-            said.push(format!("what was cut could not be kept: {why}"));
+            reported.push(format!("what was cut could not be kept: {why}"));
         }
         for (from, to) in &self.missing {
-            said.push(format!(
+            reported.push(format!(
                 "offsets {from} to {to} are missing before segment {to}: if a file was lost, stop the broker and restore it, or move the \
                  directory away if other replicas have the partition"
             ));
         }
         if !self.restored.is_empty() {
             let batches = list(&self.restored);
-            said.push(format!("base offsets that had rotted restored from the batches around them: {batches}"));
+            reported.push(format!("base offsets that had rotted restored from the batches around them: {batches}"));
         }
-        said
+        reported
     }
 
     pub(super) fn count(&self, clean: bool) {
         if !clean && self.batches > 0 {
-            probe::sometimes!("log_recovered_unclean");
+            hooks::sometimes!("log_recovered_unclean");
         }
         if self.cut.is_some() {
-            probe::sometimes!("log_torn_tail_cut");
+            hooks::sometimes!("log_torn_tail_cut");
         }
         if !self.restored.is_empty() {
-            probe::sometimes!("log_base_offset_restored");
+            hooks::sometimes!("log_base_offset_restored");
         }
         if !self.dropped.is_empty() {
-            probe::sometimes!("log_segments_dropped");
+            hooks::sometimes!("log_segments_dropped");
         }
         if !self.indexes_rebuilt.is_empty() {
-            probe::sometimes!("log_index_rebuilt");
+            hooks::sometimes!("log_index_rebuilt");
         }
         if self.epochs_rebuilt {
-            probe::sometimes!("log_epochs_rebuilt");
+            hooks::sometimes!("log_epochs_rebuilt");
         }
         if !self.snapshots_dropped.is_empty() {
-            probe::sometimes!("log_snapshot_dropped");
+            hooks::sometimes!("log_snapshot_dropped");
         }
     }
 }

@@ -1,4 +1,4 @@
-//! Writes the leader epochs to `leader-epoch-checkpoint`: temporary file, sync, rename, sync of the directory.
+//! Writes the leader epochs to `leader-epoch-checkpoint`: temporary file, fsync, rename, fsync of the directory.
 
 use protocol::{Chunks, LeaderEpoch};
 use runtime::{DiskOp, DiskOutput, DiskResult, OpenMode};
@@ -86,7 +86,7 @@ impl Log {
                 self.epochs_saved();
                 return self.write_epochs();
             }
-            (step, other) => unreachable!("a disk answered {step:?} with {other:?}"),
+            (step, other) => unreachable!("a disk completed {step:?} with {other:?}"),
         };
         writing.step = step;
         self.io.submit(op, OpKind::Epochs);

@@ -10,7 +10,8 @@ use super::cut::last_written;
 use super::state::cut::{CutStep, Goal};
 use crate::batches::peek;
 use crate::io::OpKind;
-use crate::segment::{FileOp, SegmentId};
+use crate::segment::FileOp;
+use crate::segment_id::SegmentId;
 
 const FIND_BYTES: u64 = 16 << 10;
 
@@ -92,7 +93,7 @@ impl Log {
         let last = self.active();
         let id = last.id;
         if last.index.last().is_some() {
-            probe::sometimes!("log_index_distrusted");
+            hooks::sometimes!("log_index_distrusted");
             last.index.clear();
             self.cut().step = CutStep::Find { position: 0, rest: Chunks::new(), newest: None };
             return self.on_file(id, FileOp::ReadAt { at: 0, len: FIND_BYTES }, OpKind::Cut);

@@ -14,7 +14,8 @@ use crate::error::{DiskError, LogError, again};
 use crate::event::{LogEvent, Ticket, Token};
 use crate::io::{Io, OpKind};
 use crate::names::CutName;
-use crate::segment::{Dir, FileOp, Segment, SegmentId, Slot, opened};
+use crate::segment::{Dir, FileOp, Segment, Slot, opened};
+use crate::segment_id::SegmentId;
 use crate::tail::Tail;
 
 mod append;
@@ -379,7 +380,7 @@ impl Log {
     fn file_opened(&mut self, id: SegmentId, result: DiskResult) {
         let result = result.map(|output| match output {
             DiskOutput::Opened(file) => file,
-            other => unreachable!("a disk answered Open with {other:?}"),
+            other => unreachable!("a disk completed Open with {other:?}"),
         });
         let Some(segment) = self.segment(id) else { return };
         segment.new &= result.is_err();
@@ -404,13 +405,13 @@ impl Log {
         self.progress_flushes();
     }
 
-    /// A write or a sync has failed for another reason than lack of space.
+    /// A write or an fsync has failed for another reason than lack of space.
     fn break_down(&mut self, what: &'static str, path: String, at: Option<u64>, error: io::Error) {
         let error = DiskError::new(what, path, at, error);
         if self.broken.is_some() {
             return;
         }
-        probe::sometimes!("log_broken");
+        hooks::sometimes!("log_broken");
         self.broken = Some(error.clone());
         let tickets = (self.pending.drain(..).map(|pending| pending.ticket).collect::<Vec<_>>().into_iter())
             .chain(self.reads.clear())

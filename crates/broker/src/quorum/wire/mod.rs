@@ -9,23 +9,20 @@ mod snapshots;
 #[cfg(test)]
 mod tests;
 
+use config::Voter;
 use protocol::messages::{
     BeginQuorumEpochRequest, BeginQuorumEpochResponse, EndQuorumEpochRequest, EndQuorumEpochResponse, FetchRequest,
     FetchResponse, VoteRequest, VoteResponse, begin_quorum_epoch_request as begin,
     begin_quorum_epoch_response as began, end_quorum_epoch_request as end, end_quorum_epoch_response as ended,
     fetch_request as fetch, fetch_response as fetched, vote_request as vote, vote_response as voted,
 };
+pub use protocol::topics::METADATA_TOPIC;
 use protocol::{Chunks, ErrorCode, LeaderEpoch, NodeId, Offset, Str, Uuid};
 use raft::{EpochEnd, Failure, Header, Records, SnapshotId, VoterKey};
 use runtime::Address;
 
-use crate::config::Voter;
-
 use super::records;
 use super::voters::Electorate;
-
-/// The topic of the metadata log.
-pub const METADATA_TOPIC: &str = "__cluster_metadata";
 
 /// What messages say about this node and its cluster.
 #[derive(Clone, Debug)]
@@ -384,12 +381,12 @@ impl Identity {
 }
 
 /// Notes the address of the leader, which a response names together with its id.
-pub(super) fn hear_endpoints(voters: &Electorate, response: &FetchResponse) {
+pub(super) fn learn_endpoints(voters: &Electorate, response: &FetchResponse) {
     for end in &response.node_endpoints {
         let (node, Ok(port)) = (NodeId(end.node_id), u16::try_from(end.port)) else { continue };
         let known = voters.address(node);
         if known.is_none_or(|known| (&*known.host, known.port) != (&*end.host, port)) {
-            voters.hear(node, Address::new(&*end.host, port));
+            voters.learn(node, Address::new(&*end.host, port));
         }
     }
 }

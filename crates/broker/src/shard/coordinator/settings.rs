@@ -2,20 +2,15 @@
 
 use std::time::Duration;
 
+use config::values::BrokerValues;
+use config::{Config, assignor};
 use coordinator::config::{Bounded, ClassicConfig, ConsumerConfig, Migration};
 use metadata::Image;
 use metadata::feature::GROUP_VERSION;
 use protocol::Str;
+use protocol::topics::{OFFSETS_TOPIC, TRANSACTIONS_TOPIC};
 
-use crate::config::values::BrokerValues;
-use crate::config::{Config, assignor};
 use crate::shard::rules;
-
-/// The topic with the records of all groups.
-pub const OFFSETS_TOPIC: &str = "__consumer_offsets";
-
-/// The topic with the records of all transactional ids.
-pub const TRANSACTIONS_TOPIC: &str = "__transaction_state";
 
 /// The configuration of the coordinators of transactions on this node.
 pub fn transaction_settings(image: &Image, config: &Config) -> coordinator::transactions::Config {

@@ -5,7 +5,7 @@
 use std::time::Duration;
 
 use protocol::{ErrorCode, LeaderEpoch, Offset};
-use replication::{ListOffsets, ListOffsetsPlan, OffsetAnswer};
+use replication::{ListOffsets, ListOffsetsPlan, ListedOffset};
 use runtime::Post;
 use storage::{Newest, ReadData, Reading};
 
@@ -20,26 +20,30 @@ use crate::shard::requests::offsets::{ListOffset, OffsetReply};
 const BUSY_MAX: Duration = Duration::from_millis(10);
 
 impl HostedPartition {
-    pub fn list_offset(&mut self, ctx: &mut Context, ask: &ListOffset, reply: &Post<OffsetReply>) {
-        let plan = match self.machine.plan_list_offsets(ask.current_leader_epoch, ask.limit, ask.leader_only, ask.what)
-        {
+    pub fn list_offset(&mut self, ctx: &mut Context, lookup: &ListOffset, reply: &Post<OffsetReply>) {
+        let plan = match self.machine.plan_list_offsets(
+            lookup.current_leader_epoch,
+            lookup.limit,
+            lookup.leader_only,
+            lookup.what,
+        ) {
             Ok(plan) => plan,
-            Err(error) => return reply.post((ask.part, Err(error))),
+            Err(error) => return reply.post((lookup.part, Err(error))),
         };
-        if let ListOffsetsPlan::Answer(answer) = plan {
-            return reply.post((ask.part, Ok(answer)));
+        if let ListOffsetsPlan::Answer(response) = plan {
+            return reply.post((lookup.part, Ok(response)));
         }
         let start = self.view.log_start_offset;
         let end = self.view.log_end_offset;
-        let at_least = match (ask.what, self.log.newest()) {
+        let at_least = match (lookup.what, self.log.newest()) {
             (ListOffsets::AtTimestamp(time), _) => Some(time),
-            (_, Newest::Nowhere) => return reply.post((ask.part, plan.found(None))),
+            (_, Newest::Nowhere) => return reply.post((lookup.part, plan.found(None))),
             (_, Newest::At { timestamp, .. }) => Some(timestamp),
             (_, Newest::Hidden) => None,
         };
-        let part = ask.part;
+        let part = lookup.part;
         let reply = reply.clone();
-        let wants_newest = !matches!(ask.what, ListOffsets::AtTimestamp(_));
+        let wants_newest = !matches!(lookup.what, ListOffsets::AtTimestamp(_));
         self.scan(ctx, Scan { part, plan, at_least, wants_newest, start, next: start, end, largest: None, reply });
     }
 
@@ -51,14 +55,14 @@ impl HostedPartition {
                     // The record is so new that it is not written yet, or there is no such record.
                     Some(offset) => {
                         let leader_epoch = self.view.leader_epoch;
-                        let found = OffsetAnswer { offset, timestamp: at_least, leader_epoch };
-                        return scan.answer(scan.plan.found(Some(found)));
+                        let found = ListedOffset { offset, timestamp: at_least, leader_epoch };
+                        return scan.respond(scan.plan.found(Some(found)));
                     }
-                    None => return scan.answer(scan.plan.found(None)),
+                    None => return scan.respond(scan.plan.found(None)),
                 }
             }
             match self.log.read(scan.next, scan.end, SCAN_BYTES, true) {
-                Err(_) => return scan.answer(Err(ErrorCode::KafkaStorageError)),
+                Err(_) => return scan.respond(Err(ErrorCode::KafkaStorageError)),
                 Ok(Reading::Pending(ticket)) => {
                     self.tickets.insert(ticket, Purpose::Scan(Box::new(scan)));
                     return;
@@ -80,7 +84,7 @@ impl HostedPartition {
     /// Gives a scan the records that were read. Returns it if it needs more now.
     fn look(&self, ctx: &mut Context, mut scan: Scan, data: ReadData) -> Option<Scan> {
         match scan.look(data, || ctx.env.mono().since(ctx.now.mono) > BUSY_MAX) {
-            Looked::Answer(found) => scan.answer(found),
+            Looked::Done(found) => scan.respond(found),
             Looked::More => return Some(scan),
             Looked::Slow(batch) => {
                 let env = ctx.env.clone();
@@ -90,7 +94,7 @@ impl HostedPartition {
                 ctx.env.spawn_detached("scan", async move {
                     let (found, scan) = env.compute(move || (scan.look_slowly(batch), scan)).await;
                     if let Some(found) = found {
-                        return scan.answer(found);
+                        return scan.respond(found);
                     }
                     let reply = scan.reply.clone();
                     unfinished.post((log, scan));

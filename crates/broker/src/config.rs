@@ -1,3 +1,0 @@
-//! The crate `config` under its path of earlier releases.
-
-pub use ::config::*;

@@ -1,3 +1,0 @@
-//! `config::release` under its path of earlier releases.
-
-pub use ::config::release::*;
