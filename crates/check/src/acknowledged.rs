@@ -4,6 +4,7 @@
 //! by a request (`History::deletions`). In a compacted topic a record may be gone if a later one may have its key;
 //! C-CMP-KEY judges whether that one is there.
 
+use std::cell::OnceCell;
 use std::collections::BTreeMap;
 
 use history::topics::{name_of, named};
@@ -22,6 +23,7 @@ pub fn judge(run: &Run<'_>, _: &mut Tally) -> Judgement {
 /// `explain` may add to the violation how the first lost record came to be lost.
 pub fn judge_and_explain(run: &Run<'_>, explain: impl FnOnce(Violation, &Send, Offset) -> Violation) -> Judgement {
     let keyed = Keyed::new(run);
+    let sizes = OnceCell::new();
     let mut judged = 0;
     let mut early: Vec<(&Send, Offset)> = Vec::new();
     let mut broken: Vec<(&Send, Offset, Option<Value>)> = Vec::new();
@@ -42,7 +44,7 @@ pub fn judge_and_explain(run: &Run<'_>, explain: impl FnOnce(Violation, &Send, O
             }
             judged += 1;
             if offset < read.start {
-                if !may_have_expired(run, send, offset) {
+                if !may_have_expired(run, &sizes, send, offset) {
                     early.push((send, offset));
                 }
                 continue;
@@ -95,7 +97,7 @@ fn gone(run: &Run<'_>, send: &Send, offset: Offset, found: Option<Value>, count:
 const AROUND: u64 = 200;
 
 /// Whether retention or a request to delete records may have removed this record before the end of the run.
-fn may_have_expired(run: &Run<'_>, send: &Send, offset: Offset) -> bool {
+fn may_have_expired<'a>(run: &'a Run<'_>, sizes: &OnceCell<Sizes<'a>>, send: &Send, offset: Offset) -> bool {
     let named_so = named(&send.partition);
     if run.history.deletions.iter().any(|deletion| deletion.partition == named_so && offset < deletion.below) {
         return true;
@@ -105,27 +107,65 @@ fn may_have_expired(run: &Run<'_>, send: &Send, offset: Offset) -> bool {
     if kept.ms.is_some_and(|ms| run.setup.clocks_lie || age_ms >= ms) {
         return true;
     }
-    // Counts the bytes that certainly lie behind the record. A send that was not acknowledged may lie there, too.
-    let behind = |other: &&Send| match other.outcome {
-        SendOutcome::Ok(at) => other.partition == send.partition && (at.is_none() || at > offset),
-        SendOutcome::Failed(_) => false,
-        SendOutcome::Unknown(_) | SendOutcome::Unresolved => named(&other.partition) == named_so,
-    };
-    kept.bytes.is_some_and(|bytes| {
-        let mut count = 0;
-        let mut sum = 0;
-        let mut largest = 0;
-        for other in &run.history.sends {
-            largest = u64::from(other.size).max(largest);
-            if behind(&other) {
-                (count, sum) = (count + 1, sum + u64::from(other.size) + AROUND);
+    kept.bytes.is_some_and(|bytes| sizes.get_or_init(|| Sizes::of(run)).behind(run, &send.partition, offset) >= bytes)
+}
+
+/// The bytes that sends may have put into the partitions.
+#[derive(Default)]
+struct Sizes<'a> {
+    /// The offsets of acknowledged records in order, each with the bytes from there on.
+    placed: BTreeMap<&'a TopicPartition, Vec<(Offset, u64)>>,
+    /// The number and the bytes of records with acks=0.
+    unplaced: BTreeMap<&'a TopicPartition, (i64, u64)>,
+    /// The same for sends with an unknown outcome, by the name that clients use.
+    unknown: BTreeMap<TopicPartition, (i64, u64)>,
+    largest: u64,
+}
+
+impl<'a> Sizes<'a> {
+    fn of(run: &'a Run<'_>) -> Self {
+        let mut sizes = Self::default();
+        for send in &run.history.sends {
+            let bytes = u64::from(send.size) + AROUND;
+            sizes.largest = sizes.largest.max(bytes);
+            let (count, sum) = match send.outcome {
+                SendOutcome::Failed(_) => continue,
+                SendOutcome::Ok(Offset::NONE) => sizes.unplaced.entry(&send.partition).or_default(),
+                SendOutcome::Ok(offset) => {
+                    sizes.placed.entry(&send.partition).or_default().push((offset, bytes));
+                    continue;
+                }
+                SendOutcome::Unknown(_) | SendOutcome::Unresolved => {
+                    sizes.unknown.entry(named(&send.partition)).or_default()
+                }
+            };
+            *count += 1;
+            *sum += bytes;
+        }
+        for placed in sizes.placed.values_mut() {
+            placed.sort_unstable();
+            for index in (1..placed.len()).rev() {
+                placed[index - 1].1 += placed[index].1;
             }
         }
+        sizes
+    }
+
+    /// The most bytes that may lie behind an offset.
+    fn behind(&self, run: &Run<'_>, partition: &TopicPartition, offset: Offset) -> u64 {
+        let placed = self.placed.get(partition).map_or(&[][..], Vec::as_slice);
+        let later = &placed[placed.partition_point(|(at, _)| *at <= offset)..];
+        let mut count = later.len() as i64;
+        let mut sum = later.first().map_or(0, |(_, bytes)| *bytes);
+        for (sends, bytes) in self.unplaced.get(partition).into_iter().chain(self.unknown.get(&named(partition))) {
+            count += sends;
+            sum += bytes;
+        }
         // The other offsets have markers, or copies of records whose producer is not idempotent.
-        let end = run.read_back.partitions.get(&send.partition).map_or(offset, |read| read.end);
+        let end = run.read_back.partitions.get(partition).map_or(offset, |read| read.end);
         let others = (end.0 - offset.0 - 1 - count).max(0).cast_unsigned();
-        sum + others * (largest + AROUND) >= bytes
-    })
+        sum.saturating_add(others.saturating_mul(self.largest))
+    }
 }
 
 fn deleted_early(run: &Run<'_>, send: &Send, offset: Offset, count: usize) -> Violation {

@@ -168,3 +168,28 @@ fn a_record_of_a_failed_send_breaks_c_phantom() {
     fixture.read(0, 0);
     assert!(violated(&fixture.judge("C-PHANTOM")));
 }
+
+/// A history with every type of line.
+const EVERY_LINE: &str = include_str!("../../history/src/file/every_line.jsonl");
+
+proptest::proptest! {
+    #![proptest_config(proptest::test_runner::Config::with_cases(2_000))]
+
+    #[test]
+    fn a_changed_file_is_refused_or_judged(changes in proptest::collection::vec((0..10_000usize, 0..12usize), 1..6)) {
+        let others = ["0", "1", "3", "-1", "9007199254740992", "4611686018427387904", "null", "\"é\"", "[]", "true", "\"committed\"", ""];
+        let mut parts: Vec<&str> = EVERY_LINE.split_inclusive([':', ',', '}']).collect();
+        let values: Vec<usize> = (1..parts.len()).filter(|at| parts[at - 1].ends_with(':')).collect();
+        let texts: Vec<(usize, String)> = changes.iter().map(|(place, other)| {
+            let at = values[place % values.len()];
+            (at, format!("{}{}", others[*other], &parts[at][parts[at].len() - 1..]))
+        }).collect();
+        texts.iter().for_each(|(at, text)| parts[*at] = text);
+        for keep in ["nothing", "committed"] {
+            match history::file::read(parts.concat().replace("nothing", keep).as_bytes()) {
+                Ok(run) => assert_eq!(judge(&run).checks.len(), 25),
+                Err(error) => assert!(error.to_string().starts_with("line "), "{error}"),
+            }
+        }
+    }
+}

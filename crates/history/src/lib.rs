@@ -1,12 +1,13 @@
 //! What clients sent and read in a run, on any cluster.
 //!
 //! [`Run`] is all that the black-box checks read. It has the [`History`] of the clients, the final [`ReadBack`] and the
-//! [`Setup`] of the cluster. The module `file` writes and reads it as JSON lines (docs/history.md).
+//! [`Setup`] of the cluster. The module [`file`](mod@file) writes and reads it as JSON lines (docs/history.md).
 //!
 //! This crate knows no broker, no event and no disk.
 
 mod clients;
 mod ending;
+pub mod file;
 pub mod hosts;
 mod ids;
 mod read_back;

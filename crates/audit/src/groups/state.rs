@@ -8,7 +8,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use check::groups::steps::{NO_GROUP, OFFSETS_TOPIC};
+use check::groups::steps::NO_GROUP;
 use check::{Judgement, Tally, Violation};
 use history::{GroupAnswer, GroupEnd};
 use protocol::messages::consumer_group_describe_response::TopicPartitions as Answered;
@@ -16,6 +16,7 @@ use protocol::messages::{
     ConsumerGroupCurrentMemberAssignmentValue, ConsumerGroupMetadataValue, ConsumerGroupTargetAssignmentMemberValue,
     ConsumerGroupTargetAssignmentMetadataValue, GroupMetadataValue, Message, OffsetCommitValue,
 };
+use protocol::topics::OFFSETS_TOPIC;
 use protocol::{Bytes, Decoder, LeaderEpoch, Offset, Str, TopicPartition, Uuid};
 use runtime::Observation;
 

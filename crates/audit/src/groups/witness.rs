@@ -4,8 +4,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::{Range, RangeInclusive};
 
-use check::groups::steps::OFFSETS_TOPIC;
 use history::{GroupFacts, Loss, Rollback};
+use protocol::topics::OFFSETS_TOPIC;
 use protocol::{NodeId, Offset, Str, TopicPartition};
 use runtime::Observation;
 use runtime::observation::ReplicaRole;

@@ -3,8 +3,7 @@
 use std::ops::Range;
 
 use history::Run;
-
-use crate::groups::steps::OFFSETS_TOPIC;
+use protocol::topics::OFFSETS_TOPIC;
 
 /// The times in which a group had no members.
 fn absences(sizes: &[(u64, u32)]) -> Vec<Range<u64>> {

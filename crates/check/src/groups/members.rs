@@ -4,13 +4,13 @@ use std::collections::BTreeMap;
 
 use history::{GroupAct, Run, Seconds};
 
-use crate::groups::steps::NO_GROUP;
+use crate::groups::steps::nothing_in_the_end;
 use crate::judgement::{Judgement, Violation};
 use crate::tally::Tally;
 
 pub fn judge(run: &Run<'_>, tally: &mut Tally) -> Judgement {
     if run.is_stuck() {
-        return tally.verdict(NO_GROUP);
+        return tally.verdict(nothing_in_the_end(run));
     }
     let history = &run.history;
     let last: BTreeMap<_, _> = history.groups.iter().map(|step| (step.client_id(), step)).collect();
@@ -33,5 +33,5 @@ pub fn judge(run: &Run<'_>, tally: &mut Tally) -> Judgement {
             violation
         });
     }
-    tally.verdict(NO_GROUP)
+    tally.verdict(nothing_in_the_end(run))
 }

@@ -18,7 +18,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use history::{ClientId, CommitOutcome, GroupAct, GroupFacts, GroupStep, History, Keep, Rollback, Run, Seconds};
 
-use crate::groups::steps::{NO_GROUP, by_group};
+use crate::groups::steps::{NO_GROUP, by_group, nothing_in_the_end};
 use crate::judgement::{Judgement, Violation};
 use crate::tally::Tally;
 
@@ -267,5 +267,5 @@ pub fn all_owned(run: &Run<'_>, tally: &mut Tally) -> Judgement {
             }
         }
     }
-    tally.verdict(NO_GROUP)
+    tally.verdict(nothing_in_the_end(run))
 }

@@ -3,12 +3,15 @@
 use std::collections::BTreeMap;
 
 use history::{GroupStep, History, Keep, Run};
-
-/// The topic with the records of all groups.
-pub const OFFSETS_TOPIC: &str = "__consumer_offsets";
+use protocol::topics::OFFSETS_TOPIC;
 
 /// Why there is nothing to judge in a run without groups.
 pub const NO_GROUP: &str = "no load is in a group";
+
+/// The same for the checks of the end of a run.
+pub(crate) fn nothing_in_the_end(run: &Run<'_>) -> &'static str {
+    if run.history.groups.is_empty() { NO_GROUP } else { "no group had to go on until the end" }
+}
 
 /// The steps of each group's members, in order of time.
 pub fn by_group(history: &History) -> BTreeMap<&str, Vec<&GroupStep>> {

@@ -1,0 +1,222 @@
+//! The fields of one line. They are not copied, and each knows its column.
+
+use std::borrow::Cow;
+use std::cell::RefCell;
+use std::fmt;
+use std::ops::RangeInclusive;
+
+use protocol::Offset;
+use serde::Deserialize;
+use serde::de::{Deserializer, MapAccess, Visitor};
+use serde_json::value::RawValue;
+
+use super::error::{ReadError, quoted, suggestion};
+
+pub type Read<T> = Result<T, ReadError>;
+
+/// The largest time. Sums of three do not overflow.
+const TIME_MAX: i64 = 1 << 62;
+/// The largest offset.
+const OFFSET_MAX: i64 = 1 << 53;
+
+/// A line that is a JSON object.
+pub struct Fields<'a> {
+    line: Field<'a>,
+    fields: Vec<(Text<'a>, &'a RawValue)>,
+    /// The names that were looked for.
+    known: RefCell<Vec<&'static str>>,
+}
+
+/// A JSON value in a line.
+#[derive(Clone, Copy)]
+pub struct Field<'a> {
+    number: u64,
+    line: &'a str,
+    name: &'static str,
+    /// A part of `line`.
+    json: &'a str,
+}
+
+#[derive(Deserialize)]
+struct Text<'a>(#[serde(borrow)] Cow<'a, str>);
+
+struct Object;
+
+impl<'a> Visitor<'a> for Object {
+    type Value = Vec<(Text<'a>, &'a RawValue)>;
+
+    fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("one JSON object in each line")
+    }
+
+    fn visit_map<A: MapAccess<'a>>(self, mut map: A) -> Result<Self::Value, A::Error> {
+        let mut fields = Vec::with_capacity(16);
+        while let Some(field) = map.next_entry()? {
+            fields.push(field);
+        }
+        Ok(fields)
+    }
+}
+
+impl<'a> Fields<'a> {
+    pub fn parse(number: u64, line: &'a str) -> Read<Self> {
+        let whole = Field { number, line, name: "", json: line };
+        let mut json = serde_json::Deserializer::from_str(line);
+        let fields = json.deserialize_map(Object).and_then(|fields| json.end().map(|()| fields)).map_err(|error| {
+            let at = (0..error.column().min(line.len() + 1)).rfind(|at| line.is_char_boundary(*at)).unwrap_or(0);
+            let text = error.to_string();
+            let what = text.rsplit_once(" at line ").map_or(&*text, |(what, _)| what);
+            let what = if error.is_data() { "this is not an object" } else { what };
+            Field { json: &line[at..], ..whole }.error(format!("{what}; a history has one JSON object in each line"))
+        })?;
+        Ok(Self { line: whole, fields, known: RefCell::new(Vec::with_capacity(24)) })
+    }
+
+    pub const fn number(&self) -> u64 {
+        self.line.number
+    }
+
+    pub fn error(&self, problem: impl Into<String>) -> ReadError {
+        self.line.error(problem)
+    }
+
+    /// A field that may be `null`.
+    pub fn nullable(&self, name: &'static str) -> Option<Field<'a>> {
+        self.known.borrow_mut().push(name);
+        let (_, json) = self.fields.iter().find(|(key, _)| key.0 == name)?;
+        Some(Field { name, json: json.get(), ..self.line })
+    }
+
+    /// A field that is there and is not `null`.
+    pub fn get(&self, name: &'static str) -> Option<Field<'a>> {
+        self.nullable(name).and_then(Field::unless_null)
+    }
+
+    pub fn need(&self, name: &'static str) -> Read<Field<'a>> {
+        self.get(name).ok_or_else(|| self.missing(name))
+    }
+
+    pub fn missing(&self, name: &str) -> ReadError {
+        let known = self.known.borrow();
+        let others = self.fields.iter().map(|(key, _)| &*key.0).filter(|key| !known.contains(key) && key.len() < 99);
+        match problem::most_like(name, others, 0.9, |word| word.to_lowercase().replace(['_', '-'], "")) {
+            Some(like) => self.error(format!("this line needs `{name}`; is {} a misspelling of it?", quoted(like))),
+            None => self.error(format!("this line needs `{name}`")),
+        }
+    }
+
+    /// Reads a field if it is there.
+    pub fn maybe<T>(&self, name: &'static str, read: impl FnOnce(Field<'a>) -> Read<T>) -> Read<Option<T>> {
+        self.get(name).map(read).transpose()
+    }
+
+    pub fn flag(&self, name: &'static str) -> Read<bool> {
+        Ok(self.maybe(name, |field| field.parse("`true` or `false`"))?.unwrap_or(false))
+    }
+
+    /// Refuses fields that were not looked for. Those that begin with `_` are the user's own.
+    pub fn finish(&self) -> Read<()> {
+        let known = self.known.borrow();
+        let mut seen = 0u64;
+        for (key, json) in self.fields.iter().filter(|(key, _)| !key.0.starts_with('_')) {
+            let field = Field { json: json.get(), ..self.line };
+            let Some(place) = known.iter().position(|name| *name == key.0) else {
+                let advice = suggestion(&key.0, known.iter().copied());
+                let name = quoted(&key.0);
+                return Err(field.error(format!("unknown field {name} (your own begin with `_`); {advice}")));
+            };
+            if seen & 1 << place != 0 {
+                return Err(field.error(format!("{} is there twice", quoted(&key.0))));
+            }
+            seen |= 1 << place;
+        }
+        Ok(())
+    }
+}
+
+impl<'a> Field<'a> {
+    pub fn error(self, problem: impl Into<String>) -> ReadError {
+        let at = self.json.as_ptr().addr() - self.line.as_ptr().addr();
+        ReadError::Invalid { line: self.number, column: self.line[..at].chars().count() + 1, problem: problem.into() }
+    }
+
+    pub fn wrong(self, expected: &str) -> ReadError {
+        self.error(format!("`{}` must be {expected}, not {}", self.name, quoted(self.json)))
+    }
+
+    pub fn unless_null(self) -> Option<Self> {
+        (self.json != "null").then_some(self)
+    }
+
+    fn parse<T: Deserialize<'a>>(self, expected: &str) -> Read<T> {
+        serde_json::from_str(self.json).map_err(|_| self.wrong(expected))
+    }
+
+    /// A string, or a number as it is written.
+    pub fn label(self) -> Read<Cow<'a, str>> {
+        if self.json.starts_with(|first: char| first == '-' || first.is_ascii_digit()) {
+            return Ok(Cow::Borrowed(self.json));
+        }
+        Ok(self.parse::<Text<'a>>("a number or a string")?.0)
+    }
+
+    /// A string that reports show. Control characters become spaces.
+    pub fn text(self) -> Read<Cow<'a, str>> {
+        let Text(text) = self.parse("a string")?;
+        Ok(if text.contains(char::is_control) { text.replace(char::is_control, " ").into() } else { text })
+    }
+
+    pub fn word<T: Copy>(self, words: &[(&str, T)]) -> Read<T> {
+        let word = self.label()?;
+        let found = words.iter().find(|(known, _)| *known == word).map(|(_, value)| *value);
+        found.ok_or_else(|| {
+            let advice = suggestion(&word, words.iter().map(|(known, _)| *known));
+            self.error(format!("unknown `{}` {}; {advice}", self.name, quoted(&word)))
+        })
+    }
+
+    /// A whole number. Some languages write one as `2.0` or `1.5e9`, and a large one as a string.
+    pub fn within<T: TryFrom<i64>>(self, range: RangeInclusive<i64>) -> Read<T> {
+        let digits = self.json.trim_matches('"');
+        let float = || digits.parse::<f64>().ok().filter(|float| float.fract() == 0.0 && float.abs() < 9e18);
+        let number = digits.parse::<i64>().ok().or_else(|| Some(float()? as i64));
+        let number = number.filter(|number| range.contains(number)).and_then(|number| number.try_into().ok());
+        number.ok_or_else(|| self.wrong(&format!("a whole number from {} to {}", range.start(), range.end())))
+    }
+
+    /// A time, a duration or a size.
+    pub fn amount(self) -> Read<u64> {
+        self.within(0..=TIME_MAX)
+    }
+
+    pub fn offset(self) -> Read<Offset> {
+        self.within(0..=OFFSET_MAX).map(Offset)
+    }
+
+    /// An offset, or -1 for none.
+    pub fn offset_or_none(self) -> Read<Offset> {
+        self.within(-1..=OFFSET_MAX).map(Offset)
+    }
+
+    /// An id, an epoch or an error code; -1 stands for none.
+    pub fn int<T: TryFrom<i64>>(self) -> Read<T> {
+        let most = i64::MAX >> (64 - 8 * size_of::<T>());
+        self.within(-most - 1..=most)
+    }
+
+    fn list(self, expected: &str) -> Read<impl Iterator<Item = Self> + use<'a>> {
+        let items: Vec<&RawValue> = self.parse(expected)?;
+        Ok(items.into_iter().map(move |item| Self { json: item.get(), ..self }))
+    }
+
+    /// A list of exactly `N` values.
+    pub fn tuple<const N: usize>(self, expected: &str) -> Read<[Self; N]> {
+        self.list(expected)?.collect::<Vec<_>>().try_into().map_err(|_| self.wrong(expected))
+    }
+
+    /// A list of such lists.
+    pub fn rows<const N: usize, T>(self, row: &str, mut read: impl FnMut([Self; N]) -> Read<T>) -> Read<Vec<T>> {
+        let expected = format!("a list of `{row}`");
+        self.list(&expected)?.map(|item| read(item.tuple(&expected)?)).collect()
+    }
+}

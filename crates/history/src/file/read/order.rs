@@ -1,0 +1,126 @@
+//! Puts what was read in the order of time, so that the files of several clients can simply be joined.
+
+use std::borrow::Cow;
+use std::collections::{BTreeMap, BTreeSet};
+
+use super::groups::AS_BEFORE;
+use super::state::Reader;
+use crate::clients::{GroupAct, History, Value};
+use crate::file::error::ReadError;
+use crate::file::fields::Read;
+use crate::ids::{ClientId, PartitionIndex};
+use crate::run::{Run, ValueName};
+
+pub fn finish(mut reader: Reader) -> Read<Run<'static>> {
+    place_sends(&mut reader);
+    let Reader { mut run, mut history, values, seeks, transactions, read_back, end, .. } = reader;
+    history.sends.sort_by_key(|send| send.intended_ns);
+    let numbers = number_values(&mut history, values, &mut run.value_names);
+    let renumber = |value: &mut Value| {
+        if let Value::Of(id) = value {
+            *id = numbers[*id as usize];
+        }
+    };
+
+    for ((index, is_committed), mut view) in read_back {
+        let partition = history.partitions[index as usize].clone();
+        if !view.is_described {
+            let how = if is_committed { " with `read_committed`" } else { "" };
+            return Err(ReadError::in_line(view.line, format!("{partition} has no line `read_back`{how}")));
+        }
+        view.item.records.iter_mut().for_each(|(_, value)| renumber(value));
+        let all = run.read_back.to_mut();
+        if is_committed { &mut all.committed } else { &mut all.partitions }.insert(partition, view.item);
+    }
+
+    let mut transactions: Vec<_> = transactions.into_iter().collect();
+    transactions.sort_by_key(|(_, named)| (named.item.began_ns, named.line));
+    for (name, mut named) in transactions {
+        if !named.is_described {
+            return Err(ReadError::in_line(named.line, format!("the transaction {name} has no line `transaction`")));
+        }
+        named.item.sends.iter_mut().for_each(|id| *id = numbers[*id as usize]);
+        named.item.inputs.iter_mut().for_each(|input| renumber(&mut input.value));
+        history.transactions.push(named.item);
+    }
+
+    history.reads.iter_mut().for_each(|read| renumber(&mut read.value));
+    history.latest.sort_by_key(|latest| latest.at_ns);
+    history.takeovers.sort_by_key(|takeover| takeover.at_ns);
+    order_steps(&mut history);
+    run.seeks = order_reads(&mut history, seeks);
+    if end.is_none_or(|end| !end.groups_went_on) {
+        history.paused.fill(true);
+    }
+    for facts in run.group_facts.values_mut() {
+        facts.sizes.sort_by_key(|(at_ns, _)| *at_ns);
+        facts.new_coordinators.sort_unstable();
+        facts.rollbacks.sort_by_key(|rollback| rollback.elected_ns);
+    }
+    run.history = Cow::Owned(history);
+    Ok(run)
+}
+
+/// Gives each send without a partition the first one of its topic in which its value was found.
+fn place_sends(reader: &mut Reader) {
+    let History { sends, reads, partitions, .. } = &mut reader.history;
+    let mut unplaced: BTreeMap<Value, usize> =
+        reader.unplaced.iter().map(|at| (Value::Of(sends[*at].id), *at)).collect();
+    let finals = reader.read_back.iter();
+    let finals = finals.flat_map(|((index, _), view)| view.item.records.iter().map(|(_, value)| (*index, *value)));
+    for (index, value) in reads.iter().map(|read| (read.partition, read.value)).chain(finals) {
+        let partition = &partitions[index as usize];
+        if let Some(at) = unplaced.remove(&value).filter(|at| sends[*at].partition.topic == partition.topic) {
+            sends[at].partition = partition.clone();
+        }
+    }
+}
+
+/// Gives each send its index as its id, and the values that nobody sent the numbers after those. Returns the new number
+/// of each value.
+fn number_values(history: &mut History, values: BTreeMap<ValueName, u64>, names: &mut Vec<ValueName>) -> Vec<u64> {
+    let mut numbers = vec![None; values.len()];
+    for (id, send) in (0..).zip(&mut history.sends) {
+        numbers[std::mem::replace(&mut send.id, id) as usize] = Some(id);
+    }
+    let mut unsent = history.sends.len() as u64..;
+    let numbers: Vec<u64> = numbers.into_iter().filter_map(|number| number.or_else(|| unsent.next())).collect();
+    *names = vec![ValueName::Number(0); numbers.len()];
+    for (name, first) in values {
+        names[numbers[first as usize] as usize] = name;
+    }
+    numbers
+}
+
+fn order_steps(history: &mut History) {
+    history.groups.sort_by_key(|step| step.at_ns);
+    let mut heard: BTreeMap<ClientId, u64> = BTreeMap::new();
+    for step in &mut history.groups {
+        let last = heard.entry(step.client_id()).or_default();
+        if step.heard_ns == AS_BEFORE {
+            step.heard_ns = *last;
+        }
+        *last = step.heard_ns;
+    }
+}
+
+/// Returns the indexes of the reads that follow a seek or an assignment.
+fn order_reads(history: &mut History, seeks: Vec<bool>) -> BTreeSet<usize> {
+    let mut reads: Vec<_> = std::mem::take(&mut history.reads).into_iter().zip(seeks).collect();
+    reads.sort_by_key(|(read, _)| read.at_ns);
+    let mut steps = history.groups.iter().peekable();
+    let mut assigned = BTreeSet::new();
+    let mut seeks = BTreeSet::new();
+    for (index, (read, is_seek)) in reads.iter().enumerate() {
+        while let Some(step) = steps.next_if(|step| step.at_ns <= read.at_ns) {
+            if let GroupAct::Assigned { partitions, .. } = &step.what {
+                assigned.extend(partitions.iter().map(|(partition, _)| (step.client_id(), PartitionIndex(*partition))));
+            }
+        }
+        if assigned.remove(&read.reader()) || *is_seek {
+            seeks.insert(index);
+        }
+    }
+    history.reads = reads.into_iter().map(|(read, _)| read).collect();
+    seeks
+}

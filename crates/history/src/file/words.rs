@@ -1,0 +1,24 @@
+//! The version of the format, and its words for the values of enums.
+
+use crate::ending::StuckClass;
+use crate::setup::Keep;
+
+pub const VERSION: u64 = 1;
+
+pub const KEEPS: [(&str, Keep); 3] =
+    [("committed", Keep::Committed), ("service", Keep::Service), ("nothing", Keep::Nothing)];
+
+/// Whether a group's coordinator assigns.
+pub const PROTOCOLS: [(&str, bool); 2] = [("classic", false), ("consumer", true)];
+
+pub const CLASSES: [(&str, StuckClass); 5] = [
+    ("no_quorum", StuckClass::NoQuorum),
+    ("no_eligible_leader", StuckClass::NoEligibleLeader),
+    ("rotten_data", StuckClass::RottenData),
+    ("overload", StuckClass::Overload),
+    ("bug", StuckClass::Bug),
+];
+
+pub fn word_of<T: PartialEq>(words: &[(&'static str, T)], value: T) -> &'static str {
+    words.iter().find(|(_, known)| *known == value).expect("every value has a word").0
+}

@@ -1,0 +1,332 @@
+//! Writes a history. Fields that have their default are left out.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::io::{self, Write};
+
+use protocol::topics::OFFSETS_TOPIC;
+use protocol::{CommitOutcome, Offset, Timestamp, TopicPartition};
+use serde::Serialize;
+
+use super::words::{CLASSES, KEEPS, PROTOCOLS, VERSION, word_of};
+use crate::clients::{GroupAct, GroupStep, Send, SendOutcome, Transaction, Value};
+use crate::ids::ClientId;
+use crate::run::{Run, ValueName};
+use crate::topics::name_of;
+
+/// Writes a history as JSON lines. `out` should have a buffer.
+///
+/// # Errors
+/// Those of `out`.
+pub fn write(run: &Run<'_>, mut out: impl Write) -> io::Result<()> {
+    // A pipeline reads and writes under one name.
+    let mut names = BTreeSet::new();
+    let unique = |(index, name): (usize, &String)| {
+        if names.insert(name.clone()) { name.clone() } else { format!("{name}:{index}") }
+    };
+    let loads = run.history.loads.iter().map(|load| &load.name).enumerate().map(unique).collect();
+    let mut writer = Writer { run, loads, line: Vec::new(), out: &mut out };
+    writer.declarations()?;
+    writer.records()?;
+    writer.groups()?;
+    writer.transactions()?;
+    writer.read_back()?;
+    writer.facts()?;
+    writer.end()?;
+    out.flush()
+}
+
+struct Writer<'a> {
+    run: &'a Run<'a>,
+    loads: Vec<String>,
+    line: Vec<u8>,
+    out: &'a mut dyn Write,
+}
+
+fn known(timestamp: Timestamp) -> Option<i64> {
+    (timestamp != Timestamp::NONE).then_some(timestamp.0)
+}
+
+/// A time that is not "never".
+fn finite(at_ns: u64) -> Option<u64> {
+    (at_ns != u64::MAX).then_some(at_ns)
+}
+
+impl Writer<'_> {
+    fn begin(&mut self, kind: &str) -> &mut Self {
+        self.line.clear();
+        self.line.extend([r#"{"type":""#, kind, "\""].iter().flat_map(|part| part.bytes()));
+        self
+    }
+
+    fn field(&mut self, name: &str, value: impl Serialize) -> &mut Self {
+        self.line.extend([",\"", name, "\":"].iter().flat_map(|part| part.bytes()));
+        serde_json::to_writer(&mut self.line, &value).expect("numbers, strings and lists");
+        self
+    }
+
+    fn maybe(&mut self, name: &str, value: Option<impl Serialize>) -> &mut Self {
+        match value {
+            Some(value) => self.field(name, value),
+            None => self,
+        }
+    }
+
+    fn flag(&mut self, name: &str, is_set: bool) -> &mut Self {
+        self.maybe(name, is_set.then_some(true))
+    }
+
+    fn client(&mut self, client: ClientId) -> &mut Self {
+        self.line.extend(br#","load":"#);
+        serde_json::to_writer(&mut self.line, &self.loads[usize::from(client.load)]).expect("a string");
+        self.maybe("client", (client.client > 0).then_some(client.client))
+    }
+
+    fn partition(&mut self, partition: &TopicPartition) -> &mut Self {
+        self.field("topic", &*partition.topic).field("partition", partition.partition)
+    }
+
+    fn value(&mut self, value: Value) -> &mut Self {
+        let Value::Of(id) = value else { return self.field("value", ()) };
+        let run = self.run;
+        match run.value_names.get(id as usize) {
+            Some(ValueName::Text(text)) => self.field("value", &**text),
+            Some(ValueName::Number(number)) => self.field("value", *number),
+            None => self.field("value", id),
+        }
+    }
+
+    fn done(&mut self) -> io::Result<()> {
+        self.line.extend(b"}\n");
+        self.out.write_all(&self.line)
+    }
+
+    fn declarations(&mut self) -> io::Result<()> {
+        let Run { setup, history, .. } = self.run;
+        self.begin("history").field("version", VERSION).field("keep", word_of(&KEEPS, setup.keep));
+        self.flag("elr", setup.elr).flag("wrong_clocks", setup.clocks_lie);
+        self.maybe("producer_expiration_ms", setup.producers_expire_ms);
+        self.maybe("offsets_retention_ms", setup.kept.get(OFFSETS_TOPIC).and_then(|kept| kept.ms)).done()?;
+
+        let infos: BTreeMap<&str, _> = setup.topics.iter().map(|topic| (topic.name.as_str(), topic)).collect();
+        let mut topics: BTreeMap<&str, _> =
+            infos.iter().map(|(name, topic)| (*name, (topic.partitions, false))).collect();
+        for (partition, gone) in history.partitions.iter().zip(&history.gone) {
+            let (count, is_deleted) = topics.entry(&partition.topic).or_insert((0, true));
+            *count = (*count).max(partition.partition + 1);
+            *is_deleted |= gone;
+        }
+        for (name, (count, is_deleted)) in topics {
+            let info = infos.get(name);
+            let kept = setup.kept.get(name_of(name)).copied().unwrap_or_default();
+            let tombstones_ms = setup.compacted.get(name_of(name)).copied();
+            self.begin("topic").field("name", name).field("partitions", count).flag("deleted", is_deleted);
+            self.maybe("replicas", info.map(|info| info.replicas)).maybe("min_isr", info.map(|info| info.min_isr));
+            self.maybe("retention_ms", kept.ms).maybe("retention_bytes", kept.bytes);
+            self.flag("compacted", tombstones_ms.is_some()).maybe("delete_retention_ms", tombstones_ms);
+            self.flag("transactions", setup.is_transacted(&TopicPartition::new(name, 0))).done()?;
+        }
+        for (index, load) in history.loads.iter().enumerate() {
+            let name = self.loads[index].clone();
+            self.begin("load").field("name", name.as_str()).flag("idempotent", load.idempotent);
+            self.maybe("in_flight", load.produces.then_some(load.in_flight).filter(|requests| *requests > 0));
+            self.flag("read_committed", history.reading_committed.iter().any(|load| usize::from(*load) == index));
+            if let Some(group) = &load.group {
+                self.field("topic", load.topic.as_str()).field("group", group.name.as_str());
+                self.field("group_protocol", word_of(&PROTOCOLS, group.is_modern));
+                self.field("session_ms", group.session_ns / 1_000_000).flag("paused", history.paused[index]);
+            }
+            self.done()?;
+        }
+        Ok(())
+    }
+
+    fn records(&mut self) -> io::Result<()> {
+        let Run { history, seeks, .. } = self.run;
+        for (send, transaction) in history.sends.iter().zip(history.transaction_of_sends()) {
+            self.send(send).maybe("transaction", transaction).done()?;
+        }
+        for (index, read) in history.reads.iter().enumerate() {
+            self.begin("read").client(read.client_id()).partition(history.partition_of(read));
+            self.field("offset", read.offset.0).value(read.value).field("at_ns", read.at_ns);
+            self.flag("seek", seeks.contains(&index)).done()?;
+        }
+        for latest in &history.latest {
+            self.begin("latest").partition(&history.partitions[latest.partition as usize]);
+            self.field("offset", latest.offset.0).field("leader_epoch", latest.leader_epoch.0);
+            self.field("sent_ns", latest.asked_ns).field("at_ns", latest.at_ns).done()?;
+        }
+        for deletion in &history.deletions {
+            self.begin("deletion").partition(&deletion.partition).field("below", deletion.below.0.max(0));
+            self.maybe("done_ns", deletion.answered_ns).done()?;
+        }
+        Ok(())
+    }
+
+    fn send(&mut self, send: &Send) -> &mut Self {
+        self.begin("send").client(send.client_id()).partition(&send.partition).value(Value::Of(send.id));
+        match send.outcome {
+            SendOutcome::Ok(offset) => {
+                self.field("outcome", "ok").maybe("offset", (!offset.is_none()).then_some(offset.0))
+            }
+            SendOutcome::Failed(code) => self.field("outcome", "failed").field("error", code),
+            SendOutcome::Unknown(code) => self.field("outcome", "unknown").field("error", code),
+            SendOutcome::Unresolved => self.field("outcome", "pending"),
+        };
+        self.maybe("due_ns", (send.intended_ns != send.sent_ns).then_some(send.intended_ns));
+        self.field("sent_ns", send.sent_ns).maybe("done_ns", finite(send.done_ns));
+        self.maybe("acks", (send.acks != -1).then_some(send.acks)).field("size", send.size);
+        self.maybe("key", send.key).flag("tombstone", send.is_tombstone).maybe("timestamp", known(send.timestamp));
+        self.maybe("connection", send.connection.map(|(node, number)| (node.0, number)))
+    }
+
+    fn groups(&mut self) -> io::Result<()> {
+        let Run { history, groups, .. } = self.run;
+        for step in &history.groups {
+            self.step(step).client(step.client_id()).field("generation", step.epoch);
+            self.field("heard_ns", step.heard_ns).field("at_ns", step.at_ns).done()?;
+        }
+        for (group, offsets) in groups.iter().filter_map(|group| Some((group, group.offsets.as_ref()?))) {
+            let rows: Vec<_> = offsets.iter().map(|(it, (offset, _))| (&*it.topic, it.partition, offset.0)).collect();
+            self.begin("group_offsets").field("group", group.name.as_str());
+            self.field("offsets", rows).field("sent_ns", group.asked_ns).done()?;
+        }
+        Ok(())
+    }
+
+    fn step(&mut self, step: &GroupStep) -> &mut Self {
+        let history = &self.run.history;
+        let plain = |index: &u32| {
+            let partition = &history.partitions[*index as usize];
+            (&*partition.topic, partition.partition)
+        };
+        let with =
+            |index: &u32, offset: Option<Offset>| (plain(index).0, plain(index).1, offset.map(|offset| offset.0));
+        match &step.what {
+            GroupAct::Started => self.begin("member").field("event", "started"),
+            GroupAct::Heard => self.begin("member").field("event", "alive"),
+            GroupAct::Left => self.begin("member").field("event", "left"),
+            GroupAct::Failed(code) => self.begin("member").field("event", "failed").field("error", *code),
+            GroupAct::Revoked(list) => {
+                self.begin("revoked").field("partitions", Vec::from_iter(list.iter().map(plain)))
+            }
+            GroupAct::Lost(list) => self.begin("lost").field("partitions", Vec::from_iter(list.iter().map(plain))),
+            GroupAct::Assigned { partitions, asked_ns } => {
+                let rows: Vec<_> = partitions.iter().map(|(index, offset)| with(index, *offset)).collect();
+                self.begin("assigned").field("partitions", rows).field("sent_ns", *asked_ns)
+            }
+            GroupAct::Committed { offsets, sent_ns, outcome } => {
+                let rows: Vec<_> = offsets.iter().map(|(index, offset)| with(index, Some(*offset))).collect();
+                self.begin("commit").field("offsets", rows).field("sent_ns", *sent_ns);
+                match outcome {
+                    CommitOutcome::Done => self.field("outcome", "ok"),
+                    CommitOutcome::Refused(error) => self.field("outcome", "failed").field("error", error.code()),
+                    CommitOutcome::Unknown => self.field("outcome", "unknown"),
+                }
+            }
+        }
+    }
+
+    fn transactions(&mut self) -> io::Result<()> {
+        let history = &self.run.history;
+        for (name, transaction) in history.transactions.iter().enumerate() {
+            let Transaction { id, producer, has_own_epoch, shares_epoch, inputs, bookmark, .. } = transaction;
+            self.begin("transaction").field("name", name).client(transaction.client_id());
+            self.field("transactional_id", &**id).field("producer", *producer);
+            self.flag("version_2", *has_own_epoch).flag("shares_epoch", *shares_epoch);
+            self.field("began_ns", transaction.began_ns).maybe("commit_ns", transaction.asked_ns);
+            self.maybe("committed_ns", transaction.committed_ns).done()?;
+            for input in inputs {
+                self.begin("input").field("transaction", name).partition(&history.partitions[input.partition as usize]);
+                self.field("offset", input.offset.0).value(input.value).done()?;
+            }
+            if let Some(bookmark) = bookmark {
+                self.begin("transaction_offset").field("transaction", name).field("group", &*bookmark.group);
+                self.partition(&bookmark.partition).field("offset", bookmark.written.0);
+                self.maybe("overwritten", bookmark.overwritten.map(|offset| offset.0));
+                self.maybe("found", bookmark.found.map(|found| found.map(|offset| offset.0))).done()?;
+            }
+        }
+        for takeover in &history.takeovers {
+            self.begin("takeover").field("producer", takeover.producer).field("at_ns", takeover.at_ns).done()?;
+        }
+        Ok(())
+    }
+
+    fn read_back(&mut self) -> io::Result<()> {
+        let read_back = &self.run.read_back;
+        for (views, is_committed) in [(&read_back.partitions, false), (&read_back.committed, true)] {
+            for (partition, view) in views {
+                self.begin("read_back").partition(partition).flag("read_committed", is_committed);
+                self.field("start", view.start.0).field("end", view.end.0);
+                self.maybe("incomplete", view.incomplete.as_deref()).done()?;
+                for (index, (offset, value)) in view.records.iter().enumerate() {
+                    self.begin("record").partition(partition).flag("read_committed", is_committed);
+                    self.field("offset", offset.0).value(*value);
+                    self.maybe("timestamp", view.times.get(index).map(|time| time.0)).done()?;
+                }
+                for lookup in &view.lookups {
+                    self.begin("lookup").partition(partition).flag("read_committed", is_committed);
+                    self.maybe("target", lookup.asked.map(|time| time.0));
+                    self.field("offset", lookup.offset.0).field("timestamp", lookup.timestamp.0).done()?;
+                }
+            }
+        }
+        Ok(())
+    }
+
+    fn facts(&mut self) -> io::Result<()> {
+        let run = self.run;
+        let groups: BTreeSet<&str> =
+            run.history.loads.iter().filter_map(|load| Some(&*load.group.as_ref()?.name)).collect();
+        for (group, facts) in groups.into_iter().filter_map(|group| Some((group, run.group_facts.get(group)?))) {
+            for (at_ns, members) in &facts.sizes {
+                self.begin("group_size")
+                    .field("group", group)
+                    .field("members", *members)
+                    .field("at_ns", *at_ns)
+                    .done()?;
+            }
+            for at_ns in &facts.new_coordinators {
+                self.begin("coordinator").field("group", group).field("at_ns", *at_ns).done()?;
+            }
+            for time in &facts.two_coordinators {
+                self.begin("two_coordinators").field("group", group).field("at_ns", time.start);
+                self.maybe("until_ns", finite(time.end)).done()?;
+            }
+            for rollback in &facts.rollbacks {
+                self.begin("rollback").field("group", group).field("lost_ns", rollback.lost_ns);
+                self.field("at_ns", rollback.elected_ns).field("seen_ns", rollback.seen_ns).done()?;
+            }
+        }
+        for loss in &run.losses {
+            self.begin("loss").field("node", loss.node.0).partition(&loss.partition);
+            self.field("from", loss.from.0).field("to", loss.to.0).field("at_ns", loss.at_ns).done()?;
+        }
+        // A disk may fail by the hundred.
+        for (node, at_ns) in run.crashes.iter().collect::<BTreeSet<_>>() {
+            self.begin("crash").field("node", node.0).maybe("at_ns", finite(*at_ns)).done()?;
+        }
+        for node in &run.unbootable {
+            self.begin("unbootable").field("node", node.0).done()?;
+        }
+        for stuck in &run.stuck {
+            self.begin("stuck").field("class", word_of(&CLASSES, stuck.class)).flag("allowed", stuck.allowed);
+            if let Some(partition) = &stuck.partition {
+                self.partition(partition);
+            }
+            self.field("why", stuck.why.as_str()).done()?;
+        }
+        Ok(())
+    }
+
+    fn end(&mut self) -> io::Result<()> {
+        let run = self.run;
+        self.begin("end").field("at_ns", run.ended_ns).field("loads_ended_ns", run.loads_ended_ns);
+        self.field("groups_ended_ns", run.groups_ended_ns).maybe("read_back_ns", run.read_back.began_ns);
+        if let Some(recovery) = run.recovery {
+            self.field("healed_ns", recovery.healed_ns).field("recovery_ns", recovery.bound_ns);
+            self.field("service_ns", recovery.service_bound_ns);
+        }
+        self.flag("overloaded", run.overloaded).done()
+    }
+}
