@@ -1,116 +1,13 @@
-//! The command line: reads scenario files, runs them, writes reports, and exits with a code that says how it went.
-//!
-//! [`cli::Cli`] has the arguments, and each command has a file. If there are several runs, each has a process of its
-//! own ([`sweep`]). Only this crate uses files, terminals and the real clock, so that the result of `harness` depends
-//! on scenario and seed alone.
-
-mod answers;
-mod calibrate;
-mod check;
-mod child;
-mod cli;
-mod diagnosis;
-mod divergence;
-mod estimate;
-mod exit;
-mod explain;
-mod figures;
-mod folder;
-mod hunt;
-mod init;
-mod interrupt;
-mod line;
-mod list;
-mod load;
-mod local;
-mod machine;
-mod markup;
-mod odds;
-mod page;
-mod played;
-mod plot;
-mod pool;
-mod replay;
-mod report;
-mod run;
-mod seeds;
-mod sheet;
-mod shipped;
-mod shrink;
-mod subject;
-mod sweep;
-mod symptom;
-mod terminal;
-mod token;
-mod why;
+//! The program `simctl`: the library `cli`, with the commit, the profile and the scenarios of this build.
 
 use std::process::ExitCode;
-
-use cli::{Cli, Command, ReportCommand};
-use exit::{BUG, USAGE};
-use terminal::Terminal;
 
 /// A run makes hundreds of small allocations for each request, which the C library's allocator does more slowly.
 #[global_allocator]
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 
-const SERVE: server::Program =
-    server::Program { name: "simctl serve", version: env!("CARGO_PKG_VERSION"), words: &["serve"] };
+const SCENARIOS: &[(&str, &str)] = include!(concat!(env!("OUT_DIR"), "/shipped.rs"));
 
 fn main() -> ExitCode {
-    let mut cli = match server::parse_arguments::<Cli>() {
-        Ok(cli) => cli,
-        Err(error) => {
-            // Asking for help or the version is not an error.
-            let code = if error.use_stderr() { USAGE } else { 0 };
-            drop(error.print());
-            return ExitCode::from(code);
-        }
-    };
-    if let Command::Serve(arguments) = &cli.command {
-        return server::serve(&SERVE, arguments);
-    }
-    cli.command.expand_options();
-    match &cli.command {
-        // These run nothing, or what the command that started them has accepted.
-        Command::List(_) | Command::Explain(_) | Command::Run(cli::RunArguments { one_of_many: true, .. }) => {}
-        _ => estimate::limit(cli.limits),
-    }
-    let mut terminal = Terminal::new();
-    let outcome = std::panic::catch_unwind(std::panic::AssertUnwindSafe(|| match cli.command {
-        Command::Run(arguments) => run::run(&arguments, &mut terminal),
-        Command::Sweep(arguments) if answers::has_values(&arguments) => {
-            answers::run(answers::values, &arguments, &mut terminal)
-        }
-        Command::Sweep(arguments) => sweep::sweep(&arguments, &mut terminal),
-        Command::Compare(arguments) => answers::run(answers::compare, &arguments, &mut terminal),
-        Command::Whatif(arguments) => answers::run(answers::whatif, &arguments, &mut terminal),
-        Command::Survive(arguments) => answers::run(answers::survive, &arguments, &mut terminal),
-        Command::Bench(arguments) => answers::run(answers::bench, &arguments, &mut terminal),
-        Command::Calibrate(arguments) => answers::run(calibrate::calibrate, &arguments, &mut terminal),
-
-        Command::Hunt(arguments) => hunt::hunt(&arguments, &mut terminal),
-        Command::Report(ReportCommand::Merge(arguments)) => sweep::merge(&arguments, &mut terminal),
-        Command::Shrink(arguments) => shrink::shrink(&arguments, &mut terminal),
-        Command::Replay(arguments) => replay::replay(&arguments, &mut terminal),
-        Command::Why(arguments) => why::why(&arguments, &mut terminal),
-        Command::Check(arguments) => check::check(&arguments, &mut terminal),
-        Command::Explain(arguments) => explain::explain(&arguments, &mut terminal),
-        Command::List(arguments) => list::list(&arguments, &mut terminal),
-        Command::Init(arguments) => init::init(&arguments, &mut terminal),
-        Command::Serve(_) => unreachable!("served above"),
-    }));
-    let code = match outcome {
-        Ok(Ok(code)) => code,
-        Ok(Err(error)) if error.kind() == std::io::ErrorKind::BrokenPipe => 0,
-        Ok(Err(error)) => {
-            terminal.error(&format!("error: {error}"));
-            BUG
-        }
-        Err(_) => {
-            terminal.error("error: this is a bug of simctl; the lines above show its place");
-            BUG
-        }
-    };
-    ExitCode::from(code)
+    cli::main(env!("WAVETANK_COMMIT"), env!("WAVETANK_PROFILE"), SCENARIOS)
 }

@@ -36,7 +36,8 @@ const MAY_USE: &[(&str, &[&str])] = &[
     ("client", &["protocol", "probe", "runtime", "transport"]),
     ("world", &["protocol", "probe", "runtime"]),
     ("harness", &["protocol", "probe", "problem", "runtime", "world", "client", "broker"]),
-    ("simctl", &["harness", "server", "probe", "protocol", "runtime"]),
+    ("cli", &["harness", "server", "probe", "protocol", "runtime"]),
+    ("simctl", &["cli"]),
     ("features", &["probe"]),
     ("tidy", &[]),
 ];

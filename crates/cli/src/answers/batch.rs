@@ -1,0 +1,135 @@
+//! Makes the runs of a command, each in its own process.
+
+use std::io;
+use std::path::{Path, PathBuf};
+
+use harness::report::{Usage, Verdict, shell_word};
+use harness::scenario::{Reading, Rejection, Scenario};
+
+use crate::arguments::BatchArguments;
+use crate::child::ChildRun;
+use crate::line::Line;
+use crate::sheet::Sheet;
+use crate::terminal::Terminal;
+use crate::{folder, interrupt, pool};
+
+/// The most runs of one command. Their results are kept in memory.
+const RUNS_MAX: usize = 100_000;
+
+/// Why a command has no answer.
+#[derive(Debug)]
+pub enum Stop {
+    Usage(String),
+    Rejected(Box<Rejection>),
+    /// Real brokers cannot be run.
+    Unfit(String),
+    Failed(io::Error),
+}
+
+impl From<io::Error> for Stop {
+    fn from(error: io::Error) -> Self {
+        Self::Failed(error)
+    }
+}
+
+impl From<Box<Rejection>> for Stop {
+    fn from(rejection: Box<Rejection>) -> Self {
+        Self::Rejected(rejection)
+    }
+}
+
+/// A run that has ended.
+pub struct Ran {
+    pub line: Line,
+    /// Whether a promise broke or a process crashed.
+    pub is_unsafe: bool,
+    pub child: ChildRun,
+}
+
+impl Ran {
+    /// The command that repeats the run. A scenario that was made for it is written to its file.
+    pub fn keep(&self) -> io::Result<String> {
+        self.child.text.iter().try_for_each(|text| folder::save(&self.child.file, text.as_bytes()))?;
+        Ok(self.child.command())
+    }
+}
+
+/// Publishes the sheet of these runs, and returns the exit code. A broken promise replaces its verdict.
+pub fn publish(mut sheet: Sheet, runs: &[Ran], out: &Path, terminal: &mut Terminal) -> Result<u8, Stop> {
+    let broken: Vec<&Ran> = runs.iter().filter(|run| run.is_unsafe).collect();
+    if let Some(first) = broken.first() {
+        let count = broken.len();
+        let why = &first.line.why;
+        let command = first.keep()?;
+        (sheet.verdict, sheet.tone) = ("FAIL".to_owned(), "bad");
+        sheet.answer.insert(0, format!("A promise broke in {count} of the runs, first {why}: {command}"));
+    }
+    sheet.publish(out, terminal)?;
+    Ok(if broken.is_empty() { 0 } else { Verdict::Safety.exit_code() })
+}
+
+/// Refuses a command with too many runs, before they are planned.
+pub fn limit(runs: usize) -> Result<(), Stop> {
+    if runs > RUNS_MAX {
+        Err(Stop::Usage(format!("these are {runs} runs; take fewer seeds, for at most {RUNS_MAX}")))
+    } else {
+        Ok(())
+    }
+}
+
+/// Makes the folder of a report.
+pub fn folder_of(out: &Path, name: &str) -> Result<PathBuf, Stop> {
+    let refuse =
+        |error| Stop::Usage(format!("cannot write reports to {}: {error}", shell_word(&out.display().to_string())));
+    folder::prepare(out, name, None).map(|()| out.join(name)).map_err(refuse)
+}
+
+/// The scenario of a reading, whose warnings are printed.
+pub fn warned(reading: Reading, terminal: &mut Terminal) -> Scenario {
+    if !reading.problems.list.is_empty() {
+        terminal.error(&reading.problems.render(&reading.source, terminal.colour_err()));
+    }
+    reading.scenario
+}
+
+/// What the figures of a scenario depend on.
+pub fn conditions(scenario: &Scenario) -> String {
+    let timers = scenario.cluster.timers.word();
+    let hardware = scenario.hardware.costs.title();
+    let usage = Usage::of(scenario);
+    let whose = usage.whose.map_or(String::new(), |whose| format!("conduct: {}; ", whose.sentence));
+    format!("{whose}time-outs {timers}, hardware {hardware}; {}", usage.trust)
+}
+
+impl BatchArguments {
+    /// The run of a scenario that is in no file. [`Ran::keep`] writes it to `file`.
+    pub fn child(&self, file: &Path, plan: &Scenario, seed: u64) -> ChildRun {
+        ChildRun { text: Some(plan.resolved()), ..ChildRun::new(file, seed, self.timeout) }
+    }
+
+    /// Makes all runs, and returns them in their order.
+    pub fn run(&self, children: &[ChildRun], terminal: &mut Terminal) -> Result<Vec<Ran>, Stop> {
+        let mut runs = Vec::new();
+        let mut why = String::new();
+        pool::in_order(
+            children.len(),
+            pool::jobs(self.jobs),
+            &|index| children[index].run(),
+            &mut |index, outcome| {
+                terminal.progress(&format!("  {} of {} runs", index + 1, children.len()));
+                why = if outcome.hung { "it took longer than --timeout".to_owned() } else { outcome.last_words };
+                let is_unsafe = outcome.code == Verdict::Safety.exit_code();
+                let mut line = outcome.line;
+                // Figures that break a law answer nothing.
+                if let Some(broken) = line.take_if(|_| outcome.code == Verdict::Bug.exit_code()) {
+                    why = broken.why;
+                }
+                runs.extend(line.map(|line| Ran { line, is_unsafe, child: children[index].clone() }));
+                runs.len() > index && !interrupt::asked()
+            },
+        )?;
+        let Some(child) = children.get(runs.len()).cloned() else { return Ok(runs) };
+        let command = Ran { line: Line::default(), is_unsafe: false, child }.keep()?;
+        Err(io::Error::other(format!("a run has no result: {why}\n  {command}")).into())
+    }
+}

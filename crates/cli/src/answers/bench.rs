@@ -1,0 +1,140 @@
+//! `simctl bench`: the figures of a scenario on simulated hardware and on real brokers, side by side.
+
+use super::batch::{self, Stop};
+use crate::arguments::{BenchArguments, Target};
+use crate::figures::{self, Figures, Unit};
+use crate::folder::marked;
+use crate::load::load;
+use crate::sheet::{Cell, Sheet, Table};
+use crate::terminal::Terminal;
+use crate::{local, plot};
+use harness::measure::RampRow;
+
+const FIGURES: &[&str] = &[
+    "offered",
+    "throughput",
+    "capacity",
+    "p50",
+    "p90",
+    "p99",
+    "p99.9",
+    "e2e-p99",
+    "outage",
+    "errors",
+    "cpu",
+    "client-cpu",
+];
+
+/// About what a ramp of a few seconds writes, in bytes.
+const WARM: u64 = 4 << 30;
+
+pub fn bench(arguments: &BenchArguments, terminal: &mut Terminal) -> Result<u8, Stop> {
+    let BenchArguments { file, target, repeat, batch, .. } = arguments;
+    let mut sets = Vec::from_iter((*target == Target::Both).then(|| local::ONE_MACHINE.to_owned()));
+    sets.extend_from_slice(&arguments.sets);
+    let scenario = batch::warned(load(file, &sets)?, terminal);
+    let seeds = |unless: Target| (1..=*repeat).filter(move |_| *target != unless);
+    if let Some(why) = seeds(Target::Sim).find_map(|seed| harness::run::real::obstacle(&scenario.derive(seed))) {
+        return Err(Stop::Usage(why));
+    }
+    let out = batch::folder_of(&batch.out.join(&scenario.name), &marked("bench", &sets, None))?;
+
+    let mut real = Vec::new();
+    let mut ramp = None;
+    for seed in seeds(Target::Sim) {
+        terminal.progress(&format!("  real brokers, run {seed} of {repeat}"));
+        let run = local::play(&scenario.derive(seed), seed, WARM, &out).map_err(Stop::Unfit)?;
+        let acked: u64 = run.measured.phases.iter().filter(|row| row.measured).map(|row| row.acked_within).sum();
+        let cpu = ["cpu", "client-cpu"].into_iter().zip(run.cpu_ns).filter(|(_, nanos)| acked > 0 && *nanos > 0);
+        let mut figures = figures::of(&run.measured, None);
+        figures.extend(cpu.map(|(key, nanos)| (key.to_owned(), nanos as f64 / acked as f64 / 1e3)));
+        real.push(figures);
+        ramp = run.measured.ramps.into_iter().next_back();
+    }
+    let children: Vec<_> =
+        seeds(Target::Local).map(|seed| batch.child(&out.join("scenario.toml"), &scenario, seed)).collect();
+    let runs = batch.run(&children, terminal)?;
+    let simulated: Vec<Figures> = runs.iter().map(|run| run.line.figures.clone()).collect();
+
+    let mut sheet = Sheet {
+        title: format!("bench {}", scenario.name),
+        verdict: "MEASURED".to_owned(),
+        tone: "good",
+        ..Sheet::default()
+    };
+    if let Some(first) = runs.first() {
+        sheet.notes.push(format!("simulated: {}", batch::conditions(&scenario)));
+        sheet.answer.push(format!("The first simulated run, with its whole report: {}", first.keep()?));
+    }
+    if !real.is_empty() {
+        sheet.notes.push("real: brokers and clients share this machine; no promise is judged".to_owned());
+        sheet.notes.extend(local::slow_build());
+    }
+    if scenario.phases.iter().any(|phase| phase.pacing.ramp().is_some()) {
+        sheet.notes.push("a capacity at the end of the ramp is a lower bound".to_owned());
+    }
+    add_table(&mut sheet, &[("real", real), ("simulated", simulated)]);
+    ramp.iter().for_each(|ramp| add_ramp(&mut sheet, ramp));
+    batch::publish(sheet, &runs, &out, terminal)
+}
+
+fn add_table(sheet: &mut Sheet, sides: &[(&str, Vec<Figures>)]) {
+    let sides: Vec<_> = sides.iter().filter(|(_, runs)| !runs.is_empty()).collect();
+    let mut table = Table {
+        hidden: 1,
+        ..Table::new(
+            "bench",
+            &format!("Runs on each target: {}", sides[0].1.len()),
+            1,
+            &[("figure", "In the measured phases")],
+        )
+    };
+    for (name, _) in &sides {
+        let columns = [("", "The median of the runs"), (" min", "The least"), (" max", "The largest")];
+        table.columns.extend(columns.map(|(what, meaning)| (format!("{name}{what}"), meaning.to_owned())));
+    }
+    let last = [("error", "Of the simulated median against the real one, in percent"), ("unit", "Of the figures")];
+    table
+        .columns
+        .extend(last[2 - sides.len()..].iter().map(|(name, meaning)| ((*name).to_owned(), (*meaning).to_owned())));
+    for kind in figures::some(FIGURES) {
+        let ranges: Vec<Option<[f64; 3]>> = sides.iter().map(|(_, runs)| figures::range(runs, &kind.key)).collect();
+        let mut row = vec![Cell::text(&kind.key)];
+        row.extend(
+            ranges
+                .iter()
+                .flat_map(|range| [1, 0, 2].map(|index| Cell::number(range.map(|range| range[index]), kind.unit))),
+        );
+        if let [real, simulated] = ranges[..] {
+            row.push(
+                real.zip(simulated).map(|(real, simulated)| Cell::change(real[1], simulated[1])).unwrap_or_default(),
+            );
+        }
+        row.push(Cell::text(kind.unit.word()));
+        if ranges.iter().any(Option::is_some) {
+            table.rows.push(row);
+            sheet.explain(&kind);
+        }
+    }
+    sheet.tables.push(table);
+}
+
+fn add_ramp(sheet: &mut Sheet, ramp: &RampRow) {
+    let columns = [
+        ("offered", "The rate of the step"),
+        ("acked", "Records a second that were acknowledged within it"),
+        ("p50", "Of its records; in us in the CSV file"),
+        ("p99", "The same"),
+        ("saturated", "Why the step was too much; two such steps in a row decide"),
+    ];
+    let mut table = Table::new("ramp", "The ramp of the last real run", 0, &columns);
+    for step in &ramp.steps {
+        let [offered, acked] =
+            [step.offered_per_s, step.acked_per_s].map(|rate| Cell::number(Some(rate), Unit::PerSecond));
+        let [p50, p99] =
+            [step.latency.p50_us, step.latency.p99_us].map(|time| Cell::number(Some(time as f64), Unit::Micros));
+        table.rows.push(vec![offered, acked, p50, p99, Cell::text(step.saturated.unwrap_or_default()).toned("bad")]);
+    }
+    sheet.tables.push(table);
+    sheet.plots.extend(["throughput", "latency"].into_iter().zip(plot::of_ramp(ramp)));
+}

@@ -1,0 +1,182 @@
+//! The cluster that a question is about, from a scenario, a broker's properties and options.
+
+use harness::scenario::{Allow, Effective, PhaseRate, Problems, RateSource, RateStep, Reading, Scenario, Source, code};
+
+use super::batch::Stop;
+use crate::arguments::ClusterArguments;
+use crate::load;
+
+/// The cluster without a scenario. Its load is light, so that many seeds are quick, and goes to the partitions in turn,
+/// so that it notices each outage. It lacks its brokers and its topic.
+const USUAL: &str = r#"schema = 2
+name = "cluster"
+about = "Brokers with one topic, a producer and a consumer."
+load.writers = { produce = "orders", rate = "20/s", arrivals = "poisson", timeout = "2min", partitioner = "round-robin" }
+load.readers = { consume = "orders" }
+timeline.phases = [{ name = "steady", for = "10s" }]
+expect = {}
+"#;
+
+/// The promises that rest on committed records. With unclean elections their loss is a figure, and no failure.
+const WAIVED_BY_UNCLEAN: &[&str] = &[
+    "acked-durable",
+    "acks-one",
+    "one-value-per-offset",
+    "no-gap-no-step-back",
+    "high-watermark-safe",
+    "log-matching",
+    "leader-complete",
+    "reads-below-high-watermark",
+    "latest-never-back",
+    "commit-durable",
+    "at-least-once",
+    "compaction-keeps-last",
+    "txn-atomic",
+    "exactly-once",
+];
+
+/// Reads a scenario that this program has made. Nobody wrote its lines, so no problem points at one.
+fn made(name: &str, text: &str, sets: &[String], are_users: bool) -> Result<Reading, Stop> {
+    let unplace = |problems: &mut Problems, source: &Source| {
+        for problem in &mut problems.list {
+            problem.place.take_if(|place| source.path == name && (place.start() < source.sets_from || !are_users));
+        }
+    };
+    let mut read = load::of_text(name, text, sets);
+    match &mut read {
+        Ok(reading) => unplace(&mut reading.problems, &reading.source),
+        Err(rejection) => unplace(&mut rejection.problems, &rejection.source),
+    }
+    Ok(read?)
+}
+
+/// Reads [`USUAL`]. Its topic has the cluster's defaults, but a partition for each broker, and else three replicas.
+fn usual(sets: &[String], has_file: bool) -> Result<Reading, Stop> {
+    let brokers = if has_file { "" } else { "cluster.brokers = 3\n" };
+    let with = |topic: &str| made("cluster", &format!("{USUAL}{brokers}topics.orders = {{ {topic} }}\n"), sets, true);
+    let mut bare = with("");
+    if let Err(Stop::Rejected(rejection)) = &mut bare {
+        // The topic does not have its replicas yet.
+        rejection.problems.list.retain(|it| ![code::NO_RESERVE, code::NEVER_ACKNOWLEDGED].contains(&it.code));
+    }
+    let scenario = bare?.scenario;
+    let cluster = &scenario.cluster;
+    let partitions = scenario.topics[0].partitions;
+    let mut topic = format!("partitions = {}", partitions.max(cluster.brokers));
+    if !cluster.config.contains_key("default.replication.factor") {
+        topic.push_str(&format!(", replicas = {}", cluster.brokers.min(3)));
+    }
+    with(&topic)
+}
+
+/// Refuses a `--set` of something that [`staged`] replaces, or that `also` names.
+pub fn refuse_staged(sets: &[String], also: impl Fn(&str) -> bool) -> Result<(), Stop> {
+    let is_staged = |key: &&str| match key.split('.').next() {
+        Some("timeline" | "chaos") => true,
+        Some("expect") => !["expect.allow", "expect.safety"].contains(key),
+        _ => also(key),
+    };
+    let key = sets.iter().filter_map(|set| Some(set.split_once('=')?.0.trim())).find(is_staged);
+    key.map_or(Ok(()), |key| {
+        Err(Stop::Usage(format!(
+            "`--set {key}` would have no effect: this command sets that itself; `simctl run` takes it"
+        )))
+    })
+}
+
+impl ClusterArguments {
+    /// Reads the cluster with these `--set`. It has Kafka's conduct unless one is named.
+    pub fn read(&self, changes: &[String]) -> Result<Reading, Stop> {
+        let sets = [&self.options.sets(), changes].concat();
+        let read = |sets: &[String]| match &self.file {
+            Some(file) => load::load(file, sets).map_err(Stop::from),
+            None => usual(sets, self.options.config.is_some()),
+        };
+        let mut reading = read(&sets)?;
+        if reading.scenario.cluster.named_conduct().is_none() {
+            reading = read(&[sets, vec!["cluster.conduct=kafka".to_owned()]].concat())?;
+        }
+        if !reading.scenario.swarm.is_empty() || reading.scenario.topics.is_empty() {
+            return Err(Stop::Usage("this takes a scenario with topics and without [swarm]".to_owned()));
+        }
+        Ok(reading)
+    }
+}
+
+/// The hosts and topics in a sentence.
+pub fn describe(scenario: &Scenario) -> String {
+    let cluster = &scenario.cluster;
+    let topics = scenario.topics.iter().take(5);
+    let effective = Effective::of(scenario);
+    let topics = topics.map(|topic| {
+        let name = &topic.name.value;
+        let least = effective.min_isr(topic);
+        format!(
+            "; {name}: {} partitions, {} replicas, min.insync.replicas {least}",
+            topic.partitions, topic.replicas.value
+        )
+    });
+    let controllers =
+        if cluster.controllers == 0 { "which are the".to_owned() } else { cluster.controllers.to_string() };
+    format!("{} brokers, {controllers} controllers{}", cluster.brokers, topics.collect::<String>())
+}
+
+/// The cluster, topics and loads of a scenario with another timeline: a warm-up, and a phase `hurt` of `length_ms` with
+/// these faults. Loads that followed the phases share the last fixed rate, or the first one of a ramp; those with
+/// steps have their highest one.
+pub fn staged(scenario: &Scenario, length_ms: u64, faults: &[String], more: &[String]) -> Result<Scenario, Stop> {
+    let mut plain = Scenario { chaos: None, core_first: false, ..scenario.clone() };
+    let rate = scenario.phases.iter().rev().find_map(|phase| match phase.pacing.rate.as_ref()?.value {
+        PhaseRate::Fixed(rate @ 1..) => Some(rate),
+        _ => phase.pacing.ramp().map(|ramp| ramp.from),
+    });
+    let sharing = scenario.loads.iter().filter(|load| load.habits.shape.rate == RateSource::Phases).count() as u64;
+    for load in &mut plain.loads {
+        let step = match &load.habits.shape.rate {
+            RateSource::Phases => rate.map(|rate| RateStep { rate: rate / sharing, ..RateStep::default() }),
+            RateSource::Steps(steps) => {
+                steps.iter().max_by_key(|step| step.rate).map(|step| RateStep { from: 0, ..*step })
+            }
+            _ => continue,
+        };
+        load.habits.shape.rate = RateSource::Steps(step.into_iter().collect());
+    }
+    let waived = WAIVED_BY_UNCLEAN.iter().filter(|_| elects_uncleanly(scenario));
+    let allowed = waived
+        .map(|check| (*check, "unclean elections are enabled"))
+        .chain([("quorum-loss", "it is a part of the question")]);
+    plain.expect.allow.extend(allowed.map(|(what, why)| Allow { what: what.to_owned(), why: why.to_owned() }));
+    let warmup = if plain.groups().next().is_some() { 8 } else { 2 };
+    let own = [
+        format!(
+            r#"timeline.phases=[{{ name = "warmup", for = "{warmup}s", measure = false }}, {{ name = "hurt", for = "{length_ms}ms" }}]"#
+        ),
+        format!("timeline.faults=[{}]", faults.join(", ")),
+        r#"expect={ slo = [], reach = [], keep = "committed" }"#.to_owned(),
+    ];
+    Ok(made(&plain.name, &plain.resolved(), &[&own, more].concat(), false)?.scenario)
+}
+
+fn elects_uncleanly(scenario: &Scenario) -> bool {
+    let effective = Effective::of(scenario);
+    let topics = scenario.topics.iter().map(Some).chain([None]);
+    let mut values = topics.flat_map(|topic| effective.at_first(topic, "unclean.leader.election.enable"));
+    values.any(|value| value.eq_ignore_ascii_case("true"))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn staged_loads_share_the_rate_of_a_phase() {
+        let sets = [
+            "load.writers.rate=phase",
+            r#"load.others={ produce = "orders", rate = "phase" }"#,
+            r#"timeline.phases=[{ name = "steady", for = "1s", rate = "100/s" }]"#,
+        ];
+        let scenario = usual(&sets.map(str::to_owned), false).expect("a good scenario").scenario;
+        let resolved = staged(&scenario, 1_000, &[], &[]).expect("a good scenario").resolved();
+        assert_eq!(resolved.matches(": 50/s)").count(), 2, "{resolved}");
+    }
+}

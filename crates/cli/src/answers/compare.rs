@@ -1,0 +1,193 @@
+//! `simctl compare`: two runs or two sweeps, paired by seed.
+
+use harness::report::Verdict;
+
+use super::batch::{self, Stop};
+use super::pairs::{self, Call, Difference, Pair};
+use super::side::{Run, Side};
+use crate::arguments::CompareArguments;
+use crate::child::ChildRun;
+use crate::divergence;
+use crate::figures::{self, Unit};
+use crate::plot::Axis;
+use crate::sheet::{Cell, Sheet, Table};
+use crate::terminal::Terminal;
+
+/// By how much a figure may get worse unless `--allow` says otherwise.
+const ALLOWED: f64 = 0.01;
+const SIDES: [&str; 2] = ["A", "B"];
+
+pub fn compare(arguments: &CompareArguments, terminal: &mut Terminal) -> Result<u8, Stop> {
+    let a = Side::read(&arguments.a).map_err(Stop::Usage)?;
+    let b = Side::read(&arguments.b).map_err(Stop::Usage)?;
+    let pairs = a.pairs(&b);
+    if pairs.is_empty() {
+        let [a, b] = [&a, &b].map(|side| format!("seed {} of {}", side.runs[0].child.seed, side.runs[0].scenario));
+        return Err(Stop::Usage(format!("the sides have no seed in common: A begins with {a}, B with {b}")));
+    }
+    let out = batch::folder_of(&arguments.out, "compare")?;
+    let mut sheet = Sheet {
+        title: format!("compare {} with {}", arguments.a.display(), arguments.b.display()),
+        ..Sheet::default()
+    };
+    sheet.notes = vec![format!("A: {}", a.about), format!("B: {}", b.about)];
+    sheet.notes.push("syncs, requests, bytes, events and cpu are those for an acknowledged record".to_owned());
+    let mut calls = Vec::new();
+    for of_scenario in pairs.chunk_by(|one, other| one[0].scenario == other[0].scenario) {
+        calls.extend(add_scenario(&mut sheet, of_scenario, arguments));
+    }
+    let has_begun_to_fail = |[a, b]: &&[&Run; 2]| a.has_passed && !b.has_passed || !a.has_failed && b.has_failed;
+    let failing: Vec<&Run> = pairs.iter().filter(has_begun_to_fail).map(|[_, b]| *b).collect();
+    sheet.answer.extend(failing.first().map(|first| {
+        format!("Runs with a worse verdict in B than in A: {}, first {}", failing.len(), first.child.command())
+    }));
+    let failing_before = pairs.iter().filter(|[a, b]| !a.has_passed && !b.has_passed).count();
+    sheet.answer.extend((failing_before > 0).then(|| format!("Runs that pass on neither side: {failing_before}.")));
+    let gaps = gaps([&a, &b], &pairs, arguments);
+    let is_incomplete = !gaps.is_empty();
+    sheet.answer.extend(gaps);
+
+    sheet.tables.extend(a.plan.as_deref().zip(b.plan.as_deref()).and_then(|(a, b)| changed_lines([a, b])));
+    let differing = pairs.iter().find(|[a, b]| a.trace != b.trace);
+    if let Some(pair) = differing.filter(|_| !arguments.no_event) {
+        terminal.progress("  both runs are repeated, to find the first event that differs");
+        sheet.tables.push(first_event(*pair, arguments)?);
+    }
+    let is_worse = calls.contains(&Call::Worse) || !failing.is_empty();
+    let (verdict, tone, sentence) = match differing {
+        _ if is_worse => ("WORSE", "bad", None),
+        _ if is_incomplete => ("INCOMPLETE", "warn", None),
+        _ if calls.contains(&Call::Better) => ("BETTER", "good", None),
+        None => ("EQUAL", "good", Some("Every pair has one trace: the difference is exactly 0.")),
+        Some(_) => {
+            ("SAME", "good", Some("The runs differ, but no figure does by more than is allowed or chance explains."))
+        }
+    };
+    (sheet.verdict, sheet.tone) = (verdict.to_owned(), tone);
+    sheet.answer.extend(sentence.map(str::to_owned));
+    sheet.publish(&out, terminal)?;
+    Ok(match arguments.gate {
+        true if is_worse => Verdict::Slo.exit_code(),
+        true if is_incomplete => Verdict::Inconclusive.exit_code(),
+        _ => 0,
+    })
+}
+
+/// What was not compared, in sentences.
+fn gaps(sides: [&Side; 2], pairs: &[[&Run; 2]], arguments: &CompareArguments) -> Vec<String> {
+    let mut gaps = Vec::new();
+    for (index, side) in sides.iter().enumerate() {
+        let own = SIDES[index];
+        let other = SIDES[1 - index];
+        gaps.extend(side.gaps.iter().map(|gap| format!("In {own}, {gap}.")));
+        let unpaired = side.runs.len() - pairs.len();
+        gaps.extend((unpaired > 0).then(|| format!("Runs of {own} that {other} lacks: {unpaired}.")));
+    }
+    let without = pairs.iter().filter(|pair| pair.iter().any(|run| run.figures.is_empty())).count();
+    gaps.extend((without > 0).then(|| format!("Pairs with a run that has no figures: {without}.")));
+    for runs in pairs.chunk_by(|one, other| one[0].scenario == other[0].scenario) {
+        let is_judged = |key: &String| !is_cost(key) && allowed(arguments, key).is_none_or(f64::is_finite);
+        let gone: Vec<String> = only_in(0, runs).into_iter().filter(is_judged).collect();
+        gaps.extend((!gone.is_empty()).then(|| {
+            format!("In {}, B lacks: {}; --allow FIGURE=any accepts that.", runs[0][0].scenario, gone.join(", "))
+        }));
+    }
+    gaps
+}
+
+/// Whether a figure is the price of some work, which a side lacks if it has not done that work.
+fn is_cost(key: &str) -> bool {
+    key.starts_with("service-") || ["cpu", "client-cpu", "sync-time"].contains(&key)
+}
+
+/// The figures that only this side has.
+fn only_in(side: usize, runs: &[[&Run; 2]]) -> Vec<String> {
+    let has = |side: usize, key: &String| runs.iter().any(|pair| pair[side].figures.contains_key(key));
+    figures::kinds().map(|kind| kind.key).filter(|key| has(side, key) && !has(1 - side, key)).collect()
+}
+
+/// The share by which `--allow` lets a figure get worse.
+fn allowed(arguments: &CompareArguments, key: &str) -> Option<f64> {
+    let of = |key: Option<&str>| arguments.allow.iter().rfind(|(of, _)| of.as_deref() == key).map(|(_, share)| *share);
+    of(Some(key)).or(of(None))
+}
+
+/// Adds the table and the sentences of one scenario, and the plot of the first. Returns the calls of its figures.
+fn add_scenario(sheet: &mut Sheet, runs: &[[&Run; 2]], arguments: &CompareArguments) -> Vec<Call> {
+    let name = &runs[0][0].scenario;
+    let pairs: Vec<Pair<'_>> = runs.iter().map(|pair| pair.map(|run| &run.figures)).collect();
+    let differences = figures::kinds().filter(|kind| kind.key != "offered").filter_map(|kind| {
+        let allowed = allowed(arguments, &kind.key);
+        // For a single pair a limit of the user's is all there is to go by.
+        let chance = if allowed.is_some() && pairs.len() == 1 { 0.0 } else { pairs::chance(&kind, &pairs) };
+        Difference::of(kind, &pairs, allowed.unwrap_or(ALLOWED), chance)
+    });
+    let differences: Vec<_> = differences
+        .filter(|it| arguments.verbose || it.call != Call::Same || !it.kind.key.starts_with("service-"))
+        .collect();
+
+    let file: String = name.chars().filter(|letter| letter.is_ascii_alphanumeric() || "-_".contains(*letter)).collect();
+    let mut table = pairs::table(&file, &pairs::title(name, runs.len(), runs[0][0].child.seed), SIDES);
+    for difference in &differences {
+        let worst = difference.worst.map(|index| &runs[index][1].child);
+        table.rows.push(
+            difference.row(worst.map(|child| Cell::text(child.seed).of_run(&child.command())).unwrap_or_default()),
+        );
+        sheet.explain(&difference.kind);
+    }
+    for (call, word) in [(Call::Worse, "Worse"), (Call::Better, "Better")] {
+        let phrases: Vec<String> = differences.iter().filter(|it| it.call == call).map(Difference::phrase).collect();
+        sheet.answer.extend((!phrases.is_empty()).then(|| format!("{word} in {name}: {}.", phrases.join(", "))));
+    }
+    for (side, word) in SIDES.iter().enumerate() {
+        let only = only_in(side, runs);
+        sheet.answer.extend((!only.is_empty()).then(|| format!("In {name} only {word} has: {}.", only.join(", "))));
+    }
+    let latencies: Vec<&Difference> = differences.iter().filter(|it| it.kind.key.starts_with('p')).collect();
+    if sheet.plots.is_empty() && !latencies.is_empty() {
+        let axis = Axis { name, values: latencies.iter().map(|it| it.kind.key.clone()).collect(), mark: None };
+        let series = [0, 1].map(|side| (SIDES[side], latencies.iter().map(|it| Some(it.means[side])).collect()));
+        sheet.plots.push(("latency", axis.plot("Latency", Unit::Micros, &series)));
+    }
+    sheet.tables.push(table);
+    differences.iter().map(|it| it.call).collect()
+}
+
+/// The first lines that only one of two scenarios has, each with its table.
+fn changed_lines(plans: [&str; 2]) -> Option<Table> {
+    let lines = plans.map(|plan| {
+        let placed = plan.lines().scan("", |table, line| {
+            *table = if line.starts_with('[') { line } else { *table };
+            Some((*table, line.trim()))
+        });
+        placed.filter(|(table, line)| table != line && !line.is_empty()).collect::<std::collections::BTreeSet<_>>()
+    });
+    let only = |side: usize| {
+        lines[side]
+            .difference(&lines[1 - side])
+            .take(20)
+            .map(move |(table, line)| format!("{}  {table} {line:.400}", SIDES[side]))
+    };
+    let below: Vec<String> = (0..2).flat_map(only).collect();
+    (!below.is_empty()).then(|| Table { below, ..Table::new("", "What the scenarios differ in", 0, &[]) })
+}
+
+fn first_event([a, b]: [&Run; 2], arguments: &CompareArguments) -> Result<Table, Stop> {
+    let again = [(a, &arguments.program_a), (b, &arguments.program_b)]
+        .map(|(run, program)| ChildRun { program: program.clone(), ..run.child.clone() });
+    let found = divergence::between([(&again[0], &a.trace), (&again[1], &b.trace)]);
+    let below = match found
+        .map_err(|error| Stop::Usage(format!("a run cannot be repeated; see --program-a and --program-b: {error}")))?
+    {
+        Ok(Some(divergence)) => [divergence.short()].into_iter().chain(divergence.story()).collect(),
+        Ok(None) => vec!["the last event differs, in a part that its text does not show".to_owned()],
+        Err(side) => vec![
+            format!("not known: this build does not repeat {}, or its scenario has changed", SIDES[side]),
+            format!("name the simctl that made it with --program-{}", SIDES[side].to_lowercase()),
+        ],
+    };
+    Ok(Table {
+        below,
+        ..Table::new("", &format!("The first event that differs, {} seed {}", a.scenario, a.child.seed), 0, &[])
+    })
+}

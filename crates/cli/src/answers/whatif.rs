@@ -1,0 +1,278 @@
+//! `simctl whatif`: a cluster before and after a change, under ordinary faults.
+
+use harness::run::timers;
+use harness::scenario::Scenario;
+
+use super::batch::{self, Ran, Stop};
+use super::cluster::{describe, refuse_staged, staged};
+use super::pairs::{self, Call, Difference, Pair};
+use crate::arguments::WhatifArguments;
+use crate::figures;
+use crate::folder::marked;
+use crate::plot::Axis;
+use crate::sheet::{Cell, Sheet};
+use crate::terminal::Terminal;
+
+const SIDES: [&str; 2] = ["before", "after"];
+const FIGURES: &[&str] = &[
+    "throughput",
+    "p50",
+    "p99",
+    "e2e-p99",
+    "outage",
+    "roll-time",
+    "errors",
+    "lost",
+    "expired",
+    "fencings",
+    "leader-changes",
+    "isr-shrinks",
+    "elections",
+];
+/// What a setting costs shows best without faults.
+const COSTS: &[&str] = &["syncs", "requests", "network-bytes", "cpu"];
+/// An operator does not notice a smaller difference.
+const NOTICED: f64 = 0.05;
+/// Cases share the seeds as far as each keeps this many.
+const SEEDS_ENOUGH: usize = 20;
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Case {
+    Calm,
+    Kill,
+    Pause,
+    SlowDisk,
+    Roll,
+    Rack,
+    /// The only in-sync replica ends by this fault.
+    Alone(&'static str),
+    Dark,
+}
+
+const CASES: [(&str, Case); 9] = [
+    ("no fault", Case::Calm),
+    ("leader killed", Case::Kill),
+    ("long pause", Case::Pause),
+    ("slow disk", Case::SlowDisk),
+    ("rolling restart", Case::Roll),
+    ("rack cut off", Case::Rack),
+    ("lone kill", Case::Alone("kill")),
+    ("lone power cut", Case::Alone("power_off")),
+    ("power cut", Case::Dark),
+];
+
+/// What both sides have in common, so that a seed has the same fault in both.
+struct Weather {
+    leader: String,
+    /// The longer of the two sessions of brokers.
+    session_ms: u64,
+    /// The longer of the two times for which a follower may lag.
+    lag_ms: u64,
+    /// The longer of the two times for a restart of all nodes.
+    roll_ms: u64,
+}
+
+impl Weather {
+    fn plan(&self, case: Case, side: &Scenario, seed: u64) -> Result<Scenario, Stop> {
+        // Multiples of an irrational number spread evenly, whichever seeds a case has.
+        let spread = |by: u64, below: u64| ((u128::from(seed.wrapping_mul(by)) * u128::from(below)) >> 64) as u64;
+        let at = 1_000 + spread(0x6a09_e667_f3bc_c909, 2_000);
+        let drawn = |below| spread(0x9e37_79b9_7f4a_7c15, below);
+        let leader = &self.leader;
+        let long = self.session_ms * 5 / 3;
+        let line = |at: u64, fault: &str| format!(r#"{{ at = "hurt + {at}ms", {fault} }}"#);
+        let mut faults = Vec::new();
+        let (fault, length) = match case {
+            Case::Dark => (format!(r#"power_off = {:?}, restart_after = "2s""#, side.cluster.hosts()), long + 5_000),
+            Case::Alone(end) => {
+                let alone = self.lag_ms * 3 / 2 + 3_000;
+                // The wait for a killed leader is longer than that for the ISR, so that it is the outage.
+                let long = if end == "kill" { alone.max(long) } else { long };
+
+                faults.push(line(at + alone, &format!(r#"{end} = "{leader}", restart_after = "{long}ms""#)));
+                (
+                    format!(r#"lost_message = "Fetch requests except({leader}) -> {leader}", for = "{}ms""#, alone + 1),
+                    alone + long,
+                )
+            }
+            Case::Calm => return staged(side, 10_000, &[], &[]),
+            Case::Kill => (format!(r#"kill = "{leader}", restart_after = "{long}ms""#), long),
+            Case::Pause => {
+                let pause = self.session_ms / 9 + drawn(self.session_ms) + 1;
+                (format!(r#"pause = "{leader}", for = "{pause}ms""#), pause)
+            }
+            Case::SlowDisk => {
+                let write = 20 + drawn(180);
+                (
+                    format!(r#"slow_disk = "{leader}", write = "{write}ms", fsync = "{}ms", for = "10s""#, 5 * write),
+                    10_000,
+                )
+            }
+            Case::Roll => (format!(r#"roll = {:?}, pause = "2s""#, side.cluster.hosts()), self.roll_ms),
+            Case::Rack => {
+                let mut racks: Vec<Vec<String>> = side.cluster.racks().into_values().collect();
+                if racks.is_empty() {
+                    racks = side.cluster.broker_hosts().into_iter().map(|host| vec![host]).collect();
+                }
+                let inside = &racks[drawn(racks.len() as u64) as usize];
+                let outside: Vec<String> = side
+                    .cluster
+                    .hosts()
+                    .into_iter()
+                    .chain(side.client_hosts())
+                    .filter(|it| !inside.contains(it))
+                    .collect();
+                // TCP may wait as long again before it notices that the cut is over.
+                (
+                    format!(r#"cut = "{{{}}} | {{{}}}", for = "{long}ms""#, inside.join(", "), outside.join(", ")),
+                    long * 5 / 3,
+                )
+            }
+        };
+        faults.insert(0, line(at, &fault));
+        let keep = if matches!(case, Case::Alone(_) | Case::Dark) { "nothing" } else { "committed" };
+        staged(side, at + length + 5_000, &faults, &[format!("expect.keep={keep}")])
+    }
+}
+
+fn session_ms(side: &Scenario) -> u64 {
+    timers::number(side, "broker.session.timeout.ms").unsigned_abs().clamp(1_000, 600_000)
+}
+
+/// Time enough to restart all nodes. With Kafka's conduct each broker waits for the end of its former session.
+fn roll_ms(side: &Scenario) -> u64 {
+    let waiting = if side.cluster.conduct().is_kafka() { side.cluster.brokers } else { 0 };
+    side.cluster.hosts().len() as u64 * 7_000 + u64::from(waiting) * session_ms(side)
+}
+
+pub fn whatif(arguments: &WhatifArguments, terminal: &mut Terminal) -> Result<u8, Stop> {
+    let WhatifArguments { cluster, sets, seeds, batch } = arguments;
+    refuse_staged(sets, |_| false)?;
+    let sides = [cluster.read(&[])?.scenario, batch::warned(cluster.read(sets)?, terminal)];
+    if sides[0].resolved() == sides[1].resolved() {
+        return Err(Stop::Usage(
+            "this changes nothing: the value is set already, or the property has no effect here".to_owned(),
+        ));
+    }
+    let topic = sides[0]
+        .loads
+        .iter()
+        .find_map(|load| load.written())
+        .ok_or_else(|| Stop::Usage("no load produces".to_owned()))?;
+    let most = |of: fn(&Scenario) -> u64| of(&sides[0]).max(of(&sides[1]));
+    let weather = Weather {
+        leader: format!("leader({}/0)", topic.value),
+        session_ms: most(session_ms),
+        lag_ms: most(|side| timers::number(side, "replica.lag.time.max.ms").unsigned_abs()).min(600_000),
+        roll_ms: most(roll_ms),
+    };
+    batch::limit(2 * seeds.iter().count())?;
+    let out = batch::folder_of(&batch.out, &marked("whatif", &sides.each_ref().map(Scenario::resolved), None))?;
+    let turns = (seeds.iter().count() / SEEDS_ENOUGH).clamp(1, CASES.len());
+    let seeds_of = |case: usize| seeds.iter().skip(case % turns).step_by(turns);
+    let mut children = Vec::new();
+    for (index, (name, case)) in CASES.into_iter().enumerate() {
+        for seed in seeds_of(index) {
+            for (side, word) in sides.iter().zip(SIDES) {
+                let name = format!("{}-{seed}-{word}", name.replace(' ', "-"));
+                let file = out.join(format!("{name}.toml"));
+                children.push(batch.child(&file, &Scenario { name, ..weather.plan(case, side, seed)? }, seed));
+            }
+        }
+    }
+    refuse_idle(&batch.run(&children[..2], terminal)?)?;
+    let runs = batch.run(&children, terminal)?;
+
+    let notes = vec![format!("before: {}", describe(&sides[0])), batch::conditions(&sides[0])];
+    let mut sheet = Sheet { title: format!("what if {}", sets.join(", ")), notes, ..Sheet::default() };
+    let mut rest = runs.as_chunks::<2>().0;
+    let mut all = Vec::new();
+    for (index, (name, case)) in CASES.into_iter().enumerate() {
+        let own = rest.split_off(..seeds_of(index).count()).expect("each seed has two runs");
+        all.extend(add_case(&mut sheet, name, case, own)?.into_iter().map(|difference| (name, difference)));
+    }
+    conclude(&mut sheet, &all);
+    if runs.chunks(2).all(|pair| pair[0].line.figures == pair[1].line.figures) {
+        sheet.answer.push("Every figure is exactly the same: these short runs never use what was changed.".to_owned());
+    }
+    batch::publish(sheet, &runs, &out, terminal)
+}
+
+/// Refuses a cluster that acknowledges nothing without a fault, before or after. The latencies of refusals are no
+/// answer.
+fn refuse_idle(calm: &[Ran]) -> Result<(), Stop> {
+    let Some((run, side)) = calm.iter().zip(SIDES).find(|(run, _)| run.line.acked == 0) else { return Ok(()) };
+    let why = if run.line.why.is_empty() { String::new() } else { format!(": {}", run.line.why) };
+    Err(Stop::Usage(format!(
+        "nothing is acknowledged {side} the change, even without a fault{why}\n  this run shows more: {}",
+        run.keep()?
+    )))
+}
+
+/// Adds the table of a case: its main figures, and those that differ.
+fn add_case(sheet: &mut Sheet, name: &str, case: Case, runs: &[[Ran; 2]]) -> Result<Vec<Difference>, Stop> {
+    let pairs: Vec<Pair<'_>> = runs.iter().map(|[a, b]| [&a.line.figures, &b.line.figures]).collect();
+    let (main, costs) =
+        if case == Case::Calm { (["p50", "p99"], COSTS) } else { (["outage", "leader-changes"], &[][..]) };
+    let kinds = figures::some(&[FIGURES, costs].concat()).into_iter();
+    let mut differences: Vec<Difference> =
+        kinds.filter_map(|kind| Difference::of(kind, &pairs, NOTICED, NOTICED)).collect();
+    // What happens on one side only matters even if it is rare, like the fencing of a broker that pauses for long.
+    for difference in differences
+        .iter_mut()
+        .filter(|it| it.call == Call::Mixed && it.better.max(it.worse) > 1 && it.means.contains(&0.0))
+    {
+        difference.call = if difference.worse > 0 { Call::Worse } else { Call::Better };
+    }
+    // A record that is refused is answered quickly, which is no gain.
+    let is_idle = runs.iter().any(|[_, after]| after.line.acked == 0);
+    if is_idle || differences.iter().any(|it| it.kind.key == "errors" && it.call == Call::Worse) {
+        differences.retain(|it| it.call != Call::Better);
+    }
+    let mut table =
+        pairs::table(&name.replace(' ', "-"), &pairs::title(name, runs.len(), runs[0][0].child.seed), SIDES);
+    let mut most = 0;
+    for difference in differences.iter().filter(|it| it.call != Call::Same || main.contains(&it.kind.key.as_str())) {
+        let mut worst = Cell::default();
+        if let Some([before, after]) = difference.worst.map(|index| &runs[index]) {
+            let _ = before.keep()?;
+            let command = after.keep()?;
+            worst = Cell::text(after.child.seed).of_run(&command);
+            if difference.worse > most {
+                (most, table.below) = (difference.worse, vec![format!("worst  {command}")]);
+            }
+        }
+        table.rows.push(difference.row(worst));
+        sheet.explain(&difference.kind);
+    }
+    sheet.tables.push(table);
+    Ok(differences)
+}
+
+/// Adds the answer and the plots of all cases.
+fn conclude(sheet: &mut Sheet, all: &[(&str, Difference)]) {
+    let [better, worse] = [(Call::Better, "Better"), (Call::Worse, "Worse")].map(|(call, word)| {
+        let called: Vec<_> = all.iter().filter(|(_, it)| it.call == call).collect();
+        for of_case in called.chunk_by(|one, other| one.0 == other.0) {
+            let phrases: Vec<String> = of_case.iter().map(|(_, it)| it.phrase()).collect();
+            sheet.answer.push(format!("{word}, {}: {}.", of_case[0].0, phrases.join(", ")));
+        }
+        !called.is_empty()
+    });
+    let (verdict, tone) = match (better, worse) {
+        (true, true) => ("BETTER AND WORSE", "warn"),
+        (true, false) => ("BETTER", "good"),
+        (false, true) => ("WORSE", "bad"),
+        (false, false) => ("NO CLEAR DIFFERENCE", "warn"),
+    };
+    (sheet.verdict, sheet.tone) = (verdict.to_owned(), tone);
+    if all.iter().any(|(_, it)| it.call == Call::Mixed) {
+        sheet.answer.push("Figures with `no call` differ in some seeds only; more seeds may decide them.".to_owned());
+    }
+    for (key, title) in [("outage", "Mean outage"), ("leader-changes", "Mean changes of leaders")] {
+        let cases: Vec<_> = all.iter().filter(|(name, it)| it.kind.key == key && *name != CASES[0].0).collect();
+        let axis = Axis { name: "", values: cases.iter().map(|(name, _)| (*name).to_owned()).collect(), mark: None };
+        let series = [0, 1].map(|side| (SIDES[side], cases.iter().map(|(_, it)| Some(it.means[side])).collect()));
+        sheet.plots.extend(cases.first().map(|(_, first)| (key, axis.bars(title, first.kind.unit, &series))));
+    }
+}

@@ -1,0 +1,90 @@
+//! `simctl check`: reports every problem of scenario files and runs nothing.
+
+use std::io;
+use std::path::PathBuf;
+
+use harness::scenario::{Reading, Severity, property_names, units::show_duration};
+
+use crate::arguments::CheckArguments;
+use crate::estimate::Estimate;
+use crate::exit::USAGE;
+use crate::load::load;
+use crate::terminal::Terminal;
+
+/// Activates the planted bug `name`, if there is one. Returns `false` if this build has no such bug, and reports that.
+pub fn plant(name: Option<&str>, terminal: &mut Terminal) -> bool {
+    match name.map_or(Ok(()), probe::plant) {
+        Ok(()) => true,
+        Err(why) => {
+            terminal.error(&format!("error: {why}"));
+            false
+        }
+    }
+}
+
+/// Reads every file and reports the problems of all of them. `None` if any file has an error.
+pub fn read_all(files: &[PathBuf], sets: &[String], terminal: &mut Terminal) -> Option<Vec<Reading>> {
+    let mut readings = Vec::new();
+    let mut errors = 0;
+    let mut warnings = 0;
+    for file in files {
+        let (problems, source) = match load(file, sets) {
+            Ok(reading) => {
+                let told = (reading.problems.clone(), reading.source.clone());
+                readings.push(reading);
+                told
+            }
+            Err(rejection) => (rejection.problems, rejection.source),
+        };
+        let count = |severity| problems.list.iter().filter(|problem| problem.severity == severity).count();
+        errors += count(Severity::Error);
+        warnings += count(Severity::Warning);
+        if !problems.list.is_empty() {
+            let text = problems.render(&source, terminal.colour_err());
+            terminal.error(&text);
+        }
+    }
+    if errors == 0 {
+        return Some(readings);
+    }
+    let many = if errors == 1 { "problem" } else { "problems" };
+    let more = if warnings > 0 { format!(" and {warnings} warnings") } else { String::new() };
+    terminal.error(&format!("{errors} {many}{more}, nothing was run          exit {USAGE}"));
+    None
+}
+
+/// Runs the command.
+pub fn check(arguments: &CheckArguments, terminal: &mut Terminal) -> io::Result<u8> {
+    if arguments.properties {
+        for (title, names) in [("of a node", property_names(false)), ("of a topic", property_names(true))] {
+            terminal.say(&format!("properties {title}"))?;
+            for name in names {
+                terminal.say(&format!("  {name}"))?;
+            }
+        }
+        return Ok(0);
+    }
+    let Some(readings) = read_all(&arguments.files, &arguments.sets, terminal) else { return Ok(USAGE) };
+    for (file, reading) in arguments.files.iter().zip(&readings) {
+        let scenario = &reading.scenario;
+        let length = scenario.phase_starts().last().copied().unwrap_or(0);
+        let drawn = if scenario.is_drawn() { ", the rest as the seed draws it" } else { "" };
+        let timers = if scenario.needs_cluster() {
+            format!(", time-outs {}", scenario.cluster.timers.word())
+        } else {
+            String::new()
+        };
+        let line = format!(
+            "ok  {}  {} hosts, {} loads, {} faults, {} at most{drawn}{timers}",
+            file.display(),
+            scenario.cluster.hosts().len(),
+            scenario.loads.len(),
+            scenario.faults.len(),
+            show_duration(length)
+        );
+        terminal.say(&line)?;
+        let of_seed = if scenario.is_drawn() { " with seed 1" } else { "" };
+        terminal.say(&format!("    {}{of_seed}", Estimate::of(scenario).text()))?;
+    }
+    Ok(0)
+}

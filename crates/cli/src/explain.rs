@@ -1,0 +1,152 @@
+//! `simctl explain`: tells why a run failed, or prints a scenario with all defaults or the plan that a seed makes of
+//! it.
+
+use std::io;
+use std::path::Path;
+
+use harness::report::{command_options, shell_word, story_time, words_of, wrap};
+use harness::scenario::{Plan, Scenario};
+
+use crate::arguments::{ExplainArguments, ReplayArguments, SubjectArguments};
+use crate::check::read_all;
+use crate::diagnosis::Diagnosis;
+use crate::exit::USAGE;
+use crate::played::USUAL;
+use crate::subject::{Subject, is_run};
+use crate::terminal::Terminal;
+use crate::{folder, replay, report};
+
+/// Runs the command.
+pub fn explain(arguments: &ExplainArguments, terminal: &mut Terminal) -> io::Result<u8> {
+    let file = arguments.file.as_path();
+    if is_run(file) || arguments.around.is_some() {
+        return of_run(arguments, terminal);
+    }
+    let readings = read_all(std::slice::from_ref(&arguments.file), &arguments.sets, terminal);
+    let Some(reading) = readings.and_then(|list| list.into_iter().next()) else { return Ok(USAGE) };
+    let scenario = &reading.scenario;
+    let text = match arguments.seed {
+        Some(seed) => {
+            let plan = scenario.plan(seed);
+            head(scenario, &plan, seed, arguments) + "\n" + &plan.scenario.resolved()
+        }
+        None => {
+            if scenario.is_drawn() {
+                terminal.error(&format!(
+                    "note: {} leaves much to the seed; `simctl explain {} --seed 7` shows the plan of one",
+                    scenario.name,
+                    file.display()
+                ));
+            }
+            format!("# {} with every default spelt out.\n\n{}", file.display(), scenario.resolved())
+        }
+    };
+    let Some(out) = &arguments.out else {
+        terminal.say(text.trim_end())?;
+        return Ok(0);
+    };
+    if let Err(why) = write(out, file, &text) {
+        terminal.error(&format!("error: cannot write the plan to {}: {why}", out.display()));
+        return Ok(USAGE);
+    }
+    let run = match arguments.seed {
+        Some(seed) => format!("simctl run {} --seed {seed}", out.display()),
+        None => format!("simctl run {}", out.display()),
+    };
+    terminal.say(&format!("{} is written; to run it: {run}", out.display()))?;
+    Ok(0)
+}
+
+/// Explains a run. A folder has the explanation; the run of a token is made again.
+fn of_run(arguments: &ExplainArguments, terminal: &mut Terminal) -> io::Result<u8> {
+    let ExplainArguments { file, seed, sets, around, node, out, .. } = arguments;
+    let subject =
+        SubjectArguments { run: file.clone(), seed: *seed, sets: sets.clone(), ..SubjectArguments::default() };
+    if out.is_some() {
+        return Ok(terminal.refuse("--out writes the plan of a scenario; that of a run is its scenario.resolved.toml"));
+    }
+    if around.is_some() {
+        let window =
+            ReplayArguments { subject, from: None, until: None, around: *around, trace: node.clone(), force: false };
+        // The verdict of the run is not that of this command.
+        return replay::replay(&window, terminal).map(|code| if matches!(code, 1 | 3 | 4) { 0 } else { code });
+    }
+    let style = terminal.style(false);
+    let told = if file.is_dir() {
+        let diagnosis = folder::read(&file.join("failure.json")).ok().and_then(|text| serde_json::from_str(&text).ok());
+        folder::read(&file.join("summary.txt")).map(|summary| (diagnosis, summary))
+    } else {
+        Subject::to_play(&subject, false).and_then(|subject| {
+            let mut played = subject.play(USUAL).map_err(|error| error.to_string())?;
+            subject.other_trace(&played).map_or(Ok(()), Err)?;
+            Ok((Diagnosis::of(&mut played), report::summary(&played.outcome.result, None, style, false)))
+        })
+    };
+    let run = shell_word(&file.display().to_string());
+    let text = match told {
+        Err(why) => return Ok(terminal.refuse(&why)),
+        Ok((None, summary)) => format!("{summary}next   simctl why {run}"),
+        Ok((Some(diagnosis), _)) => {
+            let window =
+                diagnosis.failure.at_ns.map_or(String::new(), |at| format!(" --around {} --trace net", story_time(at)));
+            format!("{}next   simctl shrink {run}\n       simctl replay {run}{window}", diagnosis.text(style))
+        }
+    };
+    terminal.say(&text).map(|()| 0)
+}
+
+/// The comments above a plan.
+fn head(scenario: &Scenario, plan: &Plan, seed: u64, arguments: &ExplainArguments) -> String {
+    let file = arguments.file.display();
+    let own = arguments.out.as_ref().map_or("PLAN.toml".to_owned(), |out| out.display().to_string());
+    let sets = command_options(&arguments.sets, None);
+    let mut text = format!("# The plan of seed {seed}: what `simctl run {file} --seed {seed}{sets}` carries out.\n");
+    text.push_str(&format!("# Run it with the same seed and the trace is the same: simctl run {own} --seed {seed}\n"));
+    if !scenario.is_drawn() {
+        text.push_str("# The scenario has no random parts. Only the run itself uses the seed.\n");
+        return text;
+    }
+    if let Some(chaos) = &scenario.chaos {
+        let names = |words: &[harness::scenario::ChaosWord]| {
+            let list: Vec<&str> = words.iter().map(|word| word.word()).collect();
+            if list.is_empty() { "nothing".to_owned() } else { list.join(", ") }
+        };
+        text.push_str("#\n");
+        text.push_str(&wrapped("strikes", &names(&plan.taken)));
+        text.push_str(&wrapped("left out", &names(&plan.left_out)));
+        let pace = format!("{}, stretched by {}.{:03}", chaos.every, plan.pace / 1_000, plan.pace % 1_000);
+        text.push_str(&wrapped("every", &pace));
+    }
+    if !plan.drawn.is_empty() {
+        text.push_str("#\n");
+        let width = plan.drawn.iter().map(|(place, _)| place.len()).max().unwrap_or(0);
+        for (place, value) in &plan.drawn {
+            text.push_str(&format!("#   {place:<width$} = {value}\n"));
+        }
+    }
+    if scenario.chaos.is_some() {
+        text.push_str(&format!(
+            "#\n# A line `within_budget` is left out if `keep = \"{}\"` or `max_concurrent` forbids it when it is\n\
+             # due, or if it would have no effect. Host terms are resolved at that time, too.\n",
+            plan.scenario.expect.keep
+        ));
+    }
+    text
+}
+
+/// A list after its name, in lines of at most 100 columns.
+fn wrapped(name: &str, list: &str) -> String {
+    let lines = wrap(&format!("   {name:<9} "), &words_of(list), " ", 99);
+    lines.into_iter().map(|line| format!("#{line}\n")).collect()
+}
+
+/// Writes a plan, but refuses to replace the scenario from which it was made.
+#[expect(clippy::disallowed_methods, reason = "the command line writes its own files")]
+fn write(out: &Path, file: &Path, text: &str) -> Result<(), String> {
+    if let (Ok(out), Ok(file)) = (out.canonicalize(), file.canonicalize())
+        && out == file
+    {
+        return Err("that is the scenario itself".to_owned());
+    }
+    std::fs::write(out, text).map_err(|error| error.to_string())
+}

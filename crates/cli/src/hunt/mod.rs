@@ -1,0 +1,139 @@
+//! `simctl hunt`: measures how many seeds it takes to find each planted bug.
+//!
+//! A seed finds a bug if its run fails with the bug and does not fail without it. Seeds count in their order, so the
+//! result does not depend on the number of jobs.
+
+mod output;
+mod tally;
+
+use std::io;
+use std::sync::OnceLock;
+
+use harness::scenario::closest;
+use probe::{PLANTS, Plant};
+
+use crate::arguments::HuntArguments;
+use crate::check::read_all;
+use crate::child::{ChildOutcome, ChildRun};
+use crate::exit::{INTERRUPTED, USAGE};
+use crate::terminal::Terminal;
+use crate::{folder, interrupt, pool};
+
+use tally::{Tally, Trial};
+
+/// Runs the command.
+pub fn hunt(arguments: &HuntArguments, terminal: &mut Terminal) -> io::Result<u8> {
+    let plants = match chosen(&arguments.names) {
+        Ok(plants) => plants,
+        Err(why) => return Ok(terminal.refuse(&why)),
+    };
+    let Some(readings) = read_all(std::slice::from_ref(&arguments.scenario), &arguments.sets, terminal) else {
+        return Ok(USAGE);
+    };
+    let name = &readings[0].scenario.name;
+    if let Err(error) = folder::prepare(&arguments.out, name, None) {
+        return Ok(terminal.refuse(&format!("cannot write reports to {}: {error}", arguments.out.display())));
+    }
+    interrupt::listen_for_sweep();
+    let seeds: Vec<u64> = arguments.seeds.iter().collect();
+    let hunter = Hunter { arguments, fails_anyway: seeds.iter().map(|_| OnceLock::new()).collect(), seeds };
+    let table = arguments.out.join(name).join(folder::marked("hunt", &arguments.sets, None)).with_extension("csv");
+    let width = plants.iter().map(|plant| plant.name.len()).max().unwrap_or(0).max("plant".len());
+    terminal.surely(&format!("hunt {name}  seeds {}  until {} finds", arguments.seeds, arguments.finds));
+    terminal.surely(&output::head(width));
+    let mut tallies = Vec::new();
+    for plant in plants.into_iter().take_while(|_| !interrupt::asked()) {
+        let tally = hunter.measure(plant, terminal)?;
+        terminal.surely(&output::row(&tally, width));
+        tallies.push(tally);
+        folder::save(&table, output::csv(name, &tallies).as_bytes())?;
+        folder::save(&table.with_extension("svg"), output::plot(name, &tallies).as_bytes())?;
+    }
+    terminal.surely(&output::totals(&tallies));
+    let alarms = hunter.seeds.iter().zip(&hunter.fails_anyway).filter(|(_, fails)| fails.get() == Some(&true));
+    let alarms: Vec<u64> = alarms.map(|(seed, _)| *seed).collect();
+    for seed in &alarms {
+        terminal.surely(&format!("FAIL   without a planted bug, not counted: {}", hunter.child(*seed).command()));
+    }
+    terminal.surely(&format!("table  {}\nplot   {}", table.display(), table.with_extension("svg").display()));
+    Ok(match () {
+        () if interrupt::asked() => INTERRUPTED,
+        () if !alarms.is_empty() => 1,
+        () if tallies.iter().any(|tally| tally.finds.is_empty()) => 4,
+        () => 0,
+    })
+}
+
+/// Whether only a second run of a seed shows the bug.
+fn is_disorder(plant: &Plant) -> bool {
+    plant.source == "nondeterminism"
+}
+
+/// The bugs with these names; without names, all that break a promise.
+fn chosen(names: &[String]) -> Result<Vec<&'static Plant>, String> {
+    if names.is_empty() {
+        return Ok(PLANTS.iter().filter(|plant| !is_disorder(plant)).collect());
+    }
+    let find = |name: &String| {
+        PLANTS.iter().find(|plant| plant.name == name).ok_or_else(|| {
+            let known: Vec<&str> = PLANTS.iter().map(|plant| plant.name).collect();
+            let meant = closest(name, &known).map_or(String::new(), |best| format!("did you mean `{best}`? "));
+            format!("unknown bug `{name}`; {meant}`simctl list --plants` names all")
+        })
+    };
+    names.iter().map(find).collect()
+}
+
+struct Hunter<'a> {
+    arguments: &'a HuntArguments,
+    seeds: Vec<u64>,
+    /// For each seed whether it fails without a planted bug, once that was tried.
+    fails_anyway: Vec<OnceLock<bool>>,
+}
+
+impl Hunter<'_> {
+    fn child(&self, seed: u64) -> ChildRun {
+        let HuntArguments { scenario, sets, timeout, .. } = self.arguments;
+        ChildRun { sets: sets.clone(), ..ChildRun::new(scenario, seed, *timeout) }
+    }
+
+    fn measure(&self, plant: &'static Plant, terminal: &mut Terminal) -> io::Result<Tally> {
+        let mut tally = Tally::new(plant);
+        let work = |index: usize| self.try_seed(plant, index);
+        pool::in_order(self.seeds.len(), pool::jobs(self.arguments.jobs), &work, &mut |index, trial| {
+            tally.add(self.seeds[index], trial);
+            terminal.progress(&format!("  {}  {} of {} seeds", plant.name, tally.finds.len(), tally.seeds));
+            let finds = if self.arguments.black_box { tally.black_box() } else { tally.all() }.finds;
+            finds < self.arguments.finds && !interrupt::asked()
+        })?;
+        Ok(tally)
+    }
+
+    /// Runs a seed with the bug. `None` if the seed does not count.
+    fn try_seed(&self, plant: &Plant, index: usize) -> io::Result<Option<Trial>> {
+        let clean = self.child(self.seeds[index]);
+        let planted = ChildRun { plant: Some(plant.name.to_owned()), ..clean.clone() };
+        let outcome = planted.run()?;
+        let mut checks = failed_checks(&outcome);
+        let trace = |outcome: &ChildOutcome| outcome.line.as_ref().map(|line| line.trace.clone());
+        if is_disorder(plant) && trace(&planted.again().run()?) != trace(&outcome) {
+            checks.push("nondeterministic".to_owned());
+        }
+        let fails_anyway = &self.fails_anyway[index];
+        if !checks.is_empty() && !self.arguments.no_control && fails_anyway.get().is_none() {
+            let fails = !failed_checks(&clean.run()?).is_empty();
+            fails_anyway.get_or_init(|| fails);
+        }
+        let is_void = interrupt::insisted() || !checks.is_empty() && fails_anyway.get() == Some(&true);
+        Ok((!is_void).then(|| Trial { checks, cpu_s: outcome.cpu_s() }))
+    }
+}
+
+/// The checks that a run broke, the earliest first.
+fn failed_checks(outcome: &ChildOutcome) -> Vec<String> {
+    match &outcome.line {
+        Some(line) => line.symptoms.iter().map(|symptom| symptom.check.clone()).collect(),
+        None if outcome.dropped => Vec::new(),
+        None => vec![if outcome.hung { "hung" } else { "no result" }.to_owned()],
+    }
+}

@@ -1,0 +1,123 @@
+//! The command line: reads scenario files, runs them, writes reports, and exits with a code that says how it went.
+//!
+//! `arguments` has the arguments, and each command has a file. If there are several runs, each has a process of its
+//! own (`sweep`). Only this crate uses files, terminals and the real clock, so that the result of `harness` depends
+//! on scenario and seed alone.
+
+mod answers;
+mod arguments;
+mod calibrate;
+mod check;
+mod child;
+mod diagnosis;
+mod divergence;
+mod estimate;
+mod exit;
+mod explain;
+mod figures;
+mod folder;
+mod hunt;
+mod init;
+mod interrupt;
+mod line;
+mod list;
+mod load;
+mod local;
+mod machine;
+mod markup;
+mod odds;
+mod page;
+mod played;
+mod plot;
+mod pool;
+mod program;
+mod replay;
+mod report;
+mod run;
+mod seeds;
+mod sheet;
+mod shipped;
+mod shrink;
+mod subject;
+mod sweep;
+mod symptom;
+mod terminal;
+mod token;
+mod why;
+
+use std::process::ExitCode;
+
+use arguments::{Cli, Command, ReportCommand, RunArguments};
+use exit::{BUG, USAGE};
+use program::Program;
+use terminal::Terminal;
+
+const SERVE: server::Program =
+    server::Program { name: "simctl serve", version: env!("CARGO_PKG_VERSION"), words: &["serve"] };
+
+/// Runs the command in the arguments of the process, and returns its exit code. `commit` and `profile` name the build
+/// in reports. `scenarios` has the name and the text of each shipped scenario, sorted by name.
+///
+/// Commands start the current executable again, so it must pass its arguments to this function.
+pub fn main(
+    commit: &'static str,
+    profile: &'static str,
+    scenarios: &'static [(&'static str, &'static str)],
+) -> ExitCode {
+    Program { commit, profile, scenarios }.install();
+    let mut cli = match server::parse_arguments::<Cli>() {
+        Ok(cli) => cli,
+        Err(error) => {
+            // Asking for help or the version is not an error.
+            let code = if error.use_stderr() { USAGE } else { 0 };
+            drop(error.print());
+            return ExitCode::from(code);
+        }
+    };
+    if let Command::Serve(arguments) = &cli.command {
+        return server::serve(&SERVE, arguments);
+    }
+    cli.command.expand_options();
+    match &cli.command {
+        // These run nothing, or what the command that started them has accepted.
+        Command::List(_) | Command::Explain(_) | Command::Run(RunArguments { one_of_many: true, .. }) => {}
+        _ => estimate::limit(cli.limits),
+    }
+    let mut terminal = Terminal::new();
+    let outcome = std::panic::catch_unwind(std::panic::AssertUnwindSafe(|| match cli.command {
+        Command::Run(arguments) => run::run(&arguments, &mut terminal),
+        Command::Sweep(arguments) if answers::has_values(&arguments) => {
+            answers::run(answers::values, &arguments, &mut terminal)
+        }
+        Command::Sweep(arguments) => sweep::sweep(&arguments, &mut terminal),
+        Command::Compare(arguments) => answers::run(answers::compare, &arguments, &mut terminal),
+        Command::Whatif(arguments) => answers::run(answers::whatif, &arguments, &mut terminal),
+        Command::Survive(arguments) => answers::run(answers::survive, &arguments, &mut terminal),
+        Command::Bench(arguments) => answers::run(answers::bench, &arguments, &mut terminal),
+        Command::Calibrate(arguments) => answers::run(calibrate::calibrate, &arguments, &mut terminal),
+
+        Command::Hunt(arguments) => hunt::hunt(&arguments, &mut terminal),
+        Command::Report(ReportCommand::Merge(arguments)) => sweep::merge(&arguments, &mut terminal),
+        Command::Shrink(arguments) => shrink::shrink(&arguments, &mut terminal),
+        Command::Replay(arguments) => replay::replay(&arguments, &mut terminal),
+        Command::Why(arguments) => why::why(&arguments, &mut terminal),
+        Command::Check(arguments) => check::check(&arguments, &mut terminal),
+        Command::Explain(arguments) => explain::explain(&arguments, &mut terminal),
+        Command::List(arguments) => list::list(&arguments, &mut terminal),
+        Command::Init(arguments) => init::init(&arguments, &mut terminal),
+        Command::Serve(_) => unreachable!("served above"),
+    }));
+    let code = match outcome {
+        Ok(Ok(code)) => code,
+        Ok(Err(error)) if error.kind() == std::io::ErrorKind::BrokenPipe => 0,
+        Ok(Err(error)) => {
+            terminal.error(&format!("error: {error}"));
+            BUG
+        }
+        Err(_) => {
+            terminal.error("error: this is a bug of simctl; the lines above show its place");
+            BUG
+        }
+    };
+    ExitCode::from(code)
+}

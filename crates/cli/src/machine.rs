@@ -1,0 +1,159 @@
+//! Measures the time and memory that a run takes on this machine.
+
+use std::path::Path;
+
+use harness::report::Cost;
+
+/// Measures wall time and CPU time.
+pub struct Meter {
+    #[expect(clippy::disallowed_types, reason = "wall time is what this measures")]
+    started: std::time::Instant,
+    cpu_s: f64,
+}
+
+impl Meter {
+    /// Begins to measure.
+    #[expect(clippy::disallowed_types, reason = "wall time is what this measures")]
+    pub fn start() -> Self {
+        Self { started: std::time::Instant::now(), cpu_s: cpu_s() }
+    }
+
+    /// The time since the start, and the most memory that the process ever used.
+    pub fn cost(&self) -> Cost {
+        Cost { wall_s: self.started.elapsed().as_secs_f64(), cpu_s: cpu_s() - self.cpu_s, peak_bytes: peak_bytes() }
+    }
+}
+
+/// Measures wall time.
+pub struct Stopwatch {
+    #[expect(clippy::disallowed_types, reason = "wall time is what this measures")]
+    started: std::time::Instant,
+}
+
+impl Stopwatch {
+    /// Begins to measure.
+    #[expect(clippy::disallowed_types, reason = "wall time is what this measures")]
+    pub fn start() -> Self {
+        Self { started: std::time::Instant::now() }
+    }
+
+    /// The seconds since the start.
+    pub fn seconds(&self) -> f64 {
+        self.started.elapsed().as_secs_f64()
+    }
+}
+
+/// Measures wall time coarsely, also inside a world, where the clocks of the C library stand still on Linux.
+pub struct Uptime {
+    started_s: Option<f64>,
+    elsewhere: Stopwatch,
+}
+
+impl Uptime {
+    pub fn start() -> Self {
+        Self { started_s: Self::now_s(), elsewhere: Stopwatch::start() }
+    }
+
+    /// The seconds since the start; `None` if no clock tells.
+    pub fn seconds(&self) -> Option<f64> {
+        if cfg!(target_os = "linux") { Some(Self::now_s()? - self.started_s?) } else { Some(self.elsewhere.seconds()) }
+    }
+
+    fn now_s() -> Option<f64> {
+        read("/proc/uptime").split_whitespace().next()?.parse().ok()
+    }
+}
+
+/// The CPU seconds of another process; `None` if the kernel does not report them.
+pub fn cpu_s_of(process: u32) -> Option<f64> {
+    ticks(&read(&format!("/proc/{process}/stat")), 11)
+}
+
+/// The CPU time of the threads that a process has now, in ns; 0 if the kernel does not report it.
+pub fn cpu_ns_of(process: u32) -> u64 {
+    let threads = std::fs::read_dir(format!("/proc/{process}/task")).into_iter().flatten().flatten();
+    threads.filter_map(|thread| figure(&thread.path().join("schedstat").to_string_lossy(), "")).sum()
+}
+
+/// The first number behind `name` at the beginning of a line in a file of the kernel.
+pub fn figure(path: &str, name: &str) -> Option<u64> {
+    read(path).lines().find_map(|line| line.strip_prefix(name))?.split_whitespace().next()?.parse().ok()
+}
+
+/// The CPU seconds of all child processes that have ended; 0 if the kernel does not report them.
+pub fn children_cpu_s() -> f64 {
+    ticks(&read("/proc/self/stat"), 13).unwrap_or(0.0)
+}
+
+/// The sum of two fields of `/proc/PID/stat` in seconds. The fields are counted from behind the process's name, which
+/// may contain blanks.
+fn ticks(stat: &str, first: usize) -> Option<f64> {
+    let fields: Vec<&str> = stat.rsplit(')').next()?.split_whitespace().collect();
+    let field = |index: usize| fields.get(index)?.parse::<u64>().ok();
+    // The kernel reports these fields in units of 10 ms on every machine with Linux.
+    Some((field(first)? + field(first + 1)?) as f64 / 100.0)
+}
+
+#[expect(clippy::disallowed_methods, reason = "reads the kernel's figures of this process")]
+pub fn read(path: &str) -> String {
+    std::fs::read_to_string(Path::new(path)).unwrap_or_default()
+}
+
+/// The CPU seconds of this process; 0 if the kernel does not report them.
+fn cpu_s() -> f64 {
+    // The CPU time of the process's only thread in ns.
+    if let Some(nanos) = figure("/proc/self/schedstat", "") {
+        return nanos as f64 / 1e9;
+    }
+    // The fields 14 and 15 are user and system time.
+    ticks(&read("/proc/self/stat"), 11).unwrap_or(0.0)
+}
+
+/// The most memory that this process used in bytes; 0 if the kernel does not report it.
+fn peak_bytes() -> u64 {
+    figure("/proc/self/status", "VmHWM:").unwrap_or(0) * 1_024
+}
+
+/// The date and the time: `2026-03-01 02:15 UTC`.
+#[expect(clippy::disallowed_types, reason = "the time of day is what this tells")]
+pub fn now_utc() -> String {
+    utc(std::time::SystemTime::UNIX_EPOCH.elapsed().unwrap_or_default().as_secs())
+}
+
+fn utc(seconds: u64) -> String {
+    let mut year = 1970_u64;
+    let mut month = 0;
+    let mut days = seconds / 86_400;
+    loop {
+        let is_leap = year.is_multiple_of(4) && (!year.is_multiple_of(100) || year.is_multiple_of(400));
+        let length = [31, 28 + u64::from(is_leap), 31, 30, 31, 30, 31, 31, 30, 31, 30, 31][month];
+        if days < length {
+            return format!(
+                "{year}-{:02}-{:02} {:02}:{:02} UTC",
+                month + 1,
+                days + 1,
+                seconds / 3_600 % 24,
+                seconds / 60 % 60
+            );
+        }
+        (year, month, days) = (year + u64::from(month == 11), (month + 1) % 12, days - length);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn dates_have_leap_days() {
+        assert_eq!(utc(1_709_251_199), "2024-02-29 23:59 UTC");
+    }
+
+    #[test]
+    fn the_kernels_account_is_read_behind_the_name() {
+        let stat = "7 (a ) b) S 1 7 7 0 -1 4194560 100 0 0 0 150 50 1200 34 20 0 1";
+        assert_eq!(ticks(stat, 11), Some(2.0));
+        assert_eq!(ticks(stat, 13), Some(12.34));
+        assert_eq!(ticks("", 11), None);
+    }
+}

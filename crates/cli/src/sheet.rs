@@ -1,0 +1,159 @@
+//! The report of a command that answers a question: sentences, tables and plots.
+//!
+//! A command fills one [`Sheet`]. The terminal's text, the JSON, the CSV files and the page are all made of it, so they
+//! have the same numbers.
+
+use std::io;
+use std::path::Path;
+
+use harness::report::{csv_line, table, words_of, wrap};
+use serde::Serialize;
+
+use crate::figures::{Kind, Unit};
+use crate::terminal::Terminal;
+use crate::{folder, page, program};
+
+const WIDTH: usize = 100;
+
+#[derive(Debug, Clone, Default, Serialize)]
+pub struct Cell {
+    pub text: String,
+    /// The number behind the text.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub value: Option<f64>,
+    /// `good`, `warn`, `bad` or `dim`.
+    #[serde(skip_serializing_if = "str::is_empty")]
+    pub tone: &'static str,
+    /// The command of the run behind the cell.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub command: Option<String>,
+}
+
+impl Cell {
+    pub fn text(text: impl ToString) -> Self {
+        Self { text: text.to_string(), ..Self::default() }
+    }
+
+    pub fn number(value: Option<f64>, unit: Unit) -> Self {
+        Self { value, ..Self::text(value.map_or(String::new(), |value| unit.show(value))) }
+    }
+
+    /// By how much `to` differs from `from`, in percent.
+    pub fn change(from: f64, to: f64) -> Self {
+        let percent = if from == to { 0.0 } else { (to / from - 1.0) * 100.0 };
+        let text = match percent.abs() {
+            0.0 => "0".to_owned(),
+            ..0.001 => "<0.001%".to_owned(),
+            ..0.1 => format!("{percent:+.3}%"),
+            ..900.0 => format!("{percent:+.1}%"),
+            f64::INFINITY => "from 0".to_owned(),
+            _ => format!("x{:.0}", to / from),
+        };
+        Self { value: percent.is_finite().then_some(percent), ..Self::text(text) }
+    }
+
+    pub fn toned(self, tone: &'static str) -> Self {
+        Self { tone, ..self }
+    }
+
+    pub fn of_run(self, command: &str) -> Self {
+        Self { command: Some(command.to_owned()), ..self }
+    }
+}
+
+#[derive(Debug, Clone, Default, Serialize)]
+pub struct Table {
+    /// Its CSV file has this name.
+    pub name: String,
+    pub title: String,
+    /// The name and the meaning of each column.
+    pub columns: Vec<(String, String)>,
+    /// So many of the first columns are not numbers.
+    pub texts: usize,
+    /// So many of the last columns are only in the files.
+    pub hidden: usize,
+    pub rows: Vec<Vec<Cell>>,
+    /// Lines below it, which are not wrapped.
+    pub below: Vec<String>,
+}
+
+impl Table {
+    pub fn new(name: &str, title: &str, texts: usize, columns: &[(&str, &str)]) -> Self {
+        let columns = columns.iter().map(|(name, meaning)| ((*name).to_owned(), (*meaning).to_owned())).collect();
+        Self { name: name.to_owned(), title: title.to_owned(), columns, texts, ..Self::default() }
+    }
+
+    fn csv(&self) -> String {
+        let head: Vec<String> = self.columns.iter().map(|(name, _)| name.clone()).collect();
+        let cell = |cell: &Cell| cell.value.map_or_else(|| cell.text.clone(), |value| value.to_string());
+        self.rows.iter().fold(csv_line(&head), |text, row| text + &csv_line(&row.iter().map(cell).collect::<Vec<_>>()))
+    }
+}
+
+#[derive(Debug, Default, Serialize)]
+pub struct Sheet {
+    pub title: String,
+    /// The answer in a word, and its tone.
+    pub verdict: String,
+    pub tone: &'static str,
+    /// The answer in sentences.
+    pub answer: Vec<String>,
+    /// What the figures depend on.
+    pub notes: Vec<String>,
+    pub tables: Vec<Table>,
+    /// Names and SVG.
+    #[serde(skip)]
+    pub plots: Vec<(&'static str, String)>,
+    /// The figures that the tables name, with their meanings.
+    pub meanings: Vec<(String, String)>,
+}
+
+impl Sheet {
+    /// Adds the meaning of a figure, once.
+    pub fn explain(&mut self, kind: &Kind) {
+        if self.meanings.iter().all(|(key, _)| *key != kind.key) {
+            self.meanings.push((kind.key.clone(), kind.meaning.clone()));
+        }
+    }
+
+    fn text(&self) -> String {
+        let wrapped = |head: &str, text: &str| wrap(head, &words_of(text), " ", WIDTH).join("\n") + "\n";
+        let mut out = wrapped("", &self.title);
+        out.extend(self.notes.iter().map(|note| wrapped("  ", note)));
+        for it in &self.tables {
+            out.push('\n');
+            out.push_str(&wrapped("", &it.title));
+            let head: Vec<&str> =
+                it.columns[..it.columns.len() - it.hidden].iter().map(|(name, _)| name.as_str()).collect();
+            let rows: Vec<Vec<String>> =
+                it.rows.iter().map(|row| row.iter().map(|cell| cell.text.clone()).collect()).collect();
+            if !rows.is_empty() {
+                table(&mut out, &head, &rows, it.texts);
+            }
+            out.extend(it.below.iter().map(|line| format!("  {line}\n")));
+        }
+        out.push_str(&format!("\n{}\n", self.verdict));
+        out.extend(self.answer.iter().map(|sentence| wrapped("  ", sentence)));
+        out
+    }
+
+    /// Prints the sheet, and writes its files into a folder.
+    pub fn publish(&self, out: &Path, terminal: &mut Terminal) -> io::Result<()> {
+        let text = self.text();
+        let mut json = serde_json::json!(self);
+        terminal.surely(&text);
+        json["schema_version"] = 1.into();
+        json["build"] = serde_json::json!(program::build());
+        terminal.event("report", json.clone());
+        let page = page::of_sheet(&json, self.plots.iter().map(|(_, svg)| svg.as_str()).collect(), &text);
+        let own = [("summary.txt", text), ("report.json", format!("{json:#}\n")), ("report.html", page)];
+        let tables =
+            self.tables.iter().filter(|it| !it.columns.is_empty()).map(|it| (format!("{}.csv", it.name), it.csv()));
+        let plots = self.plots.iter().map(|(name, svg)| (format!("{name}.svg"), svg.clone()));
+        for (name, text) in tables.chain(plots).chain(own.map(|(name, text)| (name.to_owned(), text))) {
+            folder::save(&out.join(name), text.as_bytes())?;
+        }
+        terminal.surely(&format!("page   {}", out.join("report.html").display()));
+        Ok(())
+    }
+}

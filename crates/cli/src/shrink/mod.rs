@@ -1,0 +1,183 @@
+//! `simctl shrink`: makes the smallest scenario that fails like a given run.
+//!
+//! [`faults`], [`time`] and [`cluster`] make smaller plans of a [`case`], and [`search`] tries them.
+
+mod case;
+mod cluster;
+mod faults;
+mod search;
+mod time;
+
+use std::io;
+use std::path::{Path, PathBuf};
+
+use harness::report::{Verdict, duration, words_of, wrap};
+use serde::Serialize;
+
+use crate::arguments::ShrinkArguments;
+use crate::child::{ChildRun, Report};
+use crate::diagnosis::Diagnosis;
+use crate::exit::INTERRUPTED;
+use crate::subject::Subject;
+use crate::symptom::OBJECTIVE;
+use crate::terminal::Terminal;
+use crate::{folder, interrupt, pool, shipped};
+
+use case::{Case, SECOND};
+use search::{Search, fails_like};
+
+/// A shrunk scenario that was written and verified.
+#[derive(Clone, Debug, Serialize)]
+pub struct Shrunk {
+    /// The text of its file.
+    pub scenario: String,
+    /// Its faults, brokers and time in a few words.
+    pub size: String,
+    /// The command that runs it.
+    pub command: String,
+    /// The folder of its run, in the folder for reports.
+    pub folder: String,
+    pub diagnosis: Option<Diagnosis>,
+}
+
+/// Runs the command.
+pub fn shrink(arguments: &ShrinkArguments, terminal: &mut Terminal) -> io::Result<u8> {
+    if !crate::check::plant(arguments.subject.plant.as_deref(), terminal) {
+        return Ok(crate::exit::USAGE);
+    }
+    interrupt::listen_for_sweep();
+    let code = smallest(arguments, terminal)?.err().unwrap_or(0);
+    Ok(if interrupt::asked() { INTERRUPTED } else { code })
+}
+
+/// Shrinks a run and prints the result. The inner error is an exit code.
+pub fn smallest(arguments: &ShrinkArguments, terminal: &mut Terminal) -> io::Result<Result<Shrunk, u8>> {
+    let found = Subject::find(&arguments.subject).and_then(|it| Ok((places(&it, arguments.output.as_deref())?, it)));
+    let ((out, file), subject) = match found {
+        Ok(found) => found,
+        Err(why) => return Ok(Err(terminal.refuse(&why))),
+    };
+    subject.differences.iter().for_each(|difference| terminal.error(&format!("note: {difference}")));
+    let child = ChildRun { plant: subject.plant.clone(), out, ..ChildRun::new(&file, subject.seed, 300 * SECOND) };
+    let outcome = ChildRun { text: Some(subject.plan.resolved()), ..child.clone() }.run()?;
+    let why = if outcome.line.is_some() { "it breaks no promise and misses no objective" } else { &outcome.last_words };
+    let Some(line) = outcome.line.clone().filter(|line| !line.symptoms.is_empty()) else {
+        terminal.error(&format!("there is nothing to shrink in {}: {why}", subject.words()));
+        return Ok(Err(Verdict::Inconclusive.exit_code()));
+    };
+    let first = named(Case { plan: subject.plan.clone(), line }, &subject);
+    let symptom = &first.line.symptoms[0];
+    terminal.surely(&format!("shrink {}\n  keeps {} — {}\n\n", subject.words(), symptom.check, symptom.claim));
+    terminal.surely(&row("", &first.sizes().map(|(name, _)| (name, name.to_owned()))));
+    terminal.surely(&row("before", &first.sizes()));
+    // A smaller plan that takes much longer than the first one hangs.
+    let trial = ChildRun { limit: std::time::Duration::from_secs_f64(10.0 + 5.0 * outcome.cpu_s()), ..child.clone() };
+    let mut tell = |case: &Case| terminal.progress(&row("so far", &case.sizes()));
+    let mut search = Search::new(first.clone(), &trial, pool::jobs(arguments.jobs), &mut tell);
+    search.run(arguments.budget as f64 / 1e9)?;
+    let end = if search.is_out_of_time() { "stopped early; it can be shrunk again" } else { "nothing smaller failed" };
+    let Search { best, runs, spent_s, .. } = search;
+    terminal.surely(&row("after", &best.sizes()));
+    terminal.surely(&format!("\nsearch {runs} runs, CPU {}: {end}", duration((spent_s * 1e9) as u64)));
+    let child = ChildRun { seed: best.line.seed, ..child };
+    let scenario = text(&best, &subject, &child);
+    folder::save(&file, scenario.as_bytes())?;
+    terminal.surely(&format!("wrote  {}", file.display()));
+    verify(&best, scenario, &child, terminal)
+}
+
+fn row(head: &str, sizes: &[(&str, String)]) -> String {
+    sizes.iter().fold(format!("  {head:<6}"), |row, (name, value)| format!("{row}  {value:>0$}", name.len()))
+}
+
+/// The folder for reports and the file to write. Both are checked before the search.
+fn places(subject: &Subject, output: Option<&Path>) -> Result<(PathBuf, PathBuf), String> {
+    let name = &subject.plan.name;
+    let parent = subject.folder.as_deref().and_then(Path::parent);
+    // The folder is OUT/SCENARIO/SEED, or OUT/latest.
+    let out = parent.map(|parent| parent.parent().filter(|_| parent.ends_with(name)).unwrap_or(parent));
+    let out: PathBuf =
+        out.map_or("results/runs".into(), |out| if out == Path::new("") { ".".into() } else { out.to_owned() });
+    let run = folder::marked(&subject.seed.to_string(), &subject.sets, subject.plant.as_deref());
+    let file = output.map_or_else(|| out.join(name).join(format!("{run}.shrunk.toml")), Path::to_owned);
+    let source = shipped::file(Path::new(&subject.path)).and_then(|source| source.canonicalize().ok());
+    if file.is_dir() || source.is_some() && source == file.canonicalize().ok() {
+        return Err(format!("{} is a folder or the scenario itself; -o names a file to write", file.display()));
+    }
+    for folder in [&out, file.parent().unwrap_or(&out)] {
+        folder::prepare(folder, "", None).map_err(|error| format!("cannot write to {}: {error}", folder.display()))?;
+    }
+    Ok((out, file))
+}
+
+/// The case under a name of its own, and without the expectations that are not its failure. Its run stays the same.
+fn named(mut case: Case, subject: &Subject) -> Case {
+    let plan = &mut case.plan;
+    let symptom = &case.line.symptoms[0];
+    plan.about = format!("Shrunk from seed {} of {}: {}.", subject.seed, plan.name, symptom.claim);
+    plan.name = format!("{}-{}-shrunk", plan.name.chars().take(32).collect::<String>(), subject.seed);
+    plan.tags.clear();
+    plan.expect.reach.clear();
+    plan.expect.slo.retain(|slo| symptom.check == OBJECTIVE && slo.text.value == symptom.site);
+    case
+}
+
+/// The scenario's file. It leaves out each line that says a default.
+fn text(case: &Case, subject: &Subject, child: &ChildRun) -> String {
+    let resolved = case.plan.resolved();
+    let mut lines: Vec<&str> = resolved.lines().collect();
+    for index in (0..lines.len()).rev() {
+        let is_telling = ["safety", "timers", "acks", " "].iter().any(|key| lines[index].starts_with(key));
+        if !is_telling && !lines[index].is_empty() {
+            let line = lines.remove(index);
+            if crate::load::valid(&lines.join("\n")).is_none_or(|plan| plan.resolved() != resolved) {
+                lines.insert(index, line);
+            }
+        }
+    }
+    lines.dedup_by(|next, line| next.is_empty() && line.is_empty());
+    let comments =
+        [format!("Made by: simctl shrink {}", subject.scenario_words()), format!("Fails in: {}", child.command())];
+    comments.map(|text| format!("# {}\n", text.replace(char::is_control, " "))).concat()
+        + &lines.join("\n").replace(", measure = true }", " }")
+        + "\n"
+}
+
+/// Runs the file twice, once without the planted bug, and with other seeds.
+fn verify(case: &Case, scenario: String, child: &ChildRun, terminal: &mut Terminal) -> io::Result<Result<Shrunk, u8>> {
+    let same = |child: ChildRun| {
+        io::Result::Ok(child.run()?.line.filter(|it| fails_like(it, case) && it.trace == case.line.trace))
+    };
+    let (Some(line), Some(_)) = (same(ChildRun { report: Report::Always, ..child.clone() })?, same(child.again())?)
+    else {
+        terminal.error(&format!("error: the file did not fail twice in the same way; try {} --twice", child.command()));
+        return Ok(Err(Verdict::Nondeterminism.exit_code()));
+    };
+    let mut facts = vec!["it fails twice with the same trace".to_owned()];
+    if child.plant.is_some() {
+        let passes = ChildRun { plant: None, ..child.clone() }.run()?.code == 0;
+        facts.push(format!("it {} without the planted bug", if passes { "passes" } else { "does NOT pass" }));
+    }
+    if case.line.cpu_s < 1.0 && !interrupt::asked() {
+        let mut failed = 0;
+        for seed in (1_000..).filter(|seed| *seed != child.seed).take(10) {
+            failed +=
+                usize::from(ChildRun { seed, ..child.clone() }.run()?.line.is_some_and(|it| fails_like(&it, case)));
+        }
+        facts.push(format!("{failed} of 10 other seeds fail in the same way"));
+    }
+    terminal.surely(&wrap("       ", &words_of(&facts.join("; ")), " ", 100).join("\n"));
+    if let Some(diagnosis) = &line.diagnosis {
+        terminal.surely(&format!("\n{}\n", diagnosis.text(terminal.style(false))));
+    }
+    let folder = format!("{}/{}", case.plan.name, folder::marked(&child.seed.to_string(), &[], child.plant.as_deref()));
+    terminal.surely(&format!(
+        "page   {}\nrepro  {}",
+        child.out.join(&folder).join("report.html").display(),
+        line.command
+    ));
+    let faults = case.plan.faults.len();
+    let brokers = case.plan.cluster.brokers;
+    let size = format!("faults {faults}, brokers {brokers}, phases {}", duration(case::length(&case.plan)));
+    Ok(Ok(Shrunk { scenario, size, command: line.command, folder, diagnosis: line.diagnosis }))
+}

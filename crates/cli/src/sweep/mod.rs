@@ -1,0 +1,189 @@
+//! Many runs, each in its own process, and one report of them.
+//!
+//! [`sweep`] is the command, and [`several`] is the short form, `simctl run` with several seeds or files. The
+//! [`engine`] adds a [`record`] of each run to the [`part`] of its scenario. The [`conclusion`] makes every report from
+//! the parts alone, so it is the same for parts that were resumed, or merged from shards.
+
+mod canary;
+mod conclusion;
+mod corpus;
+mod engine;
+mod export;
+mod figures;
+mod groups;
+mod merge;
+mod mutation;
+mod overview;
+mod part;
+mod record;
+mod table;
+mod totals;
+mod verdict;
+
+use std::io;
+use std::path::{Path, PathBuf};
+
+use harness::scenario::{Reading, units::show_share};
+use serde_json::json;
+
+use crate::arguments::{MessageFormat, RunArguments, SweepArguments};
+use crate::check::{plant, read_all};
+use crate::child::{ChildRun, Report};
+use crate::exit::USAGE;
+use crate::seeds::Seeds;
+use crate::terminal::Terminal;
+use crate::{folder, interrupt, pool};
+
+use canary::Canary;
+use conclusion::Conclusion;
+use corpus::Corpus;
+use engine::Engine;
+pub use merge::{journals, merge};
+use part::Order;
+pub use part::Part;
+use table::Growing;
+use totals::{SweepCost, Totals, verdict_line};
+
+/// Runs `simctl sweep`.
+pub fn sweep(arguments: &SweepArguments, terminal: &mut Terminal) -> io::Result<u8> {
+    let SweepArguments { files, seeds, sets, out, .. } = arguments;
+    let &SweepArguments { shard, double_run, budget, no_cost, verbose, shrink, jobs, .. } = arguments;
+    if arguments.message_format == MessageFormat::JsonLines {
+        terminal.use_json_lines();
+    }
+    if !plant(arguments.plant.as_deref(), terminal) {
+        return Ok(USAGE);
+    }
+    let Some(seeds) = seeds else { return Ok(terminal.refuse("a sweep needs --seeds, like --seeds 100")) };
+    let Some(readings) = read_all(files, sets, terminal) else { return Ok(USAGE) };
+    let corpora =
+        readings.iter().filter_map(|reading| Some(Corpus::open(arguments.corpus.as_ref()?, &reading.scenario)));
+    let corpora = &match corpora.collect::<Result<Vec<_>, _>>() {
+        Ok(corpora) => corpora,
+        Err(why) => return Ok(terminal.refuse(&why)),
+    };
+    let plant = arguments.plant.clone();
+    let corpus = arguments.corpus.as_ref().map(|root| root.display().to_string());
+    let order =
+        Order { files: names(files), seeds: seeds.clone(), shard, sets: sets.clone(), plant, double_run, corpus };
+    let mut parts = parts(&order, &readings, terminal);
+    interrupt::listen_for_sweep();
+    let mut growing = match open(&mut parts, out, arguments.resume) {
+        Ok(growing) => growing,
+        Err(why) => return Ok(terminal.refuse(&why)),
+    };
+    let at_once = pool::jobs(jobs);
+    announce(&parts, at_once, arguments.quiet, terminal);
+    let child = |file: usize, seed: u64| ChildRun {
+        sets: sets.clone(),
+        plant: arguments.plant.clone(),
+        out: out.clone(),
+        report: if arguments.keep { Report::Always } else { Report::UnlessPassed },
+        ..ChildRun::new(&files[file], seed, arguments.timeout)
+    };
+    let max_fail = arguments.max_fail.0;
+    let engine =
+        Engine { corpora, child: &child, at_once, max_fail, budget, no_cost, show_passing: verbose, commands: true };
+    let ending = engine.run(&mut parts, &mut growing, terminal)?;
+    drop(growing);
+    Ok(Conclusion { out, shrink, jobs, verbose }.draw(&parts, &ending, terminal))
+}
+
+/// Reads what is to be resumed, runs the canary, and begins the files. Nothing is replaced unless all can be resumed.
+fn open(parts: &mut [Part], out: &Path, resume: bool) -> Result<Vec<Growing>, String> {
+    for part in &mut *parts {
+        let path = part.path(out, "sweep.jsonl");
+        folder::prepare(out, &part.head.scenario, None).map_err(|error| folder::at(out, &error).to_string())?;
+        if resume && path.exists() {
+            let known = Part::read(&path)?;
+            let stranger = known.records.iter().find(|record| !part.head.order.has(record.seed));
+            let stranger =
+                stranger.map(|_| format!("it has the seeds {}, which --seeds must include", known.head.order.seeds));
+            if let Some(why) = known.head.difference(&part.head).or(stranger) {
+                return Err(format!("cannot resume {}: {why}; without --resume the sweep begins anew", path.display()));
+            }
+            part.records = known.records;
+            part.sort();
+        }
+    }
+    let canary = Canary::run(out).map_err(|error| format!("failed to start a run: {error}"))?;
+    parts.iter_mut().for_each(|part| part.head.canary = Some(canary.clone()));
+    parts.iter().map(|part| Growing::begin(out, part).map_err(|error| error.to_string())).collect()
+}
+
+/// Prints what is going to run.
+fn announce(parts: &[Part], at_once: usize, quiet: bool, terminal: &mut Terminal) {
+    let head = &parts[0].head;
+    let order = &parts[0].head.order;
+    let resumed = parts.iter().map(|part| part.records.len()).sum::<usize>();
+    let planned = parts[0].planned() * parts.len();
+    let event = json!({ "command": order.command(), "build": head.build, "planned": planned, "resumed": resumed, "canary": head.canary });
+    terminal.event("started", event);
+    let what = if parts.len() == 1 { head.scenario.clone() } else { format!("{} scenarios", parts.len()) };
+    let mut text = format!("sweep {what}  seeds {}  {at_once} at a time", order.seeds);
+    text.extend(order.shard.map(|shard| format!("  shard {shard}")));
+    text.extend((order.double_run > 0).then(|| format!("  {} of the seeds twice", show_share(order.double_run))));
+    text.extend((resumed > 0).then(|| format!("  {resumed} of {planned} done before")));
+    if !quiet {
+        drop(terminal.say(&text));
+    }
+}
+
+/// Runs `simctl run` with several seeds or files.
+pub fn several(
+    arguments: &RunArguments,
+    readings: &[Reading],
+    seeds: &Seeds,
+    terminal: &mut Terminal,
+) -> io::Result<u8> {
+    let order = Order {
+        files: names(&arguments.files),
+        seeds: seeds.clone(),
+        shard: None,
+        corpus: None,
+        sets: arguments.sets.clone(),
+        plant: arguments.plant.clone(),
+        double_run: if arguments.twice { 1_000_000 } else { 0 },
+    };
+    let mut parts = parts(&order, readings, terminal);
+    interrupt::listen_for_sweep();
+    let engine = Engine {
+        child: &|file, seed| ChildRun::of_run(arguments, &arguments.files[file], seed),
+        at_once: pool::jobs(None),
+        max_fail: None,
+        corpora: &[],
+        budget: None,
+        no_cost: false,
+        show_passing: arguments.verbose,
+        commands: false,
+    };
+    let ending = engine.run(&mut parts, &mut [], terminal)?;
+    let totals = Totals::of(&parts);
+    let mut lines = totals.verdicts();
+    lines.extend(totals.unavailable());
+    lines.extend(ending.cost.as_ref().map(SweepCost::line));
+    lines.push(verdict_line(if totals.worst() == 0 { ending.code } else { totals.worst() }));
+    lines.extend(ending.notes.iter().cloned());
+    lines.push(format!("again  simctl run {} --seed {seeds}{}", order.file_words(), order.options()));
+    terminal.surely(&lines.join("\n"));
+    Ok(ending.exit_code(&totals))
+}
+
+fn names(files: &[PathBuf]) -> Vec<String> {
+    files.iter().map(|file| file.display().to_string()).collect()
+}
+
+/// An empty part for each scenario. Warns if two have the same name, because their reports would be in one folder.
+fn parts(order: &Order, readings: &[Reading], terminal: &mut Terminal) -> Vec<Part> {
+    let names: Vec<&str> = readings.iter().map(|reading| reading.scenario.name.as_str()).collect();
+    for (index, name) in names.iter().enumerate() {
+        if let Some(before) = names[..index].iter().position(|known| known == name) {
+            let one = &order.files[before];
+            let other = &order.files[index];
+            terminal.error(&format!(
+                "warning: {one} and {other} are both called `{name}`: the report of the one replaces that of the other"
+            ));
+        }
+    }
+    readings.iter().enumerate().map(|(index, reading)| Part::new(&reading.scenario, index, order)).collect()
+}

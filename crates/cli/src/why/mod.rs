@@ -1,0 +1,116 @@
+//! `simctl why`: where the time of one record went, wait by wait.
+
+mod way;
+
+use std::io;
+
+use harness::event::grouped;
+use harness::history::{Read, Send, SendOutcome};
+use harness::report::{Verdict, duration, story_time, words_of, wrap};
+
+use crate::arguments::{Slowest, WhyArguments};
+use crate::played::{Played, USUAL};
+use crate::replay::exact_time;
+use crate::subject::Subject;
+use crate::terminal::Terminal;
+
+use way::Wait;
+
+/// Runs the command.
+pub fn why(arguments: &WhyArguments, terminal: &mut Terminal) -> io::Result<u8> {
+    let subject = match Subject::to_play(&arguments.subject, arguments.force) {
+        Ok(subject) => subject,
+        Err(why) => return Ok(terminal.refuse(&why)),
+    };
+    let phases: Vec<&str> = subject.plan.phases.iter().map(|phase| phase.name.value.as_str()).collect();
+    if let Some(phase) = arguments.phase.as_deref().filter(|phase| !phases.contains(phase)) {
+        return Ok(terminal.refuse(&format!("there is no phase `{phase}`; phases: {}", phases.join(", "))));
+    }
+    if !subject.plan.needs_cluster() {
+        return Ok(terminal.refuse("this scenario has only echoes, and no records"));
+    }
+    let mut played = subject.play(USUAL)?;
+    if let Some(why) = subject.other_trace(&played) {
+        terminal.error(&format!("warning: {why}"));
+    }
+    let Some((send, read, end_ns)) = choose(&played, arguments) else {
+        let done = if arguments.slowest == Slowest::E2e { "read" } else { "sent" };
+        terminal.error(&format!("no such record was {done} in this run"));
+        return Ok(Verdict::Inconclusive.exit_code());
+    };
+    played.look_at(send.intended_ns..end_ns + 1, 1 << 20);
+    let total = end_ns - send.intended_ns;
+    let client = played.evidence.history.member(send.load, send.client);
+    let (place, end) = match send.outcome {
+        SendOutcome::Ok(offset) if offset.is_none() => (String::new(), "sent"),
+        SendOutcome::Ok(offset) => (format!(" offset {}", grouped(offset.0)), "acknowledged"),
+        SendOutcome::Failed(_) | SendOutcome::Unknown(_) => (String::new(), "given up"),
+        SendOutcome::Unresolved => (String::new(), "still without an answer"),
+    };
+    let end = if read.is_some() { "read" } else { end };
+    let due = story_time(send.intended_ns);
+    terminal.say(&format!(
+        "record {}{place} of {client}, due at {due}, {end} after {}\n\n",
+        send.partition,
+        duration(total)
+    ))?;
+    terminal.say(&format!("{:>12} {:>8} {:>6}  until", "from", "waited", "share"))?;
+    let waits = way::waits(&played, &send, read.as_ref(), end_ns);
+    for wait in &waits {
+        terminal.say(&lines(&played, wait, total).join("\n"))?;
+    }
+    if let Some(Wait { time, .. }) = waits.iter().max_by_key(|wait| wait.time.end - wait.time.start) {
+        let from = exact_time(time.start);
+        let until = exact_time(time.end + 999);
+        terminal
+            .say(&format!("\nnext   simctl replay {} --from {from} --until {until} --trace net", subject.words()))?;
+    }
+    Ok(0)
+}
+
+/// The slowest of the records that the arguments mean, its first read if that is asked for, and when its time ended.
+fn choose(played: &Played, arguments: &WhyArguments) -> Option<(Send, Option<Read>, u64)> {
+    let history = &played.evidence.history;
+    let result = &played.outcome.result;
+    let mut first_reads: Vec<Option<&Read>> = vec![None; history.sends.len()];
+    for read in history.reads.iter().filter(|_| arguments.slowest == Slowest::E2e) {
+        if let Some(send) = history.send_of(read.value) {
+            first_reads[send.id as usize].get_or_insert(read);
+        }
+    }
+    let is_meant = |send: &Send| match (&arguments.record, send.outcome) {
+        (Some((partition, offset)), SendOutcome::Ok(at)) => at.0 == *offset && send.partition.to_string() == *partition,
+        (Some(_), _) => false,
+        (None, _) => result.windows.iter().any(|window| {
+            let is_asked = arguments.phase.as_ref().map_or(window.measured, |phase| *phase == window.name);
+            is_asked && (window.start_ns..window.end_ns).contains(&send.intended_ns)
+        }),
+    };
+    let meant = history.sends.iter().zip(first_reads).filter(|(send, _)| is_meant(send));
+    let ended = meant.filter_map(|(send, read)| match arguments.slowest {
+        Slowest::Produce => Some((send, None, send.done_ns.min(result.virtual_ns))),
+        Slowest::E2e => Some((send, read, read?.at_ns)),
+    });
+    let (send, read, end_ns) = ended.max_by_key(|(send, _, end_ns)| end_ns - send.intended_ns)?;
+    Some((send.clone(), read.cloned(), end_ns))
+}
+
+/// A row of the table. A wait of a tenth of the time or more also names the faults that acted meanwhile.
+fn lines(played: &Played, Wait { time, until }: &Wait, total: u64) -> Vec<String> {
+    let length = time.end - time.start;
+    let share = length as f64 * 100.0 / total.max(1) as f64;
+    let head = format!("{:>12} {:>8} {share:>4.0} %  ", exact_time(time.start), duration(length));
+    let mut lines = wrap(&head, &words_of(until), " ", 100);
+    let faults = played.outcome.result.measured.faults.iter().map(|row| &row.span);
+    let faults = faults.filter(|it| it.hits > 0 && it.start_ns < time.end && it.end_ns > time.start);
+    let faults: Vec<String> = faults.map(|it| format!("{} since {}", it.what, story_time(it.start_ns))).collect();
+    if share >= 10.0 && !faults.is_empty() {
+        lines.extend(wrap(
+            &format!("{}  meanwhile: ", " ".repeat(head.len())),
+            &words_of(&faults.join("; ")),
+            " ",
+            100,
+        ));
+    }
+    lines
+}
