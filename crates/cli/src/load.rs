@@ -50,6 +50,13 @@ pub fn of_text(name: &str, text: &str, sets: &[String]) -> Result<Reading, Box<R
     scenario::read_with(name, text.as_bytes(), sets, Some(&Beside(Path::new("")))).and_then(within_limits)
 }
 
+/// Reads a scenario of the project. A unit test has no shipped ones.
+#[cfg(test)]
+pub fn of_project(name: &str) -> Scenario {
+    let file = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../scenarios").join(name);
+    load(&file, &[]).expect("a good scenario").scenario
+}
+
 /// The largest file that a scenario may name.
 const BYTES_MAX: u64 = 64 << 20;
 

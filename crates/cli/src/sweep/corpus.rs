@@ -160,7 +160,7 @@ mod tests {
     #[test]
     fn only_new_plans_are_kept_and_a_later_sweep_changes_them() {
         let root = tempfile::tempdir().unwrap();
-        let scenario = load(Path::new("swarm"), &[]).unwrap().scenario;
+        let scenario = crate::load::of_project("swarm");
         let first = Corpus::open(root.path(), &scenario).unwrap();
         assert!((0..8).all(|seed| first.changed_plan(seed).is_none()));
         let runs = (0..ENOUGH).map(|branch| vec![branch]).chain([vec![3], vec![3, 4], vec![3, 4]]);

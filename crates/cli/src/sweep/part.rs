@@ -250,7 +250,7 @@ pub mod tests {
             let command = String::new();
             Record { seed, verdict, why, command, compared: false, mutated: false, wall_ms: None, line }
         };
-        let scenario = crate::load::load(Path::new("echo"), &[]).unwrap().scenario;
+        let scenario = crate::load::of_project("echo");
         Part { records: (1..).zip(lines).map(record).collect(), ..Part::new(&scenario, 0, &order) }
     }
 

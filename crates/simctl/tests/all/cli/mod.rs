@@ -433,6 +433,7 @@ fn scenarios_are_in_the_program_and_files_win() {
     let folder = tempfile::tempdir().unwrap();
     let list = text(&elsewhere(folder.path(), &["list"]).stdout);
     assert!(list.contains("leader-failover  [failover, nightly]\n    Kill the leader"), "{list}");
+    assert!(list.contains("\nregressions/twin-before-image"), "{list}");
     for name in ["echo", "echo.toml", "scenarios/echo.toml"] {
         let run = elsewhere(folder.path(), &["run", name, "--seed", "7"]);
         let said = text(&run.stdout);
