@@ -30,9 +30,9 @@ pub fn read_all(files: &[PathBuf], sets: &[String], terminal: &mut Terminal) -> 
     for file in files {
         let (problems, source) = match load(file, sets) {
             Ok(reading) => {
-                let told = (reading.problems.clone(), reading.source.clone());
+                let found = (reading.problems.clone(), reading.source.clone());
                 readings.push(reading);
-                told
+                found
             }
             Err(rejection) => (rejection.problems, rejection.source),
         };
@@ -57,9 +57,9 @@ pub fn read_all(files: &[PathBuf], sets: &[String], terminal: &mut Terminal) -> 
 pub fn check(arguments: &CheckArguments, terminal: &mut Terminal) -> io::Result<u8> {
     if arguments.properties {
         for (title, names) in [("of a node", property_names(false)), ("of a topic", property_names(true))] {
-            terminal.say(&format!("properties {title}"))?;
+            terminal.print(&format!("properties {title}"))?;
             for name in names {
-                terminal.say(&format!("  {name}"))?;
+                terminal.print(&format!("  {name}"))?;
             }
         }
         return Ok(0);
@@ -70,7 +70,7 @@ pub fn check(arguments: &CheckArguments, terminal: &mut Terminal) -> io::Result<
         let length = scenario.phase_starts().last().copied().unwrap_or(0);
         let drawn = if scenario.is_drawn() { ", the rest as the seed draws it" } else { "" };
         let timers = if scenario.needs_cluster() {
-            format!(", time-outs {}", scenario.cluster.timers.word())
+            format!(", timeouts {}", scenario.cluster.timers.word())
         } else {
             String::new()
         };
@@ -82,9 +82,9 @@ pub fn check(arguments: &CheckArguments, terminal: &mut Terminal) -> io::Result<
             scenario.faults.len(),
             show_duration(length)
         );
-        terminal.say(&line)?;
+        terminal.print(&line)?;
         let of_seed = if scenario.is_drawn() { " with seed 1" } else { "" };
-        terminal.say(&format!("    {}{of_seed}", Estimate::of(scenario).text()))?;
+        terminal.print(&format!("    {}{of_seed}", Estimate::of(scenario).text()))?;
     }
     Ok(0)
 }

@@ -60,7 +60,7 @@ pub struct ChildOutcome {
     /// The line that it printed.
     pub line: Option<Line>,
     /// The last other line that it printed, or the way in which it ended.
-    pub last_words: String,
+    pub last_line: String,
     /// Whether it was killed because it took too long.
     pub hung: bool,
     /// Whether it was killed because the user interrupted the program twice.
@@ -113,7 +113,7 @@ impl ChildRun {
     }
 
     /// The same run, which also reports these events and every checkpoint.
-    pub fn telling(&self, window: Range<u64>) -> Self {
+    pub fn recording(&self, window: Range<u64>) -> Self {
         Self { window: Some(window), report: Report::Never, trace: None, ..self.clone() }
     }
 
@@ -164,11 +164,11 @@ impl ChildRun {
         let mut child = command.spawn()?;
         // Now only the process holds the pipe's writing end.
         drop(command);
-        let (said, words) = channel();
+        let (sender, output) = channel();
         let read = std::thread::Builder::new().name("reader".to_owned()).spawn(move || {
             let mut bytes = Vec::new();
             let read = reader.read_to_end(&mut bytes);
-            drop(said.send(read.map(|_| bytes)));
+            drop(sender.send(read.map(|_| bytes)));
         })?;
         if let (Some(mut input), Some(text)) = (child.stdin.take(), &self.text) {
             // A process that ends before it has read this has no result, which is reported.
@@ -177,7 +177,7 @@ impl ChildRun {
         let mut hung = false;
         let mut dropped = false;
         let bytes = loop {
-            match words.recv_timeout(Duration::from_millis(200)) {
+            match output.recv_timeout(Duration::from_millis(200)) {
                 Ok(bytes) => break bytes?,
                 Err(RecvTimeoutError::Disconnected) => break Vec::new(),
                 Err(RecvTimeoutError::Timeout) => {}
@@ -185,7 +185,7 @@ impl ChildRun {
             let limit = self.limit.as_secs_f64();
             let late = watch.seconds() > limit
                 && (watch.seconds() > 5.0 * limit || machine::cpu_s_of(child.id()).is_none_or(|cpu_s| cpu_s > limit));
-            dropped |= interrupt::insisted();
+            dropped |= interrupt::was_repeated();
             hung |= late && !dropped;
             if late || dropped {
                 // The process may have ended in the meantime.
@@ -194,12 +194,12 @@ impl ChildRun {
         };
         let status = child.wait()?;
         drop(read.join());
-        let said = String::from_utf8_lossy(&bytes);
-        let line = Line::parse(&said);
-        let last = said.lines().rev().find(|line| !line.trim().is_empty() && !line.starts_with('{'));
+        let printed = String::from_utf8_lossy(&bytes);
+        let line = Line::parse(&printed);
+        let last = printed.lines().rev().find(|line| !line.trim().is_empty() && !line.starts_with('{'));
         Ok(ChildOutcome {
             code: code(status),
-            last_words: last.map_or_else(|| how_it_ended(status), str::to_owned),
+            last_line: last.map_or_else(|| how_it_ended(status), str::to_owned),
             line,
             hung,
             dropped,
@@ -225,7 +225,7 @@ fn how_it_ended(status: ExitStatus) -> String {
 ///
 /// Code that sorts by address gives the same order in two processes that allocate in the same way. With this call it
 /// does not.
-pub fn stir() {
+pub fn fragment_heap() {
     let mut draw = 0x9e37_79b9_7f4a_7c15_u64;
     let mut kept = Vec::new();
     let mut freed = Vec::new();

@@ -32,7 +32,7 @@ pub enum Divergence {
     /// The second run did not end.
     Ended {
         /// The last line that it printed.
-        last_words: String,
+        last_line: String,
     },
     /// The runs differed, and further pairs of runs did not.
     Gone {
@@ -53,11 +53,11 @@ const KEPT: u64 = 4_000;
 pub fn find(child: &ChildRun, one: &Line, two: &Line) -> io::Result<Divergence> {
     let mut window = window(one, two);
     for pairs in 1..=PAIRS {
-        if interrupt::asked() {
+        if interrupt::is_requested() {
             return Ok(Divergence::Gone { pairs: pairs - 1 });
         }
-        let first = child.telling(window.clone()).run()?;
-        let second = child.again().telling(window.clone()).run()?;
+        let first = child.recording(window.clone()).run()?;
+        let second = child.again().recording(window.clone()).run()?;
         let (Some(one), Some(two)) = (first.line, second.line) else { continue };
         if one.trace == two.trace {
             continue;
@@ -78,7 +78,7 @@ pub fn between(runs: [(&ChildRun, &str); 2]) -> io::Result<Result<Option<Diverge
         pool::in_order(
             2,
             pool::jobs(None),
-            &|side| runs[side].0.telling(events.clone()).run(),
+            &|side| runs[side].0.recording(events.clone()).run(),
             &mut |side, outcome| {
                 lines.extend(outcome.line.filter(|line| line.trace == runs[side].1));
                 lines.len() > side
@@ -127,7 +127,7 @@ impl Divergence {
             Self::Gone { pairs } => {
                 format!("two runs differed; the place was not found with {pairs} more pairs of runs")
             }
-            Self::Ended { last_words } => format!("the second of two runs did not end: {last_words}"),
+            Self::Ended { last_line } => format!("the second of two runs did not end: {last_line}"),
             Self::At { both, within: true, .. } => {
                 let event = both.last().expect("`within` is about the last of them");
                 format!("two runs differ within event {}", place(event))

@@ -1,6 +1,6 @@
 //! Estimates what a run takes of this machine, and refuses one that is past the limits.
 //!
-//! The prices are those of an optimized build on a core of today. They tell a minute from a day, and no more.
+//! The prices are those of an optimized build on a core of today. They distinguish a minute from a day, and no more.
 
 use std::sync::OnceLock;
 

@@ -1,4 +1,4 @@
-//! `simctl explain`: tells why a run failed, or prints a scenario with all defaults or the plan that a seed makes of
+//! `simctl explain`: shows why a run failed, or prints a scenario with all defaults or the plan that a seed makes of
 //! it.
 
 use std::io;
@@ -42,7 +42,7 @@ pub fn explain(arguments: &ExplainArguments, terminal: &mut Terminal) -> io::Res
         }
     };
     let Some(out) = &arguments.out else {
-        terminal.say(text.trim_end())?;
+        terminal.print(text.trim_end())?;
         return Ok(0);
     };
     if let Err(why) = write(out, file, &text) {
@@ -53,7 +53,7 @@ pub fn explain(arguments: &ExplainArguments, terminal: &mut Terminal) -> io::Res
         Some(seed) => format!("simctl run {} --seed {seed}", out.display()),
         None => format!("simctl run {}", out.display()),
     };
-    terminal.say(&format!("{} is written; to run it: {run}", out.display()))?;
+    terminal.print(&format!("{} is written; to run it: {run}", out.display()))?;
     Ok(0)
 }
 
@@ -72,7 +72,7 @@ fn of_run(arguments: &ExplainArguments, terminal: &mut Terminal) -> io::Result<u
         return replay::replay(&window, terminal).map(|code| if matches!(code, 1 | 3 | 4) { 0 } else { code });
     }
     let style = terminal.style(false);
-    let told = if file.is_dir() {
+    let explained = if file.is_dir() {
         let diagnosis = folder::read(&file.join("failure.json")).ok().and_then(|text| serde_json::from_str(&text).ok());
         folder::read(&file.join("summary.txt")).map(|summary| (diagnosis, summary))
     } else {
@@ -83,7 +83,7 @@ fn of_run(arguments: &ExplainArguments, terminal: &mut Terminal) -> io::Result<u
         })
     };
     let run = shell_word(&file.display().to_string());
-    let text = match told {
+    let text = match explained {
         Err(why) => return Ok(terminal.refuse(&why)),
         Ok((None, summary)) => format!("{summary}next   simctl why {run}"),
         Ok((Some(diagnosis), _)) => {
@@ -92,7 +92,7 @@ fn of_run(arguments: &ExplainArguments, terminal: &mut Terminal) -> io::Result<u
             format!("{}next   simctl shrink {run}\n       simctl replay {run}{window}", diagnosis.text(style))
         }
     };
-    terminal.say(&text).map(|()| 0)
+    terminal.print(&text).map(|()| 0)
 }
 
 /// The comments above a plan.

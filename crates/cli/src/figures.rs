@@ -63,7 +63,7 @@ const KINDS: &[(&str, Unit, &str)] = &[
     ),
     ("outage", Unit::Micros, "The longest time in which a partition acknowledged nothing after a fault"),
     ("roll-time", Unit::Micros, "How long a rolling restart took"),
-    ("errors", Unit::Count, "Records that failed or got no answer"),
+    ("errors", Unit::Count, "Records that failed or got no response"),
     ("lost", Unit::Count, "Acknowledged records that are gone at the end"),
     ("expired", Unit::Count, "Acknowledged records that were deleted before a consumer had read them"),
     ("fencings", Unit::Count, "How often a broker was fenced"),

@@ -36,6 +36,6 @@ pub fn init(arguments: &InitArguments, terminal: &mut Terminal) -> io::Result<u8
         return Ok(USAGE);
     }
     let word = shell_word(&file.display().to_string());
-    terminal.say(&format!("written  {word}\nnext     simctl check {word}\n         simctl run {word} --seed 42"))?;
+    terminal.print(&format!("written  {word}\nnext     simctl check {word}\n         simctl run {word} --seed 42"))?;
     Ok(0)
 }

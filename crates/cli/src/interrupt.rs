@@ -6,22 +6,22 @@ use std::sync::atomic::{AtomicBool, Ordering};
 
 use crate::exit::INTERRUPTED;
 
-static ASKED: AtomicBool = AtomicBool::new(false);
-static INSISTED: AtomicBool = AtomicBool::new(false);
+static REQUESTED: AtomicBool = AtomicBool::new(false);
+static REPEATED: AtomicBool = AtomicBool::new(false);
 static SWEEPING: AtomicBool = AtomicBool::new(false);
 
 /// Handles Ctrl-C from now on. If that is not possible, Ctrl-C ends the program as usual.
 pub fn listen() {
     drop(ctrlc::set_handler(|| {
-        if ASKED.swap(true, Ordering::Relaxed) {
-            INSISTED.store(true, Ordering::Relaxed);
+        if REQUESTED.swap(true, Ordering::Relaxed) {
+            REPEATED.store(true, Ordering::Relaxed);
             if !SWEEPING.load(Ordering::Relaxed) {
                 std::process::exit(i32::from(INTERRUPTED));
             }
             return;
         }
-        let words = "interrupted: what runs now is finished and reported; Ctrl-C again ends at once";
-        drop(writeln!(std::io::stderr(), "\n{words}"));
+        let message = "interrupted: what runs now is finished and reported; Ctrl-C again ends at once";
+        drop(writeln!(std::io::stderr(), "\n{message}"));
     }));
 }
 
@@ -33,11 +33,11 @@ pub fn listen_for_sweep() {
 }
 
 /// Whether Ctrl-C was pressed.
-pub fn asked() -> bool {
-    ASKED.load(Ordering::Relaxed)
+pub fn is_requested() -> bool {
+    REQUESTED.load(Ordering::Relaxed)
 }
 
 /// Whether Ctrl-C was pressed twice.
-pub fn insisted() -> bool {
-    INSISTED.load(Ordering::Relaxed)
+pub fn was_repeated() -> bool {
+    REPEATED.load(Ordering::Relaxed)
 }

@@ -162,11 +162,11 @@ fn failure(result: &RunResult, crashed_first: bool) -> (String, String) {
     }
     let missed: Vec<_> = result.slo.iter().filter(|row| row.verdict == SloVerdict::Missed).collect();
     if let Some(first) = missed.first() {
-        let tell = |row: &&harness::report::SloRow| {
+        let describe = |row: &&harness::report::SloRow| {
             let why = row.why.as_ref().map_or(String::new(), |why| format!(" ({why})"));
             format!("{}: {}{why}", row.expr, row.value)
         };
-        return (first.expr.clone(), missed.iter().map(tell).collect::<Vec<_>>().join("; "));
+        return (first.expr.clone(), missed.iter().map(describe).collect::<Vec<_>>().join("; "));
     }
     if result.verdict == Verdict::Pass {
         return (String::new(), String::new());

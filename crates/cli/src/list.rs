@@ -30,13 +30,13 @@ fn files(folder: &Path) -> io::Result<Vec<PathBuf>> {
 pub fn list(arguments: &ListArguments, terminal: &mut Terminal) -> io::Result<u8> {
     if arguments.plants {
         for plant in probe::PLANTS {
-            terminal.say(&format!("{:<22} {:<20} {}", plant.name, plant.source, plant.about))?;
+            terminal.print(&format!("{:<22} {:<20} {}", plant.name, plant.source, plant.about))?;
         }
         return Ok(0);
     }
     if arguments.probes {
         for probe in probe::PROBES {
-            terminal.say(&format!("{:<30} {}", probe.name, probe.about))?;
+            terminal.print(&format!("{:<30} {}", probe.name, probe.about))?;
         }
         return Ok(0);
     }
@@ -66,7 +66,7 @@ pub fn list(arguments: &ListArguments, terminal: &mut Terminal) -> io::Result<u8
         }
         shown += 1;
         let tags = if scenario.tags.is_empty() { String::new() } else { format!("  [{}]", scenario.tags.join(", ")) };
-        terminal.say(&format!("{}{tags}\n    {}", path.display(), scenario.about))?;
+        terminal.print(&format!("{}{tags}\n    {}", path.display(), scenario.about))?;
     }
     if shown == 0 {
         let what =
@@ -81,7 +81,7 @@ pub fn list(arguments: &ListArguments, terminal: &mut Terminal) -> io::Result<u8
 fn show(name: &Path, terminal: &mut Terminal) -> io::Result<u8> {
     match load(name, &[]) {
         Ok(reading) => {
-            terminal.say(server::secret::hide(&reading.source.text).trim_end())?;
+            terminal.print(server::secret::hide(&reading.source.text).trim_end())?;
             Ok(0)
         }
         Err(rejection) => {

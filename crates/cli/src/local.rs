@@ -141,7 +141,7 @@ impl Nodes for Cluster<'_> {
                 ));
             }
         }
-        if interrupt::asked() { Err("interrupted".to_owned()) } else { Ok(()) }
+        if interrupt::is_requested() { Err("interrupted".to_owned()) } else { Ok(()) }
     }
 
     fn cpu_ns(&self) -> [u64; 2] {

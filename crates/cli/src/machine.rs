@@ -54,7 +54,7 @@ impl Uptime {
         Self { started_s: Self::now_s(), elsewhere: Stopwatch::start() }
     }
 
-    /// The seconds since the start; `None` if no clock tells.
+    /// The seconds since the start; `None` if there is no such clock.
     pub fn seconds(&self) -> Option<f64> {
         if cfg!(target_os = "linux") { Some(Self::now_s()? - self.started_s?) } else { Some(self.elsewhere.seconds()) }
     }
@@ -115,7 +115,7 @@ fn peak_bytes() -> u64 {
 }
 
 /// The date and the time: `2026-03-01 02:15 UTC`.
-#[expect(clippy::disallowed_types, reason = "the time of day is what this tells")]
+#[expect(clippy::disallowed_types, reason = "the time of day is what this returns")]
 pub fn now_utc() -> String {
     utc(std::time::SystemTime::UNIX_EPOCH.elapsed().unwrap_or_default().as_secs())
 }

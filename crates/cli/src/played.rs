@@ -74,7 +74,7 @@ impl Played {
         events
     }
 
-    /// The requests and answers that left in this time.
+    /// The requests and responses that left in this time.
     pub fn messages(&self, time: Range<u64>) -> impl Iterator<Item = Message<'_>> {
         let all = &self.evidence.messages;
         let name = |host: u32| self.evidence.hosts.get(&host).map_or("?", |(name, _)| name);
@@ -88,7 +88,7 @@ impl Played {
     }
 }
 
-/// A request or an answer, at the time at which it left.
+/// A request or a response, at the time at which it left.
 pub struct Message<'a> {
     pub at_ns: u64,
     pub from: &'a str,

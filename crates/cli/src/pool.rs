@@ -4,9 +4,9 @@ use std::io;
 use std::sync::mpsc::{RecvTimeoutError, channel};
 use std::time::Duration;
 
-/// The number of jobs at a time: the one that was asked for, or one for each core.
-pub fn jobs(asked: Option<usize>) -> usize {
-    asked.unwrap_or_else(|| std::thread::available_parallelism().map_or(1, std::num::NonZero::get))
+/// The number of jobs at a time: the one that is wanted, or one for each core.
+pub fn jobs(wanted: Option<usize>) -> usize {
+    wanted.unwrap_or_else(|| std::thread::available_parallelism().map_or(1, std::num::NonZero::get))
 }
 
 /// Starts the jobs `0..count` in their order. `step` gets each result as it comes, and `None` a few times a second.

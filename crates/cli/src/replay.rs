@@ -12,7 +12,7 @@ use crate::played::{AROUND, Played, USUAL};
 use crate::subject::Subject;
 use crate::terminal::Terminal;
 
-/// Stands among the hosts for their requests and answers.
+/// Stands among the hosts for their requests and responses.
 const NET: &str = "net";
 /// The most events of a window. `simctl run --trace` writes any number to a file.
 const MOST: usize = 1 << 20;
@@ -44,19 +44,19 @@ pub fn replay(arguments: &ReplayArguments, terminal: &mut Terminal) -> io::Resul
         let from = story_time(played.complete_from());
         terminal.error(&format!("note: the window is too long; before {from} only rare events are shown"));
     }
-    terminal.say(&view.text(&played))?;
+    terminal.print(&view.text(&played))?;
     if let Some(diagnosis) = Diagnosis::of(&mut played) {
-        terminal.say(&format!("\n{}", diagnosis.text(terminal.style(false))))?;
+        terminal.print(&format!("\n{}", diagnosis.text(terminal.style(false))))?;
     }
     let result = &played.outcome.result;
     let word = result.verdict.word();
     let why = result.why.join(" ");
-    terminal.say(format!("{word}   {}  seed {}  {why}", result.scenario, result.seed).trim_end())?;
+    terminal.print(format!("{word}   {}  seed {}  {why}", result.scenario, result.seed).trim_end())?;
     if let Some(why) = subject.other_trace(&played) {
         terminal.error(&format!("error: {why}"));
         return Ok(Verdict::Nondeterminism.exit_code());
     }
-    terminal.say(&format!("again  {}", result.command()))?;
+    terminal.print(&format!("again  {}", result.command()))?;
     Ok(result.verdict.exit_code())
 }
 
@@ -83,8 +83,8 @@ impl View {
         }
         for it in played.messages(self.from..self.until.saturating_add(1)) {
             if self.messages && (is_shown(it.from) || is_shown(it.to)) {
-                let way = if it.frame.is_answer { "answer" } else { "request" };
-                lines.push((it.at_ns, it.from, format!("-> {}  {} {way}, {} B", it.to, it.frame.api, it.frame.bytes)));
+                let kind = if it.frame.is_answer { "response" } else { "request" };
+                lines.push((it.at_ns, it.from, format!("-> {}  {} {kind}, {} B", it.to, it.frame.api, it.frame.bytes)));
             }
         }
         if lines.is_empty() {

@@ -38,7 +38,7 @@ pub fn run(arguments: &RunArguments, terminal: &mut Terminal) -> io::Result<u8> 
     }
     let Some(readings) = read_all(&arguments.files, &arguments.sets, terminal) else { return Ok(USAGE) };
     if arguments.second {
-        child::stir();
+        child::fragment_heap();
     }
     // A folder that cannot be written is reported before the run.
     let seeds = arguments.seed.clone().unwrap_or_else(|| Seeds::one(random_seed()));
@@ -76,7 +76,7 @@ fn one(arguments: &RunArguments, reading: &Reading, file: &Path, seed: u64, term
     let scenario = &reading.scenario;
     let loud = !arguments.quiet && !arguments.one_of_many;
     if arguments.seed.is_none() && loud {
-        drop(terminal.say(&format!("seed {seed} (drawn; repeat with --seed {seed})")));
+        drop(terminal.print(&format!("seed {seed} (drawn; repeat with --seed {seed})")));
     }
     let trace = arguments.trace.as_ref().map(|hosts| {
         let hosts: Vec<String> = hosts.iter().filter(|host| !host.is_empty()).cloned().collect();
@@ -145,21 +145,21 @@ fn one(arguments: &RunArguments, reading: &Reading, file: &Path, seed: u64, term
     if arguments.quiet {
         let word = result.verdict.word();
         let why = result.why.join(" ");
-        terminal.surely(&format!("{word}   {}  seed {seed}  {why}", result.scenario));
+        terminal.print_result(&format!("{word}   {}  seed {seed}  {why}", result.scenario));
     } else {
-        terminal.surely(&report::summary(result, diagnosis.as_ref(), style, style.verbose));
+        terminal.print_result(&report::summary(result, diagnosis.as_ref(), style, style.verbose));
     }
     match &twice {
-        Some(Some(divergence)) => terminal.surely(&divergence.story().join("\n")),
-        Some(None) => terminal.surely("twice  the second run, in another process, has the same trace"),
+        Some(Some(divergence)) => terminal.print_result(&divergence.story().join("\n")),
+        Some(None) => terminal.print_result("twice  the second run, in another process, has the same trace"),
         None => {}
     }
     let report = match report::write(arguments, &played, diagnosis.as_ref(), &cost) {
         Ok(folder) => {
             if diagnosis.is_some() {
-                terminal.surely(&format!("next   simctl shrink {}", shell_word(&folder.display().to_string())));
+                terminal.print_result(&format!("next   simctl shrink {}", shell_word(&folder.display().to_string())));
             }
-            terminal.surely(&format!("page   {}", folder.join("report.html").display()));
+            terminal.print_result(&format!("page   {}", folder.join("report.html").display()));
             Some(folder.join("summary.txt").display().to_string())
         }
         Err(error) => {
@@ -168,9 +168,9 @@ fn one(arguments: &RunArguments, reading: &Reading, file: &Path, seed: u64, term
             None
         }
     };
-    terminal.surely(&closing(result, report.as_deref(), Some(&cost), style));
+    terminal.print_result(&closing(result, report.as_deref(), Some(&cost), style));
     Ok(match result.verdict.exit_code() {
-        _ if interrupt::asked() => INTERRUPTED,
+        _ if interrupt::is_requested() => INTERRUPTED,
         0 if failed => BUG,
         code => code,
     })
@@ -192,14 +192,14 @@ fn run_again(
     cost: &Cost,
 ) -> io::Result<Option<Divergence>> {
     let child = ChildRun::of_run(arguments, file, seed);
-    let other = child.again().telling(0..0).run()?;
+    let other = child.again().recording(0..0).run()?;
     match other.line {
         Some(other) if other.trace == outcome.result.trace_hash => Ok(None),
         Some(other) => {
             let line = Line::of(&outcome.result, cost).with_trace_of(outcome);
             divergence::find(&child, &line, &other).map(Some)
         }
-        None => Ok(Some(Divergence::Ended { last_words: other.last_words })),
+        None => Ok(Some(Divergence::Ended { last_line: other.last_line })),
     }
 }
 
@@ -212,7 +212,7 @@ fn one_of_many(arguments: &RunArguments, mut played: Played, cost: &Cost, termin
     if has_folder {
         line.diagnosis = Diagnosis::of(&mut played);
     }
-    terminal.say(&line.to_json())?;
+    terminal.print(&line.to_json())?;
     if has_folder && let Err(error) = report::write(arguments, &played, line.diagnosis.as_ref(), cost) {
         terminal.error(&format!("error: {error}"));
     }

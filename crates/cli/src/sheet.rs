@@ -141,7 +141,7 @@ impl Sheet {
     pub fn publish(&self, out: &Path, terminal: &mut Terminal) -> io::Result<()> {
         let text = self.text();
         let mut json = serde_json::json!(self);
-        terminal.surely(&text);
+        terminal.print_result(&text);
         json["schema_version"] = 1.into();
         json["build"] = serde_json::json!(program::build());
         terminal.event("report", json.clone());
@@ -153,7 +153,7 @@ impl Sheet {
         for (name, text) in tables.chain(plots).chain(own.map(|(name, text)| (name.to_owned(), text))) {
             folder::save(&out.join(name), text.as_bytes())?;
         }
-        terminal.surely(&format!("page   {}", out.join("report.html").display()));
+        terminal.print_result(&format!("page   {}", out.join("report.html").display()));
         Ok(())
     }
 }

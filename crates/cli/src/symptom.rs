@@ -12,9 +12,9 @@ pub const LOSS: &str = "acked-durable";
 /// The check that finds a cluster which is stuck.
 pub const PROGRESS: &str = "progress";
 
-/// The checks whose wrong step may be an answer to a client, which has a time but no event. Other checks without an
+/// The checks whose wrong step may be a response to a client, which has a time but no event. Other checks without an
 /// event only know when a record was still there.
-const OF_ANSWERS: &[&str] = &[
+const OF_RESPONSES: &[&str] = &[
     "no-gap-no-step-back",
     "latest-never-back",
     "log-start-monotone",
@@ -28,7 +28,7 @@ const OF_ANSWERS: &[&str] = &[
 pub struct Symptom {
     /// The slug of the check, [`CRASH`] or [`OBJECTIVE`].
     pub check: String,
-    /// What tells wrong steps of one check apart: the place of the check's rule or of the failed assertion in the
+    /// What distinguishes the wrong steps of one check: the place of the check's rule or of the failed assertion in the
     /// sources, or the objective.
     pub site: String,
     /// For people. Runs are never compared by it.
@@ -45,7 +45,7 @@ impl Symptom {
 
     fn of_violation(slug: &str, violation: &ViolationRow) -> Self {
         let step = violation.story.iter().find(|line| line.first_wrong);
-        let at_ns = step.map(|line| line.at_ns).or(violation.at_ns.filter(|_| OF_ANSWERS.contains(&slug)));
+        let at_ns = step.map(|line| line.at_ns).or(violation.at_ns.filter(|_| OF_RESPONSES.contains(&slug)));
         let site = violation.site.clone();
         let claim = violation.claim.clone();
         Self { check: slug.to_owned(), site, claim, at_ns }

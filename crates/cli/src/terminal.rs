@@ -16,7 +16,7 @@ pub struct Terminal {
     /// The width of the progress line that is on the screen.
     shown: usize,
     /// Whether a result was printed successfully.
-    heard: bool,
+    has_printed: bool,
     /// Whether standard output has events for programs. Results for people then go to standard error.
     json_lines: bool,
 }
@@ -35,7 +35,7 @@ impl Terminal {
             out,
             err,
             shown: 0,
-            heard: false,
+            has_printed: false,
             json_lines: false,
         }
     }
@@ -70,7 +70,7 @@ impl Terminal {
     }
 
     /// Prints a result. The error names standard output as its cause.
-    pub fn say(&mut self, text: &str) -> io::Result<()> {
+    pub fn print(&mut self, text: &str) -> io::Result<()> {
         if self.json_lines {
             self.error(text);
             return Ok(());
@@ -85,10 +85,10 @@ impl Terminal {
 
     /// Prints the result of a run. If standard output fails, the text goes to standard error, unless a reader took an
     /// earlier result and then closed the pipe.
-    pub fn surely(&mut self, text: &str) {
-        match self.say(text) {
-            Ok(()) => self.heard = true,
-            Err(error) if self.heard && error.kind() == io::ErrorKind::BrokenPipe => {}
+    pub fn print_result(&mut self, text: &str) {
+        match self.print(text) {
+            Ok(()) => self.has_printed = true,
+            Err(error) if self.has_printed && error.kind() == io::ErrorKind::BrokenPipe => {}
             Err(error) => {
                 self.error(&format!("error: {error}"));
                 self.error(text);

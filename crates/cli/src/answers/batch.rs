@@ -16,9 +16,9 @@ use crate::{folder, interrupt, pool};
 /// The most runs of one command. Their results are kept in memory.
 const RUNS_MAX: usize = 100_000;
 
-/// Why a command has no answer.
+/// Why a command has no result.
 #[derive(Debug)]
-pub enum Stop {
+pub enum CommandError {
     Usage(String),
     Rejected(Box<Rejection>),
     /// Real brokers cannot be run.
@@ -26,27 +26,27 @@ pub enum Stop {
     Failed(io::Error),
 }
 
-impl From<io::Error> for Stop {
+impl From<io::Error> for CommandError {
     fn from(error: io::Error) -> Self {
         Self::Failed(error)
     }
 }
 
-impl From<Box<Rejection>> for Stop {
+impl From<Box<Rejection>> for CommandError {
     fn from(rejection: Box<Rejection>) -> Self {
         Self::Rejected(rejection)
     }
 }
 
 /// A run that has ended.
-pub struct Ran {
+pub struct FinishedRun {
     pub line: Line,
     /// Whether a promise broke or a process crashed.
     pub is_unsafe: bool,
     pub child: ChildRun,
 }
 
-impl Ran {
+impl FinishedRun {
     /// The command that repeats the run. A scenario that was made for it is written to its file.
     pub fn keep(&self) -> io::Result<String> {
         self.child.text.iter().try_for_each(|text| folder::save(&self.child.file, text.as_bytes()))?;
@@ -55,8 +55,13 @@ impl Ran {
 }
 
 /// Publishes the sheet of these runs, and returns the exit code. A broken promise replaces its verdict.
-pub fn publish(mut sheet: Sheet, runs: &[Ran], out: &Path, terminal: &mut Terminal) -> Result<u8, Stop> {
-    let broken: Vec<&Ran> = runs.iter().filter(|run| run.is_unsafe).collect();
+pub fn publish(
+    mut sheet: Sheet,
+    runs: &[FinishedRun],
+    out: &Path,
+    terminal: &mut Terminal,
+) -> Result<u8, CommandError> {
+    let broken: Vec<&FinishedRun> = runs.iter().filter(|run| run.is_unsafe).collect();
     if let Some(first) = broken.first() {
         let count = broken.len();
         let why = &first.line.why;
@@ -69,18 +74,19 @@ pub fn publish(mut sheet: Sheet, runs: &[Ran], out: &Path, terminal: &mut Termin
 }
 
 /// Refuses a command with too many runs, before they are planned.
-pub fn limit(runs: usize) -> Result<(), Stop> {
+pub fn limit(runs: usize) -> Result<(), CommandError> {
     if runs > RUNS_MAX {
-        Err(Stop::Usage(format!("these are {runs} runs; take fewer seeds, for at most {RUNS_MAX}")))
+        Err(CommandError::Usage(format!("these are {runs} runs; take fewer seeds, for at most {RUNS_MAX}")))
     } else {
         Ok(())
     }
 }
 
 /// Makes the folder of a report.
-pub fn folder_of(out: &Path, name: &str) -> Result<PathBuf, Stop> {
-    let refuse =
-        |error| Stop::Usage(format!("cannot write reports to {}: {error}", shell_word(&out.display().to_string())));
+pub fn folder_of(out: &Path, name: &str) -> Result<PathBuf, CommandError> {
+    let refuse = |error| {
+        CommandError::Usage(format!("cannot write reports to {}: {error}", shell_word(&out.display().to_string())))
+    };
     folder::prepare(out, name, None).map(|()| out.join(name)).map_err(refuse)
 }
 
@@ -98,17 +104,17 @@ pub fn conditions(scenario: &Scenario) -> String {
     let hardware = scenario.hardware.costs.title();
     let usage = Usage::of(scenario);
     let whose = usage.whose.map_or(String::new(), |whose| format!("conduct: {}; ", whose.sentence));
-    format!("{whose}time-outs {timers}, hardware {hardware}; {}", usage.trust)
+    format!("{whose}timeouts {timers}, hardware {hardware}; {}", usage.trust)
 }
 
 impl BatchArguments {
-    /// The run of a scenario that is in no file. [`Ran::keep`] writes it to `file`.
+    /// The run of a scenario that is in no file. [`FinishedRun::keep`] writes it to `file`.
     pub fn child(&self, file: &Path, plan: &Scenario, seed: u64) -> ChildRun {
         ChildRun { text: Some(plan.resolved()), ..ChildRun::new(file, seed, self.timeout) }
     }
 
     /// Makes all runs, and returns them in their order.
-    pub fn run(&self, children: &[ChildRun], terminal: &mut Terminal) -> Result<Vec<Ran>, Stop> {
+    pub fn run(&self, children: &[ChildRun], terminal: &mut Terminal) -> Result<Vec<FinishedRun>, CommandError> {
         let mut runs = Vec::new();
         let mut why = String::new();
         pool::in_order(
@@ -117,19 +123,19 @@ impl BatchArguments {
             &|index| children[index].run(),
             &mut |index, outcome| {
                 terminal.progress(&format!("  {} of {} runs", index + 1, children.len()));
-                why = if outcome.hung { "it took longer than --timeout".to_owned() } else { outcome.last_words };
+                why = if outcome.hung { "it took longer than --timeout".to_owned() } else { outcome.last_line };
                 let is_unsafe = outcome.code == Verdict::Safety.exit_code();
                 let mut line = outcome.line;
-                // Figures that break a law answer nothing.
+                // Figures that break a law are no result.
                 if let Some(broken) = line.take_if(|_| outcome.code == Verdict::Bug.exit_code()) {
                     why = broken.why;
                 }
-                runs.extend(line.map(|line| Ran { line, is_unsafe, child: children[index].clone() }));
-                runs.len() > index && !interrupt::asked()
+                runs.extend(line.map(|line| FinishedRun { line, is_unsafe, child: children[index].clone() }));
+                runs.len() > index && !interrupt::is_requested()
             },
         )?;
         let Some(child) = children.get(runs.len()).cloned() else { return Ok(runs) };
-        let command = Ran { line: Line::default(), is_unsafe: false, child }.keep()?;
+        let command = FinishedRun { line: Line::default(), is_unsafe: false, child }.keep()?;
         Err(io::Error::other(format!("a run has no result: {why}\n  {command}")).into())
     }
 }

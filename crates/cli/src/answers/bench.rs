@@ -1,6 +1,6 @@
 //! `simctl bench`: the figures of a scenario on simulated hardware and on real brokers, side by side.
 
-use super::batch::{self, Stop};
+use super::batch::{self, CommandError};
 use crate::arguments::{BenchArguments, Target};
 use crate::figures::{self, Figures, Unit};
 use crate::folder::marked;
@@ -28,14 +28,14 @@ const FIGURES: &[&str] = &[
 /// About what a ramp of a few seconds writes, in bytes.
 const WARM: u64 = 4 << 30;
 
-pub fn bench(arguments: &BenchArguments, terminal: &mut Terminal) -> Result<u8, Stop> {
+pub fn bench(arguments: &BenchArguments, terminal: &mut Terminal) -> Result<u8, CommandError> {
     let BenchArguments { file, target, repeat, batch, .. } = arguments;
     let mut sets = Vec::from_iter((*target == Target::Both).then(|| local::ONE_MACHINE.to_owned()));
     sets.extend_from_slice(&arguments.sets);
     let scenario = batch::warned(load(file, &sets)?, terminal);
     let seeds = |unless: Target| (1..=*repeat).filter(move |_| *target != unless);
     if let Some(why) = seeds(Target::Sim).find_map(|seed| harness::run::real::obstacle(&scenario.derive(seed))) {
-        return Err(Stop::Usage(why));
+        return Err(CommandError::Usage(why));
     }
     let out = batch::folder_of(&batch.out.join(&scenario.name), &marked("bench", &sets, None))?;
 
@@ -43,7 +43,7 @@ pub fn bench(arguments: &BenchArguments, terminal: &mut Terminal) -> Result<u8, 
     let mut ramp = None;
     for seed in seeds(Target::Sim) {
         terminal.progress(&format!("  real brokers, run {seed} of {repeat}"));
-        let run = local::play(&scenario.derive(seed), seed, WARM, &out).map_err(Stop::Unfit)?;
+        let run = local::play(&scenario.derive(seed), seed, WARM, &out).map_err(CommandError::Unfit)?;
         let acked: u64 = run.measured.phases.iter().filter(|row| row.measured).map(|row| row.acked_within).sum();
         let cpu = ["cpu", "client-cpu"].into_iter().zip(run.cpu_ns).filter(|(_, nanos)| acked > 0 && *nanos > 0);
         let mut figures = figures::of(&run.measured, None);

@@ -1,8 +1,8 @@
-//! The cluster that a question is about, from a scenario, a broker's properties and options.
+//! The cluster that `whatif` and `survive` test, from a scenario, a broker's properties and options.
 
 use harness::scenario::{Allow, Effective, PhaseRate, Problems, RateSource, RateStep, Reading, Scenario, Source, code};
 
-use super::batch::Stop;
+use super::batch::CommandError;
 use crate::arguments::ClusterArguments;
 use crate::load;
 
@@ -36,7 +36,7 @@ const WAIVED_BY_UNCLEAN: &[&str] = &[
 ];
 
 /// Reads a scenario that this program has made. Nobody wrote its lines, so no problem points at one.
-fn made(name: &str, text: &str, sets: &[String], are_users: bool) -> Result<Reading, Stop> {
+fn made(name: &str, text: &str, sets: &[String], are_users: bool) -> Result<Reading, CommandError> {
     let unplace = |problems: &mut Problems, source: &Source| {
         for problem in &mut problems.list {
             problem.place.take_if(|place| source.path == name && (place.start() < source.sets_from || !are_users));
@@ -51,11 +51,11 @@ fn made(name: &str, text: &str, sets: &[String], are_users: bool) -> Result<Read
 }
 
 /// Reads [`USUAL`]. Its topic has the cluster's defaults, but a partition for each broker, and else three replicas.
-fn usual(sets: &[String], has_file: bool) -> Result<Reading, Stop> {
+fn usual(sets: &[String], has_file: bool) -> Result<Reading, CommandError> {
     let brokers = if has_file { "" } else { "cluster.brokers = 3\n" };
     let with = |topic: &str| made("cluster", &format!("{USUAL}{brokers}topics.orders = {{ {topic} }}\n"), sets, true);
     let mut bare = with("");
-    if let Err(Stop::Rejected(rejection)) = &mut bare {
+    if let Err(CommandError::Rejected(rejection)) = &mut bare {
         // The topic does not have its replicas yet.
         rejection.problems.list.retain(|it| ![code::NO_RESERVE, code::NEVER_ACKNOWLEDGED].contains(&it.code));
     }
@@ -70,7 +70,7 @@ fn usual(sets: &[String], has_file: bool) -> Result<Reading, Stop> {
 }
 
 /// Refuses a `--set` of something that [`staged`] replaces, or that `also` names.
-pub fn refuse_staged(sets: &[String], also: impl Fn(&str) -> bool) -> Result<(), Stop> {
+pub fn refuse_staged(sets: &[String], also: impl Fn(&str) -> bool) -> Result<(), CommandError> {
     let is_staged = |key: &&str| match key.split('.').next() {
         Some("timeline" | "chaos") => true,
         Some("expect") => !["expect.allow", "expect.safety"].contains(key),
@@ -78,7 +78,7 @@ pub fn refuse_staged(sets: &[String], also: impl Fn(&str) -> bool) -> Result<(),
     };
     let key = sets.iter().filter_map(|set| Some(set.split_once('=')?.0.trim())).find(is_staged);
     key.map_or(Ok(()), |key| {
-        Err(Stop::Usage(format!(
+        Err(CommandError::Usage(format!(
             "`--set {key}` would have no effect: this command sets that itself; `simctl run` takes it"
         )))
     })
@@ -86,10 +86,10 @@ pub fn refuse_staged(sets: &[String], also: impl Fn(&str) -> bool) -> Result<(),
 
 impl ClusterArguments {
     /// Reads the cluster with these `--set`. It has Kafka's conduct unless one is named.
-    pub fn read(&self, changes: &[String]) -> Result<Reading, Stop> {
+    pub fn read(&self, changes: &[String]) -> Result<Reading, CommandError> {
         let sets = [&self.options.sets(), changes].concat();
         let read = |sets: &[String]| match &self.file {
-            Some(file) => load::load(file, sets).map_err(Stop::from),
+            Some(file) => load::load(file, sets).map_err(CommandError::from),
             None => usual(sets, self.options.config.is_some()),
         };
         let mut reading = read(&sets)?;
@@ -97,7 +97,7 @@ impl ClusterArguments {
             reading = read(&[sets, vec!["cluster.conduct=kafka".to_owned()]].concat())?;
         }
         if !reading.scenario.swarm.is_empty() || reading.scenario.topics.is_empty() {
-            return Err(Stop::Usage("this takes a scenario with topics and without [swarm]".to_owned()));
+            return Err(CommandError::Usage("this takes a scenario with topics and without [swarm]".to_owned()));
         }
         Ok(reading)
     }
@@ -124,7 +124,12 @@ pub fn describe(scenario: &Scenario) -> String {
 /// The cluster, topics and loads of a scenario with another timeline: a warm-up, and a phase `hurt` of `length_ms` with
 /// these faults. Loads that followed the phases share the last fixed rate, or the first one of a ramp; those with
 /// steps have their highest one.
-pub fn staged(scenario: &Scenario, length_ms: u64, faults: &[String], more: &[String]) -> Result<Scenario, Stop> {
+pub fn staged(
+    scenario: &Scenario,
+    length_ms: u64,
+    faults: &[String],
+    more: &[String],
+) -> Result<Scenario, CommandError> {
     let mut plain = Scenario { chaos: None, core_first: false, ..scenario.clone() };
     let rate = scenario.phases.iter().rev().find_map(|phase| match phase.pacing.rate.as_ref()?.value {
         PhaseRate::Fixed(rate @ 1..) => Some(rate),
@@ -142,9 +147,8 @@ pub fn staged(scenario: &Scenario, length_ms: u64, faults: &[String], more: &[St
         load.habits.shape.rate = RateSource::Steps(step.into_iter().collect());
     }
     let waived = WAIVED_BY_UNCLEAN.iter().filter(|_| elects_uncleanly(scenario));
-    let allowed = waived
-        .map(|check| (*check, "unclean elections are enabled"))
-        .chain([("quorum-loss", "it is a part of the question")]);
+    let allowed =
+        waived.map(|check| (*check, "unclean elections are enabled")).chain([("quorum-loss", "the command tests it")]);
     plain.expect.allow.extend(allowed.map(|(what, why)| Allow { what: what.to_owned(), why: why.to_owned() }));
     let warmup = if plain.groups().next().is_some() { 8 } else { 2 };
     let own = [

@@ -2,7 +2,7 @@
 
 use harness::report::Verdict;
 
-use super::batch::{self, Stop};
+use super::batch::{self, CommandError};
 use super::pairs::{self, Call, Difference, Pair};
 use super::side::{Run, Side};
 use crate::arguments::CompareArguments;
@@ -17,13 +17,13 @@ use crate::terminal::Terminal;
 const ALLOWED: f64 = 0.01;
 const SIDES: [&str; 2] = ["A", "B"];
 
-pub fn compare(arguments: &CompareArguments, terminal: &mut Terminal) -> Result<u8, Stop> {
-    let a = Side::read(&arguments.a).map_err(Stop::Usage)?;
-    let b = Side::read(&arguments.b).map_err(Stop::Usage)?;
+pub fn compare(arguments: &CompareArguments, terminal: &mut Terminal) -> Result<u8, CommandError> {
+    let a = Side::read(&arguments.a).map_err(CommandError::Usage)?;
+    let b = Side::read(&arguments.b).map_err(CommandError::Usage)?;
     let pairs = a.pairs(&b);
     if pairs.is_empty() {
         let [a, b] = [&a, &b].map(|side| format!("seed {} of {}", side.runs[0].child.seed, side.runs[0].scenario));
-        return Err(Stop::Usage(format!("the sides have no seed in common: A begins with {a}, B with {b}")));
+        return Err(CommandError::Usage(format!("the sides have no seed in common: A begins with {a}, B with {b}")));
     }
     let out = batch::folder_of(&arguments.out, "compare")?;
     let mut sheet = Sheet {
@@ -172,13 +172,13 @@ fn changed_lines(plans: [&str; 2]) -> Option<Table> {
     (!below.is_empty()).then(|| Table { below, ..Table::new("", "What the scenarios differ in", 0, &[]) })
 }
 
-fn first_event([a, b]: [&Run; 2], arguments: &CompareArguments) -> Result<Table, Stop> {
+fn first_event([a, b]: [&Run; 2], arguments: &CompareArguments) -> Result<Table, CommandError> {
     let again = [(a, &arguments.program_a), (b, &arguments.program_b)]
         .map(|(run, program)| ChildRun { program: program.clone(), ..run.child.clone() });
     let found = divergence::between([(&again[0], &a.trace), (&again[1], &b.trace)]);
-    let below = match found
-        .map_err(|error| Stop::Usage(format!("a run cannot be repeated; see --program-a and --program-b: {error}")))?
-    {
+    let below = match found.map_err(|error| {
+        CommandError::Usage(format!("a run cannot be repeated; see --program-a and --program-b: {error}"))
+    })? {
         Ok(Some(divergence)) => [divergence.short()].into_iter().chain(divergence.story()).collect(),
         Ok(None) => vec!["the last event differs, in a part that its text does not show".to_owned()],
         Err(side) => vec![

@@ -12,7 +12,7 @@ mod whatif;
 
 use std::io;
 
-use batch::Stop;
+use batch::CommandError;
 pub use bench::bench;
 pub use compare::compare;
 pub use survive::survive;
@@ -23,25 +23,25 @@ use crate::exit::{INTERRUPTED, UNFIT};
 use crate::interrupt;
 use crate::terminal::Terminal;
 
-/// Runs a command, and says why it has no answer if it has none.
+/// Runs a command, and says why it has no result if it has none.
 pub fn run<A>(
-    command: fn(&A, &mut Terminal) -> Result<u8, Stop>,
+    command: fn(&A, &mut Terminal) -> Result<u8, CommandError>,
     arguments: &A,
     terminal: &mut Terminal,
 ) -> io::Result<u8> {
     interrupt::listen_for_sweep();
     match command(arguments, terminal) {
-        _ if interrupt::asked() => Ok(INTERRUPTED),
+        _ if interrupt::is_requested() => Ok(INTERRUPTED),
         Ok(code) => Ok(code),
-        Err(Stop::Usage(why)) => Ok(terminal.refuse(&why)),
-        Err(Stop::Rejected(it)) => {
+        Err(CommandError::Usage(why)) => Ok(terminal.refuse(&why)),
+        Err(CommandError::Rejected(it)) => {
             terminal.error(&it.problems.render(&it.source, terminal.colour_err()));
             Ok(terminal.refuse("nothing was run"))
         }
-        Err(Stop::Unfit(why)) => {
+        Err(CommandError::Unfit(why)) => {
             terminal.error(&format!("error: {why}"));
             Ok(UNFIT)
         }
-        Err(Stop::Failed(error)) => Err(error),
+        Err(CommandError::Failed(error)) => Err(error),
     }
 }

@@ -5,7 +5,7 @@ use std::path::Path;
 use harness::run::timers;
 use harness::scenario::{Effective, Scenario, Work, quoted};
 
-use super::batch::{self, Ran, Stop};
+use super::batch::{self, CommandError, FinishedRun};
 use super::cluster::{describe, refuse_staged, staged};
 use crate::arguments::{BatchArguments, SurviveArguments};
 use crate::figures::Unit;
@@ -54,7 +54,7 @@ fn failures(scenario: &Scenario) -> Vec<Failure> {
 }
 
 /// The cluster with a light load for every partition, in which hosts fail for longer than any failover takes.
-fn plan(scenario: &Scenario, failure: &Failure, fault: &str) -> Result<Scenario, Stop> {
+fn plan(scenario: &Scenario, failure: &Failure, fault: &str) -> Result<Scenario, CommandError> {
     let effective = Effective::of(scenario);
     let probes = scenario.topics.iter().zip(1..).map(|(topic, number): (_, u32)| {
         let acks = scenario.loads.iter().filter_map(|load| match &load.work {
@@ -101,7 +101,12 @@ fn coordinated(scenario: &Scenario) -> Vec<String> {
 }
 
 /// Refuses a cluster that does not serve as it is. Every row would blame a host for that.
-fn try_whole(scenario: &Scenario, batch: &BatchArguments, out: &Path, terminal: &mut Terminal) -> Result<(), Stop> {
+fn try_whole(
+    scenario: &Scenario,
+    batch: &BatchArguments,
+    out: &Path,
+    terminal: &mut Terminal,
+) -> Result<(), CommandError> {
     let plan = plan(scenario, &Failure { file: "no-host".to_owned(), ..Failure::default() }, "kill")?;
     let run = batch.run(&[batch.child(&out.join("no-host.toml"), &plan, 1)], terminal)?.remove(0);
     let why = match run.line.unserved.first() {
@@ -109,24 +114,24 @@ fn try_whole(scenario: &Scenario, batch: &BatchArguments, out: &Path, terminal: 
         None if run.is_unsafe => run.line.why.clone(),
         None => return Ok(()),
     };
-    Err(Stop::Usage(format!(
+    Err(CommandError::Usage(format!(
         "this cluster does not serve even if no host fails: {why}\n  check its properties; this run shows more: {}",
         run.keep()?
     )))
 }
 
-fn outage(run: &Ran) -> Option<f64> {
+fn outage(run: &FinishedRun) -> Option<f64> {
     run.line.figures.get("outage").copied()
 }
 
-pub fn survive(arguments: &SurviveArguments, terminal: &mut Terminal) -> Result<u8, Stop> {
+pub fn survive(arguments: &SurviveArguments, terminal: &mut Terminal) -> Result<u8, CommandError> {
     let SurviveArguments { cluster, sets, fault, seeds, batch } = arguments;
     // Of the loads only `acks` counts, and whether they have transactions.
     let is_staged = |key: &str| key.starts_with("load.") && !key.ends_with(".acks") && !key.ends_with(".transaction");
     refuse_staged(sets, |key| is_staged(key) || key.starts_with("hardware.hosts"))?;
     let scenario = batch::warned(cluster.read(sets)?, terminal);
     if scenario.cluster.hosts().len() > HOSTS_MAX {
-        return Err(Stop::Usage(format!(
+        return Err(CommandError::Usage(format!(
             "this takes at most {HOSTS_MAX} hosts; ask about a smaller cluster with the same racks"
         )));
     }
@@ -148,7 +153,7 @@ pub fn survive(arguments: &SurviveArguments, terminal: &mut Terminal) -> Result<
     let worst = runs
         .chunks(each)
         .filter_map(|runs| runs.iter().max_by_key(|it| (it.is_unsafe, it.line.unserved.len(), it.line.unavailable_ns)));
-    let cases: Vec<(&Failure, &Ran)> = failures.iter().zip(worst).collect();
+    let cases: Vec<(&Failure, &FinishedRun)> = failures.iter().zip(worst).collect();
 
     let notes = vec![
         describe(&scenario),
@@ -174,7 +179,7 @@ pub fn survive(arguments: &SurviveArguments, terminal: &mut Terminal) -> Result<
 }
 
 /// Adds the table and the sentence of one kind of failure. Returns whether the cluster bears all of them.
-fn add_kind(sheet: &mut Sheet, scenario: &Scenario, cases: &[(&Failure, &Ran)]) -> Result<bool, Stop> {
+fn add_kind(sheet: &mut Sheet, scenario: &Scenario, cases: &[(&Failure, &FinishedRun)]) -> Result<bool, CommandError> {
     let columns = [
         ("fails", "The hosts, or the rack"),
         ("writes", "Whether all partitions take records after the failover; a click shows the command"),

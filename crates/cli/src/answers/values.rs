@@ -1,6 +1,6 @@
 //! `simctl sweep --set KEY=A,B,C`: figures over the values of one key.
 
-use super::batch::{self, Ran, Stop};
+use super::batch::{self, CommandError, FinishedRun};
 use crate::arguments::{BatchArguments, MessageFormat, SweepArguments};
 use crate::child::{ChildRun, Report};
 use crate::figures::{self, Figures, Unit};
@@ -59,7 +59,7 @@ fn knee(points: &[Figures]) -> Result<Option<usize>, ()> {
     bend.map(|index| index.checked_sub(1).ok_or(())).transpose()
 }
 
-pub fn values(arguments: &SweepArguments, terminal: &mut Terminal) -> Result<u8, Stop> {
+pub fn values(arguments: &SweepArguments, terminal: &mut Terminal) -> Result<u8, CommandError> {
     let SweepArguments {
         files,
         sets,
@@ -73,23 +73,23 @@ pub fn values(arguments: &SweepArguments, terminal: &mut Terminal) -> Result<u8,
         ..
     } = arguments
     else {
-        return Err(Stop::Usage(
+        return Err(CommandError::Usage(
             "a sweep over values takes no --shard, --budget, --resume, --shrink or --double-run".to_owned(),
         ));
     };
     let lists: Vec<_> = lists(sets).collect();
     let ([file], [(index, key, values)]) = (&files[..], &lists[..]) else {
-        return Err(Stop::Usage(
+        return Err(CommandError::Usage(
             "a sweep over values takes one scenario and one list; put other commas in quotation marks".to_owned(),
         ));
     };
     if values.len() > VALUES_MAX {
-        return Err(Stop::Usage(format!("a sweep takes at most {VALUES_MAX} values")));
+        return Err(CommandError::Usage(format!("a sweep takes at most {VALUES_MAX} values")));
     }
     if arguments.message_format == MessageFormat::JsonLines {
         terminal.use_json_lines();
     }
-    plant.as_deref().map_or(Ok(()), probe::plant).map_err(Stop::Usage)?;
+    plant.as_deref().map_or(Ok(()), probe::plant).map_err(CommandError::Usage)?;
     let seeds: Vec<u64> = arguments.seeds.as_ref().map_or(vec![1], |seeds| seeds.iter().collect());
     batch::limit(seeds.len() * values.len())?;
     let mut children = Vec::new();
@@ -123,8 +123,8 @@ pub fn values(arguments: &SweepArguments, terminal: &mut Terminal) -> Result<u8,
 }
 
 /// `runs` has those of each value.
-fn fill(sheet: &mut Sheet, key: &str, values: &[&str], runs: &[&[Ran]]) {
-    let median = |runs: &[Ran], key: &str| {
+fn fill(sheet: &mut Sheet, key: &str, values: &[&str], runs: &[&[FinishedRun]]) {
+    let median = |runs: &[FinishedRun], key: &str| {
         Some((key.to_owned(), figures::range(runs.iter().map(|run| &run.line.figures), key)?[1]))
     };
     let points: Vec<Figures> =

@@ -3,7 +3,7 @@
 use harness::run::timers;
 use harness::scenario::Scenario;
 
-use super::batch::{self, Ran, Stop};
+use super::batch::{self, CommandError, FinishedRun};
 use super::cluster::{describe, refuse_staged, staged};
 use super::pairs::{self, Call, Difference, Pair};
 use crate::arguments::WhatifArguments;
@@ -62,7 +62,7 @@ const CASES: [(&str, Case); 9] = [
 ];
 
 /// What both sides have in common, so that a seed has the same fault in both.
-struct Weather {
+struct FaultTimes {
     leader: String,
     /// The longer of the two sessions of brokers.
     session_ms: u64,
@@ -72,8 +72,8 @@ struct Weather {
     roll_ms: u64,
 }
 
-impl Weather {
-    fn plan(&self, case: Case, side: &Scenario, seed: u64) -> Result<Scenario, Stop> {
+impl FaultTimes {
+    fn plan(&self, case: Case, side: &Scenario, seed: u64) -> Result<Scenario, CommandError> {
         // Multiples of an irrational number spread evenly, whichever seeds a case has.
         let spread = |by: u64, below: u64| ((u128::from(seed.wrapping_mul(by)) * u128::from(below)) >> 64) as u64;
         let at = 1_000 + spread(0x6a09_e667_f3bc_c909, 2_000);
@@ -145,12 +145,12 @@ fn roll_ms(side: &Scenario) -> u64 {
     side.cluster.hosts().len() as u64 * 7_000 + u64::from(waiting) * session_ms(side)
 }
 
-pub fn whatif(arguments: &WhatifArguments, terminal: &mut Terminal) -> Result<u8, Stop> {
+pub fn whatif(arguments: &WhatifArguments, terminal: &mut Terminal) -> Result<u8, CommandError> {
     let WhatifArguments { cluster, sets, seeds, batch } = arguments;
     refuse_staged(sets, |_| false)?;
     let sides = [cluster.read(&[])?.scenario, batch::warned(cluster.read(sets)?, terminal)];
     if sides[0].resolved() == sides[1].resolved() {
-        return Err(Stop::Usage(
+        return Err(CommandError::Usage(
             "this changes nothing: the value is set already, or the property has no effect here".to_owned(),
         ));
     }
@@ -158,9 +158,9 @@ pub fn whatif(arguments: &WhatifArguments, terminal: &mut Terminal) -> Result<u8
         .loads
         .iter()
         .find_map(|load| load.written())
-        .ok_or_else(|| Stop::Usage("no load produces".to_owned()))?;
+        .ok_or_else(|| CommandError::Usage("no load produces".to_owned()))?;
     let most = |of: fn(&Scenario) -> u64| of(&sides[0]).max(of(&sides[1]));
-    let weather = Weather {
+    let times = FaultTimes {
         leader: format!("leader({}/0)", topic.value),
         session_ms: most(session_ms),
         lag_ms: most(|side| timers::number(side, "replica.lag.time.max.ms").unsigned_abs()).min(600_000),
@@ -176,7 +176,7 @@ pub fn whatif(arguments: &WhatifArguments, terminal: &mut Terminal) -> Result<u8
             for (side, word) in sides.iter().zip(SIDES) {
                 let name = format!("{}-{seed}-{word}", name.replace(' ', "-"));
                 let file = out.join(format!("{name}.toml"));
-                children.push(batch.child(&file, &Scenario { name, ..weather.plan(case, side, seed)? }, seed));
+                children.push(batch.child(&file, &Scenario { name, ..times.plan(case, side, seed)? }, seed));
             }
         }
     }
@@ -199,18 +199,23 @@ pub fn whatif(arguments: &WhatifArguments, terminal: &mut Terminal) -> Result<u8
 }
 
 /// Refuses a cluster that acknowledges nothing without a fault, before or after. The latencies of refusals are no
-/// answer.
-fn refuse_idle(calm: &[Ran]) -> Result<(), Stop> {
+/// result.
+fn refuse_idle(calm: &[FinishedRun]) -> Result<(), CommandError> {
     let Some((run, side)) = calm.iter().zip(SIDES).find(|(run, _)| run.line.acked == 0) else { return Ok(()) };
     let why = if run.line.why.is_empty() { String::new() } else { format!(": {}", run.line.why) };
-    Err(Stop::Usage(format!(
+    Err(CommandError::Usage(format!(
         "nothing is acknowledged {side} the change, even without a fault{why}\n  this run shows more: {}",
         run.keep()?
     )))
 }
 
 /// Adds the table of a case: its main figures, and those that differ.
-fn add_case(sheet: &mut Sheet, name: &str, case: Case, runs: &[[Ran; 2]]) -> Result<Vec<Difference>, Stop> {
+fn add_case(
+    sheet: &mut Sheet,
+    name: &str,
+    case: Case,
+    runs: &[[FinishedRun; 2]],
+) -> Result<Vec<Difference>, CommandError> {
     let pairs: Vec<Pair<'_>> = runs.iter().map(|[a, b]| [&a.line.figures, &b.line.figures]).collect();
     let (main, costs) =
         if case == Case::Calm { (["p50", "p99"], COSTS) } else { (["outage", "leader-changes"], &[][..]) };
@@ -224,7 +229,7 @@ fn add_case(sheet: &mut Sheet, name: &str, case: Case, runs: &[[Ran; 2]]) -> Res
     {
         difference.call = if difference.worse > 0 { Call::Worse } else { Call::Better };
     }
-    // A record that is refused is answered quickly, which is no gain.
+    // A record that is refused gets its response quickly, which is no gain.
     let is_idle = runs.iter().any(|[_, after]| after.line.acked == 0);
     if is_idle || differences.iter().any(|it| it.kind.key == "errors" && it.call == Call::Worse) {
         differences.retain(|it| it.call != Call::Better);

@@ -23,7 +23,7 @@ pub struct BatchArguments {
     pub timeout: u64,
 }
 
-/// The cluster that a question is about.
+/// The cluster that `whatif` and `survive` test.
 #[derive(Args, Debug)]
 pub struct ClusterArguments {
     /// A scenario with the cluster, its topics and loads; by default three brokers

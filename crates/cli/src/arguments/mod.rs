@@ -92,7 +92,7 @@ pub enum Command {
     Hunt(HuntArguments),
     /// Read scenario files and report every problem in them; run nothing
     Check(CheckArguments),
-    /// Tell why a run failed; or print a scenario with its defaults, or the plan of a seed
+    /// Show why a run failed; or print a scenario with its defaults, or the plan of a seed
     Explain(ExplainArguments),
     /// List the scenarios, each with its description
     List(ListArguments),

@@ -13,7 +13,7 @@ use harness::scenario::{self, Scenario, show_price};
 use runtime::Work;
 use std::path::Path;
 
-use crate::answers::batch::Stop;
+use crate::answers::batch::CommandError;
 use crate::arguments::CalibrateArguments;
 use crate::local::{self, Scratch};
 use crate::terminal::Terminal;
@@ -30,22 +30,22 @@ const STEADY: f64 = 0.1;
 /// More than any load writes in a ns of its measured time, with its warm-up, in bytes.
 const WRITTEN: u64 = 2;
 
-pub fn calibrate(arguments: &CalibrateArguments, terminal: &mut Terminal) -> Result<u8, Stop> {
+pub fn calibrate(arguments: &CalibrateArguments, terminal: &mut Terminal) -> Result<u8, CommandError> {
     let CalibrateArguments { out, dir, each } = arguments;
     if out.exists() && !folder::read(out).is_ok_and(|text| text.starts_with(HEAD)) {
-        return Err(Stop::Usage(format!(
+        return Err(CommandError::Usage(format!(
             "{} exists and is no calibrated profile; name another file with --out",
             out.display()
         )));
     }
     if !(100_000_000..=10_000_000_000).contains(each) {
-        return Err(Stop::Usage("--each is from 100ms to 10s".to_owned()));
+        return Err(CommandError::Usage("--each is from 100ms to 10s".to_owned()));
     }
     // The first one shows that the profile can be written.
     let scratch = Scratch::within(&out.with_file_name("")).map(drop).and_then(|()| Scratch::within(dir));
-    let scratch = scratch.map_err(|error| Stop::Usage(error.to_string()))?;
+    let scratch = scratch.map_err(|error| CommandError::Usage(error.to_string()))?;
     if machine::cpu_ns_of(std::process::id()) == 0 {
-        return Err(Stop::Unfit(
+        return Err(CommandError::Unfit(
             "this system does not report the CPU time of threads; calibration needs Linux".to_owned(),
         ));
     }
@@ -54,7 +54,7 @@ pub fn calibrate(arguments: &CalibrateArguments, terminal: &mut Terminal) -> Res
 
     terminal.progress("  the disk");
     let devices = devices::measure(&scratch.0, *each as f64 / 1e9)
-        .map_err(|error| Stop::Unfit(format!("failed to measure: {error}")))?;
+        .map_err(|error| CommandError::Unfit(format!("failed to measure: {error}")))?;
     let texts = loads::all(*each);
     let usual = scenario::prices(&plan(&texts[0], "")?);
     let (used, spread) = play(&texts, *each, &scratch.0, terminal)?;
@@ -85,22 +85,27 @@ pub fn calibrate(arguments: &CalibrateArguments, terminal: &mut Terminal) -> Res
     ));
     text.extend(warnings.iter().map(|warning| format!("# Warning: {warning}.\n")));
     text.push_str(&profile(&devices, &prices));
-    terminal.surely(&text);
+    terminal.print_result(&text);
     folder::save(out, text.as_bytes())?;
     let file = harness::report::shell_word(&out.display().to_string());
-    terminal.surely(&format!("\nwrote  {file}\nnext   simctl bench --target both --profile {file}"));
+    terminal.print_result(&format!("\nwrote  {file}\nnext   simctl bench --target both --profile {file}"));
     Ok(0)
 }
 
 /// The median CPU time of the nodes and of the clients in each load, and the median share by which their runs differ.
 /// The loads take turns, so that a slow minute of the machine affects all of them alike.
-fn play(texts: &[String], each: u64, dir: &Path, terminal: &mut Terminal) -> Result<(Vec<[u64; 2]>, f64), Stop> {
+fn play(
+    texts: &[String],
+    each: u64,
+    dir: &Path,
+    terminal: &mut Terminal,
+) -> Result<(Vec<[u64; 2]>, f64), CommandError> {
     let passes = if each < 500_000_000 { 1 } else { PASSES };
     let mut runs = vec![[Vec::new(), Vec::new()]; texts.len()];
     for turn in 0..passes * texts.len() {
         terminal.progress(&format!("  real brokers, run {} of {}", turn + 1, passes * texts.len()));
         let index = turn % texts.len();
-        let run = local::play(&plan(&texts[index], "")?, 1, WRITTEN * each, dir).map_err(Stop::Unfit)?;
+        let run = local::play(&plan(&texts[index], "")?, 1, WRITTEN * each, dir).map_err(CommandError::Unfit)?;
 
         runs[index].iter_mut().zip(run.cpu_ns).for_each(|(times, time)| times.push(time));
     }
@@ -125,7 +130,7 @@ fn profile(devices: &devices::Devices, prices: &Prices) -> String {
     text
 }
 
-fn plan(load: &str, profile: &str) -> Result<Scenario, Stop> {
+fn plan(load: &str, profile: &str) -> Result<Scenario, CommandError> {
     Ok(load::of_text("calibration", &format!("{load}\n[hardware]\n{profile}"), &[local::ONE_MACHINE.to_owned()])?
         .scenario)
 }

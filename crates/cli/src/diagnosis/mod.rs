@@ -29,7 +29,7 @@ impl Diagnosis {
         let (check, mut failure) = match result.crashes.first() {
             Some(crash) if first.check == CRASH => (CRASH.to_owned(), of_crash(crash, first, later)),
             _ => {
-                // A lost record is what users must hear of first. Otherwise the earliest failure heads the report.
+                // A lost record is what users must see first. Otherwise the earliest failure heads the report.
                 let shown = symptoms.iter().find(|symptom| symptom.check == LOSS).unwrap_or(first);
                 (shown.check.clone(), violation_of(result, &shown.check)?.clone())
             }
@@ -51,7 +51,7 @@ impl Diagnosis {
         if let Some(at_ns) = at_ns {
             played.look_at(at_ns.saturating_sub(2 * SECOND)..at_ns + AROUND, USUAL.most);
         }
-        let story = story::tell(played, &first.check, &root, &failure, at_ns);
+        let story = story::select(played, &first.check, &root, &failure, at_ns);
         Some(Self { check, failure: ViolationRow { story, at_ns, first_wrong: root.first_wrong, ..failure } })
     }
 

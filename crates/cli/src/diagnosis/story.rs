@@ -22,7 +22,7 @@ const RECENT: u64 = 10_000_000_000;
 
 /// The story of `root`, the earliest failure, which `check` found at `at_ns`. `shown` is the failure that heads the
 /// report; it may be the same.
-pub fn tell(
+pub fn select(
     played: &Played,
     check: &str,
     root: &ViolationRow,
@@ -69,7 +69,7 @@ pub fn tell(
     if check != PROGRESS && root.story.iter().all(|line| !line.first_wrong) {
         story.after_acknowledgement(&events[past.len()..]);
     }
-    story.mishaps();
+    story.last_failures();
     if let Some(core) = result.core.as_ref().filter(|core| !core.rest.is_empty()) {
         story.freeze(core, result.windows.last().map_or(0, |last| last.end_ns));
     }
@@ -174,7 +174,7 @@ impl<'a> Story<'a> {
     }
 
     /// The last operation of a disk that failed, the last message that was struck, and the last end of a process.
-    fn mishaps(&mut self) {
+    fn last_failures(&mut self) {
         let disk = self.last(&|story, event| match &event.what {
             Observation::DiskFault { path, .. } if story.is_involved(&event.host) => {
                 let own = story.partition.as_ref().map(harness::topics::named);

@@ -39,25 +39,25 @@ pub fn hunt(arguments: &HuntArguments, terminal: &mut Terminal) -> io::Result<u8
     let hunter = Hunter { arguments, fails_anyway: seeds.iter().map(|_| OnceLock::new()).collect(), seeds };
     let table = arguments.out.join(name).join(folder::marked("hunt", &arguments.sets, None)).with_extension("csv");
     let width = plants.iter().map(|plant| plant.name.len()).max().unwrap_or(0).max("plant".len());
-    terminal.surely(&format!("hunt {name}  seeds {}  until {} finds", arguments.seeds, arguments.finds));
-    terminal.surely(&output::head(width));
+    terminal.print_result(&format!("hunt {name}  seeds {}  until {} finds", arguments.seeds, arguments.finds));
+    terminal.print_result(&output::head(width));
     let mut tallies = Vec::new();
-    for plant in plants.into_iter().take_while(|_| !interrupt::asked()) {
+    for plant in plants.into_iter().take_while(|_| !interrupt::is_requested()) {
         let tally = hunter.measure(plant, terminal)?;
-        terminal.surely(&output::row(&tally, width));
+        terminal.print_result(&output::row(&tally, width));
         tallies.push(tally);
         folder::save(&table, output::csv(name, &tallies).as_bytes())?;
         folder::save(&table.with_extension("svg"), output::plot(name, &tallies).as_bytes())?;
     }
-    terminal.surely(&output::totals(&tallies));
+    terminal.print_result(&output::totals(&tallies));
     let alarms = hunter.seeds.iter().zip(&hunter.fails_anyway).filter(|(_, fails)| fails.get() == Some(&true));
     let alarms: Vec<u64> = alarms.map(|(seed, _)| *seed).collect();
     for seed in &alarms {
-        terminal.surely(&format!("FAIL   without a planted bug, not counted: {}", hunter.child(*seed).command()));
+        terminal.print_result(&format!("FAIL   without a planted bug, not counted: {}", hunter.child(*seed).command()));
     }
-    terminal.surely(&format!("table  {}\nplot   {}", table.display(), table.with_extension("svg").display()));
+    terminal.print_result(&format!("table  {}\nplot   {}", table.display(), table.with_extension("svg").display()));
     Ok(match () {
-        () if interrupt::asked() => INTERRUPTED,
+        () if interrupt::is_requested() => INTERRUPTED,
         () if !alarms.is_empty() => 1,
         () if tallies.iter().any(|tally| tally.finds.is_empty()) => 4,
         () => 0,
@@ -65,14 +65,14 @@ pub fn hunt(arguments: &HuntArguments, terminal: &mut Terminal) -> io::Result<u8
 }
 
 /// Whether only a second run of a seed shows the bug.
-fn is_disorder(plant: &Plant) -> bool {
+fn is_nondeterministic(plant: &Plant) -> bool {
     plant.source == "nondeterminism"
 }
 
 /// The bugs with these names; without names, all that break a promise.
 fn chosen(names: &[String]) -> Result<Vec<&'static Plant>, String> {
     if names.is_empty() {
-        return Ok(PLANTS.iter().filter(|plant| !is_disorder(plant)).collect());
+        return Ok(PLANTS.iter().filter(|plant| !is_nondeterministic(plant)).collect());
     }
     let find = |name: &String| {
         PLANTS.iter().find(|plant| plant.name == name).ok_or_else(|| {
@@ -104,7 +104,7 @@ impl Hunter<'_> {
             tally.add(self.seeds[index], trial);
             terminal.progress(&format!("  {}  {} of {} seeds", plant.name, tally.finds.len(), tally.seeds));
             let finds = if self.arguments.black_box { tally.black_box() } else { tally.all() }.finds;
-            finds < self.arguments.finds && !interrupt::asked()
+            finds < self.arguments.finds && !interrupt::is_requested()
         })?;
         Ok(tally)
     }
@@ -116,7 +116,7 @@ impl Hunter<'_> {
         let outcome = planted.run()?;
         let mut checks = failed_checks(&outcome);
         let trace = |outcome: &ChildOutcome| outcome.line.as_ref().map(|line| line.trace.clone());
-        if is_disorder(plant) && trace(&planted.again().run()?) != trace(&outcome) {
+        if is_nondeterministic(plant) && trace(&planted.again().run()?) != trace(&outcome) {
             checks.push("nondeterministic".to_owned());
         }
         let fails_anyway = &self.fails_anyway[index];
@@ -124,7 +124,7 @@ impl Hunter<'_> {
             let fails = !failed_checks(&clean.run()?).is_empty();
             fails_anyway.get_or_init(|| fails);
         }
-        let is_void = interrupt::insisted() || !checks.is_empty() && fails_anyway.get() == Some(&true);
+        let is_void = interrupt::was_repeated() || !checks.is_empty() && fails_anyway.get() == Some(&true);
         Ok((!is_void).then(|| Trial { checks, cpu_s: outcome.cpu_s() }))
     }
 }

@@ -5,7 +5,7 @@ use probe::Plant;
 use crate::odds;
 use crate::symptom::OBJECTIVE;
 
-/// The checks that read only what clients asked and were told.
+/// The checks that read only the requests of clients and their responses.
 const BLACK_BOX: &[&str] = &[
     "acked-durable",
     "one-value-per-offset",

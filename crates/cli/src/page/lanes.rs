@@ -56,7 +56,7 @@ struct Lanes {
     /// The index of each lane, by its name and aspect.
     places: BTreeMap<String, usize>,
     /// The offset of the last metadata record. A controller that restarts reports the past again.
-    told: Option<Offset>,
+    last_offset: Option<Offset>,
 }
 
 /// The lanes of a run, and the number of those for which there was no room. Those of a failure come first, and a lane
@@ -129,7 +129,7 @@ impl Lanes {
         &mut self.list[index]
     }
 
-    /// The high watermarks of the leaders. In a run that has not kept all its events, those that a client was told.
+    /// The high watermarks of the leaders. In a run that has not kept all its events, those that clients saw.
     fn high_watermarks(&mut self, played: &Played) {
         let mut add = |partition: &TopicPartition, at_ns: u64, offset: Offset| {
             self.lane(Section::Partitions, &partition.to_string(), "high watermark").curve.push((at_ns, offset.0));
@@ -175,9 +175,9 @@ impl Lanes {
                 self.lane(Section::Hosts, "quorum", "leader").enter(event, host, &format!("{host} epoch {epoch}"));
             }
             Observation::PartitionCommitted { partition, leader, leader_epoch, isr, replicas, offset, .. }
-                if Some(*offset) >= self.told =>
+                if Some(*offset) >= self.last_offset =>
             {
-                self.told = Some(*offset);
+                self.last_offset = Some(*offset);
                 let name = partition.to_string();
                 let led_by = node_name(*leader);
                 let (tone, led_by) = if leader.is_none() { ("bad", "none") } else { (&*led_by, &*led_by) };

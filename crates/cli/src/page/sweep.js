@@ -99,7 +99,7 @@ function sweepPage() {
   const total = (name, meaning) => [name, meaning, (row) => toned(count(row.totals[name]), row.totals[name] === 0 ? "dim" : name === "pass" ? "good" : "bad")];
   const failed = groups.flatMap((group) => group.runs);
   section("Runs", table("", scenarios, 1, [
-    ["scenario", "Its name, options and time-outs", (row) => html("span", {}, `${row.name} ${row.options} `, row.timers && toned(`time-outs ${row.timers}${row.hardware ? `, hardware ${row.hardware.join(": ")}` : ""}${row.whose ? `; conduct: ${row.whose.sentence}` : ""}`, "dim"))],
+    ["scenario", "Its name, options and timeouts", (row) => html("span", {}, `${row.name} ${row.options} `, row.timers && toned(`timeouts ${row.timers}${row.hardware ? `, hardware ${row.hardware.join(": ")}` : ""}${row.whose ? `; conduct: ${row.whose.sentence}` : ""}`, "dim"))],
     total("pass", "Every promise held, and every objective was met"),
     total("fail", "A promise was broken, or a process crashed"),
     total("slo", "An objective was missed"),

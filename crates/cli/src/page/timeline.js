@@ -299,7 +299,7 @@ function sequence(failure) {
         const [from, to] = [x(row.from), x(row.to) + (row.from === row.to ? 24 : 0)];
         const back = from < to ? -6 : 6;
         return [time, stroke(`M${from} ${y + 4}H${to}`, "c0", { "stroke-dasharray": row.is_answer ? "4 3" : "none" }), stroke(`M${to + back} ${y + 1}l${-back} 3l${back} 3`, "c0"),
-          label((from + to) / 2, y, `${row.api}${row.is_answer ? " answer" : ""}, ${count(row.bytes)} B`, { ...MIDDLE, class: "dim halo" })];
+          label((from + to) / 2, y, `${row.api}${row.is_answer ? " response" : ""}, ${count(row.bytes)} B`, { ...MIDDLE, class: "dim halo" })];
       }
       const [at, isRight] = [x(row.host), x(row.host) > width * 0.55];
       return [time, svg("circle", { cx: at, cy: y, r: 3.5, fill: "var(--text)" }),

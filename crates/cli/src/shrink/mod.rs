@@ -47,7 +47,7 @@ pub fn shrink(arguments: &ShrinkArguments, terminal: &mut Terminal) -> io::Resul
     }
     interrupt::listen_for_sweep();
     let code = smallest(arguments, terminal)?.err().unwrap_or(0);
-    Ok(if interrupt::asked() { INTERRUPTED } else { code })
+    Ok(if interrupt::is_requested() { INTERRUPTED } else { code })
 }
 
 /// Shrinks a run and prints the result. The inner error is an exit code.
@@ -60,29 +60,29 @@ pub fn smallest(arguments: &ShrinkArguments, terminal: &mut Terminal) -> io::Res
     subject.differences.iter().for_each(|difference| terminal.error(&format!("note: {difference}")));
     let child = ChildRun { plant: subject.plant.clone(), out, ..ChildRun::new(&file, subject.seed, 300 * SECOND) };
     let outcome = ChildRun { text: Some(subject.plan.resolved()), ..child.clone() }.run()?;
-    let why = if outcome.line.is_some() { "it breaks no promise and misses no objective" } else { &outcome.last_words };
+    let why = if outcome.line.is_some() { "it breaks no promise and misses no objective" } else { &outcome.last_line };
     let Some(line) = outcome.line.clone().filter(|line| !line.symptoms.is_empty()) else {
         terminal.error(&format!("there is nothing to shrink in {}: {why}", subject.words()));
         return Ok(Err(Verdict::Inconclusive.exit_code()));
     };
     let first = named(Case { plan: subject.plan.clone(), line }, &subject);
     let symptom = &first.line.symptoms[0];
-    terminal.surely(&format!("shrink {}\n  keeps {} — {}\n\n", subject.words(), symptom.check, symptom.claim));
-    terminal.surely(&row("", &first.sizes().map(|(name, _)| (name, name.to_owned()))));
-    terminal.surely(&row("before", &first.sizes()));
+    terminal.print_result(&format!("shrink {}\n  keeps {} — {}\n\n", subject.words(), symptom.check, symptom.claim));
+    terminal.print_result(&row("", &first.sizes().map(|(name, _)| (name, name.to_owned()))));
+    terminal.print_result(&row("before", &first.sizes()));
     // A smaller plan that takes much longer than the first one hangs.
     let trial = ChildRun { limit: std::time::Duration::from_secs_f64(10.0 + 5.0 * outcome.cpu_s()), ..child.clone() };
-    let mut tell = |case: &Case| terminal.progress(&row("so far", &case.sizes()));
-    let mut search = Search::new(first.clone(), &trial, pool::jobs(arguments.jobs), &mut tell);
+    let mut on_smaller = |case: &Case| terminal.progress(&row("so far", &case.sizes()));
+    let mut search = Search::new(first.clone(), &trial, pool::jobs(arguments.jobs), &mut on_smaller);
     search.run(arguments.budget as f64 / 1e9)?;
     let end = if search.is_out_of_time() { "stopped early; it can be shrunk again" } else { "nothing smaller failed" };
     let Search { best, runs, spent_s, .. } = search;
-    terminal.surely(&row("after", &best.sizes()));
-    terminal.surely(&format!("\nsearch {runs} runs, CPU {}: {end}", duration((spent_s * 1e9) as u64)));
+    terminal.print_result(&row("after", &best.sizes()));
+    terminal.print_result(&format!("\nsearch {runs} runs, CPU {}: {end}", duration((spent_s * 1e9) as u64)));
     let child = ChildRun { seed: best.line.seed, ..child };
     let scenario = text(&best, &subject, &child);
     folder::save(&file, scenario.as_bytes())?;
-    terminal.surely(&format!("wrote  {}", file.display()));
+    terminal.print_result(&format!("wrote  {}", file.display()));
     verify(&best, scenario, &child, terminal)
 }
 
@@ -127,8 +127,8 @@ fn text(case: &Case, subject: &Subject, child: &ChildRun) -> String {
     let resolved = case.plan.resolved();
     let mut lines: Vec<&str> = resolved.lines().collect();
     for index in (0..lines.len()).rev() {
-        let is_telling = ["safety", "timers", "acks", " "].iter().any(|key| lines[index].starts_with(key));
-        if !is_telling && !lines[index].is_empty() {
+        let is_essential = ["safety", "timers", "acks", " "].iter().any(|key| lines[index].starts_with(key));
+        if !is_essential && !lines[index].is_empty() {
             let line = lines.remove(index);
             if crate::load::valid(&lines.join("\n")).is_none_or(|plan| plan.resolved() != resolved) {
                 lines.insert(index, line);
@@ -158,7 +158,7 @@ fn verify(case: &Case, scenario: String, child: &ChildRun, terminal: &mut Termin
         let passes = ChildRun { plant: None, ..child.clone() }.run()?.code == 0;
         facts.push(format!("it {} without the planted bug", if passes { "passes" } else { "does NOT pass" }));
     }
-    if case.line.cpu_s < 1.0 && !interrupt::asked() {
+    if case.line.cpu_s < 1.0 && !interrupt::is_requested() {
         let mut failed = 0;
         for seed in (1_000..).filter(|seed| *seed != child.seed).take(10) {
             failed +=
@@ -166,12 +166,12 @@ fn verify(case: &Case, scenario: String, child: &ChildRun, terminal: &mut Termin
         }
         facts.push(format!("{failed} of 10 other seeds fail in the same way"));
     }
-    terminal.surely(&wrap("       ", &words_of(&facts.join("; ")), " ", 100).join("\n"));
+    terminal.print_result(&wrap("       ", &words_of(&facts.join("; ")), " ", 100).join("\n"));
     if let Some(diagnosis) = &line.diagnosis {
-        terminal.surely(&format!("\n{}\n", diagnosis.text(terminal.style(false))));
+        terminal.print_result(&format!("\n{}\n", diagnosis.text(terminal.style(false))));
     }
     let folder = format!("{}/{}", case.plan.name, folder::marked(&child.seed.to_string(), &[], child.plant.as_deref()));
-    terminal.surely(&format!(
+    terminal.print_result(&format!(
         "page   {}\nrepro  {}",
         child.out.join(&folder).join("report.html").display(),
         line.command

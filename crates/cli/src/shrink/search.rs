@@ -42,14 +42,25 @@ pub struct Search<'a> {
     /// The plans and seeds that were tried.
     tried: BTreeSet<String>,
     /// Gets each case that is smaller.
-    tell: &'a mut dyn FnMut(&Case),
+    on_smaller: &'a mut dyn FnMut(&Case),
 }
 
 impl<'a> Search<'a> {
-    pub fn new(best: Case, child: &'a ChildRun, at_once: usize, tell: &'a mut dyn FnMut(&Case)) -> Self {
+    pub fn new(best: Case, child: &'a ChildRun, at_once: usize, on_smaller: &'a mut dyn FnMut(&Case)) -> Self {
         let spent_s = best.line.cpu_s;
         let short_ns = best.line.virtual_ns / 5;
-        Self { best, runs: 1, spent_s, limit_s: 0.0, short_ns, child, at_once, seeds: 1, tried: BTreeSet::new(), tell }
+        Self {
+            best,
+            runs: 1,
+            spent_s,
+            limit_s: 0.0,
+            short_ns,
+            child,
+            at_once,
+            seeds: 1,
+            tried: BTreeSet::new(),
+            on_smaller,
+        }
     }
 
     /// Searches until nothing smaller fails, or this much CPU time is spent.
@@ -74,7 +85,7 @@ impl<'a> Search<'a> {
         (self.seeds, self.limit_s) = (2, budget_s);
         self.details()?;
         self.outline()?;
-        // Other time-outs and fewer clients may have made room for less time.
+        // Other timeouts and fewer clients may have made room for less time.
         while self.seeds < 48 && !self.is_small() {
             self.seeds *= 4;
             self.outline()?;
@@ -151,7 +162,7 @@ impl<'a> Search<'a> {
     }
 
     pub fn is_out_of_time(&self) -> bool {
-        self.spent_s >= self.limit_s || interrupt::asked()
+        self.spent_s >= self.limit_s || interrupt::is_requested()
     }
 
     /// Goes through the plans of a step once. After one that fails, it goes on at the same place among the new plans.
@@ -166,7 +177,7 @@ impl<'a> Search<'a> {
             && let Some(index) = self.first_that_fails(step(&self.best).get(from..).unwrap_or_default(), is_better)?
         {
             from += index;
-            (self.tell)(&self.best);
+            (self.on_smaller)(&self.best);
         }
         Ok(())
     }

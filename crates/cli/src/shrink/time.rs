@@ -92,27 +92,27 @@ pub fn closer(case: &Case) -> Vec<Scenario> {
     gaps.into_iter().map(|gap| without(case, gap)).collect()
 }
 
-/// Shorter time-outs, from which the time for the recovery at the end follows.
+/// Shorter timeouts, from which the time for the recovery at the end follows.
 pub fn faster(case: &Case) -> Vec<Scenario> {
-    let is_time_out = |name: &str| name.ends_with("timeout.ms") || name == "replica.lag.time.max.ms";
+    let is_timeout = |name: &str| name.ends_with("timeout.ms") || name == "replica.lag.time.max.ms";
     vec![case.with(|plan| {
         plan.cluster.timers = Timers::Fast;
-        plan.cluster.config.retain(|name, _| !is_time_out(name));
+        plan.cluster.config.retain(|name, _| !is_timeout(name));
     })]
 }
 
-/// Everything happens twice as fast: first what runs by timer, then also the time-outs, or these alone.
+/// Everything happens twice as fast: first what runs by timer, then also the timeouts, or these alone.
 pub fn twice_as_fast(case: &Case) -> Vec<Scenario> {
     let mut work = case.plan.clone();
-    let mut time_outs = case.plan.clone();
+    let mut timeouts = case.plan.clone();
     halve_work(&mut work);
-    halve_time_outs(&mut time_outs);
+    halve_timeouts(&mut timeouts);
     let mut both = work.clone();
-    halve_time_outs(&mut both);
-    vec![work, both, time_outs]
+    halve_timeouts(&mut both);
+    vec![work, both, timeouts]
 }
 
-/// Halves the phases, the faults, the habits of clients and the properties that are times, and doubles the rates.
+/// Halves the phases, the faults, the times of loads and the properties that are times, and doubles the rates.
 fn halve_work(plan: &mut Scenario) {
     let halve = |time: &mut u64| {
         if *time > 2 * STEP {
@@ -126,8 +126,8 @@ fn halve_work(plan: &mut Scenario) {
         [&mut fault.lasts, &mut fault.restart_after].into_iter().flatten().for_each(halve);
     }
     for load in &mut plan.loads {
-        let habits = &mut load.habits;
-        [&mut habits.silence, &mut habits.lifetime, &mut habits.transaction_timeout].into_iter().for_each(halve);
+        let options = &mut load.habits;
+        [&mut options.silence, &mut options.lifetime, &mut options.transaction_timeout].into_iter().for_each(halve);
         match &mut load.work {
             // Rates are in thousandths.
             Work::Produce(produce) if produce.pace.rate < 100_000 => produce.pace.rate *= 2,
@@ -135,7 +135,7 @@ fn halve_work(plan: &mut Scenario) {
             _ => {}
         }
     }
-    let is_time = |name: &str| name.ends_with(".ms") && FAST.iter().all(|(time_out, _)| *time_out != name);
+    let is_time = |name: &str| name.ends_with(".ms") && FAST.iter().all(|(timeout, _)| *timeout != name);
     for (name, value) in plan.topics.iter_mut().flat_map(|topic| &mut topic.config).chain(&mut plan.cluster.config) {
         if let Some(ms @ 100..=60_000) = value.parse::<i64>().ok().filter(|_| is_time(name)) {
             *value = (ms / 2).to_string();
@@ -143,8 +143,8 @@ fn halve_work(plan: &mut Scenario) {
     }
 }
 
-/// Halves the time-outs from which the time for a recovery follows, down to a quarter of those of `fast`.
-fn halve_time_outs(plan: &mut Scenario) {
+/// Halves the timeouts from which the time for a recovery follows, down to a quarter of those of `fast`.
+fn halve_timeouts(plan: &mut Scenario) {
     let is_of_recovery = |name: &str| ["broker.", "controller.", "replica."].iter().any(|it| name.starts_with(it));
     let is_fast = plan.cluster.timers == Timers::Fast;
     for (name, fast) in FAST.iter().filter(|(name, ms)| is_fast && is_of_recovery(name) && *ms >= 100) {

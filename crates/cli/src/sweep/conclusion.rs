@@ -85,8 +85,8 @@ impl Conclusion<'_> {
         lines.extend(overview.next(self.out).map(|command| format!("next   {command}")));
         lines.extend(overview.commands().iter().map(|command| format!("again  {command}")));
         // A reader that has taken the first line may close the pipe.
-        terminal.surely(&lines[0]);
-        terminal.surely(&lines[1..].join("\n"));
+        terminal.print_result(&lines[0]);
+        terminal.print_result(&lines[1..].join("\n"));
 
         let code = if code == 0 && !errors.is_empty() { BUG } else { code };
         data["groups"].as_array().into_iter().flatten().for_each(|group| terminal.event("group", group.clone()));
@@ -99,10 +99,12 @@ impl Conclusion<'_> {
     }
 
     fn shrunk(&self, group: &Group<'_>, terminal: &mut Terminal) -> io::Result<Option<Shrunk>> {
-        let Some(budget) = self.shrink.filter(|_| group.is_judged() && !interrupt::asked()) else { return Ok(None) };
+        let Some(budget) = self.shrink.filter(|_| group.is_judged() && !interrupt::is_requested()) else {
+            return Ok(None);
+        };
         let subject = SubjectArguments { run: self.out.join(group.simplest().folder()), ..SubjectArguments::default() };
         let shrunk = shrink::smallest(&ShrinkArguments { subject, output: None, budget, jobs: self.jobs }, terminal)?;
-        terminal.surely("");
+        terminal.print_result("");
         Ok(shrunk.ok())
     }
 

@@ -11,7 +11,7 @@ use harness::checker::Keep;
 use harness::scenario::Scenario;
 use runtime::lock;
 
-use super::mutation::{Dice, mutate};
+use super::mutation::{Rng, mutate};
 use super::record::{self, Done};
 use super::table::fault_words;
 use super::verdict::SweepVerdict;
@@ -61,14 +61,14 @@ impl Known {
     }
 
     /// The files of two plans. The first one is more likely the rarer its branches are.
-    fn draw(&self, dice: &mut Dice) -> Option<[PathBuf; 2]> {
+    fn draw(&self, rng: &mut Rng) -> Option<[PathBuf; 2]> {
         let weight = |features: &[usize]| {
             features.iter().filter(|it| is_branch(**it)).map(|it| (1 << 30) / self.runs[*it][*it]).sum::<u64>()
         };
         let weights: Vec<u64> = self.plans.iter().map(|(_, features)| weight(features) + 1).collect();
-        let mut rest = dice.below(weights.iter().sum());
+        let mut rest = rng.below(weights.iter().sum());
         let first = weights.iter().position(|weight| rest.checked_sub(*weight).map(|less| rest = less).is_none())?;
-        (weights.len() >= ENOUGH).then(|| [first, dice.index(weights.len())].map(|index| self.plans[index].0.clone()))
+        (weights.len() >= ENOUGH).then(|| [first, rng.index(weights.len())].map(|index| self.plans[index].0.clone()))
     }
 }
 
@@ -123,18 +123,18 @@ impl<'a> Corpus<'a> {
     }
 
     fn changed_plan(&self, seed: u64) -> Option<String> {
-        let mut dice = Dice(seed);
-        if dice.below(2) == 0 {
+        let mut rng = Rng(seed);
+        if rng.below(2) == 0 {
             return None;
         }
         let window = &self.scenario.chaos.as_ref()?.window.value;
-        let files = lock(&self.known).draw(&mut dice)?;
+        let files = lock(&self.known).draw(&mut rng)?;
         // A plan that this build cannot read leaves the seed its own.
         let [plan, donor] = files.map(|file| load(&file, &[]).ok().map(|reading| reading.scenario));
         // Service is owed only for faults with enough time between them, which a change would not keep.
         let plan = plan.filter(|plan| plan.expect.keep != Keep::Service)?;
         let donor = donor?;
-        (0..ATTEMPTS).map(|_| mutate(&plan, &donor, window, &mut dice).resolved()).find(|text| valid(text).is_some())
+        (0..ATTEMPTS).map(|_| mutate(&plan, &donor, window, &mut rng).resolved()).find(|text| valid(text).is_some())
     }
 
     /// Keeps the plan of a run that had something new. `text` is the plan if it is not that of the seed.

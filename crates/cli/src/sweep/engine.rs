@@ -8,7 +8,7 @@ use super::conclusion::Ending;
 use super::corpus::Corpus;
 use super::part::Part;
 use super::record::{self, Done};
-use super::table::Growing;
+use super::table::Appender;
 use super::totals::{SweepCost, clock};
 use super::verdict::SweepVerdict;
 use crate::child::ChildRun;
@@ -64,7 +64,7 @@ pub struct Engine<'a> {
 
 impl Engine<'_> {
     /// Adds the runs to their parts, which stay sorted, and to the files of the parts if they have any.
-    pub fn run(&self, parts: &mut [Part], files: &mut [Growing], terminal: &mut Terminal) -> io::Result<Ending> {
+    pub fn run(&self, parts: &mut [Part], files: &mut [Appender], terminal: &mut Terminal) -> io::Result<Ending> {
         let jobs = jobs(parts);
         let total = jobs.len();
         let watch = Stopwatch::start();
@@ -73,7 +73,7 @@ impl Engine<'_> {
         let mut cost = SweepCost::default();
         let mut ended = 0;
         let mut not_passed = 0;
-        let mut told_s = 0.0;
+        let mut reported_s = 0.0;
         let has_failed = |not_passed: usize| self.max_fail.is_some_and(|most| not_passed >= most);
         let work = |index: usize| {
             let Job { part, seed, twice } = jobs[index];
@@ -91,7 +91,7 @@ impl Engine<'_> {
                 }
                 files.get_mut(part).into_iter().for_each(|files| files.add(&done.record));
                 // The sweep continues if the reader of standard output closes the pipe.
-                drop(self.tell(&parts[part].head.scenario, &done, terminal));
+                drop(self.print_run(&parts[part].head.scenario, &done, terminal));
                 if let Some(why) = &done.unwritten {
                     ending.code = BUG;
                     terminal.error(&format!("  failed to write the report of seed {}: {why}", done.record.seed));
@@ -101,16 +101,18 @@ impl Engine<'_> {
             let seconds = watch.seconds();
             if terminal.is_live() {
                 terminal.progress(&progress(ended, not_passed, total, seconds));
-            } else if seconds - told_s >= 10.0 {
-                told_s = seconds;
+            } else if seconds - reported_s >= 10.0 {
+                reported_s = seconds;
                 terminal.error(&progress(ended, not_passed, total, seconds));
             }
-            !has_failed(not_passed) && !interrupt::asked() && self.budget.is_none_or(|ns| seconds * 1e9 < ns as f64)
+            !has_failed(not_passed)
+                && !interrupt::is_requested()
+                && self.budget.is_none_or(|ns| seconds * 1e9 < ns as f64)
         })?;
         parts.iter_mut().for_each(Part::sort);
         ending.cost = Some(SweepCost { wall_s: watch.seconds(), cpu_s: children_cpu_s() - cpu_before, ..cost });
         if ended < total {
-            let (code, note) = if interrupt::asked() {
+            let (code, note) = if interrupt::is_requested() {
                 (INTERRUPTED, format!("interrupted after {ended} of {total} runs; the rest was not run"))
             } else if has_failed(not_passed) {
                 (0, format!("stopped after {not_passed} that did not pass (--max-fail); {ended} of {total} done"))
@@ -124,7 +126,7 @@ impl Engine<'_> {
     }
 
     /// Prints one line for a run, and the command that repeats it if it did not pass.
-    fn tell(&self, name: &str, Done { record, divergence, .. }: &Done, terminal: &mut Terminal) -> io::Result<()> {
+    fn print_run(&self, name: &str, Done { record, divergence, .. }: &Done, terminal: &mut Terminal) -> io::Result<()> {
         let record::Record { seed, verdict, why, command, .. } = record;
         let trace = record.line.as_ref().map(|line| &line.trace);
         let event = json!({ "scenario": name, "seed": seed, "verdict": verdict, "why": why, "trace_hash": trace, "command": command });
@@ -134,12 +136,12 @@ impl Engine<'_> {
             return Ok(());
         }
         let trace = trace.filter(|_| !self.commands).map_or(String::new(), |trace| format!("  trace:{trace:.8}"));
-        terminal.say(format!("  {:<16} {name}  seed {seed}{trace}  {why}", verdict.shown()).trim_end())?;
+        terminal.print(format!("  {:<16} {name}  seed {seed}{trace}  {why}", verdict.shown()).trim_end())?;
         for line in divergence.iter().flat_map(|divergence| divergence.story()) {
-            terminal.say(&format!("  {line}"))?;
+            terminal.print(&format!("  {line}"))?;
         }
         if self.commands && !has_passed {
-            terminal.say(&format!("    repro  {command}"))?;
+            terminal.print(&format!("    repro  {command}"))?;
         }
         Ok(())
     }

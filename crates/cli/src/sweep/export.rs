@@ -19,7 +19,7 @@ pub struct About {
     pub command: String,
     /// The version of this program.
     pub build: Build,
-    /// The time-outs: `fast`, `kafka` or `drawn`.
+    /// The timeouts: `fast`, `kafka` or `drawn`.
     pub timers: String,
     /// The hardware profile.
     pub hardware: String,

@@ -41,7 +41,7 @@ use engine::Engine;
 pub use merge::{journals, merge};
 use part::Order;
 pub use part::Part;
-use table::Growing;
+use table::Appender;
 use totals::{SweepCost, Totals, verdict_line};
 
 /// Runs `simctl sweep`.
@@ -68,8 +68,8 @@ pub fn sweep(arguments: &SweepArguments, terminal: &mut Terminal) -> io::Result<
         Order { files: names(files), seeds: seeds.clone(), shard, sets: sets.clone(), plant, double_run, corpus };
     let mut parts = parts(&order, &readings, terminal);
     interrupt::listen_for_sweep();
-    let mut growing = match open(&mut parts, out, arguments.resume) {
-        Ok(growing) => growing,
+    let mut appenders = match open(&mut parts, out, arguments.resume) {
+        Ok(appenders) => appenders,
         Err(why) => return Ok(terminal.refuse(&why)),
     };
     let at_once = pool::jobs(jobs);
@@ -84,22 +84,22 @@ pub fn sweep(arguments: &SweepArguments, terminal: &mut Terminal) -> io::Result<
     let max_fail = arguments.max_fail.0;
     let engine =
         Engine { corpora, child: &child, at_once, max_fail, budget, no_cost, show_passing: verbose, commands: true };
-    let ending = engine.run(&mut parts, &mut growing, terminal)?;
-    drop(growing);
+    let ending = engine.run(&mut parts, &mut appenders, terminal)?;
+    drop(appenders);
     Ok(Conclusion { out, shrink, jobs, verbose }.draw(&parts, &ending, terminal))
 }
 
 /// Reads what is to be resumed, runs the canary, and begins the files. Nothing is replaced unless all can be resumed.
-fn open(parts: &mut [Part], out: &Path, resume: bool) -> Result<Vec<Growing>, String> {
+fn open(parts: &mut [Part], out: &Path, resume: bool) -> Result<Vec<Appender>, String> {
     for part in &mut *parts {
         let path = part.path(out, "sweep.jsonl");
         folder::prepare(out, &part.head.scenario, None).map_err(|error| folder::at(out, &error).to_string())?;
         if resume && path.exists() {
             let known = Part::read(&path)?;
-            let stranger = known.records.iter().find(|record| !part.head.order.has(record.seed));
-            let stranger =
-                stranger.map(|_| format!("it has the seeds {}, which --seeds must include", known.head.order.seeds));
-            if let Some(why) = known.head.difference(&part.head).or(stranger) {
+            let outsider = known.records.iter().find(|record| !part.head.order.has(record.seed));
+            let outsider =
+                outsider.map(|_| format!("it has the seeds {}, which --seeds must include", known.head.order.seeds));
+            if let Some(why) = known.head.difference(&part.head).or(outsider) {
                 return Err(format!("cannot resume {}: {why}; without --resume the sweep begins anew", path.display()));
             }
             part.records = known.records;
@@ -108,7 +108,7 @@ fn open(parts: &mut [Part], out: &Path, resume: bool) -> Result<Vec<Growing>, St
     }
     let canary = Canary::run(out).map_err(|error| format!("failed to start a run: {error}"))?;
     parts.iter_mut().for_each(|part| part.head.canary = Some(canary.clone()));
-    parts.iter().map(|part| Growing::begin(out, part).map_err(|error| error.to_string())).collect()
+    parts.iter().map(|part| Appender::begin(out, part).map_err(|error| error.to_string())).collect()
 }
 
 /// Prints what is going to run.
@@ -125,7 +125,7 @@ fn announce(parts: &[Part], at_once: usize, quiet: bool, terminal: &mut Terminal
     text.extend((order.double_run > 0).then(|| format!("  {} of the seeds twice", show_share(order.double_run))));
     text.extend((resumed > 0).then(|| format!("  {resumed} of {planned} done before")));
     if !quiet {
-        drop(terminal.say(&text));
+        drop(terminal.print(&text));
     }
 }
 
@@ -165,7 +165,7 @@ pub fn several(
     lines.push(verdict_line(if totals.worst() == 0 { ending.code } else { totals.worst() }));
     lines.extend(ending.notes.iter().cloned());
     lines.push(format!("again  simctl run {} --seed {seeds}{}", order.file_words(), order.options()));
-    terminal.surely(&lines.join("\n"));
+    terminal.print_result(&lines.join("\n"));
     Ok(ending.exit_code(&totals))
 }
 

@@ -7,9 +7,9 @@ const MILLISECOND: u64 = 1_000_000;
 const FULL: usize = 200;
 
 /// Random numbers that follow from a seed (SplitMix64).
-pub struct Dice(pub u64);
+pub struct Rng(pub u64);
 
-impl Dice {
+impl Rng {
     /// A number below `end`; 0 if there is none.
     pub fn below(&mut self, end: u64) -> u64 {
         self.0 = self.0.wrapping_add(0x9e37_79b9_7f4a_7c15);
@@ -24,7 +24,7 @@ impl Dice {
 }
 
 /// The plan with one to four changes of the faults in the phase `window`. It need not be a valid scenario.
-pub fn mutate(plan: &Scenario, donor: &Scenario, window: &str, dice: &mut Dice) -> Scenario {
+pub fn mutate(plan: &Scenario, donor: &Scenario, window: &str, rng: &mut Rng) -> Scenario {
     let is_drawn =
         |fault: &FaultLine| fault.within_budget && matches!(&fault.at.value, At::Phase(name, _) if name == window);
     let length = plan.phases.iter().find(|phase| phase.name.value == window).map_or(1, |phase| phase.length);
@@ -36,19 +36,19 @@ pub fn mutate(plan: &Scenario, donor: &Scenario, window: &str, dice: &mut Dice) 
     let (mut drawn, fixed): (Vec<FaultLine>, Vec<FaultLine>) = plan.faults.iter().cloned().partition(is_drawn);
     // Another fault budget has other faults.
     let donor = if donor.expect.keep == plan.expect.keep { donor } else { plan };
-    for _ in 0..=dice.below(4) {
-        let index = dice.index(drawn.len());
-        match dice.below(if drawn.len() < FULL { 100 } else { 45 }) {
+    for _ in 0..=rng.below(4) {
+        let index = rng.index(drawn.len());
+        match rng.below(if drawn.len() < FULL { 100 } else { 45 }) {
             0..20 if !drawn.is_empty() => drop(drawn.remove(index)),
             // Up to a twentieth of the phase earlier or later.
             20..45 if !drawn.is_empty() => {
-                shift(&mut drawn[index], length - length / 20 + dice.below(length / 10 / MILLISECOND) * MILLISECOND)
+                shift(&mut drawn[index], length - length / 20 + rng.below(length / 10 / MILLISECOND) * MILLISECOND)
             }
             choice => {
                 let from = &if choice < 70 { plan } else { donor }.faults;
-                let some = from.iter().skip(dice.index(from.len())).filter(|it| is_drawn(it)).take(1 + dice.index(5));
-                let mut copies = relabelled(some.cloned().collect(), dice);
-                let by = dice.below(length / MILLISECOND) * MILLISECOND;
+                let some = from.iter().skip(rng.index(from.len())).filter(|it| is_drawn(it)).take(1 + rng.index(5));
+                let mut copies = relabelled(some.cloned().collect(), rng);
+                let by = rng.below(length / MILLISECOND) * MILLISECOND;
                 copies.iter_mut().for_each(|fault| shift(fault, by));
                 drawn.extend(copies);
             }
@@ -58,9 +58,9 @@ pub fn mutate(plan: &Scenario, donor: &Scenario, window: &str, dice: &mut Dice) 
 }
 
 /// Gives faults new labels. One that follows another of them still does.
-fn relabelled(mut faults: Vec<FaultLine>, dice: &mut Dice) -> Vec<FaultLine> {
+fn relabelled(mut faults: Vec<FaultLine>, rng: &mut Rng) -> Vec<FaultLine> {
     for index in 0..faults.len() {
-        let new = format!("copy-{}-{}", dice.below(100_000), faults[index].action.word());
+        let new = format!("copy-{}-{}", rng.below(100_000), faults[index].action.word());
         let old = std::mem::replace(&mut faults[index].label, new.clone());
         for trigger in faults.iter_mut().filter_map(|fault| fault.on.as_mut()) {
             if matches!(&trigger.event.value, TriggerEvent::Struck(label) if *label == old) {

@@ -75,7 +75,7 @@ pub struct Head {
     pub index: usize,
     /// The digest of the scenario with all its defaults.
     pub digest: String,
-    /// The time-outs: `fast`, `kafka` or `drawn`; empty without a cluster.
+    /// The timeouts: `fast`, `kafka` or `drawn`; empty without a cluster.
     pub timers: String,
     /// The name of a hardware profile with costs, and how far it can be trusted.
     #[serde(default)]

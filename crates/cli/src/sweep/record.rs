@@ -71,9 +71,9 @@ pub fn run(child: &ChildRun, twice: bool) -> io::Result<Option<Done>> {
         }
         (_, Some(divergence)) => (divergence.short(), format!("{} --twice", child.command())),
         (Some(line), None) => (line.why.clone(), line.command.clone()),
-        (None, None) => (outcome.last_words.clone(), child.command()),
+        (None, None) => (outcome.last_line.clone(), child.command()),
     };
-    let unwritten = outcome.last_words.strip_prefix("error: ").filter(|_| outcome.line.is_some()).map(str::to_owned);
+    let unwritten = outcome.last_line.strip_prefix("error: ").filter(|_| outcome.line.is_some()).map(str::to_owned);
     let record = Record {
         seed: child.seed,
         verdict: if divergence.is_some() { SweepVerdict::Nondeterministic } else { SweepVerdict::of(&outcome) },
@@ -89,12 +89,12 @@ pub fn run(child: &ChildRun, twice: bool) -> io::Result<Option<Done>> {
 
 /// Runs a seed again. Returns the first difference, if there is one.
 fn compare(child: &ChildRun, line: &Line) -> io::Result<Option<Divergence>> {
-    let other = child.again().telling(0..0).run()?;
+    let other = child.again().recording(0..0).run()?;
     Ok(match &other.line {
         _ if other.dropped || other.hung => None,
         Some(other) if other.trace != line.trace => Some(divergence::find(child, line, other)?),
         Some(_) => None,
         // If only one of two runs ends, they differ.
-        None => Some(Divergence::Ended { last_words: other.last_words }),
+        None => Some(Divergence::Ended { last_line: other.last_line }),
     })
 }

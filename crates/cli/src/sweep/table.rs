@@ -21,13 +21,13 @@ pub fn fault_words() -> impl Iterator<Item = &'static str> {
     scenario::fault_words().filter(|word| scenario::fault_is_here(word) && *word != "heal")
 }
 
-/// The files that grow during a sweep.
-pub struct Growing {
+/// Appends the runs of a sweep to its files as they end.
+pub struct Appender {
     journal: Box<dyn Write>,
     table: Box<dyn Write>,
 }
 
-impl Growing {
+impl Appender {
     /// Writes the files with the runs that the part has already, so that a sweep that is killed leaves none that
     /// shows the verdict of an earlier one.
     pub fn begin(out: &Path, part: &Part) -> io::Result<Self> {

@@ -316,7 +316,7 @@ impl Totals {
 fn conditions(scenario: &OfScenario) -> String {
     match scenario.timers.as_str() {
         "" => format!("hardware {}", scenario.hardware),
-        timers => format!("time-outs {timers}, hardware {}", scenario.hardware),
+        timers => format!("timeouts {timers}, hardware {}", scenario.hardware),
     }
 }
 

@@ -45,25 +45,25 @@ pub fn why(arguments: &WhyArguments, terminal: &mut Terminal) -> io::Result<u8> 
         SendOutcome::Ok(offset) if offset.is_none() => (String::new(), "sent"),
         SendOutcome::Ok(offset) => (format!(" offset {}", grouped(offset.0)), "acknowledged"),
         SendOutcome::Failed(_) | SendOutcome::Unknown(_) => (String::new(), "given up"),
-        SendOutcome::Unresolved => (String::new(), "still without an answer"),
+        SendOutcome::Unresolved => (String::new(), "still without a response"),
     };
     let end = if read.is_some() { "read" } else { end };
     let due = story_time(send.intended_ns);
-    terminal.say(&format!(
+    terminal.print(&format!(
         "record {}{place} of {client}, due at {due}, {end} after {}\n\n",
         send.partition,
         duration(total)
     ))?;
-    terminal.say(&format!("{:>12} {:>8} {:>6}  until", "from", "waited", "share"))?;
+    terminal.print(&format!("{:>12} {:>8} {:>6}  until", "from", "waited", "share"))?;
     let waits = way::waits(&played, &send, read.as_ref(), end_ns);
     for wait in &waits {
-        terminal.say(&lines(&played, wait, total).join("\n"))?;
+        terminal.print(&lines(&played, wait, total).join("\n"))?;
     }
     if let Some(Wait { time, .. }) = waits.iter().max_by_key(|wait| wait.time.end - wait.time.start) {
         let from = exact_time(time.start);
         let until = exact_time(time.end + 999);
         terminal
-            .say(&format!("\nnext   simctl replay {} --from {from} --until {until} --trace net", subject.words()))?;
+            .print(&format!("\nnext   simctl replay {} --from {from} --until {until} --trace net", subject.words()))?;
     }
     Ok(0)
 }

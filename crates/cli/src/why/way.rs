@@ -47,7 +47,7 @@ pub fn waits(played: &Played, send: &Send, read: Option<&Read>, end_ns: u64) -> 
         is_read: read.is_some(),
         leaders: Vec::new(),
         isr: &[],
-        told: Offset::NONE,
+        last_offset: Offset::NONE,
         stored_ns: None,
         is_committed: false,
     };
@@ -71,8 +71,8 @@ pub fn waits(played: &Played, send: &Send, read: Option<&Read>, end_ns: u64) -> 
     let last = match (reader, send.outcome) {
         (Some(load), _) => format!("a consumer of {} returns it", load.name),
         (None, SendOutcome::Ok(_)) if send.acks == 0 => format!("{client} has written it to the connection"),
-        (None, SendOutcome::Ok(_)) => format!("{client} has the answer"),
-        (None, SendOutcome::Unknown(-1)) => format!("{client} gives up without an answer"),
+        (None, SendOutcome::Ok(_)) => format!("{client} has the response"),
+        (None, SendOutcome::Unknown(-1)) => format!("{client} gives up without a response"),
         (None, SendOutcome::Failed(code) | SendOutcome::Unknown(code)) => {
             format!("{client} gives up: {}", ErrorCode::from_code(code))
         }
@@ -97,7 +97,7 @@ struct Way<'a> {
     leaders: Vec<(u64, NodeId)>,
     isr: &'a [NodeId],
     /// The offset of the last metadata record about the partition. A controller that restarts reports the past again.
-    told: Offset,
+    last_offset: Offset,
     /// When the first replica appended it.
     stored_ns: Option<u64>,
     is_committed: bool,
@@ -110,9 +110,9 @@ impl<'a> Way<'a> {
         let offset = self.offset;
         Some(match &event.what {
             Observation::PartitionCommitted { leader, leader_epoch, isr, offset: record, .. }
-                if *record > self.told =>
+                if *record > self.last_offset =>
             {
-                self.told = *record;
+                self.last_offset = *record;
                 let old = std::mem::replace(&mut self.isr, isr);
                 if self.leaders.last().is_some_and(|(_, known)| known == leader) {
                     let matters = old != &isr[..] && !self.is_committed;
@@ -144,7 +144,7 @@ impl<'a> Way<'a> {
                 format!("{host} acknowledges it")
             }
             Observation::Served { from, to, .. } if (*from..*to).contains(&offset) && self.is_read => {
-                format!("{host} answers a consumer's Fetch with it")
+                format!("{host} responds to a consumer's Fetch with it")
             }
             Observation::GroupState { .. } if self.is_committed => describe(&event.what),
             _ => return None,

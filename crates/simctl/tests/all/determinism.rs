@@ -38,27 +38,27 @@ fn twice(plant: &str) -> String {
     let file = scenario(folder.path());
     let out = folder.path().to_str().unwrap();
     let run = simctl(&["run", &file, "--seed", "7", "--twice", "-q", "--plant", plant, "--out", out]);
-    let said = text(&run.stdout);
-    assert_eq!(run.status.code(), Some(5), "{said}{}", text(&run.stderr));
-    said
+    let printed = text(&run.stdout);
+    assert_eq!(run.status.code(), Some(5), "{printed}{}", text(&run.stderr));
+    printed
 }
 
 /// Asserts that the first line names the event, and that the output shows common events and those of both runs.
-fn assert_names_the_event(said: &str) {
-    let first = said.lines().next().unwrap_or_default();
-    assert!(first.starts_with("FAIL   small  seed 7  two runs differ "), "{said}");
-    assert!(first.contains("event "), "{said}");
+fn assert_names_the_event(printed: &str) {
+    let first = printed.lines().next().unwrap_or_default();
+    assert!(first.starts_with("FAIL   small  seed 7  two runs differ "), "{printed}");
+    assert!(first.contains("event "), "{printed}");
     for label in ["  both    ", "  first   ", "  second  "] {
-        assert!(said.lines().any(|line| line.starts_with(label)), "no {label}\n{said}");
+        assert!(printed.lines().any(|line| line.starts_with(label)), "no {label}\n{printed}");
     }
     // The common events have rising numbers.
-    let numbers: Vec<u64> = said
+    let numbers: Vec<u64> = printed
         .lines()
         .skip_while(|line| !line.starts_with("  both"))
         .take_while(|line| !line.starts_with("  first"))
         .filter_map(|line| line[9..].trim_start().split("  ").next()?.replace(' ', "").parse().ok())
         .collect();
-    assert!(!numbers.is_empty() && numbers.is_sorted(), "{numbers:?}\n{said}");
+    assert!(!numbers.is_empty() && numbers.is_sorted(), "{numbers:?}\n{printed}");
 }
 
 #[test]
@@ -90,9 +90,9 @@ fn a_sweep_with_repeated_seeds_finds_nondeterminism() {
     assert_eq!(clean.status.code(), Some(0), "{}", text(&clean.stdout));
     assert!(text(&clean.stdout).contains("0 nondeterministic (2 run twice)"), "{}", text(&clean.stdout));
     let planted = sweep(&["--plant", "stray_entropy"]);
-    let said = text(&planted.stdout);
-    assert_eq!(planted.status.code(), Some(5), "{said}");
-    assert!(said.contains("2 nondeterministic (2 run twice)"), "{said}");
-    assert!(said.contains("two runs differ "), "{said}");
-    assert!(said.contains("--seed 2 --plant stray_entropy --twice\n"), "{said}");
+    let printed = text(&planted.stdout);
+    assert_eq!(planted.status.code(), Some(5), "{printed}");
+    assert!(printed.contains("2 nondeterministic (2 run twice)"), "{printed}");
+    assert!(printed.contains("two runs differ "), "{printed}");
+    assert!(printed.contains("--seed 2 --plant stray_entropy --twice\n"), "{printed}");
 }

@@ -18,8 +18,8 @@ expect = {}
 }
 
 /// The folder of the report that a command has named.
-fn folder(said: &str) -> &str {
-    said.lines().find_map(|line| line.strip_prefix("page   ")?.strip_suffix("/report.html")).expect("a page")
+fn folder(printed: &str) -> &str {
+    printed.lines().find_map(|line| line.strip_prefix("page   ")?.strip_suffix("/report.html")).expect("a page")
 }
 
 fn words(text: &str) -> String {
@@ -46,10 +46,13 @@ fn compare_finds_nothing_in_a_repetition_and_names_a_sync_and_a_longer_service()
         assert!(
             desk.read("results/runs/compare/small.csv").lines().skip(1).all(|row| row.split(',').nth(3) == Some("0"))
         );
-        let said = desk.run(&format!("compare a{side} sync{side} --gate"), 3, "two runs differ at event");
-        assert!(said.lines().any(|line| line.starts_with("  syncs ") && line.contains("WORSE")), "{said}");
-        let said = desk.run(&format!("compare a{side} slow{side} --gate --no-event"), 3, "WORSE");
-        assert!(said.lines().any(|line| line.starts_with("  service-append") && line.contains("+2.0%")), "{said}");
+        let printed = desk.run(&format!("compare a{side} sync{side} --gate"), 3, "two runs differ at event");
+        assert!(printed.lines().any(|line| line.starts_with("  syncs ") && line.contains("WORSE")), "{printed}");
+        let printed = desk.run(&format!("compare a{side} slow{side} --gate --no-event"), 3, "WORSE");
+        assert!(
+            printed.lines().any(|line| line.starts_with("  service-append") && line.contains("+2.0%")),
+            "{printed}"
+        );
     }
     desk.run("compare a slow --gate --no-event --allow 50%", 0, "SAME");
     desk.run("compare a/small/1 slow/small/1 --no-event", 0, "B  [hardware] cpu.scale = \"102%\"");
@@ -68,20 +71,20 @@ fn compare_finds_nothing_in_a_repetition_and_names_a_sync_and_a_longer_service()
 fn whatif_shows_both_sides_of_a_shorter_session() {
     let desk = desk();
     desk.write("server.properties", "node.id=7\r\nmin.insync.replicas=2\r\nssl.key.password=hidden\r\n");
-    let said = desk.run(
+    let printed = desk.run(
         "whatif --config server.properties --set broker.session.timeout.ms=3000 --seeds 1",
         0,
         "BETTER AND WORSE",
     );
     let answer = |head: &str| {
-        words(&said).split(". ").find(|it| it.contains(head)).unwrap_or_else(|| panic!("{said}")).to_owned()
+        words(&printed).split(". ").find(|it| it.contains(head)).unwrap_or_else(|| panic!("{printed}")).to_owned()
     };
     assert!(
         answer("Better, leader killed:").contains("outage") && answer("Worse, long pause:").contains("fencings 0 -> 1"),
-        "{said}"
+        "{printed}"
     );
-    let plan = format!("{}/long-pause-1-after.toml", folder(&said));
-    assert!(said.contains(&plan) && !desk.read(&plan).contains("hidden"));
+    let plan = format!("{}/long-pause-1-after.toml", folder(&printed));
+    assert!(printed.contains(&plan) && !desk.read(&plan).contains("hidden"));
     desk.run(&format!("run {plan} --seed 1 --set expect.reach=[\"fenced\"]"), 0, "PASS");
     desk.run("whatif --set broker.sesion.timeout.ms=3000", 2, "did you mean `broker.session.timeout.ms`?");
     desk.run("whatif --config server.properties --set min.insync.replicas=2", 2, "this changes nothing");
@@ -92,13 +95,14 @@ fn whatif_has_kafkas_conduct_unless_one_is_named() {
     let desk = desk();
     let ask =
         |file: &str| words(&desk.run(&format!("whatif {file} --set broker.session.timeout.ms=3000 --seeds 1"), 0, ""));
-    let slows_the_roll =
-        |said: &str| said.split(". ").any(|it| it.contains("Worse, rolling restart:") && it.contains("roll-time"));
-    let said = ask("small.toml");
-    assert!(said.contains("conduct: that of Apache Kafka") && slows_the_roll(&said), "{said}");
+    let slows_the_roll = |printed: &str| {
+        printed.split(". ").any(|it| it.contains("Worse, rolling restart:") && it.contains("roll-time"))
+    };
+    let printed = ask("small.toml");
+    assert!(printed.contains("conduct: that of Apache Kafka") && slows_the_roll(&printed), "{printed}");
     desk.write("own.toml", &desk.read("small.toml").replace("brokers = 3", "brokers = 3, conduct = \"wavetank\""));
-    let said = ask("own.toml");
-    assert!(said.contains("conduct: Wavetank's own") && !slows_the_roll(&said), "{said}");
+    let printed = ask("own.toml");
+    assert!(printed.contains("conduct: Wavetank's own") && !slows_the_roll(&printed), "{printed}");
 }
 
 #[test]
@@ -106,38 +110,42 @@ fn sweeps_and_their_comparison_say_whose_conduct_they_have() {
     let desk = desk();
     desk.run("sweep small.toml --seeds 1 --out a", 0, "Wavetank's own");
     desk.run("sweep small.toml --seeds 1 --out b --set cluster.conduct=kafka", 0, "that of Apache Kafka");
-    let said = words(&desk.run("compare a b --no-event", 0, ""));
-    assert!(said.contains("conduct: Wavetank's own") && said.contains("conduct: that of Apache Kafka"), "{said}");
+    let printed = words(&desk.run("compare a b --no-event", 0, ""));
+    assert!(
+        printed.contains("conduct: Wavetank's own") && printed.contains("conduct: that of Apache Kafka"),
+        "{printed}"
+    );
 }
 
 #[test]
 fn whatif_shows_what_a_setting_loses() {
-    let said = desk().run("whatif small.toml --set topics.orders.config.\"min.insync.replicas\"=1 --seeds 1", 0, "");
+    let printed = desk().run("whatif small.toml --set topics.orders.config.\"min.insync.replicas\"=1 --seeds 1", 0, "");
     assert!(
-        words(&said).split(". ").any(|it| it.contains("Worse, lone power cut:") && it.contains("lost 0 -> ")),
-        "{said}"
+        words(&printed).split(". ").any(|it| it.contains("Worse, lone power cut:") && it.contains("lost 0 -> ")),
+        "{printed}"
     );
 }
 
 #[test]
 fn survive_tells_hosts_from_racks_and_its_report_repeats() {
     let desk = desk();
-    let said = desk.run("survive small.toml", 0, "BEARS ANY ONE HOST, BUT NOT EVERY RACK");
-    assert!(words(&said).contains("=<b> STOP LOST orders 3 of 3, groups 1 west go on holds"), "{said}");
-    let file = |name: &str| desk.read(&format!("{}/{name}", folder(&said)));
+    let printed = desk.run("survive small.toml", 0, "BEARS ANY ONE HOST, BUT NOT EVERY RACK");
+    assert!(words(&printed).contains("=<b> STOP LOST orders 3 of 3, groups 1 west go on holds"), "{printed}");
+    let file = |name: &str| desk.read(&format!("{}/{name}", folder(&printed)));
     let page = file("report.html");
     assert!(!page.contains("<b>") && file("a-rack.csv").contains("\n'=<b>,STOP"));
     desk.run("survive small.toml --jobs 1", 0, "");
     assert_eq!(page, file("report.html"));
-    let said = desk.run("survive small.toml --set topics.orders.replicas=2", 0, "no broker of topic `orders` may fail");
-    assert!(said.contains("ONE HOST CAN STOP IT") && said.contains("orders 2 of 3"), "{said}");
+    let printed =
+        desk.run("survive small.toml --set topics.orders.replicas=2", 0, "no broker of topic `orders` may fail");
+    assert!(printed.contains("ONE HOST CAN STOP IT") && printed.contains("orders 2 of 3"), "{printed}");
 
-    let said = desk.run(
+    let printed = desk.run(
         "survive small.toml --set offsets.topic.replication.factor=1 --set transaction.state.log.replication.factor=1",
         0,
         "",
     );
-    assert!(words(&said).contains("b1 STOP holds groups, transactions"), "{said}");
+    assert!(words(&printed).contains("b1 STOP holds groups, transactions"), "{printed}");
 }
 
 #[test]
@@ -156,9 +164,12 @@ fn survive_refuses_a_cluster_that_does_not_serve_without_a_failure() {
 fn whatif_counts_what_an_allowed_unclean_election_loses() {
     let desk = desk();
     desk.write("server.properties", "replica.lag.time.max.ms=2000\nbroker.session.timeout.ms=6000\n");
-    let said =
+    let printed =
         desk.run("whatif --config server.properties --set unclean.leader.election.enable=true --seeds 2..3", 0, "");
-    assert!(words(&said).split(". ").any(|it| it.contains("Worse, lone kill:") && it.contains("lost 0 -> ")), "{said}");
+    assert!(
+        words(&printed).split(". ").any(|it| it.contains("Worse, lone kill:") && it.contains("lost 0 -> ")),
+        "{printed}"
+    );
 }
 
 #[test]
@@ -183,19 +194,19 @@ fn a_ramp_ends_where_its_client_falls_behind() {
             .replace(r#"for = "2s""#, &format!(r#"for = "2s", rate = {ramp}"#))
             .replace("measure =", r#"rate = "1k/s", measure ="#),
     );
-    let said = desk.run(&format!("bench small.toml --target sim --repeat 1 {sets}"), 0, "");
-    assert!(words(&said).contains("capacity 9.5k/s"), "one record takes 100 µs\n{said}");
+    let printed = desk.run(&format!("bench small.toml --target sim --repeat 1 {sets}"), 0, "");
+    assert!(words(&printed).contains("capacity 9.5k/s"), "one record takes 100 µs\n{printed}");
 }
 
 #[test]
 fn a_sweep_over_values_marks_the_knee() {
     let desk = desk();
-    let said = desk.run(
+    let printed = desk.run(
         "sweep small.toml --set hardware.cpu.append=2ms/record --set load.writers.rate=100/s,200/s,2k/s",
         0,
         "KNEE AT 200/s",
     );
-    assert!(desk.read(&format!("{}/latency.svg", folder(&said))).contains("knee: 200/s"));
+    assert!(desk.read(&format!("{}/latency.svg", folder(&printed))).contains("knee: 200/s"));
     desk.run("sweep small.toml --seeds 1 --set topics.orders.config.\"cleanup.policy\"=compact,delete", 0, "1 passed");
     desk.run("sweep small.toml --set load.writers.rate=1/s,fast", 2, "`fast` is no rate");
     desk.run("sweep small.toml", 2, "--seeds");
@@ -228,12 +239,12 @@ fn a_calibrated_profile_is_compared_with_real_brokers() {
     let desk = desk();
     desk.run("calibrate --out small.toml", 2, "is no calibrated profile");
     desk.run("calibrate --each 100ms", 0, "cpu.append = ");
-    let said =
+    let printed =
         desk.run("bench small.toml --target both --profile hardware.toml --repeat 1", 0, "hardware hardware.toml");
-    let table = desk.read(&format!("{}/bench.csv", folder(&said)));
+    let table = desk.read(&format!("{}/bench.csv", folder(&printed)));
     let row = table.lines().find(|row| row.starts_with("p50,")).expect("both have acknowledged records");
     assert!(row.split(',').all(|cell| !cell.is_empty()), "{table}");
-    let mut left = ["", folder(&said)].into_iter().flat_map(|folder| std::fs::read_dir(desk.path(folder)).unwrap());
+    let mut left = ["", folder(&printed)].into_iter().flat_map(|folder| std::fs::read_dir(desk.path(folder)).unwrap());
     assert!(left.all(|entry| !entry.unwrap().file_name().to_string_lossy().contains("scratch")));
     desk.run("bench clock-jump --target local", 2, "real brokers take only `kill`");
 }

@@ -21,7 +21,7 @@ fn desk(properties: &str) -> Desk {
 #[test]
 fn a_file_gives_its_cluster_and_says_what_is_assumed() {
     let five = "controller.quorum.voters=1@a:1,2@b:1,3@c:1,4@d:1,5@e:1";
-    for (file, resolved, told) in [
+    for (file, resolved, expected) in [
         (format!("process.roles=controller,broker\n{five}"), "brokers = 5\ncontrollers = 0", ""),
         (format!("process.roles=broker\n{five}"), "brokers = 3\ncontrollers = 5", "3 brokers; `--brokers N`"),
         (
@@ -33,8 +33,8 @@ fn a_file_gives_its_cluster_and_says_what_is_assumed() {
         ("broker.rack=east".to_owned(), r#"config_b1 = { "broker.rack" = "east" }"#, "3 racks: east (b1), "),
         ("num.partitions=6\ndefault.replication.factor=2".to_owned(), "partitions = 6\nreplicas = 2", ""),
     ] {
-        let said = desk(&file).run("explain bare.toml --config server.properties", 0, told);
-        assert!(said.contains(resolved), "{file}\n{said}");
+        let printed = desk(&file).run("explain bare.toml --config server.properties", 0, expected);
+        assert!(printed.contains(resolved), "{file}\n{printed}");
     }
     desk(five).run("check bare.toml --config server.properties --brokers 3", 0, "the file has 5 voters");
 }

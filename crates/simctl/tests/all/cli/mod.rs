@@ -84,10 +84,10 @@ fn another_trace_than_expected_ends_with_5() {
 fn several_seeds_are_several_processes_and_one_summary() {
     let out = tempfile::tempdir().unwrap();
     let run = simctl(&["run", "scenarios/echo.toml", "--seed", "1..4", "--out", out.path().to_str().unwrap()]);
-    let said = text(&run.stdout);
-    assert_eq!(run.status.code(), Some(0), "{said}{}", text(&run.stderr));
-    assert!(said.starts_with("3 runs: 3 passed, 0 failed"), "{said}");
-    assert!(said.ends_with("again  simctl run scenarios/echo.toml --seed 1..4\n"), "{said}");
+    let printed = text(&run.stdout);
+    assert_eq!(run.status.code(), Some(0), "{printed}{}", text(&run.stderr));
+    assert!(printed.starts_with("3 runs: 3 passed, 0 failed"), "{printed}");
+    assert!(printed.ends_with("again  simctl run scenarios/echo.toml --seed 1..4\n"), "{printed}");
 }
 
 #[test]
@@ -107,17 +107,17 @@ fn a_sweep_sums_up_its_runs() {
         "--out",
         folder,
     ]);
-    let said = text(&run.stdout);
-    assert_eq!(run.status.code(), Some(0), "{said}{}", text(&run.stderr));
+    let printed = text(&run.stdout);
+    assert_eq!(run.status.code(), Some(0), "{printed}{}", text(&run.stderr));
     assert!(
-        said.starts_with("sweep echo  seeds 1..5  2 at a time  50% of the seeds twice\n4 runs: 4 passed"),
-        "{said}"
+        printed.starts_with("sweep echo  seeds 1..5  2 at a time  50% of the seeds twice\n4 runs: 4 passed"),
+        "{printed}"
     );
     for words in ["(2 run twice)", "kill 4", "never began: ", "seeds per core-minute", "\nPASS\n"] {
-        assert!(said.contains(words), "no `{words}` in\n{said}");
+        assert!(printed.contains(words), "no `{words}` in\n{printed}");
     }
-    assert!(said.ends_with("again  simctl sweep scenarios/echo.toml --seeds 1..5 --double-run 50%\n"), "{said}");
-    assert!(said.lines().all(|line| line.chars().count() <= 100 || line.starts_with("table")), "{said}");
+    assert!(printed.ends_with("again  simctl sweep scenarios/echo.toml --seeds 1..5 --double-run 50%\n"), "{printed}");
+    assert!(printed.lines().all(|line| line.chars().count() <= 100 || line.starts_with("table")), "{printed}");
     let read = |name: &str| std::fs::read_to_string(out.path().join("echo").join(name)).unwrap();
     let table = read("sweep.csv");
     let seeds: Vec<&str> = table.lines().skip(1).map(|row| row.split(',').next().unwrap()).collect();
@@ -147,21 +147,21 @@ fn a_failed_seed_has_a_command_and_a_report() {
         "--set",
         "expect.slo=[\"echo.p99 in steady <= 1us\"]",
     ]);
-    let said = text(&run.stdout);
-    assert_eq!(run.status.code(), Some(3), "{said}{}", text(&run.stderr));
-    assert!(said.contains("\n    repro  simctl run scenarios/echo.toml --seed 1 --set "), "{said}");
+    let printed = text(&run.stdout);
+    assert_eq!(run.status.code(), Some(3), "{printed}{}", text(&run.stderr));
+    assert!(printed.contains("\n    repro  simctl run scenarios/echo.toml --seed 1 --set "), "{printed}");
     // Runs that were active when the first one failed are finished.
-    assert!(said.contains("that did not pass (--max-fail); "), "{said}");
-    assert!(!said.contains("8 of 8 done"), "{said}");
-    assert!(out.path().join("echo/1/summary.txt").exists(), "{said}");
+    assert!(printed.contains("that did not pass (--max-fail); "), "{printed}");
+    assert!(!printed.contains("8 of 8 done"), "{printed}");
+    assert!(out.path().join("echo/1/summary.txt").exists(), "{printed}");
     let other = tempfile::tempdir().unwrap();
     let mut sweep = vec!["sweep", "scenarios/echo.toml", "--seeds", "1..2", "--double-run", "100%"];
     sweep.extend(["--set", "expect.slo=[\"echo.p99 in steady <= 1us\"]", "--out", other.path().to_str().unwrap()]);
     let twice = simctl(&sweep);
-    let said = text(&twice.stdout);
-    assert_eq!(twice.status.code(), Some(3), "{said}{}", text(&twice.stderr));
-    assert!(said.contains("0 nondeterministic (1 run twice)"), "{said}");
-    assert!(other.path().join("echo/1/summary.txt").exists(), "one that ran twice has its report too: {said}");
+    let printed = text(&twice.stdout);
+    assert_eq!(twice.status.code(), Some(3), "{printed}{}", text(&twice.stderr));
+    assert!(printed.contains("0 nondeterministic (1 run twice)"), "{printed}");
+    assert!(other.path().join("echo/1/summary.txt").exists(), "one that ran twice has its report too: {printed}");
 }
 
 /// Three brokers, two producers with records of 1 KiB, and links with a third of the bandwidth that these need.
@@ -200,10 +200,10 @@ fn overload_is_not_reported_as_a_bug() {
     std::fs::write(&file, TOO_MUCH).unwrap();
     let run = simctl(&["run", file.to_str().unwrap(), "--seed", "1", "--out", folder.path().to_str().unwrap()]);
     // Line breaks do not matter here.
-    let said = text(&run.stdout).split_whitespace().collect::<Vec<_>>().join(" ");
-    assert_eq!(run.status.code(), Some(4), "{said}");
-    assert!(said.contains("INCONCLUSIVE overloaded: 1.0k/s offered, "), "{said}");
-    assert!(said.contains("of 3 Mbit/s was busy") && !said.contains("— bug"), "{said}");
+    let printed = text(&run.stdout).split_whitespace().collect::<Vec<_>>().join(" ");
+    assert_eq!(run.status.code(), Some(4), "{printed}");
+    assert!(printed.contains("INCONCLUSIVE overloaded: 1.0k/s offered, "), "{printed}");
+    assert!(printed.contains("of 3 Mbit/s was busy") && !printed.contains("— bug"), "{printed}");
 }
 
 #[test]
@@ -211,8 +211,8 @@ fn a_number_of_seeds_says_how_many() {
     let out = tempfile::tempdir().unwrap();
     let folder = out.path().to_str().unwrap();
     let run = simctl(&["sweep", "scenarios/echo.toml", "--seeds", "3", "--out", folder]);
-    let said = text(&run.stdout);
-    assert!(said.contains("seeds 1..4") && said.contains("\n3 runs: 3 passed"), "{said}{}", text(&run.stderr));
+    let printed = text(&run.stdout);
+    assert!(printed.contains("seeds 1..4") && printed.contains("\n3 runs: 3 passed"), "{printed}{}", text(&run.stderr));
     let nonsense = simctl(&["sweep", "scenarios/echo.toml", "--seeds", "many", "--out", folder]);
     assert_eq!(nonsense.status.code(), Some(2));
     assert!(text(&nonsense.stderr).contains("a single number is the number of seeds"), "{}", text(&nonsense.stderr));
@@ -225,8 +225,8 @@ fn runs_with_other_options_have_other_folders() {
     let folder = out.path().to_str().unwrap();
     let run = |more: &[&str]| {
         let run = simctl(&[&["run", "scenarios/echo.toml", "--seed", "7", "--out", folder], more].concat());
-        let said = text(&run.stdout);
-        let report = said.lines().find_map(|line| line.strip_prefix("report ")).expect("it says where").to_owned();
+        let printed = text(&run.stdout);
+        let report = printed.lines().find_map(|line| line.strip_prefix("report ")).expect("it says where").to_owned();
         std::fs::read_to_string(report).unwrap()
     };
     let small = ["--set", "load.east.record=64B"];
@@ -266,12 +266,15 @@ fn a_hanging_run_is_killed_and_reported() {
     let out = tempfile::tempdir().unwrap();
     let folder = out.path().to_str().unwrap();
     let run = simctl(&["sweep", "scenarios/echo.toml", "--seeds", "1..2", "--timeout", "1ns", "--out", folder]);
-    let said = text(&run.stdout);
+    let printed = text(&run.stdout);
     // A run may end before its time is checked, and then it did not hang. So the result does not depend on the
     // machine's speed.
-    assert!(matches!(run.status.code(), Some(0 | 70)), "{said}{}", text(&run.stderr));
+    assert!(matches!(run.status.code(), Some(0 | 70)), "{printed}{}", text(&run.stderr));
     if run.status.code() == Some(70) {
-        assert!(said.contains("HUNG") && said.contains("killed") && said.contains("repro  simctl run"), "{said}");
+        assert!(
+            printed.contains("HUNG") && printed.contains("killed") && printed.contains("repro  simctl run"),
+            "{printed}"
+        );
     }
 }
 
@@ -280,9 +283,9 @@ fn twice_confirms_equal_runs() {
     let out = tempfile::tempdir().unwrap();
     let folder = out.path().to_str().unwrap();
     let run = simctl(&["run", "scenarios/echo.toml", "--seed", "7", "--twice", "-q", "--out", folder]);
-    let said = text(&run.stdout);
-    assert_eq!(run.status.code(), Some(0), "{said}{}", text(&run.stderr));
-    assert!(said.contains("twice  the second run, in another process, has the same trace"), "{said}");
+    let printed = text(&run.stdout);
+    assert_eq!(run.status.code(), Some(0), "{printed}{}", text(&run.stderr));
+    assert!(printed.contains("twice  the second run, in another process, has the same trace"), "{printed}");
 }
 
 #[test]
@@ -297,10 +300,10 @@ fn invalid_scenarios_and_arguments_exit_with_2() {
     let words = ["there is no such file", "this is a folder", "this is no text", "did you mean `about`?"];
     for (file, words) in files.iter().zip(words) {
         let run = simctl(&["run", file]);
-        let said = text(&run.stderr);
-        assert_eq!(run.status.code(), Some(2), "{said}");
-        assert!(said.contains(words), "{said}");
-        assert!(said.contains("nothing was run"), "{said}");
+        let printed = text(&run.stderr);
+        assert_eq!(run.status.code(), Some(2), "{printed}");
+        assert!(printed.contains(words), "{printed}");
+        assert!(printed.contains("nothing was run"), "{printed}");
     }
     for arguments in [&["run"][..], &["run", "x", "--seed", "y"], &["run", "x", "--plant", "y"], &["walk"]] {
         assert_eq!(simctl(arguments).status.code(), Some(2), "{arguments:?}");
@@ -310,20 +313,20 @@ fn invalid_scenarios_and_arguments_exit_with_2() {
 #[test]
 fn every_scenario_in_the_repository_is_good() {
     let list = simctl(&["list"]);
-    let said = text(&list.stdout);
+    let printed = text(&list.stdout);
     assert!(list.stderr.is_empty(), "{}", text(&list.stderr));
-    for line in said.lines().filter(|line| line.starts_with("scenarios/")) {
+    for line in printed.lines().filter(|line| line.starts_with("scenarios/")) {
         let file = line.split_whitespace().next().unwrap();
         let check = simctl(&["check", file]);
         assert_eq!(check.status.code(), Some(0), "{}", text(&check.stderr));
         // The canary needs a topic of which no broker may fail.
-        let said = text(&check.stderr);
+        let printed = text(&check.stderr);
         let is_as_meant = if file.ends_with("/canary.toml") {
-            said.matches("warning[").count() == 1 && said.contains("S109")
+            printed.matches("warning[").count() == 1 && printed.contains("S109")
         } else {
-            said.is_empty()
+            printed.is_empty()
         };
-        assert!(is_as_meant, "{file}:\n{said}");
+        assert!(is_as_meant, "{file}:\n{printed}");
     }
 }
 
@@ -385,9 +388,9 @@ fn help_teaches_by_examples() {
         "",
     ] {
         let arguments: Vec<&str> = command.split_whitespace().chain(["--help"]).collect();
-        let said = text(&simctl(&arguments).stdout);
-        assert!(said.contains("Examples:\n  simctl "), "{said}");
-        for line in said.lines() {
+        let printed = text(&simctl(&arguments).stdout);
+        assert!(printed.contains("Examples:\n  simctl "), "{printed}");
+        for line in printed.lines() {
             assert!(line.chars().count() <= 100, "{} columns: {line}", line.chars().count());
         }
     }
@@ -436,9 +439,10 @@ fn scenarios_are_in_the_program_and_files_win() {
     assert!(list.contains("\nregressions/twin-before-image"), "{list}");
     for name in ["echo", "echo.toml", "scenarios/echo.toml"] {
         let run = elsewhere(folder.path(), &["run", name, "--seed", "7"]);
-        let said = text(&run.stdout);
-        assert_eq!(run.status.code(), Some(0), "{said}{}", text(&run.stderr));
-        let again = said.lines().last().unwrap().strip_prefix("again  simctl ").expect("the command that repeats it");
+        let printed = text(&run.stdout);
+        assert_eq!(run.status.code(), Some(0), "{printed}{}", text(&run.stderr));
+        let again =
+            printed.lines().last().unwrap().strip_prefix("again  simctl ").expect("the command that repeats it");
         let again: Vec<&str> = again.split(' ').collect();
         assert_eq!(elsewhere(folder.path(), &again).status.code(), Some(0), "{again:?}");
     }

@@ -29,7 +29,7 @@ fn desk(properties: &str) -> Desk {
 }
 
 /// All that a command prints, which must end with this code.
-fn said(desk: &Desk, command: &str, code: i32) -> String {
+fn printed(desk: &Desk, command: &str, code: i32) -> String {
     let output = elsewhere(&desk.path(""), &command.split(' ').collect::<Vec<_>>());
     let all = text(&output.stdout) + &text(&output.stderr);
     assert_eq!(output.status.code(), Some(code), "{all}");
@@ -51,10 +51,10 @@ fn no_output_and_no_report_has_a_secret() {
     let sets = r#"--set cluster.config."ssl.keystore.password"=tulip --set cluster.config={"ssl.key.password"="tulip"} --set topics.password-resets.partitions=2"#;
     let mut all = String::new();
     for command in ["run light.toml --seed 1", "sweep light.toml --seeds 1 --keep", "explain light.toml"] {
-        all += &said(&desk, &format!("{command} {sets}"), 0);
+        all += &printed(&desk, &format!("{command} {sets}"), 0);
     }
-    all += &said(&desk, "check light.toml --set ssl.key.password:tulip", 2);
-    all += &said(&desk, "check light.toml --set cluster.config.ssl.key.password=tulip", 0);
+    all += &printed(&desk, "check light.toml --set ssl.key.password:tulip", 2);
+    all += &printed(&desk, "check light.toml --set cluster.config.ssl.key.password=tulip", 0);
     let files = contents(&desk.path("results"));
     assert!(all.contains("[hidden]") && all.contains("partitions = 2") && files.contains("[hidden]"), "{all}");
     assert_eq!((all + &files).lines().find(|line| line.contains("tulip")), None);
@@ -68,7 +68,7 @@ fn a_placeholder_needs_a_value_only_if_the_run_does() {
     for (placeholder, cause) in [("absent:a", "file `absent` cannot be read"), ("values:word", "cannot be `[hidden]`")]
     {
         desk.write("server.properties", &format!("{PROVIDER}num.partitions=${{file:{placeholder}}}\n"));
-        let refused = said(&desk, "check light.toml", 2);
+        let refused = printed(&desk, "check light.toml", 2);
         assert!(refused.contains(cause) && !refused.contains("tulip"), "{refused}");
     }
     desk.write("server.properties", "num.partitions=${env:N}\n");

@@ -8,9 +8,9 @@ fn a_failed_run_has_a_story_a_page_and_a_token() {
     let scenario = desk.run("list --show canary", 0, "").replace("The last in-sync", "</script><b>");
     desk.write("own.toml", &scenario.replace("\"200ms\"", "\"200ms\", label = \"</noscript><b>\""));
     desk.run(&format!("run own.toml --seed 1 --plant {PLANT} --out ."), 1, "next   simctl shrink");
-    let told = desk.run("explain latest", 0, "an acknowledged record is gone");
+    let printed = desk.run("explain latest", 0, "an acknowledged record is gone");
     for words in ["ack orders/0", "power_off b", "<- first wrong step"] {
-        assert!(told.contains(words), "no `{words}` in\n{told}");
+        assert!(printed.contains(words), "no `{words}` in\n{printed}");
     }
     assert!((5..=8).contains(&desk.json("latest/failure.json")["failure"]["story"].as_array().unwrap().len()));
 
@@ -39,10 +39,10 @@ fn a_failed_run_has_a_story_a_page_and_a_token() {
 #[test]
 fn the_longest_wait_of_a_record_is_the_slow_disk() {
     let slow = "timeline.faults=[{at='1s',slow_disk='follower(orders/0)',write='80ms',for='1s'}]";
-    let told =
+    let printed =
         Desk::new().run(&format!("why canary --seed 1 --slowest produce --set {slow}"), 0, "meanwhile: slow_disk");
     let share = |line: &&str| line.split_once(" %")?.0.rsplit(' ').next()?.parse::<u32>().ok();
-    assert!(told.lines().max_by_key(share).unwrap().ends_with("has a copy"), "{told}");
+    assert!(printed.lines().max_by_key(share).unwrap().ends_with("has a copy"), "{printed}");
 }
 
 #[test]
@@ -66,16 +66,16 @@ fn a_story_names_the_failed_sync_and_the_lost_answer() {
                     { at = "3.5s","#;
     desk.write("own.toml", &desk.run("list --show canary", 0, "").replace("{ at = \"3.5s\",", faults));
     let set = "cluster.config.'replica.high.watermark.checkpoint.interval.ms'=3000";
-    let told = desk.run(&format!("run own.toml --seed 1 --plant {PLANT} --set {set}"), 1, "-> writers-1 is lost");
-    assert!(told.contains("a sync of "), "{told}");
+    let printed = desk.run(&format!("run own.toml --seed 1 --plant {PLANT} --set {set}"), 1, "-> writers-1 is lost");
+    assert!(printed.contains("a sync of "), "{printed}");
 }
 
 #[test]
 fn a_panic_comes_before_the_promises_that_broke_after_it() {
     let group = "--set load.members={consume='orders',group='g'} --set timeline.faults=[]";
-    let told =
+    let printed =
         Desk::new().run(&format!("run canary --seed 1 --plant assignment_not_written {group}"), 1, "  later    ");
-    assert!(told.lines().find(|line| line.starts_with("FAIL")).unwrap().ends_with("panicked"), "{told}");
+    assert!(printed.lines().find(|line| line.starts_with("FAIL")).unwrap().ends_with("panicked"), "{printed}");
 }
 
 #[test]
