@@ -14,7 +14,7 @@ use crate::exit::USAGE;
 use crate::played::USUAL;
 use crate::subject::{Subject, is_run};
 use crate::terminal::Terminal;
-use crate::{folder, replay, report};
+use crate::{columns, folder, replay, report};
 
 /// Runs the command.
 pub fn explain(arguments: &ExplainArguments, terminal: &mut Terminal) -> io::Result<u8> {
@@ -119,9 +119,9 @@ fn head(scenario: &Scenario, plan: &Plan, seed: u64, arguments: &ExplainArgument
     }
     if !plan.drawn.is_empty() {
         text.push_str("#\n");
-        let width = plan.drawn.iter().map(|(place, _)| place.len()).max().unwrap_or(0);
+        let width = columns::widest(plan.drawn.iter().map(|(place, _)| place.as_str()));
         for (place, value) in &plan.drawn {
-            text.push_str(&format!("#   {place:<width$} = {value}\n"));
+            text.push_str(&format!("#   {} = {value}\n", columns::pad(place, width)));
         }
     }
     if scenario.chaos.is_some() {

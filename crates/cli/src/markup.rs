@@ -1,20 +1,14 @@
 //! Keeps text from being read as XML, SVG or HTML.
 
-/// Escapes text for use between tags or quotes. Characters that XML does not allow become question marks.
+/// Replaces each character that XML does not allow by a question mark.
+pub fn legal(text: &str) -> String {
+    let is_illegal =
+        |c: char| c.is_ascii_control() && !matches!(c, '\n' | '\t') || matches!(c, '\u{fffe}' | '\u{ffff}');
+    text.replace(is_illegal, "?")
+}
+
+/// Escapes text for use between tags or quotes.
 pub fn escape(text: &str) -> String {
-    let mut out = String::with_capacity(text.len());
-    for c in text.chars() {
-        match c {
-            '&' => out.push_str("&amp;"),
-            '<' => out.push_str("&lt;"),
-            '>' => out.push_str("&gt;"),
-            '"' => out.push_str("&quot;"),
-            '\n' => out.push_str("&#10;"),
-            '\t' => out.push_str("&#9;"),
-            '\u{fffe}' | '\u{ffff}' => out.push('?'),
-            c if c.is_ascii_control() => out.push('?'),
-            c => out.push(c),
-        }
-    }
-    out
+    let entities = [('&', "&amp;"), ('<', "&lt;"), ('>', "&gt;"), ('"', "&quot;"), ('\n', "&#10;"), ('\t', "&#9;")];
+    entities.into_iter().fold(legal(text), |text, (c, entity)| text.replace(c, entity))
 }

@@ -1,31 +1,17 @@
 //! What a number of finds in a number of independent seeds says about the share of seeds that find a bug.
 
-/// The probability of at most `finds` finds in `seeds` seeds, if each finds with probability `rate`.
-fn at_most(finds: usize, seeds: usize, rate: f64) -> f64 {
-    let mut ln_term = seeds as f64 * (-rate).ln_1p();
-    let mut sum = 0.0;
-    for k in 0..=finds {
-        sum += ln_term.exp();
-        ln_term += ((seeds - k) as f64 / (k + 1) as f64 * rate / (1.0 - rate)).ln();
-    }
-    sum
-}
-
-/// The rate at which at most `finds` finds have this probability.
-fn rate_at(finds: usize, seeds: usize, probability: f64) -> f64 {
-    let mut low = 0.0;
-    let mut high = 1.0;
-    for _ in 0..45 {
-        let middle = f64::midpoint(low, high);
-        if at_most(finds, seeds, middle) > probability { low = middle } else { high = middle }
-    }
-    high
-}
+use statrs::distribution::{Beta, ContinuousCDF};
 
 /// The Clopper-Pearson interval of the rate, with a confidence of 95 %.
 pub fn interval(finds: usize, seeds: usize) -> (f64, f64) {
-    let low = if finds == 0 { 0.0 } else { rate_at(finds - 1, seeds, 0.975) };
-    (low, if finds == seeds { 1.0 } else { rate_at(finds, seeds, 0.025) })
+    let misses = seeds - finds;
+    let low = if finds == 0 { 0.0 } else { beta_quantile(finds, misses + 1, 0.025) };
+    let high = if misses == 0 { 1.0 } else { beta_quantile(finds + 1, misses, 0.975) };
+    (low, high)
+}
+
+fn beta_quantile(a: usize, b: usize, probability: f64) -> f64 {
+    Beta::new(a as f64, b as f64).expect("both shapes are positive").inverse_cdf(probability)
 }
 
 /// The number of seeds that find a bug of this rate with this probability; `None` if the rate is 0.
@@ -35,6 +21,8 @@ pub fn seeds_to_find(rate: f64, probability: f64) -> Option<u64> {
 
 #[cfg(test)]
 mod tests {
+    use statrs::distribution::{Binomial, Discrete};
+
     use super::*;
 
     #[test]
@@ -43,6 +31,28 @@ mod tests {
             let got = interval(finds, seeds);
             assert!((got.0 - low).abs() < 1e-4 && (got.1 - high).abs() < 1e-4, "{finds} of {seeds}: {got:?}");
         }
+    }
+
+    /// The probability of at most `finds` finds, as the sum of the binomial distribution's terms.
+    fn at_most(finds: usize, seeds: usize, rate: f64) -> f64 {
+        let binomial = Binomial::new(rate, seeds as u64).unwrap();
+        (0..=finds as u64).map(|count| binomial.ln_pmf(count).exp()).sum()
+    }
+
+    #[test]
+    fn each_bound_leaves_a_tail_of_two_and_a_half_percent() {
+        for seeds in [2, 3, 20, 300, 2_000, 100_000, 10_000_000] {
+            for finds in [1, 2, 10, 150, 1_999, 50_000].into_iter().filter(|finds| *finds < seeds) {
+                let (low, high) = interval(finds, seeds);
+                let tails = [1.0 - at_most(finds - 1, seeds, low), at_most(finds, seeds, high)];
+                assert!(tails.iter().all(|tail| (tail - 0.025).abs() < 1e-5), "{finds} of {seeds}: {tails:?}");
+            }
+        }
+    }
+
+    #[test]
+    fn without_seeds_any_rate_is_possible() {
+        assert_eq!(interval(0, 0), (0.0, 1.0));
     }
 
     #[test]

@@ -1,16 +1,20 @@
 //! Figures over a list of values as SVG, for a file or within a page of either colour scheme.
 
 use harness::measure::{RampRow, StepRow};
+use plotters::coord::ranged1d::{AsRangedCoord, ValueFormatter};
+use plotters::element::DashedPathElement;
+use plotters::prelude::*;
+use plotters::style::text_anchor::HPos;
+use unicode_width::UnicodeWidthStr;
 
 use crate::figures::Unit;
-use crate::markup::escape;
+use crate::svg::{self, Area, DrawResult, FONT, GRID};
 
-const COLOURS: [&str; 3] = ["#2f86d6", "#d9730d", "#9a63dd"];
-const LEFT: f64 = 64.0;
-const RIGHT: f64 = 560.0;
-const BAR: f64 = 22.0;
-const TOP: f64 = 52.0;
-const BOTTOM: f64 = 270.0;
+const SIZE: (u32, u32) = (580, 316);
+const COLOURS: [RGBColor; 3] = [RGBColor(47, 134, 214), RGBColor(217, 115, 13), RGBColor(154, 99, 221)];
+const MARK: RGBColor = RGBColor(224, 72, 79);
+/// The width of a bar, in pixels.
+const BAR: i32 = 22;
 /// So many letters fit below the axis.
 const LETTERS: usize = 64;
 
@@ -28,88 +32,97 @@ pub struct Axis<'a> {
 impl Axis<'_> {
     /// A line for each series. Times have a logarithmic axis.
     pub fn plot(&self, title: &str, unit: Unit, series: &[Series<'_>]) -> String {
-        self.draw(title, unit, series, false)
+        Plot { axis: self, unit, series, has_bars: false }.render(title)
     }
 
     /// A bar for each series at each value, for values that have no order.
     pub fn bars(&self, title: &str, unit: Unit, series: &[Series<'_>]) -> String {
-        self.draw(title, unit, series, true)
-    }
-
-    fn draw(&self, title: &str, unit: Unit, series: &[Series<'_>], has_bars: bool) -> String {
-        let is_logarithmic = unit == Unit::Micros && !has_bars;
-        let ticks = ticks(is_logarithmic, series.iter().flat_map(|(_, values)| values).flatten().copied().collect());
-        let scale = |value: f64| if is_logarithmic { value.max(1.0).ln() } else { value };
-        let low = scale(ticks[0]);
-        let high = scale(ticks[ticks.len() - 1]);
-        let y = |value: f64| BOTTOM - (BOTTOM - TOP) * (scale(value) - low) / (high - low);
-        let x = |index: usize| LEFT + (RIGHT - LEFT) * (index as f64 + 0.5) / self.values.len() as f64;
-        let text = |x: f64, y: f64, anchor: &str, text: &str| {
-            format!(r#"<text x="{x:.1}" y="{y:.1}" text-anchor="{anchor}">{}</text>"#, escape(text))
-        };
-
-        let mut parts = vec![
-            r#"<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 580 316" role="img" font-family="sans-serif" font-size="11">"#.to_owned(),
-            format!(r#"<text x="8" y="18" font-size="14" font-weight="600">{}</text>"#, escape(title)),
-            text(LEFT.midpoint(RIGHT), BOTTOM + 38.0, "middle", self.name),
-        ];
-        for tick in &ticks {
-            parts.push(format!(r#"<path d="M{LEFT} {:.1}H{RIGHT}" stroke="gray" opacity="0.3"/>"#, y(*tick)));
-            parts.push(text(LEFT - 6.0, y(*tick) + 4.0, "end", &unit.show(*tick)));
-        }
-        let every = self.values.iter().map(|value| value.chars().count() + 1).sum::<usize>().div_ceil(LETTERS);
-        let every = if has_bars { 1 } else { every.max(1) };
-        parts.extend(self.values.iter().enumerate().step_by(every).map(|(index, value)| {
-            text(x(index), BOTTOM + if has_bars && index % 2 == 1 { 32.0 } else { 18.0 }, "middle", value)
-        }));
-        if let Some((index, word)) = self.mark {
-            parts.push(format!(
-                r##"<path d="M{:.1} {}V{BOTTOM}" stroke="#e0484f" stroke-dasharray="4"/>"##,
-                x(index),
-                TOP - 6.0
-            ));
-            parts.push(text(x(index), TOP - 10.0, "middle", &format!("{word}: {}", self.values[index])));
-        }
-        for (((name, values), colour), number) in series.iter().zip(COLOURS).zip([0.0, 1.0, 2.0]) {
-            let legend = 330.0 + 80.0 * number;
-            parts.push(format!(
-                r#"<circle cx="{legend}" cy="14" r="4" fill="{colour}"/>{}"#,
-                text(legend + 8.0, 18.0, "start", name)
-            ));
-            let mut points = String::new();
-            for (index, value) in values.iter().enumerate().filter_map(|(index, value)| Some((index, (*value)?))) {
-                let x = x(index);
-                let y = y(value);
-                let tip = escape(&format!("{}: {name} {}", self.values[index], unit.show(value)));
-                if has_bars {
-                    let x = x + BAR * (number - series.len() as f64 / 2.0);
-                    let height = BOTTOM - y;
-                    parts.push(format!(r#"<path d="M{x:.1} {y:.1}h{BAR}v{height:.1}h-{BAR}z" fill="{colour}"><title>{tip}</title></path>"#));
-                    continue;
-                }
-                points.push_str(&format!("{x:.1},{y:.1} "));
-                parts.push(format!(
-                    r#"<circle cx="{x:.1}" cy="{y:.1}" r="3" fill="{colour}"><title>{tip}</title></circle>"#
-                ));
-            }
-            parts.push(format!(r#"<polyline points="{points}" fill="none" stroke="{colour}" stroke-width="1.5"/>"#));
-        }
-        parts.join("\n") + "\n</svg>\n"
+        Plot { axis: self, unit, series, has_bars: true }.render(title)
     }
 }
 
-/// At least two round numbers that enclose all values.
-fn ticks(is_logarithmic: bool, values: Vec<f64>) -> Vec<f64> {
-    let most = values.iter().copied().fold(1.0, f64::max);
-    let least = values.into_iter().fold(most, f64::min).max(1.0);
-    let factors: &[f64] = if is_logarithmic && most > 100.0 * least { &[1.0] } else { &[1.0, 2.0, 5.0] };
-    let round: Vec<f64> = (0..24).flat_map(|power| factors.iter().map(move |it| it * 10_f64.powi(power))).collect();
-    let above = |value: f64| round.partition_point(|it| *it <= value).min(round.len() - 1);
-    if is_logarithmic {
-        return round[above(least) - 1..=above(most)].to_vec();
+struct Plot<'a> {
+    axis: &'a Axis<'a>,
+    unit: Unit,
+    series: &'a [Series<'a>],
+    has_bars: bool,
+}
+
+impl Plot<'_> {
+    fn render(&self, title: &str) -> String {
+        let figures = || self.series.iter().flat_map(|(_, figures)| figures).flatten().copied();
+        let most = figures().fold(1.0, f64::max);
+        let least = figures().fold(most, f64::min).max(1.0);
+        svg::render(SIZE, title, &|area| {
+            if self.unit == Unit::Micros && !self.has_bars {
+                let low = 10_f64.powf(least.log10().floor());
+                let high = 10_f64.powf(most.log10().floor() + 1.0);
+                self.draw(area, (low..high).log_scale(), low)
+            } else {
+                self.draw(area, 0.0..most * 1.05, 0.0)
+            }
+        })
     }
-    let step = round[above(most / 6.0)];
-    (0..=(most / step).ceil() as u32).map(|index| f64::from(index) * step).collect()
+
+    /// `low` is the lower end of `range`. A value's place on the other axis is its index.
+    fn draw<Y>(&self, area: &Area<'_>, range: Y, low: f64) -> DrawResult
+    where
+        Y: AsRangedCoord<Value = f64, CoordDescType: ValueFormatter<f64>>,
+    {
+        let places = -0.5..self.axis.values.len().max(1) as f64 - 0.5;
+        let mut chart = ChartBuilder::on(area)
+            .margin_top(52)
+            .margin_right(20)
+            .margin_bottom(46)
+            .y_label_area_size(64)
+            .build_cartesian_2d(places, range)?;
+        chart
+            .configure_mesh()
+            .disable_x_mesh()
+            .y_labels(10)
+            .y_label_formatter(&|figure| self.unit.show(*figure))
+            .label_style(FONT)
+            .axis_style(TRANSPARENT)
+            .bold_line_style(GRID)
+            .light_line_style(TRANSPARENT)
+            .draw()?;
+        let pixel = |index: usize, figure: f64| chart.backend_coord(&(index as f64, figure.max(low)));
+        self.label_values(area, &|index| pixel(index, low))?;
+        for (((_, figures), colour), number) in self.series.iter().zip(COLOURS).zip(0..) {
+            let known = figures.iter().enumerate().filter_map(|(index, figure)| Some(pixel(index, (*figure)?)));
+            let points: Vec<(i32, i32)> = known.collect();
+            if self.has_bars {
+                let shift = BAR * number - BAR * self.series.len() as i32 / 2;
+                let (_, bottom) = pixel(0, low);
+                for (x, y) in points {
+                    area.draw(&Rectangle::new([(x + shift, y), (x + shift + BAR, bottom)], colour.filled()))?;
+                }
+            } else {
+                points.iter().try_for_each(|point| area.draw(&Circle::new(*point, 3, colour.filled())))?;
+                area.draw(&PathElement::new(points, colour.stroke_width(2)))?;
+            }
+        }
+        svg::legend(area, self.series.iter().map(|(name, _)| *name).zip(COLOURS), (330, 14))
+    }
+
+    /// Writes the values, their name and the mark. `foot` gives the pixel of a value on the axis.
+    fn label_values(&self, area: &Area<'_>, foot: &dyn Fn(usize) -> (i32, i32)) -> DrawResult {
+        let Axis { name, values, mark } = self.axis;
+        let letters: usize = values.iter().map(|value| value.width() + 1).sum();
+        let every = if self.has_bars { 1 } else { letters.div_ceil(LETTERS).max(1) };
+        for (index, value) in values.iter().enumerate().step_by(every) {
+            let (x, y) = foot(index);
+            // Each bar needs its name, so these take two rows.
+            let below = if self.has_bars && index % 2 == 1 { 28 } else { 14 };
+            svg::label(area, value, (x, y + below), HPos::Center)?;
+        }
+        if let Some((index, word)) = *mark {
+            let (x, y) = foot(index);
+            area.draw(&DashedPathElement::new([(x, 46), (x, y)], 4, 4, MARK))?;
+            svg::label(area, &format!("{word}: {}", values[index]), (x, 38), HPos::Center)?;
+        }
+        svg::label(area, name, (312, 304), HPos::Center)
+    }
 }
 
 /// The throughput and the latency of a ramp's first steps, with the capacity marked.
@@ -131,4 +144,52 @@ pub fn of_ramp(ramp: &RampRow) -> [String; 2] {
             &[line("p50", |it| it.latency.p50_us as f64), line("p99", |it| it.latency.p99_us as f64)],
         ),
     ]
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn axis() -> Axis<'static> {
+        Axis {
+            name: "<rate>\u{1}",
+            values: ["1k/s", "2k/s", "4k/s"].map(str::to_owned).to_vec(),
+            mark: Some((1, "knee")),
+        }
+    }
+
+    /// A number in each element with this tag.
+    fn attribute(svg: &str, tag: &str, name: &str) -> Vec<i32> {
+        let elements = svg.lines().filter(|line| line.starts_with(&format!("<{tag} ")));
+        elements
+            .map(|line| line.split(&format!(" {name}=\"")).nth(1).unwrap().split('"').next().unwrap().parse().unwrap())
+            .collect()
+    }
+
+    #[test]
+    fn times_have_a_logarithmic_axis_and_texts_are_escaped() {
+        let svg = axis().plot("Latency", Unit::Micros, &[("p99", vec![Some(200.0), Some(2_000.0), Some(20_000.0)])]);
+        let rows = attribute(&svg, "circle", "cy");
+        assert!(rows[0] > rows[1] && (rows[0] - rows[1]).abs_diff(rows[1] - rows[2]) <= 1, "{rows:?}");
+        for text in ["Latency", "p99", "1.00ms", "4k/s", "knee: 2k/s", "&lt;rate&gt;?"] {
+            assert!(svg.lines().any(|line| line == text), "no {text} in {svg}");
+        }
+    }
+
+    #[test]
+    fn bars_begin_at_zero_and_a_missing_figure_has_none() {
+        let svg = axis().bars("Outage", Unit::Micros, &[("before", vec![Some(1e6), None, Some(2e6)])]);
+        let [one, two] = attribute(&svg, "rect", "height")[..] else { panic!("{svg}") };
+        assert!(one > 50 && two.abs_diff(2 * one) <= 1, "{one} and {two}");
+    }
+
+    #[test]
+    fn a_plot_without_figures_or_with_zeros_stays_in_its_frame() {
+        for figures in [vec![], vec![None; 3], vec![Some(0.0); 3]] {
+            for unit in [Unit::Micros, Unit::PerSecond, Unit::Count] {
+                let svg = axis().plot("", unit, &[("p50", figures.clone())]);
+                assert!(attribute(&svg, "circle", "cy").iter().all(|y| (0..SIZE.1 as i32).contains(y)), "{svg}");
+            }
+        }
+    }
 }

@@ -3,7 +3,9 @@
 use std::io::{self, IsTerminal, Write};
 
 use harness::report::Style;
+use unicode_width::UnicodeWidthStr;
 
+use crate::columns;
 use crate::exit::USAGE;
 
 /// The two outputs and their abilities.
@@ -116,12 +118,10 @@ impl Terminal {
         if !self.live {
             return;
         }
-        let text: String = text.chars().take(99).collect();
-        let width = text.chars().count();
-        let pad = " ".repeat(self.shown.saturating_sub(width));
-        drop(write!(self.err, "\r{text}{pad}"));
+        let text = columns::truncate(text, 99);
+        drop(write!(self.err, "\r{}", columns::pad(text, self.shown)));
         drop(self.err.flush());
-        self.shown = width;
+        self.shown = text.width();
     }
 
     /// Removes the progress line.

@@ -4,6 +4,8 @@
 //! either direction. A difference therefore counts only if all seeds have it, or if their mean is beyond such chance.
 //! A loss that rises from zero is no matter of chance.
 
+use statrs::distribution::{ContinuousCDF, StudentsT};
+
 use crate::figures::{Figures, Kind, Unit};
 use crate::sheet::{Cell, Table};
 
@@ -35,10 +37,14 @@ pub struct Difference {
 /// The figures that count records which did not reach their readers.
 const LOSSES: [&str; 3] = ["lost", "expired", "errors"];
 
-/// The two-sided 99.9 % quantile of Student's t for five or more values, within 2 %. It is so high because a comparison
-/// looks at dozens of figures.
+/// The two-sided 99.9 % quantile of Student's t. It is so high because a comparison looks at dozens of figures. The
+/// mean of fewer than five values decides nothing.
 fn t(values: usize) -> f64 {
-    if values < 5 { f64::INFINITY } else { 3.29 + 9.8 / (values as f64 - 3.15) }
+    if values < 5 {
+        return f64::INFINITY;
+    }
+    let freedom = (values - 1) as f64;
+    StudentsT::new(0.0, 1.0, freedom).expect("the degrees of freedom are positive").inverse_cdf(0.9995)
 }
 
 /// The share by which chance often moves a figure of one seed. A tail depends on a few records, and events on whether a
@@ -163,6 +169,15 @@ mod tests {
 
     fn call(key: &str, after: &[f64], allowed: f64) -> (Call, Option<usize>) {
         call_from(key, &[100.0], after, allowed)
+    }
+
+    #[test]
+    fn quantiles_are_those_of_the_tables() {
+        let table = [(4, 8.610), (5, 6.869), (9, 4.781), (19, 3.883), (30, 3.646), (120, 3.373), (1_000, 3.300)];
+        for (freedom, quantile) in table.into_iter().chain([(100_000, 3.291), (10_000_000, 3.291)]) {
+            assert!((t(freedom + 1) - quantile).abs() < 1e-3, "{freedom}: {}", t(freedom + 1));
+        }
+        assert_eq!(t(4), f64::INFINITY);
     }
 
     #[test]

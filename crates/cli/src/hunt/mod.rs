@@ -4,6 +4,7 @@
 //! result does not depend on the number of jobs.
 
 mod output;
+mod plot;
 mod tally;
 
 use std::io;
@@ -47,7 +48,7 @@ pub fn hunt(arguments: &HuntArguments, terminal: &mut Terminal) -> io::Result<u8
         terminal.print_result(&output::row(&tally, width));
         tallies.push(tally);
         folder::save(&table, output::csv(name, &tallies).as_bytes())?;
-        folder::save(&table.with_extension("svg"), output::plot(name, &tallies).as_bytes())?;
+        folder::save(&table.with_extension("svg"), plot::plot(name, &tallies).as_bytes())?;
     }
     terminal.print_result(&output::totals(&tallies));
     let alarms = hunter.seeds.iter().zip(&hunter.fails_anyway).filter(|(_, fails)| fails.get() == Some(&true));

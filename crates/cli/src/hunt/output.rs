@@ -1,10 +1,8 @@
-//! The result of a hunt as a table for the terminal, as CSV and as a plot.
+//! The result of a hunt as a table for the terminal and as CSV.
 
 use harness::report::csv_line;
 
 use super::tally::{Rate, Tally};
-use crate::markup::escape;
-use crate::odds;
 
 fn line(width: usize, [plant, found, rate, median, p90, black_box, first]: [&str; 7]) -> String {
     let text = format!("  {plant:<width$} {found:>8} {rate:>17} {median:>6} {p90:>5} {black_box:>9}  {first}");
@@ -58,41 +56,4 @@ pub fn csv(scenario: &str, tallies: &[Tally]) -> String {
         text.push_str(&csv_line(&cells));
     }
     text
-}
-
-/// A row for each bug: the median number of seeds to find it with its interval, on a logarithmic axis.
-pub fn plot(scenario: &str, tallies: &[Tally]) -> String {
-    const LEFT: f64 = 280.0;
-    const DECADE: f64 = 140.0;
-    const COLOURS: [&str; 2] = ["#0072b2", "#d55e00"];
-    let x = |seeds: Option<u64>| LEFT + DECADE * seeds.map_or(4.0, |seeds| (seeds as f64).log10().min(4.0));
-    let bottom = 76 + 24 * tallies.len();
-    let mut parts = vec![format!(
-        r##"<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 880 {}" font-family="sans-serif" font-size="13">
-<rect width="100%" height="100%" fill="#fff"/>
-<text x="16" y="24" font-size="16">Seeds of {} that find a planted bug: median and 95 % interval</text>
-<text x="16" y="46"><tspan fill="{}">● all checks</tspan><tspan dx="16" fill="{}">● black-box checks alone</tspan>
-<tspan dx="16">dashed: not found</tspan></text>"##,
-        bottom + 30,
-        escape(scenario),
-        COLOURS[0],
-        COLOURS[1],
-    )];
-    for seeds in [1, 10, 100, 1_000, 10_000] {
-        let x = x(Some(seeds));
-        parts.push(format!(r##"<path d="M{x} 60V{bottom}" stroke="#ddd"/>"##));
-        parts.push(format!(r#"<text x="{x}" y="{}" text-anchor="middle">{seeds}</text>"#, bottom + 18));
-    }
-    for (index, tally) in tallies.iter().enumerate() {
-        let y = 80 + 24 * index;
-        parts.push(format!(r#"<text x="{}" y="{}" text-anchor="end">{}</text>"#, LEFT - 12.0, y + 4, tally.plant.name));
-        for (rate, y, colour) in [(tally.all(), y - 4, COLOURS[0]), (tally.black_box(), y + 4, COLOURS[1])] {
-            let (low, high) = rate.interval();
-            let [from, at, to] = [high, rate.share(), low].map(|share| x(odds::seeds_to_find(share, 0.5)));
-            let dashes = if rate.finds == 0 { "3" } else { "none" };
-            parts.push(format!(r#"<path d="M{from:.1} {y}H{to:.1}" stroke="{colour}" stroke-dasharray="{dashes}"/>"#));
-            parts.extend((rate.finds > 0).then(|| format!(r#"<circle cx="{at:.1}" cy="{y}" r="4" fill="{colour}"/>"#)));
-        }
-    }
-    parts.join("\n") + "\n</svg>\n"
 }

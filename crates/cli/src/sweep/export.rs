@@ -2,12 +2,14 @@
 //! failures. `junit.xml` is for continuous integration and has a test case for each seed.
 
 use std::collections::BTreeMap;
+use std::time::Duration;
 
 use harness::report::Build;
+use quick_junit::{NonSuccessKind, Report, TestCase, TestCaseStatus, TestSuite};
 use serde::Serialize;
 use serde_json::{Map, Value};
 
-use crate::markup::escape;
+use crate::markup::legal;
 
 /// The description of a sweep.
 #[derive(Clone, Debug, Serialize)]
@@ -82,75 +84,49 @@ pub fn json(about: &About, table: &str, failures: &[Failure]) -> Vec<u8> {
     bytes
 }
 
-/// A test case of `junit.xml`.
-struct Case<'a> {
-    name: String,
-    seconds: f64,
-    verdict: &'a str,
-    /// Why it did not pass, in one line and at length.
-    message: String,
-    text: String,
-}
-
-impl Case<'_> {
-    /// The element that marks a case which did not pass. An inconclusive run counts as a failure.
-    fn element(&self) -> Option<&'static str> {
-        match self.verdict {
-            "pass" => None,
-            "hung" | "bug" | "nondeterministic" | "incomplete" => Some("error"),
-            _ => Some("failure"),
-        }
-    }
-
-    fn xml(&self, suite: &str) -> String {
-        let Self { name, seconds, verdict, .. } = self;
-        let start = format!("    <testcase classname=\"{suite}\" name=\"{name}\" time=\"{seconds:.3}\"");
-        let Some(element) = self.element() else { return start + "/>\n" };
-        let message = escape(&self.message);
-        let text = escape(&self.text);
-        format!(
-            "{start}>\n      <{element} type=\"{verdict}\" message=\"{message}\">{text}</{element}>\n    </testcase>\n"
-        )
-    }
+/// The status of a test case that did not pass, with its reason in one line and at length. An inconclusive run counts
+/// as a failure.
+fn not_passed(verdict: &str, message: &str, description: &str) -> TestCaseStatus {
+    let is_error = matches!(verdict, "hung" | "bug" | "nondeterministic" | "incomplete");
+    let mut status =
+        TestCaseStatus::non_success(if is_error { NonSuccessKind::Error } else { NonSuccessKind::Failure });
+    status.set_type(verdict).set_message(legal(message)).set_description(legal(description));
+    status
 }
 
 /// Makes `junit.xml`, with a case for each run, and one for what the sweep lacks.
 pub fn junit(about: &About, table: &str, failures: &[Failure]) -> Vec<u8> {
     let failures: BTreeMap<u64, &Failure> = failures.iter().map(|failure| (failure.seed, failure)).collect();
-    let rows = rows(table);
-    let mut cases = Vec::new();
-    for row in &rows {
+    let mut suite = TestSuite::new(&about.scenario);
+    let mut total = Duration::ZERO;
+    let mut add = |name: &str, time: Duration, status: TestCaseStatus| {
+        let mut case = TestCase::new(name, status);
+        case.set_classname(&about.scenario).set_time(time);
+        suite.add_test_case(case);
+        total += time;
+    };
+    for row in rows(table) {
         let cell = |wanted: &str| row.iter().find(|(column, _)| column == wanted).map_or("", |(_, cell)| cell.as_str());
         let failure = cell("seed").parse().ok().and_then(|seed: u64| failures.get(&seed));
-        let text = failure.map(|it| format!("{}\n{}", it.story.as_ref().unwrap_or(&it.why).trim_end(), it.command));
-        cases.push(Case {
-            name: format!("seed {}", cell("seed")),
-            seconds: cell("wall_ms").parse::<f64>().unwrap_or(0.0) / 1e3,
-            verdict: cell("verdict"),
-            message: failure.map(|it| it.why.clone()).unwrap_or_default(),
-            text: text.unwrap_or_default(),
-        });
+        let status = match (cell("verdict"), failure) {
+            ("pass", _) => TestCaseStatus::success(),
+            (verdict, None) => not_passed(verdict, "", ""),
+            (verdict, Some(Failure { why, command, story, .. })) => {
+                not_passed(verdict, why, &format!("{}\n{command}", story.as_ref().unwrap_or(why).trim_end()))
+            }
+        };
+        let time = Duration::from_millis(cell("wall_ms").parse().unwrap_or(0));
+        add(&format!("seed {}", cell("seed")), time, status);
     }
     if !about.incomplete.is_empty() {
         let message = about.incomplete.join("; ");
-        let text = format!("{message}\n{}", about.command);
-        cases.push(Case { name: "the whole sweep".to_owned(), seconds: 0.0, verdict: "incomplete", message, text });
+        let description = format!("{message}\n{}", about.command);
+        add("the whole sweep", Duration::ZERO, not_passed("incomplete", &message, &description));
     }
-    let count = |element| cases.iter().filter(|case| case.element() == Some(element)).count();
-    let seconds = cases.iter().fold(0.0, |sum, case| sum + case.seconds);
-    let sums = format!(
-        "tests=\"{}\" failures=\"{}\" errors=\"{}\" time=\"{seconds:.3}\"",
-        cases.len(),
-        count("failure"),
-        count("error")
-    );
-    let name = escape(&about.scenario);
-    let cases: String = cases.iter().map(|case| case.xml(&name)).collect();
-    format!(
-        "<?xml version=\"1.0\" encoding=\"UTF-8\"?>\n<testsuites name=\"simctl\" {sums}>\n  \
-         <testsuite name=\"{name}\" {sums}>\n{cases}  </testsuite>\n</testsuites>\n"
-    )
-    .into_bytes()
+    suite.set_time(total);
+    let mut report = Report::new("simctl");
+    report.set_time(total).add_test_suite(suite);
+    report.to_string().expect("plain data").into_bytes()
 }
 
 #[cfg(test)]
@@ -202,14 +178,20 @@ mod tests {
     #[test]
     fn junit_has_a_case_for_each_seed() {
         let xml = String::from_utf8(junit(&about(), TABLE, &failures())).unwrap();
-        assert!(
-            xml.contains("<testsuite name=\"echo\" tests=\"3\" failures=\"1\" errors=\"1\" time=\"10.750\">"),
-            "{xml}"
-        );
-        assert!(xml.contains("<testcase classname=\"echo\" name=\"seed 1\" time=\"1.500\"/>"), "{xml}");
-        let why = "&lt;gone&gt; &amp; &quot;lost&quot;?";
-        let failure = format!("message=\"{why}\">{why}&#10;simctl run x --set 'a=&quot;b&quot;'</failure>");
-        assert!(xml.contains(&failure), "{xml}");
-        assert!(xml.contains("<error type=\"hung\""), "{xml}");
+        insta::assert_snapshot!(xml, @r#"
+        <?xml version="1.0" encoding="UTF-8"?>
+        <testsuites name="simctl" tests="3" skipped="0" failures="1" errors="1" time="10.750">
+            <testsuite name="echo" tests="3" skipped="0" errors="1" failures="1" time="10.750">
+                <testcase name="seed 1" classname="echo" time="1.500"/>
+                <testcase name="seed 2" classname="echo" time="0.250">
+                    <failure message="&lt;gone&gt; &amp; &quot;lost&quot;?" type="fail">&lt;gone&gt; &amp; &quot;lost&quot;?
+        simctl run x --set &apos;a=&quot;b&quot;&apos;</failure>
+                </testcase>
+                <testcase name="seed 3" classname="echo" time="9.000">
+                    <error message="" type="hung"></error>
+                </testcase>
+            </testsuite>
+        </testsuites>
+        "#);
     }
 }

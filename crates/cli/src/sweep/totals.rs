@@ -9,6 +9,7 @@ use super::part::Part;
 use super::record::Record;
 use super::table::fault_words;
 use super::verdict::SweepVerdict;
+use crate::columns;
 use crate::exit::{INTERRUPTED, OUT_OF_TIME};
 
 /// The exit codes from the worst to the best.
@@ -200,7 +201,7 @@ impl Totals {
         if self.scenarios.len() < 2 {
             return lines;
         }
-        let width = self.scenarios.iter().map(|scenario| scenario.name.chars().count()).max().unwrap_or(0);
+        let width = columns::widest(self.scenarios.iter().map(|scenario| scenario.name.as_str()));
         for scenario in &self.scenarios {
             let words: Vec<String> = SweepVerdict::ALL
                 .iter()
@@ -209,7 +210,7 @@ impl Totals {
             let unavailable = scenario.unavailable.spread(false).map_or(String::new(), |spread| {
                 format!("   outage at most {} ({})", duration(spread.worst as u64), spread.seed)
             });
-            let line = format!("  {:<width$}  {}{unavailable}", scenario.name, words.join(" · "));
+            let line = format!("  {}  {}{unavailable}", columns::pad(&scenario.name, width), words.join(" · "));
             lines.push(line.trim_end().to_owned());
         }
         lines

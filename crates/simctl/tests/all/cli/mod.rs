@@ -123,7 +123,9 @@ fn a_sweep_sums_up_its_runs() {
     let seeds: Vec<&str> = table.lines().skip(1).map(|row| row.split(',').next().unwrap()).collect();
     assert_eq!(seeds, ["1", "2", "3", "4"], "in order, whatever ended first");
     assert!(table.starts_with("seed,verdict,signature,trace_hash,"), "{table}");
-    assert!(read("junit.xml").contains("<testsuite name=\"echo\" tests=\"4\" failures=\"0\" errors=\"0\""));
+    assert!(
+        read("junit.xml").contains("<testsuite name=\"echo\" tests=\"4\" skipped=\"0\" errors=\"0\" failures=\"0\"")
+    );
     let json: serde_json::Value = serde_json::from_str(&read("sweep.json")).unwrap();
     assert_eq!((&json["totals"]["pass"], &json["runs"][3]["seed"]), (&4.into(), &4.into()));
     assert!(!out.path().join("echo/1").exists(), "a run that passes leaves no folder");

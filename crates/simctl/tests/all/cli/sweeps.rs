@@ -47,7 +47,7 @@ fn a_sweep_that_lacks_runs_or_its_canary_does_not_pass() {
     assert_eq!(kinds, ["started", "run", "finished"]);
     assert!(desk.read("a/canary/junit.xml").contains("message=\"1 of 2 seeds of canary were not run, first 3\""));
     desk.run("report merge a --out b", 4, "shard 2/2");
-    assert!(desk.read("b/canary/junit.xml").contains("tests=\"2\" failures=\"0\" errors=\"1\""));
+    assert!(desk.read("b/canary/junit.xml").contains("tests=\"2\" skipped=\"0\" failures=\"0\" errors=\"1\""));
     desk.run("compare a a --gate", 4, "In A, 3 of 4 seeds of canary were not run, first 2.");
 
     let journal = desk.read("a/canary/sweep-1of2.jsonl");
@@ -71,11 +71,12 @@ fn a_merge_that_lacks_a_scenario_does_not_pass() {
     let desk = Desk::new();
     desk.run("sweep canary echo --seeds 1 --out a", 0, "PASS");
     desk.run("report merge a/echo/sweep.jsonl a/canary --out whole", 0, "PASS");
-    assert!(desk.read("whole/echo/junit.xml").contains("tests=\"1\" failures=\"0\" errors=\"0\""));
+    assert!(desk.read("whole/echo/junit.xml").contains("tests=\"1\" skipped=\"0\" failures=\"0\" errors=\"0\""));
     desk.run("report merge a/echo --out half", 4, "there is no journal of canary");
     desk.run("compare half half --gate", 4, "In A, there is no journal of canary.");
     desk.run("compare a/echo whole/echo --gate", 0, "EQUAL");
-    assert!(desk.read("half/echo/junit.xml").contains("<error type=\"incomplete\""));
+    let junit = desk.read("half/echo/junit.xml");
+    assert!(junit.lines().any(|line| line.contains("<error ") && line.contains("type=\"incomplete\"")), "{junit}");
 }
 
 #[test]
