@@ -17,6 +17,9 @@ use crate::symptom::OBJECTIVE;
 use crate::token::digest;
 use crate::{interrupt, pool};
 
+/// A plan that was tried with so many seeds gets no more.
+const SEEDS_ENOUGH: u64 = 48;
+
 /// Makes plans that are smaller than that of a case, the most promising one first.
 type Step<'a> = &'a dyn Fn(&Case) -> Vec<Scenario>;
 
@@ -78,16 +81,19 @@ impl<'a> Search<'a> {
             self.seeds = seeds;
             self.outline()?;
         }
-        while self.seeds < 48 && !self.is_small() {
-            self.seeds *= 2;
-            self.outline()?;
-        }
-        (self.seeds, self.limit_s) = (2, budget_s);
+        self.with_more_seeds(2)?;
+        self.seeds = 2;
+        self.limit_s = budget_s;
         self.details()?;
         self.outline()?;
         // Other timeouts and fewer clients may have made room for less time.
-        while self.seeds < 48 && !self.is_small() {
-            self.seeds *= 4;
+        self.with_more_seeds(4)
+    }
+
+    /// Repeats the outline, each time with `factor` times the seeds, until the case is small or has had enough of them.
+    fn with_more_seeds(&mut self, factor: u64) -> io::Result<()> {
+        while self.seeds < SEEDS_ENOUGH && !self.is_small() {
+            self.seeds *= factor;
             self.outline()?;
         }
         Ok(())
