@@ -65,20 +65,20 @@ pub struct ChildOutcome {
     pub hung: bool,
     /// Whether it was killed because the user interrupted the program twice.
     pub dropped: bool,
-    /// Its wall time in seconds.
-    pub wall_s: f64,
+    /// Its wall time.
+    pub wall: Duration,
 }
 
 impl ChildOutcome {
-    /// The CPU seconds of the run; its wall time if they are not known.
-    pub fn cpu_s(&self) -> f64 {
-        self.line.as_ref().map(|line| line.cpu_s).filter(|cpu_s| *cpu_s > 0.0).unwrap_or(self.wall_s)
+    /// The CPU time of the run; its wall time if that is not known.
+    pub fn cpu(&self) -> Duration {
+        self.line.as_ref().map(Line::cpu).filter(|cpu| !cpu.is_zero()).unwrap_or(self.wall)
     }
 }
 
 impl ChildRun {
-    /// A run without options and without a folder, which may take `limit_ns` of CPU time.
-    pub fn new(file: &Path, seed: u64, limit_ns: u64) -> Self {
+    /// A run without options and without a folder, which may take `limit` of CPU time.
+    pub fn new(file: &Path, seed: u64, limit: Duration) -> Self {
         Self {
             program: None,
             file: file.to_owned(),
@@ -91,7 +91,7 @@ impl ChildRun {
             trace: None,
             second: false,
             window: None,
-            limit: Duration::from_nanos(limit_ns),
+            limit,
         }
     }
 
@@ -182,9 +182,9 @@ impl ChildRun {
                 Err(RecvTimeoutError::Disconnected) => break Vec::new(),
                 Err(RecvTimeoutError::Timeout) => {}
             }
-            let limit = self.limit.as_secs_f64();
-            let late = watch.seconds() > limit
-                && (watch.seconds() > 5.0 * limit || machine::cpu_s_of(child.id()).is_none_or(|cpu_s| cpu_s > limit));
+            let elapsed = watch.elapsed();
+            let late = elapsed > self.limit
+                && (elapsed > 5 * self.limit || machine::cpu_of(child.id()).is_none_or(|cpu| cpu > self.limit));
             dropped |= interrupt::was_repeated();
             hung |= late && !dropped;
             if late || dropped {
@@ -203,7 +203,7 @@ impl ChildRun {
             line,
             hung,
             dropped,
-            wall_s: watch.seconds(),
+            wall: watch.elapsed(),
         })
     }
 }

@@ -13,6 +13,7 @@ use harness::run::Recorded;
 
 use crate::child::ChildRun;
 use crate::line::Line;
+use crate::times::exact_time;
 use crate::{interrupt, pool};
 
 /// How two runs with one seed differ.
@@ -165,7 +166,7 @@ impl Divergence {
                 let text = format!(
                     "  {label:<7} {:>9} {:>12}  {:<10} {}",
                     number(event.id),
-                    time(event),
+                    exact_time(event.at_ns),
                     event.host,
                     event.text
                 );
@@ -184,11 +185,6 @@ impl Divergence {
 
 fn number(id: u64) -> String {
     grouped(i64::try_from(id).unwrap_or(i64::MAX))
-}
-
-/// The time with microseconds, because small differences matter here.
-fn time(event: &Recorded) -> String {
-    format!("{}.{:06}s", event.at_ns / 1_000_000_000, event.at_ns / 1_000 % 1_000_000)
 }
 
 fn place(event: &Recorded) -> String {

@@ -3,16 +3,17 @@
 //! The prices are those of an optimized build on a core of today. They distinguish a minute from a day, and no more.
 
 use std::sync::OnceLock;
+use std::time::Duration;
 
-use harness::report::{count, duration};
+use harness::report::count;
 use harness::scenario::units::{show_duration, show_size};
 use harness::scenario::{
     Load, Pace, PhaseRate, RateSource, RateStep, Reading, Rejection, Scenario, Spanned, Work, code,
 };
 
 use crate::arguments::Limits;
+use crate::times;
 
-const SECOND: f64 = 1e9;
 const GIB: f64 = (1u64 << 30) as f64;
 
 /// Memory in bytes, and CPU time in seconds.
@@ -58,6 +59,10 @@ struct Stretch<'a> {
     paused: Vec<&'a str>,
 }
 
+fn seconds(nanos: u64) -> f64 {
+    Duration::from_nanos(nanos).as_secs_f64()
+}
+
 fn stretches(scenario: &Scenario, course: Course) -> Vec<Stretch<'_>> {
     let mut stretches = Vec::new();
     let mut paused: Vec<&str> = Vec::new();
@@ -99,7 +104,7 @@ impl Estimate {
     fn parts(scenario: &Scenario, course: Course) -> (Self, Vec<(Spanned<String>, Self)>) {
         let plan = &scenario.derive(1);
         let stretches = stretches(plan, course);
-        let seconds = stretches.last().map_or(0.0, |last| last.until as f64 / SECOND);
+        let length_s = stretches.last().map_or(0.0, |last| seconds(last.until));
         let part =
             |what: &str, name: &Spanned<String>| Spanned::new(format!("{what} `{}`", name.value), name.span.clone());
         let mut parts = Vec::new();
@@ -107,12 +112,12 @@ impl Estimate {
         if let Some(longest) = plan.phases.iter().max_by_key(|phase| phase.length) {
             parts.push((
                 part("the phase", &longest.name),
-                Self::default().with(RUN, 1.0).with(HOST_SECOND, hosts * seconds),
+                Self::default().with(RUN, 1.0).with(HOST_SECOND, hosts * length_s),
             ));
         }
         for topic in &plan.topics {
             let replicas = f64::from(topic.partitions) * f64::from(topic.replicas.value);
-            let cost = Self::default().with(REPLICA, replicas).with(REPLICA_SECOND, replicas * seconds);
+            let cost = Self::default().with(REPLICA, replicas).with(REPLICA_SECOND, replicas * length_s);
             parts.push((part("the topic", &topic.name), cost));
         }
         for load in &plan.loads {
@@ -138,8 +143,8 @@ impl Estimate {
     /// `12 000 records, about 1.20s of CPU time and 0.1 GiB`.
     pub fn text(&self) -> String {
         let cpu = match self.cpu_s {
-            ..3_600.0 => duration((self.cpu_s * SECOND) as u64),
-            seconds => format!("{:.0}h", seconds / 3_600.0),
+            ..3_600.0 => times::short(Duration::from_secs_f64(self.cpu_s)),
+            long => format!("{:.0}h", long / 3_600.0),
         };
         format!(
             "{} records, about {cpu} of CPU time and {:.1} GiB",
@@ -174,13 +179,13 @@ fn of_load(plan: &Scenario, load: &Load, stretches: &[Stretch<'_>]) -> Estimate 
     let partitions = topic.and_then(|topic| plan.topic(topic)).map_or(1.0, |topic| f64::from(topic.partitions));
     let readers = readers(plan, topic).count() as f64;
     let paced = plan.loads.iter().filter(|load| load.habits.shape.rate == RateSource::Phases).count().max(1);
-    let of_bursts = shape.bursts.map_or(0.0, |(records, every)| records as f64 * SECOND / every as f64);
+    let of_bursts = shape.bursts.map_or(0.0, |(records, every)| records as f64 / seconds(every));
     let cost = |step: RateStep, nanos: u64| {
         let rate = step.rate as f64 / 1e3 + of_bursts;
-        let records = rate * nanos as f64 / SECOND;
+        let records = rate * seconds(nanos);
         let size = step.record.unwrap_or(record) as f64;
         let in_a_batch = produce.map_or(1.0, |produce| {
-            let waiting = rate / f64::from(load.clients) / partitions * produce.linger as f64 / SECOND;
+            let waiting = rate / f64::from(load.clients) / partitions * seconds(produce.linger);
             (load.habits.burst as f64 + waiting).min(produce.batch as f64 / size).max(1.0)
         });
         let batches = records / in_a_batch;
@@ -214,7 +219,7 @@ pub fn within_limits(mut reading: Reading) -> Result<Reading, Box<Rejection>> {
     let Some(limits) = LIMITS.get() else { return Ok(reading) };
     let measures: [(&str, f64, Measure); 2] = [
         ("--max-run-memory", limits.max_run_memory as f64, |it| it.bytes),
-        ("--max-run-cpu", limits.max_run_cpu as f64 / SECOND, |it| it.cpu_s),
+        ("--max-run-cpu", limits.max_run_cpu.as_secs_f64(), |it| it.cpu_s),
     ];
     for course in [Course::Shortest, Course::Longest] {
         let (whole, parts) = Estimate::parts(&reading.scenario, course);
@@ -232,7 +237,7 @@ pub fn within_limits(mut reading: Reading) -> Result<Reading, Box<Rejection>> {
         };
         problem.label(format!("{} has the largest part", largest.value));
         let memory = show_size(limits.max_run_memory);
-        let cpu = show_duration(limits.max_run_cpu);
+        let cpu = show_duration(times::nanos(limits.max_run_cpu));
         problem.note(format!("make it smaller, or raise {option}; the limits are {memory} and {cpu}"));
         break;
     }

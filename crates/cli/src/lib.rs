@@ -44,6 +44,7 @@ mod svg;
 mod sweep;
 mod symptom;
 mod terminal;
+mod times;
 mod token;
 mod why;
 

@@ -3,6 +3,7 @@
 //! [`Line::of`] makes it from the result, so that a run that passes needs no folder and no plots.
 
 use std::collections::BTreeMap;
+use std::time::Duration;
 
 use harness::report::{CheckOutcome, Cost, RunResult, SloVerdict, Verdict};
 use harness::run::{Outcome, Recorded};
@@ -133,6 +134,11 @@ impl Line {
         self.checkpoints = outcome.checkpoints.iter().map(ToString::to_string).collect();
         self.recorded.clone_from(&outcome.recorded);
         self
+    }
+
+    /// The CPU time of the run itself; 0 if it is not known.
+    pub fn cpu(&self) -> Duration {
+        Duration::try_from_secs_f64(self.cpu_s).unwrap_or_default()
     }
 
     /// The line as JSON.

@@ -1,26 +1,27 @@
 //! Measures the time and memory that a run takes on this machine.
 
 use std::path::Path;
+use std::time::Duration;
 
 use harness::report::Cost;
 
 /// Measures wall time and CPU time.
 pub struct Meter {
-    #[expect(clippy::disallowed_types, reason = "wall time is what this measures")]
-    started: std::time::Instant,
-    cpu_s: f64,
+    watch: Stopwatch,
+    cpu_before: Duration,
 }
 
 impl Meter {
     /// Begins to measure.
-    #[expect(clippy::disallowed_types, reason = "wall time is what this measures")]
     pub fn start() -> Self {
-        Self { started: std::time::Instant::now(), cpu_s: cpu_s() }
+        Self { watch: Stopwatch::start(), cpu_before: own_cpu() }
     }
 
     /// The time since the start, and the most memory that the process ever used.
     pub fn cost(&self) -> Cost {
-        Cost { wall_s: self.started.elapsed().as_secs_f64(), cpu_s: cpu_s() - self.cpu_s, peak_bytes: peak_bytes() }
+        let wall = self.watch.elapsed();
+        let cpu = own_cpu().saturating_sub(self.cpu_before);
+        Cost { wall_s: wall.as_secs_f64(), cpu_s: cpu.as_secs_f64(), peak_bytes: peak_bytes() }
     }
 }
 
@@ -37,35 +38,36 @@ impl Stopwatch {
         Self { started: std::time::Instant::now() }
     }
 
-    /// The seconds since the start.
-    pub fn seconds(&self) -> f64 {
-        self.started.elapsed().as_secs_f64()
+    /// The time since the start.
+    pub fn elapsed(&self) -> Duration {
+        self.started.elapsed()
     }
 }
 
 /// Measures wall time coarsely, also inside a world, where the clocks of the C library stand still on Linux.
 pub struct Uptime {
-    started_s: Option<f64>,
+    started: Option<Duration>,
     elsewhere: Stopwatch,
 }
 
 impl Uptime {
     pub fn start() -> Self {
-        Self { started_s: Self::now_s(), elsewhere: Stopwatch::start() }
+        Self { started: Self::now(), elsewhere: Stopwatch::start() }
     }
 
-    /// The seconds since the start; `None` if there is no such clock.
-    pub fn seconds(&self) -> Option<f64> {
-        if cfg!(target_os = "linux") { Some(Self::now_s()? - self.started_s?) } else { Some(self.elsewhere.seconds()) }
+    /// The time since the start; `None` if there is no such clock.
+    pub fn elapsed(&self) -> Option<Duration> {
+        if cfg!(target_os = "linux") { Self::now()?.checked_sub(self.started?) } else { Some(self.elsewhere.elapsed()) }
     }
 
-    fn now_s() -> Option<f64> {
-        read("/proc/uptime").split_whitespace().next()?.parse().ok()
+    fn now() -> Option<Duration> {
+        let seconds = read("/proc/uptime").split_whitespace().next()?.parse().ok()?;
+        Duration::try_from_secs_f64(seconds).ok()
     }
 }
 
-/// The CPU seconds of another process; `None` if the kernel does not report them.
-pub fn cpu_s_of(process: u32) -> Option<f64> {
+/// The CPU time of another process; `None` if the kernel does not report it.
+pub fn cpu_of(process: u32) -> Option<Duration> {
     ticks(&read(&format!("/proc/{process}/stat")), 11)
 }
 
@@ -80,18 +82,18 @@ pub fn figure(path: &str, name: &str) -> Option<u64> {
     read(path).lines().find_map(|line| line.strip_prefix(name))?.split_whitespace().next()?.parse().ok()
 }
 
-/// The CPU seconds of all child processes that have ended; 0 if the kernel does not report them.
-pub fn children_cpu_s() -> f64 {
-    ticks(&read("/proc/self/stat"), 13).unwrap_or(0.0)
+/// The CPU time of all child processes that have ended; 0 if the kernel does not report it.
+pub fn children_cpu() -> Duration {
+    ticks(&read("/proc/self/stat"), 13).unwrap_or_default()
 }
 
-/// The sum of two fields of `/proc/PID/stat` in seconds. The fields are counted from behind the process's name, which
+/// The sum of two fields of `/proc/PID/stat`. The fields are counted from behind the process's name, which
 /// may contain blanks.
-fn ticks(stat: &str, first: usize) -> Option<f64> {
+fn ticks(stat: &str, first: usize) -> Option<Duration> {
     let fields: Vec<&str> = stat.rsplit(')').next()?.split_whitespace().collect();
     let field = |index: usize| fields.get(index)?.parse::<u64>().ok();
     // The kernel reports these fields in units of 10 ms on every machine with Linux.
-    Some((field(first)? + field(first + 1)?) as f64 / 100.0)
+    Some(Duration::from_millis(10 * (field(first)? + field(first + 1)?)))
 }
 
 #[expect(clippy::disallowed_methods, reason = "reads the kernel's figures of this process")]
@@ -99,14 +101,14 @@ pub fn read(path: &str) -> String {
     std::fs::read_to_string(Path::new(path)).unwrap_or_default()
 }
 
-/// The CPU seconds of this process; 0 if the kernel does not report them.
-fn cpu_s() -> f64 {
+/// The CPU time of this process; 0 if the kernel does not report it.
+fn own_cpu() -> Duration {
     // The CPU time of the process's only thread in ns.
     if let Some(nanos) = figure("/proc/self/schedstat", "") {
-        return nanos as f64 / 1e9;
+        return Duration::from_nanos(nanos);
     }
     // The fields 14 and 15 are user and system time.
-    ticks(&read("/proc/self/stat"), 11).unwrap_or(0.0)
+    ticks(&read("/proc/self/stat"), 11).unwrap_or_default()
 }
 
 /// The most memory that this process used in bytes; 0 if the kernel does not report it.
@@ -152,8 +154,8 @@ mod tests {
     #[test]
     fn the_kernels_account_is_read_behind_the_name() {
         let stat = "7 (a ) b) S 1 7 7 0 -1 4194560 100 0 0 0 150 50 1200 34 20 0 1";
-        assert_eq!(ticks(stat, 11), Some(2.0));
-        assert_eq!(ticks(stat, 13), Some(12.34));
+        assert_eq!(ticks(stat, 11), Some(Duration::from_secs(2)));
+        assert_eq!(ticks(stat, 13), Some(Duration::from_millis(12_340)));
         assert_eq!(ticks("", 11), None);
     }
 }

@@ -11,6 +11,7 @@ use crate::diagnosis::Diagnosis;
 use crate::played::{AROUND, Played, USUAL};
 use crate::subject::Subject;
 use crate::terminal::Terminal;
+use crate::times::exact_time;
 
 /// Stands among the hosts for their requests and responses.
 const NET: &str = "net";
@@ -99,9 +100,4 @@ impl View {
             |(at_ns, host, text): &(u64, &str, String)| format!("{:>12}  {host:<width$}  {text}\n", exact_time(*at_ns));
         lines.iter().map(line).collect()
     }
-}
-
-/// A time with microseconds.
-pub fn exact_time(at_ns: u64) -> String {
-    format!("{}.{:06}s", at_ns / 1_000_000_000, at_ns / 1_000 % 1_000_000)
 }

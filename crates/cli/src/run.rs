@@ -2,8 +2,9 @@
 
 use std::io;
 use std::path::Path;
+use std::time::Duration;
 
-use harness::report::{Cost, Verdict, closing, duration, shell_word};
+use harness::report::{Cost, Verdict, closing, shell_word};
 use harness::run::{Detail, Options, Outcome, TraceOf, check_trace, timers};
 use harness::scenario::{Reading, Scenario};
 
@@ -19,7 +20,7 @@ use crate::played::{Played, USUAL};
 use crate::program::build;
 use crate::seeds::Seeds;
 use crate::terminal::Terminal;
-use crate::{folder, interrupt, report, sweep};
+use crate::{folder, interrupt, report, sweep, times};
 
 /// Runs the command.
 pub fn run(arguments: &RunArguments, terminal: &mut Terminal) -> io::Result<u8> {
@@ -94,7 +95,7 @@ fn one(arguments: &RunArguments, reading: &Reading, file: &Path, seed: u64, term
         build: build(),
         record: arguments.window.clone(),
     };
-    let total = about(&scenario.derive(seed)) as f64 / 1e9;
+    let total = Duration::from_nanos(longest_ns(&scenario.derive(seed))).as_secs_f64();
     let meter = Meter::start();
     let show = loud && terminal.is_live();
     let played = {
@@ -102,11 +103,11 @@ fn one(arguments: &RunArguments, reading: &Reading, file: &Path, seed: u64, term
         let mut last = 0;
         let watch = Uptime::start();
         let mut progress = move |at_ns: u64| {
-            let second = at_ns / 1_000_000_000;
-            if show && second != last {
+            let second = Duration::from_nanos(at_ns).as_secs();
+            if show && second > last {
                 last = second;
-                let rest = watch.seconds().map(|spent| (total - second as f64).max(0.0) * spent / second as f64);
-                let rest = rest.map_or(String::new(), |rest| format!("  {} left", duration((rest * 1e9) as u64)));
+                let rest = watch.elapsed().map(|spent| spent.mul_f64((total - second as f64).max(0.0) / second as f64));
+                let rest = rest.map_or(String::new(), |rest| format!("  {} left", times::short(rest)));
                 let line = format!("  {}  seed {seed}  {second}s of about {total:.0}s simulated{rest}", scenario.name);
                 terminal.progress(&line);
             }
@@ -177,7 +178,7 @@ fn one(arguments: &RunArguments, reading: &Reading, file: &Path, seed: u64, term
 }
 
 /// The most simulated time that a run may take, in ns: its phases, and the time that the cluster may need afterwards.
-fn about(scenario: &Scenario) -> u64 {
+fn longest_ns(scenario: &Scenario) -> u64 {
     let phases = scenario.phase_starts().last().copied().unwrap_or(0);
     let after = timers::progress_bound(scenario, timers::Written::default()).total_ns;
     if scenario.needs_cluster() { phases.saturating_add(after) } else { phases }

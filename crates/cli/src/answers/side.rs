@@ -1,6 +1,7 @@
 //! One side of a comparison: a run's folder, or the journals of a sweep.
 
 use std::path::Path;
+use std::time::Duration;
 
 use harness::report::Build;
 use serde_json::Value;
@@ -9,8 +10,8 @@ use crate::child::ChildRun;
 use crate::figures::{self, Figures};
 use crate::{folder, sweep, token};
 
-/// The CPU time in which a run must be repeated, in ns.
-const LIMIT: u64 = 1_800_000_000_000;
+/// The CPU time in which a run must be repeated.
+const LIMIT: Duration = Duration::from_secs(1_800);
 
 pub struct Run {
     pub scenario: String,

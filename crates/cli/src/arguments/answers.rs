@@ -1,6 +1,7 @@
 //! The arguments of the commands that answer an operator's questions.
 
 use std::path::PathBuf;
+use std::time::Duration;
 
 use clap::{Args, ValueEnum};
 use server::paths::typed;
@@ -20,7 +21,7 @@ pub struct BatchArguments {
     pub jobs: Option<usize>,
     /// The CPU time limit of each run (wall time: 5x)
     #[arg(long, value_name = "TIME", value_parser = time, default_value = "5m")]
-    pub timeout: u64,
+    pub timeout: Duration,
 }
 
 /// The cluster that `whatif` and `survive` test.
@@ -170,5 +171,5 @@ pub struct CalibrateArguments {
     pub dir: PathBuf,
     /// How long each load runs
     #[arg(long, value_name = "TIME", value_parser = time, default_value = "600ms")]
-    pub each: u64,
+    pub each: Duration,
 }

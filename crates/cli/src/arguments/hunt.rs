@@ -1,6 +1,7 @@
 //! The arguments of `simctl hunt`.
 
 use std::path::PathBuf;
+use std::time::Duration;
 
 use clap::Args;
 use server::paths::typed;
@@ -52,5 +53,5 @@ pub struct HuntArguments {
     pub out: PathBuf,
     /// The CPU time limit of each run (wall time: 5x)
     #[arg(long, value_name = "TIME", value_parser = time, default_value = "5m")]
-    pub timeout: u64,
+    pub timeout: Duration,
 }

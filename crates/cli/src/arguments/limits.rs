@@ -1,5 +1,7 @@
 //! The limits of a simulated run, which every command takes.
 
+use std::time::Duration;
+
 use clap::Args;
 
 use super::values::time;
@@ -13,7 +15,7 @@ pub struct Limits {
     pub max_run_memory: u64,
     /// Refuse a run that is estimated to need more CPU time
     #[arg(long, global = true, help_heading = HEADING, value_name = "TIME", value_parser = time, default_value = "2h")]
-    pub max_run_cpu: u64,
+    pub max_run_cpu: Duration,
 }
 
 fn size(text: &str) -> Result<u64, String> {

@@ -9,6 +9,7 @@ mod sweep;
 mod values;
 
 use std::path::PathBuf;
+use std::time::Duration;
 
 use clap::{Args, Parser, Subcommand};
 use server::paths::typed;
@@ -164,7 +165,7 @@ pub struct RunArguments {
     pub twice: bool,
     /// CPU time limit of each of several runs (wall time: 5x)
     #[arg(long, value_name = "TIME", value_parser = time, default_value = "5m")]
-    pub timeout: u64,
+    pub timeout: Duration,
     /// Write trace.jsonl: all events, or those of hosts: --trace=b2,world
     #[arg(long, value_name = "HOSTS", num_args = 0..=1, require_equals = true, default_missing_value = "", value_delimiter = ',')]
     pub trace: Option<Vec<String>>,

@@ -1,6 +1,7 @@
 //! The arguments of the commands that study one run: `shrink`, `replay` and `why`.
 
 use std::path::PathBuf;
+use std::time::Duration;
 
 use clap::{Args, ValueEnum};
 use server::paths::typed;
@@ -44,7 +45,7 @@ pub struct ShrinkArguments {
     pub output: Option<PathBuf>,
     /// The CPU time of all runs of the search together
     #[arg(long, value_name = "TIME", value_parser = time, default_value = "4m")]
-    pub budget: u64,
+    pub budget: Duration,
     /// How many runs are active at a time; by default one for each core
     #[arg(long, value_name = "N", value_parser = at_least_one)]
     pub jobs: Option<usize>,

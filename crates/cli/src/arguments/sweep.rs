@@ -1,6 +1,7 @@
 //! The arguments of `simctl sweep` and `simctl report`.
 
 use std::path::PathBuf;
+use std::time::Duration;
 
 use clap::{Args, Subcommand, ValueEnum};
 use server::paths::typed;
@@ -53,19 +54,19 @@ pub struct SweepArguments {
     pub sets: Vec<String>,
     /// The CPU time limit of each run (wall time: 5x)
     #[arg(long, value_name = "TIME", value_parser = time, default_value = "5m")]
-    pub timeout: u64,
+    pub timeout: Duration,
     /// Run only every n-th seed, beginning with seed m
     #[arg(long, value_name = "M/N", value_parser = Shard::read)]
     pub shard: Option<Shard>,
     /// Start no more runs after this wall time; exit code 124
     #[arg(long, value_name = "TIME", value_parser = time)]
-    pub budget: Option<u64>,
+    pub budget: Option<Duration>,
     /// Keep the runs that an earlier sweep into the same folder has made
     #[arg(long)]
     pub resume: bool,
     /// Shrink one run of each group of failures, with this CPU time each
     #[arg(long, value_name = "TIME", value_parser = time)]
-    pub shrink: Option<u64>,
+    pub shrink: Option<Duration>,
     /// Keep plans that reach something new here; half the seeds vary them
     #[arg(long, value_name = "DIR", value_parser = typed(), conflicts_with_all = ["sets", "config", "brokers", "profile"])]
     pub corpus: Option<PathBuf>,
@@ -117,7 +118,7 @@ pub struct MergeArguments {
     pub out: PathBuf,
     /// Shrink one run of each group of failures, with this CPU time each
     #[arg(long, value_name = "TIME", value_parser = time)]
-    pub shrink: Option<u64>,
+    pub shrink: Option<Duration>,
     /// Also show faults and branches that never occurred
     #[arg(short, long)]
     pub verbose: bool,

@@ -1,5 +1,7 @@
 //! Reads the values of options.
 
+use std::time::Duration;
+
 /// A share in millionths: `5%` or `0.05`.
 pub fn share(text: &str) -> Result<u32, String> {
     let (number, scale) = match text.trim().strip_suffix('%') {
@@ -40,10 +42,10 @@ pub fn at_most(text: &str) -> Result<AtMost, String> {
     }
 }
 
-/// A time in ns: `90s`, `2m`.
-pub fn time(text: &str) -> Result<u64, String> {
+/// A time: `90s`, `2m`.
+pub fn time(text: &str) -> Result<Duration, String> {
     match harness::scenario::units::duration(text) {
-        Ok(nanos) if nanos > 0 => Ok(nanos),
+        Ok(nanos) if nanos > 0 => Ok(Duration::from_nanos(nanos)),
         Ok(_) => Err("a time longer than 0, like 90s".to_owned()),
         Err(why) => Err(why.title),
     }
@@ -102,7 +104,7 @@ mod tests {
         assert_eq!(at_most("all"), Ok(AtMost(None)));
         assert_eq!(at_most("20"), Ok(AtMost(Some(20))));
         assert!(at_most("0").is_err());
-        assert_eq!(time("90s"), Ok(90_000_000_000));
+        assert_eq!(time("90s"), Ok(Duration::from_secs(90)));
         assert!(time("0s").is_err() && time("soon").is_err());
     }
 

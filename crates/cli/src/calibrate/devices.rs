@@ -32,11 +32,11 @@ pub struct Devices {
     write_mib_s: u64,
 }
 
-/// The times of a step in ns, sorted. It is repeated `most` times, or until `seconds` are over.
-fn times(most: usize, seconds: f64, step: &mut dyn FnMut(u64) -> io::Result<()>) -> io::Result<Vec<u64>> {
+/// The times of a step in ns, sorted. It is repeated `most` times, or until `limit` is over.
+fn times(most: usize, limit: Duration, step: &mut dyn FnMut(u64) -> io::Result<()>) -> io::Result<Vec<u64>> {
     let watch = Stopwatch::start();
     let mut all = Vec::new();
-    while all.is_empty() || all.len() < most && watch.seconds() < seconds {
+    while all.is_empty() || all.len() < most && watch.elapsed() < limit {
         let began = Instant::now();
         step(all.len() as u64)?;
         all.push(began.elapsed().as_nanos() as u64);
@@ -46,7 +46,7 @@ fn times(most: usize, seconds: f64, step: &mut dyn FnMut(u64) -> io::Result<()>)
 }
 
 fn per_second(times: &[u64]) -> f64 {
-    times.len() as f64 * 1e9 / times.iter().sum::<u64>().max(1) as f64
+    times.len() as f64 / Duration::from_nanos(times.iter().sum::<u64>().max(1)).as_secs_f64()
 }
 
 /// The steps a second of several threads together.
@@ -57,7 +57,7 @@ fn side_by_side(work: &(dyn Fn(usize) -> io::Result<Vec<u64>> + Sync)) -> io::Re
         steps += times.len();
         true
     })?;
-    Ok(steps as f64 / watch.seconds())
+    Ok(steps as f64 / watch.elapsed().as_secs_f64())
 }
 
 /// Opens a file whose pages are not cached.
@@ -73,31 +73,31 @@ const fn scramble(number: u64) -> u64 {
     (mixed ^ mixed >> 29).wrapping_mul(0xbf58_476d_1ce4_e5b9) >> 8
 }
 
-/// Each measurement takes up to twice `seconds`.
-pub fn measure(dir: &Path, seconds: f64) -> io::Result<Devices> {
+/// Each measurement takes up to twice `limit`.
+pub fn measure(dir: &Path, limit: Duration) -> io::Result<Devices> {
     // A file system may compress, so the bytes look random.
     let mut block: Vec<u8> = (0..16 * MIB as u64 / 8).flat_map(|word| scramble(word).to_le_bytes()).collect();
-    let synced = |name: &str, bytes: &[u8], most: usize, seconds: f64| {
+    let synced = |name: &str, bytes: &[u8], most: usize, limit: Duration| {
         let mut file = File::create(dir.join(name))?;
-        times(most, seconds, &mut |_| file.write_all(bytes).and_then(|()| file.sync_data()))
+        times(most, limit, &mut |_| file.write_all(bytes).and_then(|()| file.sync_data()))
     };
-    let syncs = synced("sync", &block[..PAGE], SAMPLES, 2.0 * seconds)?;
-    let together = side_by_side(&|thread| synced(&format!("sync-{thread}"), &block[..BATCH], SAMPLES, seconds))?;
-    let writes = synced("large", &block, 32, seconds)?;
+    let syncs = synced("sync", &block[..PAGE], SAMPLES, 2 * limit)?;
+    let together = side_by_side(&|thread| synced(&format!("sync-{thread}"), &block[..BATCH], SAMPLES, limit))?;
+    let writes = synced("large", &block, 32, limit)?;
     let large = dir.join("large");
     let mut file = uncached(&large)?;
-    let reads = times(writes.len(), seconds, &mut |_| file.read_exact(&mut block))?;
+    let reads = times(writes.len(), limit, &mut |_| file.read_exact(&mut block))?;
     let pages = uncached(&large)?.metadata()?.len() / PAGE as u64;
     let iops = side_by_side(&|thread| {
         let mut file = File::open(&large)?;
-        times(pages as usize / 100, seconds, &mut |step| {
+        times(pages as usize / 100, limit, &mut |step| {
             file.seek(SeekFrom::Start(scramble(step << 8 | thread as u64) % pages * PAGE as u64))?;
             file.read_exact(&mut [0; PAGE])
         })
     })?;
     std::fs::remove_file(large)?;
 
-    let wake_ups = wake_ups(2.0 * seconds)?;
+    let wake_ups = wake_ups(2 * limit)?;
     let cpus = machine::read("/proc/cpuinfo");
     let kernel = machine::read("/proc/sys/kernel/osrelease");
     let cpu = cpus
@@ -112,11 +112,11 @@ pub fn measure(dir: &Path, seconds: f64) -> io::Result<Devices> {
 }
 
 /// The times from a message to the sleeping thread that gets it.
-fn wake_ups(seconds: f64) -> io::Result<Vec<u64>> {
+fn wake_ups(limit: Duration) -> io::Result<Vec<u64>> {
     let (sender, receiver) = std::sync::mpsc::channel::<Instant>();
     let sleeper =
         std::thread::spawn(move || receiver.iter().map(|sent| sent.elapsed().as_nanos() as u64).collect::<Vec<_>>());
-    times(2 * SAMPLES, seconds, &mut |_| {
+    times(2 * SAMPLES, limit, &mut |_| {
         std::thread::sleep(Duration::from_micros(200));
         sender.send(Instant::now()).map_err(io::Error::other)
     })?;

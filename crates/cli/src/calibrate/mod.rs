@@ -8,15 +8,18 @@ mod devices;
 mod fit;
 mod loads;
 
+use std::path::Path;
+use std::time::Duration;
+
 use harness::run::Options;
 use harness::scenario::{self, Scenario, show_price};
 use runtime::Work;
-use std::path::Path;
 
 use crate::answers::batch::CommandError;
 use crate::arguments::CalibrateArguments;
 use crate::local::{self, Scratch};
 use crate::terminal::Terminal;
+use crate::times::nanos;
 use crate::{folder, load, machine, pool};
 use fit::{Prices, Sample};
 
@@ -38,7 +41,7 @@ pub fn calibrate(arguments: &CalibrateArguments, terminal: &mut Terminal) -> Res
             out.display()
         )));
     }
-    if !(100_000_000..=10_000_000_000).contains(each) {
+    if !(Duration::from_millis(100)..=Duration::from_secs(10)).contains(each) {
         return Err(CommandError::Usage("--each is from 100ms to 10s".to_owned()));
     }
     // The first one shows that the profile can be written.
@@ -53,9 +56,9 @@ pub fn calibrate(arguments: &CalibrateArguments, terminal: &mut Terminal) -> Res
     warnings.iter().for_each(|warning| terminal.error(&format!("warning: {warning}")));
 
     terminal.progress("  the disk");
-    let devices = devices::measure(&scratch.0, *each as f64 / 1e9)
+    let devices = devices::measure(&scratch.0, *each)
         .map_err(|error| CommandError::Unfit(format!("failed to measure: {error}")))?;
-    let texts = loads::all(*each);
+    let texts = loads::all(nanos(*each));
     let usual = scenario::prices(&plan(&texts[0], "")?);
     let (used, spread) = play(&texts, *each, &scratch.0, terminal)?;
     warnings.extend(
@@ -96,16 +99,16 @@ pub fn calibrate(arguments: &CalibrateArguments, terminal: &mut Terminal) -> Res
 /// The loads take turns, so that a slow minute of the machine affects all of them alike.
 fn play(
     texts: &[String],
-    each: u64,
+    each: Duration,
     dir: &Path,
     terminal: &mut Terminal,
 ) -> Result<(Vec<[u64; 2]>, f64), CommandError> {
-    let passes = if each < 500_000_000 { 1 } else { PASSES };
+    let passes = if each < Duration::from_millis(500) { 1 } else { PASSES };
     let mut runs = vec![[Vec::new(), Vec::new()]; texts.len()];
     for turn in 0..passes * texts.len() {
         terminal.progress(&format!("  real brokers, run {} of {}", turn + 1, passes * texts.len()));
         let index = turn % texts.len();
-        let run = local::play(&plan(&texts[index], "")?, 1, WRITTEN * each, dir).map_err(CommandError::Unfit)?;
+        let run = local::play(&plan(&texts[index], "")?, 1, WRITTEN * nanos(each), dir).map_err(CommandError::Unfit)?;
 
         runs[index].iter_mut().zip(run.cpu_ns).for_each(|(times, time)| times.push(time));
     }

@@ -126,7 +126,7 @@ impl Hunter<'_> {
             fails_anyway.get_or_init(|| fails);
         }
         let is_void = interrupt::was_repeated() || !checks.is_empty() && fails_anyway.get() == Some(&true);
-        Ok((!is_void).then(|| Trial { checks, cpu_s: outcome.cpu_s() }))
+        Ok((!is_void).then(|| Trial { checks, cpu: outcome.cpu() }))
     }
 }
 

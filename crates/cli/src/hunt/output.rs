@@ -52,7 +52,7 @@ pub fn csv(scenario: &str, tallies: &[Tally]) -> String {
             cells.extend([0.5, 0.9].map(|it| rate.seeds_to_find(it).map_or(String::new(), |seeds| seeds.to_string())));
         }
         let seeds: Vec<String> = tally.finds.iter().map(|(seed, _)| seed.to_string()).collect();
-        cells.extend([tally.checks().join(" "), seeds.join(" "), format!("{:.1}", tally.cpu_s)]);
+        cells.extend([tally.checks().join(" "), seeds.join(" "), format!("{:.1}", tally.cpu.as_secs_f64())]);
         text.push_str(&csv_line(&cells));
     }
     text

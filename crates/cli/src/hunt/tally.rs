@@ -1,5 +1,7 @@
 //! Counts the seeds that find one planted bug, by all checks and by the black-box checks alone.
 
+use std::time::Duration;
+
 use probe::Plant;
 
 use crate::odds;
@@ -26,7 +28,7 @@ const BLACK_BOX: &[&str] = &[
 pub struct Trial {
     /// The checks that it broke, the earliest first.
     pub checks: Vec<String>,
-    pub cpu_s: f64,
+    pub cpu: Duration,
 }
 
 /// The runs with one bug.
@@ -36,7 +38,7 @@ pub struct Tally {
     pub seeds: usize,
     /// The seeds that found the bug, each with its checks, of which there is at least one.
     pub finds: Vec<(u64, Vec<String>)>,
-    pub cpu_s: f64,
+    pub cpu: Duration,
 }
 
 /// So many of so many seeds found a bug.
@@ -63,14 +65,14 @@ impl Rate {
 
 impl Tally {
     pub fn new(plant: &'static Plant) -> Self {
-        Self { plant, seeds: 0, finds: Vec::new(), cpu_s: 0.0 }
+        Self { plant, seeds: 0, finds: Vec::new(), cpu: Duration::ZERO }
     }
 
     /// Counts a seed, if it has a trial.
     pub fn add(&mut self, seed: u64, trial: Option<Trial>) {
-        let Some(Trial { checks, cpu_s }) = trial else { return };
+        let Some(Trial { checks, cpu }) = trial else { return };
         self.seeds += 1;
-        self.cpu_s += cpu_s;
+        self.cpu += cpu;
         if !checks.is_empty() {
             self.finds.push((seed, checks));
         }

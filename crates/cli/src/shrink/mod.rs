@@ -10,6 +10,7 @@ mod time;
 
 use std::io;
 use std::path::{Path, PathBuf};
+use std::time::Duration;
 
 use harness::report::{Verdict, duration, words_of, wrap};
 use serde::Serialize;
@@ -21,9 +22,9 @@ use crate::exit::INTERRUPTED;
 use crate::subject::Subject;
 use crate::symptom::OBJECTIVE;
 use crate::terminal::Terminal;
-use crate::{folder, interrupt, pool, shipped};
+use crate::{folder, interrupt, pool, shipped, times};
 
-use case::{Case, SECOND};
+use case::Case;
 use search::{Search, fails_like};
 
 /// A shrunk scenario that was written and verified.
@@ -58,7 +59,8 @@ pub fn smallest(arguments: &ShrinkArguments, terminal: &mut Terminal) -> io::Res
         Err(why) => return Ok(Err(terminal.refuse(&why))),
     };
     subject.differences.iter().for_each(|difference| terminal.error(&format!("note: {difference}")));
-    let child = ChildRun { plant: subject.plant.clone(), out, ..ChildRun::new(&file, subject.seed, 300 * SECOND) };
+    let child =
+        ChildRun { plant: subject.plant.clone(), out, ..ChildRun::new(&file, subject.seed, Duration::from_secs(300)) };
     let outcome = ChildRun { text: Some(subject.plan.resolved()), ..child.clone() }.run()?;
     let why = if outcome.line.is_some() { "it breaks no promise and misses no objective" } else { &outcome.last_line };
     let Some(line) = outcome.line.clone().filter(|line| !line.symptoms.is_empty()) else {
@@ -71,14 +73,14 @@ pub fn smallest(arguments: &ShrinkArguments, terminal: &mut Terminal) -> io::Res
     terminal.print_result(&row("", &first.sizes().map(|(name, _)| (name, name.to_owned()))));
     terminal.print_result(&row("before", &first.sizes()));
     // A smaller plan that takes much longer than the first one hangs.
-    let trial = ChildRun { limit: std::time::Duration::from_secs_f64(10.0 + 5.0 * outcome.cpu_s()), ..child.clone() };
+    let trial = ChildRun { limit: Duration::from_secs(10) + 5 * outcome.cpu(), ..child.clone() };
     let mut on_smaller = |case: &Case| terminal.progress(&row("so far", &case.sizes()));
     let mut search = Search::new(first.clone(), &trial, pool::jobs(arguments.jobs), &mut on_smaller);
-    search.run(arguments.budget as f64 / 1e9)?;
+    search.run(arguments.budget)?;
     let end = if search.is_out_of_time() { "stopped early; it can be shrunk again" } else { "nothing smaller failed" };
-    let Search { best, runs, spent_s, .. } = search;
+    let Search { best, runs, spent, .. } = search;
     terminal.print_result(&row("after", &best.sizes()));
-    terminal.print_result(&format!("\nsearch {runs} runs, CPU {}: {end}", duration((spent_s * 1e9) as u64)));
+    terminal.print_result(&format!("\nsearch {runs} runs, CPU {}: {end}", times::short(spent)));
     let child = ChildRun { seed: best.line.seed, ..child };
     let scenario = text(&best, &subject, &child);
     folder::save(&file, scenario.as_bytes())?;
@@ -158,7 +160,7 @@ fn verify(case: &Case, scenario: String, child: &ChildRun, terminal: &mut Termin
         let passes = ChildRun { plant: None, ..child.clone() }.run()?.code == 0;
         facts.push(format!("it {} without the planted bug", if passes { "passes" } else { "does NOT pass" }));
     }
-    if case.line.cpu_s < 1.0 && !interrupt::is_requested() {
+    if case.line.cpu() < Duration::from_secs(1) && !interrupt::is_requested() {
         let mut failed = 0;
         for seed in (1_000..).filter(|seed| *seed != child.seed).take(10) {
             failed +=

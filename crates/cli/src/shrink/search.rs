@@ -5,6 +5,7 @@
 
 use std::collections::BTreeSet;
 use std::io;
+use std::time::Duration;
 
 use harness::scenario::Scenario;
 
@@ -32,9 +33,9 @@ pub struct Search<'a> {
     /// The number of runs so far.
     pub runs: usize,
     /// Their CPU time.
-    pub spent_s: f64,
-    /// No run starts once `spent_s` has reached this.
-    limit_s: f64,
+    pub spent: Duration,
+    /// No run starts once `spent` has reached this.
+    limit: Duration,
     /// The simulated time that a case may take to count as small: a fifth of that of the first one.
     short_ns: u64,
     /// What all runs have in common.
@@ -50,13 +51,13 @@ pub struct Search<'a> {
 
 impl<'a> Search<'a> {
     pub fn new(best: Case, child: &'a ChildRun, at_once: usize, on_smaller: &'a mut dyn FnMut(&Case)) -> Self {
-        let spent_s = best.line.cpu_s;
+        let spent = best.line.cpu();
         let short_ns = best.line.virtual_ns / 5;
         Self {
             best,
             runs: 1,
-            spent_s,
-            limit_s: 0.0,
+            spent,
+            limit: Duration::ZERO,
             short_ns,
             child,
             at_once,
@@ -67,8 +68,8 @@ impl<'a> Search<'a> {
     }
 
     /// Searches until nothing smaller fails, or this much CPU time is spent.
-    pub fn run(&mut self, budget_s: f64) -> io::Result<()> {
-        self.limit_s = budget_s;
+    pub fn run(&mut self, budget: Duration) -> io::Result<()> {
+        self.limit = budget;
         // Less load, less time or another cluster would miss an objective for other reasons.
         if self.best.line.symptoms[0].check == OBJECTIVE {
             self.fewer_faults()?;
@@ -76,14 +77,14 @@ impl<'a> Search<'a> {
         }
         self.apply(&|case| vec![case.with(|plan| plan.faults.iter_mut().for_each(|it| it.within_budget = true))])?;
         // A part of the budget is kept for the details.
-        self.limit_s = budget_s * 0.75;
+        self.limit = budget * 3 / 4;
         for seeds in [1, 3] {
             self.seeds = seeds;
             self.outline()?;
         }
         self.with_more_seeds(2)?;
         self.seeds = 2;
-        self.limit_s = budget_s;
+        self.limit = budget;
         self.details()?;
         self.outline()?;
         // Other timeouts and fewer clients may have made room for less time.
@@ -168,7 +169,7 @@ impl<'a> Search<'a> {
     }
 
     pub fn is_out_of_time(&self) -> bool {
-        self.spent_s >= self.limit_s || interrupt::is_requested()
+        self.spent >= self.limit || interrupt::is_requested()
     }
 
     /// Goes through the plans of a step once. After one that fails, it goes on at the same place among the new plans.
@@ -208,7 +209,7 @@ impl<'a> Search<'a> {
             let (index, _, seed) = jobs[job];
             self.tried.insert(key(index, seed));
             self.runs += costs.len();
-            self.spent_s += costs.iter().sum::<f64>();
+            self.spent += costs.iter().sum::<Duration>();
             if let Some(case) = case.filter(|case| is_better(case, &before)) {
                 (self.best, found) = (case, Some(index));
             }
@@ -224,17 +225,17 @@ pub fn fails_like(line: &Line, case: &Case) -> bool {
 }
 
 /// Runs a plan. Returns the CPU time of each run that this took, and the case if it fails like the one before.
-fn attempt(child: &ChildRun, before: &Case, text: &str, seed: u64) -> io::Result<(Vec<f64>, Option<Case>)> {
+fn attempt(child: &ChildRun, before: &Case, text: &str, seed: u64) -> io::Result<(Vec<Duration>, Option<Case>)> {
     let Some(plan) = valid(text) else { return Ok((Vec::new(), None)) };
     let child = ChildRun { text: Some(text.to_owned()), seed, ..child.clone() };
     let outcome = child.run()?;
-    let mut costs = vec![outcome.cpu_s()];
+    let mut costs = vec![outcome.cpu()];
     let mut line = outcome.line.filter(|line| fails_like(line, before));
     let is_guarded = (&plan.cluster, plan.early_end) == (&before.plan.cluster, before.plan.early_end)
         && plan.faults.iter().all(|fault| fault.within_budget);
     if line.is_some() && child.plant.is_some() && !is_guarded {
         let control = ChildRun { plant: None, ..child }.run()?;
-        costs.push(control.cpu_s());
+        costs.push(control.cpu());
         line = line.filter(|_| control.code == 0);
     }
     Ok((costs, line.map(|line| Case { plan, line })))

@@ -2,6 +2,7 @@
 
 use std::io;
 use std::path::Path;
+use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
@@ -38,7 +39,7 @@ impl Canary {
             let child = ChildRun {
                 text: text.clone(),
                 plant: Some(PLANT.to_owned()),
-                ..ChildRun::new(file, seed, 60_000_000_000)
+                ..ChildRun::new(file, seed, Duration::from_secs(60))
             };
             if child.run()?.line.is_some_and(|line| line.symptoms.iter().any(|symptom| symptom.check == CHECK)) {
                 // Another program's file of this name stays.

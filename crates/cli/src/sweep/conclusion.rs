@@ -2,6 +2,7 @@
 
 use std::io;
 use std::path::{Path, PathBuf};
+use std::time::Duration;
 
 use harness::report::{words_of, wrap};
 use serde_json::{Value, json};
@@ -41,8 +42,8 @@ impl Ending {
 pub struct Conclusion<'a> {
     /// The folder for reports.
     pub out: &'a Path,
-    /// The CPU time for shrinking each group, in ns.
-    pub shrink: Option<u64>,
+    /// The CPU time for shrinking each group.
+    pub shrink: Option<Duration>,
     pub jobs: Option<usize>,
     pub verbose: bool,
 }

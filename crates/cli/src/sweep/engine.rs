@@ -1,6 +1,7 @@
 //! Runs the seeds that a sweep still lacks, each in its own process, and reports each as it ends.
 
 use std::io;
+use std::time::Duration;
 
 use serde_json::json;
 
@@ -9,12 +10,13 @@ use super::corpus::Corpus;
 use super::part::Part;
 use super::record::{self, Done};
 use super::table::Appender;
-use super::totals::{SweepCost, clock};
+use super::totals::SweepCost;
 use super::verdict::SweepVerdict;
 use crate::child::ChildRun;
 use crate::exit::{BUG, INTERRUPTED, OUT_OF_TIME};
-use crate::machine::{Stopwatch, children_cpu_s};
+use crate::machine::{Stopwatch, children_cpu};
 use crate::terminal::Terminal;
+use crate::times::clock;
 use crate::{interrupt, pool};
 
 /// One seed of one scenario.
@@ -53,8 +55,8 @@ pub struct Engine<'a> {
     pub at_once: usize,
     /// The number of runs that did not pass after which no more are started.
     pub max_fail: Option<usize>,
-    /// The wall time in ns after which no more are started.
-    pub budget: Option<u64>,
+    /// The wall time after which no more are started.
+    pub budget: Option<Duration>,
     /// Whether records leave out what their runs cost.
     pub no_cost: bool,
     pub show_passing: bool,
@@ -68,12 +70,12 @@ impl Engine<'_> {
         let jobs = jobs(parts);
         let total = jobs.len();
         let watch = Stopwatch::start();
-        let cpu_before = children_cpu_s();
+        let cpu_before = children_cpu();
         let mut ending = Ending::default();
         let mut cost = SweepCost::default();
         let mut ended = 0;
         let mut not_passed = 0;
-        let mut reported_s = 0.0;
+        let mut reported = Duration::ZERO;
         let has_failed = |not_passed: usize| self.max_fail.is_some_and(|most| not_passed >= most);
         let work = |index: usize| {
             let Job { part, seed, twice } = jobs[index];
@@ -98,19 +100,17 @@ impl Engine<'_> {
                 }
                 parts[part].records.push(done.record);
             }
-            let seconds = watch.seconds();
+            let elapsed = watch.elapsed();
             if terminal.is_live() {
-                terminal.progress(&progress(ended, not_passed, total, seconds));
-            } else if seconds - reported_s >= 10.0 {
-                reported_s = seconds;
-                terminal.error(&progress(ended, not_passed, total, seconds));
+                terminal.progress(&progress(ended, not_passed, total, elapsed));
+            } else if elapsed - reported >= Duration::from_secs(10) {
+                reported = elapsed;
+                terminal.error(&progress(ended, not_passed, total, elapsed));
             }
-            !has_failed(not_passed)
-                && !interrupt::is_requested()
-                && self.budget.is_none_or(|ns| seconds * 1e9 < ns as f64)
+            !has_failed(not_passed) && !interrupt::is_requested() && self.budget.is_none_or(|budget| elapsed < budget)
         })?;
         parts.iter_mut().for_each(Part::sort);
-        ending.cost = Some(SweepCost { wall_s: watch.seconds(), cpu_s: children_cpu_s() - cpu_before, ..cost });
+        ending.cost = Some(SweepCost { wall: watch.elapsed(), cpu: children_cpu().saturating_sub(cpu_before), ..cost });
         if ended < total {
             let (code, note) = if interrupt::is_requested() {
                 (INTERRUPTED, format!("interrupted after {ended} of {total} runs; the rest was not run"))
@@ -147,12 +147,12 @@ impl Engine<'_> {
     }
 }
 
-fn progress(ended: usize, not_passed: usize, total: usize, seconds: f64) -> String {
+fn progress(ended: usize, not_passed: usize, total: usize, elapsed: Duration) -> String {
     if ended == 0 {
         return format!("  0 of {total}");
     }
-    let rate = ended as f64 / seconds.max(1e-9);
+    let rate = ended as f64 / elapsed.as_secs_f64().max(1e-9);
     let passed = ended - not_passed;
-    let rest = clock((total - ended) as f64 / rate);
+    let rest = clock(elapsed.mul_f64((total - ended) as f64 / ended as f64));
     format!("  {ended} of {total}  {rate:.1}/s  {passed} passed, {not_passed} not  {rest} to go")
 }

@@ -2,13 +2,13 @@
 
 use std::io;
 
-use harness::report::duration;
 use serde::{Deserialize, Serialize};
 
 use super::verdict::SweepVerdict;
 use crate::child::ChildRun;
 use crate::divergence::{self, Divergence};
 use crate::line::Line;
+use crate::times;
 
 /// What is kept of a run. Every report of a sweep is made of these.
 #[derive(Clone, Debug, Serialize, Deserialize)]
@@ -66,9 +66,7 @@ pub fn run(child: &ChildRun, twice: bool) -> io::Result<Option<Done>> {
     let first = outcome.line.as_ref().filter(|_| twice);
     let divergence = first.map(|line| compare(child, line)).transpose()?.flatten();
     let (why, command) = match (&outcome.line, &divergence) {
-        _ if outcome.hung => {
-            (format!("no end after {}: killed", duration((outcome.wall_s * 1e9) as u64)), child.command())
-        }
+        _ if outcome.hung => (format!("no end after {}: killed", times::short(outcome.wall)), child.command()),
         (_, Some(divergence)) => (divergence.short(), format!("{} --twice", child.command())),
         (Some(line), None) => (line.why.clone(), line.command.clone()),
         (None, None) => (outcome.last_line.clone(), child.command()),
@@ -81,7 +79,7 @@ pub fn run(child: &ChildRun, twice: bool) -> io::Result<Option<Done>> {
         command,
         mutated: child.text.is_some(),
         compared: first.is_some(),
-        wall_ms: Some((outcome.wall_s * 1e3).round() as u64),
+        wall_ms: Some((outcome.wall.as_secs_f64() * 1e3).round() as u64),
         line: outcome.line.map(|line| Line { checkpoints: Vec::new(), ..line }),
     };
     Ok(Some(Done { record, divergence, unwritten }))

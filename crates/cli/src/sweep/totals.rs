@@ -1,6 +1,7 @@
 //! Sums up all runs: verdicts, faults, branches, statistics and cost.
 
 use std::collections::BTreeMap;
+use std::time::Duration;
 
 use harness::report::{bytes, count, duration, rate, words_of, wrap};
 
@@ -11,6 +12,7 @@ use super::table::fault_words;
 use super::verdict::SweepVerdict;
 use crate::columns;
 use crate::exit::{INTERRUPTED, OUT_OF_TIME};
+use crate::times::{self, clock};
 
 /// The exit codes from the worst to the best.
 const WORST_FIRST: [u8; 7] = [70, 5, 1, 6, 4, 3, 0];
@@ -23,15 +25,15 @@ fn worse(one: u8, two: u8) -> u8 {
 /// The cost of a sweep.
 #[derive(Clone, Copy, PartialEq, Debug, Default)]
 pub struct SweepCost {
-    /// The wall time in seconds.
-    pub wall_s: f64,
-    /// The CPU seconds of all runs, including the start of their processes; 0 if the kernel does not report them.
-    pub cpu_s: f64,
+    /// The wall time.
+    pub wall: Duration,
+    /// The CPU time of all runs, including the start of their processes; 0 if the kernel does not report it.
+    pub cpu: Duration,
     pub processes: usize,
     /// The most memory of one run.
     pub peak_bytes: u64,
-    /// The simulated seconds of all runs.
-    pub virtual_s: f64,
+    /// The simulated time of all runs.
+    pub simulated: Duration,
 }
 
 impl SweepCost {
@@ -39,16 +41,16 @@ impl SweepCost {
         self.processes += 1 + usize::from(record.compared);
         if let Some(line) = &record.line {
             self.peak_bytes = self.peak_bytes.max(line.peak_bytes);
-            self.virtual_s += line.virtual_ns as f64 / 1e9;
+            self.simulated += Duration::from_nanos(line.virtual_ns);
         }
     }
 
     pub fn line(&self) -> String {
-        let mut words = vec![format!("wall {}", clock(self.wall_s))];
-        if self.cpu_s > 0.0 && self.processes > 0 {
-            words.push(format!("CPU {}", clock(self.cpu_s)));
-            words.push(format!("{:.0} seeds per core-minute", self.processes as f64 * 60.0 / self.cpu_s));
-            words.push(format!("{} simulated s/CPU-s", count((self.virtual_s / self.cpu_s) as u64)));
+        let mut words = vec![format!("wall {}", clock(self.wall))];
+        if !self.cpu.is_zero() && self.processes > 0 {
+            words.push(format!("CPU {}", clock(self.cpu)));
+            words.push(format!("{:.0} seeds per core-minute", self.processes as f64 * 60.0 / self.cpu.as_secs_f64()));
+            words.push(format!("{} simulated s/CPU-s", count(self.simulated.div_duration_f64(self.cpu) as u64)));
         }
         words.push(format!("memory {} at most in one run", bytes(self.peak_bytes)));
         wrap("cost   ", &words, "  ", WIDTH).join("\n")
@@ -133,7 +135,7 @@ impl Totals {
         scenario.recover.add(nanos(line.recover_ns), seed);
         scenario.p99.add(line.latency_us.map(|latency| latency[1] as f64 * 1e3), seed);
         scenario.memory.add(record.wall_ms.and(Some(line.peak_bytes as f64)), seed);
-        scenario.cpu.add(record.wall_ms.and(Some(line.cpu_s * 1e9)), seed);
+        scenario.cpu.add(nanos(record.wall_ms.map(|_| times::nanos(line.cpu()))), seed);
         for (fault, hits) in &line.faults {
             let (began, mattered) = self.faults.entry(fault.clone()).or_default();
             *began += 1;
@@ -327,16 +329,6 @@ pub const WIDTH: usize = 100;
 /// The number of unreached branches up to which their descriptions are printed. If there are more, only names are.
 const SENTENCES: usize = 20;
 
-/// Formats a time as `42.1s`, `7m12s` or `1h02m`.
-pub fn clock(seconds: f64) -> String {
-    let whole = seconds.round() as u64;
-    match whole {
-        0..100 => format!("{seconds:.1}s"),
-        100..6_000 => format!("{}m{:02}s", whole / 60, whole % 60),
-        _ => format!("{}h{:02}m", whole / 3_600, whole / 60 % 60),
-    }
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -349,12 +341,5 @@ mod tests {
         assert_eq!(worse(0, 3), 3);
         assert_eq!(worse(70, 1), 70);
         assert_eq!(worse(101, 1), 101, "an unknown code is worse than any known");
-    }
-
-    #[test]
-    fn times_of_a_sweep_are_short() {
-        assert_eq!(clock(42.13), "42.1s");
-        assert_eq!(clock(432.0), "7m12s");
-        assert_eq!(clock(7_320.0), "2h02m");
     }
 }

@@ -10,9 +10,9 @@ use harness::report::{Verdict, duration, story_time, words_of, wrap};
 
 use crate::arguments::{Slowest, WhyArguments};
 use crate::played::{Played, USUAL};
-use crate::replay::exact_time;
 use crate::subject::Subject;
 use crate::terminal::Terminal;
+use crate::times::exact_time;
 
 use way::Wait;
 
