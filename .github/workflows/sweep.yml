@@ -17,6 +17,8 @@ concurrency:
 
 env:
   IS_GATE: ${{ github.event_name == 'pull_request' }}
+  # `dist` takes longer to build and runs faster, which pays for the seeds of a night.
+  BUILD_PROFILE: ${{ github.event_name == 'pull_request' && 'release' || 'dist' }}
 
 jobs:
   build:
@@ -24,10 +26,13 @@ jobs:
     timeout-minutes: 30
     steps:
       - uses: actions/checkout@v4
+      - uses: Swatinem/rust-cache@v2
+        with:
+          key: ${{ env.BUILD_PROFILE }}
       - run: |
-          cargo build --locked --release --package wavetank-simctl
+          cargo build --locked --profile "$BUILD_PROFILE" --package wavetank-simctl
           mkdir program
-          install -s target/release/simctl program/
+          install -s "target/$BUILD_PROFILE/simctl" program/
           cp scripts/sweep-summary program/
       - uses: actions/upload-artifact@v4
         with:
