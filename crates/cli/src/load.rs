@@ -82,7 +82,10 @@ impl Files for Beside<'_> {
         let unresolved = properties.iter_mut().filter_map(|it| Some((code::UNRESOLVED, *providers.resolve(it).err()?)));
         for (code, it) in found.list.into_iter().map(|it| (code::SYNTAX, it)).chain(unresolved) {
             let own = problems.whole(code, it.title);
-            (own.severity, own.place, own.label, own.notes) = (it.severity, it.place, it.label, it.notes);
+            own.severity = it.severity;
+            own.place = it.place;
+            own.label = it.label;
+            own.notes = it.notes;
         }
         properties
             .into_iter()

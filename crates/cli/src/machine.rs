@@ -123,23 +123,8 @@ pub fn now_utc() -> String {
 }
 
 fn utc(seconds: u64) -> String {
-    let mut year = 1970_u64;
-    let mut month = 0;
-    let mut days = seconds / 86_400;
-    loop {
-        let is_leap = year.is_multiple_of(4) && (!year.is_multiple_of(100) || year.is_multiple_of(400));
-        let length = [31, 28 + u64::from(is_leap), 31, 30, 31, 30, 31, 31, 30, 31, 30, 31][month];
-        if days < length {
-            return format!(
-                "{year}-{:02}-{:02} {:02}:{:02} UTC",
-                month + 1,
-                days + 1,
-                seconds / 3_600 % 24,
-                seconds / 60 % 60
-            );
-        }
-        (year, month, days) = (year + u64::from(month == 11), (month + 1) % 12, days - length);
-    }
+    let time = chrono::DateTime::from_timestamp(seconds.cast_signed(), 0).unwrap_or_default();
+    time.format("%Y-%m-%d %H:%M UTC").to_string()
 }
 
 #[cfg(test)]

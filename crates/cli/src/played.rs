@@ -58,7 +58,8 @@ impl Played {
         if let Ok((outcome, evidence)) = run_with_evidence(&self.plan, &options, detail, &mut |_| {})
             && outcome.result.trace_hash == self.outcome.result.trace_hash
         {
-            (self.evidence, self.detail) = (evidence, detail);
+            self.evidence = evidence;
+            self.detail = detail;
         }
     }
 

@@ -29,7 +29,8 @@ pub fn run<T: Send>(
                     let result = std::panic::catch_unwind(std::panic::AssertUnwindSafe(|| work(next)));
                     drop(sender.send((next, result)));
                 });
-                (next, active) = (next + 1, active + 1);
+                next += 1;
+                active += 1;
             }
             if active == 0 {
                 return Ok(());

@@ -109,6 +109,11 @@ pub struct Sheet {
 }
 
 impl Sheet {
+    pub fn set_verdict(&mut self, verdict: &str, tone: &'static str) {
+        self.verdict = verdict.to_owned();
+        self.tone = tone;
+    }
+
     /// Adds the meaning of a figure, once.
     pub fn explain(&mut self, kind: &Kind) {
         if self.meanings.iter().all(|(key, _)| *key != kind.key) {

@@ -44,7 +44,8 @@ impl Terminal {
 
     /// From now on standard output has only what [`Terminal::event`] prints.
     pub fn use_json_lines(&mut self) {
-        (self.json_lines, self.colour_out) = (true, self.colour_err);
+        self.json_lines = true;
+        self.colour_out = self.colour_err;
     }
 
     /// Prints an object as a line of JSON with this `type`, if such lines were asked for.

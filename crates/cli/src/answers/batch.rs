@@ -66,7 +66,7 @@ pub fn publish(
         let count = broken.len();
         let why = &first.line.why;
         let command = first.keep()?;
-        (sheet.verdict, sheet.tone) = ("FAIL".to_owned(), "bad");
+        sheet.set_verdict("FAIL", "bad");
         sheet.answer.insert(0, format!("A promise broke in {count} of the runs, first {why}: {command}"));
     }
     sheet.publish(out, terminal)?;

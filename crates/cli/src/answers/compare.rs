@@ -63,7 +63,7 @@ pub fn compare(arguments: &CompareArguments, terminal: &mut Terminal) -> Result<
             ("SAME", "good", Some("The runs differ, but no figure does by more than is allowed or chance explains."))
         }
     };
-    (sheet.verdict, sheet.tone) = (verdict.to_owned(), tone);
+    sheet.set_verdict(verdict, tone);
     sheet.answer.extend(sentence.map(str::to_owned));
     sheet.publish(&out, terminal)?;
     Ok(match arguments.gate {

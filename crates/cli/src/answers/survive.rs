@@ -174,7 +174,7 @@ pub fn survive(arguments: &SurviveArguments, terminal: &mut Terminal) -> Result<
         [true, ..] => ("BEARS ANY ONE HOST", "good"),
         _ => ("ONE HOST CAN STOP IT", "bad"),
     };
-    (sheet.verdict, sheet.tone) = (verdict.to_owned(), tone);
+    sheet.set_verdict(verdict, tone);
     batch::publish(sheet, &runs, &out, terminal)
 }
 

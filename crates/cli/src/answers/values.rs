@@ -146,7 +146,8 @@ fn fill(sheet: &mut Sheet, key: &str, values: &[&str], runs: &[&[FinishedRun]]) 
             None,
         ),
     };
-    (sheet.verdict, sheet.tone, sheet.answer) = (verdict, "warn", vec![answer]);
+    sheet.set_verdict(&verdict, "warn");
+    sheet.answer = vec![answer];
 
     let mut kinds = figures::some(FIGURES);
     kinds.retain(|kind| points.iter().any(|point| point.contains_key(&kind.key)));

@@ -244,7 +244,8 @@ fn add_case(
             let command = after.keep()?;
             worst = Cell::text(after.child.seed).of_run(&command);
             if difference.worse > most {
-                (most, table.below) = (difference.worse, vec![format!("worst  {command}")]);
+                most = difference.worse;
+                table.below = vec![format!("worst  {command}")];
             }
         }
         table.rows.push(difference.row(worst));
@@ -270,7 +271,7 @@ fn conclude(sheet: &mut Sheet, all: &[(&str, Difference)]) {
         (false, true) => ("WORSE", "bad"),
         (false, false) => ("NO CLEAR DIFFERENCE", "warn"),
     };
-    (sheet.verdict, sheet.tone) = (verdict.to_owned(), tone);
+    sheet.set_verdict(verdict, tone);
     if all.iter().any(|(_, it)| it.call == Call::Mixed) {
         sheet.answer.push("Figures with `no call` differ in some seeds only; more seeds may decide them.".to_owned());
     }

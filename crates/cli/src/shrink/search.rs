@@ -211,7 +211,8 @@ impl<'a> Search<'a> {
             self.runs += costs.len();
             self.spent += costs.iter().sum::<Duration>();
             if let Some(case) = case.filter(|case| is_better(case, &before)) {
-                (self.best, found) = (case, Some(index));
+                self.best = case;
+                found = Some(index);
             }
             found.is_none() && !self.is_out_of_time()
         })?;

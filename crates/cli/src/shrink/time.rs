@@ -38,7 +38,8 @@ fn without(case: &Case, gap: Range<u64>) -> Scenario {
                 && next.pacing.rate.is_none()
                 && phase.pacing.ramp().is_none();
             if is_plain {
-                (phase.length, phase.name.value) = (phase.length + next.length, next.name.value.clone());
+                phase.length += next.length;
+                phase.name.value.clone_from(&next.name.value);
             }
             is_plain
         });
