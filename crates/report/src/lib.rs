@@ -33,6 +33,7 @@ pub use result::{
     StoryRow, StuckRow, Verdict, ViolationRow,
 };
 pub use story::check_rows;
+pub use terminal::findings::Judged;
 pub use terminal::{Style, closing, failure_text, story_time, summary, summary_with, table};
 pub use usage::{ResourceRow, Usage, WorkRow};
 pub use whose::Whose;

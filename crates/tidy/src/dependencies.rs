@@ -53,7 +53,21 @@ const MAY_USE: &[(&str, &[&str])] = &[
         ],
     ),
     ("harness", &["runtime", "history", "check", "audit", "scenario", "report", "player", "sim"]),
-    ("simctl", &["harness", "server", "probe", "protocol", "runtime"]),
+    (
+        "wavetank",
+        &[
+            "protocol", "runtime", "world", "client", "broker", "server", "probe", "history", "check", "scenario",
+            "report", "sim",
+        ],
+    ),
+    (
+        "cli",
+        &[
+            "protocol", "hooks", "probe", "runtime", "server", "history", "check", "audit", "scenario", "report",
+            "player", "sim", "wavetank",
+        ],
+    ),
+    ("simctl", &["cli"]),
     ("features", &["hooks"]),
     ("tidy", &[]),
 ];

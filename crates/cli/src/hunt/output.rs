@@ -1,0 +1,59 @@
+//! The result of a hunt as a table for the terminal and as CSV.
+
+use report::csv_line;
+
+use super::tally::{Rate, Tally};
+
+fn line(width: usize, [plant, found, rate, median, p90, black_box, first]: [&str; 7]) -> String {
+    let text = format!("  {plant:<width$} {found:>8} {rate:>17} {median:>6} {p90:>5} {black_box:>9}  {first}");
+    text.trim_end().to_owned()
+}
+
+/// The head of the table. `width` is that of the longest name.
+pub fn head(width: usize) -> String {
+    line(width, ["plant", "found", "rate (95 %)", "median", "p90", "black box", "first seed, check"])
+}
+
+pub fn row(tally: &Tally, width: usize) -> String {
+    let all = tally.all();
+    let found = |rate: Rate| format!("{}/{}", rate.finds, rate.seeds);
+    let percent = |share: f64| format!("{:.*}", usize::from(share > 0.0 && share < 0.1), share * 100.0);
+    let (low, high) = all.interval();
+    let rate = format!("{}% ({}-{})", percent(all.share()), percent(low), percent(high));
+    let [median, p90] = [0.5, 0.9].map(|it| all.seeds_to_find(it).map_or("-".to_owned(), |seeds| seeds.to_string()));
+    let first = tally.finds.first().map_or(String::new(), |(seed, checks)| format!("{seed} {}", checks[0]));
+    line(width, [tally.plant.name, &found(all), &rate, &median, &p90, &found(tally.black_box()), &first])
+}
+
+/// The line below the table.
+pub fn totals(tallies: &[Tally]) -> String {
+    let found = |rate: fn(&Tally) -> Rate| tallies.iter().filter(|tally| rate(tally).finds > 0).count();
+    let all = found(Tally::all);
+    let black_box = found(Tally::black_box);
+    let mut medians: Vec<u64> = tallies.iter().filter_map(|tally| tally.all().seeds_to_find(0.5)).collect();
+    medians.sort_unstable();
+    let middle = medians.get(tallies.len().saturating_sub(1) / 2);
+    let middle = middle.map_or(String::new(), |seeds| format!("; median seeds to find: {seeds}"));
+    format!("found  {all} of {} bugs, {black_box} by black-box checks alone{middle}", tallies.len())
+}
+
+pub fn csv(scenario: &str, tallies: &[Tally]) -> String {
+    let mut text = "plant,source,scenario,seeds,finds,rate,rate_low,rate_high,median_seeds,p90_seeds,black_box_finds,\
+                    black_box_rate,black_box_rate_low,black_box_rate_high,black_box_median_seeds,black_box_p90_seeds,\
+                    checks,finding_seeds,cpu_s\r\n"
+        .to_owned();
+    for tally in tallies {
+        let mut cells = [tally.plant.name, tally.plant.source, scenario].map(str::to_owned).to_vec();
+        cells.push(tally.seeds.to_string());
+        for rate in [tally.all(), tally.black_box()] {
+            let (low, high) = rate.interval();
+            cells.push(rate.finds.to_string());
+            cells.extend([rate.share(), low, high].map(|share| format!("{share:.5}")));
+            cells.extend([0.5, 0.9].map(|it| rate.seeds_to_find(it).map_or(String::new(), |seeds| seeds.to_string())));
+        }
+        let seeds: Vec<String> = tally.finds.iter().map(|(seed, _)| seed.to_string()).collect();
+        cells.extend([tally.checks().join(" "), seeds.join(" "), format!("{:.1}", tally.cpu.as_secs_f64())]);
+        text.push_str(&csv_line(&cells));
+    }
+    text
+}

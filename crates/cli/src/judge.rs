@@ -1,0 +1,52 @@
+//! `simctl judge`: the black-box checks on a history from a file.
+
+use std::io::{self, BufReader};
+use std::path::Path;
+
+use history::Run;
+use history::file::{ReadError, read};
+use report::{Judged, count};
+
+use crate::arguments::JudgeArguments;
+use crate::terminal::Terminal;
+
+/// Runs the command.
+pub fn judge(arguments: &JudgeArguments, terminal: &mut Terminal) -> io::Result<u8> {
+    let name = arguments.file.display().to_string();
+    let run = match open(&arguments.file) {
+        Ok(run) => run,
+        Err(ReadError::Invalid { line, column, problem, .. }) => {
+            return Ok(terminal.refuse(&format!("{name}:{line}:{column}: {problem}")));
+        }
+        Err(error) => return Ok(terminal.refuse(&format!("cannot read {name}: {error}"))),
+    };
+    let judged = Judged::of(check::judge(&run));
+    if arguments.json {
+        terminal.print_result(&serde_json::to_string_pretty(&judged)?);
+    } else {
+        terminal.print_result(&contents(&run));
+        terminal.print_result(&judged.text(&name, terminal.style(arguments.verbose)));
+    }
+    Ok(judged.verdict.exit_code())
+}
+
+#[expect(clippy::disallowed_types, reason = "the command line reads its own files")]
+fn open(path: &Path) -> Result<Run<'static>, ReadError> {
+    if path == Path::new("-") { read(io::stdin().lock()) } else { read(BufReader::new(std::fs::File::open(path)?)) }
+}
+
+/// How much the history has, so that its writer can see that nothing is missing.
+fn contents(run: &Run<'_>) -> String {
+    let history = &run.history;
+    let read_back = run.read_back.partitions.values().map(|read| read.records.len()).sum();
+    let parts = [
+        ("sends", history.sends.len()),
+        ("reads", history.reads.len()),
+        ("records read back", read_back),
+        ("steps of members", history.groups.len()),
+        ("transactions", history.transactions.len()),
+    ];
+    let shown = parts.iter().enumerate().filter(|(index, (_, number))| *index < 3 || *number > 0);
+    let shown: Vec<String> = shown.map(|(_, (what, number))| format!("{what} {}", count(*number as u64))).collect();
+    format!("history    {}\n\n", shown.join(" · "))
+}

@@ -1,0 +1,178 @@
+// The page of a run.
+
+/** @param {Row} result @returns {Child[]} */
+function numbers(result) {
+  /** @type {(of: string, key: string) => (row: Row) => string} */
+  const latency = (of, key) => (row) => (row[of].samples > 0 ? duration(row[of][key] * 1e3) : "-");
+  /** @type {(key: string) => (row: Row) => string} */
+  const perSecond = (key) => (row) => rate((row[key] * 1e9) / (row.end_ns - row.start_ns || 1));
+  /** @type {Record<string, Record<string, Row[]>>} */
+  const { delivery } = result.usage;
+  /** @type {(key: string) => Row[]} */
+  const joined = (key) => Array.from(result.measured[key], (row, index) => ({ ...row, ...delivery[key][index] }));
+  const [phases, faults] = [joined("phases"), joined("faults")];
+  /** @type {(row: Row) => string} */
+  const elsewhere = (row) => [
+    row.backlog * 100 > row.acked_within && `backlog of ${plural(row.backlog, "record")}`,
+    row.spill && (row.spill.errors > 0 || row.latency.max_us > row.spill.own_max_us + Math.max(1e3, row.spill.own_max_us / 10))
+      && `${row.spill.fault} caught ${plural(row.spill.records, "record")}`,
+  ].filter(Boolean).join("; ");
+  return [
+    table("Phases", phases.filter((row) => row.latency.samples > 0), 2, [
+      ["phase", "A part of the scenario's timeline", (row) => (row.measured ? row.phase : toned(`${row.phase} (not measured)`, "dim"))],
+      ["load", "The clients that sent", (row) => row.load],
+      ["offered", "Records a second that were to be sent", perSecond("offered")],
+      ["throughput", "Records a second that were acknowledged within the phase", perSecond("acked_within")],
+      ["errors", "Records that failed, or never got a response", (row) => count(row.failed + row.unknown + row.unresolved)],
+      ["p50", "Half of the records took at most this long, from the intended send to the acknowledgement", latency("latency", "p50_us")],
+      ["p99", "99 % of the records took at most this long", latency("latency", "p99_us")],
+      ["p99.9", "99.9 % of the records took at most this long", latency("latency", "p999_us")],
+      ["max", "The slowest record; simctl why shows where its time went", latency("latency", "max_us")],
+      ["e2e p99", "From the intended send to the arrival at a consumer, for 99 % of the records", latency("e2e", "p99_us")],
+      ["lag max", "The most records of the topic that its slowest reader had still to read", (row) => count(row.lag_max)],
+      ["expired", "Records that were deleted in the phase before a reader had read them", (row) => count(row.expired)],
+      ["from other phases", "A backlog of earlier phases raises the throughput; a later fault raises latencies and errors", elsewhere],
+    ]),
+    table("Faults", faults, 2, [
+      ["fault", "Its label in the scenario", (row) => row.label],
+      ["what", "What was done to which hosts", (row) => row.what],
+      ["at", "When it began, counted from the start of the cluster", (row) => instant(row.start_ns)],
+      ["hits", "How often it had an effect; 0 means that it did not matter", (row) => count(row.hits)],
+      ["outage", "The longest time between two acknowledgements of a partition while a send waited", (row) => duration(row.unavailable_ns)],
+      ["no progress", "The longest time in which records of a partition waited and one of its readers read none", (row) => duration(row.no_progress_ns)],
+      ["recovered", "From its beginning until no partition or consumer stood still, and errors and p99 were as before for 2 s; - if that is not known", (row) =>
+        html("span", { title: row.recover_why_not ?? "" }, row.recover_ns === null && row.recover_after_ns ? `> ${duration(row.recover_after_ns)}` : duration(row.recover_ns))],
+      ["dip", "The lowest rate, compared with the rate before", (row) => `${Math.round(row.dip_bp / 100)} %`],
+      ["late records", "Records that took longer than any in the 5 s before the fault", (row) => count(row.delayed)],
+    ]),
+    table("Outages", result.outages, 1, [
+      ["cause", "What was wrong with the cluster meanwhile", (row) => html("div", {}, Array.from(row.causes, (cause) => html("div", {}, cause)))],
+      ["from", "The last acknowledgement before it", (row) => instant(row.from_ns)],
+      ["to", "The first acknowledgement after it", (row) => instant(row.to_ns)],
+      ["partitions", "Those that acknowledged nothing for more than 500 ms, of all that were written to", (row) => `${row.partitions} of ${row.of}`],
+      ["longest", "The longest wait of one partition", (row) => duration(row.longest_ns)],
+    ]),
+    table("Busy resources", Array.from(result.usage.resources).filter((row) => row.busy_bp >= 100), 3, [
+      ["phase", "A measured part of the timeline", (row) => row.phase],
+      ["machine", "A host, or a machine that hosts share", (row) => row.machine],
+      ["resource", "All cores, the busiest task (it uses one core), the disk's transfers, its syncs, or the network card", (row) => row.resource],
+      ["busy", "The share of the time in which it worked", (row) => toned(`${Math.floor(row.busy_bp / 100)} %`, row.busy_bp >= 7000 ? "bad" : "")],
+      ["wait", "The mean time that a job waited for it", (row) => duration(row.wait_ns)],
+      ["jobs", "Polls of tasks, transfers or syncs", (row) => count(row.jobs)],
+    ]),
+    table("Records by reader", delivery.readers, 2, [
+      ["reader", "A consumer group, or a load without a group", (row) => row.reader],
+      ["topic", "What it reads", (row) => row.topic],
+      ["acknowledged", "Records that were acknowledged before the loads ended", (row) => count(row.acked)],
+      ["read", "It had read them by then", (row) => count(row.read)],
+      ["expired", "Retention or DeleteRecords removed them unread", (row) => toned(count(row.expired), row.expired > 0 ? "bad" : "")],
+      ["otherwise unread", "Compacted, lost, deleted with their topic, or written below its position", (row) => count(row.compacted + row.lost + row.deleted + row.skipped)],
+      ["lag", "It had still to read them", (row) => count(row.lag)],
+    ]),
+    table("Consumer groups", data.timeline.groups, 1, [
+      ["group", "Its group.id", (row) => row.group],
+      ["lag max", "The most records that were acknowledged and that no member had read", (row) => count(row.lag_max)],
+      ["rebalances", "How often it shared out its partitions, the first time included", (row) => count(row.rebalances)],
+      ["longest", "The longest rebalance", (row) => duration(row.longest_ns)],
+      ["no progress", "The longest time in which records of a partition waited and the group read none", (row) => duration(row.no_progress_ns)],
+    ]),
+  ];
+}
+
+/** @param {Row} result @returns {Child[]} */
+function expectations(result) {
+  return [
+    table("", result.slo, 2, [
+      ["objective", "As the scenario has it", (row) => row.expr],
+      ["verdict", "Objectives are not judged if a promise broke", (row) =>
+        toned(row.verdict + (row.why ? `: ${row.why}` : ""), row.verdict === "met" ? "good" : row.verdict === "missed" ? "bad" : "dim")],
+      ["value", "What was measured", (row) => row.value],
+      ["limit", "What was asked for", (row) => `${row.op} ${row.limit}`],
+      ["margin", "The distance to the limit as a share of it; negative if it was missed", (row) => (row.margin === null ? "-" : `${Math.round(row.margin * 100)} %`)],
+      ["samples", "The number of values behind the figure", (row) => count(row.samples)],
+    ]),
+    table("Events to reach", result.reached, 1, [
+      ["event", "What must happen, or the run is inconclusive", (row) => row.what],
+      ["times", "How often it happened", (row) => row.times || toned("never", "bad")],
+      ["first", "When it first happened", (row) => (row.first_ns === null ? "-" : instant(row.first_ns))],
+    ]),
+  ];
+}
+
+/** @param {Record<string, Row[]>} result @returns {Child[]} */
+function checks(result) {
+  const order = ["violated", "held", "nothing-to-judge", "not-judged"];
+  return [
+    table("", order.flatMap((outcome) => result.checks.filter((row) => row.outcome === outcome)), 3, [
+      ["check", "One promise of Kafka's, with its id in the manual", (row) => html("span", {}, row.slug, toned(` ${row.id}`, "dim"))],
+      ["verdict", "A check that had nothing to judge does not pass", (row) => row.outcome === "held" ? toned("✓ held", "good")
+        : row.claim ? toned(row.allowed ? "broken, allowed" : "✗ broken", "bad") : toned(row.outcome.replaceAll("-", " "), "dim")],
+      ["of", "What it judged, or its first counterexample", (row) =>
+        row.claim ? folded(row.claim, facts(row.evidence)) : row.why ? toned(row.why, "dim") : `${count(row.judged)} ${row.unit}`],
+    ]),
+    table("Processes that ended by themselves", [...result.crashes, ...result.stops], 3, [
+      ["host", "Where the process ran", (row) => row.host],
+      ["verdict", "A process may stop if its disk fails", (row) => (result.crashes.includes(row) ? toned("crash", "bad") : "allowed")],
+      ["message", "Its last message", (row) => row.message],
+      ["at", "When it ended", (row) => instant(row.at_ns)],
+    ]),
+    table("Not recovered", result.stuck, 2, [
+      ["what", "What did not serve again in time", (row) => row.partition ?? "the cluster"],
+      ["why", "The class of the cause, and the cause", (row) => `${row.class}${row.allowed ? " (allowed)" : ""}: ${row.why}`],
+    ]),
+  ];
+}
+
+/** @param {Row} ramp @returns {Child} */
+function steps(ramp) {
+  return table(`${ramp.phase}: capacity ${rate(ramp.capacity_per_s)}${ramp.is_saturated ? "" : " or more"}`, ramp.steps, 0, [
+    ["offered", "The rate of the step", (row) => rate(row.offered_per_s)],
+    ["throughput", "Records a second that were acknowledged within it", (row) => rate(row.acked_per_s)],
+    ["of due", "Its acknowledgements as a share of the records that were to be sent in it", (row) => (row.due > 0 ? `${Math.floor((row.acked * 1e3) / row.due) / 10} %` : "-")],
+    ["p50", "Half of its records took at most this long; those without a response at its end count with their age", (row) => duration(row.latency.p50_us * 1e3)],
+    ["p99", "99 % of its records took at most this long", (row) => duration(row.latency.p99_us * 1e3)],
+    ["busiest", "The resource that worked for the largest share of the time", (row) => row.busiest],
+    ["saturated", "Why the step was too much; two such steps in a row decide", (row) => toned(row.saturated, "bad")],
+  ]);
+}
+
+function runPage() {
+  const { result } = data;
+  const { build, conditions, windows } = result;
+  const failure = data.failure?.failure;
+  verdict(`${result.scenario}, seed ${result.seed}`,
+    html("p", {}, html("strong", {}, result.why.join(" ") || "Every promise held, and every objective was met.")),
+    html("p", {}, result.about),
+    note([`simctl ${build.version} (${build.commit})`, result.plant && `planted bug ${result.plant}`, conditions.timers && `timeouts ${conditions.timers}`,
+      `hardware ${result.hardware}: link ${duration(conditions.link_latency_ns)}, sync ${duration(conditions.disk_fsync_ns)}, ${result.usage.machine ?? "CPU no time"}`,
+      result.usage.machine && result.usage.trust,
+      result.usage.whose && `conduct: ${result.usage.whose.sentence}`,
+      `${duration(result.virtual_ns)} simulated`, plural(result.events, "event")].filter(Boolean).join(" · ")),
+    command(data.command));
+  const [parts, show] = timeline();
+  if (failure) {
+    /** @type {(ns: number) => Child} */
+    const link = (ns) => Object.assign(html("a", { href: "#timeline" }, instant(ns)), { onclick: () => show(ns - 1e9, ns + 1e9) });
+    section("Failure", html("p", { class: "bad" }, html("strong", {}, `${data.failure.check} — ${failure.claim}`)), account(failure, link));
+  }
+  if (!failure) section("Objectives", expectations(result));
+  section("Capacity", plots(), result.measured.ramps.map(steps));
+  section("Timeline", parts);
+  show(0, Math.max(windows[windows.length - 1].end_ns, (failure?.at_ns ?? 0) + 1e9));
+  if (data.timeline.around) {
+    const [rows, draw] = sequence(failure);
+    section("Messages", rows);
+    draw();
+  }
+  section("Numbers", numbers(result));
+  section("Checks", checks(result));
+  if (failure) section("Objectives", expectations(result));
+  section("Look closer",
+    ["safety", "slo"].includes(result.verdict) && command(`simctl shrink ${data.token}`),
+    command(`simctl replay ${data.token}${failure?.at_ns ? ` --around ${instant(failure.at_ns)} --trace net` : ""}`),
+    conditions.timers && command(`simctl why ${data.token} --slowest produce`),
+    folded("The scenario as it was run", html("pre", {}, data.resolved)),
+    note("Every number of this page is in the JSON and CSV files beside it."));
+}
+
+runPage();

@@ -1,0 +1,48 @@
+//! Reads the files that a scenario names.
+
+use std::path::Path;
+
+use scenario::{Files, Problems, Setting, Source, Spanned, code};
+use server::properties::placeholders::{Providers, is_of_providers};
+
+/// The largest file that a scenario may name.
+const BYTES_MAX: u64 = 64 << 20;
+
+/// The files beside a scenario, or else in the current folder.
+pub struct Beside<'a>(pub &'a Path);
+
+impl Files for Beside<'_> {
+    #[expect(clippy::disallowed_methods, reason = "a scenario is read before its world begins")]
+    fn read(&self, name: &str) -> Result<(String, Vec<u8>), String> {
+        let found = [self.0.with_file_name(name), name.into()].into_iter().find(|path| path.is_file());
+        let path = found.ok_or("there is no such file beside the scenario or in the current folder")?;
+        if path.metadata().is_ok_and(|known| known.len() > BYTES_MAX) {
+            return Err("it is larger than 64 MiB".to_owned());
+        }
+        Ok((path.display().to_string(), std::fs::read(&path).map_err(|error| error.to_string())?))
+    }
+
+    fn settings(&self, source: &Source, problems: &mut Problems) -> Vec<Setting> {
+        let mut found = server::problems::Problems::default();
+        let mut properties = server::properties::read(&source.path, &source.text, 0, &mut found);
+        let providers = Providers::of(&properties);
+        properties.retain(|it| !is_of_providers(&it.name));
+        let unresolved = properties.iter_mut().filter_map(|it| Some((code::UNRESOLVED, *providers.resolve(it).err()?)));
+        for (code, it) in found.list.into_iter().map(|it| (code::SYNTAX, it)).chain(unresolved) {
+            let own = problems.whole(code, it.title);
+            own.severity = it.severity;
+            own.place = it.place;
+            own.label = it.label;
+            own.notes = it.notes;
+        }
+        properties
+            .into_iter()
+            .map(|it| {
+                (
+                    Spanned::new(it.name, it.name_at.span.unwrap_or_default()),
+                    Spanned::new(it.value, it.value_at.span.unwrap_or_default()),
+                )
+            })
+            .collect()
+    }
+}
