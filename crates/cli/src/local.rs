@@ -22,7 +22,7 @@ pub const ONE_MACHINE: &str = r#"hardware.hosts={ local = ["all"] }"#;
 /// A warning if the brokers of this build are slower than those that users run.
 pub fn slow_build() -> Option<String> {
     let profile = crate::program::build().profile;
-    (profile != "release")
+    (!["release", "dist"].contains(&&*profile))
         .then(|| format!("this is a `{profile}` build; the brokers of a release build are much faster"))
 }
 

@@ -9,7 +9,7 @@ use crate::error::Error;
 pub struct Broker(broker::Broker);
 
 impl Broker {
-    /// Starts a node with Kafka's properties. Without any it is a cluster by itself, at `127.0.0.1:9092`.
+    /// Starts a node with Kafka's properties. It needs `node.id`, `listeners` and `controller.quorum.voters`.
     ///
     /// Clients can reach it when it is [ready](Self::ready). That needs a majority of the controllers, so start them
     /// all before you wait.

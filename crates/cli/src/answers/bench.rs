@@ -49,7 +49,14 @@ pub fn bench(arguments: &BenchArguments, terminal: &mut Terminal) -> Result<u8, 
     let has_ramp = scenario.phases.iter().any(|phase| phase.pacing.ramp().is_some());
     for seed in seeds(Target::Sim) {
         terminal.progress(&format!("  real brokers, run {seed} of {repeat}"));
-        let run = local::play(&scenario.derive(seed), seed, WARM, &out).map_err(CommandError::Unfit)?;
+        let plan = scenario.derive(seed);
+        let run = if has_ramp {
+            local::play(&plan, seed, WARM, &out).map_err(CommandError::Unfit)?
+        } else {
+            let (run, findings) = local::play_and_judge(&plan, seed, WARM, &out).map_err(CommandError::Unfit)?;
+            judged.push((seed, Judged::of(wanted(&plan, findings))));
+            run
+        };
         let acked: u64 = run.measured.phases.iter().filter(|row| row.measured).map(|row| row.acked_within).sum();
         let cpu = ["cpu", "client-cpu"].into_iter().zip(run.cpu_ns).filter(|(_, nanos)| acked > 0 && *nanos > 0);
         let mut figures = figures::of(&run.measured, None);
@@ -87,8 +94,8 @@ pub fn bench(arguments: &BenchArguments, terminal: &mut Terminal) -> Result<u8, 
     };
     terminal.print_result(&worst.text(&format!("real brokers, run {seed}"), terminal.style(false)));
     if worst.verdict != Verdict::Pass {
-        sheet.verdict = format!("{}: real brokers, run {seed}: {}", worst.verdict.word(), worst.why);
-        sheet.tone = "bad";
+        sheet.set_verdict(worst.verdict.word(), "bad");
+        sheet.answer.insert(0, format!("Real brokers, run {seed}: {}", worst.why));
     }
     let code = batch::publish(sheet, &runs, &out, terminal)?;
     Ok(if code == 0 { worst.verdict.exit_code() } else { code })
