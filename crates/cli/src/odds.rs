@@ -11,7 +11,17 @@ pub fn interval(finds: usize, seeds: usize) -> (f64, f64) {
 }
 
 fn beta_quantile(a: usize, b: usize, probability: f64) -> f64 {
-    Beta::new(a as f64, b as f64).expect("both shapes are positive").inverse_cdf(probability)
+    quantile(&Beta::new(a as f64, b as f64).expect("both shapes are positive"), probability, 1.0)
+}
+
+/// A quantile between 0 and `high`, by bisection. The `inverse_cdf` of statrs does not end for some large parameters.
+pub fn quantile(distribution: &impl ContinuousCDF<f64, f64>, probability: f64, mut high: f64) -> f64 {
+    let mut low = 0.0;
+    for _ in 0..45 {
+        let middle = f64::midpoint(low, high);
+        if distribution.cdf(middle) < probability { low = middle } else { high = middle }
+    }
+    high
 }
 
 /// The number of seeds that find a bug of this rate with this probability; `None` if the rate is 0.

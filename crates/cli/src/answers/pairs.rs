@@ -4,9 +4,10 @@
 //! either direction. A difference therefore counts only if all seeds have it, or if their mean is beyond such chance.
 //! A loss that rises from zero is no matter of chance.
 
-use statrs::distribution::{ContinuousCDF, StudentsT};
+use statrs::distribution::StudentsT;
 
 use crate::figures::{Figures, Kind, Unit};
+use crate::odds;
 use crate::sheet::{Cell, Table};
 
 /// The figures of a seed before and after a change.
@@ -44,7 +45,8 @@ fn t(values: usize) -> f64 {
         return f64::INFINITY;
     }
     let freedom = (values - 1) as f64;
-    StudentsT::new(0.0, 1.0, freedom).expect("the degrees of freedom are positive").inverse_cdf(0.9995)
+    let distribution = StudentsT::new(0.0, 1.0, freedom).expect("the degrees of freedom are positive");
+    odds::quantile(&distribution, 0.9995, 10.0)
 }
 
 /// The share by which chance often moves a figure of one seed. A tail depends on a few records, and events on whether a
