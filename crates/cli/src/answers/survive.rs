@@ -2,6 +2,7 @@
 
 use std::path::Path;
 
+use protocol::topics::{OFFSETS_TOPIC, TRANSACTIONS_TOPIC};
 use scenario::{Effective, Scenario, Work, quoted, timers};
 
 use super::batch::{self, CommandError, FinishedRun};
@@ -206,8 +207,9 @@ fn add_kind(sheet: &mut Sheet, scenario: &Scenario, cases: &[(&Failure, &Finishe
                 .filter(|count| *count > 0)
                 .map(|count| format!("{} {count} of {}", topic.name.value, topic.partitions))
         });
-        let internal = [("__consumer_offsets/", "groups"), ("__transaction_state/", "transactions")].into_iter();
-        let internal = internal.filter(|(topic, _)| run.line.unserved.iter().any(|it| it.starts_with(topic)));
+        let internal = [(OFFSETS_TOPIC, "groups"), (TRANSACTIONS_TOPIC, "transactions")].into_iter();
+        let internal =
+            internal.filter(|(topic, _)| run.line.unserved.iter().any(|it| it.split('/').next() == Some(topic)));
         let stopped = stopped.chain(internal.map(|(_, word)| word.to_owned())).collect::<Vec<_>>().join(", ");
         let command = run.keep()?;
         let has_quorum = 2 * voters.iter().filter(|voter| !failure.hosts.contains(voter)).count() > voters.len();

@@ -7,6 +7,8 @@ use std::io::{self, Read, Seek, SeekFrom, Write};
 use std::path::Path;
 use std::time::{Duration, Instant};
 
+use protocol::hash::mix64;
+
 use crate::machine::{self, Stopwatch};
 use crate::pool;
 
@@ -68,15 +70,10 @@ fn uncached(path: &Path) -> io::Result<File> {
     Ok(file)
 }
 
-const fn scramble(number: u64) -> u64 {
-    let mixed = (number ^ number >> 31).wrapping_mul(0x9e37_79b9_7f4a_7c15);
-    (mixed ^ mixed >> 29).wrapping_mul(0xbf58_476d_1ce4_e5b9) >> 8
-}
-
 /// Each measurement takes up to twice `limit`.
 pub fn measure(dir: &Path, limit: Duration) -> io::Result<Devices> {
     // A file system may compress, so the bytes look random.
-    let mut block: Vec<u8> = (0..16 * MIB as u64 / 8).flat_map(|word| scramble(word).to_le_bytes()).collect();
+    let mut block: Vec<u8> = (0..16 * MIB as u64 / 8).flat_map(|word| mix64(word).to_le_bytes()).collect();
     let synced = |name: &str, bytes: &[u8], most: usize, limit: Duration| {
         let mut file = File::create(dir.join(name))?;
         times(most, limit, &mut |_| file.write_all(bytes).and_then(|()| file.sync_data()))
@@ -91,7 +88,7 @@ pub fn measure(dir: &Path, limit: Duration) -> io::Result<Devices> {
     let iops = side_by_side(&|thread| {
         let mut file = File::open(&large)?;
         times(pages as usize / 100, limit, &mut |step| {
-            file.seek(SeekFrom::Start(scramble(step << 8 | thread as u64) % pages * PAGE as u64))?;
+            file.seek(SeekFrom::Start(mix64(step << 8 | thread as u64) % pages * PAGE as u64))?;
             file.read_exact(&mut [0; PAGE])
         })
     })?;

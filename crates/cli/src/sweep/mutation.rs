@@ -1,5 +1,6 @@
 //! Changes the random faults of a plan: drops one, moves one, or copies some from the same plan or from another.
 
+use protocol::hash::splitmix64;
 use scenario::{At, FaultLine, Scenario, TriggerEvent};
 
 const MILLISECOND: u64 = 1_000_000;
@@ -12,10 +13,7 @@ pub struct Rng(pub u64);
 impl Rng {
     /// A number below `end`; 0 if there is none.
     pub fn below(&mut self, end: u64) -> u64 {
-        self.0 = self.0.wrapping_add(0x9e37_79b9_7f4a_7c15);
-        let mixed = (self.0 ^ (self.0 >> 30)).wrapping_mul(0xbf58_476d_1ce4_e5b9);
-        let mixed = (mixed ^ (mixed >> 27)).wrapping_mul(0x94d0_49bb_1331_11eb);
-        (mixed ^ (mixed >> 31)) % end.max(1)
+        splitmix64(&mut self.0) % end.max(1)
     }
 
     pub fn index(&mut self, length: usize) -> usize {
