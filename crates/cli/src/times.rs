@@ -1,4 +1,4 @@
-//! Times as text for people, and as the nanoseconds that `harness` counts in.
+//! Times as text for people, and as the nanoseconds that a run counts in.
 
 use std::time::Duration;
 

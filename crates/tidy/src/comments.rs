@@ -107,3 +107,24 @@ fn every_scenario_says_what_it_is_about() {
     }
     assert!(count > 0, "no scenario at all");
 }
+
+#[test]
+fn comments_and_pages_wrap_at_120_columns() {
+    let mut wrong = Vec::new();
+    let pages = lines().into_keys().filter(|path| path.extension().is_some_and(|extension| extension == "md"));
+    for path in all_rust().into_keys().chain(pages) {
+        let is_page = path.extension().is_some_and(|extension| extension == "md");
+        let mut in_code = false;
+        for (number, line) in read(&path).lines().enumerate() {
+            let comment = line.trim_start().strip_prefix("//").map(|rest| rest.trim_start_matches(['/', '!']));
+            let Some(text) = if is_page { Some(line) } else { comment }.map(str::trim_start) else { continue };
+            in_code ^= text.starts_with("```");
+            // Tables, pictures and the templates of generated code cannot be wrapped.
+            let is_prose = !in_code && !text.starts_with(['|', '!']) && !text.ends_with('\\');
+            if is_prose && line.chars().count() > 120 {
+                wrong.push(format!("{}:{}", path.display(), number + 1));
+            }
+        }
+    }
+    assert!(wrong.is_empty(), "{wrong:#?}");
+}

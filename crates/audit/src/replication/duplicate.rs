@@ -1,5 +1,5 @@
-//! What C-DUP reads in the events: a leader that has one of a producer's last five batches must not refuse it for its sequence
-//! number. Kafka's clients would then send it again with another number.
+//! What C-DUP reads in the events: a leader that has one of a producer's last five batches must not refuse it for its
+//! sequence number. Kafka's clients would then send it again with another number.
 
 use check::Violation;
 use history::grouped;

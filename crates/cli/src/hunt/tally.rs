@@ -2,27 +2,11 @@
 
 use std::time::Duration;
 
+use check::{CHECKS, Input};
 use probe::Plant;
 
 use crate::odds;
 use crate::symptom::OBJECTIVE;
-
-/// The checks that read only the requests of clients and their responses.
-const BLACK_BOX: &[&str] = &[
-    "acked-durable",
-    "one-value-per-offset",
-    "no-gap-no-step-back",
-    "no-phantom",
-    "producer-order",
-    "timestamps",
-    "all-owned",
-    "zombie-commit-rejected",
-    "at-least-once",
-    "txn-atomic",
-    "read-committed",
-    "producer-fenced",
-    "no-cycle",
-];
 
 /// One run with the bug.
 pub struct Trial {
@@ -83,7 +67,8 @@ impl Tally {
     }
 
     pub fn black_box(&self) -> Rate {
-        let is_black_box = |check: &String| check == OBJECTIVE || BLACK_BOX.contains(&check.as_str());
+        let of_clients = || CHECKS.iter().filter(|check| check.inputs == [Input::Clients]);
+        let is_black_box = |slug: &String| slug == OBJECTIVE || of_clients().any(|check| check.slug == slug);
         Rate { finds: self.finds.iter().filter(|(_, checks)| checks.iter().any(is_black_box)).count(), ..self.all() }
     }
 
@@ -96,16 +81,5 @@ impl Tally {
             }
         }
         list
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn black_box_checks_are_those_that_the_manual_names() {
-        let rows = include_str!("../../../../docs/checks.md").lines().filter(|row| row.ends_with("| clients |"));
-        assert_eq!(rows.filter_map(|row| row.split('`').nth(1)).collect::<Vec<_>>(), BLACK_BOX);
     }
 }

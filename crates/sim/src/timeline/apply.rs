@@ -18,7 +18,8 @@ use crate::timeline::driver::Driver;
 use crate::timeline::state::Applied;
 
 impl Driver<'_> {
-    /// Applies a fault to these hosts or links. `index` is its index in the timeline. Also returns the hosts that it took down.
+    /// Applies a fault to these hosts or links. `index` is its index in the timeline. Also returns the hosts that it
+    /// took down.
     pub(super) fn apply(
         &mut self,
         line: &FaultLine,

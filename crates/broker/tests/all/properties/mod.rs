@@ -60,7 +60,7 @@ const ELSEWHERE: &[(&str, &[Test])] = &[
         "broker/tests/all/room.rs",
         &[("a_node_starts_and_stops_on_a_full_disk_again_and_again", &["wavetank.disk.reserve.bytes"])],
     ),
-    ("harness/tests/all/conduct.rs", &[("a_restart_after_a_clean_stop_waits_for_the_session", &["wavetank.conduct"])]),
+    ("sim/tests/all/conduct.rs", &[("a_restart_after_a_clean_stop_waits_for_the_session", &["wavetank.conduct"])]),
 ];
 
 /// The name of a test, and the properties whose effect it shows.

@@ -3,6 +3,7 @@
 mod answers;
 mod cluster;
 mod engines;
+mod judge;
 mod limits;
 mod secrets;
 mod study;
