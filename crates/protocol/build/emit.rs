@@ -472,8 +472,7 @@ pub fn metadata_record(messages: &[Message]) -> String {
         "/// A record of `__cluster_metadata`: what [`MetadataRecord::decode_framed`] reads and [`MetadataRecord::encode_framed`] writes.\n\
          #[derive(Clone, Debug, PartialEq)]\npub enum MetadataRecord {{\n{variants}}}\n\n\
          impl MetadataRecord {{\n    /// The record's id on the wire.\n    pub const fn id(&self) -> i16 {{\n        match self {{\n{key}        }}\n    }}\n\n    \
-         /// The name of its schema.\n pub const fn name(&self) -> &'static str {{\n match self {{\n{name_of} }}\n
-         /// }}\n\n \
+         /// The name of its schema.\n    pub const fn name(&self) -> &'static str {{\n        match self {{\n{name_of}        }}\n    }}\n\n    \
          fn decode_body(input: &mut Decoder, id: i16, version: i16) -> Result<Self, DecodeError> {{\n        Ok(match id {{\n{read}            \
          _ => return Err(input.unknown_record(id)),\n        }})\n    }}\n\n    \
          fn encode_body(&self, out: &mut Encoder, version: i16) -> Result<(), EncodeError> {{\n        match self {{\n{write}        }}\n    }}\n}}\n\n{from}"

@@ -94,8 +94,7 @@ pub fn api_keys(table: &Csv) -> Result<String, String> {
     Ok(format!(
         "/// What a request asks for.\n#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug)]\n#[repr(i16)]\npub enum ApiKey {{\n{variants}}}\n\n\
          impl ApiKey {{\n    /// Every key, by number.\n    pub const ALL: &'static [Self] = &[{all}];\n\n\
-         /// The key of a number; `None` where Kafka 4.3.1 knows none.\n pub const fn from_code(code: i16) ->
-         /// Option<Self> {{\n Some(match code {{\n{from} _ => return None,\n }})\n }}\n\n\
+         /// The key of a number; `None` where Kafka 4.3.1 knows none.\n    pub const fn from_code(code: i16) -> Option<Self> {{\n        Some(match code {{\n{from}            _ => return None,\n        }})\n    }}\n\n\
          const fn facts(self) -> &'static ApiFacts {{\n        match self {{\n{facts}        }}\n    }}\n}}\n"
     ))
 }
@@ -137,9 +136,7 @@ pub fn error_codes(table: &Csv) -> Result<String, String> {
         "/// What went wrong, by Kafka's numbers. `i16` on the wire: [`ErrorCode::from_code`], [`ErrorCode::code`].\n\
          #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug)]\n#[repr(i16)]\npub enum ErrorCode {{\n{variants}}}\n\n\
          impl ErrorCode {{\n    /// Every code of Kafka 4.3.1.\n    pub const ALL: &'static [Self] = &[{all}];\n\n\
-         /// The code of a number; one that Kafka 4.3.1 does not know is `UnknownServerError`, as its clients do.\n pub
-         /// const fn from_code(code: i16) -> Self {{\n match code {{\n{from} _ => Self::UnknownServerError,\n }}\n
-         /// }}\n\n\
+         /// The code of a number; one that Kafka 4.3.1 does not know is `UnknownServerError`, as its clients do.\n    pub const fn from_code(code: i16) -> Self {{\n        match code {{\n{from}            _ => Self::UnknownServerError,\n        }}\n    }}\n\n\
          const fn facts(self) -> (&'static str, bool, bool, bool) {{\n        match self {{\n{facts}        }}\n    }}\n}}\n"
     ))
 }
