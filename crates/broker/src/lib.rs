@@ -15,7 +15,7 @@
 //!
 //! Imports run downwards. A file may import from its own folder and from the folders below it:
 //!
-//! 1. `start`: the order in which a node opens its parts, its listeners, and its end
+//! 1. `start`, `released`: the order in which a node opens its parts, its listeners, and its end; old names of modules
 //! 2. `vitals`: the state of a node, for metrics
 //! 3. `service`: which handler answers which request
 //! 4. `handlers`: one file for each request of a client
@@ -39,6 +39,7 @@ pub mod handlers;
 pub mod image;
 pub mod quorum;
 pub mod release;
+mod released;
 mod service;
 pub mod shard;
 mod start;
@@ -48,3 +49,6 @@ pub mod vitals;
 pub use config::{Config, ConfigError};
 pub use release::Release;
 pub use start::{Broker, Identity, IdentityError, StartError, StopError};
+
+#[doc(hidden)]
+pub use released::{lifecycle, sessions};

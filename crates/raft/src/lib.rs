@@ -35,7 +35,8 @@ mod message;
 mod peers;
 mod quorum;
 mod restart;
-mod role;
+#[doc(hidden)]
+pub mod role;
 mod rules;
 
 pub use ::log::{Snapshot, SnapshotId};
@@ -50,3 +51,7 @@ pub use quorum::{Quorum, View};
 pub use restart::Restored;
 pub use role::RoleName;
 pub use role::leader::{Description, ReplicaDescription};
+
+// Released names.
+#[doc(hidden)]
+pub use event::ProposalId as Ticket;

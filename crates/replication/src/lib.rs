@@ -28,3 +28,7 @@ pub use session::{
     Begun, Due, FINAL_EPOCH, Held, INITIAL_EPOCH, PartitionAnswer, PartitionFetch, SessionCache, SessionEntry,
     SessionId, SessionRequest, next_epoch,
 };
+
+// Released names.
+#[doc(hidden)]
+pub use session::{PartitionAnswer as Told, PartitionFetch as Asked, SessionEntry as Place};

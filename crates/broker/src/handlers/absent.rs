@@ -13,6 +13,12 @@ use transport::server::{Answer, RequestContext, RequestFrame};
 
 use super::read;
 
+/// ListGroups of a broker that coordinates no group. A released name.
+#[doc(hidden)]
+pub fn groups() -> protocol::messages::ListGroupsResponse {
+    protocol::messages::ListGroupsResponse::default()
+}
+
 const NO_AUTHORIZER: Str = Str::from_static("this cluster has no authorizer");
 
 /// Answers a request for one of these functions; `None` for any other request.

@@ -11,8 +11,12 @@ use std::sync::Arc;
 
 use protocol::{LeaderEpoch, NodeId, Offset};
 
-use super::committed::{CommittedBatch, ProposalId, State};
+use super::committed::ProposalId;
 use super::writer::StateWriter;
+
+// Released names.
+#[doc(hidden)]
+pub use super::committed::{CommittedBatch, ProposalId as Ticket, State};
 
 /// An event for the hosted machine, in the order of the log.
 ///

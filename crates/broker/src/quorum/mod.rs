@@ -44,3 +44,7 @@ pub use records::decode_record;
 pub use survey::Unknown;
 pub use wire::METADATA_TOPIC;
 pub use writer::StateWriter;
+
+// Released names.
+#[doc(hidden)]
+pub use committed::ProposalId as Ticket;

@@ -40,6 +40,7 @@ mod message;
 mod opening;
 mod partition;
 pub(crate) mod produce_order;
+mod released;
 pub mod requests;
 pub mod rules;
 mod sessions;
@@ -57,3 +58,6 @@ pub use handle::{Settings, Shards};
 pub use message::{Opened, ShardMessage};
 pub use opening::Storage;
 pub use sessions::{SessionKey, Sessions};
+
+#[doc(hidden)]
+pub use released::*;

@@ -15,6 +15,10 @@ use storage::LogConfig;
 use crate::config::values::BrokerValues;
 use crate::config::{Config, RecordValidation};
 
+// Released names.
+#[doc(hidden)]
+pub use log_upkeep as keeping;
+
 /// The part of a log's configuration that the shard carries out itself.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct LogUpkeep {

@@ -62,6 +62,10 @@ use crate::digest::Digest;
 use crate::feature::METADATA_VERSION;
 use crate::level::MetadataVersion;
 
+// Released names.
+#[doc(hidden)]
+pub use event::AppendId as Ticket;
+
 /// The number of ids in a block of producer ids (KIP-730).
 pub const PRODUCER_IDS_BLOCK: i32 = 1000;
 

@@ -43,7 +43,14 @@ pub trait Alter: Request + Clone {
     fn put(&mut self, resources: Vec<Self::Resource>);
     fn id(resource: &Self::Resource) -> ResourceId;
     /// Checks what a broker can check of the changes.
-    fn check(values: &BrokerValues<'_>, resource: &Self::Resource) -> Result<(), Refusal>;
+    fn check(values: &BrokerValues<'_>, resource: &Self::Resource) -> Result<(), Refusal> {
+        Self::judge(values.config, resource)
+    }
+    /// The released form of `check`, which knows only the node's file. An impl must define one of the two.
+    #[doc(hidden)]
+    fn judge(config: &crate::config::Config, resource: &Self::Resource) -> Result<(), Refusal> {
+        Self::check(&BrokerValues::new(&metadata::Image::new(), config), resource)
+    }
     /// The response with an outcome for each resource.
     fn respond(outcomes: Vec<(ResourceId, Outcome)>) -> Self::Response;
     /// The outcomes in a response.

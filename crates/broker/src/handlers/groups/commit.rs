@@ -26,7 +26,7 @@ pub fn call(broker: &HandlerContext, context: &RequestContext, mut request: Offs
         let Response::Commit(mut response) = response else { return Reply::Close };
         if !refused.is_empty() {
             let known = std::mem::replace(&mut response.topics, refused);
-            merge(&mut response.topics, known);
+            merge_all(&mut response.topics, known);
         }
         context.reply(&response)
     })
@@ -72,8 +72,14 @@ fn answer(
     OffsetCommitResponseTopic { name, topic_id, partitions, ..Default::default() }
 }
 
+/// Adds the answers for one topic to those that are there. A released name.
+#[doc(hidden)]
+pub fn merge(topics: &mut Vec<OffsetCommitResponseTopic>, topic: OffsetCommitResponseTopic) {
+    merge_all(topics, vec![topic]);
+}
+
 /// Adds the answers for topics to those that are there.
-pub fn merge(topics: &mut Vec<OffsetCommitResponseTopic>, more: Vec<OffsetCommitResponseTopic>) {
+pub(crate) fn merge_all(topics: &mut Vec<OffsetCommitResponseTopic>, more: Vec<OffsetCommitResponseTopic>) {
     many::merge(
         topics,
         more,

@@ -72,7 +72,7 @@ pub fn call(broker: &HandlerContext, context: &RequestContext, request: TxnOffse
             }
         }
         let mut topics = refused;
-        commit::merge(&mut topics, answer.topics);
+        commit::merge_all(&mut topics, answer.topics);
         context.reply(&response(topics))
     })
 }
