@@ -39,6 +39,7 @@ const MAY_USE: &[(&str, &[&str])] = &[
     ("simctl", &["harness", "server", "probe", "protocol", "runtime"]),
     ("features", &["probe"]),
     ("tidy", &[]),
+    ("releases", &[]),
 ];
 
 /// Crates that decide. They do no IO, so they use no library that could.
