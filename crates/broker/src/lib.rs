@@ -11,7 +11,7 @@
 //! ```
 //!
 //! The pure crates decide. This crate has the drivers, which carry out their effects in order, and the handlers, which
-//! turn requests into events. Deliberately absent: transaction coordinators.
+//! turn requests into events.
 //!
 //! Imports run downwards. A file may import from its own folder and from the folders below it:
 //!
@@ -24,21 +24,17 @@
 //! 7. `controller`: the controller of this node
 //! 8. `image`: this node's copy of the metadata
 //! 9. `quorum`: the metadata log and its elections
-//! 10. `release`: the APIs and features of a build
-//! 11. `authorizer`: what clients may do
-//! 12. `file_budget`: the shares of the limit of open files
-//! 13. `config`: the properties of a node
-//! 14. `throttle`: warnings that are logged once a minute
+//! 10. `authorizer`: what clients may do
+//! 11. `file_budget`: the shares of the limit of open files
+//! 12. `throttle`: warnings that are logged once a minute
 
 mod authorizer;
-pub mod config;
 pub mod controller;
 pub mod controller_link;
 mod file_budget;
 pub mod handlers;
 pub mod image;
 pub mod quorum;
-pub mod release;
 mod released;
 mod service;
 pub mod shard;
@@ -46,8 +42,8 @@ mod start;
 mod throttle;
 pub mod vitals;
 
-pub use config::{Config, ConfigError};
-pub use release::Release;
+pub use ::config::release::{self, Release};
+pub use ::config::{self, Config, ConfigError};
 pub use start::{Broker, Identity, IdentityError, StartError, StopError};
 
 #[doc(hidden)]

@@ -10,7 +10,10 @@ mod api;
 pub mod batch;
 mod chunks;
 pub mod codec;
+mod commit;
 mod error_code;
+pub mod hash;
+mod headers;
 pub mod ids;
 mod message;
 #[allow(clippy::all, unused, reason = "generated")]
@@ -20,6 +23,7 @@ mod pieces;
 mod spare;
 mod str;
 pub mod time;
+pub mod topics;
 pub mod versioned;
 mod weight;
 
@@ -27,6 +31,7 @@ pub use api::ApiKey;
 pub use bytes::Bytes;
 pub use chunks::{Chunk, Chunks, FilePart, FileRun};
 pub use codec::{DecodeError, Decoder, EncodeError, Encoder};
+pub use commit::CommitOutcome;
 pub use error_code::ErrorCode;
 pub use ids::{BrokerEpoch, LeaderEpoch, NodeId, Offset, PartitionEpoch, TopicIdPartition, TopicPartition, Uuid};
 pub use messages::{Message, Request};

@@ -32,14 +32,14 @@ pub const EFFECTS: &[EffectName] = &[
     effect("quorum.append_fetched", "batches from the leader go to the metadata log"),
     effect("quorum.flush", "a sync of the metadata log begins"),
     effect("quorum.send", "a request leaves for another voter"),
-    effect("quorum.reply", "an answer leaves for another node"),
-    effect("quorum.elected", "the controller is told that it is active"),
-    effect("quorum.lost", "the controller is told that it is not active any more"),
-    effect("quorum.proposed", "the controller is told the offset of what it wrote"),
-    effect("quorum.refused", "the controller is told that what it wrote was not taken"),
-    effect("quorum.committed", "the node is told what is committed"),
+    effect("quorum.reply", "a response is sent to another node"),
+    effect("quorum.elected", "the controller learns that it is active"),
+    effect("quorum.lost", "the controller learns that it is not active any more"),
+    effect("quorum.proposed", "the controller learns the offset of what it wrote"),
+    effect("quorum.refused", "the controller learns that what it wrote was not taken"),
+    effect("quorum.committed", "the node learns what is committed"),
     effect("controller.append", "records of the controller go to the quorum"),
-    effect("controller.reply", "an answer of the controller leaves, or waits for its records"),
+    effect("controller.reply", "a response of the controller is sent, or waits for its records"),
     effect("partition.append", "batches go to a partition's log"),
     effect("partition.refuse", "a produce request is refused"),
     effect("partition.assign_epoch", "the leader's epoch goes into a partition's epochs"),
@@ -47,13 +47,13 @@ pub const EFFECTS: &[EffectName] = &[
     effect("partition.restart", "a follower's log is emptied"),
     effect("partition.raise_log_start", "a log's start moves"),
     effect("partition.alter_partition", "a leader asks for another ISR"),
-    effect("partition.fire", "a request that waited is answered"),
+    effect("partition.fire", "a request that waited gets its response"),
     effect("partition.replace", "a cleaned segment takes its place in a compacted log"),
-    effect("partition.mistrust", "a follower gives a leader's answers up"),
+    effect("partition.mistrust", "a follower rejects a leader's responses"),
     effect("fetcher.send", "a follower's Fetch leaves"),
     effect("fetcher.ask_range", "a follower asks where its leader's log begins and ends"),
     effect("coordinator.append", "records of groups go to their partition's log"),
-    effect("coordinator.reply", "an answer to a member of a group leaves"),
+    effect("coordinator.reply", "a response is sent to a member of a group"),
 ];
 
 /// A row of [`EFFECTS`].
@@ -78,7 +78,7 @@ impl EffectPoint {
     pub const fn find(name: &str) -> Option<Self> {
         let mut row = 0;
         while row < EFFECTS.len() {
-            if probe::same(EFFECTS[row].name, name) {
+            if hooks::same(EFFECTS[row].name, name) {
                 return Some(Self(row as u16));
             }
             row += 1;

@@ -14,6 +14,7 @@
 
 mod alarm;
 pub mod cause;
+mod damage;
 mod disk;
 pub mod effect;
 mod env;
@@ -22,6 +23,7 @@ mod inbox;
 mod net;
 pub mod observation;
 pub mod os;
+mod serials;
 mod sync;
 mod task;
 mod timer;
@@ -29,6 +31,7 @@ mod turn;
 mod work;
 
 pub use alarm::{Alarm, Elapsed};
+pub use damage::Damage;
 pub use disk::{Completion, DirEntry, Disk, DiskOp, DiskOutput, DiskResult, DiskSpace, OpenFile, OpenMode, RawDisk};
 pub use effect::{EffectPoint, Side};
 pub use env::Env;
@@ -37,6 +40,7 @@ pub use inbox::{Closed, Full, Inbox, Post, inbox};
 pub use net::{Address, Connection, Frame, Listener, RawListener, RawReader, RawWriter, ReadHalf, WriteHalf};
 pub use observation::{Observation, ProcessEnd};
 pub use protocol::{Chunk, Chunks};
+pub use serials::Serials;
 pub use sync::lock;
 pub use task::{Task, TaskHandle};
 pub use timer::Sleep;

@@ -19,7 +19,8 @@ use crate::config::LogConfig;
 use crate::error::DiskError;
 use crate::names::{FileName, Kind, Mark};
 use crate::scan::Scan;
-use crate::segment::{Dir, INDEXES, Segment, SegmentId, Slot};
+use crate::segment::{Dir, INDEXES, Segment, Slot};
+use crate::segment_id::SegmentId;
 
 /// A step ends early with so many bytes to write: a batch may grow when it is compressed anew.
 const UNWRITTEN_MAX: usize = 8 << 20;
@@ -353,7 +354,7 @@ impl Cleaning {
         self.fill_gap();
         self.write().await?;
         let Output { path, file, mut segment, .. } = self.output.take().expect("a segment is being written");
-        if !probe::planted!(no_fsync_cleaned) {
+        if !hooks::planted!(no_fsync_cleaned) {
             self.disk.sync(&file).await.map_err(|error| DiskError::new("sync", path, None, error))?;
         }
         segment.time.finish();

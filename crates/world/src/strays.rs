@@ -3,7 +3,7 @@
 //! The project's own code uses [`Env`](runtime::Env), but a library may not: a hasher takes entropy, a log line takes
 //! the date. So every program with a world replaces these functions of the C library. Inside a world ([`within`]) the
 //! seed gives the entropy, the clocks stand still, and no thread can start. Everywhere else the C library's own
-//! functions answer.
+//! functions respond.
 //!
 //! On systems other than Linux nothing is intercepted. There only the comparison of two runs finds such a call.
 
@@ -31,11 +31,10 @@ pub(crate) fn within<R>(seed: u64, f: impl FnOnce() -> R) -> R {
 /// The next eight bytes of entropy inside a world, by splitmix64.
 #[cfg_attr(not(target_os = "linux"), expect(dead_code, reason = "nothing is caught here"))]
 fn entropy() -> Option<[u8; 8]> {
-    let state = INSIDE.get()?.wrapping_add(0x9e37_79b9_7f4a_7c15);
+    let mut state = INSIDE.get()?;
+    let number = protocol::hash::splitmix64(&mut state);
     INSIDE.set(Some(state));
-    let mixed = (state ^ (state >> 30)).wrapping_mul(0xbf58_476d_1ce4_e5b9);
-    let mixed = (mixed ^ (mixed >> 27)).wrapping_mul(0x94d0_49bb_1331_11eb);
-    Some((mixed ^ (mixed >> 31)).to_le_bytes())
+    Some(number.to_le_bytes())
 }
 
 #[cfg(target_os = "linux")]
@@ -47,7 +46,7 @@ mod linux {
     use crate::strays::{INSIDE, entropy};
 
     /// The time of every clock inside a world: 2020-01-01, in seconds since 1970.
-    const STANDING: libc::time_t = 1_577_836_800;
+    const FIXED_TIME: libc::time_t = 1_577_836_800;
 
     /// Defines a function that calls the C library's own function of this name. In a static program that function has
     /// another name.
@@ -91,7 +90,7 @@ mod linux {
             return unsafe { own_clock(clock, time) };
         }
         // SAFETY: the caller gives a place for the time.
-        unsafe { time.write(timespec { tv_sec: STANDING, tv_nsec: 0 }) };
+        unsafe { time.write(timespec { tv_sec: FIXED_TIME, tv_nsec: 0 }) };
         0
     }
 

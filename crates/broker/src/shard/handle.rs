@@ -3,6 +3,7 @@
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering};
 
+use config::Config;
 use protocol::NodeId;
 use runtime::{Env, Post, inbox};
 use tokio::sync::{Semaphore, SemaphorePermit, oneshot};
@@ -18,7 +19,6 @@ use super::requests::RequestId;
 use super::sessions::Sessions;
 use super::state::{Shard, Start};
 use super::vitals::CleanerVitals;
-use crate::config::Config;
 use crate::controller_link;
 use crate::file_budget::FileBudget;
 use crate::image::Subscriber;
@@ -92,7 +92,7 @@ impl Shards {
         let sessions = Sessions::new(usize::try_from(slots).unwrap_or(usize::MAX), env.rng("fetch-sessions"));
         let unready = Arc::new(AtomicUsize::new(count));
         // The inboxes need no bound: connections limit their requests in flight, and these limit completions and
-        // answers.
+        // responses.
         let (posts, inboxes): (Vec<_>, Vec<_>) = (0..count).map(|_| inbox(usize::MAX)).unzip();
         let disk = storage.dir.disk().clone();
         let cleaner = Arc::new(Cleaner::new(env.clone(), Arc::clone(&config), disk, posts.clone()));

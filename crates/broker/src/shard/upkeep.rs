@@ -3,14 +3,14 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use config::Config;
+use config::values::BrokerValues;
 use metadata::Image;
 use protocol::Offset;
 
 use super::checkpoint::{Ends, Report};
 use super::rules;
 use super::state::{Shard, Slot};
-use crate::config::Config;
-use crate::config::values::BrokerValues;
 
 impl Shard {
     /// Forgets producers that have written nothing for `producer.id.expiration.ms`.

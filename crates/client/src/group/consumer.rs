@@ -1,4 +1,4 @@
-//! The protocol `consumer` (KIP-848): the coordinator assigns, and members hear of it in the answers to their
+//! The protocol `consumer` (KIP-848): the coordinator assigns, and members learn of it in the responses to their
 //! heartbeats.
 //!
 //! A member acknowledges what it gave up and took by naming all its partitions in the next heartbeat. After an error
@@ -9,12 +9,10 @@ use std::time::Duration;
 
 use protocol::messages::consumer_group_heartbeat_request::TopicPartitions;
 use protocol::messages::{ConsumerGroupHeartbeatRequest, ConsumerGroupHeartbeatResponse};
-use protocol::{ErrorCode, Monotonic, Str, TopicPartition, Uuid};
-use rand::Rng;
-use rand_chacha::ChaCha8Rng;
+use protocol::{ErrorCode, Monotonic, TopicPartition, Uuid};
 
 use super::subscription::by_topic;
-use super::{Answer, Event, GroupConsumer, GroupEvent, Phase, milliseconds};
+use super::{Event, GroupConsumer, GroupEvent, Phase, RpcResult, milliseconds};
 
 /// The epoch with which a member joins.
 const JOINS: i32 = 0;
@@ -23,32 +21,14 @@ const LEAVES: i32 = -1;
 /// The epoch with which a static member leaves that may come back.
 const LEAVES_FOR_A_WHILE: i32 = -2;
 /// A heartbeat that was given up may arrive at any later time, and the coordinator names a new assignment only once: in
-/// its answer to that one. So from then on one heartbeat of so many has every field, which makes the coordinator repeat
-/// it.
+/// its response to that one. So from then on one heartbeat of so many has every field, which makes the coordinator
+/// repeat it.
 const FULL_EVERY: u8 = 8;
-
-/// What the coordinator and a member told each other.
-#[derive(Default)]
-pub(super) struct Said {
-    /// The partitions that the member has named last. `None` after an error: then the next heartbeat has every field.
-    owned: Option<BTreeSet<TopicPartition>>,
-    /// What the coordinator wants the member to have, until all its topics are known by name.
-    assigned: Option<Vec<(Uuid, Vec<i32>)>>,
-    /// Once a heartbeat was given up: the heartbeats since the last one with every field, that one included.
-    in_doubt: Option<u8>,
-}
-
-/// A new id for a member, which it keeps as long as its process lives (KIP-1082).
-pub(super) fn new_id(random: &mut ChaCha8Rng) -> Str {
-    let mut bytes = [0; 16];
-    random.fill_bytes(&mut bytes);
-    Str::from(Uuid(bytes).to_string())
-}
 
 impl GroupConsumer {
     /// Sends a heartbeat if it is time, or if there is something to tell. Returns when to look again.
     pub(super) fn take_part_consumer(&mut self, now: Monotonic) -> Monotonic {
-        if self.asked {
+        if self.in_flight {
             return Monotonic::NEVER;
         }
         if self.attempts.not_before > now {
@@ -60,7 +40,7 @@ impl GroupConsumer {
             return now;
         }
         let mut wake_at = self.heartbeat_at;
-        if self.said.assigned.is_some() {
+        if self.heartbeats.assigned.is_some() {
             if self.watch_at <= now {
                 self.watch_at = now + self.config().retry_backoff_max;
                 self.look(self.topics.clone());
@@ -68,7 +48,7 @@ impl GroupConsumer {
             wake_at = wake_at.min(self.watch_at);
         }
         let held = self.held();
-        let has_news = self.said.owned.as_ref().is_none_or(|told| *told != held);
+        let has_news = self.heartbeats.owned.as_ref().is_none_or(|reported| *reported != held);
         if self.phase == Phase::Member && !leaves && !has_news && self.heartbeat_at > now {
             return wake_at;
         }
@@ -77,13 +57,13 @@ impl GroupConsumer {
             Err(wake_at) => return wake_at,
         };
         let request = if leaves { self.farewell() } else { self.heartbeat(&held, has_news) };
-        self.asked = true;
+        self.in_flight = true;
         let events = self.events.clone();
         if leaves {
             channel.submit(request, move |_| events.post(Event::Left));
         } else {
-            self.said.owned = Some(held);
-            channel.submit(request, move |result| events.post(Event::Answered(now, result)));
+            self.heartbeats.owned = Some(held);
+            channel.submit(request, move |result| events.post(Event::ConsumerHeartbeat(now, result)));
         }
         Monotonic::NEVER
     }
@@ -102,8 +82,8 @@ impl GroupConsumer {
     /// A heartbeat with everything that the coordinator does not know yet.
     fn heartbeat(&mut self, held: &BTreeSet<TopicPartition>, has_news: bool) -> ConsumerGroupHeartbeatRequest {
         let joins = self.phase == Phase::Away;
-        let is_full = joins || self.said.owned.is_none() || self.said.in_doubt >= Some(FULL_EVERY);
-        self.said.in_doubt = self.said.in_doubt.map(|count| if is_full { 1 } else { count + 1 });
+        let is_full = joins || self.heartbeats.owned.is_none() || self.heartbeats.in_doubt >= Some(FULL_EVERY);
+        self.heartbeats.in_doubt = self.heartbeats.in_doubt.map(|count| if is_full { 1 } else { count + 1 });
         let metadata = self.cluster().metadata();
         let owned = by_topic(held).into_iter().map(|(topic, partitions)| TopicPartitions {
             topic_id: metadata.topics.get(&topic).map_or(Uuid::ZERO, |topic| topic.id),
@@ -126,23 +106,23 @@ impl GroupConsumer {
         }
     }
 
-    pub(super) fn answered(&mut self, sent: Monotonic, result: Answer<ConsumerGroupHeartbeatResponse>) {
+    pub(super) fn on_consumer_heartbeat(&mut self, sent: Monotonic, result: RpcResult<ConsumerGroupHeartbeatResponse>) {
         use ErrorCode as E;
-        self.asked = false;
+        self.in_flight = false;
         if self.phase == Phase::Over {
             return;
         }
         let Ok(response) = result else {
-            (self.said.owned, self.said.in_doubt) = (None, Some(0));
-            return self.unanswered();
+            (self.heartbeats.owned, self.heartbeats.in_doubt) = (None, Some(0));
+            return self.on_no_response();
         };
         let error = E::from_code(response.error_code);
         if !error.is_ok() {
-            self.said.owned = None;
+            self.heartbeats.owned = None;
         }
         match error {
             E::None => {}
-            E::NotCoordinator | E::CoordinatorNotAvailable => return self.unanswered(),
+            E::NotCoordinator | E::CoordinatorNotAvailable => return self.on_no_response(),
             E::FencedMemberEpoch | E::UnknownMemberId => return self.expelled(error),
             error if error.is_retriable() => return self.wait_longer(),
             error => return self.fail(error),
@@ -153,7 +133,7 @@ impl GroupConsumer {
         self.heartbeat_at = sent + interval;
         if let Some(assignment) = response.assignment {
             let assigned = assignment.topic_partitions.into_iter();
-            self.said.assigned = Some(assigned.map(|topic| (topic.topic_id, topic.partitions)).collect());
+            self.heartbeats.assigned = Some(assigned.map(|topic| (topic.topic_id, topic.partitions)).collect());
             self.watch_at = sent;
             self.resolve();
         }
@@ -161,7 +141,7 @@ impl GroupConsumer {
 
     /// Gives the assigned topics their names. While one is unknown, the member takes the others.
     pub(super) fn resolve(&mut self) {
-        let Some(assigned) = &self.said.assigned else { return };
+        let Some(assigned) = &self.heartbeats.assigned else { return };
         let metadata = self.cluster().metadata();
         let mut target = BTreeSet::new();
         let mut is_known = true;
@@ -172,7 +152,7 @@ impl GroupConsumer {
             }
         }
         if is_known {
-            self.said.assigned = None;
+            self.heartbeats.assigned = None;
         }
         if !self.leaving && (self.target.is_some() || target != self.held()) {
             self.target = Some(target);

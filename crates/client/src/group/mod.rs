@@ -11,7 +11,7 @@
 //! | `handover` | the way from the partitions that the member has to those that it should have |
 //! | `offsets` | commits, and where reading begins |
 //! | `coordinator` | finds the coordinator |
-//! | `assignor`, `subscription` | what the leader of a classic group decides, and the bytes in which members hear of it |
+//! | `assignor`, `subscription` | what the leader of a classic group decides, and the bytes in which members learn of it |
 
 mod assignor;
 mod classic;
@@ -33,7 +33,8 @@ use protocol::messages::{
     ConsumerGroupHeartbeatResponse, FindCoordinatorResponse, HeartbeatResponse, JoinGroupResponse,
     OffsetCommitResponse, OffsetFetchResponse, SyncGroupResponse,
 };
-use protocol::{ErrorCode, LeaderEpoch, Monotonic, Offset, Str, TopicPartition};
+use protocol::{ErrorCode, LeaderEpoch, Monotonic, Offset, Str, TopicPartition, Uuid};
+use rand::Rng;
 use rand_chacha::ChaCha8Rng;
 use runtime::{Alarm, Env, Inbox, Post, inbox};
 use transport::client::{Channel, RpcError};
@@ -46,24 +47,24 @@ use crate::metadata::Metadata;
 use assignor::Subscriber;
 pub use event::{Commit, CommitOutcome, GroupEvent, Membership};
 
-/// The answer to a request.
-type Answer<T> = Result<T, RpcError>;
+/// The response to a request.
+type RpcResult<T> = Result<T, RpcError>;
 
 enum Event {
     Found(Result<FindCoordinatorResponse, ClusterError>),
     Topics(Result<Arc<Metadata>, ClusterError>),
-    Joined(Answer<JoinGroupResponse>),
-    Synced(Monotonic, Answer<SyncGroupResponse>),
-    Beaten(Monotonic, Answer<HeartbeatResponse>),
-    Answered(Monotonic, Answer<ConsumerGroupHeartbeatResponse>),
-    Committed(Commit, Str, Answer<OffsetCommitResponse>),
-    Fetched(Monotonic, i32, Answer<OffsetFetchResponse>),
+    Joined(RpcResult<JoinGroupResponse>),
+    Synced(Monotonic, RpcResult<SyncGroupResponse>),
+    ClassicHeartbeat(Monotonic, RpcResult<HeartbeatResponse>),
+    ConsumerHeartbeat(Monotonic, RpcResult<ConsumerGroupHeartbeatResponse>),
+    Committed(Commit, Str, RpcResult<OffsetCommitResponse>),
+    Fetched(Monotonic, i32, RpcResult<OffsetFetchResponse>),
     Left,
 }
 
 /// Why a waiting member goes on.
 enum Woken {
-    Answer(Event),
+    Response(Event),
     Read(ConsumerEvent),
 }
 
@@ -91,9 +92,20 @@ struct Owned {
 struct Giving {
     partitions: BTreeSet<TopicPartition>,
     /// Whether the user has taken the event that says so.
-    told: Option<bool>,
+    reported: Option<bool>,
     /// The longest wait for commits.
     until: Monotonic,
+}
+
+/// What the heartbeats of the protocol `consumer` have exchanged so far.
+#[derive(Default)]
+struct HeartbeatState {
+    /// The partitions that the member has named last. `None` after an error: then the next heartbeat has every field.
+    owned: Option<BTreeSet<TopicPartition>>,
+    /// What the coordinator wants the member to have, until all its topics are known by name.
+    assigned: Option<Vec<(Uuid, Vec<i32>)>>,
+    /// Once a heartbeat was given up: the heartbeats since the last one with every field, that one included.
+    in_doubt: Option<u8>,
 }
 
 /// Reads the partitions that a group assigns. See the module's documentation.
@@ -107,7 +119,7 @@ pub struct GroupConsumer {
     ready: VecDeque<GroupEvent>,
 
     coordinator: Option<Channel>,
-    /// Whether the answer to FindCoordinator is on its way.
+    /// Whether the response to FindCoordinator is on its way.
     finding: bool,
     finds: Attempts,
     /// Whether metadata are on their way.
@@ -118,7 +130,7 @@ pub struct GroupConsumer {
     /// The generation of a classic group, or the member's epoch; -1 if there is none.
     epoch: i32,
     /// Whether a request about the membership is in flight. There is never more than one.
-    asked: bool,
+    in_flight: bool,
     attempts: Attempts,
     heartbeat_at: Monotonic,
     heard: Monotonic,
@@ -131,8 +143,8 @@ pub struct GroupConsumer {
     assigned_by: BTreeMap<Str, i32>,
     /// Classic: when this member looks again whether these numbers have changed.
     watch_at: Monotonic,
-    /// Consumer: what the coordinator and this member told each other.
-    said: consumer::Said,
+    /// Consumer: see [`HeartbeatState`].
+    heartbeats: HeartbeatState,
 
     /// Invariant: the partitions in `starting` are not here.
     owned: BTreeMap<TopicPartition, Owned>,
@@ -164,11 +176,16 @@ impl GroupConsumer {
     pub fn new(env: &Env, config: ClientConfig, topics: impl IntoIterator<Item = Str>) -> Self {
         // The inbox has no bound, because there are at most five requests in flight.
         let (events, inbox) = inbox(usize::MAX);
-        let mut random = env.rng(&format!("group {}", config.client_id));
+        let purpose = format!("group {}", config.client_id);
+        let mut random = env.rng(&purpose);
         let commit_at = env.mono() + config.auto_commit_interval;
         let id = match config.group_protocol {
             GroupProtocol::Classic => Str::EMPTY,
-            GroupProtocol::Consumer => consumer::new_id(&mut random),
+            GroupProtocol::Consumer => {
+                // Each member needs an id of its own: a late request with which an earlier one left would remove it.
+                let first = new_id(&mut random);
+                later_id(env, &config, env.serial(&purpose)).unwrap_or(first)
+            }
         };
         Self {
             consumer: Consumer::new(env, config, []),
@@ -185,7 +202,7 @@ impl GroupConsumer {
             phase: Phase::Away,
             id,
             epoch: NONE,
-            asked: false,
+            in_flight: false,
             attempts: Attempts::default(),
             heartbeat_at: Monotonic::NEVER,
             heard: Monotonic::default(),
@@ -194,7 +211,7 @@ impl GroupConsumer {
             led: Vec::new(),
             assigned_by: BTreeMap::new(),
             watch_at: Monotonic::NEVER,
-            said: consumer::Said::default(),
+            heartbeats: HeartbeatState::default(),
             owned: BTreeMap::new(),
             target: None,
             giving: None,
@@ -218,24 +235,24 @@ impl GroupConsumer {
             let wake_at = self.pump();
             if let Some(event) = self.ready.pop_front() {
                 if let (GroupEvent::Revoked { .. }, Some(giving)) = (&event, &mut self.giving) {
-                    giving.told = Some(true);
+                    giving.reported = Some(true);
                 }
                 return event;
             }
             match self.wait(wake_at).await {
-                Some(Woken::Answer(event)) => self.event(event),
+                Some(Woken::Response(event)) => self.event(event),
                 Some(Woken::Read(event)) => return self.read(event),
                 None => {}
             }
         }
     }
 
-    /// Waits for an answer of the coordinator or for an event of a partition.
+    /// Waits for a response of the coordinator or for an event of a partition.
     async fn wait(&mut self, until: Monotonic) -> Option<Woken> {
         let Self { consumer, inbox, alarm, .. } = self;
         let mut read = pin!(consumer.next());
         let woken = poll_fn(|cx| match inbox.poll_recv(cx) {
-            Poll::Ready(event) => Poll::Ready(event.map(Woken::Answer)),
+            Poll::Ready(event) => Poll::Ready(event.map(Woken::Response)),
             Poll::Pending => read.as_mut().poll(cx).map(|event| Some(Woken::Read(event))),
         });
         alarm.timeout_at(until, woken).await.ok().flatten()
@@ -247,13 +264,12 @@ impl GroupConsumer {
         Self { consumer: self.consumer.like_java(is_like_java), ..self }
     }
 
-    /// Says how many members with this `client.id` the process has had before. Each needs a member id of its own,
-    /// because a late request with which an earlier one left would remove it.
+    /// Takes the id that [`GroupConsumer::new`] gives a member after so many with the same `client.id`.
+    #[doc(hidden)]
     #[must_use]
     pub fn after_members(mut self, earlier: u32) -> Self {
-        if earlier > 0 && self.config().group_protocol == GroupProtocol::Consumer {
-            let purpose = format!("group {} {earlier}", self.config().client_id);
-            self.id = consumer::new_id(&mut self.cluster().env().rng(&purpose));
+        if self.config().group_protocol == GroupProtocol::Consumer {
+            self.id = later_id(self.cluster().env(), self.config(), earlier).unwrap_or(self.id);
         }
         self
     }
@@ -264,15 +280,15 @@ impl GroupConsumer {
     }
 
     /// Gives up all partitions and leaves the group. [`GroupConsumer::next`] must still be called until it returns
-    /// [`GroupEvent::Left`]. The coordinator does not hear of it from a static member, which may come back.
+    /// [`GroupEvent::Left`]. The coordinator does not learn of it from a static member, which may come back.
     pub fn leave(&mut self) {
         self.leaving = true;
         self.starting.clear();
         self.target = Some(BTreeSet::new());
     }
 
-    /// When the last request was sent to which the coordinator gave an answer for a member in good standing. The member
-    /// is certainly in its group for `session.timeout.ms` from then on.
+    /// When the last request was sent to which the coordinator gave a response for a member in good standing. The
+    /// member is certainly in its group for `session.timeout.ms` from then on.
     pub fn heard(&self) -> Monotonic {
         self.heard
     }
@@ -336,10 +352,10 @@ impl GroupConsumer {
             Event::Topics(result) => self.topics_known(result),
             Event::Joined(result) => self.joined(result),
             Event::Synced(sent, result) => self.synced(sent, result),
-            Event::Beaten(sent, result) => self.beaten(sent, result),
-            Event::Answered(sent, result) => self.answered(sent, result),
+            Event::ClassicHeartbeat(sent, result) => self.on_classic_heartbeat(sent, result),
+            Event::ConsumerHeartbeat(sent, result) => self.on_consumer_heartbeat(sent, result),
             Event::Committed(commit, id, result) => self.committed(commit, &id, result),
-            Event::Fetched(asked, epoch, result) => self.fetched(asked, epoch, result),
+            Event::Fetched(requested, epoch, result) => self.fetched(requested, epoch, result),
             Event::Left => self.end(GroupEvent::Left),
         }
     }
@@ -404,7 +420,19 @@ impl GroupConsumer {
 /// No generation, or no epoch.
 const NONE: i32 = -1;
 
-/// A time-out in the unit of requests.
+/// A timeout in the unit of requests.
 fn milliseconds(time: Duration) -> i32 {
     i32::try_from(time.as_millis()).unwrap_or(i32::MAX)
+}
+
+/// A new id for a member, which it keeps as long as its process lives (KIP-1082).
+fn new_id(random: &mut ChaCha8Rng) -> Str {
+    let mut bytes = [0; 16];
+    random.fill_bytes(&mut bytes);
+    Str::from(Uuid(bytes).to_string())
+}
+
+/// The id of a member if its process has had `earlier` members with the same `client.id`; `None` for the first.
+fn later_id(env: &Env, config: &ClientConfig, earlier: u32) -> Option<Str> {
+    (earlier > 0).then(|| new_id(&mut env.rng(&format!("group {} {earlier}", config.client_id))))
 }

@@ -67,9 +67,10 @@ impl TransactionalProducer {
         config.max_in_flight_requests_per_connection = config.max_in_flight_requests_per_connection.min(5);
         let mut coordinator = None;
         if config.epoch_per_transaction {
-            let mut asked = Coordinator::new(&Cluster::new(env, config.clone()), Coordinated::Transaction, id.clone());
-            config.epoch_per_transaction = level(&mut asked).await.map_err(TransactionError::Fatal)? >= 2;
-            coordinator = Some(asked).filter(|_| config.epoch_per_transaction);
+            let mut requested =
+                Coordinator::new(&Cluster::new(env, config.clone()), Coordinated::Transaction, id.clone());
+            config.epoch_per_transaction = level(&mut requested).await.map_err(TransactionError::Fatal)? >= 2;
+            coordinator = Some(requested).filter(|_| config.epoch_per_transaction);
         }
         let producer = Producer::with_sink(env, config, sink);
         let coordinator =
@@ -111,7 +112,7 @@ impl TransactionalProducer {
         self.producer.cluster().config().epoch_per_transaction
     }
 
-    /// The number of requests to coordinators that got no answer and may still arrive.
+    /// The number of requests to coordinators that got no response and may still arrive.
     pub fn unanswered(&self) -> u64 {
         self.coordinator.unanswered + self.group.as_ref().map_or(0, |group| group.unanswered)
     }
@@ -210,7 +211,7 @@ impl TransactionalProducer {
             producer_epoch: self.identity.1,
             ..Default::default()
         };
-        let response = self.coordinator.ask(request, |response| response.error_code).await?;
+        let response = self.coordinator.call(request, |response| response.error_code).await?;
         self.begin_epoch((response.producer_id, response.producer_epoch));
         Ok(())
     }
@@ -224,7 +225,7 @@ impl TransactionalProducer {
         let transactional_id = self.coordinator.key.clone();
         let (producer_id, producer_epoch) = self.identity;
         let request = EndTxnRequest { transactional_id, producer_id, producer_epoch, committed, ..Default::default() };
-        let response = self.coordinator.ask(request, |response| response.error_code).await?;
+        let response = self.coordinator.call(request, |response| response.error_code).await?;
         if self.has_epoch_per_transaction() {
             self.begin_epoch((response.producer_id, response.producer_epoch));
         }
@@ -264,11 +265,11 @@ impl TransactionalProducer {
             v3_and_below_topics: vec![topic],
             ..Default::default()
         };
-        let asked = self.coordinator.ask(request, |response| {
+        let requested = self.coordinator.call(request, |response| {
             let mut results = response.results_by_topic_v3_and_below.iter().flat_map(|it| &it.results_by_partition);
             results.next().map_or(-1, |result| result.partition_error_code)
         });
-        asked.await.map(drop)
+        requested.await.map(drop)
     }
 
     async fn commit_offsets(
@@ -288,7 +289,7 @@ impl TransactionalProducer {
                 group_id,
                 ..Default::default()
             };
-            self.coordinator.ask(request, |response| response.error_code).await?;
+            self.coordinator.call(request, |response| response.error_code).await?;
         }
         let partition =
             |(partition, offset, epoch): &(TopicPartition, Offset, LeaderEpoch)| TxnOffsetCommitRequestPartition {
@@ -319,11 +320,11 @@ impl TransactionalProducer {
         let new = || Coordinator::new(self.producer.cluster(), Coordinated::Group, member.group.clone());
         let group = self.group.get_or_insert_with(new);
         group.is_like_java = self.coordinator.is_like_java;
-        let asked = group.ask(request, |response| {
+        let requested = group.call(request, |response| {
             let partitions = response.topics.iter().flat_map(|topic| &topic.partitions);
             partitions.map(|partition| partition.error_code).find(|code| *code != 0).unwrap_or(0)
         });
-        asked.await.map(drop)
+        requested.await.map(drop)
     }
 }
 
@@ -334,6 +335,6 @@ async fn level(coordinator: &mut Coordinator) -> Result<i16, SendError> {
         client_software_version: Str::from_static(env!("CARGO_PKG_VERSION")),
         ..Default::default()
     };
-    let features = coordinator.ask(request, |response| response.error_code).await?.finalized_features;
+    let features = coordinator.call(request, |response| response.error_code).await?.finalized_features;
     Ok(features.iter().find(|it| it.name == "transaction.version").map_or(0, |it| it.max_version_level))
 }

@@ -1,6 +1,6 @@
 //! Members that leave, or are removed because their time is over.
 //!
-//! The partitions of a member that has left are free at once. The others hear of a new target assignment at their next
+//! The partitions of a member that has left are free at once. The others learn of a new target assignment at their next
 //! heartbeats.
 
 use std::collections::BTreeMap;
@@ -81,9 +81,9 @@ impl Groups {
             return group.set_clock(core, id, |_| {});
         }
         if clock.session <= now {
-            probe::sometimes!("consumer_session_expired");
+            hooks::sometimes!("consumer_session_expired");
         } else {
-            probe::sometimes!("consumer_too_late");
+            hooks::sometimes!("consumer_too_late");
         }
         self.remove_members(core, classic, name, std::slice::from_ref(id));
         self.end(core, classic, name);

@@ -117,7 +117,7 @@ impl Groups {
         if members.is_empty() {
             return;
         }
-        probe::sometimes!("group_upgraded");
+        hooks::sometimes!("group_upgraded");
         let mut group = Group::new(name.clone());
         for member in &members {
             group.write_member(core, &member.id, Some(member.subscription.clone()));
@@ -133,7 +133,7 @@ impl Groups {
             let state = MemberState::Stable;
             let current = Current { epoch, previous: epoch, state, assigned: owned, revoking: Owned::new() };
             group.write_assignment(core, &id, Some(current.record()));
-            group.hear(core, &id);
+            group.renew_session(core, &id);
         }
         self.all.insert(name, group);
     }

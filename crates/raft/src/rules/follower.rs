@@ -21,7 +21,7 @@ impl Quorum {
     pub(crate) fn drive_follower(&mut self, now: Now, out: &mut Effects) {
         let Role::Follower(role) = &self.role else { unreachable!("driven as follower") };
         if role.deadline.is_some_and(|deadline| deadline <= now.mono) {
-            probe::sometimes!("quorum_fetch_timeout");
+            hooks::sometimes!("quorum_fetch_timeout");
             return self.become_prospective(now, out);
         }
         let download = role.download;
@@ -37,7 +37,7 @@ impl Quorum {
     }
 
     /// Notes a successful response of `node`. Returns whether `node` is the current leader, which is then alive.
-    pub(crate) fn hear_leader_answer(&mut self, now: Now, node: NodeId) -> bool {
+    pub(crate) fn on_leader_response(&mut self, now: Now, node: NodeId) -> bool {
         let deadline = self.config.is_voter().then(|| now.mono + self.config.fetch_timeout);
         match &mut self.role {
             Role::Follower(role) if self.election.leader == Some(node) => {
@@ -56,7 +56,7 @@ impl Quorum {
         response: FetchResponse,
         out: &mut Effects,
     ) -> bool {
-        if !self.hear_leader_answer(now, node) {
+        if !self.on_leader_response(now, node) {
             return false;
         }
         if let Some(theirs) = response.diverging {
@@ -77,14 +77,14 @@ impl Quorum {
     }
 
     fn cut_diverging(&mut self, theirs: EpochEnd, out: &mut Effects) {
-        let to = if probe::planted!(quorum_cut_by_offset) { theirs.end } else { self.log.cut_for(theirs) };
-        let asked = theirs.end.min(to);
+        let to = if hooks::planted!(quorum_cut_by_offset) { theirs.end } else { self.log.cut_for(theirs) };
+        let requested = theirs.end.min(to);
         let committed = self.committed();
-        if asked < committed {
-            return self.fatal(format!("asked to truncate to {asked}, below the high watermark {committed}"), out);
+        if requested < committed {
+            return self.fatal(format!("asked to truncate to {requested}, below the high watermark {committed}"), out);
         }
         if to < self.log.end() {
-            probe::sometimes!("quorum_truncated");
+            hooks::sometimes!("quorum_truncated");
             self.log.truncate(to, out);
         }
     }
@@ -126,15 +126,15 @@ impl Quorum {
     }
 
     pub(crate) fn on_begin(&mut self, now: Now, from: RequestId, request: &BeginRequest, out: &mut Effects) {
-        let error = self.hear_leader(now, request.epoch, request.leader, out);
+        let error = self.on_leader(now, request.epoch, request.leader, out);
         let error = error.or_else(|| (!self.is_me(request.addressee)).then_some(ErrorCode::InvalidVoterKey));
         out.push(Effect::Reply { to: from, response: Response::Begin(self.header(error)) });
     }
 
     pub(crate) fn on_end(&mut self, now: Now, from: RequestId, request: &EndRequest, out: &mut Effects) {
-        let error = self.hear_leader(now, request.epoch, request.leader, out);
+        let error = self.on_leader(now, request.epoch, request.leader, out);
         if error.is_none() && self.election.leader == Some(request.leader) {
-            probe::sometimes!("quorum_successor");
+            hooks::sometimes!("quorum_successor");
             let wait =
                 succession_wait(self.config.node, &request.preferred_successors, self.config.election_backoff_max);
             if let Role::Follower(role) = &mut self.role
@@ -146,15 +146,15 @@ impl Quorum {
         out.push(Effect::Reply { to: from, response: Response::End(self.header(error)) });
     }
 
-    fn hear_leader(&mut self, now: Now, epoch: LeaderEpoch, leader: NodeId, out: &mut Effects) -> Option<ErrorCode> {
+    fn on_leader(&mut self, now: Now, epoch: LeaderEpoch, leader: NodeId, out: &mut Effects) -> Option<ErrorCode> {
         if epoch < self.election.epoch {
-            probe::sometimes!("quorum_epoch_fenced");
+            hooks::sometimes!("quorum_epoch_fenced");
             return Some(ErrorCode::FencedLeaderEpoch);
         }
         if leader.0 < 0 {
             return Some(ErrorCode::InvalidRequest);
         }
-        self.hear_of(now, epoch, Some(leader), out);
+        self.learn_of(now, epoch, Some(leader), out);
         None
     }
 }

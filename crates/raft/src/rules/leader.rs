@@ -2,7 +2,7 @@
 //!
 //! A leader begins its epoch with a LeaderChange record, which the names of the voters follow if the log names them.
 //! Nothing is committed before this record is (KAFKA-12619). A leader resigns if a majority has not fetched for 1.5
-//! fetch time-outs (check-quorum).
+//! fetch timeouts (check-quorum).
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -19,7 +19,7 @@ use crate::role::leader::{Description, Leader, Parked, Replica, ReplicaDescripti
 
 impl Quorum {
     pub(crate) fn become_leader(&mut self, now: Now, granting: Vec<NodeId>, out: &mut Effects) {
-        probe::sometimes!("quorum_leader");
+        hooks::sometimes!("quorum_leader");
         let epoch = self.election.epoch;
         let epoch_start = self.log.end();
         let voters: BTreeMap<_, _> = self.config.others().map(|voter| (voter.id, Replica::new(now.mono))).collect();
@@ -55,20 +55,20 @@ impl Quorum {
 
     pub(crate) fn drive_leader(&mut self, now: Now, out: &mut Effects) {
         if self.leader().check_quorum_at.is_some_and(|at| at <= now.mono) {
-            probe::sometimes!("quorum_check_quorum");
+            hooks::sometimes!("quorum_check_quorum");
             return self.become_resigned(now, out);
         }
         self.drain(now, out);
-        self.tell_voters(now, out);
-        self.answer_parked(now, out);
-        self.tell_host(out);
+        self.notify_voters(now, out);
+        self.respond_to_parked(now, out);
+        self.notify_host(out);
         self.leader().observers.retain(|_, replica| {
             replica.last_fetch.is_some_and(|fetch| now.mono.since(fetch.mono) < OBSERVER_REMEMBERED)
         });
     }
 
-    /// Sends BeginQuorumEpoch to the voters that have not fetched for half a fetch time-out.
-    fn tell_voters(&mut self, now: Now, out: &mut Effects) {
+    /// Sends BeginQuorumEpoch to the voters that have not fetched for half a fetch timeout.
+    fn notify_voters(&mut self, now: Now, out: &mut Effects) {
         let again = now.mono + self.config.fetch_timeout / 2;
         let epoch = self.election.epoch;
         let leader = self.config.node;
@@ -83,13 +83,13 @@ impl Quorum {
         }
     }
 
-    /// Tells the host that it is elected, once it has replayed everything up to the first record of this epoch.
-    fn tell_host(&mut self, out: &mut Effects) {
+    /// Reports to the host that it is elected, once it has replayed everything up to the first record of this epoch.
+    fn notify_host(&mut self, out: &mut Effects) {
         let epoch = self.election.epoch;
         let replayed = self.replayed;
         let epoch_start = self.leader().epoch_start;
         let start = self.leader().next_offset;
-        let is_early = probe::planted!(elected_before_replay) && self.leader().high_watermark.is_some();
+        let is_early = hooks::planted!(elected_before_replay) && self.leader().high_watermark.is_some();
         if self.elected.is_none() && (replayed > epoch_start || is_early) {
             assert!(start == replayed || is_early, "records were written before the host was elected");
             self.elected = Some(epoch);
@@ -152,10 +152,10 @@ impl Quorum {
             LogMatch::Common => {}
             elsewhere => {
                 match elsewhere {
-                    LogMatch::Below(_) => probe::sometimes!("quorum_snapshot_answered"),
-                    _ => probe::sometimes!("quorum_diverging_answered"),
+                    LogMatch::Below(_) => hooks::sometimes!("quorum_snapshot_answered"),
+                    _ => hooks::sometimes!("quorum_diverging_answered"),
                 }
-                out.push(Effect::Reply { to: from, response: self.fetch_answer(None, elsewhere) });
+                out.push(Effect::Reply { to: from, response: self.fetch_response(None, elsewhere) });
                 return;
             }
         }
@@ -163,7 +163,7 @@ impl Quorum {
         self.update_leader_high_watermark(out);
         let until = now.mono + Duration::from_millis(request.max_wait_ms.into());
         self.leader().parked.insert(from, Parked { request: *request, until });
-        self.answer_parked(now, out);
+        self.respond_to_parked(now, out);
     }
 
     /// Checks the fields that all fetches have. `sane` is whether the others are valid.
@@ -175,7 +175,7 @@ impl Quorum {
             return Err(ErrorCode::InvalidRequest);
         }
         if epoch < self.election.epoch {
-            probe::sometimes!("quorum_epoch_fenced");
+            hooks::sometimes!("quorum_epoch_fenced");
             return Err(ErrorCode::FencedLeaderEpoch);
         }
         if epoch > self.election.epoch {
@@ -225,13 +225,13 @@ impl Quorum {
     pub(crate) fn update_leader_high_watermark(&mut self, out: &mut Effects) {
         let Role::Leader(leader) = &self.role else { return };
         let mut ends: Vec<Offset> = leader.voters.values().map(|replica| replica.end.unwrap_or(Offset::NONE)).collect();
-        ends.push(if probe::planted!(commit_before_own_sync) { self.log.appended() } else { self.log.flushed() });
+        ends.push(if hooks::planted!(commit_before_own_sync) { self.log.appended() } else { self.log.flushed() });
         ends.sort_by(|a, b| b.cmp(a));
         let majority_has = ends[self.config.majority() - 1];
         // KAFKA-12619: a majority that reaches the epoch's start may still lose records of older epochs. It cannot once
         // it has the first record of this epoch.
         let own = majority_has > leader.epoch_start
-            || probe::planted!(hw_at_epoch_start) && majority_has == leader.epoch_start;
+            || hooks::planted!(hw_at_epoch_start) && majority_has == leader.epoch_start;
         if own && leader.high_watermark.is_none_or(|known| majority_has > known) {
             self.leader().high_watermark = Some(majority_has);
             self.raise_high_watermark(majority_has, out);
@@ -239,7 +239,7 @@ impl Quorum {
     }
 
     /// Responds to the fetches that need not wait any longer: there are records or news for them, or their time is up.
-    fn answer_parked(&mut self, now: Now, out: &mut Effects) {
+    fn respond_to_parked(&mut self, now: Now, out: &mut Effects) {
         let appended = self.log.appended();
         let leader = self.leader();
         let high_watermark = leader.high_watermark;
@@ -253,12 +253,12 @@ impl Quorum {
             leader.parked.iter().filter(|(_, parked)| is_ready(parked)).map(|(to, parked)| (*to, *parked)).collect();
         for (to, parked) in ready {
             self.leader().parked.remove(&to);
-            let response = self.fetch_answer(Some(&parked.request), LogMatch::Common);
+            let response = self.fetch_response(Some(&parked.request), LogMatch::Common);
             out.push(Effect::Reply { to, response });
         }
     }
 
-    fn fetch_answer(&self, request: Option<&FetchRequest>, place: LogMatch) -> Response {
+    fn fetch_response(&self, request: Option<&FetchRequest>, place: LogMatch) -> Response {
         let high_watermark = match &self.role {
             Role::Leader(leader) => leader.high_watermark,
             _ => None,

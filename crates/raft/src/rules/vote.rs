@@ -9,10 +9,10 @@ use crate::role::{Prospective, Role, Tally, Unattached};
 
 impl Quorum {
     /// Asks every voter that can be sent a request, unless it has responded. A voter that refused a pre-vote is asked
-    /// again, because it may change its answer; Kafka's voters ask only once.
-    pub(crate) fn ask_for_votes(&mut self, now: Now, tally: &Tally, pre_vote: bool, out: &mut Effects) {
+    /// again, because it may change its response; Kafka's voters ask only once.
+    pub(crate) fn request_votes(&mut self, now: Now, tally: &Tally, pre_vote: bool, out: &mut Effects) {
         let asks_again = pre_vote && self.shortens_elections;
-        let is_done = |node| if asks_again { tally.granted.contains(&node) } else { tally.answered(node) };
+        let is_done = |node| if asks_again { tally.granted.contains(&node) } else { tally.has_responded(node) };
         let others: Vec<_> = self.config.others().filter(|voter| !is_done(voter.id)).collect();
         for addressee in others {
             if self.peers.is_ready(addressee.id, now.mono) {
@@ -49,9 +49,9 @@ impl Quorum {
     pub(crate) fn on_vote(&mut self, now: Now, from: RequestId, request: &VoteRequest, out: &mut Effects) {
         let verdict = self.check_vote(now, request, out);
         match (verdict, request.pre_vote) {
-            (Err(ErrorCode::FencedLeaderEpoch), _) => probe::sometimes!("quorum_epoch_fenced"),
-            (Ok(false), true) => probe::sometimes!("quorum_pre_vote_refused"),
-            (Ok(false), false) => probe::sometimes!("quorum_vote_refused"),
+            (Err(ErrorCode::FencedLeaderEpoch), _) => hooks::sometimes!("quorum_epoch_fenced"),
+            (Ok(false), true) => hooks::sometimes!("quorum_pre_vote_refused"),
+            (Ok(false), false) => hooks::sometimes!("quorum_vote_refused"),
             _ => {}
         }
         match (verdict, request.pre_vote) {
@@ -79,8 +79,8 @@ impl Quorum {
         if !self.is_me(request.addressee) {
             return Err(ErrorCode::InvalidVoterKey);
         }
-        let last_epoch = if probe::planted!(vote_by_length) { self.log.last_epoch() } else { last_epoch };
-        let last_offset = if probe::planted!(vote_by_epoch) { self.log.end() } else { last_offset };
+        let last_epoch = if hooks::planted!(vote_by_length) { self.log.last_epoch() } else { last_epoch };
+        let last_offset = if hooks::planted!(vote_by_epoch) { self.log.end() } else { last_offset };
         let up_to_date = (last_epoch, last_offset) >= (self.log.last_epoch(), self.log.end());
         Ok(match &self.role {
             Role::Leader(_) => false,
@@ -95,8 +95,8 @@ impl Quorum {
         })
     }
 
-    /// Makes the vote durable before the response is sent. The candidate gets a whole election time-out before this
-    /// node stands for election itself.
+    /// Makes the vote durable before the response is sent. The candidate gets a whole election timeout before this node
+    /// stands for election itself.
     fn give_vote(&mut self, now: Now, request: &VoteRequest, out: &mut Effects) {
         if self.election.voted.is_some() {
             return; // said yes again
@@ -104,7 +104,7 @@ impl Quorum {
         self.election.voted = Some(request.candidate);
         // KIP-595: the vote must be durable before the candidate learns of it. Otherwise the node could vote for
         // another candidate in the same epoch after a restart.
-        if probe::planted!(vote_not_persisted) {
+        if hooks::planted!(vote_not_persisted) {
             self.persisted = Some(self.election);
         } else {
             self.persist(out);

@@ -2,7 +2,7 @@
 //!
 //! Each file has a [`Lane`], and so have the names of the disk. The operations of a lane run one after the other, in
 //! the order of their submission. Operations that do not block for long run at once on the submitter's thread: writes
-//! to the page cache, cuts, operations on names, and reads from the page cache. Syncs and other reads run on the
+//! to the page cache, cuts, operations on names, and reads from the page cache. Fsyncs and other reads run on the
 //! runtime's pool of threads, and operations that are submitted to the same lane meanwhile wait behind them.
 
 use std::collections::VecDeque;
@@ -120,7 +120,7 @@ impl Shared {
     pub(super) fn send(&self, to: impl std::os::fd::AsFd, mut at: u64, len: usize) -> io::Result<usize> {
         let cuts = self.file.cuts();
         if *cuts != self.cuts {
-            return Err(io::Error::new(ErrorKind::InvalidData, "the file was cut before all of an answer was sent"));
+            return Err(io::Error::new(ErrorKind::InvalidData, "the file was cut before all of a response was sent"));
         }
         match rustix::fs::sendfile(to, &self.file.file, Some(&mut at), len)? {
             0 => Err(ErrorKind::UnexpectedEof.into()),

@@ -6,20 +6,10 @@ use std::io;
 use protocol::Offset;
 use runtime::{DirEntry, OpenMode};
 
-use super::{Loader, failed};
+use super::{Files, Loader, failed};
 use crate::error::OpenError;
 use crate::names::{CutName, FileName, Kind, Mark};
 use crate::scan::Scan;
-
-/// The files of a segment.
-#[derive(Clone, Copy, Debug)]
-pub(super) struct Files {
-    /// The base offset in their names.
-    pub base: Offset,
-    pub index: bool,
-    pub time: bool,
-    pub aborted: bool,
-}
 
 impl Loader<'_> {
     /// The segments that remain, in rising order.
@@ -37,7 +27,7 @@ impl Loader<'_> {
             Mark::None => false,
             Mark::Deleted | Mark::Cleaned => true,
             // KAFKA-6264's kind: the segments that the swap replaces may be gone already.
-            Mark::Swap => cleaned.is_some_and(|cleaned| name.base >= cleaned) || probe::planted!(swap_recovery_wrong),
+            Mark::Swap => cleaned.is_some_and(|cleaned| name.base >= cleaned) || hooks::planted!(swap_recovery_wrong),
         };
         let before = names.len();
         for name in take(&mut names, stale) {

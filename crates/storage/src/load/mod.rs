@@ -26,7 +26,8 @@ use crate::event::Token;
 use crate::io::Io;
 use crate::log::{Loaded, Log};
 use crate::names::{CutName, FileName, Kind};
-use crate::segment::{Segment, SegmentId, Slot};
+use crate::segment::{Segment, Slot};
+use crate::segment_id::SegmentId;
 
 mod aborted;
 mod epochs;
@@ -36,7 +37,6 @@ mod producers;
 mod recovery;
 mod walk;
 
-use files::Files;
 pub use recovery::{CutAt, Recovery};
 
 impl Log {
@@ -87,6 +87,16 @@ struct Loader<'a> {
     /// The base offsets of segments with the marker of an aborted transaction. For segments in `doubted` the set is
     /// complete.
     aborting: BTreeSet<Offset>,
+}
+
+/// The files of a segment.
+#[derive(Clone, Copy, Debug)]
+struct Files {
+    /// The base offset in their names.
+    base: Offset,
+    index: bool,
+    time: bool,
+    aborted: bool,
 }
 
 /// A segment and what was found out about it.
@@ -189,7 +199,7 @@ impl Loader<'_> {
                 found.segment.unchecked = 0..found.len;
             }
             let ends = found.bad.is_some() && !trusted;
-            if probe::planted!(torn_tail_refused) && ends && !matches!(found.bad, Some(BadBatch::Torn { .. })) {
+            if hooks::planted!(torn_tail_refused) && ends && !matches!(found.bad, Some(BadBatch::Torn { .. })) {
                 return Err(OpenError::Overlap { dir: self.dir.to_owned(), base: *base, end: found.walk.end });
             }
             if ends {
@@ -237,7 +247,7 @@ impl Loader<'_> {
         let time =
             if files.time { self.load_index(base, Kind::TimeIndex, entry, TimeIndex::parse).await? } else { None };
         let mut sound = index.is_some() && time.is_some();
-        let told = time.as_ref().and_then(TimeIndex::largest);
+        let reported = time.as_ref().and_then(TimeIndex::largest);
         let found = index.as_ref().and_then(OffsetIndex::last);
         let usable = trusted && written && sound;
         if let (true, Some((last, position)), Some(index), Some(time)) = (usable, found, index, time) {
@@ -277,7 +287,7 @@ impl Loader<'_> {
         let saved = usable && sound;
         let mut found = Found { segment, file, len, next, trusted, walk, bad: None, rebuilt: true, saved };
         self.walk(&mut found, None, crc).await?;
-        if found.saved && found.segment.time.largest() != told {
+        if found.saved && found.segment.time.largest() != reported {
             self.recovery.indexes_rebuilt.push(base);
             found.saved = false;
         }
@@ -298,7 +308,7 @@ impl Loader<'_> {
         if !trusted {
             self.write_again(&file, &path, walk.position).await?;
         }
-        if bad.is_some() || !trusted && !probe::planted!(recovered_not_synced) {
+        if bad.is_some() || !trusted && !hooks::planted!(recovered_not_synced) {
             self.disk.sync(&file).await.map_err(failed("sync", &path))?;
         }
         segment.end = walk.end;
@@ -323,9 +333,9 @@ impl Loader<'_> {
         Ok(segment)
     }
 
-    /// Writes the content of a file over itself. If a sync of the last process has failed, the page cache has bytes
-    /// that are not on the disk but count as clean, and no further sync would write them. (PostgreSQL writes them again
-    /// from its log.)
+    /// Writes the content of a file over itself. If an fsync of the last process has failed, the page cache has bytes
+    /// that are not on the disk but count as clean, and no further fsync would write them. (PostgreSQL writes them
+    /// again from its log.)
     async fn write_again(&self, file: &OpenFile, path: &str, len: u64) -> Result<(), OpenError> {
         let mut at = 0;
         while at < len {

@@ -1,9 +1,9 @@
 //! Cuts of a log: truncation, a new beginning, and the repair after a full disk.
 //!
 //! A cut first waits for the appends and the flush under way. Then the segments above it are removed, the last one
-//! first and each durably before the next, so that a power loss leaves no gap. Then the last segment is cut and synced,
-//! and the leader epochs are written. Only after that the next append is taken, so that old and new bytes can never
-//! mix.
+//! first and each durably before the next, so that a power loss leaves no gap. Then the last segment is cut and
+//! fsynced, and the leader epochs are written. Only after that the next append is taken, so that old and new bytes can
+//! never mix.
 
 use std::io;
 
@@ -25,12 +25,12 @@ impl Log {
     /// before (KAFKA-10706). Meanwhile appends are refused, and reads above `to` fail with [`LogError::Truncated`]. If
     /// `to` lies below the first segment, the log is emptied and begins there.
     pub fn truncate(&mut self, to: Offset) -> Ticket {
-        self.ask_cut(Goal::Truncate(to), to)
+        self.request_cut(Goal::Truncate(to), to)
     }
 
     /// Empties the log, which then begins at `start`. [`LogEvent::Truncated`] follows when that is durable.
     pub fn reset(&mut self, start: Offset) -> Ticket {
-        self.ask_cut(Goal::Reset(start), Offset(-1))
+        self.request_cut(Goal::Reset(start), Offset(-1))
     }
 
     /// Repeats an operation that waits for space on the disk, and returns whether there was one. The owner must call
@@ -39,14 +39,14 @@ impl Log {
         self.close_files();
         let waits = std::mem::take(&mut self.cuts.waits_for_room) && self.broken.is_none();
         if waits {
-            probe::sometimes!("log_begins_anew_full");
+            hooks::sometimes!("log_begins_anew_full");
             let id = self.segments.last().expect("there is a segment").id;
             self.on_file(id, FileOp::Sync, OpKind::Cut);
         }
         waits
     }
 
-    fn ask_cut(&mut self, goal: Goal, readable: Offset) -> Ticket {
+    fn request_cut(&mut self, goal: Goal, readable: Offset) -> Ticket {
         assert!(
             matches!(goal, Goal::Truncate(Offset(0..)) | Goal::Reset(Offset(0..))),
             "cut at a negative offset: {goal:?}"
@@ -62,10 +62,10 @@ impl Log {
             return ticket;
         }
         for read in self.reads.above(readable) {
-            probe::sometimes!("log_read_superseded");
+            hooks::sometimes!("log_read_superseded");
             self.fail(read, LogError::Truncated);
         }
-        self.cuts.asked.push_back((goal, Some(ticket)));
+        self.cuts.queued.push_back((goal, Some(ticket)));
         self.progress();
         ticket
     }
@@ -73,8 +73,8 @@ impl Log {
     /// Repairs the log after an append failed for lack of space: segments, index entries and epochs may be ahead of the
     /// files.
     pub(super) fn repair(&mut self) {
-        if !self.cuts.asked.iter().any(|asked| asked.0 == Goal::Repair) {
-            self.cuts.asked.push_front((Goal::Repair, None));
+        if !self.cuts.queued.iter().any(|requested| requested.0 == Goal::Repair) {
+            self.cuts.queued.push_front((Goal::Repair, None));
         }
     }
 
@@ -98,7 +98,7 @@ impl Log {
             if busy || self.broken.is_some() {
                 return;
             }
-            let Some((goal, ticket)) = self.cuts.asked.pop_front() else { return };
+            let Some((goal, ticket)) = self.cuts.queued.pop_front() else { return };
             let goal = match goal {
                 Goal::Truncate(to) if to < self.segments[0].base => Goal::Reset(to),
                 goal => goal,
@@ -141,7 +141,7 @@ impl Log {
                 self.aborted = AbortedTransactions::new();
             }
             Goal::Truncate(_) if self.producers.end() <= self.log_end_offset => {}
-            Goal::Truncate(_) if probe::planted!(truncate_keeps_state) => {}
+            Goal::Truncate(_) if hooks::planted!(truncate_keeps_state) => {}
             Goal::Truncate(_) => return self.rebuild_producers(),
         }
         self.finish_cut();
@@ -210,7 +210,7 @@ impl Log {
         segment.end = end;
         segment.index.truncate(position);
         segment.time.truncate(end);
-        if let Some(newest) = newest.filter(|_| !probe::planted!(newest_from_index_after_cut)) {
+        if let Some(newest) = newest.filter(|_| !hooks::planted!(newest_from_index_after_cut)) {
             segment.time.note(newest.offset, newest.timestamp, false);
         }
         if position == 0 {
@@ -335,7 +335,7 @@ impl Log {
             }
             CutStep::Find { .. } => match output {
                 DiskOutput::Read(chunks) => self.found(chunks),
-                other => unreachable!("a disk answered ReadAt with {other:?}"),
+                other => unreachable!("a disk completed ReadAt with {other:?}"),
             },
             CutStep::Shorten { left, position, end, newest } => {
                 *left -= 1;
@@ -367,7 +367,7 @@ impl Log {
     pub(super) fn finish_cut(&mut self) {
         let cut = self.cuts.current.take().expect("a cut under way");
         self.cuts.done += 1;
-        probe::sometimes!("log_cut");
+        hooks::sometimes!("log_cut");
         self.events.push_back(LogEvent::Truncated { ticket: cut.ticket, from: cut.from, end: self.log_end_offset });
     }
 }

@@ -1,7 +1,7 @@
 //! Snapshots of a log's producers, and the restoration of the producers after a cut.
 //!
 //! A snapshot is taken when a segment begins and when the log is closed. The flush that makes the batches below it
-//! durable writes and syncs it (KAFKA-9892). After a cut the producers are restored from the newest snapshot below it
+//! durable writes and fsyncs it (KAFKA-9892). After a cut the producers are restored from the newest snapshot below it
 //! and from batches, beginning some way before the snapshot.
 
 use std::collections::VecDeque;
@@ -48,7 +48,7 @@ impl Log {
         let is_optional = is_inside && self.flush_step().seal.is_some();
         let (bytes, file) = self.flush_step().snapshots.get_mut(&at).expect("a step of a snapshot's write");
         match result.map(|output| next_op(file, output, || bytes.clone())) {
-            Ok(Some(DiskOp::Sync { .. })) if probe::planted!(no_fsync_producer_snapshot) => {
+            Ok(Some(DiskOp::Sync { .. })) if hooks::planted!(no_fsync_producer_snapshot) => {
                 *file = None;
                 self.file_ended(path, Ok(()));
             }
@@ -67,7 +67,7 @@ impl Log {
 
     /// Restores the producers, because the cut removed some of their batches.
     pub(super) fn rebuild_producers(&mut self) {
-        probe::sometimes!("producers_rebuilt_after_cut");
+        hooks::sometimes!("producers_rebuilt_after_cut");
         let end = self.log_end_offset;
         let taken = self.snapshots.taken.range(..=end).next_back();
         let file = self.snapshots.files.range(..=end).next_back().copied();
@@ -152,7 +152,7 @@ impl Log {
                 }
                 self.rebuild_next();
             }
-            (stage, output) => unreachable!("a disk answered {stage:?} with {output:?}"),
+            (stage, output) => unreachable!("a disk completed {stage:?} with {output:?}"),
         }
     }
 

@@ -36,7 +36,7 @@ impl Log {
                 self.fail(ticket, error);
             }
             None => {
-                self.replacements.asked.push_back((cleaned, ticket));
+                self.replacements.queued.push_back((cleaned, ticket));
                 self.progress();
             }
         }
@@ -46,19 +46,19 @@ impl Log {
     pub(super) fn progress_replacements(&mut self) {
         self.retired.retain(|segment| self.reads.any_of(segment.id));
         let waits = self.flushes.is_running() || self.cuts.any() || self.trims.is_running();
-        if self.replacements.asked.is_empty() || self.replacements.is_running() || waits {
+        if self.replacements.queued.is_empty() || self.replacements.is_running() || waits {
             return;
         }
-        let (cleaned, ticket) = self.replacements.asked.pop_front().expect("there is one");
+        let (cleaned, ticket) = self.replacements.queued.pop_front().expect("there is one");
         match self.place_of(&cleaned) {
             _ if self.closing => self.fail(ticket, LogError::Busy("closed")),
             None => {
-                probe::sometimes!("cleaned_segment_outrun");
+                hooks::sometimes!("cleaned_segment_outrun");
                 self.fail(ticket, LogError::Truncated);
             }
             Some(place) if self.segments[place.clone()].iter().any(is_opening) => {
                 // Their names must not change before they are open.
-                self.replacements.asked.push_front((cleaned, ticket));
+                self.replacements.queued.push_front((cleaned, ticket));
             }
             Some(place) => self.start_replacement(*cleaned, ticket, place),
         }
@@ -74,7 +74,7 @@ impl Log {
     }
 
     fn start_replacement(&mut self, cleaned: CleanedSegment, ticket: Ticket, place: Range<usize>) {
-        probe::sometimes!("log_segments_replaced");
+        hooks::sometimes!("log_segments_replaced");
         let CleanedSegment { mut segment, aborted, kinds, .. } = cleaned;
         segment.id = self.segment_id();
         if let Slot::Open(file) = &segment.slot {
@@ -87,7 +87,7 @@ impl Log {
         self.tail.forget_below(end);
         self.aborted.replace(base..end, aborted);
         for merged in &old[1..] {
-            probe::sometimes!("log_segments_joined");
+            hooks::sometimes!("log_segments_joined");
             self.snapshots.trim(merged.base);
         }
         let bases: Vec<Offset> = old.iter().map(|segment| segment.base).collect();

@@ -3,6 +3,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use config::values::BrokerValues;
 use metadata::broker_configs::{BrokerConfig, ConfigType, UpdateMode, broker_config};
 use metadata::config_value::trimmed;
 use metadata::configs::group::check_bounds;
@@ -13,10 +14,9 @@ use protocol::messages::{
     incremental_alter_configs_response,
 };
 use protocol::{ErrorCode, Request, Str};
-use transport::server::{Answer, RequestContext};
+use transport::server::{RequestContext, ServiceResponse};
 
 use super::{BROKER, BROKER_LOGGER, CLIENT_METRICS, GROUP, Refusal, TOPIC, own_id};
-use crate::config::values::BrokerValues;
 use crate::controller_link;
 
 /// The type and the name of a resource.
@@ -125,7 +125,7 @@ pub fn call<R: Alter>(
     link: &controller_link::Handle,
     context: &RequestContext,
     mut request: R,
-) -> Answer {
+) -> ServiceResponse {
     let resources = request.take();
     let ids: Vec<ResourceId> = resources.iter().map(R::id).collect();
     let mut outcomes = twice(&ids);
@@ -153,14 +153,14 @@ pub fn call<R: Alter>(
         R::respond(ids.into_iter().map(of).collect())
     };
     if rest.is_empty() {
-        return context.answer(&respond(outcomes));
+        return context.respond(&respond(outcomes));
     }
     let sent: Vec<ResourceId> = rest.iter().map(R::id).collect();
     request.put(rest);
-    let asked = link.forward_instead(context, &request);
+    let requested = link.forward_instead(context, &request);
     let context = context.clone();
-    Answer::later(async move {
-        match asked.await {
+    ServiceResponse::later(async move {
+        match requested.await {
             Ok(response) => outcomes.extend(R::outcomes(response)),
             Err(code) => outcomes.extend(sent.into_iter().map(|id| (id, (code.code(), None)))),
         }
@@ -274,10 +274,10 @@ const POOLS: &[&str] = &[
 
 #[cfg(test)]
 mod tests {
+    use config::Config;
     use metadata::Image;
 
     use super::*;
-    use crate::config::Config;
 
     fn config() -> Config {
         Config::from_properties([("node.id", "1"), ("controller.quorum.voters", "1@b1:9093")]).expect("good")

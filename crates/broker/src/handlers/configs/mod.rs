@@ -5,11 +5,11 @@
 pub mod alter;
 pub mod describe;
 
+use config::Config;
 use metadata::broker_configs::{ConfigType, UpdateMode, broker_config};
 use metadata::{Change, ConfigResource};
 use protocol::{ErrorCode, NodeId};
 
-use crate::config::Config;
 use crate::image::Subscriber;
 
 /// Why something is refused: an error code and a message.

@@ -1,12 +1,13 @@
 //! Messages can be read after they were written.
 
-use super::*;
-use crate::config::Config;
-use crate::quorum::voters::Voters;
+use config::Config;
 use protocol::messages::Message;
 use protocol::{ApiKey, Timestamp};
 use raft::Piece;
 use runtime::Address;
+
+use super::*;
+use crate::quorum::voters::Voters;
 
 fn identity() -> Identity {
     let properties = [("node.id", "2"), ("controller.quorum.voters", "1@c1:9093")];

@@ -2,10 +2,9 @@
 
 use std::time::Duration;
 
+use config::Config;
+use config::values::BrokerValues;
 use metadata::Image;
-
-use crate::config::Config;
-use crate::config::values::BrokerValues;
 
 #[derive(Clone, Copy, PartialEq, Debug, Default)]
 pub struct Settings {
