@@ -68,18 +68,27 @@ class Release:
         # The shortest path of each item.
         self.names = {item: path for path, item in reversed(self.paths)}
 
-    def exports(self, parent: int) -> Iterator[tuple[str, int]]:
+    def exports(self, parent: int) -> list[tuple[str, int]]:
+        """The public names in a module or an enum. Its own shadow those that it imports with `*`."""
         inner = kind_of(self.items[parent]["inner"])[1]
+        own = []
+        imported = []
         for item in (self.items[it] for it in inner.get("items", inner.get("variants"))):
             kind, content = kind_of(item["inner"])
             if kind == "impl" or (item["visibility"] != "public" and kind != "variant"):
                 continue
             if kind != "use":
-                yield item["name"], item["id"]
+                own.append((item["name"], item["id"]))
             elif content["is_glob"]:
-                yield from self.exports(content["id"])
+                imported += self.exports(content["id"])
             else:
-                yield content["name"], content["id"]
+                own.append((content["name"], content["id"]))
+        taken = {(name, self.is_function(item)) for name, item in own}
+        return own + [(name, item) for name, item in imported if (name, self.is_function(item)) not in taken]
+
+    def is_function(self, item: int) -> bool:
+        """A function may have the name of a module beside it."""
+        return item in self.items and "function" in self.items[item]["inner"]
 
     def below(self, modules: list[int], path: list[str]) -> Iterator[tuple[str, int]]:
         for name, item in set(self.exports(modules[-1])):

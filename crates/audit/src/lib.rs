@@ -17,6 +17,7 @@ mod of_clients;
 mod producer_id;
 mod progress;
 mod quorum;
+mod released;
 mod renamed;
 mod replication;
 mod run_end;
@@ -29,6 +30,8 @@ use history::{Run, Setup};
 
 pub use checker::Checker;
 pub use crashes::Crashes;
+#[doc(hidden)]
+pub use released::Today;
 pub use run_end::{HostDisk, RunEnd};
 
 use crate::event::Stamped;

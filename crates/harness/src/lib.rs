@@ -7,12 +7,22 @@ pub use ::report::measure;
 pub use ::scenario;
 
 pub mod checker {
-    pub use audit::{Checker, Crashes, HostDisk, RunEnd, all, disk, judge};
+    pub use audit::{Checker, Crashes, HostDisk, RunEnd, all, judge};
     pub use check::{Finding, Judgement, NAMES, Violation};
     pub use history::{
-        CoreEnd, GroupAnswer, GroupEnd, Keep, Loss, NodeInfo, Retention, Setup, Stuck, StuckClass, TopicInfo,
+        CoreEnd, GroupAnswer, GroupEnd, Keep, Loss, NodeInfo, Retention, Retention as Kept, Setup, Stuck, StuckClass,
+        TopicInfo,
     };
     pub use runtime::Damage;
+
+    pub mod disk {
+        pub use audit::disk::*;
+
+        pub mod reader {
+            pub use audit::disk::reader::*;
+            pub use history::hosts::partition_of_file;
+        }
+    }
 }
 
 pub mod event {
@@ -32,9 +42,21 @@ pub mod run {
     pub use player::local as real;
     pub use scenario::timers;
     pub use sim::*;
+
+    pub mod budget {
+        pub use sim::budget::{BudgetRefusal as Refusal, *};
+    }
+
+    pub mod cluster {
+        pub use history::hosts::{DEVICE, host_of, is_broker, node_id, node_name, original_of, twin_of};
+        pub use scenario::hardware::{disk, disk_of, link};
+        pub use scenario::setup::setup;
+        pub use sim::cluster::{SimulatedCluster as Cluster, *};
+    }
 }
 
 pub mod topics {
+    pub use audit::Today;
     pub use audit::topics::*;
     pub use history::topics::{is_first_of_its_name, name_of, named};
 }
