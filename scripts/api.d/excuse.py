@@ -40,6 +40,9 @@ def main() -> None:
             # An impl cannot be hidden, so only a change of its types can be listed: those are not compared.
             for item in named(release, path) if kind != "impl" else []:
                 item["attrs"].append("non_exhaustive" if kind in ("literal", "match") else HIDDEN)
+                # A new variant may also have changed the numbers of the others. The claims still guard each of them.
+                for variant in item["inner"]["enum"]["variants"] if kind == "match" else []:
+                    release.items[variant]["attrs"].append("non_exhaustive")
     sys.stdout.write(json.dumps(document))
 
 
