@@ -39,4 +39,4 @@ pub use session::{
 
 // Released names.
 #[doc(hidden)]
-pub use session::{PartitionAnswer as Told, PartitionFetch as Asked, SessionEntry as Place};
+pub use session::{PartitionFetch as Asked, PartitionResponse as Told, SessionEntry as Place};
