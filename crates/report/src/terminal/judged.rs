@@ -3,7 +3,7 @@
 use history::grouped;
 
 use crate::format::{count, duration, words_of, wrap};
-use crate::result::{CheckOutcome, RunResult, SloVerdict, Verdict, ViolationRow};
+use crate::result::{CheckOutcome, CheckRow, RunResult, SloVerdict, Verdict, ViolationRow};
 use crate::terminal::page::{Style, WIDTH, push, story_time};
 
 pub(super) fn failure(out: &mut String, slug: &str, violation: &ViolationRow, style: Style) {
@@ -45,11 +45,11 @@ pub(super) fn crashes(out: &mut String, result: &RunResult, style: Style) {
     }
 }
 
-pub(super) fn checks(out: &mut String, result: &RunResult, style: Style) {
+pub(super) fn checks(out: &mut String, checks: &[CheckRow], excused: &[(&str, u64, &str)], style: Style) {
     let mut held = Vec::new();
     let mut idle = Vec::new();
     let mut judged = 0;
-    for check in &result.checks {
+    for check in checks {
         match &check.outcome {
             CheckOutcome::Held { judged: number, unit } => {
                 judged += 1;
@@ -67,7 +67,7 @@ pub(super) fn checks(out: &mut String, result: &RunResult, style: Style) {
     } else {
         push(out, "  checks   none judged");
     }
-    for check in &result.checks {
+    for check in checks {
         if let CheckOutcome::Violated(violation) = &check.outcome {
             let allowed = if violation.allowed { " (allowed)" } else { "" };
             let words = words_of(&format!("{} — {}{allowed}", check.slug, violation.claim));
@@ -76,7 +76,7 @@ pub(super) fn checks(out: &mut String, result: &RunResult, style: Style) {
             }
         }
     }
-    for (slug, items, why) in &result.usage.excused {
+    for (slug, items, why) in excused {
         for line in wrap("  excused  ", &words_of(&format!("{slug}: {}, as {why}", count(*items))), " ", WIDTH) {
             push(out, &line);
         }

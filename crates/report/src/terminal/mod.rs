@@ -6,6 +6,7 @@
 
 mod capacity;
 mod circumstances;
+pub mod findings;
 mod judged;
 mod notes;
 mod page;
@@ -65,7 +66,7 @@ fn write(result: &RunResult, failure: Option<&str>, style: Style, never: bool) -
     }
     out.push('\n');
     judged::crashes(&mut out, result, style);
-    judged::checks(&mut out, result, style);
+    judged::checks(&mut out, &result.checks, &result.usage.excused, style);
     judged::core(&mut out, result, style);
     judged::stuck(&mut out, result, style);
     notes::losses(&mut out, result);

@@ -1,0 +1,58 @@
+//! Loads scenarios from files, or from the program if there is no such file.
+
+use std::io::ErrorKind;
+use std::path::Path;
+
+use scenario::{Reading, Rejection, Scenario};
+use wavetank::Beside;
+
+use crate::estimate::within_limits;
+use crate::shipped;
+
+/// The scenario of a text that this program has made, if it has no errors.
+pub fn valid(text: &str) -> Option<Scenario> {
+    scenario::read("plan.toml", text.as_bytes(), &[]).ok().map(|reading| reading.scenario)
+}
+
+/// Reads a scenario from a file or from the program.
+#[expect(clippy::disallowed_methods, reason = "the command line reads its own files")]
+pub fn load(path: &Path, sets: &[String]) -> Result<Reading, Box<Rejection>> {
+    let file = shipped::file(path);
+    let path = file.as_deref().unwrap_or(path);
+    let name = path.display().to_string();
+    if file.is_none()
+        && let Some((name, text)) = shipped::find(path)
+    {
+        return of_text(name, text, sets);
+    }
+    if path.is_dir() {
+        let inside = format!("give its files: {}", path.join("*.toml").display());
+        return Err(Rejection::unreadable(&name, "this is a folder, not a scenario", Some(inside)));
+    }
+    let bytes = std::fs::read(path).map_err(|error| match error.kind() {
+        ErrorKind::NotFound => {
+            let known: Vec<&str> = shipped::names().collect();
+            let best = path.file_stem().and_then(|stem| scenario::closest(stem.to_str()?, &known));
+            let meant = best.map_or(String::new(), |best| format!("did you mean `{best}`? "));
+            Rejection::unreadable(
+                &name,
+                "there is no such file",
+                Some(format!("{meant}`simctl list` shows what there is")),
+            )
+        }
+        _ => Rejection::unreadable(&name, format!("failed to read it: {error}"), None),
+    })?;
+    scenario::read_with(&name, &bytes, sets, Some(&Beside(path))).and_then(within_limits)
+}
+
+/// Reads a scenario that is in no file.
+pub fn of_text(name: &str, text: &str, sets: &[String]) -> Result<Reading, Box<Rejection>> {
+    scenario::read_with(name, text.as_bytes(), sets, Some(&Beside(Path::new("")))).and_then(within_limits)
+}
+
+/// Reads a scenario of the project. A unit test has no shipped ones.
+#[cfg(test)]
+pub fn of_project(name: &str) -> Scenario {
+    let file = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../scenarios").join(name);
+    load(&file, &[]).expect("a good scenario").scenario
+}

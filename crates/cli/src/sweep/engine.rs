@@ -1,0 +1,158 @@
+//! Runs the seeds that a sweep still lacks, each in its own process, and reports each as it ends.
+
+use std::io;
+use std::time::Duration;
+
+use serde_json::json;
+
+use super::conclusion::Ending;
+use super::corpus::Corpus;
+use super::part::Part;
+use super::record::{self, Done};
+use super::table::Appender;
+use super::totals::SweepCost;
+use super::verdict::SweepVerdict;
+use crate::child::ChildRun;
+use crate::exit::{BUG, INTERRUPTED, OUT_OF_TIME};
+use crate::machine::{Stopwatch, children_cpu};
+use crate::terminal::Terminal;
+use crate::times::clock;
+use crate::{interrupt, pool};
+
+/// One seed of one scenario.
+struct Job {
+    /// The index of the scenario's part.
+    part: usize,
+    seed: u64,
+    /// Whether it runs twice, to compare the traces.
+    twice: bool,
+}
+
+/// The runs that sorted parts lack.
+fn jobs(parts: &[Part]) -> Vec<Job> {
+    let order = &parts[0].head.order;
+    // The jobs go through all scenarios for each seed, so that an interrupted sweep has covered each of them.
+    let all = order.seeds.iter().flat_map(|seed| (0..parts.len()).map(move |part| (part, seed)));
+    // The runs with a repetition are evenly distributed, in the same way with and without shards.
+    let twice_before = |number: u64| number * u64::from(order.double_run) / 1_000_000;
+    let all = all.zip(0..).map(|((part, seed), number)| Job {
+        part,
+        seed,
+        twice: twice_before(number + 1) > twice_before(number),
+    });
+    all.filter(|job| {
+        order.has(job.seed) && parts[job.part].records.binary_search_by_key(&job.seed, |it| it.seed).is_err()
+    })
+    .collect()
+}
+
+/// How runs are made and shown.
+pub struct Engine<'a> {
+    /// The corpus of each part, or none at all.
+    pub corpora: &'a [Corpus<'a>],
+    /// The run of a part's scenario with a seed.
+    pub child: &'a (dyn Fn(usize, u64) -> ChildRun + Sync),
+    pub at_once: usize,
+    /// The number of runs that did not pass after which no more are started.
+    pub max_fail: Option<usize>,
+    /// The wall time after which no more are started.
+    pub budget: Option<Duration>,
+    /// Whether records leave out what their runs cost.
+    pub no_cost: bool,
+    pub show_passing: bool,
+    /// Whether to print a command for each run that did not pass.
+    pub commands: bool,
+}
+
+impl Engine<'_> {
+    /// Adds the runs to their parts, which stay sorted, and to the files of the parts if they have any.
+    pub fn run(&self, parts: &mut [Part], files: &mut [Appender], terminal: &mut Terminal) -> io::Result<Ending> {
+        let jobs = jobs(parts);
+        let total = jobs.len();
+        let watch = Stopwatch::start();
+        let cpu_before = children_cpu();
+        let mut ending = Ending::default();
+        let mut cost = SweepCost::default();
+        let mut ended = 0;
+        let mut not_passed = 0;
+        let mut reported = Duration::ZERO;
+        let has_failed = |not_passed: usize| self.max_fail.is_some_and(|most| not_passed >= most);
+        let work = |index: usize| {
+            let Job { part, seed, twice } = jobs[index];
+            let child = (self.child)(part, seed);
+            self.corpora.get(part).map_or_else(|| record::run(&child, twice), |corpus| corpus.run(&child, twice))
+        };
+        pool::run(total, self.at_once, &work, &mut |result| {
+            if let Some((index, Some(mut done))) = result {
+                let part = jobs[index].part;
+                ended += 1;
+                not_passed += usize::from(done.record.verdict != SweepVerdict::Pass);
+                cost.add(&done.record);
+                if self.no_cost {
+                    done.record.forget_cost();
+                }
+                files.get_mut(part).into_iter().for_each(|files| files.add(&done.record));
+                // The sweep continues if the reader of standard output closes the pipe.
+                drop(self.print_run(&parts[part].head.scenario, &done, terminal));
+                if let Some(why) = &done.unwritten {
+                    ending.code = BUG;
+                    terminal.error(&format!("  failed to write the report of seed {}: {why}", done.record.seed));
+                }
+                parts[part].records.push(done.record);
+            }
+            let elapsed = watch.elapsed();
+            if terminal.is_live() {
+                terminal.progress(&progress(ended, not_passed, total, elapsed));
+            } else if elapsed - reported >= Duration::from_secs(10) {
+                reported = elapsed;
+                terminal.error(&progress(ended, not_passed, total, elapsed));
+            }
+            !has_failed(not_passed) && !interrupt::is_requested() && self.budget.is_none_or(|budget| elapsed < budget)
+        })?;
+        parts.iter_mut().for_each(Part::sort);
+        ending.cost = Some(SweepCost { wall: watch.elapsed(), cpu: children_cpu().saturating_sub(cpu_before), ..cost });
+        if ended < total {
+            let (code, note) = if interrupt::is_requested() {
+                (INTERRUPTED, format!("interrupted after {ended} of {total} runs; the rest was not run"))
+            } else if has_failed(not_passed) {
+                (0, format!("stopped after {not_passed} that did not pass (--max-fail); {ended} of {total} done"))
+            } else {
+                (OUT_OF_TIME, format!("out of time after {ended} of {total} runs (--budget)"))
+            };
+            ending.code = code;
+            ending.notes.push(if files.is_empty() { note } else { note + "; --resume goes on" });
+        }
+        Ok(ending)
+    }
+
+    /// Prints one line for a run, and the command that repeats it if it did not pass.
+    fn print_run(&self, name: &str, Done { record, divergence, .. }: &Done, terminal: &mut Terminal) -> io::Result<()> {
+        let record::Record { seed, verdict, why, command, .. } = record;
+        let trace = record.line.as_ref().map(|line| &line.trace);
+        let event = json!({ "scenario": name, "seed": seed, "verdict": verdict, "why": why, "trace_hash": trace, "command": command });
+        terminal.event("run", event);
+        let has_passed = *verdict == SweepVerdict::Pass;
+        if has_passed && !self.show_passing {
+            return Ok(());
+        }
+        let trace = trace.filter(|_| !self.commands).map_or(String::new(), |trace| format!("  trace:{trace:.8}"));
+        terminal.print(format!("  {:<16} {name}  seed {seed}{trace}  {why}", verdict.shown()).trim_end())?;
+        for line in divergence.iter().flat_map(|divergence| divergence.story()) {
+            terminal.print(&format!("  {line}"))?;
+        }
+        if self.commands && !has_passed {
+            terminal.print(&format!("    repro  {command}"))?;
+        }
+        Ok(())
+    }
+}
+
+fn progress(ended: usize, not_passed: usize, total: usize, elapsed: Duration) -> String {
+    if ended == 0 {
+        return format!("  0 of {total}");
+    }
+    let rate = ended as f64 / elapsed.as_secs_f64().max(1e-9);
+    let passed = ended - not_passed;
+    let rest = clock(elapsed.mul_f64((total - ended) as f64 / ended as f64));
+    format!("  {ended} of {total}  {rate:.1}/s  {passed} passed, {not_passed} not  {rest} to go")
+}

@@ -1,0 +1,65 @@
+//! The result of the black-box checks alone, for people and for programs.
+
+use check::Findings;
+use serde::Serialize;
+
+use crate::format::{words_of, wrap};
+use crate::result::{CheckOutcome, CheckRow, Verdict};
+use crate::story::check_rows;
+use crate::terminal::judged::{checks, failure};
+use crate::terminal::page::{Style, WIDTH, push};
+
+/// The most partitions that a text names.
+const NAMED: usize = 8;
+
+/// A history that was judged.
+#[derive(Clone, Debug, Serialize)]
+#[non_exhaustive]
+pub struct Judged {
+    pub verdict: Verdict,
+    /// The reason of the verdict.
+    pub why: String,
+    pub checks: Vec<CheckRow>,
+    /// The slug, the number of items, and the reason.
+    pub excused: Vec<(&'static str, u64, &'static str)>,
+    /// The partitions with acknowledged records that were not read back.
+    pub unread: Vec<String>,
+}
+
+impl Judged {
+    pub fn of(findings: Findings) -> Self {
+        let unread: Vec<String> = findings.unread.iter().map(ToString::to_string).collect();
+        let (verdict, why) = match findings.broken().count() {
+            1 => (Verdict::Safety, "1 promise broken".to_owned()),
+            broken @ 2.. => (Verdict::Safety, format!("{broken} promises broken")),
+            _ if findings.passed() => (Verdict::Pass, "black-box checks only".to_owned()),
+            _ if unread.is_empty() => (Verdict::Inconclusive, "nothing was judged".to_owned()),
+            _ => (Verdict::Inconclusive, "acknowledged records were not read back".to_owned()),
+        };
+        Self { verdict, why, checks: check_rows(findings.checks, &[], &[], &[]), excused: findings.excused, unread }
+    }
+
+    /// Each broken promise with its evidence, what held, and the verdict on `subject` as the last line.
+    pub fn text(&self, subject: &str, style: Style) -> String {
+        let mut out = String::new();
+        for check in &self.checks {
+            if let CheckOutcome::Violated(violation) = &check.outcome {
+                failure(&mut out, &check.slug, violation, style);
+                push(&mut out, "");
+            }
+        }
+        checks(&mut out, &self.checks, &self.excused, style);
+        if !self.unread.is_empty() {
+            let mut names = self.unread[..self.unread.len().min(NAMED)].join(", ");
+            if self.unread.len() > NAMED {
+                names += &format!(" and {} more", self.unread.len() - NAMED);
+            }
+            let text = format!("{names}: no complete `read_back`, or none with `read_committed` despite transactions");
+            wrap("  unread   ", &words_of(&text), " ", WIDTH).iter().for_each(|line| push(&mut out, line));
+        }
+        let word = self.verdict.word();
+        let word = if self.verdict == Verdict::Pass { style.good(word) } else { style.bad(word) };
+        push(&mut out, &format!("{word}   {subject}  {}", self.why));
+        out
+    }
+}

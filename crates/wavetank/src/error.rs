@@ -1,0 +1,39 @@
+//! The errors of this crate.
+
+use std::path::PathBuf;
+
+/// Why something could not be done. A run that breaks a promise is no error: see [`Report`](crate::Report).
+#[derive(Debug, thiserror::Error)]
+#[non_exhaustive]
+pub enum Error {
+    /// A file could not be read or written.
+    #[error("{}: {source}", path.display())]
+    #[non_exhaustive]
+    File {
+        /// The file.
+        path: PathBuf,
+        /// What the operating system said.
+        source: std::io::Error,
+    },
+    /// A scenario has mistakes. The text shows each at its place, as `simctl check` does.
+    #[error("{0}")]
+    Scenario(String),
+    /// A text is not a history.
+    #[error(transparent)]
+    History(#[from] history::file::ReadError),
+    /// A node cannot start with these properties. The list has each problem.
+    #[error("{}", .0.join("; "))]
+    Properties(Vec<String>),
+    /// A node could not open its log directory or its listeners, or could not stop cleanly.
+    #[error(transparent)]
+    Broker(Box<dyn std::error::Error + Send + Sync>),
+    /// Nothing more could happen in the world before the run was over.
+    #[error("the run did not end: {0}")]
+    Stalled(String),
+}
+
+impl Error {
+    pub(crate) fn of_file(path: impl Into<PathBuf>) -> impl FnOnce(std::io::Error) -> Self {
+        move |source| Self::File { path: path.into(), source }
+    }
+}

@@ -1,0 +1,76 @@
+//! Wavetank for Rust programs: run a [`Scenario`], judge a [`History`], or start a [`Broker`] and clients of your own,
+//! in a simulated [`World`](world::World) or on the operating system.
+//!
+//! ```
+//! let scenario = wavetank::Scenario::parse(
+//!     r#"
+//!     schema = 2
+//!     name = "quiet"
+//!     about = "One broker takes records for a second."
+//!     cluster.brokers = 1
+//!     topics.orders = {}
+//!     load.writers = { produce = "orders", rate = "100/s" }
+//!     timeline.phases = [{ name = "steady", for = "1s" }]
+//!     expect.safety = "all"
+//!     "#,
+//!     &[],
+//! )?;
+//! let report = scenario.run(42)?;
+//! assert!(report.passed(), "{report}");
+//! # Ok::<(), wavetank::Error>(())
+//! ```
+//!
+//! docs/library.md has an example of each use, and what a program that links this crate must know: on Linux it replaces
+//! some functions of the C library.
+
+#![warn(missing_docs)]
+
+mod beside;
+mod error;
+mod histories;
+mod node;
+mod runs;
+
+#[doc(hidden)]
+pub use beside::Beside;
+pub use error::Error;
+pub use histories::History;
+pub use node::Broker;
+pub use runs::{Report, Scenario};
+
+#[doc(inline)]
+pub use {
+    check::{Finding, Findings, Judgement, Violation},
+    history::file::ReadError as HistoryError,
+    report::Verdict,
+    report::measure::{Latency, PhaseRow},
+    runtime::os::run as run_on_os,
+    runtime::{Address, Env, Host},
+};
+
+/// Kafka's clients. They run on any [`Env`].
+pub mod client {
+    #[doc(inline)]
+    pub use {
+        ::client::{
+            Acks, Admin, AdminError, AutoOffsetReset, ClientConfig, Consumer, ConsumerEvent, Delivered, GroupConsumer,
+            GroupEvent, GroupProtocol, IsolationLevel, NewTopic, Outcome, Producer, ProducerRecord, SendError, Start,
+            TransactionError, TransactionalProducer,
+        },
+        protocol::batch::Record,
+        protocol::{Bytes, ErrorCode, NodeId, Offset, Str, TopicPartition},
+    };
+}
+
+/// Simulated hosts with a network, disks and clocks, and their faults.
+pub mod world {
+    #[doc(inline)]
+    pub use ::world::{
+        ClockFault, DiskFault, Drive, Fault, FaultId, HostId, Link, NetworkFault, ProcessFault, Stop, World,
+    };
+}
+
+/// The examples of the manual run as tests.
+#[cfg(doctest)]
+#[doc = include_str!("../../../docs/library.md")]
+struct Manual;

@@ -1,0 +1,155 @@
+//! Scenarios, and the reports of their runs.
+
+use std::fmt;
+use std::path::Path;
+use std::sync::{Mutex, PoisonError};
+
+use report::measure::PhaseRow;
+use report::{Build, CheckOutcome, RunResult, Style, Verdict};
+use scenario::Reading;
+use sim::{Detail, Options, RunError};
+
+use crate::beside::Beside;
+use crate::error::Error;
+use crate::histories::History;
+
+/// The counters of branches belong to the process, and faults may follow them. So runs take turns.
+static ONE_AT_A_TIME: Mutex<()> = Mutex::new(());
+
+/// A cluster with loads, faults and expectations, in the language of docs/scenarios.md.
+#[derive(Clone, Debug)]
+pub struct Scenario {
+    reading: Reading,
+    sets: Vec<String>,
+}
+
+impl Scenario {
+    /// Reads a file. `sets` change it as `--set` does: `load.writers.rate=4k/s`, `min.insync.replicas=2`.
+    ///
+    /// # Errors
+    /// [`Error::File`], or [`Error::Scenario`] with all mistakes.
+    #[expect(clippy::disallowed_methods, reason = "a scenario is read before its world begins")]
+    pub fn read(path: impl AsRef<Path>, sets: &[&str]) -> Result<Self, Error> {
+        let path = path.as_ref();
+        Self::of(path, &std::fs::read(path).map_err(Error::of_file(path))?, sets)
+    }
+
+    /// Like [`Self::read`], for a text. The files that it names are in the current folder.
+    ///
+    /// ```
+    /// let error = wavetank::Scenario::parse("schema = 2\n[clutser]", &[]).unwrap_err();
+    /// assert!(matches!(&error, wavetank::Error::Scenario(text) if text.contains("did you mean")), "{error}");
+    /// ```
+    ///
+    /// # Errors
+    /// [`Error::Scenario`] with all mistakes.
+    pub fn parse(text: &str, sets: &[&str]) -> Result<Self, Error> {
+        Self::of(Path::new("scenario.toml"), text.as_bytes(), sets)
+    }
+
+    fn of(path: &Path, bytes: &[u8], sets: &[&str]) -> Result<Self, Error> {
+        let sets: Vec<String> = sets.iter().map(|set| (*set).to_owned()).collect();
+        match scenario::read_with(&path.display().to_string(), bytes, &sets, Some(&Beside(path))) {
+            Ok(reading) => Ok(Self { reading, sets }),
+            Err(rejection) => Err(Error::Scenario(rejection.problems.render(&rejection.source, false))),
+        }
+    }
+
+    /// Its `name`.
+    pub fn name(&self) -> &str {
+        &self.reading.scenario.name
+    }
+
+    /// What may not be meant as it is written, as `simctl check` shows it. Empty if there is nothing.
+    pub fn warnings(&self) -> String {
+        self.reading.problems.render(&self.reading.source, false)
+    }
+
+    /// Runs it in a simulated world. The same seed gives the same run as `simctl run`.
+    ///
+    /// The runs of several threads take turns. Use processes to run in parallel.
+    ///
+    /// # Errors
+    /// [`Error::Properties`] or [`Error::Stalled`] if the run has no result.
+    ///
+    /// # Panics
+    /// Inside a tokio runtime.
+    pub fn run(&self, seed: u64) -> Result<Report, Error> {
+        self.carry_out(seed, false).map(|(report, _)| report)
+    }
+
+    /// Like [`Self::run`], and also returns what the clients sent and read.
+    ///
+    /// # Errors
+    /// As [`Self::run`].
+    pub fn run_with_history(&self, seed: u64) -> Result<(Report, History), Error> {
+        self.carry_out(seed, true).map(|(report, history)| (report, history.expect("it was asked for")))
+    }
+
+    fn carry_out(&self, seed: u64, keeps_history: bool) -> Result<(Report, Option<History>), Error> {
+        let Reading { scenario, source, .. } = &self.reading;
+        let version = env!("CARGO_PKG_VERSION").to_owned();
+        let build = Build { version, commit: String::new(), profile: "library".to_owned() };
+        let options =
+            Options { path: source.path.clone(), sets: self.sets.clone(), seed, trace: None, build, record: None };
+        let _turn = ONE_AT_A_TIME.lock().unwrap_or_else(PoisonError::into_inner);
+        let before = probe::reached();
+        let finished = sim::carry_out(scenario, &options, Detail::default(), keeps_history, &mut |_| {});
+        let finished = finished.map_err(|error| match error {
+            RunError::Configuration(why) => Error::Properties(vec![why]),
+            error => Error::Stalled(error.to_string()),
+        })?;
+        let mut result = finished.outcome.result;
+        for (name, times) in &mut result.sometimes {
+            *times -= before.get(name.as_str()).unwrap_or(&0);
+        }
+        Ok((Report { result, resolved: scenario.derive(seed).resolved() }, finished.history.map(History)))
+    }
+}
+
+/// The verdict and the figures of a run. It is displayed as the summary that `simctl run` prints.
+#[derive(Clone, Debug)]
+pub struct Report {
+    result: RunResult,
+    resolved: String,
+}
+
+impl Report {
+    /// How the run went.
+    pub const fn verdict(&self) -> Verdict {
+        self.result.verdict
+    }
+
+    /// Whether the verdict is [`Verdict::Pass`].
+    pub fn passed(&self) -> bool {
+        self.verdict() == Verdict::Pass
+    }
+
+    /// The slugs of the checks whose promise was broken, also of those that the scenario allows to break.
+    pub fn broken(&self) -> Vec<&str> {
+        let broken = self.result.checks.iter().filter(|check| matches!(check.outcome, CheckOutcome::Violated(_)));
+        broken.map(|check| check.slug.as_str()).collect()
+    }
+
+    /// The hash of all events. Two runs are the same if it is.
+    pub fn trace_hash(&self) -> &str {
+        &self.result.trace_hash
+    }
+
+    /// Throughput and latency: a row for each phase and load that produces.
+    pub fn phases(&self) -> &[PhaseRow] {
+        &self.result.measured.phases
+    }
+
+    /// The names and the contents of the report's files, such as `result.json` and the tables (docs/reports.md).
+    pub fn files(&self) -> Vec<(&'static str, Vec<u8>)> {
+        report::files(&self.result, &self.resolved)
+    }
+}
+
+impl fmt::Display for Report {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(&report::summary(&self.result, Style::default()))?;
+        f.write_str(&report::closing(&self.result, None, None, Style::default()))
+    }
+}
