@@ -352,7 +352,8 @@ def of_impl(syntax: Syntax, impl: Item) -> Claims:
         need = f"fn need{declared}() {where} {syntax.own}: {trait} {{}}"
         body = f"need{turbofish(impl['generics'])}();"
         for name, assigned in types:
-            body += f" let _: *const ({syntax.type(assigned['type'])}) = crate::any::<*const <{syntax.own} as {trait}>::{name}>();"
+            found = f"crate::any::<*const <{syntax.own} as {trait}>::{name}>()"
+            body += f" let _: *const ({syntax.type(assigned['type'])}) = {found};"
         yield f"impl {trait} for {syntax.own}", f"{need} fn claim{declared}() {where} {{ {body} }}"
 
 
