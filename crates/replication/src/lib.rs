@@ -36,3 +36,7 @@ pub use session::{
     Begun, Due, FINAL_EPOCH, Held, INITIAL_EPOCH, PartitionFetch, PartitionResponse, SessionCache, SessionEntry,
     SessionId, SessionRequest, next_epoch,
 };
+
+// Released names.
+#[doc(hidden)]
+pub use session::{PartitionFetch as Asked, PartitionResponse as Told, SessionEntry as Place};

@@ -70,6 +70,7 @@ const MAY_USE: &[(&str, &[&str])] = &[
     ("simctl", &["cli"]),
     ("features", &["hooks"]),
     ("tidy", &[]),
+    ("releases", &[]),
 ];
 
 /// Crates that decide. They do no IO, so they use no library that could.

@@ -14,6 +14,10 @@ use protocol::{Str, Timestamp};
 use replication::PartitionConfig;
 use storage::LogConfig;
 
+// Released names.
+#[doc(hidden)]
+pub use log_upkeep as keeping;
+
 /// The part of a log's configuration that the shard carries out itself.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct LogUpkeep {

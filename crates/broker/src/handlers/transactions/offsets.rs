@@ -72,7 +72,7 @@ pub fn call(broker: &HandlerContext, context: &RequestContext, request: TxnOffse
             }
         }
         let mut topics = refused;
-        commit::merge(&mut topics, result.topics);
+        commit::merge_all(&mut topics, result.topics);
         context.reply(&response(topics))
     })
 }
