@@ -3,6 +3,7 @@
 //! Disks and read-back results use the names that clients use. [`Topics`] has a name of its own for each topic that
 //! was created again.
 
+use protocol::topics::METADATA_TOPIC;
 use history::hosts::partition_of_file;
 use protocol::{Chunks, TopicPartition, Uuid};
 
@@ -18,7 +19,7 @@ impl Topics {
             let Some(dir) = path.strip_suffix("/partition.metadata") else { continue };
             // The metadata log is never made again, so another id in its file is damage.
             if let (Some(partition), Some(id)) = (partition_of_file(path), id_in(content))
-                && partition.topic != "__cluster_metadata"
+                && partition.topic != METADATA_TOPIC
             {
                 let called = self.checker_name(&partition.topic, id);
                 if called != partition.topic {

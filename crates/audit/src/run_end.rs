@@ -4,6 +4,7 @@ use std::borrow::Cow;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use protocol::topics::METADATA_TOPIC;
 use history::{CoreEnd, GroupEnd, History, Loss, ReadBack, Recovery, Run, Send, Setup, Stuck};
 use protocol::{Chunks, NodeId};
 use runtime::Damage;
@@ -83,4 +84,9 @@ impl RunEnd {
         run.ended_ns = self.ended_ns;
         run
     }
+}
+
+/// Whether this is the path of the metadata log's directory.
+pub(crate) fn is_metadata_dir(dir: &str) -> bool {
+    dir.rsplit('/').next().and_then(|name| name.strip_prefix(METADATA_TOPIC)) == Some("-0")
 }

@@ -32,7 +32,7 @@ pub use result::{
     Build, CheckOutcome, CheckRow, CoreRow, Cost, Crash, LossRow, ReachRow, RunResult, SkippedRow, SloRow, SloVerdict,
     StoryRow, StuckRow, Verdict, ViolationRow,
 };
-pub use story::check_rows;
+pub use story::{check_rows, is_wanted};
 pub use terminal::{Style, closing, failure_text, story_time, summary, summary_with, table};
 pub use usage::{ResourceRow, Usage, WorkRow};
 pub use whose::Whose;

@@ -5,20 +5,19 @@ use check::{Finding, Judgement, StoryLine, Violation};
 
 use crate::result::{CheckOutcome, CheckRow, StoryRow, ViolationRow};
 
-/// The rows of the findings. `milestones` are the run's rare events, for the stories. `asked` are the wanted slugs
+/// The rows of the findings. `milestones` are the run's rare events, for the stories. `wanted` are the slugs to judge
 /// (empty means all), `allowed` those that may be broken.
 pub fn check_rows(
     findings: Vec<Finding>,
     milestones: &[Stamped],
-    asked: &[String],
+    wanted: &[String],
     allowed: &[String],
 ) -> Vec<CheckRow> {
     findings
         .into_iter()
         .map(|finding| {
-            let wanted = asked.is_empty() || asked.iter().any(|slug| slug == finding.slug);
             let outcome = match finding.judgement {
-                _ if !wanted => CheckOutcome::NotJudged { why: "the scenario does not ask for it".to_owned() },
+                _ if !is_wanted(wanted, finding.slug) => CheckOutcome::NotJudged { why: "the scenario does not ask for it".to_owned() },
                 Judgement::Held { judged } => CheckOutcome::Held { judged, unit: finding.unit.to_owned() },
                 Judgement::NothingToJudge { why } => CheckOutcome::NothingToJudge { why },
                 Judgement::Violated(violation) => {
@@ -43,6 +42,12 @@ pub fn check_rows(
             CheckRow { id: finding.id.to_owned(), slug: finding.slug.to_owned(), outcome }
         })
         .collect()
+}
+
+/// Whether the check with this slug is judged. An empty list stands for all checks.
+#[doc(hidden)]
+pub fn is_wanted(wanted: &[String], slug: &str) -> bool {
+    wanted.is_empty() || wanted.iter().any(|it| it == slug)
 }
 
 /// The most lines of a story.

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use protocol::topics::{OFFSETS_TOPIC, TRANSACTIONS_TOPIC};
 use history::hosts::{is_broker, node_id};
 use history::{NodeInfo, Retention, Setup, TopicInfo};
 
@@ -62,7 +63,7 @@ fn compacted(scenario: &Scenario, effective: &Effective<'_>) -> BTreeMap<String,
     let own = scenario.topics.iter().filter(|topic| effective.has_policy(topic, "compact"));
     let own = own.map(|topic| (topic.name.value.clone(), effective.limits(topic, KEY).min().unwrap_or(DAY_MS)));
     let inherited = effective.at_first(None, KEY).iter().filter_map(|ms| ms.parse().ok()).min().unwrap_or(DAY_MS);
-    own.chain(["__consumer_offsets", "__transaction_state"].map(|name| (name.to_owned(), inherited))).collect()
+    own.chain([OFFSETS_TOPIC, TRANSACTIONS_TOPIC].map(|name| (name.to_owned(), inherited))).collect()
 }
 
 /// The retention of the topics whose records may expire in the run, and that of committed offsets.
@@ -77,7 +78,7 @@ fn kept(scenario: &Scenario, effective: &Effective<'_>) -> BTreeMap<String, Rete
     let topics = scenario.topics.iter().filter(|topic| effective.has_policy(topic, "delete"));
     let topics = topics.map(|topic| (topic.name.value.clone(), of(topic)));
     let ms = least(scenario, "offsets.retention.minutes").map(|minutes| (minutes * 60_000).saturating_sub(error_ms));
-    let offsets = ("__consumer_offsets".to_owned(), Retention { ms, bytes: None });
+    let offsets = (OFFSETS_TOPIC.to_owned(), Retention { ms, bytes: None });
     topics.chain([offsets]).filter(|(_, kept)| *kept != Retention::default()).collect()
 }
 

@@ -5,6 +5,7 @@
 use std::pin::pin;
 use std::sync::Arc;
 
+use report::is_wanted;
 use futures_util::future::{Either, select};
 use scenario::Scenario;
 use tokio::sync::Notify;
@@ -20,8 +21,7 @@ pub(super) struct FailFast {
 
 impl FailFast {
     pub fn new(scenario: &Scenario, watch: &Watch) -> Self {
-        let asked = &scenario.expect.safety;
-        let counts = |slug: &str| (asked.is_empty() || asked.iter().any(|it| it == slug)) && !scenario.allows(slug);
+        let counts = |slug: &str| is_wanted(&scenario.expect.safety, slug) && !scenario.allows(slug);
         let checkers = watch.checkers().iter().enumerate().filter(|(_, checker)| counts(checker.slug()));
         Self {
             checkers: scenario.fail_fast.then(|| checkers.map(|(index, _)| index).collect()),

@@ -5,6 +5,7 @@
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
+use protocol::topics::{OFFSETS_TOPIC, TRANSACTIONS_TOPIC, METADATA_TOPIC};
 use audit::RunEnd;
 use check::Finding;
 use history::Run;
@@ -178,7 +179,8 @@ impl<'a> Stage<'a> {
                 if let (Observation::QuorumTrimmed { .. } | Observation::QuorumSnapshot { .. }, Some(host)) =
                     (&event.what, event.host)
                 {
-                    let files = world.files_where(host, DEVICE, |path| path.starts_with("__cluster_metadata-0/"));
+                    let dir = format!("{METADATA_TOPIC}-0/");
+let files = world.files_where(host, DEVICE, |path| path.starts_with(&dir));
                     watch.before_trim(host.0, files, world.damage(host, DEVICE));
                 }
                 watch.event(event);
@@ -272,7 +274,7 @@ impl<'a> Stage<'a> {
         let watch = lock(&self.watch);
         let mut stopped = Vec::new();
         for (topic, least) in
-            [("__consumer_offsets", "min.insync.replicas"), ("__transaction_state", "transaction.state.log.min.isr")]
+            [(OFFSETS_TOPIC, "min.insync.replicas"), (TRANSACTIONS_TOPIC, "transaction.state.log.min.isr")]
         {
             let least = usize::try_from(timers::number(self.scenario, least)).unwrap_or(1);
             for (partition, state) in watch.partitions.iter().filter(|(partition, _)| partition.topic == topic) {

@@ -21,6 +21,7 @@ pub mod reader;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex};
 
+use protocol::topics::OFFSETS_TOPIC;
 use check::{Judgement, Tally, Violation};
 use history::topics::named;
 use history::{Setup, grouped, hosts};
@@ -187,7 +188,7 @@ impl RecoverySound {
             });
         }
         // The coordinator of groups numbers each batch from 0.
-        if let Some(wrong) = log.producers.wrong.as_ref().filter(|_| log.partition.topic != "__consumer_offsets")
+        if let Some(wrong) = log.producers.wrong.as_ref().filter(|_| log.partition.topic != OFFSETS_TOPIC)
             && log.producers.wrong_after.is_none_or(|after| after >= log_start(run, &log.partition))
         {
             self.tally.breach(|| {

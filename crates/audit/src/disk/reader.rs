@@ -10,6 +10,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::iter::Peekable;
 
+use protocol::topics::METADATA_TOPIC;
 use history::Setup;
 use history::hosts::partition_of;
 use protocol::{Chunks, LeaderEpoch, Offset, TopicPartition};
@@ -58,7 +59,7 @@ pub struct ReplicaLog {
 }
 
 pub fn metadata() -> TopicPartition {
-    TopicPartition::new("__cluster_metadata", 0)
+    TopicPartition::new(METADATA_TOPIC, 0)
 }
 
 impl ReplicaLog {

@@ -1,5 +1,6 @@
 //! The checks of groups excuse what the events of the coordinators explain, and no more.
 
+use protocol::topics::OFFSETS_TOPIC;
 use check::Judgement;
 use history::sample::{self, assigned, committed};
 use history::{GroupAct, GroupAnswer, GroupEnd, GroupStep, Keep, Loss, Retention};
@@ -43,7 +44,7 @@ fn event(at_ns: u64, what: Observation) -> Stamped {
 
 #[test]
 fn a_replaced_coordinator_proves_nothing() {
-    let records = TopicPartition::new("__consumer_offsets", 0);
+    let records = TopicPartition::new(OFFSETS_TOPIC, 0);
     let state = Observation::GroupState {
         partition: records.clone(),
         group: "billing".into(),
@@ -77,13 +78,13 @@ fn a_replaced_coordinator_proves_nothing() {
 
 /// A report about the group.
 fn reported(at_ns: u64, generation: i32, members: u32) -> Stamped {
-    let partition = TopicPartition::new("__consumer_offsets", 0);
+    let partition = TopicPartition::new(OFFSETS_TOPIC, 0);
     event(at_ns, Observation::GroupState { partition, group: "billing".into(), state: "Stable", generation, members })
 }
 
 #[test]
 fn only_a_member_that_a_power_failure_made_the_group_forget_may_share_a_partition() {
-    let records = TopicPartition::new("__consumer_offsets", 0);
+    let records = TopicPartition::new(OFFSETS_TOPIC, 0);
     let loss = Loss { node: NodeId(1), partition: records.clone(), from: Offset(0), to: Offset(16), at_ns: 40 };
     let judge = |end: i64, generation: i32, change: &dyn Fn(&mut RunEnd)| {
         let steps = vec![(10, 0, assigned(None, 9)), (60, 1, assigned(None, 59)), (70, 0, GroupAct::Lost(vec![0]))];
@@ -148,10 +149,10 @@ fn an_offset_expires_only_while_its_group_is_away_for_the_retention() {
         let mut run = run(vec![(1, 0, assigned(None, 1)), (10 * MS + 1, 0, committed(7, 10 * MS)), back]);
         run.ended_ns = 1_000 * MS;
         run.history.loads[0].group.as_mut().expect("a group").is_modern = is_modern;
-        run.setup.kept.insert("__consumer_offsets".to_owned(), Retention { ms: Some(100), bytes: None });
+        run.setup.kept.insert(OFFSETS_TOPIC.to_owned(), Retention { ms: Some(100), bytes: None });
         let mut checker = OfClients::boxed("C-GRP-OFF");
         for (at_ms, members) in [(0, 1), (left_ms, 0), (back_ms, 1)] {
-            let partition = TopicPartition::new("__consumer_offsets", 0);
+            let partition = TopicPartition::new(OFFSETS_TOPIC, 0);
             let state =
                 Observation::GroupState { partition, group: "billing".into(), state: "", generation: 1, members };
             checker.observe(&event(at_ms * MS, state));

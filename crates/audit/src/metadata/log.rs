@@ -12,7 +12,7 @@
 use bytes::Bytes;
 use protocol::{Chunks, MetadataRecord, Offset};
 
-use crate::run_end::HostDisk;
+use crate::run_end::{HostDisk, is_metadata_dir};
 
 /// A batch of the metadata log.
 #[derive(Clone, Debug)]
@@ -44,7 +44,7 @@ fn files<'a>(disk: &'a HostDisk, suffix: &'a str) -> impl Iterator<Item = (&'a s
     disk.files.iter().filter_map(move |(path, content)| {
         let (dir, name) = path.rsplit_once('/')?;
         let name = name.strip_suffix(suffix)?;
-        (dir.rsplit('/').next() == Some("__cluster_metadata-0")).then_some((name, path, content))
+        is_metadata_dir(dir).then_some((name, path, content))
     })
 }
 
@@ -73,15 +73,25 @@ pub fn read(disk: &HostDisk, from: Offset) -> Result<Vec<Batch>, String> {
     Ok(batches)
 }
 
-/// The snapshots that are complete and undamaged. The snapshot with the voters of a new quorum, which ends at 0, is
-/// left out.
-pub fn snapshots(disk: &HostDisk) -> impl Iterator<Item = Snapshot> {
+/// The files of complete and undamaged snapshots, each with its end and its epoch. The snapshot with the voters of a
+/// new quorum, which ends at 0, is left out.
+fn snapshot_files(disk: &HostDisk) -> impl Iterator<Item = (Offset, i32, &String, &Chunks)> {
     files(disk, ".checkpoint").filter_map(|(name, path, content)| {
         let (end, epoch) = name.split_once('-')?;
         let end = Offset(end.parse().ok().filter(|end| *end > 0)?);
-        let spoilt = disk.damage.iter().any(|damage| damage.path == *path);
-        (!spoilt).then_some(Snapshot { end, epoch: epoch.parse().ok()?, path: path.clone(), content: content.clone() })
+        let is_damaged = disk.damage.iter().any(|damage| damage.path == *path);
+        (!is_damaged).then_some((end, epoch.parse().ok()?, path, content))
     })
+}
+
+/// The snapshots that are complete and undamaged.
+pub fn snapshots(disk: &HostDisk) -> impl Iterator<Item = Snapshot> {
+    snapshot_files(disk).map(|(end, epoch, path, content)| Snapshot { end, epoch, path: path.clone(), content: content.clone() })
+}
+
+/// The end of the newest of the [`snapshots`], or 0 if there is none.
+pub fn newest_snapshot_end(disk: &HostDisk) -> Offset {
+    snapshot_files(disk).map(|(end, ..)| end).max().unwrap_or(Offset::ZERO)
 }
 
 /// Reads batches that are numbered from 0; the first and the last hold control records.

@@ -50,8 +50,7 @@ impl Checker for SameMetadata {
 
     /// Archives the log: everything below the newest snapshot is committed.
     fn before_trim(&mut self, disk: &HostDisk) {
-        let covered = log::snapshots(disk).map(|snapshot| snapshot.end).max().unwrap_or(Offset::ZERO);
-        self.log.archive().take(disk, covered);
+        self.log.archive().take(disk, log::newest_snapshot_end(disk));
     }
 
     fn observe(&mut self, event: &Stamped) {

@@ -11,7 +11,7 @@ use protocol::{Chunks, LeaderEpoch, Offset};
 
 use crate::known::Offset0;
 use crate::quorum::shadow::QuorumBatch;
-use crate::run_end::HostDisk;
+use crate::run_end::{HostDisk, is_metadata_dir};
 
 /// The metadata log on a disk.
 #[derive(Debug, Default)]
@@ -33,7 +33,7 @@ impl MetadataLog {
 fn files(disk: &HostDisk) -> impl Iterator<Item = (&str, &Chunks)> {
     disk.files.iter().filter_map(|(path, content)| {
         let (dir, name) = path.rsplit_once('/')?;
-        (dir.rsplit('/').next() == Some("__cluster_metadata-0")).then_some((name, content))
+        is_metadata_dir(dir).then_some((name, content))
     })
 }
 

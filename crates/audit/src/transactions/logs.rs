@@ -6,6 +6,7 @@
 
 use std::collections::BTreeMap;
 
+use protocol::topics::{OFFSETS_TOPIC, TRANSACTIONS_TOPIC};
 use check::Violation;
 use check::transactions::{Check, Facts, Tallies};
 use history::Value;
@@ -18,19 +19,17 @@ use crate::disk::sound_logs;
 use crate::groups::log::{LogRecord, batch_records};
 use crate::run_end::{HostDisk, RunEnd};
 
-const STATES: &str = "__transaction_state";
-
 pub fn judge(run: &RunEnd, facts: &Facts<'_>, tallies: &mut Tallies) {
     let must_end = facts.must_end();
     for disk in run.disks.iter().filter(|disk| !run.spoilt.contains(&disk.node)) {
         let mut disk = disk.clone();
         disk.files.retain(|path, _| {
             partition_of_file(path).is_some_and(|it| {
-                it.topic == STATES || it.topic == "__consumer_offsets" || run.read_back.committed.contains_key(&it)
+                it.topic == TRANSACTIONS_TOPIC || it.topic == OFFSETS_TOPIC || run.read_back.committed.contains_key(&it)
             })
         });
         for log in sound_logs(&disk, &run.setup) {
-            if log.partition.topic == STATES {
+            if log.partition.topic == TRANSACTIONS_TOPIC {
                 states(&disk, &log, must_end, tallies);
             } else {
                 markers(facts, &disk, &log, must_end, tallies);

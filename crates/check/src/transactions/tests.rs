@@ -1,5 +1,6 @@
 //! Histories that break one promise each.
 
+use protocol::topics::OFFSETS_TOPIC;
 use history::sample::orders;
 use history::{GroupAnswer, GroupEnd, GroupFacts, GroupInfo, Input, Keep, Retention, Takeover, Transaction, Value};
 use protocol::{LeaderEpoch, Offset};
@@ -134,7 +135,7 @@ fn a_pipeline_may_copy_again_only_after_its_group_was_away_for_the_retention() {
         let mut run = fixture(ALL).run;
         let name = "copiers".to_owned();
         run.ended_ns = 1_000 * MS;
-        run.setup.kept.insert("__consumer_offsets".to_owned(), Retention { ms: Some(100), bytes: None });
+        run.setup.kept.insert(OFFSETS_TOPIC.to_owned(), Retention { ms: Some(100), bytes: None });
         run.history.to_mut().loads[0].group = Some(GroupInfo { name: name.clone(), is_modern: false, session_ns: 1 });
         let offsets = Some([(orders(), (Offset(end), LeaderEpoch::NONE))].into());
         run.groups.push(GroupEnd { name, asked_ns: 0, offsets, answer: GroupAnswer::None });
