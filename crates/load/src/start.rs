@@ -1,12 +1,14 @@
 //! Starts the loads of a scenario on the hosts of their clients.
 
+use std::collections::BTreeMap;
 use std::time::Duration;
 
-use history::LoadInfo;
+use client::ClientConfig;
+use history::{LoadInfo, ClientId};
 use protocol::TopicPartition;
 use rand_chacha::ChaCha8Rng;
 use runtime::{Address, Env};
-use scenario::{Effective, RateSource, Scenario, Work, client_host, setup};
+use scenario::{Effective, RateSource, Scenario, Work, client_host, setup, Group, Load, Produce};
 
 use crate::consumer::Consuming;
 use crate::curve::Curve;
@@ -129,115 +131,159 @@ impl Loads<'_> {
         }
     }
 
-    /// Starts the loads, and the client that asks for the ends of partitions.
+    /// Starts the loads, and the client that requests the ends of partitions.
     pub fn start(self, hosts: &mut dyn ClientHosts) {
-        let Self { scenario, recorder, producers, bootstrap, origin, of_phases, stream } = self;
-        let conduct = scenario.cluster.conduct();
+        let Self { scenario, bootstrap, .. } = self;
         let partitions: Vec<TopicPartition> = setup::setup(scenario).partitions().collect();
-        // A cluster without loads gets no requests.
-        if !partitions.is_empty()
-            && !scenario.loads.is_empty()
-            && let Some(env) = hosts.env(READER)
-        {
-            let config = config::config(scenario, "ends", bootstrap.to_vec());
-            let ends = ends::EndsClient::new(env, config, recorder.clone(), &partitions);
-            env.spawn_detached("asking for ends", ends.run());
-        }
+        self.start_ends(hosts, &partitions);
         let effective = Effective::of(scenario);
         for (index, load) in scenario.loads.iter().enumerate() {
-            let name = &load.name.value;
             let index = u16::try_from(index).expect("fewer loads than that");
             let clients = u16::try_from(load.clients).expect("at most 1,000");
             if load.habits.reads_committed {
-                recorder.reads_committed(index);
+                self.recorder.reads_committed(index);
             }
             let curve = match &load.habits.shape.rate {
-                RateSource::Phases => Some(of_phases.clone()),
-                RateSource::Steps(steps) => Some(Curve::of(origin, steps)),
+                RateSource::Phases => Some(self.of_phases.clone()),
+                RateSource::Steps(steps) => Some(Curve::of(self.origin, steps)),
                 _ => None,
             };
-            for client in 0..clients {
-                let host = client_host(name, u32::from(client));
+            for number in 0..clients {
+                let host = client_host(&load.name.value, u32::from(number));
                 let Some(env) = hosts.env(&host).cloned() else { continue };
                 let config = config::config_of(load, config::config(scenario, &host, bootstrap.to_vec()));
-                let rng = |what: &str| stream(&format!("load/{name}/{client}/{what}"));
-                let written = load.written().and_then(|topic| scenario.topic(&topic.value));
-                let records = written.map(|topic| {
-                    let index = writes_as(scenario, index);
-                    Records::new(index, client, load, topic, &effective, curve.clone(), rng("keys")).under(conduct)
-                });
-                let transacting = records.clone().filter(|_| load.habits.transacts()).map(|records| {
-                    let config = config.clone();
-                    let recorder = recorder.clone();
-                    let producers = producers.clone();
-                    Transacting { load: index, client, records, config, conduct, recorder, producers }
-                });
+                let id = ClientId::new(index, number);
+                let client = Client { id, load, clients, host, env, config, curve: curve.clone() };
+                let records = self.records(&client, &effective);
                 match &load.work {
-                    Work::Produce(produce) => {
-                        let rate = (produce.pace.rate / load.habits.burst).max(1);
-                        let arrivals = produce.pace.arrivals;
-                        let curve = curve.clone();
-                        let together = load.habits.burst;
-                        let bursts = load.habits.shape.bursts;
-                        let schedule =
-                            move |origin, rng| {
-                                schedule::Schedule::new(origin, rate, clients.into(), client.into(), arrivals, rng)
-                                    .varied(curve.clone(), together, bursts)
-                            };
-                        if let Some(transacting) = transacting {
-                            let run = move |env: &Env| {
-                                let schedule = schedule(env.mono().0, env.rng("arrivals"));
-                                env.spawn_detached("producing in transactions", transacting.start(env).write(schedule));
-                            };
-                            hosts.run_client(&host, Box::new(run));
-                        } else if let Some(records) = records {
-                            let producing = Producing { records, clients, config, conduct };
-                            let schedule = schedule(origin, rng("arrivals"));
-                            env.spawn_detached(
-                                "producing",
-                                producing.run(env.clone(), recorder.clone(), schedule, producers.clone()),
-                            );
-                        }
-                    }
+                    Work::Produce(produce) => self.start_producer(hosts, client, produce, records),
                     Work::Consume { topic, group: Some(group) } => {
-                        let own = partitions
-                            .iter()
-                            .zip(0u32..)
-                            .filter(|(partition, _)| partition.topic == topic.value.as_str());
-                        let own = own.map(|(partition, index)| (partition.clone(), index)).collect();
-                        let member = member::Member::new(index, client, group, own, config, conduct);
-                        let recorder = recorder.clone();
-                        let run = move |env: &Env| {
-                            let pipeline = transacting.as_ref().map(|transacting| transacting.start(env));
-                            env.spawn_detached(
-                                "consuming in a group",
-                                member.clone().run(env.clone(), recorder.clone(), pipeline),
-                            );
-                        };
-                        hosts.run_client(&host, Box::new(run));
+                        self.start_member(hosts, client, group, of_topic(&partitions, &topic.value), records);
                     }
                     Work::Consume { topic, group: None } => {
-                        let own = partitions
-                            .iter()
-                            .zip(0u32..)
-                            .filter(|(partition, _)| partition.topic == topic.value.as_str())
-                            .filter(|(partition, _)| partition.partition % i32::from(clients) == i32::from(client))
-                            .map(|(partition, index)| (partition.clone(), index))
-                            .collect();
-                        let consuming = Consuming {
-                            load: index,
-                            client,
-                            clients,
-                            partitions: own,
-                            config,
-                            conduct,
-                            habits: load.habits.clone(),
-                        };
-                        env.spawn_detached("consuming", consuming.run(env.clone(), recorder.clone()));
+                        self.start_consumer(client, of_topic(&partitions, &topic.value));
                     }
                     Work::Echo { .. } => {}
                 }
             }
         }
     }
+
+    fn start_ends(self, hosts: &dyn ClientHosts, partitions: &[TopicPartition]) {
+        // A cluster without loads gets no requests.
+        if !partitions.is_empty()
+            && !self.scenario.loads.is_empty()
+            && let Some(env) = hosts.env(READER)
+        {
+            let config = config::config(self.scenario, "ends", self.bootstrap.to_vec());
+            let ends = ends::EndsClient::new(env, config, self.recorder.clone(), partitions);
+            env.spawn_detached("asking for ends", ends.run());
+        }
+    }
+
+    /// One of a client's random streams.
+    fn rng(self, client: &Client<'_>, what: &str) -> ChaCha8Rng {
+        (self.stream)(&format!("load/{}/{}/{what}", client.load.name.value, client.id.client))
+    }
+
+    /// The records that a client writes, if it writes any.
+    fn records(self, client: &Client<'_>, effective: &Effective) -> Option<Records> {
+        let topic = self.scenario.topic(&client.load.written()?.value)?;
+        let index = writes_as(self.scenario, client.id.load);
+        let keys = self.rng(client, "keys");
+        let records = Records::new(index, client.id.client, client.load, topic, effective, client.curve.clone(), keys);
+        Some(records.under(self.scenario.cluster.conduct()))
+    }
+
+    /// `None` if the client writes no transactions.
+    fn transacting(self, client: &Client<'_>, records: Option<&Records>) -> Option<Transacting> {
+        records.filter(|_| client.load.habits.transacts()).map(|records| Transacting {
+            load: client.id.load,
+            client: client.id.client,
+            records: records.clone(),
+            config: client.config.clone(),
+            conduct: self.scenario.cluster.conduct(),
+            recorder: self.recorder.clone(),
+            producers: self.producers.clone(),
+        })
+    }
+
+    fn start_producer(self, hosts: &mut dyn ClientHosts, client: Client<'_>, produce: &Produce, records: Option<Records>) {
+        let Client { id, clients, .. } = client;
+        let together = client.load.habits.burst;
+        let bursts = client.load.habits.shape.bursts;
+        let rate = (produce.pace.rate / together).max(1);
+        let arrivals = produce.pace.arrivals;
+        let curve = client.curve.clone();
+        let schedule = move |origin, rng| {
+            let steady = schedule::Schedule::new(origin, rate, clients.into(), id.client.into(), arrivals, rng);
+            steady.varied(curve.clone(), together, bursts)
+        };
+        if let Some(transacting) = self.transacting(&client, records.as_ref()) {
+            let run = move |env: &Env| {
+                let schedule = schedule(env.mono().0, env.rng("arrivals"));
+                env.spawn_detached("producing in transactions", transacting.start(env).write(schedule));
+            };
+            hosts.run_client(&client.host, Box::new(run));
+        } else if let Some(records) = records {
+            let schedule = schedule(self.origin, self.rng(&client, "arrivals"));
+            let conduct = self.scenario.cluster.conduct();
+            let producing = Producing { records, clients, config: client.config, conduct };
+            let run = producing.run(client.env.clone(), self.recorder.clone(), schedule, self.producers.clone());
+            client.env.spawn_detached("producing", run);
+        }
+    }
+
+    fn start_member(
+        self,
+        hosts: &mut dyn ClientHosts,
+        client: Client<'_>,
+        group: &Group,
+        partitions: BTreeMap<TopicPartition, u32>,
+        records: Option<Records>,
+    ) {
+        let transacting = self.transacting(&client, records.as_ref());
+        let conduct = self.scenario.cluster.conduct();
+        let member = member::Member::new(client.id.load, client.id.client, group, partitions, client.config, conduct);
+        let recorder = self.recorder.clone();
+        let run = move |env: &Env| {
+            let pipeline = transacting.as_ref().map(|transacting| transacting.start(env));
+            env.spawn_detached("consuming in a group", member.clone().run(env.clone(), recorder.clone(), pipeline));
+        };
+        hosts.run_client(&client.host, Box::new(run));
+    }
+
+    /// Starts a consumer without a group. The clients of its load share the partitions by their numbers.
+    fn start_consumer(self, client: Client<'_>, mut partitions: Vec<(TopicPartition, u32)>) {
+        let Client { id, load, clients, env, config, .. } = client;
+        partitions.retain(|(partition, _)| partition.partition % i32::from(clients) == i32::from(id.client));
+        let consuming = Consuming {
+            load: id.load,
+            client: id.client,
+            clients,
+            partitions,
+            config,
+            conduct: self.scenario.cluster.conduct(),
+            habits: load.habits.clone(),
+        };
+        env.spawn_detached("consuming", consuming.run(env.clone(), self.recorder.clone()));
+    }
+}
+
+/// A client that is about to start.
+struct Client<'a> {
+    id: ClientId,
+    load: &'a Load,
+    /// How many clients the load has.
+    clients: u16,
+    host: String,
+    env: Env,
+    config: ClientConfig,
+    /// The rate of the load, if it varies.
+    curve: Option<Curve>,
+}
+
+/// The partitions of a topic, with their indexes in the history.
+fn of_topic<C: FromIterator<(TopicPartition, u32)>>(partitions: &[TopicPartition], topic: &str) -> C {
+    partitions.iter().cloned().zip(0u32..).filter(|(partition, _)| partition.topic == topic).collect()
 }

@@ -320,36 +320,22 @@ impl Watch {
     }
 
     fn follow(&mut self, event: &Stamped) {
-        let at_ns = event.at_ns;
         self.reigns.observe(event);
         if let Some((kind, partition, node)) = event_of(event) {
-            self.hit(kind, partition, node, at_ns);
+            self.hit(kind, partition, node, event.at_ns);
         }
+        self.follow_cluster(event);
+        self.follow_logs(event);
+        self.follow_processes(event);
+    }
+
+    /// Follows partitions, brokers, the quorum and groups.
+    fn follow_cluster(&mut self, event: &Stamped) {
+        let at_ns = event.at_ns;
         match &event.what {
             Observation::PartitionCommitted {
                 partition, leader, leader_epoch, partition_epoch, isr, replicas, ..
             } => {
-                let old = self.partitions.get(partition);
-                if old.is_some_and(|old| old.partition_epoch >= partition_epoch.0) {
-                    return;
-                }
-                let (changed, shrunk, expanded) = match old {
-                    None => (None, None, None),
-                    Some(old) => (
-                        Some(*leader).filter(|leader| old.leader != *leader && !leader.is_none()),
-                        old.isr.iter().find(|node| !isr.contains(node)).copied(),
-                        isr.iter().find(|node| !old.isr.contains(node)).copied(),
-                    ),
-                };
-                for (kind, node) in [
-                    (ReachKind::LeaderChanged, changed),
-                    (ReachKind::IsrShrunk, shrunk),
-                    (ReachKind::IsrExpanded, expanded),
-                ] {
-                    if let Some(node) = node {
-                        self.hit(kind, Some(partition), node, at_ns);
-                    }
-                }
                 let state = PartitionState {
                     leader: *leader,
                     leader_epoch: *leader_epoch,
@@ -357,9 +343,8 @@ impl Watch {
                     isr: isr.clone(),
                     replicas: replicas.clone(),
                 };
-                self.gauges.change(at_ns, self.partitions.get(partition), Some(&state));
-                self.partitions.insert(partition.clone(), state);
-            }
+self.partition_committed(partition, state, at_ns);
+}
             Observation::BrokerCommitted { broker, fenced, offset, .. } => {
                 // A restarted leader of the quorum reports the past again.
                 let told = self.brokers_told.entry(*broker).or_insert(Offset::NONE);
@@ -372,7 +357,9 @@ impl Watch {
                     self.hit(ReachKind::Fenced, None, *broker, at_ns);
                 }
             }
-            Observation::QuorumOpened { .. } => self.life(event.node).started = true,
+            Observation::BrokerRunning { .. } => {
+                self.serves.insert((event.node, true), at_ns);
+            }
             Observation::QuorumState { role: QuorumRole::Follower, .. } => {
                 self.serves.insert((event.node, false), at_ns);
             }
@@ -388,6 +375,43 @@ impl Watch {
                 QuorumRole::Candidate => self.candidacies.push(at_ns),
                 _ => {}
             },
+            Observation::GroupState { partition, group, .. } if !self.groups.contains_key(group) => {
+                self.groups.insert(group.clone(), partition.clone());
+            }
+_ => {}
+}
+}
+
+fn partition_committed(&mut self, partition: &TopicPartition, state: PartitionState, at_ns: u64) {
+                let old = self.partitions.get(partition);
+                if old.is_some_and(|old| old.partition_epoch >= state.partition_epoch) {
+                    return;
+                }
+                let (changed, shrunk, expanded) = match old {
+                    None => (None, None, None),
+                    Some(old) => (
+                        Some(state.leader).filter(|leader| old.leader != *leader && !leader.is_none()),
+                        old.isr.iter().find(|node| !state.isr.contains(node)).copied(),
+state.isr.iter().find(|node| !old.isr.contains(node)).copied(),
+                    ),
+                };
+                for (kind, node) in [
+                    (ReachKind::LeaderChanged, changed),
+                    (ReachKind::IsrShrunk, shrunk),
+                    (ReachKind::IsrExpanded, expanded),
+                ] {
+                    if let Some(node) = node {
+                        self.hit(kind, Some(partition), node, at_ns);
+                    }
+                }
+                self.gauges.change(at_ns, self.partitions.get(partition), Some(&state));
+                self.partitions.insert(partition.clone(), state);
+            }
+
+/// Follows the ends of logs, and records what they lose.
+fn follow_logs(&mut self, event: &Stamped) {
+let at_ns = event.at_ns;
+match &event.what {
             Observation::Truncated { partition, from, to, .. } => {
                 if to < from {
                     self.hit(ReachKind::Truncated, Some(partition), event.node, at_ns);
@@ -417,11 +441,18 @@ impl Watch {
                     self.losses.push(Loss { node: event.node, partition, from, to, at_ns });
                 }
             }
+Observation::Acknowledged { .. } => self.acknowledged_batches += 1,
+_ => {}
+}
+}
+
+/// Follows the starts and ends of processes, and the faults that strike them.
+fn follow_processes(&mut self, event: &Stamped) {
+let at_ns = event.at_ns;
+match &event.what {
+Observation::QuorumOpened { .. } => self.life(event.node).started = true,
             Observation::DiskReplaced => {
                 self.lost_power.insert(event.node, BTreeSet::new());
-            }
-            Observation::BrokerRunning { .. } => {
-                self.serves.insert((event.node, true), at_ns);
             }
             Observation::ProcessEnded { how, why } => match how {
                 ProcessEnd::PowerLost => {
@@ -451,8 +482,15 @@ impl Watch {
             }
             // One of two processes with the same id should give up.
             Observation::Fatal { .. } if self.twins.has(&event.host) => {}
-            Observation::Fatal { why } => {
-                let crash = Crash { at_ns, host: event.host.to_string(), message: format!("gave up: {why}") };
+Observation::Fatal { why } => self.gave_up(event, why),
+Observation::FaultStruck { label, .. } => self.triggers.struck(label, at_ns),
+_ => {}
+}
+}
+
+/// A process has given up. That is a crash unless a fault of its disk explains it.
+fn gave_up(&mut self, event: &Stamped, why: &str) {
+                let crash = Crash { at_ns: event.at_ns, host: event.host.to_string(), message: format!("gave up: {why}") };
                 let ends_when_full = self.ends_when_full;
                 let life = self.life(event.node);
                 let failing = life.failing;
@@ -468,14 +506,6 @@ impl Watch {
                     self.crashes.push(crash);
                 }
             }
-            Observation::GroupState { partition, group, .. } if !self.groups.contains_key(group) => {
-                self.groups.insert(group.clone(), partition.clone());
-            }
-            Observation::Acknowledged { .. } => self.acknowledged_batches += 1,
-            Observation::FaultStruck { label, .. } => self.triggers.struck(label, at_ns),
-            _ => {}
-        }
-    }
 }
 
 /// Whether every partition has a leader and a full ISR.
