@@ -374,7 +374,9 @@ fn a_late_acknowledgement_breaks_a_kept_service() {
         fixture.commit(1, 0, &[1, 2, 3]);
         fixture.sent(0, -1, outcome);
         fixture.run.history.sends[0].done_ns = done_ns;
-        (fixture.run.progress_bound_ns, fixture.run.service_bound_ns, fixture.run.loads_ended_ns) = (1, 50, ended_ns);
+        fixture.run.progress_bound_ns = 1;
+        fixture.run.service_bound_ns = 50;
+        fixture.run.loads_ended_ns = ended_ns;
         violated(&fixture.judge("C-LIVE"))
     };
     let ok = SendOutcome::Ok(Offset(0));

@@ -190,8 +190,8 @@ mod tests {
     fn without_idempotence_requests_in_flight_have_no_order() {
         let promise = |in_flight, idempotent| {
             judge(&[1, 0], |fixture| {
-                (fixture.run.history.to_mut().loads[0].in_flight, fixture.run.history.to_mut().loads[0].idempotent) =
-                    (in_flight, idempotent);
+                fixture.run.history.to_mut().loads[0].in_flight = in_flight;
+                fixture.run.history.to_mut().loads[0].idempotent = idempotent;
             })
         };
         assert_eq!(promise(2, false), None);
@@ -203,8 +203,8 @@ mod tests {
     fn a_recreated_topic_takes_whichever_request_comes_first() {
         let judge = |in_flight| {
             judge(&[1, 0], |fixture| {
-                (fixture.run.history.to_mut().loads[0].in_flight, fixture.run.history.to_mut().loads[0].idempotent) =
-                    (in_flight, true);
+                fixture.run.history.to_mut().loads[0].in_flight = in_flight;
+                fixture.run.history.to_mut().loads[0].idempotent = true;
                 let again = TopicPartition::new("orders~2", 0);
                 fixture.run.history.to_mut().sends.iter_mut().for_each(|send| send.partition = again.clone());
             })

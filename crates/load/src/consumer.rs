@@ -63,7 +63,8 @@ impl Consuming {
                 && !is_draining()
                 && let Some(next) = client.checked_add(self.clients)
             {
-                (client, consumer) = (next, new());
+                client = next;
+                consumer = new();
             }
             let event = consumer.next().await;
             charge_for(&env, &event);

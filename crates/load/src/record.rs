@@ -4,10 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex};
 
 use history::topics::{TopicNames, name_of};
-use history::{
-    Bookmark, Deletion, GroupAct, GroupStep, History, Latest, LoadInfo, Read, Send, SendOutcome, Takeover, Transaction,
-    Value,
-};
+use history::{Bookmark, Deletion, GroupAct, GroupStep, History, Latest, LoadInfo, Read, Send, SendOutcome, Takeover, Transaction, Value, ClientId, PartitionIndex};
 use protocol::{NodeId, Offset, Timestamp, TopicPartition, Uuid};
 use runtime::lock;
 use scenario::timers::Written;
@@ -45,21 +42,21 @@ struct RecorderState {
     reads_as: Vec<usize>,
     /// By load.
     paused: Vec<bool>,
-    /// Clients that rest: the indexes of the load and of the client.
-    resting: BTreeSet<(u16, u16)>,
+    /// Clients that rest.
+    resting: BTreeSet<ClientId>,
     ended_ns: Option<u64>,
     /// By load: the last number that a reader of a group got.
     readers: Vec<u16>,
     /// The loads whose sends are in transactions. Readers lag behind these only after their commit.
     in_transactions: Vec<u16>,
-    /// The transactional clients that have not finished: the indexes of the load and of the client.
-    transacting: BTreeSet<(u16, u16)>,
+    /// The transactional clients that have not finished.
+    transacting: BTreeSet<ClientId>,
     /// The members of groups stop without a word.
     groups_ended: bool,
-    /// By load and client: when the member was last certainly in its group.
-    heard: BTreeMap<(u16, u16), u64>,
+    /// When each member was last certainly in its group.
+    heard: BTreeMap<ClientId, u64>,
     /// The partitions that members of a group have, by the load that stands for the group.
-    owned: BTreeSet<(usize, u32, u16, u16)>,
+    owned: BTreeSet<(usize, PartitionIndex, ClientId)>,
 }
 
 impl RecorderState {
@@ -149,7 +146,8 @@ impl Recorder {
     pub fn sent(&self, id: u64, at_ns: u64, connection: Option<(NodeId, u64)>) {
         self.with(|state| {
             let send = &mut state.history.sends[id as usize];
-            (send.sent_ns, send.connection) = (at_ns, connection);
+            send.sent_ns = at_ns;
+            send.connection = connection;
         });
     }
 
@@ -163,7 +161,8 @@ impl Recorder {
         self.with(|state| {
             let send = &mut state.history.sends[id as usize];
             assert_eq!(send.outcome, SendOutcome::Unresolved, "send {id} ended twice");
-            (send.done_ns, send.outcome) = (at_ns, outcome);
+            send.done_ns = at_ns;
+            send.outcome = outcome;
             state.pending -= 1;
             if !state.in_transactions.contains(&send.load) {
                 state.readable(id);
@@ -216,10 +215,10 @@ impl Recorder {
     pub fn step(&self, step: GroupStep) {
         self.with(|state| {
             let group = state.reads_as[usize::from(step.load)];
-            let own = |partition: &u32| (group, *partition, step.load, step.client);
+            let own = |partition: &u32| (group, PartitionIndex(*partition), step.client_id());
             match &step.what {
                 GroupAct::Started => {
-                    state.owned.retain(|(_, _, load, client)| (*load, *client) != (step.load, step.client));
+                    state.owned.retain(|(_, _, owner)| *owner != step.client_id());
                 }
                 GroupAct::Assigned { partitions, .. } => {
                     state.owned.extend(partitions.iter().map(|(partition, _)| own(partition)));
@@ -231,7 +230,7 @@ impl Recorder {
                 }
                 _ => {}
             }
-            state.heard.insert((step.load, step.client), step.heard_ns);
+            state.heard.insert(step.client_id(), step.heard_ns);
             state.history.groups.push(step);
         });
     }
@@ -240,8 +239,8 @@ impl Recorder {
     pub fn are_groups_whole(&self, now_ns: u64) -> bool {
         self.with(|state| {
             let History { loads, partitions, .. } = &state.history;
-            let all_heard = state.heard.iter().all(|((load, _), at)| {
-                let load = usize::from(*load);
+            let all_heard = state.heard.iter().all(|(member, at)| {
+                let load = usize::from(member.load);
                 let session_ns = loads[load].group.as_ref().map_or(0, |group| group.session_ns);
                 state.paused[load] || at + session_ns / 2 > now_ns
             });
@@ -252,8 +251,8 @@ impl Recorder {
                     let own = (0u32..).zip(partitions).zip(&state.gone);
                     let mut own = own.filter(|((_, it), gone)| gone.is_none() && it.topic == load.topic.as_str());
                     own.all(|((partition, _), _)| {
-                        let first = (state.reads_as[index], partition, 0, 0);
-                        let last = (state.reads_as[index], partition, u16::MAX, u16::MAX);
+                        let first = (state.reads_as[index], PartitionIndex(partition), ClientId::new(0, 0));
+                        let last = (state.reads_as[index], PartitionIndex(partition), ClientId::new(u16::MAX, u16::MAX));
                         state.owned.range(first..=last).next().is_some()
                     })
                 })
@@ -269,7 +268,7 @@ impl Recorder {
     /// has sent will get no answer.
     pub fn transactor_started(&self, load: u16, client: u16, writes_as: u16, at_ns: u64) {
         self.with(|state| {
-            state.transacting.insert((load, client));
+            state.transacting.insert(ClientId::new(load, client));
             if !state.in_transactions.contains(&writes_as) {
                 state.in_transactions.push(writes_as);
             }
@@ -278,7 +277,8 @@ impl Recorder {
             for id in last.iter().flat_map(|it| &it.sends) {
                 let send = &mut sends[*id as usize];
                 if send.outcome == SendOutcome::Unresolved {
-                    (send.done_ns, send.outcome) = (at_ns, SendOutcome::Unknown(-1));
+                    send.done_ns = at_ns;
+                    send.outcome = SendOutcome::Unknown(-1);
                     state.pending -= 1;
                 }
             }
@@ -287,7 +287,7 @@ impl Recorder {
 
     /// A transactional client has ended its last transaction.
     pub fn transactor_finished(&self, load: u16, client: u16) {
-        self.with(|state| state.transacting.remove(&(load, client)));
+        self.with(|state| state.transacting.remove(&ClientId::new(load, client)));
     }
 
     /// Whether a transactional client has not finished.
@@ -429,14 +429,14 @@ impl Recorder {
         self.with(|state| state.paused[load] = paused);
     }
 
-    /// Makes exactly these clients rest: pairs of a load and a client.
-    pub fn set_resting(&self, clients: BTreeSet<(u16, u16)>) {
+    /// Makes exactly these clients rest.
+    pub fn set_resting(&self, clients: BTreeSet<ClientId>) {
         self.with(|state| state.resting = clients);
     }
 
     /// Whether a client has to pause, with its load or by itself.
     pub fn is_paused(&self, load: u16, client: u16) -> bool {
-        self.with(|state| state.paused[usize::from(load)] || state.resting.contains(&(load, client)))
+        self.with(|state| state.paused[usize::from(load)] || state.resting.contains(&ClientId::new(load, client)))
     }
 
     /// Ends the loads: none starts another operation.

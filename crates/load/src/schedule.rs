@@ -186,7 +186,9 @@ impl Schedule {
 
     /// Goes on after a pause. Sends that would have been due meanwhile are skipped.
     pub fn restart(&mut self, now: u64) {
-        (self.origin, self.count, self.last) = (now, 0, now);
+        self.origin = now;
+        self.count = 0;
+        self.last = now;
     }
 }
 

@@ -60,7 +60,8 @@ impl<'a> Pacer<'a> {
     }
 
     fn set(&mut self, now: u64, rate: u64, length: u64) {
-        (self.rate, self.step) = (rate, (now, now.saturating_add(length)));
+        self.rate = rate;
+        self.step = (now, now.saturating_add(length));
         self.curve.set(now, rate / self.loads.len().max(1) as u64, self.step.1);
     }
 

@@ -91,7 +91,8 @@ mod tests {
         history.sends.truncate(8);
         history.reads.clear();
         for send in &mut history.sends {
-            (send.acks, send.outcome) = (0, SendOutcome::Ok(Offset::NONE));
+            send.acks = 0;
+            send.outcome = SendOutcome::Ok(Offset::NONE);
         }
         // Each partition was sent four records.
         let mut back = ReadBack::default();

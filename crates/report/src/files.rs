@@ -1,5 +1,6 @@
 //! The files of a run. The same seed and build give the same bytes, except in `env.json`.
 
+use history::Seconds;
 use audit::event::{Stamped, describe};
 use serde::Serialize;
 
@@ -58,7 +59,7 @@ pub fn env_json(result: &RunResult, cost: &Cost, os: &str, arch: &str) -> Vec<u8
         os,
         arch,
         cost,
-        simulated_s_per_cpu_s: result.virtual_ns as f64 / 1e9 / cpu_s,
+        simulated_s_per_cpu_s: Seconds(result.virtual_ns).as_f64() / cpu_s,
         events_per_cpu_s: result.events as f64 / cpu_s,
         cpu_us_per_acked_produce: each(result.produce_requests),
         cpu_us_per_request: each(result.requests),

@@ -1,6 +1,7 @@
 //! Numbers for people: three digits and a suitable unit.
 
-use history::grouped;
+use unicode_width::UnicodeWidthStr;
+use history::{grouped, Seconds};
 
 /// A time: `850us`, `1.9ms`, `250ms`, `2.31s`, `12.5s`.
 pub fn duration(nanos: u64) -> String {
@@ -11,9 +12,9 @@ pub fn duration(nanos: u64) -> String {
         1_000..999_500 => format!("{:.0}us", n / 1e3),
         999_500..99_950_000 => format!("{:.1}ms", n / 1e6),
         99_950_000..999_500_000 => format!("{:.0}ms", n / 1e6),
-        999_500_000..9_995_000_000 => format!("{:.2}s", n / 1e9),
-        9_995_000_000..999_950_000_000 => format!("{:.1}s", n / 1e9),
-        _ => format!("{:.0}s", n / 1e9),
+        999_500_000..9_995_000_000 => format!("{:.2}", Seconds(nanos)),
+        9_995_000_000..999_950_000_000 => format!("{:.1}", Seconds(nanos)),
+        _ => format!("{:.0}", Seconds(nanos)),
     }
 }
 
@@ -87,13 +88,13 @@ pub fn words_of(text: &str) -> Vec<String> {
 /// Puts words into lines of at most `width` columns. The first line begins with `head`, the others are indented by
 /// its width.
 pub fn wrap(head: &str, words: &[String], separator: &str, width: usize) -> Vec<String> {
-    let indent = " ".repeat(head.chars().count());
+    let indent = " ".repeat(head.width());
     let mut lines = vec![head.to_owned()];
     let mut empty = true;
     for word in words {
         let last = lines.last_mut().expect("never empty");
-        let room = width.saturating_sub(last.chars().count() + separator.trim_end().chars().count());
-        let wanted = word.chars().count() + if empty { 0 } else { separator.chars().count() };
+        let room = width.saturating_sub(last.width() + separator.trim_end().width());
+        let wanted = word.width() + if empty { 0 } else { separator.width() };
         if !empty && wanted > room {
             let trimmed = format!("{last}{}", separator.trim_end()).trim_end().to_owned();
             *last = trimmed;

@@ -6,6 +6,7 @@
 
 use std::collections::BTreeMap;
 
+use history::Seconds;
 use plotters::backend::SVGBackend;
 use plotters::coord::Shift;
 use plotters::prelude::*;
@@ -72,7 +73,7 @@ impl PlotLine {
         let mut pieces: Vec<Vec<(f64, f64)>> = vec![Vec::new()];
         for (at, bin) in bins {
             match value(bin) {
-                Some(y) => pieces.last_mut().expect("never empty").push(((at + BIN_NS / 2) as f64 / 1e9, y)),
+                Some(y) => pieces.last_mut().expect("never empty").push((Seconds(at + BIN_NS / 2).as_f64(), y)),
                 None => pieces.push(Vec::new()),
             }
         }
@@ -171,7 +172,7 @@ pub(super) fn lag(result: &RunResult) -> String {
     let groups = &result.measured.groups;
     let colours = [BLUE, GREEN, RED, SKY, GREY];
     let line = |(row, colour): (&GroupRow, &RGBColor)| {
-        let points = row.lag.iter().map(|(at, records)| ((at + BIN_NS / 2) as f64 / 1e9, *records as f64));
+        let points = row.lag.iter().map(|(at, records)| (Seconds(at + BIN_NS / 2).as_f64(), *records as f64));
         let pieces = if row.lag.is_empty() { Vec::new() } else { vec![points.collect()] };
         PlotLine { name: row.group.clone(), colour: *colour, width: 2, pieces }
     };
@@ -243,13 +244,13 @@ impl Canvas<'_> {
     }
 
     fn begin_s(&self) -> f64 {
-        self.result.windows.first().map_or(0.0, |window| window.start_ns as f64 / 1e9)
+        self.result.windows.first().map_or(0.0, |window| Seconds(window.start_ns).as_f64())
     }
 
     fn end_s(&self) -> f64 {
         let last = self.result.measured.bins.iter().map(|bin| bin.at_ns + BIN_NS).max().unwrap_or(0);
         let last = last.max(self.result.windows.last().map_or(0, |window| window.end_ns));
-        (last as f64 / 1e9).max(self.begin_s() + 0.001)
+        (Seconds(last).as_f64()).max(self.begin_s() + 0.001)
     }
 
     fn column(&self, seconds: f64) -> i32 {
@@ -270,8 +271,8 @@ impl Canvas<'_> {
         self.faults(area, false)?;
         self.grid(area)?;
         for (at, from, to) in &self.missing {
-            let left = self.column(*at as f64 / 1e9);
-            let right = self.column((at + BIN_NS) as f64 / 1e9);
+            let left = self.column(Seconds(*at).as_f64());
+            let right = self.column(Seconds(at + BIN_NS).as_f64());
             let low = self.y.row_of(*from);
             let high = self.y.row_of(*to);
             area.draw(&Rectangle::new([(left, high), (right, low)], MISSING.filled()))?;
@@ -304,8 +305,8 @@ impl Canvas<'_> {
 
     fn phases(&self, area: &Area<'_>) -> DrawResult {
         for (index, window) in self.result.windows.iter().enumerate() {
-            let left = self.column(window.start_ns as f64 / 1e9);
-            let right = self.column(window.end_ns as f64 / 1e9);
+            let left = self.column(Seconds(window.start_ns).as_f64());
+            let right = self.column(Seconds(window.end_ns).as_f64());
             area.draw(&Rectangle::new([(left, BAND_TOP), (right, TOP - 4)], BAND[index % 2].filled()))?;
             let name = if window.measured { window.name.clone() } else { format!("({})", window.name) };
             if name.len() as i32 * 7 <= right - left {
@@ -322,8 +323,8 @@ impl Canvas<'_> {
         let mut rows: Vec<i32> = Vec::new();
         for fault in &self.result.measured.faults {
             let span = &fault.span;
-            let left = self.column(span.start_ns as f64 / 1e9);
-            let right = self.column(span.end_ns as f64 / 1e9).max(left + 2);
+            let left = self.column(Seconds(span.start_ns).as_f64());
+            let right = self.column(Seconds(span.end_ns).as_f64()).max(left + 2);
             if !names {
                 area.draw(&Rectangle::new([(left, TOP), (right, BOTTOM)], FAULT.mix(0.12).filled()))?;
                 area.draw(&PathElement::new(vec![(left, TOP), (left, BOTTOM)], FAULT.mix(0.7).stroke_width(1)))?;

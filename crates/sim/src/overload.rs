@@ -5,7 +5,7 @@
 
 use std::collections::BTreeMap;
 
-use history::{History, SendOutcome};
+use history::{History, SendOutcome, Seconds};
 use report::OverloadRow;
 use report::meters::Meters;
 use scenario::Scenario;
@@ -51,7 +51,7 @@ pub(super) fn find(
     }
     let busy = |link: &(HostId, HostId)| to.links[link].saturating_sub(from.links.get(link).copied().unwrap_or(0));
     let busiest = to.links.keys().map(|link| (busy(link), *link)).max();
-    let seconds = (to_ns - from_ns) as f64 / 1e9;
+    let seconds = Seconds(to_ns - from_ns).as_f64();
     let row = OverloadRow {
         from_ns,
         to_ns,

@@ -124,7 +124,8 @@ pub(super) fn judge(scenario: &Scenario, options: &Options, collected: Collected
     result.usage.delivery = delivery;
     decide(&mut result, broken, collected.misses);
     if !broken_laws.is_empty() {
-        (result.verdict, result.why) = (Verdict::Bug, vec![broken_laws.join("; ")]);
+        result.verdict = Verdict::Bug;
+        result.why = vec![broken_laws.join("; ")];
     }
     let Collected { trace, checkpoints, recorded, evidence, .. } = collected;
     (Outcome { result, trace, checkpoints, recorded }, Evidence { history: collected.end.history, ..evidence })

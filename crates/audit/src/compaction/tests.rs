@@ -18,7 +18,9 @@ fn run(sends: &[(u64, i64, bool, u64)], left: &[i64]) -> StreamFixture {
     for (id, (key, offset, is_tombstone, at)) in (0..).zip(sends) {
         fixture.acknowledged(id, *offset);
         let send = fixture.run.history.sends.last_mut().expect("it was added");
-        (send.key, send.is_tombstone, send.sent_ns) = (Some(*key), *is_tombstone, at * S);
+        send.key = Some(*key);
+        send.is_tombstone = *is_tombstone;
+        send.sent_ns = at * S;
     }
     let send_at = |offset: &i64| sends.iter().position(|(_, at, ..)| at == offset).expect("a send") as u64;
     let records = left.iter().map(|offset| (Offset(*offset), Value::Of(send_at(offset)))).collect();

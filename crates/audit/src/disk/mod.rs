@@ -257,7 +257,8 @@ impl Checker for RecoverySound {
     fn before_start(&mut self, disk: &HostDisk) {
         // The process before may have ended before it opened a log, and a power failure may have taken that since.
         for (_, known) in self.known.iter_mut().filter(|((node, _), _)| *node == disk.node) {
-            (known.damaged, known.found) = (false, None);
+            known.damaged = false;
+            known.found = None;
         }
         let starts = reader::checkpointed(&disk.files, "log-start-offset-checkpoint");
         for log in reader::logs(&disk.files, &self.setup) {
@@ -265,7 +266,9 @@ impl Checker for RecoverySound {
             let end = damage.fold(log.end, Offset::min);
             let start = starts.get(&named(&log.partition)).copied();
             let known = self.known(disk.node, &log.partition);
-            (known.found, known.start, known.producers) = (Some((log.first, end)), start, log.producers);
+            known.found = Some((log.first, end));
+            known.start = start;
+            known.producers = log.producers;
             known.stray = log.stray;
         }
         for damage in untold(disk) {

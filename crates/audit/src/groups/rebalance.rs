@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use check::{Judgement, Tally, Violation};
-use history::Setup;
+use history::{Setup, Seconds};
 use protocol::{NodeId, Str};
 use runtime::Observation;
 
@@ -40,11 +40,11 @@ impl RebalanceEnds {
     fn left(&mut self, since: &Stamped, at_ns: u64) {
         self.tally.judged += 1;
         if since.at_ns >= self.calm_since_ns && at_ns - since.at_ns > self.most_ns {
-            let took = (at_ns - since.at_ns) as f64 / 1e9;
-            let most = self.most_ns as f64 / 1e9;
+            let took = Seconds(at_ns - since.at_ns);
+            let most = Seconds(self.most_ns);
             self.tally.breach(|| {
                 Violation::new("a group waited too long for its members")
-                    .with("took", format!("{took:.3}s, the time-outs allow {most:.3}s"))
+                    .with("took", format!("{took}, the timeouts allow {most}"))
                     .at(since)
             });
         }

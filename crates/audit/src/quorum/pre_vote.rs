@@ -38,7 +38,8 @@ impl PreVotes {
             _ => return None,
         };
         if voter.is_attached != is_attached {
-            (voter.is_attached, voter.since_ns) = (is_attached, event.at_ns);
+            voter.is_attached = is_attached;
+            voter.since_ns = event.at_ns;
         }
         // A process that starts may continue the candidacy of the one before.
         let before = std::mem::replace(&mut voter.role, role);

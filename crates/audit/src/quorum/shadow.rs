@@ -102,7 +102,8 @@ impl QuorumShadow {
             // What a snapshot covers counts as present and durable.
             Observation::QuorumReset { start } => {
                 log.batches.clear();
-                (log.end, log.flushed) = (*start, *start);
+                log.end = *start;
+                log.flushed = *start;
             }
             Observation::QuorumFlushed { end } => log.flushed = log.flushed.max(*end),
             Observation::QuorumHighWatermark { offset } => log.high_watermark = *offset,

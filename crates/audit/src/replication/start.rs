@@ -9,7 +9,7 @@
 use std::collections::BTreeMap;
 
 use check::Violation;
-use history::{Deletion, Seconds, grouped};
+use history::{Deletion, Seconds, grouped, ClientId, PartitionIndex};
 use protocol::{NodeId, Offset, TopicPartition};
 
 use crate::event::Stamped;
@@ -113,11 +113,12 @@ impl Memory {
         };
         // A consumer asks for more once it has handled what it got. So it asked between the last time it got
         // something and now.
-        let mut given: BTreeMap<(u16, u16, u32), (u64, u64)> = BTreeMap::new();
+        let mut given: BTreeMap<(ClientId, PartitionIndex), (u64, u64)> = BTreeMap::new();
         for read in &run.history.reads {
-            let (before, last) = given.entry((read.load, read.client, read.partition)).or_default();
+            let (before, last) = given.entry(read.reader()).or_default();
             if *last < read.at_ns {
-                (*before, *last) = (*last, read.at_ns);
+                *before = *last;
+                *last = read.at_ns;
             }
             let partition = run.history.partition_of(read);
             if !outside.iter().any(|(of, offsets)| offsets.contains(&read.offset) && of == partition) {

@@ -44,7 +44,8 @@ fn claim(check: &str, mut fixture: Fixture, change: fn(&mut Transaction)) -> Str
 const ALL: &[u64] = &[0, 1, 2, 3];
 
 fn aborted(it: &mut Transaction) {
-    (it.asked_ns, it.committed_ns) = (None, None);
+    it.asked_ns = None;
+    it.committed_ns = None;
 }
 
 #[test]

@@ -1,6 +1,6 @@
 //! Laws between the tables, the series and the objectives of a report.
 
-use history::SendOutcome;
+use history::{SendOutcome, Seconds};
 use scenario::{Metric, Slo, Statistic, When};
 
 use crate::laws::books::Books;
@@ -109,7 +109,7 @@ fn in_tables(books: &Books<'_>, slo: &Slo) -> Option<(f64, f64)> {
         Metric::Errors => exactly(sum(cells(&|row| row.errors() as f64))),
         Metric::Throughput => {
             let windows = books.windows.iter().filter(|window| is_meant(&window.name, window.measured));
-            let seconds = windows.map(|window| window.end_ns - window.start_ns).sum::<u64>() as f64 / 1e9;
+            let seconds = Seconds(windows.map(|window| window.end_ns - window.start_ns).sum()).as_f64();
             exactly(sum(cells(&|row| row.throughput() * row.seconds() / seconds)))
         }
         Metric::Lag if slo.counts_expired() => exactly(rows.map(|(_, more)| more.expired as f64).sum()),

@@ -145,7 +145,8 @@ fn a_recovery_in_a_standstill_breaks_a_law() {
     // The records show it even if the row's other figures agree.
     let claims = |recovered: u64| {
         changed(|it| {
-            (it.measured.faults[0].recover_ns, it.measured.faults[0].unavailable_ns) = (Some(recovered), 0);
+            it.measured.faults[0].recover_ns = Some(recovered);
+            it.measured.faults[0].unavailable_ns = 0;
             it.delivery.faults[0].no_progress_ns = Some(0);
         })
     };

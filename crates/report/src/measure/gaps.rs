@@ -77,7 +77,8 @@ pub(super) fn gaps_of(mut steps: Vec<(u64, Step)>, end_ns: u64) -> Vec<Gap> {
             // A failure does not end a gap: the client got nothing. Many quick refusals are one long outage.
             Step::Fails => {
                 pending -= 1;
-                (failed_ns, resumed_ns) = (at, None);
+                failed_ns = at;
+                resumed_ns = None;
             }
             Step::Succeeds => {
                 pending -= 1;

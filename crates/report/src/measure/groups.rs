@@ -82,7 +82,8 @@ fn group(input: &Input<'_>, milestones: &[Stamped], readers: &[&Reader]) -> Grou
         let stall = longest.entry(partition).or_insert_with(none);
         for gap in gaps {
             if gap.length_ns() > stall.length_ns {
-                (stall.start_ns, stall.length_ns) = (gap.from_ns, gap.length_ns());
+                stall.start_ns = gap.from_ns;
+                stall.length_ns = gap.length_ns();
             }
         }
     }

@@ -124,7 +124,8 @@ fn a_consumer_that_the_scenario_pauses_delays_no_recovery() {
 #[test]
 fn the_lag_of_a_phase_is_not_that_of_the_next_one_if_they_share_a_bin() {
     let mut run = MadeUp::new(&steady(), 0..0);
-    (run.windows[0].end_ns, run.windows[1].start_ns) = (FAULT + 50 * MS, FAULT + 50 * MS);
+    run.windows[0].end_ns = FAULT + 50 * MS;
+    run.windows[1].start_ns = FAULT + 50 * MS;
     run.group("billing", "orders", FAULT + 50 * MS..FAULT + 300 * MS);
     let phases = run.measure().measured.phases;
     assert_eq!((phases[0].lag_max, phases[2].lag_max), (0, 2));
@@ -144,7 +145,8 @@ fn waits_that_were_usual_before_the_fault_are_no_standstill() {
 #[test]
 fn an_outage_does_not_last_while_nobody_asks() {
     let mut run = MadeUp::new(&[S, S, S, 30 * S], 0..0);
-    (run.history.sends[0].outcome, run.history.sends[0].done_ns) = (SendOutcome::Failed(7), 3 * S);
+    run.history.sends[0].outcome = SendOutcome::Failed(7);
+    run.history.sends[0].done_ns = 3 * S;
     let longest = gaps(&run.history, END).values().flatten().map(|gap| gap.length_ns()).max();
     assert_eq!(longest, Some(2 * S));
 }
@@ -195,12 +197,14 @@ fn records_with_acks_0_are_lag_until_their_topic_is_deleted() {
     let mut run = MadeUp::new(&[S; 9], 0..0);
     run.group("billing", "orders", 0..END);
     for send in &mut run.history.sends {
-        (send.acks, send.outcome) = (0, SendOutcome::Ok(Offset::NONE));
+        send.acks = 0;
+        send.outcome = SendOutcome::Ok(Offset::NONE);
     }
     let mut logs = run.logs();
     // Each partition was sent three records, and got two.
     for log in &mut logs.removed {
-        (log.high_watermark, log.deleted_ns) = (2, Some(FAULT));
+        log.high_watermark = 2;
+        log.deleted_ns = Some(FAULT);
     }
     let figures = run.measure_with(&logs, &|_, _| false);
     let row = &figures.delivery.readers[0];

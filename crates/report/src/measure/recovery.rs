@@ -1,6 +1,6 @@
 //! When the clients were served as before a fault again.
 
-use history::SendOutcome;
+use history::{SendOutcome, Seconds};
 
 use crate::measure::input::Input;
 use crate::measure::latency::{LATE_NS, ended, late_after};
@@ -85,7 +85,7 @@ impl Sends {
         latencies.sort_unstable();
         let sent = self.intended_within(from, start).iter();
         let failed = sent.filter(|(at, latency, is_acked)| !is_acked && at + latency < start).count();
-        let seconds = start.saturating_sub(from) as f64 / 1e9;
+        let seconds = Seconds(start.saturating_sub(from)).as_f64();
         Baseline {
             rate: if seconds > 0.0 { latencies.len() as f64 / seconds } else { 0.0 },
             share: latencies.len() as f64 / (latencies.len() + failed).max(1) as f64,
@@ -126,8 +126,8 @@ impl Sends {
             return Recovery::NotBefore(seen, "not before the next fault or the end".to_owned());
         }
         let why = if start + STEADY_NS > stop {
-            let had = (stop - start) as f64 / 1e9;
-            let takes = STEADY_NS as f64 / 1e9;
+            let had = Seconds(stop - start).as_f64();
+            let takes = Seconds(STEADY_NS).as_f64();
             format!("{had:.1}s up to the next fault or the end are too short, {takes:.1}s are needed")
         } else {
             let sent = self.intended_within(start, stop).len();

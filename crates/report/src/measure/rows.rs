@@ -1,5 +1,6 @@
 //! The rows of a measurement: phases, faults and states of the cluster.
 
+use history::Seconds;
 use serde::{Deserialize, Serialize};
 
 use crate::measure::latency::Latency;
@@ -84,7 +85,7 @@ pub struct PhaseRow {
 
 impl PhaseRow {
     pub fn seconds(&self) -> f64 {
-        (self.end_ns - self.start_ns) as f64 / 1e9
+        Seconds(self.end_ns - self.start_ns).as_f64()
     }
 
     /// Operations that failed or never got an answer.

@@ -151,7 +151,8 @@ fn quick_refusals_are_one_long_outage() {
     let mut history = history(0..0);
     for send in &mut history.sends {
         if (5 * S..8 * S).contains(&send.intended_ns) {
-            (send.done_ns, send.outcome) = (send.intended_ns + MS / 2, SendOutcome::Unknown(-1));
+            send.done_ns = send.intended_ns + MS / 2;
+            send.outcome = SendOutcome::Unknown(-1);
         }
     }
     let gaps = gaps(&history, 20 * S);

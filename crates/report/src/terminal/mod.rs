@@ -12,7 +12,8 @@ mod page;
 
 use std::fmt::Write;
 
-use history::grouped;
+use unicode_width::UnicodeWidthStr;
+use history::{grouped, Seconds};
 
 use crate::format::{self, beyond, bytes, count, duration, rate, sparkline, words_of, wrap};
 use crate::measure::{FaultRow, GroupRow, PhaseRow, Rebalance};
@@ -91,7 +92,7 @@ pub fn closing(result: &RunResult, report: Option<&str>, cost: Option<&Cost>, st
         push(&mut out, &format!("report {report}"));
     }
     if let Some(cost) = cost {
-        let virtual_s = result.virtual_ns as f64 / 1e9;
+        let virtual_s = Seconds(result.virtual_ns).as_f64();
         let mut words = vec![
             format!("wall {:.1}s", cost.wall_s),
             format!("CPU {:.2}s", cost.cpu_s),
@@ -233,7 +234,7 @@ fn faults(out: &mut String, result: &RunResult, style: Style) {
     head.extend(["recovered", "dip", "late records"]);
     table(out, &head, &rows.collect::<Vec<_>>(), 3);
     for row in &result.measured.faults {
-        if row.span.what.chars().count() > WHAT_WIDTH {
+        if row.span.what.width() > WHAT_WIDTH {
             for line in wrap(&format!("  {} = ", row.span.label), &words_of(&row.span.what), " ", WIDTH) {
                 push(out, &line);
             }
@@ -311,7 +312,7 @@ const WHAT_WIDTH: usize = 24;
 const UNKNOWN: usize = 3;
 
 fn fault_cells(row: &FaultRow, no_progress_ns: Option<u64>) -> Vec<String> {
-    let what = if row.span.what.chars().count() > WHAT_WIDTH {
+    let what = if row.span.what.width() > WHAT_WIDTH {
         format!("{}…", row.span.what.chars().take(WHAT_WIDTH - 1).collect::<String>())
     } else {
         row.span.what.clone()

@@ -1,5 +1,6 @@
 //! Colours, lines and tables for a terminal.
 
+use unicode_width::UnicodeWidthStr;
 use history::Seconds;
 
 use crate::format::duration;
@@ -52,10 +53,10 @@ pub(super) fn micros(value: u64, latency: &Latency) -> String {
 
 /// Writes a table. The first `left` columns are left-aligned, the others right-aligned.
 pub fn table(out: &mut String, head: &[&str], rows: &[Vec<String>], left: usize) {
-    let mut widths: Vec<usize> = head.iter().map(|cell| cell.chars().count()).collect();
+    let mut widths: Vec<usize> = head.iter().map(|cell| cell.width()).collect();
     for row in rows {
         for (width, cell) in widths.iter_mut().zip(row) {
-            *width = (*width).max(cell.chars().count());
+            *width = (*width).max(cell.width());
         }
     }
     let gap = if widths.iter().sum::<usize>() + 2 * widths.len() > WIDTH { 1 } else { 2 };
@@ -65,7 +66,7 @@ pub fn table(out: &mut String, head: &[&str], rows: &[Vec<String>], left: usize)
             if index > 0 {
                 text.push_str(&" ".repeat(gap));
             }
-            let pad = " ".repeat(width - cell.chars().count());
+            let pad = " ".repeat(width - cell.width());
             if index < left { text.push_str(&format!("{cell}{pad}")) } else { text.push_str(&format!("{pad}{cell}")) }
         }
         push(out, &text);

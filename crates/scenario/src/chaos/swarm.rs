@@ -126,7 +126,8 @@ fn fit(scenario: &mut Scenario) {
     for load in &mut scenario.loads {
         match &mut load.work {
             Work::Produce(produce) if load.habits.transacts() => {
-                (produce.acks, produce.idempotent) = (-1, true);
+                produce.acks = -1;
+                produce.idempotent = true;
                 produce.in_flight = produce.in_flight.min(IDEMPOTENT_IN_FLIGHT);
             }
             Work::Produce(produce) => produce.idempotent &= produce.may_be_idempotent(),

@@ -99,7 +99,8 @@ impl Includer<'_> {
             let line = own.map_or(String::new(), |own| format!(":{}", source.line_and_column(own.start).0));
             let title = format!("{}{line}: {}", source.path, warning.title);
             let problem = self.problems.warning(warning.code, span.clone(), title);
-            (problem.label, problem.notes) = (warning.label, warning.notes);
+            problem.label = warning.label;
+            problem.notes = warning.notes;
         }
         Ok(Some(value))
     }

@@ -93,7 +93,8 @@ fn parts(fields: &mut Fields<'_>, cx: &mut Context<'_>) -> (LinkSpec, DiskSpec, 
         };
     });
     read("disk", "a disk", &mut |part| {
-        (disk.read, disk.write) = (part.time("read"), part.time("write"));
+        disk.read = part.time("read");
+        disk.write = part.time("write");
         if part.fields.peek("fsync").contains('(') {
             part.figure("fsync", times);
         } else {

@@ -45,7 +45,8 @@ impl Budget {
             }
             Observation::QuorumOpened { end, .. } => {
                 if let Some(voter) = self.voters.get_mut(&node) {
-                    (voter.end, voter.flushed) = (*end, Offset::ZERO);
+                    voter.end = *end;
+                    voter.flushed = Offset::ZERO;
                 }
             }
             Observation::QuorumAppended { last, .. } => {
@@ -87,7 +88,9 @@ impl Budget {
         let Some(node) = self.nodes.get_mut(&id) else { return };
         match &event.what {
             Observation::ProcessStarted => {
-                (node.running, node.serving, node.before) = (true, false, node.epoch);
+                node.running = true;
+                node.serving = false;
+                node.before = node.epoch;
                 node.starts += 1;
             }
             Observation::ProcessEnded { .. } => (node.running, node.serving) = (false, false),
@@ -170,7 +173,9 @@ impl Budget {
 
     fn quorum_state(&mut self, at_ns: u64, node: NodeId, role: QuorumRole, epoch: LeaderEpoch, leader: NodeId) {
         if let Some(voter) = self.voters.get_mut(&node) {
-            (voter.role, voter.epoch, voter.leader) = (role, epoch, leader);
+            voter.role = role;
+            voter.epoch = epoch;
+            voter.leader = leader;
         }
         let newer = self.controller.is_none_or(|(known, _)| epoch > known);
         let lost = self.controller == Some((epoch, node)) && role != QuorumRole::Leader;

@@ -205,7 +205,8 @@ impl Budget {
             let starts = self.nodes[&id].starts;
             let damage = self.forgetful.entry(id).or_insert(Damage { by: BTreeSet::new(), starts, owes, shows: true });
             damage.by.insert(key);
-            (damage.starts, damage.owes) = (starts, owes);
+            damage.starts = starts;
+            damage.owes = owes;
         }
         let showing: BTreeSet<NodeId> = impact.harms_data().filter(|id| self.shows(*id, impact)).collect();
         for (id, harm) in &impact.harm {
@@ -329,7 +330,8 @@ impl Budget {
         for node in self.nodes.values_mut() {
             let calm = node.reachable() && node.disturbed.is_empty();
             if !calm {
-                (node.calm_since, node.steady) = (None, false);
+                node.calm_since = None;
+                node.steady = false;
             } else if node.calm_since.is_none() {
                 node.calm_since = Some(now);
             }

@@ -167,7 +167,8 @@ impl StuckFacts<'_> {
 /// Where links were full, an unexplained wait is no bug, since it has no bound.
 pub(super) fn for_overload(stuck: &mut [Stuck], why: &str) {
     for stuck in stuck.iter_mut().filter(|stuck| stuck.class == StuckClass::Bug) {
-        (stuck.class, stuck.allowed) = (StuckClass::Overload, true);
+        stuck.class = StuckClass::Overload;
+        stuck.allowed = true;
         why.clone_into(&mut stuck.why);
     }
 }

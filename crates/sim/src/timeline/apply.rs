@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use history::ClientId;
 use protocol::ApiKey;
 use runtime::Observation;
 use scenario::hardware::disk_of;
@@ -42,7 +43,8 @@ impl Driver<'_> {
                 Vec::new()
             }
             Action::Client(ClientAction::Rest(_)) => {
-                resting = hosts.iter().filter_map(|host| self.scenario.client_on(host)).collect();
+                let clients = hosts.iter().filter_map(|host| self.scenario.client_on(host));
+resting = clients.map(|(load, client)| ClientId::new(load, client)).collect();
                 Vec::new()
             }
             Action::Heal(_) => Vec::new(),

@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::{Arc, Mutex};
 
+use history::ClientId;
 use client::Admin;
 use world::FaultId;
 
@@ -10,7 +11,7 @@ use world::FaultId;
 pub(super) struct Applied {
     pub(super) ids: Vec<FaultId>,
     /// Clients that rest while the fault lasts: the indexes of the load and of the client.
-    pub(super) resting: Vec<(u16, u16)>,
+    pub(super) resting: Vec<ClientId>,
     /// Whether the fault counts for `max_concurrent`.
     pub(super) counted: bool,
 }

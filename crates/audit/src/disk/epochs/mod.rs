@@ -222,7 +222,8 @@ impl Epochs {
             }
             Observation::Truncating { partition, to } => {
                 let log = self.log(event.node, partition);
-                (log.anew, log.is_asked) = (*to == Offset::ZERO, true);
+                log.anew = *to == Offset::ZERO;
+                log.is_asked = true;
             }
             Observation::Truncated { partition, from, to, .. } => {
                 self.reconciles(event, partition, from == to);
@@ -245,7 +246,9 @@ impl Epochs {
             }
             Observation::ProcessEnded { .. } => {
                 for log in self.logs.entry(event.node).or_default().values_mut() {
-                    (log.leads, log.role, log.anew) = (false, LeaderEpoch::NONE, false);
+                    log.leads = false;
+                    log.role = LeaderEpoch::NONE;
+                    log.anew = false;
                 }
             }
             _ => {}

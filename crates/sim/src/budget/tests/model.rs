@@ -209,7 +209,9 @@ impl World {
                     self.elr.retain(|eligible| *eligible != id);
                     *self.incarnation.get_mut(&id).unwrap() += 1;
                     let replica = self.replicas.get_mut(&id).unwrap();
-                    (replica.serving, replica.active, replica.heard) = (true, true, now);
+                    replica.serving = true;
+                    replica.active = true;
+                    replica.heard = now;
                     self.fixture.register(id);
                     let isr = self.isr.clone();
                     self.commit(isr, true);
@@ -221,7 +223,8 @@ impl World {
                         self.leave(id);
                     }
                     let replica = self.replicas.get_mut(&id).unwrap();
-                    (replica.active, replica.heard) = (true, now);
+                    replica.active = true;
+                    replica.heard = now;
                     let isr = self.isr.clone();
                     self.commit(isr, true);
                 }
@@ -342,7 +345,8 @@ impl World {
                 FaultKind::Rot => replica.rotten = true,
                 FaultKind::Kill => (replica.up, replica.serving) = (false, false),
                 FaultKind::PowerOff | FaultKind::Wipe => {
-                    (replica.up, replica.serving) = (false, false);
+                    replica.up = false;
+                    replica.serving = false;
                     replica.has = if kind == FaultKind::Wipe { BTreeSet::new() } else { replica.synced.clone() };
                     if kind == FaultKind::Wipe {
                         replica.rotten = false;
