@@ -72,12 +72,12 @@ impl<'a> Keyed<'a> {
     }
 
     /// Whether a record of the final read-back may have been gone from the replica that a consumer read before.
-    pub fn may_be_gone_elsewhere(&self, value: Value, offset: Offset) -> bool {
+    pub(crate) fn may_be_gone_elsewhere(&self, value: Value, offset: Offset) -> bool {
         self.run.history.send_of(value).is_some_and(|send| self.may_be_gone(send, offset, self.run.ended_ns))
     }
 
     /// Whether a tombstone at this offset or behind it may have been removed, too, so that nothing is left of the key.
-    pub fn may_be_deleted(&self, send: &Send, offset: Offset, by_ns: u64) -> bool {
+    pub(crate) fn may_be_deleted(&self, send: &Send, offset: Offset, by_ns: u64) -> bool {
         let Some(kept_ms) = self.run.setup.compacted(&send.partition) else { return false };
         let is_over = |tombstone: &Send| {
             let age_ms = by_ns.saturating_sub(tombstone.sent_ns) / 1_000_000;
@@ -101,7 +101,7 @@ impl<'a> Keyed<'a> {
     }
 
     /// Whether a consumer may have found no record between two others.
-    pub fn may_skip(&self, partition: &TopicPartition, before: Offset, next: Offset, by_ns: u64) -> bool {
+    pub(crate) fn may_skip(&self, partition: &TopicPartition, before: Offset, next: Offset, by_ns: u64) -> bool {
         if self.run.setup.compacted(partition).is_none() || next <= before {
             return false;
         }

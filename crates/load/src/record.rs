@@ -152,7 +152,7 @@ impl Recorder {
     }
 
     /// The leader gave the record this timestamp.
-    pub fn appended_at(&self, id: u64, timestamp: Timestamp) {
+    pub(crate) fn appended_at(&self, id: u64, timestamp: Timestamp) {
         self.with(|state| state.history.sends[id as usize].timestamp = timestamp);
     }
 
@@ -266,7 +266,7 @@ impl Recorder {
 
     /// The process of a transactional client starts, whose sends count for the load `writes_as`. What its last process
     /// has sent will get no answer.
-    pub fn transactor_started(&self, load: u16, client: u16, writes_as: u16, at_ns: u64) {
+    pub(crate) fn transactor_started(&self, load: u16, client: u16, writes_as: u16, at_ns: u64) {
         self.with(|state| {
             state.transacting.insert(ClientId::new(load, client));
             if !state.in_transactions.contains(&writes_as) {
@@ -286,16 +286,16 @@ impl Recorder {
     }
 
     /// A transactional client has ended its last transaction.
-    pub fn transactor_finished(&self, load: u16, client: u16) {
+    pub(crate) fn transactor_finished(&self, load: u16, client: u16) {
         self.with(|state| state.transacting.remove(&ClientId::new(load, client)));
     }
 
     /// Whether a transactional client has not finished.
-    pub fn is_transacting(&self) -> bool {
+    pub(crate) fn is_transacting(&self) -> bool {
         self.with(|state| !state.transacting.is_empty())
     }
 
-    pub fn took_over(&self, takeover: Takeover) {
+    pub(crate) fn took_over(&self, takeover: Takeover) {
         self.with(|state| state.history.takeovers.push(takeover));
     }
 
@@ -308,7 +308,7 @@ impl Recorder {
     }
 
     /// The bookmarks, with the indexes of their transactions.
-    pub fn bookmarks(&self) -> Vec<(usize, Bookmark)> {
+    pub(crate) fn bookmarks(&self) -> Vec<(usize, Bookmark)> {
         self.with(|state| {
             state
                 .history
@@ -335,7 +335,7 @@ impl Recorder {
     }
 
     /// Whether the loads have ended, or the first one that writes to this topic pauses.
-    pub fn is_draining(&self, topic: &str) -> bool {
+    pub(crate) fn is_draining(&self, topic: &str) -> bool {
         self.with(|state| {
             let writer = state.history.loads.iter().position(|load| load.produces && load.topic == topic);
             state.ended_ns.is_some() || writer.is_some_and(|writer| state.paused[writer])
@@ -343,7 +343,7 @@ impl Recorder {
     }
 
     /// A number that no client of the load has had, for a client that begins anew.
-    pub fn new_reader(&self, load: u16) -> u16 {
+    pub(crate) fn new_reader(&self, load: u16) -> u16 {
         self.with(|state| {
             let readers = &mut state.readers[usize::from(load)];
             *readers = readers.saturating_add(1);
@@ -356,7 +356,7 @@ impl Recorder {
         self.with(|state| state.groups_ended = true);
     }
 
-    pub fn are_groups_ended(&self) -> bool {
+    pub(crate) fn are_groups_ended(&self) -> bool {
         self.with(|state| state.groups_ended)
     }
 
@@ -366,12 +366,12 @@ impl Recorder {
     }
 
     /// The same at an earlier time.
-    pub fn was_gone(&self, partition: u32, at_ns: u64) -> bool {
+    pub(crate) fn was_gone(&self, partition: u32, at_ns: u64) -> bool {
         self.with(|state| state.gone[partition as usize].is_some_and(|since| since <= at_ns))
     }
 
     /// Whether the topic of a send is gone. An answer without a topic id does not say then where the record is.
-    pub fn is_topic_gone(&self, send: u64) -> bool {
+    pub(crate) fn is_topic_gone(&self, send: u64) -> bool {
         self.with(|state| {
             let History { sends, partitions, .. } = &state.history;
             partitions.iter().zip(&state.gone).any(|(it, gone)| gone.is_some() && *it == sends[send as usize].partition)
@@ -462,7 +462,7 @@ impl Recorder {
         })
     }
 
-    pub fn is_ended(&self) -> bool {
+    pub(crate) fn is_ended(&self) -> bool {
         self.ended_ns().is_some()
     }
 

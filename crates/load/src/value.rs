@@ -10,7 +10,7 @@ use history::Value;
 use protocol::hash::splitmix64;
 
 /// The size of the smallest value.
-pub const SIZE_MIN: usize = 16;
+pub(crate) const SIZE_MIN: usize = 16;
 
 /// The value of send `id` with `size` bytes.
 pub fn make(id: u64, size: usize) -> Bytes {

@@ -7,7 +7,7 @@ use runtime::observation::QuorumRole;
 
 /// The time in which a node was the active controller, as the node itself saw it.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub struct Reign {
+pub(crate) struct Reign {
     pub node: NodeId,
     pub from_ns: u64,
     /// `u64::MAX` while the node leads.
@@ -34,7 +34,7 @@ impl Reigns {
     }
 
     /// The longest time within `from..to` without a leader.
-    pub fn longest_without(&self, from: u64, to: u64) -> Option<(u64, u64)> {
+    pub(crate) fn longest_without(&self, from: u64, to: u64) -> Option<(u64, u64)> {
         let mut since = from;
         let mut longest = None;
         let ends = [Reign { node: NodeId::NONE, from_ns: to, to_ns: to }];
@@ -49,7 +49,7 @@ impl Reigns {
     }
 
     /// The last leader that began before this time.
-    pub fn last_before(&self, at_ns: u64) -> Option<NodeId> {
+    pub(crate) fn last_before(&self, at_ns: u64) -> Option<NodeId> {
         self.0.iter().rfind(|reign| reign.from_ns < at_ns).map(|reign| reign.node)
     }
 }

@@ -266,7 +266,7 @@ fn report_files_are_complete_and_reproducible() {
 }
 
 /// Saves the files if `WAVETANK_PLOTS` names a folder. To look at the plots:
-/// `WAVETANK_PLOTS=folder cargo test -p wavetank-harness report_files`.
+/// `WAVETANK_PLOTS=folder cargo test -p wavetank-report report_files`.
 #[expect(clippy::disallowed_methods, reason = "a test that a person runs by hand")]
 fn save(folder: &std::path::Path, files: &[(&'static str, Vec<u8>)]) {
     for (name, bytes) in files {

@@ -81,7 +81,7 @@ pub fn properties(scenario: &Scenario, host: &str) -> BTreeMap<String, String> {
 }
 
 /// The hosts with properties of their own, and one of the others.
-pub fn distinct_hosts(scenario: &Scenario) -> Vec<String> {
+pub(crate) fn distinct_hosts(scenario: &Scenario) -> Vec<String> {
     let hosts = scenario.cluster.hosts().into_iter();
     let (mut own, others): (Vec<_>, Vec<_>) = hosts.partition(|host| scenario.cluster.host_config.contains_key(host));
     own.extend(others.into_iter().take(1));

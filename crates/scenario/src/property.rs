@@ -3,7 +3,7 @@
 
 use config::names::{self, Standing};
 
-/// Properties that the harness sets.
+/// Properties that the simulator sets.
 pub(super) const OURS: &[&str] = &[
     "advertised.listeners",
     "broker.id",
@@ -36,7 +36,7 @@ pub enum PropertyOf {
 pub(super) enum PropertyProblem {
     /// The name is unknown.
     Name,
-    /// The harness sets this property.
+    /// The simulator sets this property.
     Ours,
     /// The property has no effect, and why. A real node warns about it and goes on.
     Idle(String),

@@ -20,7 +20,7 @@ use crate::cluster::Program;
 /// How often a process reports how many requests it has answered.
 const TELL: Duration = Duration::from_secs(1);
 
-/// The harness's view of one process.
+/// The simulator's view of one process.
 #[derive(Debug, Default)]
 struct Process {
     stop: Notify,

@@ -112,7 +112,7 @@ fn shown(offset: Option<Offset>) -> String {
 
 /// C-GRP-OFF: a committed offset is returned until a later commit replaces it, or until it expires. A response
 /// without an offset that follows an expiry does not count as judged.
-pub fn commit_durable(run: &Run<'_>, tally: &mut Tally) -> Judgement {
+pub(crate) fn commit_durable(run: &Run<'_>, tally: &mut Tally) -> Judgement {
     if may_have_forgotten(run) {
         return Judgement::NothingToJudge { why: "the faults may have taken committed offsets".to_owned() };
     }
@@ -141,7 +141,7 @@ pub fn commit_durable(run: &Run<'_>, tally: &mut Tally) -> Judgement {
 }
 
 /// C-GRP-FENCE: a commit of an old generation is refused, and one for a partition that has another owner now.
-pub fn zombie_commit_rejected(run: &Run<'_>, tally: &mut Tally) -> Judgement {
+pub(crate) fn zombie_commit_rejected(run: &Run<'_>, tally: &mut Tally) -> Judgement {
     let history = &run.history;
     if may_have_forgotten(run) {
         return Judgement::NothingToJudge { why: "the faults may have taken generations".to_owned() };

@@ -198,7 +198,7 @@ fn shown(history: &History, ownership: &Ownership) -> String {
 }
 
 /// C-GRP-EXCL: two members never own one partition at the same time.
-pub fn one_owner(run: &Run<'_>, tally: &mut Tally) -> Judgement {
+pub(crate) fn one_owner(run: &Run<'_>, tally: &mut Tally) -> Judgement {
     let none = GroupFacts::default();
     for (group, steps) in by_group(&run.history) {
         let facts = run.group_facts.get(group).unwrap_or(&none);
@@ -234,7 +234,7 @@ pub fn one_owner(run: &Run<'_>, tally: &mut Tally) -> Judgement {
 }
 
 /// C-GRP-COVER: once everything has healed, each partition of a group's topics has an owner.
-pub fn all_owned(run: &Run<'_>, tally: &mut Tally) -> Judgement {
+pub(crate) fn all_owned(run: &Run<'_>, tally: &mut Tally) -> Judgement {
     let history = &run.history;
     if run.is_stuck() {
         return Judgement::NothingToJudge { why: "the cluster had not recovered".to_owned() };

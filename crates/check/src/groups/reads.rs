@@ -28,7 +28,7 @@ fn claimed(steps: &[&GroupStep]) -> BTreeMap<u32, Offset> {
 
 /// C-GRP-LOSS: below the offsets that a group has committed, and below those that it has read, some member got every
 /// record. What the group read twice does not matter.
-pub fn at_least_once(run: &Run<'_>, tally: &mut Tally) -> Judgement {
+pub(crate) fn at_least_once(run: &Run<'_>, tally: &mut Tally) -> Judgement {
     let history = &run.history;
     let keyed = Keyed::new(run);
     for (group, steps) in by_group(history) {

@@ -32,7 +32,7 @@ pub fn judge(facts: &Facts<'_>, tallies: &mut Tallies) {
     }
 }
 
-pub fn judge_stable(facts: &Facts<'_>, tallies: &mut Tallies) {
+pub(crate) fn judge_stable(facts: &Facts<'_>, tallies: &mut Tallies) {
     let run = facts.run;
     for (partition, view) in run.read_back.committed.iter().filter(|_| facts.must_end()) {
         let tally = tallies.of(Check::Stable);

@@ -1,4 +1,4 @@
-//! Laws that the figures of every run obey. A broken law is a bug of the harness, and no figure of that run can be
+//! Laws that the figures of every run obey. A broken law is a bug of the simulator, and no figure of that run can be
 //! believed.
 //!
 //! Each law compares figures that were derived in different ways: rows with series, the ledger of records with the

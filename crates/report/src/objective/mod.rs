@@ -324,7 +324,7 @@ impl ObjectiveInput<'_> {
     }
 }
 
-pub const fn statistic_us(statistic: Statistic, latency: &Latency) -> u64 {
+pub(crate) const fn statistic_us(statistic: Statistic, latency: &Latency) -> u64 {
     match statistic {
         Statistic::Quantile(500) => latency.p50_us,
         Statistic::Quantile(900) => latency.p90_us,

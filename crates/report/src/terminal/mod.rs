@@ -313,7 +313,9 @@ const UNKNOWN: usize = 3;
 
 fn fault_cells(row: &FaultRow, no_progress_ns: Option<u64>) -> Vec<String> {
     let what = if row.span.what.width() > WHAT_WIDTH {
-        format!("{}…", row.span.what.chars().take(WHAT_WIDTH - 1).collect::<String>())
+        let what = &row.span.what;
+let mut beginnings = what.char_indices().rev().map(|(at, _)| &what[..at]);
+format!("{}…", beginnings.find(|text| text.width() < WHAT_WIDTH).unwrap_or_default())
     } else {
         row.span.what.clone()
     };
