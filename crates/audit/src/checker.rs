@@ -7,7 +7,8 @@ use crate::run_end::{HostDisk, RunEnd};
 
 /// A checker judges one promise.
 pub trait Checker: Send {
-    /// Its id in the documentation (`docs/checks.md`): `C-ACK`. The defaults of slug and unit are in its row of the table.
+    /// Its id in the documentation (`docs/checks.md`): `C-ACK`. The defaults of slug and unit are in its row of the
+    /// table.
     fn id(&self) -> &'static str;
 
     /// Its name in scenarios and reports: `acked-durable`.

@@ -57,7 +57,7 @@ mod tests {
         let judge = |ids: [i64; 3]| {
             let mut fixture = StreamFixture::new(Keep::Committed);
             for (node, id) in (1..).zip(ids) {
-                fixture.tell(node, Observation::ProducerIdGiven { id });
+                fixture.emit(node, Observation::ProducerIdGiven { id });
             }
             fixture.claim("C-PID")
         };

@@ -3,8 +3,8 @@
 //! Disks and read-back results use the names that clients use. [`Topics`] has a name of its own for each topic that
 //! was created again.
 
-use protocol::topics::METADATA_TOPIC;
 use history::hosts::partition_of_file;
+use protocol::topics::METADATA_TOPIC;
 use protocol::{Chunks, TopicPartition, Uuid};
 
 use crate::run_end::{HostDisk, RunEnd};

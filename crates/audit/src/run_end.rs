@@ -4,8 +4,8 @@ use std::borrow::Cow;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use protocol::topics::METADATA_TOPIC;
 use history::{CoreEnd, GroupEnd, History, Loss, ReadBack, Recovery, Run, Send, Setup, Stuck};
+use protocol::topics::METADATA_TOPIC;
 use protocol::{Chunks, NodeId};
 use runtime::Damage;
 
@@ -19,7 +19,7 @@ pub struct HostDisk {
     pub node: NodeId,
     /// Content by path. The content is shared with the world, not copied.
     pub files: BTreeMap<String, Chunks>,
-    /// Bytes that faults have changed although they had been written and synced.
+    /// Bytes that faults have changed although they had been written and fsynced.
     pub damage: Vec<Damage>,
 }
 
@@ -40,7 +40,7 @@ pub struct RunEnd {
     pub spoilt: Vec<NodeId>,
     /// When all faults had ended and all hosts were up.
     pub healed_ns: u64,
-    /// How long after [`Self::healed_ns`] the cluster may take to make progress; it follows from the time-outs.
+    /// How long after [`Self::healed_ns`] the cluster may take to make progress; it follows from the timeouts.
     pub progress_bound_ns: u64,
     /// How long an acknowledgement may take if the budget is `Keep::Service`: one change of the partition's leader
     /// and of the controller.

@@ -88,7 +88,7 @@ impl Replica {
 
     /// The number of batches that begin before `offset`.
     fn before(&self, offset: Offset) -> usize {
-        // Most questions are about the last batches.
+        // Most lookups are about the last batches.
         match self.batches.iter().rev().take(3).position(|(base, _)| *base < offset) {
             Some(behind) => self.batches.len() - behind,
             None => self.batches.partition_point(|(base, _)| *base < offset),
@@ -298,7 +298,7 @@ mod tests {
     fn a_new_log_has_nothing_to_miss() {
         let mut shadow = Shadow::default();
         let partition = TopicPartition::new("t", 0);
-        let mut tell = |what| {
+        let mut emit = |what| {
             let host = std::sync::Arc::from("b1");
             shadow.fold(&Stamped { id: 1, at_ns: 1, host, node: NodeId(1), cause: 0, what });
             shadow
@@ -314,16 +314,16 @@ mod tests {
             crc: 7,
             producer: None,
         };
-        tell(appended(0));
-        tell(appended(5));
-        let (_, held, _) = tell(Observation::Truncating { partition: at(), to: Offset::ZERO }).unwrap();
+        emit(appended(0));
+        emit(appended(5));
+        let (_, held, _) = emit(Observation::Truncating { partition: at(), to: Offset::ZERO }).unwrap();
         assert_eq!(held, Held::Unseen);
         let from = Offset(10);
         let to = Offset(20);
         let leader_epoch = LeaderEpoch(1);
-        let begun = tell(Observation::Truncated { partition: at(), from, to, leader_epoch });
+        let begun = emit(Observation::Truncated { partition: at(), from, to, leader_epoch });
         assert_eq!(begun, Some((Offset(20), Held::Unseen, Held::Nothing)));
-        assert_eq!(tell(appended(20)), Some((Offset(25), Held::Unseen, Held::Batch(mark(24)))));
+        assert_eq!(emit(appended(20)), Some((Offset(25), Held::Unseen, Held::Batch(mark(24)))));
     }
 
     #[test]

@@ -37,7 +37,7 @@ impl StreamFixture {
         Self { checkers: all(&setup), run, next: 1 }
     }
 
-    pub(super) fn tell(&mut self, node: i32, what: Observation) {
+    pub(super) fn emit(&mut self, node: i32, what: Observation) {
         let id = self.next;
         self.next += 1;
         let event = Stamped { id, at_ns: id, host: Arc::from(format!("b{node}")), node: NodeId(node), cause: 0, what };
@@ -59,7 +59,7 @@ impl StreamFixture {
     }
 
     pub(super) fn role(&mut self, node: i32, role: ReplicaRole, epoch: i32, end: i64) {
-        self.tell(
+        self.emit(
             node,
             Observation::ReplicaRole {
                 partition: orders(),
@@ -76,7 +76,7 @@ impl StreamFixture {
         let base = Offset(offset);
         let last = Offset(offset);
         let leader_epoch = LeaderEpoch(epoch);
-        self.tell(node, Observation::Appended { partition: orders(), base, last, leader_epoch, crc, producer: None });
+        self.emit(node, Observation::Appended { partition: orders(), base, last, leader_epoch, crc, producer: None });
     }
 
     /// An idempotent producer's batch of one record is appended.
@@ -85,12 +85,12 @@ impl StreamFixture {
         let last = Offset(offset);
         let leader_epoch = LeaderEpoch(1);
         let producer = Some(batch);
-        self.tell(node, Observation::Appended { partition: orders(), base, last, leader_epoch, crc: 7, producer });
+        self.emit(node, Observation::Appended { partition: orders(), base, last, leader_epoch, crc: 7, producer });
     }
 
     pub(super) fn high_watermark(&mut self, node: i32, role: ReplicaRole, epoch: i32, to: i64, isr: &[i32]) {
         let isr: Vec<NodeId> = isr.iter().copied().map(NodeId).collect();
-        self.tell(
+        self.emit(
             node,
             Observation::HighWatermark {
                 partition: orders(),
@@ -126,7 +126,7 @@ impl StreamFixture {
         let base = Offset(base);
         let last = Offset(last);
         let leader_epoch = LeaderEpoch(epoch);
-        self.tell(node, Observation::Acknowledged { partition: orders(), base, last, acks, leader_epoch });
+        self.emit(node, Observation::Acknowledged { partition: orders(), base, last, acks, leader_epoch });
     }
 
     /// A consumer gets a range that lies below the high watermark.
@@ -140,10 +140,10 @@ impl StreamFixture {
         let to = Offset(to);
         let leader_epoch = LeaderEpoch(epoch);
         let high_watermark = Offset(high_watermark);
-        self.tell(node, Observation::Served { partition: orders(), from, to, high_watermark, leader_epoch });
+        self.emit(node, Observation::Served { partition: orders(), from, to, high_watermark, leader_epoch });
     }
 
-    /// A client is told the end of the partition.
+    /// A client is given the end of the partition.
     pub(super) fn latest(&mut self, offset: i64, epoch: i32, asked_ns: u64, at_ns: u64) {
         let offset = Offset(offset);
         let leader_epoch = LeaderEpoch(epoch);
@@ -164,7 +164,7 @@ impl StreamFixture {
             replicas: [1, 2, 3].map(NodeId).into(),
             offset: Offset(partition_epoch.into()),
         };
-        self.tell(1, what);
+        self.emit(1, what);
     }
 
     /// The claim of the checker `id`, if it found a breach.
@@ -223,7 +223,7 @@ fn with_elr_a_single_crash_loses_nothing() {
         fixture.acknowledged(0, 0);
         fixture.read_back(&[]);
         for node in crashed {
-            fixture.tell(*node, Observation::ProcessEnded { how: ProcessEnd::PowerLost, why: String::new() });
+            fixture.emit(*node, Observation::ProcessEnded { how: ProcessEnd::PowerLost, why: String::new() });
         }
         let node = NodeId(1);
         let partition = orders();
@@ -258,7 +258,7 @@ fn a_high_watermark_above_a_member_breaks_c_hwsafe() {
 fn the_controllers_isr_counts_for_c_hwsafe() {
     let mut fixture = committed(Keep::Committed);
     let isr: Vec<NodeId> = [1, 2, 3].map(NodeId).into();
-    fixture.tell(
+    fixture.emit(
         1,
         Observation::PartitionCommitted {
             partition: orders(),
@@ -293,7 +293,7 @@ fn an_incomplete_isr_member_breaks_c_hwsafe() {
                     fixture.append(3, 1, 1, 0xbb);
                 }
             }
-            fixture.tell(
+            fixture.emit(
                 1,
                 Observation::PartitionCommitted {
                     partition: orders(),
@@ -339,7 +339,7 @@ fn a_follower_with_an_old_record_breaks_c_logmatch() {
 #[test]
 fn a_leader_without_a_committed_record_breaks_c_leadercomp() {
     let mut fixture = committed(Keep::Committed);
-    fixture.tell(
+    fixture.emit(
         2,
         Observation::Truncated { partition: orders(), from: Offset(1), to: Offset(0), leader_epoch: LeaderEpoch(1) },
     );

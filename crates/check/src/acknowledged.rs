@@ -1,4 +1,4 @@
-//! C-ACK: a record that was acknowledged with acks=all is there at the end, at the offset that the client was told.
+//! C-ACK: a record that was acknowledged with acks=all is there at the end, at the offset that the client was given.
 //!
 //! A record below the log's start must have been deletable: by age or size (`Setup::kept`), or
 //! by a request (`History::deletions`). In a compacted topic a record may be gone if a later one may have its key;

@@ -1,4 +1,4 @@
-//! C-HWMONO: the end of a partition that clients are told never goes back (KIP-207).
+//! C-HWMONO: the end of a partition that clients are given never goes back (KIP-207).
 //!
 //! A response to ListOffsets(latest) is not lower than any earlier response of the same or an older leader epoch. A
 //! deposed leader that does not know its successor may return less, which Kafka cannot prevent; therefore responses of

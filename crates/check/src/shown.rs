@@ -11,17 +11,17 @@ pub struct Shown(BTreeMap<LeaderEpoch, Vec<(u64, Offset)>>);
 impl Shown {
     /// A client is told that everything below `end` is committed.
     pub fn note(&mut self, epoch: LeaderEpoch, at_ns: u64, end: Offset) {
-        let told = self.0.entry(epoch).or_default();
-        if told.last().is_none_or(|(_, known)| *known < end) {
-            told.push((at_ns, end));
+        let ends = self.0.entry(epoch).or_default();
+        if ends.last().is_none_or(|(_, known)| *known < end) {
+            ends.push((at_ns, end));
         }
     }
 
-    /// The highest end that leaders of epochs up to `epoch` had told by `at_ns`.
+    /// The highest end that leaders of epochs up to `epoch` had returned by `at_ns`.
     pub fn highest(&self, epoch: LeaderEpoch, at_ns: u64) -> Option<(LeaderEpoch, u64, Offset)> {
-        let shown = self.0.range(..=epoch).filter_map(|(epoch, told)| {
-            let count = told.partition_point(|(at, _)| *at <= at_ns);
-            told[..count].last().map(|(at, end)| (*epoch, *at, *end))
+        let shown = self.0.range(..=epoch).filter_map(|(epoch, ends)| {
+            let count = ends.partition_point(|(at, _)| *at <= at_ns);
+            ends[..count].last().map(|(at, end)| (*epoch, *at, *end))
         });
         shown.max_by_key(|(_, _, end)| *end)
     }

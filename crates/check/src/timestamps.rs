@@ -69,7 +69,7 @@ fn wrong_lookup(partition: &TopicPartition, lookup: &Lookup, right: (Offset, Tim
     let shown = |(offset, time): (Offset, Timestamp)| format!("offset {}, of {} ms", grouped(offset.0), time.0);
     let asked = lookup.asked.map_or_else(|| "the newest".to_owned(), |time| format!("{} ms or later", time.0));
     let mut violation = Violation::new("a lookup by time did not find the first record that is new enough")
-        .with("asked", format!("{partition}: {asked}"))
+        .with("request", format!("{partition}: {asked}"))
         .with("returned", shown((lookup.offset, lookup.timestamp)))
         .with("right", shown(right));
     violation.partition = Some(partition.clone());
@@ -84,7 +84,7 @@ mod tests {
     use super::*;
     use crate::tests::Fixture;
 
-    fn judge(times: [i64; 3], asked: Option<i64>, told_offset: i64, told_time: i64) -> Option<String> {
+    fn judge(times: [i64; 3], asked: Option<i64>, returned_offset: i64, returned_time: i64) -> Option<String> {
         let mut fixture = Fixture::new(Keep::Committed);
         for id in 0..3 {
             fixture.acknowledged(id, id as i64);
@@ -93,8 +93,8 @@ mod tests {
         fixture.read_back(&[0, 1, 2]);
         let read = fixture.run.read_back.to_mut().partitions.get_mut(&orders()).expect("read back");
         read.times = times.map(Timestamp).to_vec();
-        let offset = Offset(told_offset);
-        let timestamp = Timestamp(told_time);
+        let offset = Offset(returned_offset);
+        let timestamp = Timestamp(returned_time);
         read.lookups.push(Lookup { asked: asked.map(Timestamp), offset, timestamp });
         fixture.claim("C-TIME")
     }

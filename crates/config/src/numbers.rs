@@ -84,7 +84,7 @@ numbers! {
 
     /// How long a follower may lag before it leaves the ISR.
     replica_lag_time_max_ms = "replica.lag.time.max.ms", 30_000;
-    /// The longest time that a leader may delay the answer to a follower's fetch.
+    /// The longest time that a leader may delay the response to a follower's fetch.
     replica_fetch_wait_max_ms = "replica.fetch.wait.max.ms", 500;
     /// The number of bytes that a follower's fetch waits for.
     replica_fetch_min_bytes = "replica.fetch.min.bytes", 1;
@@ -94,7 +94,7 @@ numbers! {
     replica_fetch_response_max_bytes = "replica.fetch.response.max.bytes", 10 << 20;
     /// The pause of a partition after a failed fetch.
     replica_fetch_backoff_ms = "replica.fetch.backoff.ms", 1_000;
-    /// After how long without an answer the connection to a leader is closed.
+    /// After how long without a response the connection to a leader is closed.
     replica_socket_timeout_ms = "replica.socket.timeout.ms", 30_000;
 
     /// The time between two heartbeats to the controller.
@@ -103,18 +103,18 @@ numbers! {
     broker_session_timeout_ms = "broker.session.timeout.ms", 9_000;
     /// How long a broker tries to register.
     initial_broker_registration_timeout_ms = "initial.broker.registration.timeout.ms", 60_000;
-    /// After how long without an answer the connection to a controller is closed.
+    /// After how long without a response the connection to a controller is closed.
     controller_socket_timeout_ms = "controller.socket.timeout.ms", 30_000;
-    /// After how long without an answer the connection to a broker is closed.
+    /// After how long without a response the connection to a broker is closed.
     request_timeout_ms = "request.timeout.ms", 30_000;
 
-    /// The election time-out. A random time of up to the same length is added.
+    /// The election timeout. A random time of up to the same length is added.
     controller_quorum_election_timeout_ms = "controller.quorum.election.timeout.ms", 1_000;
     /// After how long without a successful fetch a follower starts an election.
     controller_quorum_fetch_timeout_ms = "controller.quorum.fetch.timeout.ms", 2_000;
     /// The longest time that a successor waits after the leader has resigned.
     controller_quorum_election_backoff_max_ms = "controller.quorum.election.backoff.max.ms", 1_000;
-    /// After how long without an answer the connection to another node of the quorum is closed.
+    /// After how long without a response the connection to another node of the quorum is closed.
     controller_quorum_request_timeout_ms = "controller.quorum.request.timeout.ms", 2_000;
     /// The pause after a failed request to another node of the quorum.
     controller_quorum_retry_backoff_ms = "controller.quorum.retry.backoff.ms", 20;
@@ -186,7 +186,7 @@ numbers! {
     /// The size of a segment of `__consumer_offsets`.
     offsets_topic_segment_bytes = "offsets.topic.segment.bytes", 104_857_600;
 
-    /// The longest time-out that a producer may choose for its transactions.
+    /// The longest timeout that a producer may choose for its transactions.
     transaction_max_timeout_ms = "transaction.max.timeout.ms", 900_000;
     /// The time between two searches for transactions that take too long.
     transaction_abort_interval_ms = "transaction.abort.timed.out.transaction.cleanup.interval.ms", 10_000;

@@ -35,24 +35,24 @@ pub fn config_of(load: &Load, mut config: ClientConfig) -> ClientConfig {
         config.max_in_flight_requests_per_connection = usize::try_from(produce.in_flight).unwrap_or(1);
         config.enable_idempotence = produce.idempotent;
     }
-    let habits = &load.habits;
-    config.compression = habits.compression;
-    config.client_rack = habits.rack.as_str().into();
-    config.max_partition_fetch_bytes = i32::try_from(habits.fetch).unwrap_or(i32::MAX);
-    config.epoch_per_transaction = habits.version >= 2;
-    config.enable_auto_commit = !habits.transacts();
-    if habits.reads_committed {
+    let options = &load.habits;
+    config.compression = options.compression;
+    config.client_rack = options.rack.as_str().into();
+    config.max_partition_fetch_bytes = i32::try_from(options.fetch).unwrap_or(i32::MAX);
+    config.epoch_per_transaction = options.version >= 2;
+    config.enable_auto_commit = !options.transacts();
+    if options.reads_committed {
         config.isolation_level = IsolationLevel::ReadCommitted;
     }
-    if habits.fetch_wait > 0 {
-        config.fetch_max_wait = Duration::from_nanos(habits.fetch_wait).max(Duration::from_millis(1));
+    if options.fetch_wait > 0 {
+        config.fetch_max_wait = Duration::from_nanos(options.fetch_wait).max(Duration::from_millis(1));
         config.request_timeout = config.request_timeout.max(config.fetch_max_wait * 2);
     }
-    if habits.shape.request_timeout > 0 {
-        config.request_timeout = Duration::from_nanos(habits.shape.request_timeout).max(Duration::from_millis(1));
+    if options.shape.request_timeout > 0 {
+        config.request_timeout = Duration::from_nanos(options.shape.request_timeout).max(Duration::from_millis(1));
     }
-    if habits.transaction_timeout > 0 {
-        config.transaction_timeout = Duration::from_nanos(habits.transaction_timeout).max(Duration::from_millis(1));
+    if options.transaction_timeout > 0 {
+        config.transaction_timeout = Duration::from_nanos(options.transaction_timeout).max(Duration::from_millis(1));
     }
     config
 }

@@ -8,7 +8,7 @@ use protocol::TopicPartition;
 use protocol::batch::Record;
 use rand_distr::Distribution;
 use runtime::Env;
-use scenario::{Conduct, Habits};
+use scenario::{Conduct, LoadOptions};
 
 use crate::record::Recorder;
 use crate::rhythm::Rhythm;
@@ -39,7 +39,7 @@ pub struct Consuming {
     pub partitions: Vec<(TopicPartition, u32)>,
     pub config: ClientConfig,
     pub conduct: Conduct,
-    pub habits: Habits,
+    pub options: LoadOptions,
 }
 
 impl Consuming {
@@ -49,7 +49,7 @@ impl Consuming {
         let start = self.partitions.iter().map(|(partition, _)| (partition.clone(), Start::Earliest));
         let new = || Consumer::new(&env, self.config.clone(), start.clone()).like_java(self.conduct.is_kafka());
         let mut consumer = new();
-        let mut rhythm = Rhythm::new(&env, &self.habits);
+        let mut rhythm = Rhythm::new(&env, &self.options);
         let is_draining =
             || self.partitions.first().is_none_or(|(partition, _)| recorder.is_draining(&partition.topic));
         let mut client = self.client;

@@ -1,7 +1,7 @@
 //! The echo load: a process on one host sends messages, and a process on another host sends them back. It is the
 //! smallest load that faults can affect.
 //!
-//! A message consists of its length, the number of its send and filler. Answers come in order on a connection. If an
+//! A message consists of its length, the number of its send and filler. Responses come in order on a connection. If an
 //! answer is late, the client drops the connection and opens another, and all requests in flight have an unknown
 //! outcome.
 
@@ -45,7 +45,7 @@ pub(crate) struct Echo {
     /// The host that answers.
     pub to: String,
     pub pace: Pace,
-    /// How long an answer may take.
+    /// How long a response may take.
     pub timeout: Duration,
 }
 
@@ -84,7 +84,7 @@ impl Echo {
         }
     }
 
-    /// Sends a message and waits for the whole answer.
+    /// Sends a message and waits for the whole response.
     async fn exchange(&self, env: &Env, connection: &mut Option<Connection>, message: Bytes) -> bool {
         if connection.is_none() {
             match env.connect(Address::new(self.to.as_str(), PORT)).await {

@@ -1,4 +1,4 @@
-//! A client that asks for the ends of all partitions again and again, as consumers do: the end that clients are told
+//! A client that asks for the ends of all partitions again and again, as consumers do: the end that clients are given
 //! must never go back (KIP-207).
 //!
 //! Each round asks every leader at once about a window of partitions. After an error or a change of leaders the next
@@ -23,8 +23,8 @@ const PAUSE: Duration = Duration::from_millis(250);
 /// The time until the next round after a change or an error.
 const SOON: Duration = Duration::from_millis(20);
 
-/// How long the client waits for answers and for metadata.
-const PATIENCE: Duration = Duration::from_secs(1);
+/// How long the client waits for responses and for metadata.
+const TIMEOUT: Duration = Duration::from_secs(1);
 
 /// Rounds between two metadata requests while nothing fails.
 const REFRESH: u32 = 20;
@@ -69,7 +69,7 @@ impl EndsClient {
         while !self.recorder.is_ended() && !self.partitions.is_empty() {
             if good >= REFRESH {
                 good = 0;
-                let _ = env.timeout(PATIENCE, self.cluster.refresh(&self.topics)).await; // else with what is known
+                let _ = env.timeout(TIMEOUT, self.cluster.refresh(&self.topics)).await; // else with what is known
             }
             let window: Vec<_> =
                 self.partitions.iter().cycle().skip(from).take(WINDOW.min(self.partitions.len())).collect();
@@ -96,28 +96,28 @@ impl EndsClient {
         }
         let env = self.cluster.env().clone();
         let asked_ns = env.mono().0;
-        let answers = join_all(shares.into_iter().map(|(leader, share)| self.ask(leader, share))).await;
+        let responses = join_all(shares.into_iter().map(|(leader, share)| self.request(leader, share))).await;
         let mut latest = Vec::new();
-        for answer in answers {
-            let Some((share, response, at_ns)) = answer else {
+        for response in responses {
+            let Some((share, response, at_ns)) = response else {
                 calm = false;
                 continue;
             };
-            for (topic, answer) in
+            for (topic, listed) in
                 response.topics.iter().flat_map(|topic| topic.partitions.iter().map(move |it| (topic, it)))
             {
                 let Some((_, index, _)) = share.iter().find(|(partition, ..)| {
-                    partition.partition == answer.partition_index && partition.topic == topic.name
+                    partition.partition == listed.partition_index && partition.topic == topic.name
                 }) else {
                     continue;
                 };
-                if !ErrorCode::from_code(answer.error_code).is_ok() {
+                if !ErrorCode::from_code(listed.error_code).is_ok() {
                     calm = false;
                     continue;
                 }
-                let leader_epoch = LeaderEpoch(answer.leader_epoch);
+                let leader_epoch = LeaderEpoch(listed.leader_epoch);
                 calm &= self.epochs.insert(*index, leader_epoch).is_none_or(|known| known == leader_epoch);
-                let offset = Offset(answer.offset);
+                let offset = Offset(listed.offset);
                 latest.push(Latest { partition: *index, offset, leader_epoch, asked_ns, at_ns });
             }
         }
@@ -126,8 +126,8 @@ impl EndsClient {
         calm
     }
 
-    /// Asks a leader. Returns the question, the answer and the time of the answer.
-    async fn ask(&self, leader: NodeId, share: Share) -> Option<(Share, ListOffsetsResponse, u64)> {
+    /// Sends a request to a leader. Returns its partitions, the response and the time of the response.
+    async fn request(&self, leader: NodeId, share: Share) -> Option<(Share, ListOffsetsResponse, u64)> {
         let channel = self.cluster.channel(leader)?;
         let mut request = ListOffsetsRequest { replica_id: NodeId::NONE.0, ..ListOffsetsRequest::default() };
         for (partition, _, epoch) in &share {
@@ -147,7 +147,7 @@ impl EndsClient {
             }
         }
         let env = self.cluster.env();
-        let response = env.timeout(PATIENCE, channel.send(request)).await.ok()?.ok()?;
+        let response = env.timeout(TIMEOUT, channel.send(request)).await.ok()?.ok()?;
         Some((share, response, env.mono().0))
     }
 }

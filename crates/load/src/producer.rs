@@ -51,14 +51,14 @@ impl Producing {
     /// Sends by the schedule until the loads end. The recorder gets the outcomes.
     pub async fn run(self, env: Env, recorder: Recorder, mut schedule: Schedule, producers: RunningProducers) {
         let Self { mut records, clients, config, conduct } = self;
-        let mut rhythm = Rhythm::new(&env, &records.habits);
+        let mut rhythm = Rhythm::new(&env, &records.options);
         let start = |records: &Records| {
             Producer::with_sink(&env, config.clone(), records.sink(&recorder)).like_java(conduct.is_kafka())
         };
         let mut producer = start(&records);
         let place = producers.add(&producer);
         while let Some(intended) = schedule.due(&env, &recorder, records.load).await {
-            for _ in 0..records.habits.burst {
+            for _ in 0..records.options.burst {
                 let sticky = |topic: &Str, size, count| producer.sticky_partition(topic, size, count);
                 let (record, id) = records.next(&env, &recorder, intended, sticky);
                 if let Err(error) = producer.submit(record, id) {

@@ -14,22 +14,22 @@ use crate::consumer::written;
 use crate::record::Recorder;
 
 /// Up to this number partitions are asked for one by one, so that a partition without a leader affects no other.
-const ASKED_APART: usize = 64;
+const REQUESTED_APART: usize = 64;
 
-/// The first offsets and the ends of partitions, with one request for each. Partitions without an answer are left
+/// The first offsets and the ends of partitions, with one request for each. Partitions without a response are left
 /// out.
 async fn ends(
     admin: &Admin,
     partitions: &[TopicPartition],
     deadline: Monotonic,
 ) -> BTreeMap<TopicPartition, (Offset, Offset)> {
-    let ask = async |spec: OffsetSpec| {
+    let list = async |spec: OffsetSpec| {
         let all: Vec<_> = partitions.iter().map(|partition| (partition.clone(), spec)).collect();
-        let answers = admin.cluster().env().timeout_at(deadline, admin.list_offsets(&all)).await;
-        answers.ok().and_then(Result::ok).unwrap_or_default()
+        let responses = admin.cluster().env().timeout_at(deadline, admin.list_offsets(&all)).await;
+        responses.ok().and_then(Result::ok).unwrap_or_default()
     };
-    let starts = ask(OffsetSpec::Earliest).await;
-    let ends = ask(OffsetSpec::Latest).await;
+    let starts = list(OffsetSpec::Earliest).await;
+    let ends = list(OffsetSpec::Latest).await;
     let both = |(partition, start): (TopicPartition, client::OffsetAnswer)| {
         let end = ends.get(&partition)?.offset;
         Some((partition, (start.offset, end)))
@@ -42,7 +42,7 @@ const QUIET: Duration = Duration::from_millis(100);
 /// The time between two looks at open transactions.
 const TICK: Duration = Duration::from_millis(500);
 
-/// Reads every partition from its start to its end with a new consumer, for at most `patience`. Before that, open
+/// Reads every partition from its start to its end with a new consumer, for at most `timeout`. Before that, open
 /// transactions get the time to end, and their topics are read with `read_committed`.
 pub async fn read_back(
     scenario: &Scenario,
@@ -50,7 +50,7 @@ pub async fn read_back(
     bootstrap: Vec<Address>,
     recorder: &Recorder,
     partitions: &[TopicPartition],
-    patience: Duration,
+    timeout: Duration,
 ) -> ReadBack {
     let config = config(scenario, "read-back", bootstrap);
     let admin = Admin::new(env, config.clone());
@@ -79,11 +79,11 @@ pub async fn read_back(
             bookmark.found = Some(found);
             recorder.amend(index, |transaction| transaction.bookmark = Some(bookmark));
         }
-        committed = read(&stable, recorder, &transacted, true, patience).await.partitions;
+        committed = read(&stable, recorder, &transacted, true, timeout).await.partitions;
     }
     let has_gaps = !transacted.is_empty() || scenario.topics.iter().any(Topic::is_compacted);
-    let deadline = env.mono() + patience;
-    let mut back = read(&admin, recorder, partitions, has_gaps, patience).await;
+    let deadline = env.mono() + timeout;
+    let mut back = read(&admin, recorder, partitions, has_gaps, timeout).await;
     look_up(&admin, &mut back, deadline).await;
     ReadBack { committed, ..back }
 }
@@ -95,19 +95,19 @@ async fn read(
     recorder: &Recorder,
     partitions: &[TopicPartition],
     has_gaps: bool,
-    patience: Duration,
+    timeout: Duration,
 ) -> ReadBack {
     let env = admin.cluster().env();
     let mut back = ReadBack::default();
-    let deadline = env.mono() + patience;
+    let deadline = env.mono() + timeout;
     let mut known = BTreeMap::new();
-    if partitions.len() > ASKED_APART {
+    if partitions.len() > REQUESTED_APART {
         known = ends(admin, partitions, deadline).await;
     }
     if known.is_empty() {
-        // The questions may take half of the time in all, so that a partition without a leader leaves time for the
+        // The requests may take half of the time in all, so that a partition without a leader leaves time for the
         // others. The other half is for reading.
-        let part = patience / (2 * u32::try_from(partitions.len()).unwrap_or(u32::MAX / 2)).max(1);
+        let part = timeout / (2 * u32::try_from(partitions.len()).unwrap_or(u32::MAX / 2)).max(1);
         for partition in partitions {
             known.extend(ends(admin, std::slice::from_ref(partition), env.mono() + part).await);
         }
@@ -175,13 +175,13 @@ async fn look_up(admin: &Admin, back: &mut ReadBack, deadline: Monotonic) {
         .iter()
         .filter(|(_, read)| read.incomplete.is_none() && !read.times.is_empty())
         .map(|(partition, _)| partition.clone())
-        .take(ASKED_APART)
+        .take(REQUESTED_APART)
         .collect();
-    for question in 0..6 {
+    for round in 0..6 {
         let spec = |partition: &TopicPartition| {
             let times = &back.partitions[partition].times;
             let newest = times.iter().max().copied().unwrap_or(Timestamp::NONE);
-            let at = match question {
+            let at = match round {
                 0 => return OffsetSpec::MaxTimestamp,
                 1 => Timestamp(0),
                 2 => Timestamp(newest.0 + 1),
@@ -191,21 +191,21 @@ async fn look_up(admin: &Admin, back: &mut ReadBack, deadline: Monotonic) {
             };
             OffsetSpec::Timestamp(at)
         };
-        let questions: Vec<_> = asked.iter().map(|partition| (partition.clone(), spec(partition))).collect();
-        let answers = admin.cluster().env().timeout_at(deadline, admin.list_offsets(&questions)).await;
-        let Ok(Ok(answers)) = answers else { return };
-        for (partition, spec) in questions {
-            let (Some(answer), Some(read)) = (answers.get(&partition), back.partitions.get_mut(&partition)) else {
+        let requests: Vec<_> = asked.iter().map(|partition| (partition.clone(), spec(partition))).collect();
+        let responses = admin.cluster().env().timeout_at(deadline, admin.list_offsets(&requests)).await;
+        let Ok(Ok(responses)) = responses else { return };
+        for (partition, spec) in requests {
+            let (Some(response), Some(read)) = (responses.get(&partition), back.partitions.get_mut(&partition)) else {
                 continue;
             };
             let asked = match spec {
                 OffsetSpec::Timestamp(at) => Some(at),
                 _ => None,
             };
-            read.lookups.push(Lookup { asked, offset: answer.offset, timestamp: answer.timestamp });
+            read.lookups.push(Lookup { asked, offset: response.offset, timestamp: response.timestamp });
         }
     }
-    // If old records were deleted meanwhile, the answers are about another log than the one that was read.
+    // If old records were deleted meanwhile, the responses are about another log than the one that was read.
     for (partition, (start, _)) in ends(admin, &asked, deadline).await {
         if let Some(read) = back.partitions.get_mut(&partition).filter(|read| read.start != start) {
             read.lookups.clear();

@@ -4,7 +4,10 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex};
 
 use history::topics::{TopicNames, name_of};
-use history::{Bookmark, Deletion, GroupAct, GroupStep, History, Latest, LoadInfo, Read, Send, SendOutcome, Takeover, Transaction, Value, ClientId, PartitionIndex};
+use history::{
+    Bookmark, ClientId, Deletion, GroupAct, GroupStep, History, Latest, LoadInfo, PartitionIndex, Read, Send,
+    SendOutcome, Takeover, Transaction, Value,
+};
 use protocol::{NodeId, Offset, Timestamp, TopicPartition, Uuid};
 use runtime::lock;
 use scenario::timers::Written;
@@ -37,7 +40,7 @@ struct RecorderState {
     /// By partition index: where the acknowledged records end, if some were lost. Those no longer count as lag.
     surviving_ends: Vec<Option<Offset>>,
     /// By load: whether it has sent records with acks=0, whose offsets it does not learn.
-    is_unanswered: Vec<bool>,
+    has_acks_0: Vec<bool>,
     /// By load: the load that has its positions.
     reads_as: Vec<usize>,
     /// By load.
@@ -70,12 +73,12 @@ impl RecorderState {
         }
     }
 
-    /// A client was told the end of a partition. That is all that is known of records with acks=0. It does not help in
+    /// A client was given the end of a partition. That is all that is known of records with acks=0. It does not help in
     /// a topic with transactions, whose last offset may be a marker that no consumer returns.
     fn ends_at(&mut self, index: usize, end: Offset) {
         let topic = &self.history.partitions[index].topic;
         let mut writers = self.history.loads.iter().zip(0u16..).filter(|(it, _)| it.produces && *topic == *it.topic);
-        if writers.clone().any(|(_, load)| self.is_unanswered[usize::from(load)])
+        if writers.clone().any(|(_, load)| self.has_acks_0[usize::from(load)])
             && !writers.any(|(_, load)| self.in_transactions.contains(&load))
         {
             self.acked_end[index] = self.acked_end[index].max(end.0);
@@ -119,7 +122,7 @@ impl Recorder {
             acked_end: vec![0; width],
             positions: vec![vec![0; width]; count],
             reads_as,
-            is_unanswered: vec![false; count],
+            has_acks_0: vec![false; count],
             paused: vec![false; count],
             resting: BTreeSet::new(),
             readers: vec![0; count],
@@ -136,7 +139,7 @@ impl Recorder {
         self.with(|state| {
             let id = state.history.sends.len() as u64;
             state.pending += 1;
-            state.is_unanswered[usize::from(send.load)] |= send.acks == 0;
+            state.has_acks_0[usize::from(send.load)] |= send.acks == 0;
             state.history.sends.push(Send { id, ..send });
             id
         })
@@ -252,7 +255,8 @@ impl Recorder {
                     let mut own = own.filter(|((_, it), gone)| gone.is_none() && it.topic == load.topic.as_str());
                     own.all(|((partition, _), _)| {
                         let first = (state.reads_as[index], PartitionIndex(partition), ClientId::new(0, 0));
-                        let last = (state.reads_as[index], PartitionIndex(partition), ClientId::new(u16::MAX, u16::MAX));
+                        let last =
+                            (state.reads_as[index], PartitionIndex(partition), ClientId::new(u16::MAX, u16::MAX));
                         state.owned.range(first..=last).next().is_some()
                     })
                 })
@@ -265,7 +269,7 @@ impl Recorder {
     }
 
     /// The process of a transactional client starts, whose sends count for the load `writes_as`. What its last process
-    /// has sent will get no answer.
+    /// has sent will get no response.
     pub(crate) fn transactor_started(&self, load: u16, client: u16, writes_as: u16, at_ns: u64) {
         self.with(|state| {
             state.transacting.insert(ClientId::new(load, client));
@@ -370,7 +374,7 @@ impl Recorder {
         self.with(|state| state.gone[partition as usize].is_some_and(|since| since <= at_ns))
     }
 
-    /// Whether the topic of a send is gone. An answer without a topic id does not say then where the record is.
+    /// Whether the topic of a send is gone. A response without a topic id does not say then where the record is.
     pub(crate) fn is_topic_gone(&self, send: u64) -> bool {
         self.with(|state| {
             let History { sends, partitions, .. } = &state.history;
@@ -378,11 +382,11 @@ impl Recorder {
         })
     }
 
-    /// The ends that a client was told, in order of time.
-    pub fn latest(&self, answers: impl IntoIterator<Item = Latest>) {
+    /// The ends that a client was given, in order of time.
+    pub fn latest(&self, responses: impl IntoIterator<Item = Latest>) {
         self.with(|state| {
-            // An answer names the topic but not its id.
-            for latest in answers {
+            // A response names the topic but not its id.
+            for latest in responses {
                 if state.gone[latest.partition as usize].is_none() {
                     state.ends_at(latest.partition as usize, latest.offset);
                     state.history.latest.push(latest);
@@ -405,7 +409,7 @@ impl Recorder {
         self.with(|state| {
             let RecorderState { history, gone, .. } = state;
             for (partition, below) in below {
-                // An answer names the topic but not its id.
+                // A response names the topic but not its id.
                 let index = history.partitions.iter().position(|known| known == partition);
                 let certain = index.is_some_and(|index| gone[index].is_none());
                 let asked = history.deletions.iter_mut().rev().find(|it| it.partition == *partition);
@@ -485,11 +489,11 @@ impl Recorder {
     pub fn set_surviving_ends(&self, end_of: impl Fn(&TopicPartition) -> Option<Offset>) {
         self.with(|state| {
             // Records with acks=0 may lie behind the last acknowledged one.
-            let is_answered = |partition: &TopicPartition| {
-                let mut loads = state.history.loads.iter().zip(&state.is_unanswered);
-                !loads.any(|(load, is_unanswered)| *is_unanswered && name_of(&partition.topic) == load.topic.as_str())
+            let is_acknowledged = |partition: &TopicPartition| {
+                let mut loads = state.history.loads.iter().zip(&state.has_acks_0);
+                !loads.any(|(load, has_acks_0)| *has_acks_0 && name_of(&partition.topic) == load.topic.as_str())
             };
-            let ends = state.history.partitions.iter().map(|it| end_of(it).filter(|_| is_answered(it)));
+            let ends = state.history.partitions.iter().map(|it| end_of(it).filter(|_| is_acknowledged(it)));
             let ends: Vec<Option<Offset>> = ends.collect();
             state.surviving_ends = ends;
         });

@@ -12,7 +12,7 @@ use rand::RngExt;
 use rand_chacha::ChaCha8Rng;
 use rand_distr::{Distribution, Zipf};
 use runtime::Env;
-use scenario::{Conduct, Effective, Habits, Keys, Load, Topic, Work};
+use scenario::{Conduct, Effective, Keys, Load, LoadOptions, Topic, Work};
 
 use crate::curve::Curve;
 use crate::record::Recorder;
@@ -27,7 +27,7 @@ pub struct Records {
     /// The number of the present producer in the history.
     pub client: u16,
     pub topic: Str,
-    pub habits: Habits,
+    pub options: LoadOptions,
     /// The number of partitions that get records.
     partitions: u32,
     /// Whether the producer's sticky partitioner chooses for records without a key.
@@ -67,7 +67,7 @@ impl Records {
             load: index,
             client,
             topic: Str::from(topic.name.value.as_str()),
-            habits: load.habits.clone(),
+            options: load.habits.clone(),
             partitions: topic.partitions.min(used.unwrap_or(u32::MAX)),
             stamper: Stamper::of(effective, topic),
             keys: if keys == Keys::None && is_compacted { Keys::Uniform(KEYS_OF_COMPACTED) } else { keys },
@@ -87,7 +87,7 @@ impl Records {
 
     /// The same with the partitioner of this conduct, unless the load names one.
     pub fn under(self, conduct: Conduct) -> Self {
-        Self { is_sticky: self.habits.shape.is_sticky.unwrap_or(conduct.is_kafka()), ..self }
+        Self { is_sticky: self.options.shape.is_sticky.unwrap_or(conduct.is_kafka()), ..self }
     }
 
     /// Passes the outcomes of records to the recorder.
@@ -120,7 +120,7 @@ impl Records {
     /// The size of the next record's value.
     fn size(&mut self, intended_ns: u64) -> usize {
         let of_step = self.curve.as_ref().and_then(|curve| curve.at(intended_ns).0.record);
-        let size = of_step.or_else(|| Some(self.habits.shape.sizes.as_ref()?.draw(&mut self.rng)));
+        let size = of_step.or_else(|| Some(self.options.shape.sizes.as_ref()?.draw(&mut self.rng)));
         size.map_or(self.size, |size| (size as usize).clamp(value::SIZE_MIN, SIZE_DRAWN_MAX))
     }
 
@@ -141,10 +141,10 @@ impl Records {
             }),
         };
         // Clients begin at different partitions, so that they do not use the same one at a time.
-        let turn = u64::from(self.client) + self.count / self.habits.burst;
+        let turn = u64::from(self.client) + self.count / self.options.burst;
         self.count += 1;
         let now = env.now();
-        let timestamp = match self.habits.time_spread / 1_000_000 {
+        let timestamp = match self.options.time_spread / 1_000_000 {
             0 => now.wall,
             most => Timestamp(now.wall.0 + self.rng.random_range(0..=most).cast_signed()),
         };

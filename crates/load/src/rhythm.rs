@@ -6,7 +6,7 @@ use protocol::Monotonic;
 use rand::RngExt;
 use rand_chacha::ChaCha8Rng;
 use runtime::Env;
-use scenario::Habits;
+use scenario::LoadOptions;
 
 /// How often a silent client looks whether it must go on.
 const LOOK: Duration = Duration::from_millis(500);
@@ -20,9 +20,9 @@ pub struct Rhythm {
 }
 
 impl Rhythm {
-    pub fn new(env: &Env, habits: &Habits) -> Self {
-        let silence = habits.silence;
-        let lifetime = habits.lifetime;
+    pub fn new(env: &Env, options: &LoadOptions) -> Self {
+        let silence = options.silence;
+        let lifetime = options.lifetime;
         let mut rng = env.rng("rhythm");
         let silent_at = after(env, silence, &mut rng);
         let replaced_at = after(env, lifetime, &mut rng);

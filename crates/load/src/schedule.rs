@@ -1,4 +1,4 @@
-//! The send times of one client of an open-loop load. They are fixed in advance and do not depend on answers.
+//! The send times of one client of an open-loop load. They are fixed in advance and do not depend on responses.
 
 use std::task::Poll;
 use std::time::Duration;

@@ -4,11 +4,11 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use client::ClientConfig;
-use history::{LoadInfo, ClientId};
+use history::{ClientId, LoadInfo};
 use protocol::TopicPartition;
 use rand_chacha::ChaCha8Rng;
 use runtime::{Address, Env};
-use scenario::{Effective, RateSource, Scenario, Work, client_host, setup, Group, Load, Produce};
+use scenario::{Effective, Group, Load, Produce, RateSource, Scenario, Work, client_host, setup};
 
 use crate::consumer::Consuming;
 use crate::curve::Curve;
@@ -90,7 +90,7 @@ fn writes_as(scenario: &Scenario, load: u16) -> u16 {
     let (before, rest) = scenario.loads.split_at(load.into());
     let pipelines = before.iter().filter(|load| load.habits.copies_to.is_some()).count();
     let behind = scenario.loads.len() + usize::from(scenario.core_first) + pipelines;
-    if rest[0].habits.copies_to.is_some() { u16::try_from(behind).expect("fewer loads than that") } else { load }
+    if rest[0].options.copies_to.is_some() { u16::try_from(behind).expect("fewer loads than that") } else { load }
 }
 
 /// What the loads of a cluster are started with.
@@ -208,7 +208,13 @@ impl Loads<'_> {
         })
     }
 
-    fn start_producer(self, hosts: &mut dyn ClientHosts, client: Client<'_>, produce: &Produce, records: Option<Records>) {
+    fn start_producer(
+        self,
+        hosts: &mut dyn ClientHosts,
+        client: Client<'_>,
+        produce: &Produce,
+        records: Option<Records>,
+    ) {
         let Client { id, clients, .. } = client;
         let together = client.load.habits.burst;
         let bursts = client.load.habits.shape.bursts;
@@ -264,7 +270,7 @@ impl Loads<'_> {
             partitions,
             config,
             conduct: self.scenario.cluster.conduct(),
-            habits: load.habits.clone(),
+            options: load.habits.clone(),
         };
         env.spawn_detached("consuming", consuming.run(env.clone(), self.recorder.clone()));
     }

@@ -23,7 +23,7 @@ pub async fn create_topics(scenario: &Scenario, env: &Env, bootstrap: Vec<Addres
     // one.
     let mut rest = &topics[..];
     while !rest.is_empty() {
-        let mut room = ASKED_AT_ONCE;
+        let mut room = PARTITIONS_PER_REQUEST;
         let fitting = |topic: &&NewTopic| {
             room -= topic.partitions;
             room >= 0
@@ -38,4 +38,4 @@ pub async fn create_topics(scenario: &Scenario, env: &Env, bootstrap: Vec<Addres
 }
 
 /// The most partitions that one request creates.
-const ASKED_AT_ONCE: i32 = 5_000;
+const PARTITIONS_PER_REQUEST: i32 = 5_000;

@@ -74,9 +74,9 @@ impl Transactor {
     pub async fn write(mut self, mut schedule: Schedule) {
         let env = self.env.clone();
         let recorder = self.own.recorder.clone();
-        let habits = self.own.records.habits.clone();
-        let admin = (habits.offsets > 0).then(|| Admin::new(&env, self.own.config.clone()));
-        let mut rhythm = Rhythm::new(&env, &habits);
+        let options = self.own.records.options.clone();
+        let admin = (options.offsets > 0).then(|| Admin::new(&env, self.own.config.clone()));
+        let mut rhythm = Rhythm::new(&env, &options);
         while self.get_ready().await
             && let Some(first) = schedule.due(&env, &recorder, self.own.load).await
         {
@@ -84,20 +84,20 @@ impl Transactor {
             // A slow load ends its transaction early, so that it does not time out.
             let until = env.mono() + self.own.config.transaction_timeout / 2;
             let mut due = Some(first);
-            for number in 1..=habits.transaction {
+            for number in 1..=options.transaction {
                 let Some(intended) = due else { break };
                 if !self.send(&mut open, intended).await {
                     break;
                 }
-                if number % habits.burst == 0 && number < habits.transaction {
+                if number % options.burst == 0 && number < options.transaction {
                     due = env.timeout_at(until, schedule.due(&env, &recorder, self.own.load)).await.ok().flatten();
                 }
             }
-            if self.happens(habits.abandons) {
+            if self.happens(options.abandons) {
                 self.abandon(open).await;
-            } else if self.happens(habits.twins) {
+            } else if self.happens(options.twins) {
                 self.meet_twin(open).await;
-            } else if let Some(admin) = admin.as_ref().filter(|_| self.happens(habits.offsets)) {
+            } else if let Some(admin) = admin.as_ref().filter(|_| self.happens(options.offsets)) {
                 self.end_with_bookmark(open, admin).await;
             } else {
                 self.end(open).await;
@@ -118,7 +118,7 @@ impl Transactor {
         let Transacting { records, recorder, load, client, .. } = &mut self.own;
         let Some(end) = recorder.ended_ns().filter(|_| !recorder.is_paused(*load, *client)) else { return };
         for intended in schedule.overdue(end) {
-            for _ in 0..records.habits.burst {
+            for _ in 0..records.options.burst {
                 let (_, id) = records.next(&self.env, recorder, intended, |_, _, _| 0);
                 recorder.done(id, self.env.mono().0, SendOutcome::NOT_TAKEN);
             }
@@ -215,7 +215,7 @@ impl Transactor {
         let recorder = self.own.recorder.clone();
         producer.flush().await;
         let mut outcome = ABORTED;
-        if !self.happens(self.own.records.habits.aborts) {
+        if !self.happens(self.own.records.options.aborts) {
             recorder.amend(index, |transaction| transaction.asked_ns = Some(self.env.mono().0));
             match producer.commit().await {
                 Ok(()) => {
@@ -273,7 +273,7 @@ impl Transactor {
         let written = Offset(1);
         let unanswered = open.producer.unanswered();
         let sent = open.producer.send_offsets(&Membership::none(group.clone()), &[(partition.clone(), written)]).await;
-        // A request without an answer may write the offset again at any time.
+        // A request without a response may write the offset again at any time.
         let mut is_certain = sent.is_ok() && open.producer.unanswered() == unanswered;
         let overwritten = Some(Offset(2)).filter(|_| is_certain && self.rng.random_bool(0.5));
         if let Some(offset) = overwritten {

@@ -55,10 +55,10 @@ mod tests {
             let value = make(id, size);
             prop_assert_eq!(value.len(), size.max(SIZE_MIN));
             prop_assert_eq!(read(&value, |_| Some(size)), Value::Of(id));
-            let mut spoilt = value.to_vec();
-            let at = at % spoilt.len();
-            spoilt[at] ^= 1 << bit;
-            prop_assert_eq!(read(&spoilt, |other| (other == id).then_some(size)), Value::Foreign);
+            let mut damaged = value.to_vec();
+            let at = at % damaged.len();
+            damaged[at] ^= 1 << bit;
+            prop_assert_eq!(read(&damaged, |other| (other == id).then_some(size)), Value::Foreign);
             prop_assert_eq!(read(&value[..value.len() - 1], |_| Some(size)), Value::Foreign);
         }
     }

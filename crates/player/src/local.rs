@@ -22,7 +22,7 @@ use crate::target::{Begun, Fault, Placement, Refusal, Roles, Target};
 use crate::timeline::Timeline;
 
 /// How long the cluster may take to form, and to be read back.
-const PATIENCE: Duration = Duration::from_secs(60);
+const TIMEOUT: Duration = Duration::from_secs(60);
 /// How long records may take for their outcome after the last phase, and a request for metadata.
 const SOON: Duration = Duration::from_secs(1);
 
@@ -172,7 +172,7 @@ impl<'a> Local<'a> {
 
     async fn play(&mut self) -> Result<RealRun, String> {
         let env = self.env;
-        env.timeout(PATIENCE, self.form()).await.map_err(|_| "the cluster did not form within 60s")??;
+        env.timeout(TIMEOUT, self.form()).await.map_err(|_| "the cluster did not form within 60s")??;
         self.recorder.reserve(RECORDS);
         self.nodes.prepare()?;
         let loads = Loads {
@@ -220,7 +220,7 @@ impl<'a> Local<'a> {
         let partitions: Vec<TopicPartition> = run.setup.partitions().collect();
         let began_ns = Some(self.now());
         let read =
-            load::read_back::read_back(plan, env, bootstrap.to_vec(), &self.recorder, &partitions, PATIENCE).await;
+            load::read_back::read_back(plan, env, bootstrap.to_vec(), &self.recorder, &partitions, TIMEOUT).await;
         *run.read_back.to_mut() = ReadBack { began_ns, ..read };
 
         self.wait_for(timers::group_bound(plan), |local| local.recorder.are_groups_whole(local.now())).await?;

@@ -1,4 +1,4 @@
-//! Rows that put a run's figures into context: time-outs and hardware, outages and their causes, overload, and what
+//! Rows that put a run's figures into context: timeouts and hardware, outages and their causes, overload, and what
 //! became of records with acks=0 or acks=1.
 
 use config::Numbers;
@@ -9,7 +9,7 @@ use serde::Serialize;
 use crate::format::{duration, rate};
 use crate::usage::{ResourceRow, Usage};
 
-/// The time-outs and the hardware of a run. Figures of runs with other ones cannot be compared.
+/// The timeouts and the hardware of a run. Figures of runs with other ones cannot be compared.
 #[derive(Clone, PartialEq, Eq, Debug, Default, Serialize)]
 pub struct Conditions {
     /// `fast` or `kafka`, as in `[cluster]`; `None` without a cluster.
@@ -32,7 +32,7 @@ pub struct Conditions {
 }
 
 impl Conditions {
-    /// The time-outs and the hardware of a run.
+    /// The timeouts and the hardware of a run.
     pub fn of(scenario: &Scenario) -> Self {
         const SESSION: &str = "broker.session.timeout.ms";
         let world = world_config(scenario);
@@ -51,8 +51,8 @@ impl Conditions {
         }
     }
 
-    /// The time-outs as a sentence.
-    pub(super) fn time_outs(&self) -> Option<String> {
+    /// The timeouts as a sentence.
+    pub(super) fn timeouts(&self) -> Option<String> {
         let session = duration(self.session_ns);
         let kafkas = duration(self.session_of_kafka_ns);
         Some(match self.timers.as_deref()? {
@@ -68,7 +68,7 @@ impl Conditions {
             takes.push(format!("up to {} more", duration(self.link_jitter_ns)));
         }
         takes.extend(self.link_mbit_s.map(|mbit_s| format!("carries {mbit_s} Mbit/s")));
-        let disk = [("a read", self.disk_read_ns), ("a write", self.disk_write_ns), ("a sync", self.disk_fsync_ns)];
+        let disk = [("a read", self.disk_read_ns), ("a write", self.disk_write_ns), ("an fsync", self.disk_fsync_ns)];
         takes.extend(disk.map(|(what, nanos)| format!("{what} {}", duration(nanos))));
         let others = if self.other_hosts.is_empty() {
             String::new()
@@ -122,7 +122,7 @@ const FULL_BP: u64 = 7_000;
 
 impl OverloadRow {
     /// Whether a resource was busy for most of the time, which is a sufficient reason. A full link is never busy all
-    /// the time, since clients and brokers wait for late answers.
+    /// the time, since clients and brokers wait for late responses.
     pub const fn is_certain(&self) -> bool {
         self.link_busy_bp >= FULL_BP || matches!(&self.resource, Some(row) if row.busy_bp >= FULL_BP)
     }

@@ -1,7 +1,7 @@
 //! The files of a run. The same seed and build give the same bytes, except in `env.json`.
 
-use history::Seconds;
 use audit::event::{Stamped, describe};
+use history::Seconds;
 use serde::Serialize;
 
 use crate::csv::csv;

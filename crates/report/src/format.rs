@@ -1,7 +1,7 @@
 //! Numbers for people: three digits and a suitable unit.
 
+use history::{Seconds, grouped};
 use unicode_width::UnicodeWidthStr;
-use history::{grouped, Seconds};
 
 /// A time: `850us`, `1.9ms`, `250ms`, `2.31s`, `12.5s`.
 pub fn duration(nanos: u64) -> String {

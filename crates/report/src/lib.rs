@@ -1,4 +1,5 @@
-//! The figures of a run ([`measure`]), its [`objective`]s, the causes of its [`outage`]s, the [`laws`] that its figures must obey, and its results for people (terminal, plots) and for programs (JSON, CSV).
+//! The figures of a run ([`measure`]), its [`objective`]s, the causes of its [`outage`]s, the [`laws`] that its figures
+//! must obey, and its results for people (terminal, plots) and for programs (JSON, CSV).
 //!
 //! [`RunResult`] holds everything. The same seed and build give the same bytes in every file except `env.json`, which
 //! holds what differs from run to run ([`Cost`]).
@@ -6,6 +7,7 @@
 pub mod acks;
 mod circumstances;
 mod command;
+pub mod controllers;
 mod csv;
 mod files;
 mod format;
@@ -15,7 +17,6 @@ pub mod meters;
 pub mod objective;
 pub mod outage;
 mod plot;
-pub mod reigns;
 pub mod removals;
 mod result;
 mod story;

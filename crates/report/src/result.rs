@@ -318,7 +318,7 @@ pub struct RunResult {
     pub losses: Vec<LossRow>,
     /// Every probe, with the number of times that it was reached.
     pub sometimes: Vec<(String, u64)>,
-    /// Time-outs and hardware.
+    /// Timeouts and hardware.
     pub conditions: Conditions,
     /// Times in which partitions were unavailable, and the causes.
     pub outages: Vec<OutageRow>,

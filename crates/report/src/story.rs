@@ -17,7 +17,9 @@ pub fn check_rows(
         .into_iter()
         .map(|finding| {
             let outcome = match finding.judgement {
-                _ if !is_wanted(wanted, finding.slug) => CheckOutcome::NotJudged { why: "the scenario does not ask for it".to_owned() },
+                _ if !is_wanted(wanted, finding.slug) => {
+                    CheckOutcome::NotJudged { why: "the scenario does not ask for it".to_owned() }
+                }
                 Judgement::Held { judged } => CheckOutcome::Held { judged, unit: finding.unit.to_owned() },
                 Judgement::NothingToJudge { why } => CheckOutcome::NothingToJudge { why },
                 Judgement::Violated(violation) => {

@@ -105,7 +105,7 @@ pub(crate) fn result() -> RunResult {
             terms: vec![
                 ("broker session".into(), 1_500_000_000),
                 ("append linger".into(), 5_000_000),
-                ("client request time-out".into(), 1_000_000_000),
+                ("client request timeout".into(), 1_000_000_000),
                 ("client back-off".into(), 500_000_000),
                 ("metadata fetch".into(), 255_000_000),
             ],

@@ -45,7 +45,7 @@ impl Usage {
         let machine = machine_of(scenario, "");
         let mut parts = vec![machine.cpu.map_or("CPU no time".to_owned(), |cpu| format!("{} cores", cpu.cores))];
         if let Some(drive) = machine.drive {
-            parts.push(format!("p99 of syncs {}", duration(drive.sync.at(990_000))));
+            parts.push(format!("p99 of fsyncs {}", duration(drive.sync.at(990_000))));
             parts.extend(
                 (drive.write_bytes_per_second < u64::MAX)
                     .then(|| format!("disk {} MiB/s", drive.write_bytes_per_second >> 20)),

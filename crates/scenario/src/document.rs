@@ -137,14 +137,14 @@ pub struct Fields<'a> {
     /// The place of the whole table.
     pub span: Range<usize>,
     entries: &'a [Entry],
-    asked: Vec<&'static str>,
+    taken: Vec<&'static str>,
     later: Vec<&'static str>,
     hints: Vec<(&'static str, &'static str)>,
 }
 
 impl<'a> Fields<'a> {
     pub fn new(title: impl Into<String>, span: Range<usize>, entries: &'a [Entry]) -> Self {
-        Self { title: title.into(), span, entries, asked: Vec::new(), later: Vec::new(), hints: Vec::new() }
+        Self { title: title.into(), span, entries, taken: Vec::new(), later: Vec::new(), hints: Vec::new() }
     }
 
     /// Names keys of the format that this version does not support.
@@ -159,7 +159,7 @@ impl<'a> Fields<'a> {
 
     /// The entry of a key.
     pub fn get(&mut self, key: &'static str) -> Option<&'a Entry> {
-        self.asked.push(key);
+        self.taken.push(key);
         self.entries.iter().find(|entry| entry.key == key)
     }
 
@@ -178,7 +178,7 @@ impl<'a> Fields<'a> {
 
     /// All entries whose key has not been asked for and that `take` accepts.
     pub fn rest(&self, mut take: impl FnMut(&str) -> bool) -> Vec<&'a Entry> {
-        self.entries.iter().filter(|entry| !self.asked.contains(&entry.key.as_str()) && take(&entry.key)).collect()
+        self.entries.iter().filter(|entry| !self.taken.contains(&entry.key.as_str()) && take(&entry.key)).collect()
     }
 
     /// The text of a key.
@@ -308,7 +308,7 @@ impl<'a> Fields<'a> {
     pub fn finish_except(self, problems: &mut Problems, known: impl Fn(&str) -> bool) {
         for entry in self.entries {
             let key = entry.key.as_str();
-            if self.asked.contains(&key) || known(key) {
+            if self.taken.contains(&key) || known(key) {
                 continue;
             }
             if self.later.contains(&key) {
@@ -317,7 +317,7 @@ impl<'a> Fields<'a> {
             }
             let title = format!("unknown key `{key}` in {}", self.title);
             let problem = problems.error(code::UNKNOWN_KEY, entry.key_span.clone(), title);
-            problem.suggest(key, "keys here", self.asked.iter().copied());
+            problem.suggest(key, "keys here", self.taken.iter().copied());
             if let Some((_, instead)) = self.hints.iter().find(|(word, _)| *word == key) {
                 problem.label(format!("did you mean `{instead}`?"));
             }

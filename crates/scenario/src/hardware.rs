@@ -36,11 +36,11 @@ pub fn world_config(scenario: &Scenario) -> world::Config {
 pub fn disk_of(scenario: &Scenario, host: &str) -> DiskProfile {
     let all = disk(&scenario.hardware.disk, DiskProfile::default());
     let own = scenario.hardware.hosts.get(host).map_or(all, |(_, spec)| disk(spec, all));
-    DiskProfile { sync: Duration::from_nanos(syncs_of(scenario, host).median()), ..own }
+    DiskProfile { sync: Duration::from_nanos(fsyncs_of(scenario, host).median()), ..own }
 }
 
-/// The times of a host's syncs.
-fn syncs_of(scenario: &Scenario, host: &str) -> Quantiles {
+/// The times of a host's fsyncs.
+fn fsyncs_of(scenario: &Scenario, host: &str) -> Quantiles {
     let hardware = &scenario.hardware;
     let costs = &scenario.hardware.costs;
     let of = |spec: &DiskSpec, figures: Option<&Figures>| {
@@ -81,7 +81,7 @@ pub fn machine_of(scenario: &Scenario, host: &str) -> MachineProfile {
         write_bytes_per_second: number(&disk, "write_mib_s").map_or(u64::MAX, |mib| mib << 20),
         iops: number(&disk, "iops").unwrap_or(u64::MAX),
         queue: number(&disk, "queue").unwrap_or(32) as u32,
-        sync: syncs_of(scenario, host),
+        sync: fsyncs_of(scenario, host),
         dirty: number(&disk, "dirty").unwrap_or(1 << 30),
         write_back: number(&disk, "write_back").unwrap_or(30_000_000_000),
         cache: number(&disk, "cache").unwrap_or(u64::MAX),

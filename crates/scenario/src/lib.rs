@@ -13,10 +13,10 @@ mod document;
 mod effective;
 mod fault;
 mod formula;
-mod habits;
 pub mod hardware;
 mod include;
 mod lint;
+mod load_options;
 mod model;
 pub mod node;
 mod precedence;
@@ -48,7 +48,9 @@ pub use hardware::prices;
 pub use include::{Files, Setting};
 pub use model::chaos::{Chaos, ChaosWord};
 pub use model::costs::Costs;
-pub use model::habits::Habits;
+pub use model::load_options::LoadOptions;
+#[doc(hidden)]
+pub use model::load_options::LoadOptions as Habits;
 pub use model::shape::{Pacing, PhaseRate, Ramp, RateSource, RateStep, Rise, Shape};
 pub use model::swarm::SwarmLine;
 pub use model::{

@@ -17,7 +17,7 @@ pub const CONTROLLER_PORT: u16 = 9093;
 /// The id of the simulated cluster, in Kafka's form of a UUID with 22 characters.
 const CLUSTER_ID: &str = "wavetank-simulated-000";
 
-/// Kafka's time-outs, scaled down together: property and ms.
+/// Kafka's timeouts, scaled down together: property and ms.
 pub const FAST: &[(&str, i64)] = &[
     ("broker.heartbeat.interval.ms", 300),
     ("broker.session.timeout.ms", 1_500),
@@ -51,7 +51,7 @@ const TRANSACTION_PARTITIONS: u32 = 2;
 /// Kafka's number of replicas of `__consumer_offsets`. A smaller cluster has fewer.
 const OFFSETS_REPLICAS: u32 = 3;
 
-/// Every property of a host that differs from its default: time-outs, then `config`, then `config_HOST`.
+/// Every property of a host that differs from its default: timeouts, then `config`, then `config_HOST`.
 pub fn properties(scenario: &Scenario, host: &str) -> BTreeMap<String, String> {
     let mut properties = BTreeMap::new();
     if scenario.cluster.timers == Timers::Fast {

@@ -31,7 +31,7 @@ pub(super) fn of_values(root: &mut Vec<Entry>, changes: &[Change], problems: &mu
         clearing.remove_draw(&path);
         match path[..] {
             ["cluster", table, name] if table.starts_with("config") => clearing.property(change, table, name, problems),
-            // The drawn time-outs are made for the scenario's own timers.
+            // The drawn timeouts are made for the scenario's own timers.
             ["cluster", "timers"] => {
                 FAST.iter().for_each(|(name, _)| clearing.remove_draw(&["cluster", "config", name]))
             }

@@ -6,7 +6,7 @@ use config::Conduct;
 
 use crate::fault::{Action, At, FaultLine, Heal, Target, Trigger};
 use crate::formula::{show_distribution, show_factor, show_phase_rate, show_price, show_steps};
-use crate::habits;
+use crate::load_options;
 use crate::model::costs::{Figure, IDEAL};
 use crate::model::shape::{RateSource, Shape};
 use crate::model::{Arrivals, DiskSpec, GROUP_PROTOCOLS, Keys, LinkSpec, Load, Pace, Phase, Scenario, Work};
@@ -210,7 +210,7 @@ fn write_load(out: &mut String, load: &Load) -> std::fmt::Result {
             writeln!(out, "timeout = \"{}\"", show_duration(*timeout))?;
         }
     }
-    out.push_str(&habits::lines(load));
+    out.push_str(&load_options::lines(load));
     writeln!(out, "clients = {}", load.clients)
 }
 

@@ -2,9 +2,9 @@
 
 use std::collections::BTreeMap;
 
-use protocol::topics::{OFFSETS_TOPIC, TRANSACTIONS_TOPIC};
 use history::hosts::{is_broker, node_id};
 use history::{NodeInfo, Retention, Setup, TopicInfo};
+use protocol::topics::{OFFSETS_TOPIC, TRANSACTIONS_TOPIC};
 
 use crate::{Action, ClockAction, Effective, Scenario, Topic, node, timers};
 

@@ -47,7 +47,7 @@ pub enum Metric {
     Unavailable,
     /// The time from the beginning of a fault until rate and latency are normal again.
     Recover,
-    /// The number of operations that failed or got no answer.
+    /// The number of operations that failed or got no response.
     Errors,
     /// The share of the time in which partitions were available: without gaps as in [`Metric::Unavailable`] that
     /// count as outages.

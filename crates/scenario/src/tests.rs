@@ -71,7 +71,7 @@ fn problems(text: &str) -> (String, Vec<&'static str>) {
 }
 
 /// The report when `old` in the valid scenario is replaced by `new`.
-fn spoilt(old: &str, new: &str) -> (String, Vec<&'static str>) {
+fn problems_with(old: &str, new: &str) -> (String, Vec<&'static str>) {
     assert!(GOOD.contains(old), "the good scenario has no {old:?}");
     problems(&GOOD.replacen(old, new, 1))
 }
@@ -92,7 +92,7 @@ fn a_resolved_scenario_reads_back() {
 
 #[test]
 fn the_properties_of_a_host_are_checked_together() {
-    let with = |config: &str| spoilt("\"min.insync.replicas\" = 2", config);
+    let with = |config: &str| problems_with("\"min.insync.replicas\" = 2", config);
     assert_eq!(with("\"replica.socket.timeout.ms\" = 300").1, [] as [&str; 0], "fast timers wait for 100 ms");
     let (said, codes) = with("\"replica.fetch.wait.max.ms\" = 900");
     assert_eq!(codes, [code::OUT_OF_RANGE], "{said}");
@@ -132,7 +132,7 @@ fn unknown_effects_and_twins_of_voters_are_explained() {
         r#"wipe = "leader(orders/0)", restart_after = "8s""#,
         r#"roll = ["b1", "b2"], pause = "soon""#,
     ] {
-        said.push_str(&spoilt(old, new).0);
+        said.push_str(&problems_with(old, new).0);
         said.push('\n');
     }
     insta::assert_snapshot!(said);
@@ -242,7 +242,7 @@ fn each_mistake_has_a_code_and_a_suggestion() {
         ("[expect]", "[expects]", code::UNKNOWN_KEY, "did you mean `expect`?"),
     ];
     for (old, new, wanted, words) in table {
-        let (said, codes) = spoilt(old, new);
+        let (said, codes) = problems_with(old, new);
         assert!(codes.contains(wanted), "{new:?} gave {codes:?}\n{said}");
         assert!(said.contains(words), "{new:?} did not say {words:?}:\n{said}");
     }
@@ -260,7 +260,7 @@ fn an_allowed_quorum_loss_is_not_reported() {
 
 #[test]
 fn an_unmeasured_fault_is_only_a_warning() {
-    let (said, codes) = spoilt("pause = [\"writers\"]", "pause = [\"writers\"], measure = false");
+    let (said, codes) = problems_with("pause = [\"writers\"]", "pause = [\"writers\"], measure = false");
     assert_eq!(codes, [code::AFTER_THE_LAST_MEASURED]);
     assert!(said.starts_with("warning[S102]: slow_disk at 21s lies after the last measured phase"), "{said}");
 }
@@ -286,9 +286,9 @@ fn contradictions_are_warnings_at_their_line() {
         (
             &[r#"slow_disk = "b1", fsync = "20ms", for = "4s""#, r#"slow_disk = "b1", fsync = "1us", for = "2s""#],
             "makes no disk slower",
-            "a sync of b1 takes 20ms by `slow_disk`, since 6s",
+            "an fsync of b1 takes 20ms by `slow_disk`, since 6s",
         ),
-        (&[r#"slow_disk = "b1", fsync = "1ms""#], "makes no disk slower", "a sync of b1 takes 1ms without it"),
+        (&[r#"slow_disk = "b1", fsync = "1ms""#], "makes no disk slower", "an fsync of b1 takes 1ms without it"),
         (&[r#"slow_link = "b1 | b2", latency = "10us""#], "makes no link slower", "takes 200us one way"),
         (
             &[r#"cut = "b1 | b2", for = "9s""#, r#"cut = "b1 | b2", for = "1s""#],
@@ -343,7 +343,7 @@ fn consecutive_faults_are_no_contradiction() {
     ] {
         let [one, two] = faults;
         let lines = format!("  {{ at = \"steady+9s\", {one} }},\n  {{ at = \"steady+10s\", {two} }},");
-        let (said, codes) = spoilt(old, &lines);
+        let (said, codes) = problems_with(old, &lines);
         assert_eq!(codes, [""; 0], "{said}");
     }
 }
@@ -372,7 +372,7 @@ fn an_objective_that_says_little_is_a_warning() {
         ),
     ];
     for (old, new, wanted, words) in table {
-        let (said, codes) = spoilt(old, new);
+        let (said, codes) = problems_with(old, new);
         assert_eq!(codes, [*wanted], "{new:?}\n{said}");
         assert!(said.starts_with("warning[") && said.contains(words), "{new:?} did not say {words:?}:\n{said}");
     }
@@ -395,14 +395,14 @@ fn mistakes_in_messages_and_events_are_explained() {
     ];
     let old = r#"slow_disk = "b3", fsync = "x40""#;
     for (new, wanted, words) in table {
-        let (said, codes) = spoilt(old, new);
+        let (said, codes) = problems_with(old, new);
         assert_eq!(codes, [*wanted], "{new:?}\n{said}");
         assert!(said.contains(words), "{new:?} did not say {words:?}:\n{said}");
     }
 }
 
 #[test]
-fn schema_2_has_kafkas_time_outs() {
+fn schema_2_has_kafkas_timeouts() {
     let timers = |schema: &str, named: &str| {
         let text = GOOD.replacen("schema = 1", schema, 1).replacen("timers  = \"fast\"\n", named, 1);
         let scenario = read("x.toml", text.as_bytes(), &[]).expect("a good scenario").scenario;
@@ -482,13 +482,13 @@ fn encodings_do_not_change_a_scenario() {
 #[test]
 fn a_value_with_a_pasted_blank_behind_it_is_explained() {
     for blank in ["\u{2009}", "\u{a0}", "\u{202f}"] {
-        let (said, codes) = spoilt("\"8s\"", &format!("\"8{blank}\""));
+        let (said, codes) = problems_with("\"8s\"", &format!("\"8{blank}\""));
         assert!(said.contains("has no unit") && codes == ["S020"], "{said}");
     }
 }
 
 #[test]
 fn typographic_characters_are_explained() {
-    let (said, _) = spoilt("\"good\"", "“good”");
+    let (said, _) = problems_with("\"good\"", "“good”");
     assert!(said.contains("`“` (U+201C) is a typographic quotation mark"), "{said}");
 }

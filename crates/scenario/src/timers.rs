@@ -1,6 +1,6 @@
-//! The time-outs of a scenario, and the bounds that follow from them.
+//! The timeouts of a scenario, and the bounds that follow from them.
 //!
-//! `timers = "fast"` scales Kafka's time-outs together and keeps their order. [`bound`] is the longest unavailability
+//! `timers = "fast"` scales Kafka's timeouts together and keeps their order. [`bound`] is the longest unavailability
 //! that the configuration explains; the report shows it with its terms.
 
 use client::{ClientConfig, GroupProtocol};
@@ -31,7 +31,7 @@ impl Bound {
     }
 }
 
-/// Time-outs of clients in ms.
+/// Timeouts of clients in ms.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct ClientTimers {
     /// For opening a connection.
@@ -68,7 +68,7 @@ fn max_block(scenario: &Scenario) -> u64 {
 
 /// How long a send may take for its outcome after everything has healed, in ns.
 pub fn outcome_bound(scenario: &Scenario) -> u64 {
-    let patience = scenario
+    let longest_wait = scenario
         .loads
         .iter()
         .map(|load| match &load.work {
@@ -79,7 +79,7 @@ pub fn outcome_bound(scenario: &Scenario) -> u64 {
         .max()
         .unwrap_or(0);
     // A send whose delivery timeout is over still waits for the end of its request.
-    max_block(scenario) + patience + 2 * SECOND
+    max_block(scenario) + longest_wait + 2 * SECOND
 }
 
 /// How long after the end of its session a broker may be fenced, in ns: Kafka checks eight times in a session.
@@ -95,7 +95,7 @@ pub fn group_session(scenario: &Scenario, protocol: GroupProtocol) -> u64 {
     }
 }
 
-/// How long a group may take after everything has healed: a member may wait for the answer of a coordinator that is
+/// How long a group may take after everything has healed: a member may wait for the response of a coordinator that is
 /// gone, and then the session of a former member may have to end.
 pub fn group_bound(scenario: &Scenario) -> u64 {
     let client = client_config(scenario.cluster.timers, "", Vec::new());
@@ -111,7 +111,7 @@ pub fn rebalance(scenario: &Scenario) -> u64 {
 }
 
 /// How long transactions may stay open after the cluster has recovered: a producer may be in a call that it repeats,
-/// and a new coordinator may count the time-out from its first check.
+/// and a new coordinator may count the timeout from its first check.
 pub fn transaction_bound(scenario: &Scenario) -> std::time::Duration {
     let client = client_config(scenario.cluster.timers, "", Vec::new());
     let timeout = scenario
@@ -129,13 +129,13 @@ pub fn transaction_expiry(scenario: &Scenario) -> std::time::Duration {
     std::time::Duration::from_nanos(request_timeout(scenario)) + until_aborted(scenario, longest)
 }
 
-/// How long a coordinator takes at most to abort a transaction with this time-out.
+/// How long a coordinator takes at most to abort a transaction with this timeout.
 fn until_aborted(scenario: &Scenario, timeout_ns: u64) -> std::time::Duration {
     let check = ms(scenario, "transaction.abort.timed.out.transaction.cleanup.interval.ms");
     std::time::Duration::from_nanos(timeout_ns.saturating_add(2 * check))
 }
 
-/// The time-outs of a client.
+/// The timeouts of a client.
 pub fn client_config(timers: Timers, name: &str, bootstrap: Vec<Address>) -> ClientConfig {
     match timers {
         Timers::Fast => ClientConfig::fast(name, bootstrap),
@@ -160,8 +160,8 @@ pub fn bound(scenario: &Scenario, controller_lost: bool) -> Bound {
     let election = ms(scenario, "controller.quorum.election.timeout.ms");
     let fetch = ms(scenario, "controller.quorum.fetch.timeout.ms");
     if controller_lost {
-        term("quorum fetch time-out", fetch);
-        term("2 rounds of (2 election + fetch time-outs)", ROUNDS * (2 * election + fetch));
+        term("quorum fetch timeout", fetch);
+        term("2 rounds of (2 election + fetch timeouts)", ROUNDS * (2 * election + fetch));
     }
     term("broker session", ms(scenario, "broker.session.timeout.ms"));
     if scenario.cluster.conduct().is_kafka() {
@@ -171,10 +171,10 @@ pub fn bound(scenario: &Scenario, controller_lost: bool) -> Bound {
         }
     }
     term("append linger", ms(scenario, "controller.quorum.append.linger.ms"));
-    // The metadata fetches of brokers wait at the controller. The answer to the next one carries the high watermark.
+    // The metadata fetches of brokers wait at the controller. The response to the next one carries the high watermark.
     let latency = scenario.hardware.link.latency.unwrap_or(100_000) + scenario.hardware.link.jitter.unwrap_or(0);
     term("metadata fetch", ms(scenario, "controller.quorum.retry.backoff.ms") + 4 * latency);
-    term("client request time-out", request_timeout(scenario));
+    term("client request timeout", request_timeout(scenario));
     term("client back-off", clients.backoff_max * 1_000_000);
     term("replica fetch back-off", ms(scenario, "replica.fetch.backoff.ms"));
     Bound { total_ns: terms.iter().map(|(_, nanos)| nanos).sum(), terms }
@@ -205,7 +205,7 @@ pub fn progress_bound(scenario: &Scenario, written: Written) -> Bound {
     let more = [
         ("old session of a new incarnation", ms(scenario, "broker.session.timeout.ms")),
         ("replica lag", ms(scenario, "replica.lag.time.max.ms")),
-        ("replica request time-out", ms(scenario, "replica.socket.timeout.ms")),
+        ("replica request timeout", ms(scenario, "replica.socket.timeout.ms")),
         ("connection set-up", clients.connect * 1_000_000),
     ];
     let more = more.map(|(name, nanos)| (name.to_owned(), nanos));
@@ -245,7 +245,7 @@ fn segments(scenario: &Scenario, written: Written) -> u64 {
     partitions(scenario, written) + records.min((2 * bytes).div_ceil(size(scenario, "log.segment.bytes")))
 }
 
-/// After an unclean stop, everything above the checkpointed recovery point is synced again: the file and the index of
+/// After an unclean stop, everything above the checkpointed recovery point is fsynced again: the file and the index of
 /// one segment after the other. That is what was written between two checkpoints, at four times the mean rate.
 fn recovery(scenario: &Scenario, written: Written) -> Option<(String, u64)> {
     let interval = ms(scenario, "log.flush.offset.checkpoint.interval.ms").saturating_mul(4);
@@ -262,7 +262,7 @@ fn recovery(scenario: &Scenario, written: Written) -> Option<(String, u64)> {
 }
 
 /// A fetch returns `replica.fetch.max.bytes` or one batch, so two consecutive ones together return more than that.
-/// The follower flushes as often as `log.flush.interval.messages` says. When it rolls a segment, it syncs the file
+/// The follower flushes as often as `log.flush.interval.messages` says. When it rolls a segment, it fsyncs the file
 /// with its index, and then their names.
 fn copy(scenario: &Scenario, written: Written) -> Vec<(String, u64)> {
     let Written { records, bytes, .. } = written;
@@ -282,7 +282,7 @@ fn copy(scenario: &Scenario, written: Written) -> Vec<(String, u64)> {
     ]
 }
 
-/// The most partitions with records. An empty log is opened, but nothing of it is synced or copied.
+/// The most partitions with records. An empty log is opened, but nothing of it is fsynced or copied.
 fn partitions(scenario: &Scenario, written: Written) -> u64 {
     scenario.topics.iter().map(|topic| u64::from(topic.partitions)).sum::<u64>().min(written.records)
 }
@@ -305,7 +305,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn fast_time_outs_are_shorter_than_kafkas() {
+    fn fast_timeouts_are_shorter_than_kafkas() {
         let default = Numbers::default();
         for (name, ms) in FAST {
             let kafka = default.get(name).unwrap_or_else(|| panic!("no property {name}"));
@@ -314,7 +314,7 @@ mod tests {
     }
 
     #[test]
-    fn the_fast_time_outs_keep_kafkas_order() {
+    fn the_fast_timeouts_keep_kafkas_order() {
         let fast = |name: &str| FAST.iter().find(|(known, _)| *known == name).map(|(_, ms)| *ms).unwrap();
         assert!(fast("broker.heartbeat.interval.ms") * 4 <= fast("broker.session.timeout.ms"));
         assert!(fast("replica.fetch.wait.max.ms") < fast("replica.lag.time.max.ms"));

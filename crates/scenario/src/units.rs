@@ -144,12 +144,12 @@ pub fn size(text: &str) -> Result<u64, Refusal> {
             .label("a size is a number and a unit: B, KiB, MiB, GiB, kB, MB, GB"))
     };
     let Quantity { number, unit, .. } = written;
-    let told = match unit {
+    let mistake = match unit {
         "k" | "K" | "m" | "M" | "g" | "G" => Some(format!("`{unit}` may be powers of 1000 or of 1024")),
         "Kb" | "Mb" | "Gb" => Some(format!("`{unit}` may be bits")),
         _ => None,
     };
-    if let Some(title) = told {
+    if let Some(title) = mistake {
         let letter = unit[..1].to_uppercase();
         let decimal = if letter == "K" { "kB".to_owned() } else { format!("{letter}B") };
         let label = format!("write `{decimal}` for powers of 1000, `{letter}iB` for those of 1024");

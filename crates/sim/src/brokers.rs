@@ -18,7 +18,7 @@ use tokio::sync::Notify;
 use crate::cluster::Program;
 
 /// How often a process reports how many requests it has answered.
-const TELL: Duration = Duration::from_secs(1);
+const REPORT_EVERY: Duration = Duration::from_secs(1);
 
 /// The simulator's view of one process.
 #[derive(Debug, Default)]
@@ -113,7 +113,7 @@ async fn main(env: Env, config: Config, process: Arc<Process>, failures: Arc<Not
         let woken = {
             let asked = pin!(process.stop.notified());
             let failed = pin!(broker.failed());
-            env.timeout(TELL, select(asked, failed)).await.map(|either| matches!(either, Either::Left(_)))
+            env.timeout(REPORT_EVERY, select(asked, failed)).await.map(|either| matches!(either, Either::Left(_)))
         };
         process.responses.store(broker.responses(), Relaxed);
         match woken {

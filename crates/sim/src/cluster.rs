@@ -213,12 +213,17 @@ impl SimulatedCluster {
     }
 
     /// Ends the processes that cannot go on. A real process would return from its main function.
-    pub fn bury(&self) {
+    pub fn end_failed_processes(&self) {
         for (host, id) in self.nodes.iter().chain(&self.twins) {
             if self.world.is_running(*id) && self.program.has_failed(host) {
                 self.world.stop(*id, world::Stop::Exit);
             }
         }
+    }
+
+    #[doc(hidden)]
+    pub fn bury(&self) {
+        self.end_failed_processes();
     }
 
     /// The number of requests that all processes have answered.

@@ -1,5 +1,5 @@
 //! The first phase after the loads, if the scenario asks for it: a random core of sufficient nodes is healed, all
-//! others are frozen, and the core must make progress within a bound that follows from the time-outs.
+//! others are frozen, and the core must make progress within a bound that follows from the timeouts.
 //!
 //! Progress means: every partition has a leader in the core and acknowledges a new send with acks=all, and the
 //! controller has unfenced every broker of the core. [`stuck`](super::stuck) classifies the partitions that do not
@@ -132,8 +132,8 @@ fn is_well(watch: &Watch, core: &BTreeSet<NodeId>, partitions: &[TopicPartition]
 
 /// A member of the core whose disk must be replaced and may be replaced now.
 fn replaceable(watch: &mut Watch, now: u64, core: &BTreeSet<NodeId>) -> Option<NodeId> {
-    let rotten = watch.budget.rotten();
-    rotten.into_iter().find(|node| core.contains(node) && watch.budget.may_replace(now, *node))
+    let corrupt = watch.budget.corrupt_nodes();
+    corrupt.into_iter().find(|node| core.contains(node) && watch.budget.may_replace(now, *node))
 }
 
 /// A node that a partition needs, or that the replacement of a member's disk needs.

@@ -27,9 +27,9 @@ pub(super) async fn replace_disks(
     bound: &Bound,
 ) {
     let watched = || lock(watch);
-    let rotten = watched().budget.rotten();
-    let due = world.now().0 + (1 + rotten.len() as u64) * bound.total_ns;
-    let mut left = rotten;
+    let corrupt = watched().budget.corrupt_nodes();
+    let due = world.now().0 + (1 + corrupt.len() as u64) * bound.total_ns;
+    let mut left = corrupt;
     let several = setup.voters() > 1;
     let mut since = world.now().0;
     while !left.is_empty() && world.now().0 < due {

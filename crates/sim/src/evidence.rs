@@ -22,7 +22,7 @@ pub struct Evidence {
     pub milestones: Vec<Stamped>,
     /// The other events, as far as [`Detail`] asked for them.
     pub traffic: Vec<Stamped>,
-    /// Requests and answers, as far as [`Detail`] asked for them.
+    /// Requests and responses, as far as [`Detail`] asked for them.
     pub messages: Vec<SentFrame>,
     /// The name and the node id of each host, by the number that it has in `messages`.
     pub hosts: BTreeMap<u32, (Arc<str>, protocol::NodeId)>,

@@ -5,8 +5,8 @@
 use std::pin::pin;
 use std::sync::Arc;
 
-use report::is_wanted;
 use futures_util::future::{Either, select};
+use report::is_wanted;
 use scenario::Scenario;
 use tokio::sync::Notify;
 

@@ -23,13 +23,13 @@ const KEY: u64 = 1 << 40;
 
 /// How the last send to a partition ended.
 #[derive(Clone, PartialEq, Eq, Debug)]
-enum Answer {
+enum SendState {
     Waiting,
     Acknowledged,
     Failed(String),
 }
 
-type Answers = Arc<Mutex<BTreeMap<u64, Answer>>>;
+type SendStates = Arc<Mutex<BTreeMap<u64, SendState>>>;
 
 pub struct FreshSends {
     env: Env,
@@ -37,66 +37,66 @@ pub struct FreshSends {
     recorder: Recorder,
     load: u16,
     key: Option<u64>,
-    answers: Answers,
+    states: SendStates,
     /// The last send to each partition.
     sends: BTreeMap<TopicPartition, u64>,
 }
 
 impl FreshSends {
     /// A producer that has sent nothing yet. `load` is the index in the history that its sends get. A send is given
-    /// up after `patience`.
-    pub fn new(env: &Env, scenario: &Scenario, recorder: &Recorder, load: u16, patience: Duration) -> Self {
+    /// up after `timeout`.
+    pub fn new(env: &Env, scenario: &Scenario, recorder: &Recorder, load: u16, timeout: Duration) -> Self {
         let mut config = load::config::config(scenario, "core", brokers::bootstrap(scenario));
         config.acks = Acks::All;
         config.linger = Duration::ZERO;
         // With one record for each partition there is no order to keep.
         config.enable_idempotence = false;
-        config.delivery_timeout = patience;
-        let answers = Answers::default();
+        config.delivery_timeout = timeout;
+        let states = SendStates::default();
         let producer = Producer::with_sink(env, config, {
-            let answers = Arc::clone(&answers);
+            let states = Arc::clone(&states);
             let recorder = recorder.clone();
             move |delivered| {
-                let (outcome, answer) = match &delivered.outcome {
+                let (outcome, state) = match &delivered.outcome {
                     Outcome::Ok { offset, topic_id, .. } => {
                         recorder.taken_by(delivered.tag, *topic_id);
-                        (SendOutcome::Ok(*offset), Answer::Acknowledged)
+                        (SendOutcome::Ok(*offset), SendState::Acknowledged)
                     }
                     Outcome::Failed { error } => {
-                        (SendOutcome::Failed(load::records::code(error)), Answer::Failed(error.to_string()))
+                        (SendOutcome::Failed(load::records::code(error)), SendState::Failed(error.to_string()))
                     }
                     Outcome::Unknown { error } => {
-                        (SendOutcome::Unknown(load::records::code(error)), Answer::Failed(error.to_string()))
+                        (SendOutcome::Unknown(load::records::code(error)), SendState::Failed(error.to_string()))
                     }
                 };
                 recorder.done(delivered.tag, delivered.done.0, outcome);
-                lock(&answers).insert(delivered.tag, answer);
+                lock(&states).insert(delivered.tag, state);
             }
         });
         let key = scenario.topics.iter().any(Topic::is_compacted).then_some(KEY);
-        Self { env: env.clone(), producer, recorder: recorder.clone(), load, key, answers, sends: BTreeMap::new() }
+        Self { env: env.clone(), producer, recorder: recorder.clone(), load, key, states, sends: BTreeMap::new() }
     }
 
-    fn answer(&self, partition: &TopicPartition) -> Option<Answer> {
+    fn state(&self, partition: &TopicPartition) -> Option<SendState> {
         let id = self.sends.get(partition)?;
-        lock(&self.answers).get(id).cloned()
+        lock(&self.states).get(id).cloned()
     }
 
     pub fn is_acknowledged(&self, partition: &TopicPartition) -> bool {
-        self.answer(partition) == Some(Answer::Acknowledged)
+        self.state(partition) == Some(SendState::Acknowledged)
     }
 
     /// Why the last send to this partition failed, if it did.
     pub fn failure(&self, partition: &TopicPartition) -> Option<String> {
-        match self.answer(partition) {
-            Some(Answer::Failed(why)) => Some(why),
+        match self.state(partition) {
+            Some(SendState::Failed(why)) => Some(why),
             _ => None,
         }
     }
 
     /// Sends to a partition unless a send is pending or was acknowledged.
     pub fn send(&mut self, partition: &TopicPartition) {
-        if matches!(self.answer(partition), Some(Answer::Waiting | Answer::Acknowledged)) {
+        if matches!(self.state(partition), Some(SendState::Waiting | SendState::Acknowledged)) {
             return;
         }
         let now = self.env.mono().0;
@@ -122,10 +122,10 @@ impl FreshSends {
             Some(key) => record.keyed(load::records::key(key)),
             None => record,
         };
-        lock(&self.answers).insert(id, Answer::Waiting);
+        lock(&self.states).insert(id, SendState::Waiting);
         if let Err(error) = self.producer.submit(record, id) {
             self.recorder.done(id, now, SendOutcome::Failed(load::records::code(&error)));
-            lock(&self.answers).insert(id, Answer::Failed(error.to_string()));
+            lock(&self.states).insert(id, SendState::Failed(error.to_string()));
         }
     }
 }

@@ -10,7 +10,7 @@ use world::World;
 
 use crate::{brokers, timeline};
 
-/// The answers about each group, and when the members had ended.
+/// The responses about each group, and when the members had ended.
 pub(super) async fn end(
     world: &World,
     scenario: &Scenario,

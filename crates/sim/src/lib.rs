@@ -3,7 +3,7 @@
 //! [`run`] is a function of scenario, seed, planted bug and build. The world's time starts at 0. The phases begin at
 //! a whole second, once the cluster has formed; reports call the time before that the phase `setup`. After the last
 //! phase everything is healed, and the cluster gets the time that it may take to recover, which follows from its
-//! time-outs. Then a new consumer reads every partition.
+//! timeouts. Then a new consumer reads every partition.
 
 mod brokers;
 pub mod budget;

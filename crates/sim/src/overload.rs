@@ -5,7 +5,7 @@
 
 use std::collections::BTreeMap;
 
-use history::{History, SendOutcome, Seconds};
+use history::{History, Seconds, SendOutcome};
 use report::OverloadRow;
 use report::meters::Meters;
 use scenario::Scenario;
@@ -44,8 +44,9 @@ pub(super) fn find(
     let to_ns = to.at_ns;
     let within = |at: u64| (from_ns..to_ns).contains(&at);
     let offered = history.sends.iter().filter(|send| within(send.intended_ns)).count() as u64;
-    let answered = |outcome: SendOutcome| matches!(outcome, SendOutcome::Ok(_));
-    let acked = history.sends.iter().filter(|send| answered(send.outcome) && within(send.done_ns)).count() as u64;
+    let is_acknowledged = |outcome: SendOutcome| matches!(outcome, SendOutcome::Ok(_));
+    let acked =
+        history.sends.iter().filter(|send| is_acknowledged(send.outcome) && within(send.done_ns)).count() as u64;
     if to_ns - from_ns < SECOND || offered < ENOUGH || acked * 100 >= offered * 95 {
         return None;
     }
@@ -62,6 +63,6 @@ pub(super) fn find(
         link_mbit_s: scenario.hardware.link.mbit_s,
         resource: to.meters.busiest(&from.meters),
     };
-    // Requests that a fault left without an answer are no overload.
+    // Requests that a fault left without a response are no overload.
     (row.is_certain() || !struck).then_some(row)
 }

@@ -5,7 +5,6 @@
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-use protocol::topics::{OFFSETS_TOPIC, TRANSACTIONS_TOPIC, METADATA_TOPIC};
 use audit::RunEnd;
 use check::Finding;
 use history::Run;
@@ -17,8 +16,9 @@ use load::start::READER;
 use load::start::{Loads, echo_partition, load_infos};
 use load::{read_back, refusals};
 use protocol::TopicPartition;
+use protocol::topics::{METADATA_TOPIC, OFFSETS_TOPIC, TRANSACTIONS_TOPIC};
+use report::controllers::ActiveControllers;
 use report::measure::{FaultSpan, Gauge, Logs, RampRow, Window};
-use report::reigns::Reigns;
 use report::{CoreRow, Crash, OverloadRow, ReachRow, SkippedRow, Usage};
 use runtime::{Observation, lock};
 use scenario::timers::{self, Bound, SECOND};
@@ -36,7 +36,7 @@ use crate::timeline::Driver;
 use crate::watch::Watch;
 use crate::{core, ending, groups, start, stuck};
 
-/// The longest time that a run waits for a recovery. With time-outs that allow more, it ends when the cluster is whole.
+/// The longest time that a run waits for a recovery. With timeouts that allow more, it ends when the cluster is whole.
 const RECOVERY_MAX_NS: u64 = 3_600 * SECOND;
 
 /// What the world's part of a run leaves behind.
@@ -47,7 +47,7 @@ pub(super) struct Collected {
     pub(super) controller_lost: Vec<bool>,
     /// For each fault of a link: its sides.
     pub(super) sides: Vec<Option<Sides>>,
-    pub(super) reigns: Reigns,
+    pub(super) active_controllers: ActiveControllers,
     pub(super) overload: Option<OverloadRow>,
     /// Faults that found no host, and loads that the configuration let write nothing.
     pub(super) misses: Vec<String>,
@@ -180,7 +180,7 @@ impl<'a> Stage<'a> {
                     (&event.what, event.host)
                 {
                     let dir = format!("{METADATA_TOPIC}-0/");
-let files = world.files_where(host, DEVICE, |path| path.starts_with(&dir));
+                    let files = world.files_where(host, DEVICE, |path| path.starts_with(&dir));
                     watch.before_trim(host.0, files, world.damage(host, DEVICE));
                 }
                 watch.event(event);
@@ -300,11 +300,11 @@ let files = world.files_where(host, DEVICE, |path| path.starts_with(&dir));
             ending::replace_disks(world, watch, driver, setup, &bound).await;
         }
         let healed_ns = world.now().0;
-        let mut patience = Duration::from_secs(60);
+        let mut timeout = Duration::from_secs(60);
         if scenario.needs_cluster() && (scenario.early_end || bound.total_ns > RECOVERY_MAX_NS) {
             if !ending::await_whole(world, watch, driver, healed_ns + bound.total_ns.min(RECOVERY_MAX_NS)).await {
                 // A partition that has not recovered in all that time will not be read.
-                patience = Duration::from_secs(2);
+                timeout = Duration::from_secs(2);
             }
         } else if scenario.needs_cluster() {
             driver.wait_until(healed_ns + bound.total_ns).await;
@@ -317,7 +317,7 @@ let files = world.files_where(host, DEVICE, |path| path.starts_with(&dir));
             let partitions: Vec<TopicPartition> = setup.partitions().collect();
             let bootstrap = brokers::bootstrap(scenario);
             let began_ns = Some(world.now().0);
-            read_back = read_back::read_back(scenario, &env, bootstrap, recorder, &partitions, patience).await;
+            read_back = read_back::read_back(scenario, &env, bootstrap, recorder, &partitions, timeout).await;
             read_back.began_ns = began_ns;
         }
         // The disks are looked at right after this, before a coordinator notices that the members are gone.
@@ -400,7 +400,7 @@ let files = world.files_where(host, DEVICE, |path| path.starts_with(&dir));
             faults,
             controller_lost: std::mem::take(&mut driver.controller_lost),
             sides: std::mem::take(&mut driver.timeline.sides),
-            reigns: std::mem::take(&mut watch.reigns),
+            active_controllers: std::mem::take(&mut watch.active_controllers),
             overload,
             misses: std::mem::take(&mut driver.timeline.misses),
             skipped: std::mem::take(&mut driver.timeline.skipped),
@@ -438,7 +438,7 @@ let files = world.files_where(host, DEVICE, |path| path.starts_with(&dir));
 }
 
 /// The fault budget of a run. It waits for changes that have begun: a fencing takes at most a broker's session, and a
-/// change of an ISR a request's time-out; either is committed within the time-out of the quorum's requests.
+/// change of an ISR a request's timeout; either is committed within the timeout of the quorum's requests.
 fn budget(scenario: &Scenario, setup: &Setup) -> Budget {
     let ms = |name: &str| timers::ms(scenario, name);
     let settle_ns = ms("broker.session.timeout.ms")

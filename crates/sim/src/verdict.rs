@@ -20,9 +20,9 @@ pub(super) fn judge(scenario: &Scenario, options: &Options, collected: Collected
     for fault in &mut faults {
         fault.end_ns = fault.end_ns.min(collected.end.healed_ns);
     }
-    let answers = from_sources(&collected.end.history, &collected.logs, end_ns);
-    let gaps = gaps(&answers, end_ns);
-    let history = answers.by_commits();
+    let responses = from_sources(&collected.end.history, &collected.logs, end_ns);
+    let gaps = gaps(&responses, end_ns);
+    let history = responses.by_commits();
     let input =
         Input { history: &history, gaps: &gaps, windows: &windows, faults: &faults, gauges: &collected.gauges, end_ns };
     let ledger = Ledger::of(&input, &collected.logs, &|load, phase| scenario.pauses(load, phase));
@@ -58,7 +58,7 @@ pub(super) fn judge(scenario: &Scenario, options: &Options, collected: Collected
         setup: &collected.end.setup,
         gaps: &gaps,
         milestones: &collected.evidence.milestones,
-        reigns: &collected.reigns,
+        active_controllers: &collected.active_controllers,
         faults: &faults,
         sides: &collected.sides,
         pipelines: &outage::Pipelines::of(&collected.end.history, end_ns),
@@ -68,7 +68,7 @@ pub(super) fn judge(scenario: &Scenario, options: &Options, collected: Collected
         delivery: &delivery,
         ledger: &ledger,
         history: &history,
-        answers: &answers,
+        responses: &responses,
         windows: &windows,
         objectives: &scenario.expect.slo,
         judged: &slo,
@@ -140,24 +140,24 @@ fn drained<'a>(scenario: &Scenario, windows: &'a [Window]) -> Vec<(&'a str, u64,
 }
 
 /// What a run was not judged by although it passed: without objectives, its figures may have any value.
-fn not_asked(result: &RunResult) -> Option<String> {
+fn without_objectives(result: &RunResult) -> Option<String> {
     if !result.slo.is_empty() {
         return None;
     }
     let failed = Totals::of(&result.measured.phases).errors;
     let expired: u64 = result.usage.delivery.phases.iter().map(|row| row.expired).sum();
-    let mut told = Vec::new();
+    let mut remarks = Vec::new();
     if failed > 0 {
-        told.push(format!("{} operations failed", count(failed)));
+        remarks.push(format!("{} operations failed", count(failed)));
     }
     if expired > 0 {
-        told.push(format!("{} records expired unread", count(expired)));
+        remarks.push(format!("{} records expired unread", count(expired)));
     }
     if let Some(longest) = result.outages.iter().map(|outage| outage.longest_ns).max() {
-        told.push(format!("partitions were unavailable for up to {}", duration(longest)));
+        remarks.push(format!("partitions were unavailable for up to {}", duration(longest)));
     }
-    let told = if told.is_empty() { String::new() } else { format!(" ({})", told.join(", ")) };
-    Some(format!("promises only: no objective was set, so no figure was judged{told}"))
+    let remarks = if remarks.is_empty() { String::new() } else { format!(" ({})", remarks.join(", ")) };
+    Some(format!("promises only: no objective was set, so no figure was judged{remarks}"))
 }
 
 /// Decides the verdict: broken promises count before missed objectives, and these before goals that were not reached.
@@ -202,7 +202,7 @@ fn decide(result: &mut RunResult, broken: usize, misses: Vec<String>) {
         let may_overload = met > 0 || !result.measured.ramps.is_empty();
         why.extend(result.overload.as_ref().filter(|_| !may_overload).map(OverloadRow::sentence));
         if why.is_empty() {
-            why.extend(not_asked(result));
+            why.extend(without_objectives(result));
         } else {
             result.verdict = Verdict::Inconclusive;
         }

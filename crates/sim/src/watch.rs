@@ -14,7 +14,7 @@ use history::hosts::twin_of;
 use history::{Loss, Setup};
 use player::{Placement, Roles};
 use protocol::{Chunks, LeaderEpoch, NodeId, Offset, Str, TopicPartition};
-use report::reigns::Reigns;
+use report::controllers::ActiveControllers;
 use report::removals::Removals;
 use report::{Crash, trace_line};
 use runtime::cause::Cause;
@@ -73,10 +73,10 @@ pub struct Watch {
     serves: BTreeMap<(NodeId, bool), u64>,
     twins: Twins,
     /// The offset of the last metadata record about each broker.
-    brokers_told: BTreeMap<NodeId, Offset>,
+    broker_offsets: BTreeMap<NodeId, Offset>,
     /// The time of each election in the quorum.
     pub elections: Vec<u64>,
-    pub reigns: Reigns,
+    pub active_controllers: ActiveControllers,
     /// The time of each candidacy, to recognize split votes.
     pub candidacies: Vec<u64>,
     pub gauges: Gauges,
@@ -98,8 +98,8 @@ pub struct Watch {
     pub ends_when_full: bool,
     /// By node.
     lives: BTreeMap<NodeId, ProcessLife>,
-    /// Nodes whose disk has or had damaged data, or has lost data that had been synced.
-    hurt: BTreeSet<NodeId>,
+    /// Nodes whose disk has or had damaged data, or has lost data that had been fsynced.
+    damaged: BTreeSet<NodeId>,
     /// Losses in power failures.
     pub losses: Vec<Loss>,
     /// Nodes that did not stop cleanly.
@@ -132,9 +132,9 @@ impl Watch {
             unfenced: BTreeMap::new(),
             serves: BTreeMap::new(),
             twins: Twins::default(),
-            brokers_told: BTreeMap::new(),
+            broker_offsets: BTreeMap::new(),
             elections: Vec::new(),
-            reigns: Reigns::default(),
+            active_controllers: ActiveControllers::default(),
             candidacies: Vec::new(),
             gauges: Gauges::default(),
             removals: Removals::default(),
@@ -147,7 +147,7 @@ impl Watch {
             given_up_by_disk: BTreeSet::new(),
             ends_when_full: false,
             lives: BTreeMap::new(),
-            hurt: BTreeSet::new(),
+            damaged: BTreeSet::new(),
             losses: Vec::new(),
             fallen: Crashes::default(),
             ends: BTreeMap::new(),
@@ -219,19 +219,19 @@ impl Watch {
     /// Another process is the node from now on. Checkers see the end of the old process and a start on another disk.
     fn takes_over(&mut self, first: &Stamped, disk: &HostDisk) {
         let ended = Observation::ProcessEnded { how: ProcessEnd::Killed, why: String::new() };
-        self.tell(&Stamped { what: ended, ..first.clone() });
-        self.tell(&Stamped { what: Observation::DiskReplaced, ..first.clone() });
+        self.observe(&Stamped { what: ended, ..first.clone() });
+        self.observe(&Stamped { what: Observation::DiskReplaced, ..first.clone() });
         let named = self.topics.rename_disk(disk);
         let disk = named.as_ref().unwrap_or(disk);
         self.checkers.iter_mut().for_each(|checker| checker.before_start(disk));
-        self.tell(&Stamped { what: Observation::ProcessStarted, ..first.clone() });
+        self.observe(&Stamped { what: Observation::ProcessStarted, ..first.clone() });
     }
 
     fn life(&mut self, node: NodeId) -> &mut ProcessLife {
         self.lives.entry(node).or_default()
     }
 
-    fn tell(&mut self, event: &Stamped) {
+    fn observe(&mut self, event: &Stamped) {
         self.budget.observe(event);
         self.judge(event);
     }
@@ -320,7 +320,7 @@ impl Watch {
     }
 
     fn follow(&mut self, event: &Stamped) {
-        self.reigns.observe(event);
+        self.active_controllers.observe(event);
         if let Some((kind, partition, node)) = event_of(event) {
             self.hit(kind, partition, node, event.at_ns);
         }
@@ -343,15 +343,15 @@ impl Watch {
                     isr: isr.clone(),
                     replicas: replicas.clone(),
                 };
-self.partition_committed(partition, state, at_ns);
-}
+                self.partition_committed(partition, state, at_ns);
+            }
             Observation::BrokerCommitted { broker, fenced, offset, .. } => {
                 // A restarted leader of the quorum reports the past again.
-                let told = self.brokers_told.entry(*broker).or_insert(Offset::NONE);
-                if *offset <= *told {
+                let known = self.broker_offsets.entry(*broker).or_insert(Offset::NONE);
+                if *offset <= *known {
                     return;
                 }
-                *told = *offset;
+                *known = *offset;
                 let was_unfenced = self.unfenced.insert(*broker, !*fenced).unwrap_or(false);
                 if *fenced && was_unfenced {
                     self.hit(ReachKind::Fenced, None, *broker, at_ns);
@@ -378,40 +378,38 @@ self.partition_committed(partition, state, at_ns);
             Observation::GroupState { partition, group, .. } if !self.groups.contains_key(group) => {
                 self.groups.insert(group.clone(), partition.clone());
             }
-_ => {}
-}
-}
+            _ => {}
+        }
+    }
 
-fn partition_committed(&mut self, partition: &TopicPartition, state: PartitionState, at_ns: u64) {
-                let old = self.partitions.get(partition);
-                if old.is_some_and(|old| old.partition_epoch >= state.partition_epoch) {
-                    return;
-                }
-                let (changed, shrunk, expanded) = match old {
-                    None => (None, None, None),
-                    Some(old) => (
-                        Some(state.leader).filter(|leader| old.leader != *leader && !leader.is_none()),
-                        old.isr.iter().find(|node| !state.isr.contains(node)).copied(),
-state.isr.iter().find(|node| !old.isr.contains(node)).copied(),
-                    ),
-                };
-                for (kind, node) in [
-                    (ReachKind::LeaderChanged, changed),
-                    (ReachKind::IsrShrunk, shrunk),
-                    (ReachKind::IsrExpanded, expanded),
-                ] {
-                    if let Some(node) = node {
-                        self.hit(kind, Some(partition), node, at_ns);
-                    }
-                }
-                self.gauges.change(at_ns, self.partitions.get(partition), Some(&state));
-                self.partitions.insert(partition.clone(), state);
+    fn partition_committed(&mut self, partition: &TopicPartition, state: PartitionState, at_ns: u64) {
+        let old = self.partitions.get(partition);
+        if old.is_some_and(|old| old.partition_epoch >= state.partition_epoch) {
+            return;
+        }
+        let (changed, shrunk, expanded) = match old {
+            None => (None, None, None),
+            Some(old) => (
+                Some(state.leader).filter(|leader| old.leader != *leader && !leader.is_none()),
+                old.isr.iter().find(|node| !state.isr.contains(node)).copied(),
+                state.isr.iter().find(|node| !old.isr.contains(node)).copied(),
+            ),
+        };
+        for (kind, node) in
+            [(ReachKind::LeaderChanged, changed), (ReachKind::IsrShrunk, shrunk), (ReachKind::IsrExpanded, expanded)]
+        {
+            if let Some(node) = node {
+                self.hit(kind, Some(partition), node, at_ns);
             }
+        }
+        self.gauges.change(at_ns, self.partitions.get(partition), Some(&state));
+        self.partitions.insert(partition.clone(), state);
+    }
 
-/// Follows the ends of logs, and records what they lose.
-fn follow_logs(&mut self, event: &Stamped) {
-let at_ns = event.at_ns;
-match &event.what {
+    /// Follows the ends of logs, and records what they lose.
+    fn follow_logs(&mut self, event: &Stamped) {
+        let at_ns = event.at_ns;
+        match &event.what {
             Observation::Truncated { partition, from, to, .. } => {
                 if to < from {
                     self.hit(ReachKind::Truncated, Some(partition), event.node, at_ns);
@@ -430,7 +428,7 @@ match &event.what {
                 let opened = self.lost_power.get_mut(&event.node);
                 let first = opened.is_some_and(|opened| opened.insert(partition.clone()));
                 if let Some(before) = before
-                    && (first || self.hurt.contains(&event.node))
+                    && (first || self.damaged.contains(&event.node))
                     && *end < before
                 {
                     let from = *end;
@@ -441,16 +439,16 @@ match &event.what {
                     self.losses.push(Loss { node: event.node, partition, from, to, at_ns });
                 }
             }
-Observation::Acknowledged { .. } => self.acknowledged_batches += 1,
-_ => {}
-}
-}
+            Observation::Acknowledged { .. } => self.acknowledged_batches += 1,
+            _ => {}
+        }
+    }
 
-/// Follows the starts and ends of processes, and the faults that strike them.
-fn follow_processes(&mut self, event: &Stamped) {
-let at_ns = event.at_ns;
-match &event.what {
-Observation::QuorumOpened { .. } => self.life(event.node).started = true,
+    /// Follows the starts and ends of processes, and the faults that strike them.
+    fn follow_processes(&mut self, event: &Stamped) {
+        let at_ns = event.at_ns;
+        match &event.what {
+            Observation::QuorumOpened { .. } => self.life(event.node).started = true,
             Observation::DiskReplaced => {
                 self.lost_power.insert(event.node, BTreeSet::new());
             }
@@ -475,37 +473,37 @@ Observation::QuorumOpened { .. } => self.life(event.node).started = true,
                     (true, _) => self.life(event.node).failing = true,
                     (false, _) => {}
                 }
-                // A failed sync loses the data that it covered, like a power failure.
+                // A failed fsync loses the data that it covered, like a power failure.
                 if !*error || fault == "fsync_error" {
-                    self.hurt.insert(event.node);
+                    self.damaged.insert(event.node);
                 }
             }
             // One of two processes with the same id should give up.
             Observation::Fatal { .. } if self.twins.has(&event.host) => {}
-Observation::Fatal { why } => self.gave_up(event, why),
-Observation::FaultStruck { label, .. } => self.triggers.struck(label, at_ns),
-_ => {}
-}
-}
+            Observation::Fatal { why } => self.gave_up(event, why),
+            Observation::FaultStruck { label, .. } => self.triggers.struck(label, at_ns),
+            _ => {}
+        }
+    }
 
-/// A process has given up. That is a crash unless a fault of its disk explains it.
-fn gave_up(&mut self, event: &Stamped, why: &str) {
-                let crash = Crash { at_ns: event.at_ns, host: event.host.to_string(), message: format!("gave up: {why}") };
-                let ends_when_full = self.ends_when_full;
-                let life = self.life(event.node);
-                let failing = life.failing;
-                let lacks_room = life.full && (ends_when_full || !life.started);
-                if std::mem::replace(&mut life.given_up, true) {
-                    // The process itself and the process's end both report this.
-                } else if failing || self.hurt.contains(&event.node) || lacks_room {
-                    // What the world did to the disk counts, not what the process reports. Only at a start may space
-                    // be missing, unless the conduct is Kafka's.
-                    self.given_up_by_disk.insert(event.node);
-                    self.stops.push(crash);
-                } else {
-                    self.crashes.push(crash);
-                }
-            }
+    /// A process has given up. That is a crash unless a fault of its disk explains it.
+    fn gave_up(&mut self, event: &Stamped, why: &str) {
+        let crash = Crash { at_ns: event.at_ns, host: event.host.to_string(), message: format!("gave up: {why}") };
+        let ends_when_full = self.ends_when_full;
+        let life = self.life(event.node);
+        let failing = life.failing;
+        let lacks_room = life.full && (ends_when_full || !life.started);
+        if std::mem::replace(&mut life.given_up, true) {
+            // The process itself and the process's end both report this.
+        } else if failing || self.damaged.contains(&event.node) || lacks_room {
+            // What the world did to the disk counts, not what the process reports. Only at a start may space
+            // be missing, unless the conduct is Kafka's.
+            self.given_up_by_disk.insert(event.node);
+            self.stops.push(crash);
+        } else {
+            self.crashes.push(crash);
+        }
+    }
 }
 
 /// Whether every partition has a leader and a full ISR.

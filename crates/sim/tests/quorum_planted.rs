@@ -17,8 +17,8 @@ fn checkers_find_a_leader_that_keeps_its_epoch() {
             cluster.lose_leaders_with_slow_disks().await;
             cluster.violations()
         });
-        let telling = |why: &String| why.starts_with("C-RAFT-MATCH") || why.starts_with("C-RAFT-DUR");
-        caught.extend(found.into_iter().find(telling).map(|why| format!("seed {seed}: {why}")));
+        let is_expected = |why: &String| why.starts_with("C-RAFT-MATCH") || why.starts_with("C-RAFT-DUR");
+        caught.extend(found.into_iter().find(is_expected).map(|why| format!("seed {seed}: {why}")));
     }
     assert!(caught.len() >= 10, "KAFKA-10527 shows in {} of 20 seeds:\n{}", caught.len(), caught.join("\n"));
 }

@@ -77,7 +77,7 @@ fn a_replica_may_miss_a_tombstone_that_is_gone() {
         let last = Offset(2);
         let leader_epoch = LeaderEpoch(1);
         fixture
-            .tell(3, Observation::Appended { partition: orders(), base, last, leader_epoch, crc: 7, producer: None });
+            .emit(3, Observation::Appended { partition: orders(), base, last, leader_epoch, crc: 7, producer: None });
         fixture.claim("C-CMP-TOMB")
     };
     assert_eq!(story(25).as_deref(), Some("a deleted key has its old value again"));
@@ -89,7 +89,7 @@ fn only_committed_records_are_compacted() {
     let story = |end: i64| {
         let mut fixture = StreamFixture::compacted(10_000);
         fixture.high_watermark(1, ReplicaRole::Leader, 1, 5, &[1, 2]);
-        fixture.tell(2, Observation::LogCleaned { partition: orders(), end: Offset(end) });
+        fixture.emit(2, Observation::LogCleaned { partition: orders(), end: Offset(end) });
         fixture.claim("C-CMP-KEY")
     };
     assert_eq!(story(5), None);

@@ -9,9 +9,9 @@
 //! others.
 //!
 //! Logs that a fault has damaged ([`HostDisk::damage`], as the world counts it, whatever a broker says) are exempt:
-//! rotten bits, misdirected sectors, and what a lying sync did not keep. A broker need not find such damage, since it
+//! corrupt bits, misdirected sectors, and what a lying fsync did not keep. A broker need not find such damage, since it
 //! does not read again what lies below its recovery point, but it must not lose what lies before the damage. How far
-//! it gets behind the damage depends on what it reads: no CRC covers a base offset, and a rotten one reads as a valid
+//! it gets behind the damage depends on what it reads: no CRC covers a base offset, and a corrupt one reads as a valid
 //! batch after a gap in the offsets, so no bound follows from it.
 
 pub mod epochs;
@@ -21,11 +21,11 @@ pub mod reader;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex};
 
-use protocol::topics::OFFSETS_TOPIC;
 use check::{Judgement, Tally, Violation};
 use history::topics::named;
 use history::{Setup, grouped, hosts};
 use producers::Producers;
+use protocol::topics::OFFSETS_TOPIC;
 use protocol::{NodeId, Offset, TopicPartition};
 use reader::ReplicaLog;
 use runtime::observation::ProducerEnd;
@@ -61,7 +61,7 @@ struct KnownLog {
 
 impl KnownLog {
     /// Releases the broker from what it had reported. It may cut the damage off and end before it reports that.
-    fn spoil(&mut self) {
+    fn mark_damaged(&mut self) {
         self.damaged = true;
         self.durable = None;
     }
@@ -129,7 +129,7 @@ impl RecoverySound {
         }
         if let Some(durable) = durable.filter(|durable| end < *durable && !damaged) {
             self.tally.breach(|| {
-                Violation::new("a recovered log lacks bytes that were synced")
+                Violation::new("a recovered log lacks bytes that were fsynced")
                     .with("log", format!("{partition} on {}", event.host))
                     .with("durable", format!("below {}", grouped(durable.0)))
                     .with("recovered", format!("up to {}", grouped(end.0)))
@@ -155,7 +155,7 @@ impl RecoverySound {
 
     /// A fault damages a file of a running process. If the log was not opened yet, nothing is known about it from now
     /// on.
-    fn spoil(&mut self, node: NodeId, path: &str) {
+    fn mark_damaged(&mut self, node: NodeId, path: &str) {
         let partition = hosts::partition_of_file(path);
         if partition.is_none() && path.contains('/') {
             return;
@@ -163,7 +163,7 @@ impl RecoverySound {
         for (_, known) in
             self.known.iter_mut().filter(|((at, of), _)| *at == node && partition.as_ref().is_none_or(|p| p == of))
         {
-            known.spoil();
+            known.mark_damaged();
             known.found = None;
         }
     }
@@ -206,7 +206,7 @@ impl RecoverySound {
         }
         if let Some(wrong) = log.wrong_index.first() {
             self.tally.breach(|| {
-                Violation::new("an index gives another answer than a scan of its segment")
+                Violation::new("an index gives another result than a scan of its segment")
                     .with("log", format!("{} on {host}", log.partition))
                     .with("entry", wrong.clone())
             });
@@ -231,22 +231,22 @@ fn log_start(run: &RunEnd, partition: &TopicPartition) -> Offset {
     run.read_back.partitions.get(partition).map_or(Offset::ZERO, |read| read.start)
 }
 
-/// The partitions with a damaged file. What a failed sync dropped does not count: the broker knew of the error and
+/// The partitions with a damaged file. What a failed fsync dropped does not count: the broker knew of the error and
 /// must not have reported the data as durable.
-fn spoilt(disk: &HostDisk) -> BTreeSet<TopicPartition> {
-    untold(disk).filter_map(|damage| hosts::partition_of_file(&damage.path)).collect()
+fn damaged_partitions(disk: &HostDisk) -> BTreeSet<TopicPartition> {
+    unreported(disk).filter_map(|damage| hosts::partition_of_file(&damage.path)).collect()
 }
 
 /// Damage that no error reported to the broker.
-fn untold(disk: &HostDisk) -> impl Iterator<Item = &Damage> {
+fn unreported(disk: &HostDisk) -> impl Iterator<Item = &Damage> {
     disk.damage.iter().filter(|damage| damage.word != "fsync_error")
 }
 
 /// The logs that no fault has damaged.
 pub fn sound_logs(disk: &HostDisk, setup: &Setup) -> Vec<ReplicaLog> {
-    let spoilt = spoilt(disk);
+    let damaged = damaged_partitions(disk);
     let logs = reader::logs(&disk.files, setup);
-    logs.into_iter().filter(|log| !spoilt.contains(&log.partition)).collect()
+    logs.into_iter().filter(|log| !damaged.contains(&log.partition)).collect()
 }
 
 impl Checker for RecoverySound {
@@ -262,7 +262,7 @@ impl Checker for RecoverySound {
         }
         let starts = reader::checkpointed(&disk.files, "log-start-offset-checkpoint");
         for log in reader::logs(&disk.files, &self.setup) {
-            let damage = untold(disk).map(|damage| log.end_before(&damage.path, damage.from));
+            let damage = unreported(disk).map(|damage| log.end_before(&damage.path, damage.from));
             let end = damage.fold(log.end, Offset::min);
             let start = starts.get(&named(&log.partition)).copied();
             let known = self.known(disk.node, &log.partition);
@@ -271,10 +271,10 @@ impl Checker for RecoverySound {
             known.producers = log.producers;
             known.stray = log.stray;
         }
-        for damage in untold(disk) {
+        for damage in unreported(disk) {
             let Some(partition) = hosts::partition_of_file(&damage.path) else { continue };
             let known = self.known(disk.node, &partition);
-            known.spoil();
+            known.mark_damaged();
             // Without this file the topic of a log is unknown: the broker sets the log aside and begins a new one
             // under its name.
             if damage.path.ends_with("/partition.metadata") {
@@ -285,7 +285,7 @@ impl Checker for RecoverySound {
         if disk.damage.iter().any(|damage| !damage.path.contains('/')) {
             for (key, known) in &mut self.known {
                 if key.0 == disk.node {
-                    known.spoil();
+                    known.mark_damaged();
                     known.found = None;
                 }
             }
@@ -329,7 +329,7 @@ impl Checker for RecoverySound {
                 known.written.retain(|_, last| *last < *to);
                 known.cutting = matches!(event.what, Observation::Truncating { .. }).then_some(*to);
             }
-            Observation::DiskFault { path, error: false, .. } => self.spoil(event.node, path),
+            Observation::DiskFault { path, error: false, .. } => self.mark_damaged(event.node, path),
             Observation::LogCleaned { partition, end } => {
                 let cleaned = self.cleaned.entry(partition.clone()).or_insert(*end);
                 *cleaned = (*cleaned).max(*end);

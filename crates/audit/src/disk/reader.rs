@@ -10,9 +10,9 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::iter::Peekable;
 
-use protocol::topics::METADATA_TOPIC;
 use history::Setup;
 use history::hosts::partition_of;
+use protocol::topics::METADATA_TOPIC;
 use protocol::{Chunks, LeaderEpoch, Offset, TopicPartition};
 
 use crate::disk::producers::{Numbered, Producers};

@@ -32,7 +32,7 @@ fn disk(node: i32, files: &[(&str, Vec<u8>)]) -> HostDisk {
 
 const SEGMENT: &str = "00000000000000000000.log";
 
-fn tell(checker: &mut RecoverySound, what: Observation) {
+fn emit(checker: &mut RecoverySound, what: Observation) {
     checker.observe(&Stamped { id: 1, at_ns: 1, host: Arc::from("b1"), node: NodeId(1), cause: 0, what });
 }
 
@@ -44,9 +44,9 @@ fn t() -> TopicPartition {
 /// ends at `end`.
 fn restart(bytes: Vec<u8>, durable: i64, cut: Option<i64>, end: i64) -> Option<String> {
     let mut checker = RecoverySound::default();
-    tell(&mut checker, Observation::LogFlushed { partition: t(), end: Offset(durable) });
+    emit(&mut checker, Observation::LogFlushed { partition: t(), end: Offset(durable) });
     if let Some(to) = cut {
-        tell(&mut checker, Observation::Truncating { partition: t(), to: Offset(to) });
+        emit(&mut checker, Observation::Truncating { partition: t(), to: Offset(to) });
     }
     checker.before_start(&disk(1, &[(SEGMENT, bytes)]));
     claim_when_opened(checker, end)
@@ -58,7 +58,7 @@ fn claim_when_opened(mut checker: RecoverySound, end: i64) -> Option<String> {
     let start = Offset(0);
     let end = Offset(end);
     let producers = Vec::new();
-    tell(&mut checker, Observation::LogOpened { partition, start, end, clean: false, producers });
+    emit(&mut checker, Observation::LogOpened { partition, start, end, clean: false, producers });
     claim(checker.finish(&RunEnd::default()))
 }
 
@@ -79,7 +79,7 @@ fn a_recovered_log_must_match_its_disk() {
     assert_eq!(restart(two.clone(), 0, None, 6).as_deref(), Some(claim));
     let torn = two[..two.len() - 1].to_vec();
     assert_eq!(restart(torn.clone(), 3, None, 3), None);
-    assert_eq!(restart(torn.clone(), 5, None, 3).as_deref(), Some("a recovered log lacks bytes that were synced"));
+    assert_eq!(restart(torn.clone(), 5, None, 3).as_deref(), Some("a recovered log lacks bytes that were fsynced"));
     assert_eq!(restart(torn, 5, Some(3), 3), None, "it may have been cut");
 }
 
@@ -100,31 +100,31 @@ fn a_damaged_log_must_keep_what_precedes_the_damage() {
     let second = parts[0].len() as u64;
     let claim = "a recovered log is not the longest valid prefix of what its disk held";
     // The base offset of the second batch, which no CRC covers: it says 259, and the next batch shows that it was 3.
-    let mut rotten = parts.concat();
-    rotten[parts[0].len() + 6] ^= 1;
-    let read = reader::logs(&disk(1, &[(SEGMENT, rotten.clone())]).files, &Setup::default());
+    let mut corrupt = parts.concat();
+    corrupt[parts[0].len() + 6] ^= 1;
+    let read = reader::logs(&disk(1, &[(SEGMENT, corrupt.clone())]).files, &Setup::default());
     assert_eq!(read[0].end, Offset(6));
     for end in [3, 6, 261] {
-        assert_eq!(damaged(rotten.clone(), second + 6, end), None, "{end}: it is not said what is read again");
+        assert_eq!(damaged(corrupt.clone(), second + 6, end), None, "{end}: it is not said what is read again");
     }
-    assert_eq!(damaged(rotten, second + 6, 2).as_deref(), Some(claim), "what lies before it is owed");
+    assert_eq!(damaged(corrupt, second + 6, 2).as_deref(), Some(claim), "what lies before it is owed");
     // The byte belongs to a record.
-    let mut rotten = parts.concat();
-    rotten[parts[0].len() + 61] ^= 1;
-    assert_eq!(damaged(rotten.clone(), second + 61, 3), None);
-    assert_eq!(damaged(rotten, second + 61, 0).as_deref(), Some(claim));
+    let mut corrupt = parts.concat();
+    corrupt[parts[0].len() + 61] ^= 1;
+    assert_eq!(damaged(corrupt.clone(), second + 61, 3), None);
+    assert_eq!(damaged(corrupt, second + 61, 0).as_deref(), Some(claim));
 }
 
 #[test]
 fn damage_may_be_cut_before_it_is_reported() {
     let mut checker = RecoverySound::default();
-    tell(&mut checker, Observation::LogFlushed { partition: t(), end: Offset(5) });
+    emit(&mut checker, Observation::LogFlushed { partition: t(), end: Offset(5) });
     let [first, second] = [batch(0, 3, 1, 7), batch(3, 2, 1, 8)];
     let from = first.len() as u64 + 61;
     let path = format!("t-0/{SEGMENT}");
-    let mut rotten = disk(1, &[(SEGMENT, [first.clone(), second].concat())]);
-    rotten.damage.push(Damage { path, from, to: from + 1, word: "bit_rot" });
-    checker.before_start(&rotten);
+    let mut corrupt = disk(1, &[(SEGMENT, [first.clone(), second].concat())]);
+    corrupt.damage.push(Damage { path, from, to: from + 1, word: "bit_rot" });
+    checker.before_start(&corrupt);
     checker.before_start(&disk(1, &[(SEGMENT, first)]));
     assert_eq!(claim_when_opened(checker, 3), None);
 }
@@ -151,7 +151,7 @@ fn a_log_damaged_during_its_opening_is_not_judged() {
         checker.before_start(&disk(1, &[(SEGMENT, [batch(0, 3, 1, 7), batch(3, 2, 1, 8)].concat())]));
         let fault = "misdirected_write".to_owned();
         let path = path.to_owned();
-        tell(&mut checker, Observation::DiskFault { fault, path, error: false });
+        emit(&mut checker, Observation::DiskFault { fault, path, error: false });
         claim_when_opened(checker, 3)
     };
     assert_eq!(story("t-0/00000000000000000000.log").as_deref(), Some("no disk was read"));
@@ -205,7 +205,7 @@ fn an_index_entry_that_names_no_batch_is_found() {
         end(vec![disk(1, &files)])
     };
     assert_eq!(with([0, 0, 0, 4, 0, 0, 0, 62]), None);
-    let wrong = "an index gives another answer than a scan of its segment";
+    let wrong = "an index gives another result than a scan of its segment";
     assert_eq!(with([0, 0, 0, 4, 0, 0, 0, 61]).as_deref(), Some(wrong));
     assert_eq!(with([0, 0, 0, 3, 0, 0, 0, 62]).as_deref(), Some(wrong));
 }
@@ -270,10 +270,10 @@ fn the_last_batch_of_a_producer_stays() {
             let base = offset;
             let last = offset;
             let producer = Some(producer);
-            tell(&mut checker, Observation::Appended { partition, base, last, leader_epoch, crc: 7, producer });
+            emit(&mut checker, Observation::Appended { partition, base, last, leader_epoch, crc: 7, producer });
         }
         if let Some(to) = cut {
-            tell(&mut checker, Observation::Truncating { partition: t(), to: Offset(to) });
+            emit(&mut checker, Observation::Truncating { partition: t(), to: Offset(to) });
         }
         claim(checker.finish(&RunEnd { disks: vec![disk(1, &[(SEGMENT, left)])], ..RunEnd::default() }))
     };
@@ -293,7 +293,7 @@ fn the_checkpoint_may_raise_the_log_start() {
             disk.files.insert(path, Chunks::from(text.as_bytes().to_vec()));
         }
         checker.before_start(&disk);
-        tell(
+        emit(
             &mut checker,
             Observation::LogOpened {
                 partition: t(),
@@ -332,7 +332,7 @@ fn a_time_index_names_the_first_matching_batch() {
             &[(SEGMENT, first), ("00000000000000000000.timeindex", index), ("00000000000000000004.log", timed(4, 1))],
         )])
     };
-    let wrong = Some("an index gives another answer than a scan of its segment");
+    let wrong = Some("an index gives another result than a scan of its segment");
     assert_eq!(entries(&[]), None, "it may be in the writing");
     assert_eq!(entries(&[(50, 0), (70, 1)]), None);
     assert_eq!(entries(&[(70, 2)]).as_deref(), wrong, "not the first");

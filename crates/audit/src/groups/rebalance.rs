@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use check::{Judgement, Tally, Violation};
-use history::{Setup, Seconds};
+use history::{Seconds, Setup};
 use protocol::{NodeId, Str};
 use runtime::Observation;
 
@@ -11,7 +11,7 @@ use crate::checker::Checker;
 use crate::event::Stamped;
 use crate::run_end::RunEnd;
 
-/// C-GRP-LIVE: a coordinator waits for the members of a group no longer than their time-outs allow. A rebalance during
+/// C-GRP-LIVE: a coordinator waits for the members of a group no longer than their timeouts allow. A rebalance during
 /// which a fault acts is not judged, since the fault may hold any member up.
 pub struct RebalanceEnds {
     /// The longest time that a group may spend in one state of a rebalance.

@@ -1,17 +1,17 @@
 //! C-GRP-FOLD: what coordinators answer is what their log says.
 //!
-//! The check folds the records of `__consumer_offsets` by rules of its own, and compares the result with the answers of
-//! the coordinators after the members of all groups had ended. So the log had nothing uncommitted then.
+//! The check folds the records of `__consumer_offsets` by rules of its own, and compares the result with the responses
+//! of the coordinators after the members of all groups had ended. So the log had nothing uncommitted then.
 //!
-//! The disks are read after the last answer. If that one is slow, the sessions of a group that was described before it
-//! end meanwhile. Then only the offsets of that group can be compared.
+//! The disks are read after the last response. If that one is slow, the sessions of a group that was described before
+//! it end meanwhile. Then only the offsets of that group can be compared.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use check::groups::steps::NO_GROUP;
 use check::{Judgement, Tally, Violation};
 use history::{GroupAnswer, GroupEnd};
-use protocol::messages::consumer_group_describe_response::TopicPartitions as Answered;
+use protocol::messages::consumer_group_describe_response::TopicPartitions as DescribedPartitions;
 use protocol::messages::{
     ConsumerGroupCurrentMemberAssignmentValue, ConsumerGroupMetadataValue, ConsumerGroupTargetAssignmentMemberValue,
     ConsumerGroupTargetAssignmentMetadataValue, GroupMetadataValue, Message, OffsetCommitValue,
@@ -119,39 +119,41 @@ impl Fold {
         Some(())
     }
 
-    /// What differs between the log and the answers about a group. `has_shrunk` says that the coordinator removed
-    /// a member after its answer.
+    /// What differs between the log and the responses about a group. `has_shrunk` says that the coordinator removed
+    /// a member after its response.
     fn difference(&self, end: &GroupEnd, has_shrunk: bool) -> Option<String> {
         let group = Str::from(end.name.as_str());
-        if let Some(answered) = &end.offsets {
+        if let Some(described) = &end.offsets {
             let own = self.offsets.iter().filter(|((name, _), _)| *name == group);
             let own: BTreeMap<_, _> = own.map(|((_, partition), (_, offset))| (partition.clone(), *offset)).collect();
-            if own != *answered {
-                return Some(format!("the log has the offsets {own:?}, the coordinator answered {answered:?}"));
+            if own != *described {
+                return Some(format!("the log has the offsets {own:?}, the coordinator answered {described:?}"));
             }
         }
         if has_shrunk {
             return None;
         }
         match &end.answer {
-            GroupAnswer::Classic(answered) => {
+            GroupAnswer::Classic(described) => {
                 let own = self.classic.get(&group);
                 // The members of a rebalance are not in the log yet.
-                if !matches!(answered.group_state.as_str(), "Stable" | "Empty") {
+                if !matches!(described.group_state.as_str(), "Stable" | "Empty") {
                     return None;
                 }
                 let own = own.iter().flat_map(|group| &group.members);
                 let own: BTreeSet<_> = own.map(|it| (&it.member_id, &it.group_instance_id, &it.assignment)).collect();
-                let answered = answered.members.iter();
-                let answered: BTreeSet<_> =
-                    answered.map(|it| (&it.member_id, &it.group_instance_id, &it.member_assignment)).collect();
-                (own != answered).then(|| format!("the log has the members {own:?}, the coordinator {answered:?}"))
+                let described = described.members.iter();
+                let described: BTreeSet<_> =
+                    described.map(|it| (&it.member_id, &it.group_instance_id, &it.member_assignment)).collect();
+                (own != described).then(|| format!("the log has the members {own:?}, the coordinator {described:?}"))
             }
-            GroupAnswer::Consumer(answered) => {
+            GroupAnswer::Consumer(described) => {
                 let epochs = (self.epochs.get(&group).copied(), self.target_epochs.get(&group).copied());
-                let told = (answered.group_epoch, answered.assignment_epoch);
-                if epochs.0.is_some_and(|epoch| epoch != told.0) || epochs.1.is_some_and(|epoch| epoch != told.1) {
-                    return Some(format!("the log has the epochs {epochs:?}, the coordinator answered {told:?}"));
+                let reported = (described.group_epoch, described.assignment_epoch);
+                if epochs.0.is_some_and(|epoch| epoch != reported.0)
+                    || epochs.1.is_some_and(|epoch| epoch != reported.1)
+                {
+                    return Some(format!("the log has the epochs {epochs:?}, the coordinator answered {reported:?}"));
                 }
                 let own = self.members.iter().filter(|((name, _), _)| *name == group);
                 let own: BTreeMap<_, _> = own
@@ -160,14 +162,15 @@ impl Fold {
                         (key.1.clone(), (*epoch, partitions.clone(), target))
                     })
                     .collect();
-                let of = |list: &[Answered]| listed(list.iter().map(|topic| (topic.topic_id, &topic.partitions)));
-                let answered = answered.members.iter().map(|it| {
+                let of =
+                    |list: &[DescribedPartitions]| listed(list.iter().map(|topic| (topic.topic_id, &topic.partitions)));
+                let described = described.members.iter().map(|it| {
                     let own = &it.assignment.topic_partitions;
                     let target = &it.target_assignment.topic_partitions;
                     (it.member_id.clone(), (it.member_epoch, of(own), of(target)))
                 });
-                let answered: BTreeMap<_, _> = answered.collect();
-                (own != answered).then(|| format!("the log has the members {own:?}, the coordinator {answered:?}"))
+                let described: BTreeMap<_, _> = described.collect();
+                (own != described).then(|| format!("the log has the members {own:?}, the coordinator {described:?}"))
             }
             GroupAnswer::None => None,
         }
@@ -200,16 +203,16 @@ pub struct CoordinatorState {
 }
 
 impl CoordinatorState {
-    /// Whether the group was reported, after it was asked for, with fewer members than the answer has.
+    /// Whether the group was reported, after it was asked for, with fewer members than the response has.
     fn has_shrunk(&self, end: &GroupEnd) -> bool {
-        let answered = match &end.answer {
+        let described = match &end.answer {
             GroupAnswer::Classic(group) => group.members.len(),
             GroupAnswer::Consumer(group) => group.members.len(),
             GroupAnswer::None => 0,
         };
         self.reported
             .get(&end.name)
-            .is_some_and(|&(at_ns, members)| at_ns > end.asked_ns && (members as usize) < answered)
+            .is_some_and(|&(at_ns, members)| at_ns > end.asked_ns && (members as usize) < described)
     }
 }
 
@@ -267,7 +270,7 @@ impl Checker for CoordinatorState {
             self.excused += u64::from(difference.is_none() && fold.difference(end, false).is_some());
             if let Some(difference) = difference {
                 tally.breach(|| {
-                    Violation::new("a coordinator answers something else than its log says")
+                    Violation::new("a coordinator's response differs from its log")
                         .with("group", end.name.as_str())
                         .with("difference", difference)
                 });

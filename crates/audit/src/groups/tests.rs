@@ -1,10 +1,10 @@
 //! The checks of groups excuse what the events of the coordinators explain, and no more.
 
-use protocol::topics::OFFSETS_TOPIC;
 use check::Judgement;
 use history::sample::{self, assigned, committed};
 use history::{GroupAct, GroupAnswer, GroupEnd, GroupStep, Keep, Loss, Retention};
 use protocol::messages::describe_groups_response::DescribedGroup;
+use protocol::topics::OFFSETS_TOPIC;
 use protocol::{LeaderEpoch, NodeId, Offset, TopicPartition};
 use runtime::Observation;
 use runtime::observation::ReplicaRole;
@@ -118,8 +118,8 @@ fn only_a_member_that_a_power_failure_made_the_group_forget_may_share_a_partitio
 }
 
 #[test]
-fn members_are_compared_with_the_log_unless_one_was_removed_after_the_answer() {
-    // The log is empty, and the answer has one member.
+fn members_are_compared_with_the_log_unless_one_was_removed_after_the_response() {
+    // The log is empty, and the response has one member.
     let judge = |report: Stamped, offset: Option<i64>| {
         let group =
             DescribedGroup { group_state: "Stable".into(), members: vec![Default::default()], ..Default::default() };
@@ -144,8 +144,8 @@ fn members_are_compared_with_the_log_unless_one_was_removed_after_the_answer() {
 #[test]
 fn an_offset_expires_only_while_its_group_is_away_for_the_retention() {
     const MS: u64 = 1_000_000;
-    let judge = |is_modern: bool, left_ms: u64, back_ms: u64, told: Option<i64>| {
-        let back = (back_ms * MS + 2, 0, assigned(told, back_ms * MS + 1));
+    let judge = |is_modern: bool, left_ms: u64, back_ms: u64, returned: Option<i64>| {
+        let back = (back_ms * MS + 2, 0, assigned(returned, back_ms * MS + 1));
         let mut run = run(vec![(1, 0, assigned(None, 1)), (10 * MS + 1, 0, committed(7, 10 * MS)), back]);
         run.ended_ns = 1_000 * MS;
         run.history.loads[0].group.as_mut().expect("a group").is_modern = is_modern;

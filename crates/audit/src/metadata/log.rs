@@ -86,7 +86,12 @@ fn snapshot_files(disk: &HostDisk) -> impl Iterator<Item = (Offset, i32, &String
 
 /// The snapshots that are complete and undamaged.
 pub fn snapshots(disk: &HostDisk) -> impl Iterator<Item = Snapshot> {
-    snapshot_files(disk).map(|(end, epoch, path, content)| Snapshot { end, epoch, path: path.clone(), content: content.clone() })
+    snapshot_files(disk).map(|(end, epoch, path, content)| Snapshot {
+        end,
+        epoch,
+        path: path.clone(),
+        content: content.clone(),
+    })
 }
 
 /// The end of the newest of the [`snapshots`], or 0 if there is none.

@@ -6,7 +6,7 @@ use protocol::TopicPartition;
 use crate::metadata::replay::MetadataPartition;
 
 /// The violation if the step from one state to the next ends a reassignment too early: the new replicas must be in
-/// sync, and all of them if there are fewer than before.
+/// fsync, and all of them if there are fewer than before.
 pub(super) fn ended_early(
     partition: &TopicPartition,
     before: &MetadataPartition,

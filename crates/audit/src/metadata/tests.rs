@@ -98,9 +98,9 @@ impl MetadataFixture {
             clock: 0,
         };
         for id in 1..=3 {
-            fixture.tell(id, Observation::ProcessStarted);
+            fixture.emit(id, Observation::ProcessStarted);
             fixture.batch(&[broker(id, i64::from(id), false)]);
-            fixture.tell(id, Observation::BrokerRunning { epoch: BrokerEpoch(id.into()) });
+            fixture.emit(id, Observation::BrokerRunning { epoch: BrokerEpoch(id.into()) });
         }
         fixture.batch(&[topic(), partition(0)]);
         fixture
@@ -123,10 +123,10 @@ impl MetadataFixture {
         }
         self.bytes.extend(builder.build().expect("a batch").bytes.to_vec());
         self.next += records.len() as i64;
-        self.tell(101, Observation::QuorumHighWatermark { offset: Offset(self.next) })
+        self.emit(101, Observation::QuorumHighWatermark { offset: Offset(self.next) })
     }
 
-    fn tell(&mut self, node: i32, what: Observation) -> &mut Self {
+    fn emit(&mut self, node: i32, what: Observation) -> &mut Self {
         self.clock += 1;
         let id = self.clock;
         let host = Arc::from(format!("b{node}"));
@@ -139,11 +139,11 @@ impl MetadataFixture {
     fn image(&mut self, wrong: u64) -> &mut Self {
         let offset = Offset(self.next - 1);
         let digest = self.state.digest() + wrong;
-        self.tell(2, Observation::ImageApplied { offset, digest })
+        self.emit(2, Observation::ImageApplied { offset, digest })
     }
 
     fn committed(&mut self, leader: i32, epochs: (i32, i32), members: &[i32]) -> &mut Self {
-        self.tell(
+        self.emit(
             101,
             Observation::PartitionCommitted {
                 partition: orders(),
@@ -161,7 +161,7 @@ impl MetadataFixture {
     }
 
     fn counts(&mut self, node: i32, epochs: (i32, i32), committed: &[i32], maximal: &[i32]) -> &mut Self {
-        self.tell(
+        self.emit(
             node,
             Observation::Isr {
                 partition: orders(),
@@ -174,7 +174,7 @@ impl MetadataFixture {
     }
 
     fn role(&mut self, node: i32, role: ReplicaRole, epoch: i32) -> &mut Self {
-        self.tell(
+        self.emit(
             node,
             Observation::ReplicaRole {
                 partition: orders(),
@@ -240,16 +240,16 @@ fn metadata_that_differ_from_the_replay_are_found() {
     let mut fixture = MetadataFixture::new();
     let offset = Offset(fixture.next - 1);
     let digest = fixture.state.digest() ^ 1;
-    fixture.tell(101, Observation::ControllerApplied { offset, digest });
+    fixture.emit(101, Observation::ControllerApplied { offset, digest });
     assert_eq!(fixture.meta().as_deref(), Some(differs));
     let mut fixture = MetadataFixture::new();
     let digest = fixture.state.digest();
     let offset = Offset(fixture.next);
-    fixture.batch(&[isr(&[1, 2])]).tell(2, Observation::ImageApplied { offset, digest });
+    fixture.batch(&[isr(&[1, 2])]).emit(2, Observation::ImageApplied { offset, digest });
     assert_eq!(fixture.meta().as_deref(), Some(differs), "an image that missed a change");
     let mut fixture = MetadataFixture::new();
     let offset = Offset(fixture.next - 2);
-    fixture.tell(2, Observation::ImageApplied { offset, digest });
+    fixture.emit(2, Observation::ImageApplied { offset, digest });
     assert_eq!(fixture.meta().as_deref(), Some("a node's metadata end inside a batch"));
 }
 
@@ -317,7 +317,7 @@ fn a_running_broker_must_not_apply_older_states() {
     assert_eq!(fixture().role(3, ReplicaRole::Follower, 0).isr().as_deref(), back);
     assert_eq!(fixture().role(3, ReplicaRole::Follower, 2).isr(), None);
     let ended = Observation::ProcessEnded { how: ProcessEnd::Killed, why: String::new() };
-    assert_eq!(fixture().tell(3, ended).role(3, ReplicaRole::Follower, 0).isr(), None);
+    assert_eq!(fixture().emit(3, ended).role(3, ReplicaRole::Follower, 0).isr(), None);
     let mut states = MetadataFixture::new();
     states.batch(&[isr(&[1, 2])]).counts(1, (0, 1), &[1, 2], &[1, 2]).counts(1, (0, 0), &[1, 2, 3], &[1, 2, 3]);
     assert_eq!(states.isr().as_deref(), back);
@@ -356,9 +356,9 @@ fn a_request_for_a_former_process_is_found() {
         let mut fixture = MetadataFixture::new();
         fixture.batch(&[isr(&[1, 2])]).counts(1, (0, 1), &[1, 2], &[1, 2]);
         fixture.counts(1, (0, 1), &[1, 2], &[1, 2, 3]);
-        fixture.tell(3, Observation::ProcessEnded { how: ProcessEnd::PowerLost, why: String::new() });
-        fixture.tell(3, Observation::ProcessStarted).batch(&[broker(3, 20, true)]).batch(&[changed(3, 20, -1, 0)]);
-        fixture.tell(3, Observation::BrokerRunning { epoch: BrokerEpoch(20) });
+        fixture.emit(3, Observation::ProcessEnded { how: ProcessEnd::PowerLost, why: String::new() });
+        fixture.emit(3, Observation::ProcessStarted).batch(&[broker(3, 20, true)]).batch(&[changed(3, 20, -1, 0)]);
+        fixture.emit(3, Observation::BrokerRunning { epoch: BrokerEpoch(20) });
         if asked_again {
             fixture.counts(1, (0, 1), &[1, 2], &[1, 2]).counts(1, (0, 1), &[1, 2], &[1, 2, 3]);
         }

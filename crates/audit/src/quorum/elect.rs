@@ -104,7 +104,7 @@ impl Checker for OneLeader {
         "C-RAFT-ELECT"
     }
 
-    /// Forgets the votes of a node whose disk lied or has rotten sectors: no voter can remember what its disk has
+    /// Forgets the votes of a node whose disk lied or has corrupt sectors: no voter can remember what its disk has
     /// lost, and the fault budget ensures that a majority does. Two leaders in one epoch are found all the same.
     fn before_start(&mut self, disk: &HostDisk) {
         if disk.damage.iter().any(|damage| damage.path.ends_with("/quorum-state")) {

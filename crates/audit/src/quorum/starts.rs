@@ -33,8 +33,8 @@ impl SnapshotAtStart {
         }
         self.tally.judged += 1;
         let known = self.snapshots.entry(event.node).or_default();
-        let stands = if exactly { known.contains(&start) } else { known.last().is_some_and(|last| *last >= start) };
-        if !stands {
+        let is_known = if exactly { known.contains(&start) } else { known.last().is_some_and(|last| *last >= start) };
+        if !is_known {
             let violation = Violation::new("no snapshot stands for what a metadata log has not")
                 .with("log", format!("that of {} begins at {}", event.host, grouped(start.0)))
                 .with("snapshots", format!("end at {known:?}"));

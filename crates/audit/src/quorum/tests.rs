@@ -27,7 +27,7 @@ impl QuorumFixture {
         Self { checkers: quorum::checkers(&setup), run: RunEnd { setup, ..RunEnd::default() }, next: 1 }
     }
 
-    fn tell(&mut self, node: i32, what: Observation) -> &mut Self {
+    fn emit(&mut self, node: i32, what: Observation) -> &mut Self {
         let id = self.next;
         self.next += 1;
         let event = Stamped { id, at_ns: id, host: Arc::from(format!("c{node}")), node: NodeId(node), cause: 0, what };
@@ -38,21 +38,21 @@ impl QuorumFixture {
     fn state(&mut self, node: i32, role: QuorumRole, epoch: i32, leader: i32, voted: i32) -> &mut Self {
         let leader = NodeId(leader);
         let voted = NodeId(voted);
-        self.tell(node, Observation::QuorumState { role, epoch: LeaderEpoch(epoch), leader, voted })
+        self.emit(node, Observation::QuorumState { role, epoch: LeaderEpoch(epoch), leader, voted })
     }
 
     fn append(&mut self, node: i32, base: i64, last: i64, epoch: i32, crc: u32) -> &mut Self {
         let base = Offset(base);
         let last = Offset(last);
-        self.tell(node, Observation::QuorumAppended { base, last, epoch: LeaderEpoch(epoch), crc })
+        self.emit(node, Observation::QuorumAppended { base, last, epoch: LeaderEpoch(epoch), crc })
     }
 
     fn flush(&mut self, node: i32, end: i64) -> &mut Self {
-        self.tell(node, Observation::QuorumFlushed { end: Offset(end) })
+        self.emit(node, Observation::QuorumFlushed { end: Offset(end) })
     }
 
     fn high_watermark(&mut self, node: i32, offset: i64) -> &mut Self {
-        self.tell(node, Observation::QuorumHighWatermark { offset: Offset(offset) })
+        self.emit(node, Observation::QuorumHighWatermark { offset: Offset(offset) })
     }
 
     /// A quorum with a leader, in which nodes 1 and 2 have offsets 0 to 4 on their disks.
@@ -146,7 +146,7 @@ fn a_decreasing_epoch_is_found() {
 fn an_offset_written_twice_in_an_epoch_is_found() {
     let mut fixture = QuorumFixture::new();
     fixture.append(1, 0, 0, 1, 10).append(1, 1, 1, 1, 11);
-    fixture.tell(1, Observation::QuorumOpened { start: Offset(0), end: Offset(1) }).append(1, 1, 3, 1, 12);
+    fixture.emit(1, Observation::QuorumOpened { start: Offset(0), end: Offset(1) }).append(1, 1, 3, 1, 12);
     let claim = "one offset and epoch of the metadata log holds two batches";
     assert_eq!(fixture.verdicts(), [("C-RAFT-MATCH", claim.to_owned())]);
 }
@@ -155,7 +155,7 @@ fn an_offset_written_twice_in_an_epoch_is_found() {
 fn a_later_epoch_may_replace_uncommitted_batches() {
     let mut fixture = QuorumFixture::committed();
     fixture.append(1, 5, 9, 1, 20);
-    fixture.tell(1, Observation::QuorumTruncated { end: Offset(5) }).append(1, 5, 5, 2, 21);
+    fixture.emit(1, Observation::QuorumTruncated { end: Offset(5) }).append(1, 5, 5, 2, 21);
     assert_eq!(fixture.verdicts(), []);
 }
 
@@ -180,7 +180,7 @@ fn a_commit_on_a_single_disk_is_found() {
 #[test]
 fn a_commit_lost_by_a_majority_is_found() {
     let mut fixture = QuorumFixture::committed();
-    fixture.tell(2, Observation::QuorumOpened { start: Offset(0), end: Offset(1) });
+    fixture.emit(2, Observation::QuorumOpened { start: Offset(0), end: Offset(1) });
     assert_eq!(
         fixture.verdicts(),
         [("C-RAFT-DUR", "a committed metadata record is not durable on a majority".to_owned())]

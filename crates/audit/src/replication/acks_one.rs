@@ -24,7 +24,7 @@ impl Memory {
         self.acks_one.judged += 1;
         let known = self.partition(partition);
         known.acks_one.entry(base).or_default().push(Acked { last, epoch, node: event.node, at_ns: event.at_ns });
-        // The answer may leave after the leader was deposed and its log was cut, but not before the batch was
+        // The response may leave after the leader was deposed and its log was cut, but not before the batch was
         // appended.
         let appended = known.first_seen.get(&(base, epoch)).is_some_and(|(_, seen, ..)| *seen == last);
         if !appended {
@@ -84,7 +84,7 @@ impl Memory {
             return Some((acked, "its leader's high watermark had passed it"));
         }
         let deposed = known.led.keys().any(|epoch| *epoch > acked.epoch);
-        // The process may also end after the append but before the answer arrives.
+        // The process may also end after the append but before the response arrives.
         let died = self.ended.iter().any(|(node, at)| *node == acked.node && *at >= send.sent_ns);
         (!deposed && !died).then_some((acked, "its leader has led ever since"))
     }

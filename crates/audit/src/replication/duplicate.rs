@@ -1,5 +1,5 @@
-//! What C-DUP reads in the events: a leader that has one of a producer's last five batches must not refuse it for its sequence
-//! number. Kafka's clients would then send it again with another number.
+//! What C-DUP reads in the events: a leader that has one of a producer's last five batches must not refuse it for its
+//! sequence number. Kafka's clients would then send it again with another number.
 
 use check::Violation;
 use history::grouped;
@@ -53,10 +53,10 @@ mod tests {
                 let from = Offset(8);
                 let to = Offset(to);
                 let leader_epoch = LeaderEpoch(1);
-                fixture.tell(1, Observation::Truncated { partition: orders(), from, to, leader_epoch });
+                fixture.emit(1, Observation::Truncated { partition: orders(), from, to, leader_epoch });
             }
             let next = Offset(cut.unwrap_or(8) + on_the_way);
-            fixture.tell(1, Observation::OutOfOrder { partition: orders(), batch: batch(sequence), next });
+            fixture.emit(1, Observation::OutOfOrder { partition: orders(), batch: batch(sequence), next });
             fixture.claim("C-DUP")
         };
         assert_eq!(refused(2, None, 0), None);

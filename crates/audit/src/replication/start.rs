@@ -9,7 +9,7 @@
 use std::collections::BTreeMap;
 
 use check::Violation;
-use history::{Deletion, Seconds, grouped, ClientId, PartitionIndex};
+use history::{ClientId, Deletion, PartitionIndex, Seconds, grouped};
 use protocol::{NodeId, Offset, TopicPartition};
 
 use crate::event::Stamped;
@@ -145,7 +145,7 @@ impl Memory {
     }
 
     /// Whether a replica that was outside the ISR during a deletion has led later, and has never heard of it. Its first
-    /// fetch brings it into the ISR, and only the answer has the log start.
+    /// fetch brings it into the ISR, and only the response has the log start.
     fn has_led_unaware(&self, deletion: &Deletion, answered_ns: u64) -> bool {
         let Some(known) = self.partitions.get(&deletion.partition) else { return false };
         let (before, after) = known.isrs.split_at(known.isrs.partition_point(|(at_ns, _)| *at_ns <= answered_ns));

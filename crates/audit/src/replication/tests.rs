@@ -15,7 +15,7 @@ fn held(fixture: StreamFixture, id: &str) -> bool {
 fn truncated(fixture: &mut StreamFixture, node: i32, from: i64, to: i64) {
     let from = Offset(from);
     let to = Offset(to);
-    fixture.tell(node, Observation::Truncated { partition: orders(), from, to, leader_epoch: LeaderEpoch(2) });
+    fixture.emit(node, Observation::Truncated { partition: orders(), from, to, leader_epoch: LeaderEpoch(2) });
 }
 
 // C-HWSAFE
@@ -30,9 +30,9 @@ fn only_a_removed_replica_may_lack_its_log() {
         if is_deleted {
             let topic = orders().topic;
             let topic_id = protocol::Uuid::ZERO;
-            fixture.tell(3, Observation::TopicDeleted { topic, topic_id, offset: Offset(9) });
+            fixture.emit(3, Observation::TopicDeleted { topic, topic_id, offset: Offset(9) });
         }
-        fixture.tell(3, Observation::LogRemoved { partition: orders() });
+        fixture.emit(3, Observation::LogRemoved { partition: orders() });
         fixture.high_watermark(1, ReplicaRole::Leader, 1, 2, &[1, 2, 3]);
         fixture.claim("C-HWSAFE")
     };
@@ -143,7 +143,7 @@ fn a_decreasing_end_is_found_across_leaders() {
     let mut fixture = StreamFixture::new(Keep::Committed);
     fixture.latest(5, 1, 10, 13);
     fixture.latest(4, 1, 12, 14);
-    assert!(held(fixture, "C-HWMONO"), "it was asked for before the other answer came");
+    assert!(held(fixture, "C-HWMONO"), "it was asked for before the other response came");
 }
 
 #[test]
@@ -152,7 +152,7 @@ fn a_temporarily_decreasing_end_is_found() {
     fixture.latest(5, 1, 10, 11);
     fixture.latest(4, 1, 12, 13);
     while fixture.next < 20 {
-        fixture.tell(1, Observation::Note { what: String::new() });
+        fixture.emit(1, Observation::Note { what: String::new() });
     }
     fixture.served(1, 0, 5, 1);
     assert_eq!(fixture.claim("C-HWMONO").as_deref(), Some("the end of a partition went back for clients"));
@@ -223,8 +223,8 @@ fn a_record_with_acks_one_is_lost_only_with_its_leader() {
     assert_eq!(lost_after(|_| {}).as_deref(), Some(gone));
     assert_eq!(lost_after(|fixture| fixture.role(2, ReplicaRole::Leader, 2, 1)), None);
     let killed = Observation::ProcessEnded { how: ProcessEnd::Killed, why: String::new() };
-    assert_eq!(lost_after(|fixture| fixture.tell(1, killed.clone())), None);
-    assert_eq!(lost_after(|fixture| fixture.tell(2, killed)).as_deref(), Some(gone), "another process died");
+    assert_eq!(lost_after(|fixture| fixture.emit(1, killed.clone())), None);
+    assert_eq!(lost_after(|fixture| fixture.emit(2, killed)).as_deref(), Some(gone), "another process died");
     let replicated = |fixture: &mut StreamFixture| {
         fixture.append(2, 1, 1, 0xbb);
         fixture.high_watermark(1, ReplicaRole::Leader, 1, 2, &[1, 2]);
@@ -238,11 +238,11 @@ fn a_record_with_acks_one_is_lost_only_with_its_leader() {
 fn opened(fixture: &mut StreamFixture, start: i64, clean: bool) {
     let start = Offset(start);
     let end = Offset(9);
-    fixture.tell(1, Observation::LogOpened { partition: orders(), start, end, clean, producers: Vec::new() });
+    fixture.emit(1, Observation::LogOpened { partition: orders(), start, end, clean, producers: Vec::new() });
 }
 
 fn moved(fixture: &mut StreamFixture, from: i64, to: i64) {
-    fixture.tell(1, Observation::LogStart { partition: orders(), from: Offset(from), to: Offset(to) });
+    fixture.emit(1, Observation::LogStart { partition: orders(), from: Offset(from), to: Offset(to) });
 }
 
 /// Node 1 leads with a high watermark of 5 and a log start of 3.
@@ -279,7 +279,7 @@ fn a_decreasing_log_start_is_found() {
     fixture.at_the_same_instant(1, Observation::Truncating { partition: orders(), to: Offset::ZERO });
     assert!(held(fixture, "C-START"));
     let mut fixture = started();
-    fixture.tell(1, Observation::Truncating { partition: orders(), to: Offset::ZERO });
+    fixture.emit(1, Observation::Truncating { partition: orders(), to: Offset::ZERO });
     fixture.at_the_same_instant(1, Observation::LogStart { partition: orders(), from: Offset(3), to: Offset(2) });
     assert!(held(fixture, "C-START"));
 }
@@ -300,7 +300,7 @@ fn a_cut_may_lower_the_log_start() {
 fn only_an_unclean_stop_may_forget_a_log_start() {
     let restart = |how, start| {
         let mut fixture = started();
-        fixture.tell(1, Observation::ProcessEnded { how, why: String::new() });
+        fixture.emit(1, Observation::ProcessEnded { how, why: String::new() });
         opened(&mut fixture, start, how == ProcessEnd::Exited);
         fixture.claim("C-START")
     };
@@ -351,7 +351,7 @@ fn unclean_stops_of_the_whole_isr_may_forget_a_deletion() {
         deleted(|fixture| {
             fixture.next = 60;
             for node in nodes {
-                fixture.tell(*node, Observation::ProcessEnded { how, why: String::new() });
+                fixture.emit(*node, Observation::ProcessEnded { how, why: String::new() });
             }
             fixture.run.read_back.partitions.get_mut(&orders()).expect("read back").start = Offset(1);
         })

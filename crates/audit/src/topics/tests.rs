@@ -37,7 +37,7 @@ fn flushed() -> Observation {
 }
 
 /// The event as checkers see it, and whether it gave a name another meaning.
-fn tell(topics: &Topics, host: &str, what: Observation) -> (Stamped, bool) {
+fn emit(topics: &Topics, host: &str, what: Observation) -> (Stamped, bool) {
     let mut event = on(host, what);
     let moved = topics.rename(&mut event).is_some();
     (event, moved)
@@ -50,41 +50,41 @@ fn called(event: &Stamped) -> String {
 #[test]
 fn checkers_tell_topics_of_one_name_apart() {
     let topics = Topics::default();
-    assert!(!tell(&topics, "b1", committed(FIRST, 5)).1);
+    assert!(!emit(&topics, "b1", committed(FIRST, 5)).1);
     let assigned = |topic_id| Observation::ReplicaAssigned { partition: orders(), topic_id };
-    tell(&topics, "b2", assigned(FIRST));
-    assert_eq!(called(&tell(&topics, "b2", flushed()).0), "orders");
+    emit(&topics, "b2", assigned(FIRST));
+    assert_eq!(called(&emit(&topics, "b2", flushed()).0), "orders");
     let gone = Observation::TopicDeleted { topic: "orders".into(), topic_id: FIRST, offset: Offset(9) };
-    assert!(tell(&topics, "b1", gone).1, "the name stands for nothing now");
-    let (event, moved) = tell(&topics, "b1", committed(SECOND, 12));
+    assert!(emit(&topics, "b1", gone).1, "the name stands for nothing now");
+    let (event, moved) = emit(&topics, "b1", committed(SECOND, 12));
     assert!(moved);
     assert_eq!(called(&event), "orders~2");
     let PresentEvent::Renamed(today) = topics.present(&event) else { panic!("{event:?}") };
     assert_eq!(called(&today), "orders");
     // b2 does not know the new topic yet.
-    let (event, _) = tell(&topics, "b2", flushed());
+    let (event, _) = emit(&topics, "b2", flushed());
     assert_eq!((called(&event), topics.present(&event)), ("orders".to_owned(), PresentEvent::Deleted));
-    tell(&topics, "b2", assigned(SECOND));
-    assert_eq!(called(&tell(&topics, "b2", flushed()).0), "orders~2");
+    emit(&topics, "b2", assigned(SECOND));
+    assert_eq!(called(&emit(&topics, "b2", flushed()).0), "orders~2");
     assert_eq!(topics.id("orders"), Some(SECOND));
 }
 
 #[test]
 fn a_replayed_past_does_not_rename_topics() {
     let topics = Topics::default();
-    tell(&topics, "b1", committed(FIRST, 5));
-    assert!(tell(&topics, "b1", committed(SECOND, 12)).1, "no node reported the deletion");
-    let (event, moved) = tell(&topics, "b3", committed(FIRST, 5));
+    emit(&topics, "b1", committed(FIRST, 5));
+    assert!(emit(&topics, "b1", committed(SECOND, 12)).1, "no node reported the deletion");
+    let (event, moved) = emit(&topics, "b3", committed(FIRST, 5));
     assert_eq!((called(&event), moved, topics.present(&event)), ("orders".to_owned(), false, PresentEvent::Deleted));
     let gone = Observation::TopicDeleted { topic: "orders".into(), topic_id: FIRST, offset: Offset(9) };
-    assert!(!tell(&topics, "b3", gone).1);
+    assert!(!emit(&topics, "b3", gone).1);
     assert_eq!(topics.id("orders"), Some(SECOND));
 }
 
 #[test]
 fn directories_are_named_by_their_topic_id() {
     let topics = Topics::default();
-    tell(&topics, "b1", committed(FIRST, 5));
+    emit(&topics, "b1", committed(FIRST, 5));
     let disk = |id: Uuid| {
         let metadata = Chunks::from(format!("version: 0\ntopic_id: {id}").into_bytes());
         let files =

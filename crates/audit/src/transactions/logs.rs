@@ -6,12 +6,12 @@
 
 use std::collections::BTreeMap;
 
-use protocol::topics::{OFFSETS_TOPIC, TRANSACTIONS_TOPIC};
 use check::Violation;
 use check::transactions::{Check, Facts, Tallies};
 use history::Value;
 use history::hosts::partition_of_file;
 use protocol::messages::{Message, TransactionLogValue};
+use protocol::topics::{OFFSETS_TOPIC, TRANSACTIONS_TOPIC};
 use protocol::{Bytes, Decoder, Offset};
 
 use crate::disk::reader::ReplicaLog;

@@ -29,11 +29,11 @@ struct Ownership {
     until_ns: u64,
     owner: ClientId,
     epoch: i32,
-    /// When the owner last waited so long for an answer that it may have given up a heartbeat, before this ownership.
+    /// When the owner last waited so long for a response that it may have given up a heartbeat, before this ownership.
     silent_ns: Option<u64>,
 }
 
-/// When members went without answers.
+/// When members went without responses.
 #[derive(Default)]
 struct Silences {
     /// By client: the first step of its present member.
@@ -111,7 +111,7 @@ impl Ownerships {
         let mut silences = Silences::default();
         for step in steps {
             let owner = step.client_id();
-            // A request's time-out is at least a third of a session.
+            // A request's timeout is at least a third of a session.
             let silent_ns = silences.take(step, session_ns / 3);
             // What an earlier process had ends before this one is heard.
             let until_ns = step.at_ns.min(membership.until(step) + session_ns);

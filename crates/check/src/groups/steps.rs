@@ -1,4 +1,4 @@
-//! What members of groups have told, by group.
+//! What members of groups have reported, by group.
 
 use std::collections::BTreeMap;
 

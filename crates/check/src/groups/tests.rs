@@ -48,7 +48,7 @@ fn a_client_that_was_started_again_has_nothing() {
 
 #[test]
 fn a_committed_offset_that_is_gone_is_found() {
-    let steps = |told| vec![(1, 0, assigned(None, 1)), (20, 0, committed(7, 10)), (50, 1, assigned(told, 40))];
+    let steps = |returned| vec![(1, 0, assigned(None, 1)), (20, 0, committed(7, 10)), (50, 1, assigned(returned, 40))];
     assert!(holds("C-GRP-OFF", group(steps(Some(7)))));
     assert!(!holds("C-GRP-OFF", group(steps(Some(5)))));
     assert!(!holds("C-GRP-OFF", group(steps(None))));
@@ -56,12 +56,12 @@ fn a_committed_offset_that_is_gone_is_found() {
 
 #[test]
 fn a_client_may_have_committed_when_its_process_ended() {
-    let steps = |told| {
+    let steps = |returned| {
         vec![
             (1, 0, assigned(None, 1)),
             (20, 0, committed(7, 10)),
             (30, 0, GroupAct::Started),
-            (50, 1, assigned(told, 40)),
+            (50, 1, assigned(returned, 40)),
         ]
     };
     assert!(holds("C-GRP-OFF", group(steps(Some(9)))));

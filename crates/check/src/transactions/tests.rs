@@ -1,8 +1,8 @@
 //! Histories that break one promise each.
 
-use protocol::topics::OFFSETS_TOPIC;
 use history::sample::orders;
 use history::{GroupAnswer, GroupEnd, GroupFacts, GroupInfo, Input, Keep, Retention, Takeover, Transaction, Value};
+use protocol::topics::OFFSETS_TOPIC;
 use protocol::{LeaderEpoch, Offset};
 
 use super::{Check, Judged};

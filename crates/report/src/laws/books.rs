@@ -14,7 +14,7 @@ pub struct Books<'a> {
     /// The history as it was measured, in which records have the outcome of their transaction.
     pub history: &'a History,
     /// The same with the outcomes that the partitions gave.
-    pub answers: &'a History,
+    pub responses: &'a History,
     pub windows: &'a [Window],
     pub objectives: &'a [Slo],
     /// One for each objective.

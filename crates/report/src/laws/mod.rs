@@ -24,7 +24,7 @@ const LAWS: [(&str, Law); 7] = [
     ("an objective has the value of the tables", tables::objectives_match),
     ("acknowledged = read + expired + lag", readers::records_add_up),
     ("`until` ends a phase only at its lag", readers::drained_phases_have_no_lag),
-    ("nothing has recovered while it stands still", recovery::nothing_stands_still),
+    ("nothing has recovered while it is stalled", recovery::nothing_is_stalled),
 ];
 
 /// A sentence for each broken law.

@@ -1,4 +1,4 @@
-//! The law of recovery: at the time at which a fault's row says `recovered`, nothing stands still.
+//! The law of recovery: at the time at which a fault's row says `recovered`, nothing is stalled.
 
 use std::collections::BTreeMap;
 use std::ops::Range;
@@ -27,7 +27,7 @@ fn silence(records: &[Waited], at_ns: u64) -> Range<u64> {
     times.max_by_key(|time| time.end - time.start).unwrap_or_default()
 }
 
-pub(super) fn nothing_stands_still(books: &Books<'_>) -> Result<(), String> {
+pub(super) fn nothing_is_stalled(books: &Books<'_>) -> Result<(), String> {
     let rows = books.measured.faults.iter().zip(&books.delivery.faults);
     let rows: Vec<_> = rows.filter_map(|(row, more)| Some((row, more, row.recover_ns?))).collect();
     if rows.is_empty() {
@@ -48,13 +48,13 @@ pub(super) fn nothing_stands_still(books: &Books<'_>) -> Result<(), String> {
             if time.end - time.start > more.standstill_ns && !is_paused {
                 let [recovered, from, to] = [*recovered, time.start, time.end].map(duration);
                 let label = &row.span.label;
-                return Err(format!("{label} recovered after {recovered}, but {} stood from {from} to {to}", who()));
+                return Err(format!("{label} recovered after {recovered}, but {} stalled from {from} to {to}", who()));
             }
         }
         Ok(())
     };
     let mut partitions: BTreeMap<_, Vec<Waited>> = BTreeMap::new();
-    for send in &books.answers.sends {
+    for send in &books.responses.sends {
         partitions.entry(&send.partition).or_default().push(Waited {
             from_ns: send.intended_ns,
             to_ns: if send.outcome == SendOutcome::Unresolved { books.end_ns } else { send.done_ns },

@@ -1,6 +1,6 @@
 //! Laws between the tables, the series and the objectives of a report.
 
-use history::{SendOutcome, Seconds};
+use history::{Seconds, SendOutcome};
 use scenario::{Metric, Slo, Statistic, When};
 
 use crate::laws::books::Books;

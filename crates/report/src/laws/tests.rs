@@ -29,7 +29,7 @@ fn laws(run: &MadeUp, change: impl FnOnce(&mut Figures), amend: impl FnOnce(&mut
         delivery: &figures.delivery,
         ledger: &figures.ledger,
         history: &figures.history,
-        answers: &figures.history,
+        responses: &figures.history,
         windows: &run.windows,
         objectives: &[slo::read(&judged.expr).unwrap()],
         judged: &[judged],
@@ -150,6 +150,6 @@ fn a_recovery_in_a_standstill_breaks_a_law() {
             it.delivery.faults[0].no_progress_ns = Some(0);
         })
     };
-    assert_breaks(law, "but orders/0 stood from 15.0s to 20.0s", &claims(S));
-    assert_breaks(law, "but billing in orders/0 stood from", &claims(9 * S));
+    assert_breaks(law, "but orders/0 stalled from 15.0s to 20.0s", &claims(S));
+    assert_breaks(law, "but billing in orders/0 stalled from", &claims(9 * S));
 }

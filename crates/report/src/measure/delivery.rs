@@ -56,7 +56,7 @@ pub struct FaultDelivery {
     /// The longest time in which records of a partition waited and one of its readers read none. Times in which the
     /// scenario pauses the reader do not count. `None` without readers.
     pub no_progress_ns: Option<u64>,
-    /// Every partition and reader that waited for longer than this stood still: 500 ms, or more if such waits were
+    /// Every partition and reader that waited for longer than this stalled: 500 ms, or more if such waits were
     /// usual.
     pub standstill_ns: u64,
 }

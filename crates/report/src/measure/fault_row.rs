@@ -32,7 +32,7 @@ impl<'a> Waits<'a> {
     }
 
     /// When the last standstill of a stretch was over, and a reader had read what had piled up in it.
-    fn stood_until(&self, stretch: &Stretch<'_>, end_ns: u64) -> Option<u64> {
+    fn stalled_until(&self, stretch: &Stretch<'_>, end_ns: u64) -> Option<u64> {
         let parts = stretch.parts(&self.gaps);
         let over = parts.filter(|part| part.length_ns() > self.standstill_ns).last()?.to_ns;
         let piled_up = self.records.iter().filter(|wait| wait.acked_ns < over);
@@ -84,7 +84,7 @@ impl<'a> FaultContext<'a> {
         let errors = sends.filter(|send| !matches!(send.outcome, SendOutcome::Ok(_)) && !is_owed(send)).count();
 
         let all = || self.partitions.iter().chain(&self.readers);
-        let earliest = all().filter_map(|waits| waits.stood_until(&stretch, input.end_ns)).fold(start, u64::max);
+        let earliest = all().filter_map(|waits| waits.stalled_until(&stretch, input.end_ns)).fold(start, u64::max);
         let (recover_ns, recover_after_ns, recover_why_not) = match self.sends.recovery(start, earliest, stop, &calm) {
             Recovery::At(at) => (Some(at - start), None, None),
             Recovery::NotBefore(at, why) => (None, (at > start).then_some(at - start), Some(why)),

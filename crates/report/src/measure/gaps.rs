@@ -134,5 +134,5 @@ impl Stretch<'_> {
     }
 }
 
-/// A longer gap is an outage. A shorter one may be the time that an answer takes.
+/// A longer gap is an outage. A shorter one may be the time that a response takes.
 pub const OUTAGE_NS: u64 = 500_000_000;

@@ -1,4 +1,4 @@
-//! Consumer groups: how far they are behind, how long their rebalances take, and how long partitions stand still.
+//! Consumer groups: how far they are behind, how long their rebalances take, and how long partitions are stalled.
 
 use std::collections::BTreeMap;
 

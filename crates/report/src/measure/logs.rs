@@ -43,7 +43,7 @@ impl LostBatches {
         self.0.is_empty()
     }
 
-    /// When the batch was lost that was acknowledged with this offset while the send waited for its answer.
+    /// When the batch was lost that was acknowledged with this offset while the send waited for its response.
     pub(crate) fn lost_ns(&self, send: &Send, offset: Offset) -> Option<u64> {
         let later = self.0.range((send.sent_ns, Offset::NONE)..);
         let mut meanwhile = later.take_while(|((acked_ns, _), _)| *acked_ns <= send.done_ns);
@@ -116,7 +116,7 @@ impl Logs {
         Some(self.kept[send]).filter(|offset| *offset != Offset::NONE)
     }
 
-    /// By send: the offset that its answer told, or at which it was found. Records with acks=0 that nobody found get,
+    /// By send: the offset that its response gave, or at which it was found. Records with acks=0 that nobody found get,
     /// in order, the offsets that were removed unseen, as far as there are such offsets.
     pub(crate) fn offsets(&self, history: &History) -> Vec<Option<Offset>> {
         let known = history.sends.iter().enumerate().map(|(id, send)| match send.outcome {

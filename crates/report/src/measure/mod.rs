@@ -107,7 +107,7 @@ fn unserved(input: &Input<'_>) -> Vec<String> {
     const LAST_NS: u64 = 5_000_000_000;
     let last = input.end_ns.saturating_sub(LAST_NS)..input.end_ns;
     let sends = || input.history.sends.iter();
-    // A pipeline that stands still asks nothing of its partitions.
+    // A stalled pipeline asks nothing of its partitions.
     let copying: Vec<usize> = pipelines(input.history).map(|(_, writes)| writes).collect();
     let asked_ns = |send: &Send| if copying.contains(&send.load.into()) { send.sent_ns } else { send.intended_ns };
     let asked = sends().filter(|send| asked_ns(send) < last.start + LAST_NS / 2 && send.done_ns >= last.start);

@@ -1,6 +1,6 @@
 //! When the clients were served as before a fault again.
 
-use history::{SendOutcome, Seconds};
+use history::{Seconds, SendOutcome};
 
 use crate::measure::input::Input;
 use crate::measure::latency::{LATE_NS, ended, late_after};

@@ -88,7 +88,7 @@ impl PhaseRow {
         Seconds(self.end_ns - self.start_ns).as_f64()
     }
 
-    /// Operations that failed or never got an answer.
+    /// Operations that failed or never got a response.
     pub const fn errors(&self) -> u64 {
         self.failed + self.unknown + self.unresolved
     }
@@ -108,7 +108,7 @@ pub struct FaultRow {
     pub unavailable_ns: u64,
     /// How many partitions had a gap that was longer than a second, or than a tenth of the longest one.
     pub partitions_affected: u64,
-    /// From the beginning of the fault until no partition and no consumer stood still, and the service was normal.
+    /// From the beginning of the fault until no partition and no consumer was stalled, and the service was normal.
     /// `None` if it never was, or if that cannot be determined.
     pub recover_ns: Option<u64>,
     /// Why `recover_ns` is missing.
@@ -118,7 +118,7 @@ pub struct FaultRow {
     pub dip_bp: i64,
     /// Records that were slower than every record before the fault, by more than a tenth and a millisecond.
     pub delayed: u64,
-    /// Sends that failed or got no answer.
+    /// Sends that failed or got no response.
     pub errors: u64,
     /// If `recover_ns` is missing: how long after the beginning of the fault the service was certainly not normal.
     pub recover_after_ns: Option<u64>,

@@ -149,7 +149,7 @@ fn only_a_lost_controller_adds_an_election_to_the_bound() {
     let (_, with) = judge(&scenario, 10 * S..12 * S, Events { controller_lost: true, ..KILL }, true);
     let quorum: Vec<_> = with.terms.iter().filter(|term| !without.terms.contains(term)).collect();
     assert_eq!(quorum.len(), 2, "{quorum:?}");
-    assert!(quorum.iter().all(|(name, nanos)| name.contains("fetch time-out") && *nanos > 0), "{quorum:?}");
+    assert!(quorum.iter().all(|(name, nanos)| name.contains("fetch timeout") && *nanos > 0), "{quorum:?}");
     assert_eq!(with.total_ns, with.terms.iter().map(|(_, nanos)| nanos).sum::<u64>());
 }
 
@@ -157,7 +157,7 @@ fn only_a_lost_controller_adds_an_election_to_the_bound() {
 fn an_unexplained_overrun_is_a_bug() {
     let scenario = scenario(&["unavailable(orders) in failover <= bound"], "");
     let class = |events: Events<'_>| {
-        // This is longer than any bound of these time-outs.
+        // This is longer than any bound of these timeouts.
         let (rows, bound) = judge(&scenario, 10 * S..19 * S, events, true);
         assert!(bound.total_ns < 9 * S, "{bound:?}");
         assert_eq!(rows[0].verdict, SloVerdict::Missed);

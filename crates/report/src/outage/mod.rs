@@ -14,8 +14,8 @@ use runtime::Observation;
 use scenario::Sides;
 
 use crate::OutageRow;
+use crate::controllers::ActiveControllers;
 use crate::measure::{FaultSpan, Gap, Gaps, OUTAGE_NS, gaps, pipelines};
-use crate::reigns::Reigns;
 
 #[cfg(test)]
 mod tests;
@@ -28,7 +28,7 @@ pub struct OutageFacts<'a> {
     /// Rare events.
     pub milestones: &'a [Stamped],
     /// Which node led the quorum when.
-    pub reigns: &'a Reigns,
+    pub active_controllers: &'a ActiveControllers,
     /// As they happened.
     pub faults: &'a [FaultSpan],
     /// For each fault of a link: the hosts on both sides.
@@ -36,7 +36,7 @@ pub struct OutageFacts<'a> {
     pub pipelines: &'a Pipelines<'a>,
 }
 
-/// What tells a pipeline that stood still from a partition that did not answer it.
+/// What tells a pipeline that stalled from a partition that did not answer it.
 #[derive(Default)]
 pub struct Pipelines<'a> {
     /// The name of a pipeline by the topic that it writes.
@@ -53,7 +53,7 @@ impl<'a> Pipelines<'a> {
     }
 
     /// The pipeline that had nothing for a partition for most of a gap.
-    fn stood(&self, partition: &TopicPartition, gap: &Gap) -> Option<&'a str> {
+    fn stalled(&self, partition: &TopicPartition, gap: &Gap) -> Option<&'a str> {
         let name = self.writers.get(&*partition.topic)?;
         let own = self.gaps.get(partition).map_or(&[][..], Vec::as_slice);
         let own =
@@ -173,9 +173,10 @@ impl<'a> RunPast<'a> {
         if self.scene.setup.nodes.is_empty() {
             return None;
         }
-        let (from, to) = self.scene.reigns.longest_without(from, to).filter(|(from, to)| to - from > OUTAGE_NS / 5)?;
+        let (from, to) =
+            self.scene.active_controllers.longest_without(from, to).filter(|(from, to)| to - from > OUTAGE_NS / 5)?;
         let mut text = format!("no controller from {} to {}", time(from), time(to));
-        let led = self.scene.reigns.last_before(from.max(1)).map(host_of);
+        let led = self.scene.active_controllers.last_before(from.max(1)).map(host_of);
         if let Some(missing) = self.missing_voters(from + (to - from) / 2) {
             text.push_str(&format!(": {missing}"));
             text.extend(led.map(|led| format!("; {led} was it before")));
@@ -224,7 +225,7 @@ impl<'a> RunPast<'a> {
 
     /// Why a partition was unavailable. If the reason was its leader, also when another leader took over.
     fn reason(&self, gap: &Gap, partition: &TopicPartition) -> Option<(String, u64)> {
-        if let Some(pipeline) = self.scene.pipelines.stood(partition, gap) {
+        if let Some(pipeline) = self.scene.pipelines.stalled(partition, gap) {
             return Some((format!("the pipeline {pipeline} had records to copy and wrote none"), 0));
         }
         let states = self.states.get(partition)?;

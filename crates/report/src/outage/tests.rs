@@ -49,8 +49,8 @@ fn causes(events: Vec<Stamped>, kind: &str, hosts: &[&str], sides: Option<Sides>
         (1..=4).map(|id| event(0, &format!("b{id}"), Observation::ProcessStarted)).collect();
     milestones.extend([committed(1, 0, 0, 3, &[1, 2, 3]), committed(1, 1, 0, 1, &[1, 2, 3])]);
     milestones.extend(events);
-    let mut reigns = Reigns::default();
-    milestones.iter().for_each(|event| reigns.observe(event));
+    let mut active_controllers = ActiveControllers::default();
+    milestones.iter().for_each(|event| active_controllers.observe(event));
     let span = FaultSpan {
         label: "fault".into(),
         kind: kind.into(),
@@ -67,7 +67,7 @@ fn causes(events: Vec<Stamped>, kind: &str, hosts: &[&str], sides: Option<Sides>
         setup: &setup,
         gaps: &gaps,
         milestones: &milestones,
-        reigns: &reigns,
+        active_controllers: &active_controllers,
         faults: &[span],
         sides: &[sides],
         pipelines: &Pipelines::default(),

@@ -1,10 +1,10 @@
-//! The context of a run's figures in a terminal: time-outs, hardware, outages, and records with acks=0 or acks=1.
+//! The context of a run's figures in a terminal: timeouts, hardware, outages, and records with acks=0 or acks=1.
 
 use crate::format::{count, duration, words_of, wrap};
 use crate::result::RunResult;
 use crate::terminal::page::{Style, WIDTH, push, seconds};
 
-/// Conduct, time-outs and hardware as sentences, and the values of `--set`.
+/// Conduct, timeouts and hardware as sentences, and the values of `--set`.
 pub(super) fn conditions(out: &mut String, result: &RunResult, style: Style) {
     let mut line = |name: &str, text: &str| {
         for line in wrap(&format!("  {name:<10} "), &words_of(text), " ", WIDTH) {
@@ -14,8 +14,8 @@ pub(super) fn conditions(out: &mut String, result: &RunResult, style: Style) {
     if let Some(whose) = &result.usage.whose {
         line("conduct", &whose.sentence);
     }
-    if let Some(time_outs) = result.conditions.time_outs() {
-        line("time-outs", &time_outs);
+    if let Some(timeouts) = result.conditions.timeouts() {
+        line("timeouts", &timeouts);
     }
     line("hardware", &result.conditions.hardware(&result.hardware, &result.usage));
     if !result.sets.is_empty() {

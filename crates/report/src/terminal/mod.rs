@@ -12,8 +12,8 @@ mod page;
 
 use std::fmt::Write;
 
+use history::{Seconds, grouped};
 use unicode_width::UnicodeWidthStr;
-use history::{grouped, Seconds};
 
 use crate::format::{self, beyond, bytes, count, duration, rate, sparkline, words_of, wrap};
 use crate::measure::{FaultRow, GroupRow, PhaseRow, Rebalance};
@@ -124,7 +124,7 @@ fn head(out: &mut String, result: &RunResult, style: Style) {
         format!("simctl {}{commit}{name}target {}", build.version, result.target),
         format!("seed {}", result.seed),
     ];
-    words.extend(result.conditions.timers.as_ref().map(|timers| format!("time-outs {timers}")));
+    words.extend(result.conditions.timers.as_ref().map(|timers| format!("timeouts {timers}")));
     words.push(format!("hardware {}", result.hardware));
     words.extend(result.plant.as_ref().map(|plant| format!("planted {plant}")));
     for (index, line) in wrap("", &words, "  ", WIDTH - 2).into_iter().enumerate() {
@@ -314,8 +314,8 @@ const UNKNOWN: usize = 3;
 fn fault_cells(row: &FaultRow, no_progress_ns: Option<u64>) -> Vec<String> {
     let what = if row.span.what.width() > WHAT_WIDTH {
         let what = &row.span.what;
-let mut beginnings = what.char_indices().rev().map(|(at, _)| &what[..at]);
-format!("{}…", beginnings.find(|text| text.width() < WHAT_WIDTH).unwrap_or_default())
+        let mut beginnings = what.char_indices().rev().map(|(at, _)| &what[..at]);
+        format!("{}…", beginnings.find(|text| text.width() < WHAT_WIDTH).unwrap_or_default())
     } else {
         row.span.what.clone()
     };

@@ -1,7 +1,7 @@
 //! Colours, lines and tables for a terminal.
 
-use unicode_width::UnicodeWidthStr;
 use history::Seconds;
+use unicode_width::UnicodeWidthStr;
 
 use crate::format::duration;
 use crate::measure::Latency;

@@ -64,10 +64,10 @@ impl Targets {
         let (producer, mut brokers) = self.transactor(dice).filter(|_| dice.one_in(3))?;
         let (api, of_broker) = *dice.pick(OF_TRANSACTIONS);
         let answers = dice.one_in(3);
-        let asks = if of_broker { dice.pick(&brokers).clone() } else { producer };
-        brokers.retain(|broker| *broker != asks);
+        let requester = if of_broker { dice.pick(&brokers).clone() } else { producer };
+        brokers.retain(|broker| *broker != requester);
         brokers.first()?;
-        let (from, to) = if answers { (brokers, vec![asks]) } else { (vec![asks], brokers) };
+        let (from, to) = if answers { (brokers, vec![requester]) } else { (vec![requester], brokers) };
         Some(MessageTerm {
             controller: false,
             apis: vec![api],
@@ -76,7 +76,7 @@ impl Targets {
         })
     }
 
-    /// Requests or answers between two hosts that have something to decide. `None` if there are no such hosts.
+    /// Requests or responses between two hosts that have something to decide. `None` if there are no such hosts.
     pub fn messages(&self, dice: &mut Dice) -> Option<MessageTerm> {
         if let Some(messages) = self.messages_of_transactions(dice) {
             return Some(messages);
@@ -84,8 +84,8 @@ impl Targets {
         let weights: Vec<u64> = TALKS.iter().map(|(weight, ..)| *weight).collect();
         let (_, pair, apis) = TALKS[dice.weighted(&weights)?];
         let answers = dice.one_in(2);
-        let (asks, answering) = self.pair(pair, dice)?;
-        let (from, to) = if answers { (answering, asks) } else { (asks, answering) };
+        let (requester, responder) = self.pair(pair, dice)?;
+        let (from, to) = if answers { (responder, requester) } else { (requester, responder) };
         let controller =
             matches!(pair, Pair::Voter | Pair::Voters) || (matches!(pair, Pair::Broker) && apis.is_empty());
         let link = placeless(LinkTerm { from: vec![from], to: vec![to], one_way: true });

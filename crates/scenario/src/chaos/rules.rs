@@ -1,7 +1,7 @@
 //! The rule of each word that a seed may draw: hosts, duration and severity.
 //!
 //! Ranges are log-uniform, so short faults are as frequent as long ones, and mild faults as frequent as severe ones.
-//! Durations reach from below the shortest time-out of `timers = "fast"` to well above the longest one (a session
+//! Durations reach from below the shortest timeout of `timers = "fast"` to well above the longest one (a session
 //! takes 1.5 s). So some faults stay unnoticed and others affect every node.
 
 use runtime::effect::EFFECTS;
@@ -31,11 +31,49 @@ impl ChaosWord {
     /// Draws a fault of this word. `None` if there is no host that it could hit.
     pub(super) fn draw(self, targets: &Targets, dice: &mut Dice) -> Option<DrawnFault> {
         Some(match self {
-Self::Cut | Self::Isolate | Self::SlowLink | Self::Loss | Self::Flap | Self::DelayMessages | Self::ResetConnections | Self::RefuseConnections | Self::Swizzle | Self::Hang | Self::LateMessage | Self::LostMessage => self.draw_network(targets, dice)?,
-Self::ClockOffset | Self::ClockJump | Self::ClockDrift | Self::ClockFreeze => self.draw_clock(targets, dice),
-Self::Kill | Self::Stop | Self::Roll | Self::CrashAt | Self::Wipe | Self::Twin | Self::Pause | Self::PowerOff => self.draw_process(targets, dice)?,
-Self::SlowDisk | Self::StallDisk | Self::ReadError | Self::WriteError | Self::FsyncError | Self::FsyncLie | Self::DiskFull | Self::ShortWrite | Self::LostRename | Self::BitRot | Self::MisdirectedWrite | Self::ZeroTail => self.draw_disk(targets, dice),
-Self::CreateTopic | Self::DeleteTopic | Self::RecreateTopic | Self::AlterConfig | Self::DeleteRecords | Self::ElectLeaders | Self::Reassign | Self::AddPartitions => self.draw_topic(targets, dice)?,
+            Self::Cut
+            | Self::Isolate
+            | Self::SlowLink
+            | Self::Loss
+            | Self::Flap
+            | Self::DelayMessages
+            | Self::ResetConnections
+            | Self::RefuseConnections
+            | Self::Swizzle
+            | Self::Hang
+            | Self::LateMessage
+            | Self::LostMessage => self.draw_network(targets, dice)?,
+            Self::ClockOffset | Self::ClockJump | Self::ClockDrift | Self::ClockFreeze => {
+                self.draw_clock(targets, dice)
+            }
+            Self::Kill
+            | Self::Stop
+            | Self::Roll
+            | Self::CrashAt
+            | Self::Wipe
+            | Self::Twin
+            | Self::Pause
+            | Self::PowerOff => self.draw_process(targets, dice)?,
+            Self::SlowDisk
+            | Self::StallDisk
+            | Self::ReadError
+            | Self::WriteError
+            | Self::FsyncError
+            | Self::FsyncLie
+            | Self::DiskFull
+            | Self::ShortWrite
+            | Self::LostRename
+            | Self::BitRot
+            | Self::MisdirectedWrite
+            | Self::ZeroTail => self.draw_disk(targets, dice),
+            Self::CreateTopic
+            | Self::DeleteTopic
+            | Self::RecreateTopic
+            | Self::AlterConfig
+            | Self::DeleteRecords
+            | Self::ElectLeaders
+            | Self::Reassign
+            | Self::AddPartitions => self.draw_topic(targets, dice)?,
             Self::Upgrade => {
                 targets.topic(dice)?;
                 at_once(Action::Upgrade(Upgrade::highest(dice.pick::<&str>(&["metadata.version", ELR_FEATURE]))?))
@@ -48,7 +86,7 @@ Self::CreateTopic | Self::DeleteTopic | Self::RecreateTopic | Self::AlterConfig 
     }
 
     fn draw_network(self, targets: &Targets, dice: &mut Dice) -> Option<DrawnFault> {
- Some(match self {
+        Some(match self {
             Self::Cut => lasting(NetworkAction::Cut(placeless(targets.link(dice)?)), dice.log(100 * MS, 10 * S)),
             Self::Isolate => {
                 lasting(NetworkAction::Isolate(placeless(targets.one_or_member(dice))), dice.log(100 * MS, 10 * S))
@@ -97,12 +135,12 @@ Self::CreateTopic | Self::DeleteTopic | Self::RecreateTopic | Self::AlterConfig 
                 let (of, nth, lasts) = messages(targets, dice)?;
                 lasting(NetworkAction::LostMessage { of, nth }, lasts)
             }
-_ => unreachable!("{self:?} is no fault of the network"),
-})
-}
+            _ => unreachable!("{self:?} is no fault of the network"),
+        })
+    }
 
     fn draw_clock(self, targets: &Targets, dice: &mut Dice) -> DrawnFault {
-match self {
+        match self {
             Self::ClockOffset => {
                 let hosts = targets.some(dice);
                 let by = either_way(dice, MS, 24 * 3_600 * S);
@@ -123,12 +161,12 @@ match self {
                 lasting(ClockAction::Drift { hosts, ppm }, dice.log(500 * MS, 15 * S))
             }
             Self::ClockFreeze => lasting(ClockAction::Freeze(targets.some(dice)), dice.log(500 * MS, 15 * S)),
-_ => unreachable!("{self:?} is no fault of clocks"),
-}
-}
+            _ => unreachable!("{self:?} is no fault of clocks"),
+        }
+    }
 
     fn draw_process(self, targets: &Targets, dice: &mut Dice) -> Option<DrawnFault> {
- Some(match self {
+        Some(match self {
             Self::Kill => returning(ProcessAction::Kill(targets.some_or_member(dice)), dice.log(100 * MS, 10 * S)),
             Self::Stop => returning(ProcessAction::Stop(targets.some(dice)), dice.log(100 * MS, 10 * S)),
             Self::Roll => {
@@ -164,12 +202,12 @@ _ => unreachable!("{self:?} is no fault of clocks"),
                 let torn_write = torn_write.filter(|_| lose != Lose::Nothing);
                 returning(ProcessAction::PowerOff { hosts, lose, torn_write }, dice.log(100 * MS, 10 * S))
             }
-_ => unreachable!("{self:?} is no fault of processes"),
-})
-}
+            _ => unreachable!("{self:?} is no fault of processes"),
+        })
+    }
 
     fn draw_disk(self, targets: &Targets, dice: &mut Dice) -> DrawnFault {
-match self {
+        match self {
             Self::SlowDisk => {
                 let host = placeless(targets.one(dice));
                 let slower = |dice: &mut Dice| Some(Slower::Takes(dice.log(2 * MS, 500 * MS)));
@@ -228,12 +266,12 @@ match self {
                 stopping(action, dice, 10 * S)
             }
             Self::ZeroTail => lasting(DiskAction::ZeroTail(targets.storing(dice)), dice.log(S, 20 * S)),
-_ => unreachable!("{self:?} is no fault of disks"),
-}
-}
+            _ => unreachable!("{self:?} is no fault of disks"),
+        }
+    }
 
     fn draw_topic(self, targets: &Targets, dice: &mut Dice) -> Option<DrawnFault> {
- Some(match self {
+        Some(match self {
             Self::CreateTopic => {
                 let (partitions, replicas) = targets.shape(dice)?;
                 let topic = placeless(format!("extra-{}", dice.below(3)));
@@ -276,9 +314,9 @@ _ => unreachable!("{self:?} is no fault of disks"),
                 let topic = placeless(targets.topic(dice)?);
                 at_once(TopicAction { topic, order: TopicOrder::AddPartitions(*dice.pick(&[1, 1, 2])) })
             }
-_ => unreachable!("{self:?} is no fault of topics"),
-})
-}
+            _ => unreachable!("{self:?} is no fault of topics"),
+        })
+    }
 }
 
 /// Messages: the next one, one of the next, or all for a while. The last value is how long the fault waits or lasts.
@@ -320,7 +358,7 @@ impl ChaosWord {
                 let after = after(dice, 100 * MS);
                 vec![(after, power_off(dice))]
             }
-            // A name is synced right after it is created, so hardly any is in danger unless syncs are slow.
+            // A name is fsynced right after it is created, so hardly any is in danger unless fsyncs are slow.
             Self::LostRename if often => {
                 let after = after(dice, 500 * MS);
                 let fsync = Some(Slower::Takes(dice.log(300 * MS, 3 * S)));

@@ -3,7 +3,7 @@
 //! Every line draws from its own random stream, so that a new line changes no other.
 
 use crate::chaos::dice::Dice;
-use crate::model::habits::Habit;
+use crate::model::load_options::LoadOption;
 use crate::model::shape::RateSource;
 use crate::model::swarm::{Choice, Drawn, Key, SwarmLine};
 use crate::model::{
@@ -90,7 +90,7 @@ pub fn corners(scenario: &Scenario) -> impl Iterator<Item = Scenario> {
     let decides = |line: &&SwarmLine| {
         use Key::{Assignor, NodeProperty, Protocol, Timers, TopicProperty};
         matches!(line.key, NodeProperty | TopicProperty | Timers | Protocol | Assignor)
-            || line.key == Key::Habit(Habit::TransactionTimeout)
+            || line.key == Key::LoadOption(LoadOption::TransactionTimeout)
     };
     let ends =
         scenario.swarm.iter().filter(decides).flat_map(|line| line.other_ends().map(move |end| Some((line, end))));
@@ -173,7 +173,7 @@ pub fn put(scenario: &mut Scenario, line: &SwarmLine, drawn: &Drawn) -> Option<(
         Key::TopicProperty => {
             topic?.config.insert(last, property());
         }
-        Key::Habit(habit) => load.filter(|load| habit.obstacle(load).is_none())?.habits.set(habit, drawn)?,
+        Key::LoadOption(option) => load.filter(|load| option.obstacle(load).is_none())?.habits.set(option, drawn)?,
         Key::Clients => load?.clients = small,
         Key::Rate => pace(load?, line.key)?.rate = number,
         Key::Record => pace(load?, line.key)?.record = number,

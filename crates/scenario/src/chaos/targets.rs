@@ -185,7 +185,7 @@ impl Targets {
     }
 
     /// A host by name, so that a following fault hits the same one. Usually this is a broker, whose logs are not
-    /// synced at every write.
+    /// fsynced at every write.
     pub fn storing(&self, dice: &mut Dice) -> Spanned<NodeTerm> {
         let any = dice.one_in(4);
         let hosts = if any { self.hosts.len() } else { self.brokers as usize };

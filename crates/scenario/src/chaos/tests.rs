@@ -78,7 +78,7 @@ fn with_every_word() -> Scenario {
 }
 
 /// The report when `old` in the valid scenario is replaced by `new`.
-fn spoilt(old: &str, new: &str) -> (String, Vec<&'static str>) {
+fn problems_with(old: &str, new: &str) -> (String, Vec<&'static str>) {
     assert!(GOOD.contains(old), "the good scenario has no {old:?}");
     match read_scenario("storm.toml", GOOD.replacen(old, new, 1).as_bytes(), &[]) {
         Ok(_) => (String::new(), Vec::new()),
@@ -296,7 +296,7 @@ fn each_mistake_has_a_code_and_help() {
         ),
     ];
     for (old, new, wanted, words) in table {
-        let (said, codes) = spoilt(old, new);
+        let (said, codes) = problems_with(old, new);
         assert!(codes.contains(wanted), "{new:?} gave {codes:?}\n{said}");
         assert!(said.contains(words), "{new:?} did not say {words:?}:\n{said}");
     }
@@ -328,9 +328,9 @@ proptest::proptest! {
 
     #[test]
     fn no_choice_makes_the_reader_panic(text in "(log\\()?[0-9]{0,3}(ms|KiB|/s)?(\\.\\.)?[0-9]{0,3}(ms|KiB|/s)?\\)?") {
-        let _ = spoilt("\"1..8\"", &format!("{text:?}"));
-        let _ = spoilt("\"log(5/s..50/s)\"", &format!("{text:?}"));
-        let _ = spoilt("\"log(16KiB..1MiB)\"", &format!("{text:?}"));
+        let _ = problems_with("\"1..8\"", &format!("{text:?}"));
+        let _ = problems_with("\"log(5/s..50/s)\"", &format!("{text:?}"));
+        let _ = problems_with("\"log(16KiB..1MiB)\"", &format!("{text:?}"));
     }
 }
 

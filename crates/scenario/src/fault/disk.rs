@@ -35,15 +35,15 @@ pub enum DiskAction {
     ReadError(Spanned<NodeTerm>, Which),
     /// Writes fail with EIO.
     WriteError(Spanned<NodeTerm>, Which),
-    /// A sync fails with EIO once, and the data that it covered is lost.
+    /// An fsync fails with EIO once, and the data that it covered is lost.
     SyncError(Spanned<NodeTerm>, Which),
-    /// Syncs succeed and do nothing.
+    /// Fsyncs succeed and do nothing.
     SyncLie(Spanned<NodeTerm>),
     /// This number of further bytes can be written, then writes fail with ENOSPC.
     Full(Spanned<NodeTerm>, u64),
     /// Writes write only a part.
     ShortWrite(Spanned<NodeTerm>, Which),
-    /// Names that were not synced are lost at a power failure.
+    /// Names that were not fsynced are lost at a power failure.
     LostRename(Spanned<NodeTerm>),
     /// Sectors on the disk change.
     BitRot {
@@ -55,7 +55,7 @@ pub enum DiskAction {
     },
     /// A sector of a write goes to another place.
     MisdirectedWrite(Spanned<NodeTerm>, Which),
-    /// Data that was appended without a sync is zero after a power failure.
+    /// Data that was appended without an fsync is zero after a power failure.
     ZeroTail(Spanned<NodeTerm>),
 }
 

@@ -12,11 +12,11 @@ use crate::units::Refusal;
 /// Messages on links.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct MessageTerm {
-    /// Only requests to controllers, and the answers to them.
+    /// Only requests to controllers, and the responses to them.
     pub controller: bool,
-    /// Requests of these APIs, or the answers to them; empty for all.
+    /// Requests of these APIs, or the responses to them; empty for all.
     pub apis: Vec<ApiKey>,
-    /// Answers, not requests.
+    /// Responses, not requests.
     pub answers: bool,
     /// From where to where the messages go.
     pub link: Spanned<LinkTerm>,
@@ -68,7 +68,7 @@ pub(super) fn read(text: &str) -> Result<MessageTerm, Refusal> {
     Ok(MessageTerm { controller, apis, answers, link: Spanned::new(link, 0..0) })
 }
 
-/// The word that says whether requests or answers are meant, and which of the two.
+/// The word that says whether requests or responses are meant, and which of the two.
 fn way(text: &str) -> Option<(Range<usize>, bool)> {
     let mut at = 0;
     loop {

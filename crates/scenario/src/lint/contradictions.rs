@@ -49,7 +49,7 @@ impl Lint<'_> {
         let scenario = self.scenario;
         let lines = || scenario.faults.iter().filter(|line| !line.within_budget);
         lines().for_each(|line| self.with_itself(line));
-        lines().for_each(|line| self.asks_nobody(line));
+        lines().for_each(|line| self.reaches_no_server(line));
         // After a phase with `until`, the times of later phases are unknown.
         let phases = scenario.phases.len();
         if scenario.phases.iter().take(phases.saturating_sub(1)).any(|phase| phase.until_no_lag) {
@@ -100,7 +100,7 @@ impl Lint<'_> {
     }
 
     /// Reports messages that are never sent, because no host at that end of the link answers such requests.
-    fn asks_nobody(&mut self, line: &FaultLine) {
+    fn reaches_no_server(&mut self, line: &FaultLine) {
         let Action::Network(NetworkAction::LateMessage { of, .. } | NetworkAction::LostMessage { of, .. }) =
             &line.action
         else {
@@ -268,7 +268,7 @@ fn makes_no_disk_slower(scenario: &Scenario, before: &[ActiveFault<'_>], now: &A
         });
         let slowest = others.chain([(own[operation], None)]).max_by_key(|(takes, _)| *takes);
         let (takes, by) = slowest.filter(|(takes, _)| new <= *takes)?;
-        let what = ["a read", "a write", "a sync"][operation];
+        let what = ["a read", "a write", "an fsync"][operation];
         let by = by.map_or("without it".to_owned(), |act| format!("by {}", act.since()));
         why = Some(format!("{what} of {name} takes {} {by}", show_duration(takes)));
     }
@@ -346,7 +346,7 @@ fn words_of(hosts: &[Spanned<NodeTerm>]) -> String {
     hosts.iter().map(|host| host.value.to_string()).collect::<Vec<_>>().join(", ")
 }
 
-/// What a `slow_disk` says about a named host: how long a read, a write and a sync take, in ns.
+/// What a `slow_disk` says about a named host: how long a read, a write and an fsync take, in ns.
 fn slow_disk<'a>(scenario: &Scenario, action: &'a Action) -> Option<(&'a str, [Option<u64>; 3])> {
     let Action::Disk(DiskAction::Slow { host, read, write, fsync }) = action else { return None };
     let NodeTerm::Host(name) = &host.value else { return None };

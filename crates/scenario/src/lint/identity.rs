@@ -16,7 +16,7 @@ impl Lint<'_> {
             }
             Action::Process(ProcessAction::Wipe(_)) if self.scenario.expect.keep != Keep::Nothing => (
                 "loses its disk",
-                "a voter that forgets its vote may vote twice in an epoch, and one that forgets its log may elect who lacks it",
+                "a voter that forgets its vote may vote twice in an epoch, and one that forgets its log may elect a node that lacks it",
             ),
             _ => return,
         };

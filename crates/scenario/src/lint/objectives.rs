@@ -9,7 +9,7 @@ use crate::model::{DiskSpec, Work};
 use crate::slo::{Limit, Metric, Op, Slo, When};
 use crate::units::{show_duration, show_rate};
 
-/// A longer latency depends on time-outs, not on hardware.
+/// A longer latency depends on timeouts, not on hardware.
 const OF_TIME_OUTS: u64 = 1_000_000_000;
 
 /// The latency of a link one way, unless the file sets it.
@@ -31,7 +31,7 @@ impl Lint<'_> {
                 });
                 if *limit < 2 * way && waits {
                     let title = format!("`{}` can never be met", slo.text.value);
-                    let why = format!("a link takes {} one way, an answer twice as long", show_duration(way));
+                    let why = format!("a link takes {} one way, a response twice as long", show_duration(way));
                     self.problems.warning(code::NEVER_MET, span, title).label(why);
                 } else if *limit < OF_TIME_OUTS && !self.has_hardware() {
                     let title = format!("`{}` is asked of ideal hardware", slo.text.value);

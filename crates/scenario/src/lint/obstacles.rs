@@ -167,10 +167,10 @@ impl Node<'_> {
             matches!(fault.action, Action::Process(ProcessAction::Kill(_) | ProcessAction::PowerOff { .. }))
         });
         let Some(away) = kills.map(|fault| fault.restart_after.unwrap_or(length)).min() else { return };
-        let [session, patience] = NAMES.map(|name| self.number(name));
-        if session - (away / 1_000_000).cast_signed() >= patience {
+        let [session, timeout] = NAMES.map(|name| self.number(name));
+        if session - (away / 1_000_000).cast_signed() >= timeout {
             let label = format!(
-                "a broker that is back after {} gives up before its old session ends: `{}` is {patience}",
+                "a broker that is back after {} gives up before its old session ends: `{}` is {timeout}",
                 show_duration(away),
                 NAMES[1]
             );
@@ -258,8 +258,8 @@ impl Node<'_> {
                 self.at_most("group.min.session.timeout.ms", session, &why);
                 self.at_least("group.max.session.timeout.ms", session, &why);
                 self.at_least("group.max.size", members, &so_many);
-                let patience = self.client().max_poll_interval.as_millis() as i64;
-                self.at_most("group.initial.rebalance.delay.ms", patience, "members wait no longer for a rebalance");
+                let timeout = self.client().max_poll_interval.as_millis() as i64;
+                self.at_most("group.initial.rebalance.delay.ms", timeout, "members wait no longer for a rebalance");
             }
             GroupProtocol::Consumer => {
                 self.lists(PROTOCOLS, "consumer", &format!("that is the protocol of `{load}`"));

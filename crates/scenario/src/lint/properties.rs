@@ -16,9 +16,9 @@ impl Lint<'_> {
         for plan in corners(self.scenario).filter(|plan| plan.needs_cluster()) {
             for obstacle in obstacles::find(&plan) {
                 // The seeds of a swarm may draw what makes little sense, as long as it works.
-                let is_told = obstacle.severity == Severity::Error || self.scenario.swarm.is_empty();
+                let is_reported = obstacle.severity == Severity::Error || self.scenario.swarm.is_empty();
                 let (span, is_drawn) = place(root, &obstacle);
-                if !is_told
+                if !is_reported
                     || !reported.insert((
                         obstacle.severity,
                         obstacle.names.clone(),

@@ -60,7 +60,7 @@ pub(super) fn check_swarm(scenario: &Scenario, problems: &mut Problems) {
         } else {
             let load = scenario.loads.iter().find(|load| load.name.value == owner);
             let why = match line.key {
-                Key::Habit(habit) => load.and_then(|load| habit.obstacle(load)).unwrap_or_default(),
+                Key::LoadOption(option) => load.and_then(|load| option.obstacle(load)).unwrap_or_default(),
                 _ if line.is_of_groups() => "its clients are in no group",
                 _ => "it does not produce",
             };

@@ -5,7 +5,7 @@
 
 pub mod chaos;
 pub mod costs;
-pub mod habits;
+pub mod load_options;
 pub mod shape;
 pub mod swarm;
 
@@ -20,13 +20,13 @@ use crate::fault::FaultLine;
 use crate::reach::ReachKind;
 use crate::slo::Slo;
 use chaos::Chaos;
-use habits::Habits;
+use load_options::LoadOptions;
 use swarm::SwarmLine;
 
 /// A valid scenario file.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Scenario {
-    /// `schema`: the version of the format. Since 2, time-outs are Kafka's and hardware has costs by default.
+    /// `schema`: the version of the format. Since 2, timeouts are Kafka's and hardware has costs by default.
     pub schema: u32,
     /// `name`: also names the folder of its results.
     pub name: String,
@@ -63,10 +63,10 @@ pub struct Scenario {
     pub expect: Expect,
 }
 
-/// A set of time-outs.
+/// A set of timeouts.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
 pub enum Timers {
-    /// Kafka's time-outs, scaled down together in their order.
+    /// Kafka's timeouts, scaled down together in their order.
     #[default]
     Fast,
     /// Kafka's defaults.
@@ -85,7 +85,7 @@ impl Timers {
         }
     }
 
-    /// The time-outs of a file that does not name any.
+    /// The timeouts of a file that does not name any.
     pub const fn of_schema(schema: u32) -> Self {
         if schema < 2 { Self::Fast } else { Self::Kafka }
     }
@@ -216,7 +216,7 @@ pub struct Load {
     /// `clients`; default 1.
     pub clients: u32,
     pub work: Work,
-    pub habits: Habits,
+    pub habits: LoadOptions,
 }
 
 impl Load {
@@ -252,7 +252,7 @@ pub enum Work {
         /// The host that answers.
         to: Spanned<String>,
         pace: Pace,
-        /// How long an answer may take.
+        /// How long a response may take.
         timeout: u64,
     },
 }
@@ -283,7 +283,7 @@ pub struct Produce {
     pub linger: u64,
     /// Whether each record is written at most once. Invariant: [`Produce::may_be_idempotent`].
     pub idempotent: bool,
-    /// The delivery time-out.
+    /// The delivery timeout.
     pub timeout: u64,
     /// Requests in flight on one connection.
     pub in_flight: u32,

@@ -8,7 +8,7 @@
 use std::fmt;
 use std::ops::{Range, RangeInclusive};
 
-use crate::model::habits::Habit;
+use crate::model::load_options::LoadOption;
 use crate::property::PropertyOf;
 use crate::toml_text;
 use crate::units::{show_duration, show_rate, show_share, show_size};
@@ -73,7 +73,7 @@ pub enum Key {
     Protocol,
     Assignor,
     Static,
-    Habit(Habit),
+    LoadOption(LoadOption),
 }
 
 /// Every path that can be drawn; `*` stands for any name.
@@ -105,25 +105,25 @@ pub const PLACES: &[(&[&str], Key)] = &[
     (&["load", "*", "protocol"], Key::Protocol),
     (&["load", "*", "assignor"], Key::Assignor),
     (&["load", "*", "static"], Key::Static),
-    (&["load", "*", "partitions"], Key::Habit(Habit::Partitions)),
-    (&["load", "*", "burst"], Key::Habit(Habit::Burst)),
-    (&["load", "*", "compression"], Key::Habit(Habit::Compression)),
-    (&["load", "*", "time_spread"], Key::Habit(Habit::TimeSpread)),
-    (&["load", "*", "silence"], Key::Habit(Habit::Silence)),
-    (&["load", "*", "lifetime"], Key::Habit(Habit::Lifetime)),
-    (&["load", "*", "isolation"], Key::Habit(Habit::Isolation)),
-    (&["load", "*", "rack"], Key::Habit(Habit::Rack)),
-    (&["load", "*", "fetch"], Key::Habit(Habit::Fetch)),
-    (&["load", "*", "fetch_wait"], Key::Habit(Habit::FetchWait)),
-    (&["load", "*", "transaction"], Key::Habit(Habit::Transaction)),
-    (&["load", "*", "aborts"], Key::Habit(Habit::Aborts)),
-    (&["load", "*", "abandons"], Key::Habit(Habit::Abandons)),
-    (&["load", "*", "twins"], Key::Habit(Habit::Twins)),
-    (&["load", "*", "offsets"], Key::Habit(Habit::Offsets)),
-    (&["load", "*", "version"], Key::Habit(Habit::Version)),
-    (&["load", "*", "transaction_timeout"], Key::Habit(Habit::TransactionTimeout)),
-    (&["load", "*", "request_timeout"], Key::Habit(Habit::RequestTimeout)),
-    (&["load", "*", "partitioner"], Key::Habit(Habit::Partitioner)),
+    (&["load", "*", "partitions"], Key::LoadOption(LoadOption::Partitions)),
+    (&["load", "*", "burst"], Key::LoadOption(LoadOption::Burst)),
+    (&["load", "*", "compression"], Key::LoadOption(LoadOption::Compression)),
+    (&["load", "*", "time_spread"], Key::LoadOption(LoadOption::TimeSpread)),
+    (&["load", "*", "silence"], Key::LoadOption(LoadOption::Silence)),
+    (&["load", "*", "lifetime"], Key::LoadOption(LoadOption::Lifetime)),
+    (&["load", "*", "isolation"], Key::LoadOption(LoadOption::Isolation)),
+    (&["load", "*", "rack"], Key::LoadOption(LoadOption::Rack)),
+    (&["load", "*", "fetch"], Key::LoadOption(LoadOption::Fetch)),
+    (&["load", "*", "fetch_wait"], Key::LoadOption(LoadOption::FetchWait)),
+    (&["load", "*", "transaction"], Key::LoadOption(LoadOption::Transaction)),
+    (&["load", "*", "aborts"], Key::LoadOption(LoadOption::Aborts)),
+    (&["load", "*", "abandons"], Key::LoadOption(LoadOption::Abandons)),
+    (&["load", "*", "twins"], Key::LoadOption(LoadOption::Twins)),
+    (&["load", "*", "offsets"], Key::LoadOption(LoadOption::Offsets)),
+    (&["load", "*", "version"], Key::LoadOption(LoadOption::Version)),
+    (&["load", "*", "transaction_timeout"], Key::LoadOption(LoadOption::TransactionTimeout)),
+    (&["load", "*", "request_timeout"], Key::LoadOption(LoadOption::RequestTimeout)),
+    (&["load", "*", "partitioner"], Key::LoadOption(LoadOption::Partitioner)),
 ];
 
 /// How the values of a key are written.
@@ -174,21 +174,21 @@ impl Key {
             Self::Protocol => Kind::Word(&["classic", "consumer"]),
             Self::Assignor => Kind::Word(&["range", "cooperative-sticky", "uniform"]),
             Self::InFlight => Kind::Count(1..=100),
-            Self::Habit(habit) => match habit {
-                Habit::Partitions | Habit::Burst | Habit::Transaction => Kind::Count(1..=10_000),
-                Habit::Version => Kind::Count(1..=2),
-                Habit::TimeSpread
-                | Habit::FetchWait
-                | Habit::Silence
-                | Habit::Lifetime
-                | Habit::TransactionTimeout
-                | Habit::RequestTimeout => Kind::Duration,
-                Habit::Aborts | Habit::Abandons | Habit::Twins | Habit::Offsets => Kind::Share,
-                Habit::Fetch => Kind::Size(1..=1 << 30),
-                Habit::Compression => Kind::Word(&["none", "gzip", "snappy", "lz4", "zstd"]),
-                Habit::Isolation => Kind::Word(&["read_uncommitted", "read_committed"]),
-                Habit::Partitioner => Kind::Word(&["round-robin", "sticky"]),
-                Habit::Rack => Kind::Text,
+            Self::LoadOption(option) => match option {
+                LoadOption::Partitions | LoadOption::Burst | LoadOption::Transaction => Kind::Count(1..=10_000),
+                LoadOption::Version => Kind::Count(1..=2),
+                LoadOption::TimeSpread
+                | LoadOption::FetchWait
+                | LoadOption::Silence
+                | LoadOption::Lifetime
+                | LoadOption::TransactionTimeout
+                | LoadOption::RequestTimeout => Kind::Duration,
+                LoadOption::Aborts | LoadOption::Abandons | LoadOption::Twins | LoadOption::Offsets => Kind::Share,
+                LoadOption::Fetch => Kind::Size(1..=1 << 30),
+                LoadOption::Compression => Kind::Word(&["none", "gzip", "snappy", "lz4", "zstd"]),
+                LoadOption::Isolation => Kind::Word(&["read_uncommitted", "read_committed"]),
+                LoadOption::Partitioner => Kind::Word(&["round-robin", "sticky"]),
+                LoadOption::Rack => Kind::Text,
             },
         }
     }

@@ -5,7 +5,7 @@ use config::Conduct;
 
 use crate::diagnostic::{Spanned, code};
 use crate::document::{Entry, Fields, TomlValue, duration, table};
-use crate::model::habits::{Habit, Habits};
+use crate::model::load_options::{LoadOption, LoadOptions};
 use crate::model::shape::{RateSource, Shape};
 use crate::model::swarm::{Drawn, Key, Kind};
 use crate::model::{
@@ -40,17 +40,17 @@ pub(super) fn load(entry: &Entry, conduct: Conduct, cx: &mut Context<'_>) -> Opt
         return None;
     }
     let clients = fields.integer("clients", 1..=1_000, cx.problems);
-    let mut habits = Habits::default();
+    let mut options = LoadOptions::default();
     let work = match kind {
-        Some("produce") => produce(&mut fields, &mut habits.shape, conduct, cx).map(Work::Produce),
+        Some("produce") => produce(&mut fields, &mut options.shape, conduct, cx).map(Work::Produce),
         Some("consume") => {
             let topic = fields.text("consume", cx.problems);
             consume(&mut fields, topic, None, cx)
         }
         Some("transact") => {
             let (from, to) = transact(&mut fields, cx).unzip();
-            habits.copies_to = to.map(|to| Spanned::new(to.value.to_owned(), to.span));
-            habits.reads_committed = true;
+            options.copies_to = to.map(|to| Spanned::new(to.value.to_owned(), to.span));
+            options.reads_committed = true;
             consume(&mut fields, from, Some(&entry.key), cx)
         }
         Some(_) => echo(&mut fields, cx),
@@ -70,24 +70,26 @@ pub(super) fn load(entry: &Entry, conduct: Conduct, cx: &mut Context<'_>) -> Opt
         name: Spanned::new(entry.key.clone(), entry.key_span.clone()),
         clients: clients.and_then(|found| u32::try_from(found.value).ok()).unwrap_or(1),
         work,
-        habits,
+        habits: options,
     });
     match &mut load {
         Some(load) => {
-            read_habits(&mut fields, load, cx);
+            read_options(&mut fields, load, cx);
             fields.finish(cx.problems);
         }
-        None if kind.is_some() => fields.finish_except(cx.problems, |key| Habit::all().any(|(name, _)| name == key)),
+        None if kind.is_some() => {
+            fields.finish_except(cx.problems, |key| LoadOption::all().any(|(name, _)| name == key))
+        }
         None => {}
     }
     load
 }
 
-fn read_habits(fields: &mut Fields<'_>, load: &mut Load, cx: &mut Context<'_>) {
-    for (name, habit) in Habit::all() {
-        let key = Key::Habit(habit);
+fn read_options(fields: &mut Fields<'_>, load: &mut Load, cx: &mut Context<'_>) {
+    for (name, option) in LoadOption::all() {
+        let key = Key::LoadOption(option);
         let found = match key.kind() {
-            _ if !habit.is_of(load) => None,
+            _ if !option.is_of(load) => None,
             Kind::Count(range) => {
                 let found = fields.integer(name, range.start().cast_signed()..=range.end().cast_signed(), cx.problems);
                 found.map(|found| Spanned::new(Drawn::Number(found.value.cast_unsigned()), found.span))
@@ -96,15 +98,15 @@ fn read_habits(fields: &mut Fields<'_>, load: &mut Load, cx: &mut Context<'_>) {
         };
         let Some(found) = found else { continue };
         let obstacle = match &load.work {
-            Work::Produce(produce) if habit == Habit::Transaction && !produce.idempotent => {
+            Work::Produce(produce) if option == LoadOption::Transaction && !produce.idempotent => {
                 Some("it takes an idempotent load, with all acks and `in_flight = 5` or less")
             }
-            _ => habit.obstacle(load),
+            _ => option.obstacle(load),
         };
         if let Some(why) = obstacle {
             cx.problems.error(code::NOT_TOGETHER, found.span, format!("this load cannot have `{name}`")).label(why);
         }
-        load.habits.set(habit, &found.value);
+        load.habits.set(option, &found.value);
     }
 }
 

@@ -100,7 +100,7 @@ pub(super) fn read(root: &[Entry], problems: &mut Problems, source: &Source) -> 
     })
 }
 
-/// `default`: the time-outs of a file that does not name any.
+/// `default`: the timeouts of a file that does not name any.
 fn cluster(entry: &Entry, entries: &[Entry], default: Timers, cx: &mut Context<'_>) -> Cluster {
     let mut fields = Fields::new("[cluster]", entry.key_span.clone(), entries);
 

@@ -82,14 +82,14 @@ impl Budget {
     pub fn ask(&mut self, now: u64, impact: &Impact) -> Result<(), BudgetRefusal> {
         self.settle(now);
         // A quorum that forgets breaks rules that hold for every budget, and then nothing could be predicted.
-        self.ask_quorum(impact)?;
+        self.check_quorum(impact)?;
         if self.controller.is_some_and(|(_, leader)| impact.harm.contains(&(leader, Harm::Wiped))) {
             return Err(BudgetRefusal::Quorum {
                 why: "its leader might be back, knowing nothing, before it is missed",
             });
         }
         // A cleaned segment that loses its bytes looks like one with nothing to keep, so its replica would stay in
-        // sync.
+        // fsync.
         for (id, _) in impact.harm.iter().filter(|(_, harm)| matches!(harm, Harm::Unsynced | Harm::DropsPages)) {
             if let Some(node) = self.nodes.get(id).filter(|node| !node.lies.is_empty())
                 && let Some(partition) = node.compacted.clone()
@@ -101,7 +101,7 @@ impl Budget {
             return Ok(());
         }
         for (name, partition) in &self.partitions {
-            self.ask_partition(now, name, partition, impact)?;
+            self.check_partition(now, name, partition, impact)?;
         }
         if self.keep == Keep::Service {
             let reached = |id: &NodeId| !impact.away.contains(id) && self.nodes[id].reachable();
@@ -129,7 +129,7 @@ impl Budget {
         Ok(())
     }
 
-    pub(super) fn ask_partition(
+    pub(super) fn check_partition(
         &self,
         now: u64,
         name: &TopicPartition,
@@ -173,9 +173,10 @@ impl Budget {
         let deafens = self.controller.is_some_and(|(_, leader)| disturbs(&leader) && !impact.ended.contains(&leader));
         let worse = deafens
             || members().any(|id| {
-                // A replica on a disk that may have spoilt something can still have all records, and lose them now.
+                // A replica on a disk that may have damaged something can still have all records, and lose them now.
                 // So can a damaged one that runs, since it may have caught up.
-                let may_be_whole = !partition.damaged.contains_key(id) || self.is_rotten(*id) || self.nodes[id].running;
+                let may_be_whole =
+                    !partition.damaged.contains_key(id) || self.is_corrupt(*id) || self.nodes[id].running;
                 let newly = harmed.contains(id) && may_be_whole;
                 // Without eligible leader replicas, a member that is not well cannot be relied on anyway.
                 let crashes = self.has_elr && impact.may_end(*id) && self.nodes[id].lives();
@@ -220,22 +221,22 @@ impl Budget {
                 .all(|(_, harm)| matches!(harm, Harm::Unsynced | Harm::Wiped))
     }
 
-    /// The voters that would forget synced data because of a fault.
+    /// The voters that would forget fsynced data because of a fault.
     pub(super) fn would_forget<'a>(&'a self, impact: &'a Impact) -> impl Iterator<Item = NodeId> + 'a {
         let harmed = impact.harm.iter().filter(|(id, harm)| match harm {
             Harm::Unsynced => self.nodes.get(id).is_some_and(|node| !node.lies.is_empty()),
-            Harm::DropsPages | Harm::Lies => self.drops_what_was_synced(*id, impact),
+            Harm::DropsPages | Harm::Lies => self.drops_fsynced_data(*id, impact),
             Harm::Rot | Harm::Wiped | Harm::Twin => true,
         });
         // A damaged log is cut when it is opened the next time, wherever the damage is.
-        let rotten = impact.away.iter().filter(|id| self.nodes.get(id).is_some_and(|node| !node.rot.is_empty()));
-        let ids: BTreeSet<NodeId> = harmed.map(|(id, _)| *id).chain(rotten.copied()).collect();
+        let corrupt = impact.away.iter().filter(|id| self.nodes.get(id).is_some_and(|node| !node.rot.is_empty()));
+        let ids: BTreeSet<NodeId> = harmed.map(|(id, _)| *id).chain(corrupt.copied()).collect();
         ids.into_iter().filter(|id| self.voters.contains_key(id))
     }
 
-    /// Whether a disk would drop pages while it reports syncs that did nothing. The pages that it drops include those
+    /// Whether a disk would drop pages while it reports fsyncs that did nothing. The pages that it drops include those
     /// that it has called durable.
-    fn drops_what_was_synced(&self, id: NodeId, impact: &Impact) -> bool {
+    fn drops_fsynced_data(&self, id: NodeId, impact: &Impact) -> bool {
         let node = self.nodes.get(&id);
         let lies = node.is_some_and(|node| !node.lies.is_empty()) || impact.harm.contains(&(id, Harm::Lies));
         let drops = node.is_some_and(|node| !node.losing.is_empty()) || impact.harm.contains(&(id, Harm::DropsPages));
@@ -243,9 +244,9 @@ impl Budget {
     }
 
     /// Whether a voter would lose records at a time when the others may not have everything that it has acknowledged:
-    /// when it notices changed bytes, or when a sync fails.
+    /// when it notices changed bytes, or when an fsync fails.
     fn may_forget_later(&self, id: NodeId, impact: &Impact) -> bool {
-        if self.drops_what_was_synced(id, impact) {
+        if self.drops_fsynced_data(id, impact) {
             return true;
         }
         let node = &self.nodes[&id];
@@ -253,7 +254,7 @@ impl Budget {
         rots && (!node.later.is_empty() || impact.later.contains(&id))
     }
 
-    fn ask_quorum(&self, impact: &Impact) -> Result<(), BudgetRefusal> {
+    fn check_quorum(&self, impact: &Impact) -> Result<(), BudgetRefusal> {
         let harmed: BTreeSet<NodeId> = self.would_forget(impact).collect();
         if harmed.is_empty() {
             return Ok(());
@@ -297,7 +298,7 @@ impl Budget {
         let sound = |partition: &BudgetPartition, id: &NodeId| {
             *id != node && partition.stays(*id) && !partition.damaged.contains_key(id) && self.nodes[id].steady
         };
-        self.ask_quorum(&wiped).is_ok()
+        self.check_quorum(&wiped).is_ok()
             && !self.is_deaf(now)
             && self
                 .partitions

@@ -19,7 +19,7 @@ impl Budget {
         self.settle(now);
         let mut core = BTreeSet::new();
         let (sound, unsound): (Vec<NodeId>, Vec<NodeId>) =
-            self.voters.keys().partition(|id| !self.is_forgetful(**id) && !self.is_rotten(**id));
+            self.voters.keys().partition(|id| !self.is_forgetful(**id) && !self.is_corrupt(**id));
         let voters = drawn(sound, rng).into_iter().chain(drawn(unsound, rng));
         core.extend(voters.take(self.majority()));
         for (name, partition) in &self.partitions {
@@ -31,8 +31,8 @@ impl Budget {
             let origin: Vec<NodeId> = partition.origin.iter().copied().collect();
             for replicas in [&partition.replicas, &target, &origin] {
                 let members = |core: &BTreeSet<NodeId>| replicas.iter().filter(|id| core.contains(id)).count();
-                let (rotten, sound) = replicas.iter().partition(|id| self.is_rotten(**id));
-                for id in drawn(sound, rng).into_iter().chain(drawn(rotten, rng)) {
+                let (corrupt, sound) = replicas.iter().partition(|id| self.is_corrupt(**id));
+                for id in drawn(sound, rng).into_iter().chain(drawn(corrupt, rng)) {
                     if members(&core) < partition.min_isr.min(replicas.len()) {
                         core.insert(id);
                     }
@@ -47,7 +47,7 @@ impl Budget {
             let left_alone = self
                 .partitions
                 .iter()
-                .any(|(name, partition)| self.ask_partition(now, name, partition, &impact).is_err());
+                .any(|(name, partition)| self.check_partition(now, name, partition, &impact).is_err());
             if self.keep == Keep::Nothing || !left_alone || frozen.is_empty() {
                 return core;
             }
@@ -65,7 +65,7 @@ impl Budget {
     /// The voters that a core also needs: while the disk of a voter is replaced, every other voter must remember what
     /// was committed.
     pub fn companions(&self, core: &BTreeSet<NodeId>) -> Vec<NodeId> {
-        let replaced = core.iter().any(|id| self.is_rotten(*id) && self.voters.contains_key(id));
+        let replaced = core.iter().any(|id| self.is_corrupt(*id) && self.voters.contains_key(id));
         self.voters.keys().filter(|id| replaced && !core.contains(id)).copied().collect()
     }
 
@@ -80,7 +80,7 @@ impl Budget {
     }
 
     fn is_eligible(&self, partition: &TopicPartition, node: NodeId) -> bool {
-        !self.is_damaged(partition, node) && !self.is_rotten(node)
+        !self.is_damaged(partition, node) && !self.is_corrupt(node)
     }
 
     /// The replicas from which the next leader will be elected: the ISR that was committed last, or the eligible

@@ -78,11 +78,11 @@ impl Budget {
         self.settle(event.at_ns);
         if let Observation::BrokerCommitted { broker, offset, .. } = &event.what {
             // A restarted leader of the quorum reports the past again.
-            let told = self.brokers_told.entry(*broker).or_insert(Offset::NONE);
-            if *offset <= *told {
+            let known = self.broker_offsets.entry(*broker).or_insert(Offset::NONE);
+            if *offset <= *known {
                 return;
             }
-            *told = *offset;
+            *known = *offset;
         }
         let id = if let Observation::BrokerCommitted { broker, .. } = &event.what { *broker } else { event.node };
         let Some(node) = self.nodes.get_mut(&id) else { return };
@@ -129,7 +129,7 @@ impl Budget {
             Some(known) => known,
             None => {
                 let min_isr = self.min_isr.get(&*name.topic).copied().unwrap_or(1);
-                // A fault that keeps losing data also damages a new partition, and a rotten disk will be replaced.
+                // A fault that keeps losing data also damages a new partition, and a corrupt disk will be replaced.
                 let is_unsafe = |node: &BudgetNode| !node.losing.is_empty() || !node.rot.is_empty();
                 let losing = self.nodes.iter().filter(|(id, node)| replicas.contains(id) && is_unsafe(node));
                 let damage = |node: &BudgetNode| Damage {

@@ -15,11 +15,11 @@ use world::Lose;
 /// What happens to the data of a node.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug)]
 pub enum Harm {
-    /// Unsynced data is lost. If the disk has lied, this includes data that it reported as synced.
+    /// Unsynced data is lost. If the disk has lied, this includes data that it reported as fsynced.
     Unsynced,
-    /// Unsynced pages may be lost at any time while the fault lasts: a sync or a write fails.
+    /// Unsynced pages may be lost at any time while the fault lasts: an fsync or a write fails.
     DropsPages,
-    /// Syncs do nothing while the fault lasts. Nothing is lost yet, but the next power failure takes more.
+    /// Fsyncs do nothing while the fault lasts. Nothing is lost yet, but the next power failure takes more.
     Lies,
     /// Bytes on the disk change, old ones included. Only a wiped disk is clean again.
     Rot,
@@ -134,7 +134,7 @@ impl Impact {
                     grey(&mut impact);
                     away(&mut impact);
                 }
-                // The process stops after an error while it reads the metadata log, as after a failed write or sync.
+                // The process stops after an error while it reads the metadata log, as after a failed write or fsync.
                 DiskAction::ReadError(..) => {
                     grey(&mut impact);
                     away(&mut impact);
@@ -155,7 +155,7 @@ impl Impact {
                 }
             },
             Action::Clock(action) => match action {
-                // Sessions and time-outs use the monotonic clock. Of these faults only a drift changes it, and only a
+                // Sessions and timeouts use the monotonic clock. Of these faults only a drift changes it, and only a
                 // little.
                 ClockAction::Offset { .. } | ClockAction::Jump { .. } | ClockAction::Freeze(_) => {}
                 ClockAction::Drift { .. } => disturbed(&mut impact),

@@ -24,7 +24,7 @@
 //!   voter is harmed only while a majority of the voters is unharmed, and all others have durably everything that it
 //!   may have acknowledged, and follow the leader of one epoch. It is whole again once it has durably caught up with
 //!   the high watermark of that moment. A voter with damaged bytes forgets them when its process ends, so that must
-//!   not happen at an unpredictable time. A power failure does not harm a voter, whose log and vote are synced before
+//!   not happen at an unpredictable time. A power failure does not harm a voter, whose log and vote are fsynced before
 //!   it promises anything, unless its disk has lied.
 //!
 //! With eligible leader replicas (KIP-966) a partition has more replicas to rely on, and one more danger:

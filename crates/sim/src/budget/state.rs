@@ -45,7 +45,7 @@ pub(super) struct BudgetNode {
     pub(super) steady: bool,
     /// Faults that changed bytes on its disk.
     pub(super) rot: BTreeSet<FaultKey>,
-    /// Faults during which its disk reported syncs that did nothing.
+    /// Faults during which its disk reported fsyncs that did nothing.
     pub(super) lies: BTreeSet<FaultKey>,
     /// A log that it has compacted since its disk lied.
     pub(super) compacted: Option<TopicPartition>,
@@ -160,7 +160,7 @@ pub struct Budget {
     pub(super) deaf_until: Option<u64>,
     pub(super) partitions: BTreeMap<TopicPartition, BudgetPartition>,
     /// The offset of the last metadata record about each broker.
-    pub(super) brokers_told: BTreeMap<NodeId, Offset>,
+    pub(super) broker_offsets: BTreeMap<NodeId, Offset>,
 }
 
 impl Budget {
@@ -191,7 +191,7 @@ impl Budget {
             deaf: false,
             deaf_until: None,
             partitions: BTreeMap::new(),
-            brokers_told: BTreeMap::new(),
+            broker_offsets: BTreeMap::new(),
         }
     }
 
@@ -212,7 +212,7 @@ impl Budget {
         for (id, harm) in &impact.harm {
             let Some(node) = self.nodes.get_mut(id) else { continue };
             match harm {
-                // Some data that was reported as synced is lost, and it is unknown which.
+                // Some data that was reported as fsynced is lost, and it is unknown which.
                 Harm::Unsynced if !node.lies.is_empty() => _ = node.rot.insert(key),
                 Harm::Unsynced => {}
                 Harm::DropsPages | Harm::Twin => _ = node.losing.insert(key),
@@ -311,13 +311,23 @@ impl Budget {
     }
 
     /// Nodes whose disk must be replaced.
-    pub fn rotten(&self) -> Vec<NodeId> {
+    pub fn corrupt_nodes(&self) -> Vec<NodeId> {
         self.nodes.iter().filter(|(_, node)| !node.rot.is_empty()).map(|(id, _)| *id).collect()
     }
 
     /// Whether bytes on this node's disk have changed.
-    pub fn is_rotten(&self, node: NodeId) -> bool {
+    pub fn is_corrupt(&self, node: NodeId) -> bool {
         self.nodes.get(&node).is_some_and(|node| !node.rot.is_empty())
+    }
+
+    #[doc(hidden)]
+    pub fn rotten(&self) -> Vec<NodeId> {
+        self.corrupt_nodes()
+    }
+
+    #[doc(hidden)]
+    pub fn is_rotten(&self, node: NodeId) -> bool {
+        self.is_corrupt(node)
     }
 
     /// Whether data that is written to this node's disk from now on is safe.

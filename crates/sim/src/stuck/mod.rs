@@ -57,8 +57,8 @@ impl StuckFacts<'_> {
             let dead: Vec<&str> =
                 self.within.iter().filter(|host| !self.up.contains(*host)).map(String::as_str).collect();
             if out.is_empty() && !dead.is_empty() {
-                let rotten = dead.iter().all(|host| self.is_rotten(hosts::node_id(host)));
-                let class = if rotten { StuckClass::RottenData } else { StuckClass::Bug };
+                let corrupt = dead.iter().all(|host| self.is_corrupt(hosts::node_id(host)));
+                let class = if corrupt { StuckClass::RottenData } else { StuckClass::Bug };
                 (class, format!("{} does not stay up", dead.join(", ")))
             } else {
                 (StuckClass::Bug, format!("the controller does not count {} in", out.join(", ")))
@@ -87,8 +87,8 @@ impl StuckFacts<'_> {
         self.within.contains(&host) && self.up.contains(&host)
     }
 
-    fn is_rotten(&self, node: NodeId) -> bool {
-        self.watch.budget.is_rotten(node)
+    fn is_corrupt(&self, node: NodeId) -> bool {
+        self.watch.budget.is_corrupt(node)
     }
 
     fn no_quorum(&self) -> Option<(StuckClass, String)> {
@@ -96,7 +96,7 @@ impl StuckFacts<'_> {
         let (acting, not): (Vec<_>, Vec<_>) = voters.partition(|node| self.acts(node.id));
         let names = |nodes: &[&NodeInfo]| nodes.iter().map(|node| self.state(node.id)).collect::<Vec<_>>().join(", ");
         if 2 * acting.len() <= self.setup.voters() {
-            let class = if not.iter().any(|node| self.is_rotten(node.id)) {
+            let class = if not.iter().any(|node| self.is_corrupt(node.id)) {
                 StuckClass::RottenData
             } else {
                 StuckClass::NoQuorum
@@ -118,8 +118,8 @@ impl StuckFacts<'_> {
         let host = host_of(node);
         let what = if !self.within.contains(&host) {
             "is frozen"
-        } else if self.is_rotten(node) {
-            "holds rotten bytes"
+        } else if self.is_corrupt(node) {
+            "holds corrupt bytes"
         } else if !self.up.contains(&host) {
             "does not stay up"
         } else {
@@ -135,26 +135,26 @@ impl StuckFacts<'_> {
         if let Some(leader) = leader {
             // Followers that stop because of damaged data cannot return to the ISR either.
             let state = self.watch.partitions.get(partition)?;
-            let rotten: Vec<String> = state
+            let corrupt: Vec<String> = state
                 .replicas
                 .iter()
-                .filter(|id| (**id == leader || !isr.contains(id) || !self.acts(**id)) && self.is_rotten(**id))
+                .filter(|id| (**id == leader || !isr.contains(id) || !self.acts(**id)) && self.is_corrupt(**id))
                 .map(|id| host_of(*id))
                 .collect();
-            return (!rotten.is_empty()).then(|| {
-                let who = if rotten == [host_of(leader)] { "the leader" } else { "of its replicas" };
-                (StuckClass::RottenData, format!("{who} {} holds rotten bytes", rotten.join(", ")))
+            return (!corrupt.is_empty()).then(|| {
+                let who = if corrupt == [host_of(leader)] { "the leader" } else { "of its replicas" };
+                (StuckClass::RottenData, format!("{who} {} holds corrupt bytes", corrupt.join(", ")))
             });
         }
-        let lost = |id: &NodeId| !self.acts(*id) || self.is_rotten(*id) || budget.is_damaged(partition, *id);
+        let lost = |id: &NodeId| !self.acts(*id) || self.is_corrupt(*id) || budget.is_damaged(partition, *id);
         if isr.is_empty() || !isr.iter().all(lost) {
             return None;
         }
-        if isr.iter().any(|id| self.acts(*id) && !self.is_rotten(*id)) {
+        if isr.iter().any(|id| self.acts(*id) && !self.is_corrupt(*id)) {
             // The node is up, and an unclean start does not prevent the election of the last member.
             return None;
         }
-        let class = if isr.iter().any(|id| self.is_rotten(*id)) {
+        let class = if isr.iter().any(|id| self.is_corrupt(*id)) {
             StuckClass::RottenData
         } else {
             StuckClass::NoEligibleLeader
@@ -181,12 +181,12 @@ pub(super) fn at_the_end(
     up: &BTreeSet<String>,
     read_back: &ReadBack,
 ) -> Vec<Stuck> {
-    let spoilt = &watch.given_up_by_disk;
+    let unbootable = &watch.given_up_by_disk;
     let all: BTreeSet<String> = setup.nodes.iter().map(|node| node.host.to_string()).collect();
     let scene = StuckFacts { scenario, setup, watch, within: &all, up };
     let is_well = |partition: &TopicPartition| {
         let whole = watch.partitions.get(partition).is_some_and(|state| {
-            let back = |id: &NodeId| state.isr.contains(id) || spoilt.contains(id);
+            let back = |id: &NodeId| state.isr.contains(id) || unbootable.contains(id);
             !state.leader.is_none() && state.replicas.iter().all(back)
         });
         whole && read_back.partitions.get(partition).is_some_and(|read| read.incomplete.is_none())

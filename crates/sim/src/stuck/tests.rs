@@ -77,8 +77,8 @@ impl Facts {
             replicas: state.replicas.clone(),
             offset: Offset(0),
         };
-        let told = Stamped { id: 1, at_ns: 1, host: "b1".into(), node: NodeId(1), cause: 0, what };
-        watch.budget.observe(&told);
+        let event = Stamped { id: 1, at_ns: 1, host: "b1".into(), node: NodeId(1), cause: 0, what };
+        watch.budget.observe(&event);
         watch.partitions.insert(orders(), state);
         let hosts: BTreeSet<String> = setup.nodes.iter().map(|node| node.host.to_string()).collect();
         Self { scenario, setup, watch, within: hosts.clone(), up: hosts }
@@ -151,7 +151,7 @@ fn a_lost_quorum_needs_the_scenarios_permission() {
 #[test]
 fn a_quorum_lost_to_rot_is_rotten_data() {
     let two = Facts::new(scenario(0, "committed", ""), 1, &[1, 2, 3]).down(&["b1", "b2"]);
-    is(&two.harmed(&[1, 2], Harm::Rot).partition(), StuckClass::RottenData, false, "b1 holds rotten bytes");
+    is(&two.harmed(&[1, 2], Harm::Rot).partition(), StuckClass::RottenData, false, "b1 holds corrupt bytes");
 }
 
 #[test]
@@ -176,7 +176,8 @@ fn a_running_isr_member_can_be_elected() {
 
 #[test]
 fn a_replica_stopped_by_rot_is_rotten_data() {
-    let facts = |rotten: i32, isr: &[i32]| Facts::new(scenario(1, "nothing", ""), 1, isr).harmed(&[rotten], Harm::Rot);
+    let facts =
+        |corrupt: i32, isr: &[i32]| Facts::new(scenario(1, "nothing", ""), 1, isr).harmed(&[corrupt], Harm::Rot);
     is(&facts(1, &[1, 2, 3]).partition(), StuckClass::RottenData, true, "the leader b1");
     is(&facts(3, &[1, 2]).partition(), StuckClass::RottenData, true, "of its replicas b3");
     is(&facts(3, &[1, 2, 3]).partition(), StuckClass::Bug, false, "are there");

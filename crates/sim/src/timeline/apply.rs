@@ -19,7 +19,8 @@ use crate::timeline::driver::Driver;
 use crate::timeline::state::Applied;
 
 impl Driver<'_> {
-    /// Applies a fault to these hosts or links. `index` is its index in the timeline. Also returns the hosts that it took down.
+    /// Applies a fault to these hosts or links. `index` is its index in the timeline. Also returns the hosts that it
+    /// took down.
     pub(super) fn apply(
         &mut self,
         line: &FaultLine,
@@ -44,7 +45,7 @@ impl Driver<'_> {
             }
             Action::Client(ClientAction::Rest(_)) => {
                 let clients = hosts.iter().filter_map(|host| self.scenario.client_on(host));
-resting = clients.map(|(load, client)| ClientId::new(load, client)).collect();
+                resting = clients.map(|(load, client)| ClientId::new(load, client)).collect();
                 Vec::new()
             }
             Action::Heal(_) => Vec::new(),

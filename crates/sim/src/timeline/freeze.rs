@@ -15,7 +15,7 @@ use crate::timeline::driver::Driver;
 const FROM: usize = 1_000_000;
 
 /// How many ticks a clean stop may take before the process is killed: 10 s.
-const PATIENCE: u32 = 200;
+const MAX_TICKS: u32 = 200;
 
 impl Driver<'_> {
     /// Cancels all planned faults and undoes changes to topics. Returns when no host is stopping. A process that
@@ -24,8 +24,8 @@ impl Driver<'_> {
         self.timeline.cancel();
         self.stop_waiting();
         (0..self.timeline.active.len()).for_each(|index| self.topics_end(index));
-        self.await_topics(PATIENCE).await;
-        self.await_stops(PATIENCE).await;
+        self.await_topics(MAX_TICKS).await;
+        self.await_stops(MAX_TICKS).await;
         for (host, _) in std::mem::take(&mut self.stopping) {
             if let Some(id) = self.cluster.id(&host) {
                 self.world.stop(id, Stop::Kill);
@@ -108,9 +108,9 @@ impl Driver<'_> {
 
     fn freeze(&mut self, host: &str, rng: &mut impl Rng) -> &'static str {
         let Some(id) = self.cluster.id(host) else { return "down" };
-        let rotten = self.with_watch(|watch| watch.budget.is_rotten(node_id(host)));
+        let corrupt = self.with_watch(|watch| watch.budget.is_corrupt(node_id(host)));
         // A process would cut a damaged log when it opens it. That is left for the end.
-        let (how, fault) = match rng.random_range(0..if rotten { 2 } else { 3 }) {
+        let (how, fault) = match rng.random_range(0..if corrupt { 2 } else { 3 }) {
             0 => ("isolate", Fault::from(NetworkFault::Isolate(id))),
             1 => ("pause", Fault::from(ProcessFault::Pause(id))),
             _ => ("kill", Fault::from(ProcessFault::Kill(id))),

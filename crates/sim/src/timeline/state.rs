@@ -3,8 +3,8 @@
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::{Arc, Mutex};
 
-use history::ClientId;
 use client::Admin;
+use history::ClientId;
 use world::FaultId;
 
 /// What a fault has done to the world. It has the same index as in the timeline.

@@ -128,7 +128,7 @@ impl<'a> Target<'a> for Driver<'a> {
     fn reap_failed(&mut self) {
         let mut running = std::mem::take(&mut self.processes.outlived);
         running.retain(|host| self.cluster.is_up(host));
-        self.cluster.bury();
+        self.cluster.end_failed_processes();
         let (running, ended): (Vec<_>, Vec<_>) = running.into_iter().partition(|host| self.cluster.is_up(host));
         self.processes.outlived = running;
         faults::start_again(self, &ended);

@@ -58,7 +58,7 @@ allow = [{{ what = "quorum-loss", why = "there is none" }}]
         let budget = Budget::new(&Config { setup, settle_ns: 1 });
         let watch = Arc::new(Mutex::new(Watch::new(Vec::new(), budget, &[], None)));
         let watched = || lock(&watch);
-        let told = WorldReports::default();
+        let reports = WorldReports::default();
         let mut names = BTreeMap::new();
         let mut hosts = SimulatedCluster::new(&world, &scenario, Box::new(EchoServers), &[], |id, name, node| {
             watched().name_host(id.0, name, node);
@@ -66,7 +66,7 @@ allow = [{{ what = "quorum-loss", why = "there is none" }}]
         });
         world.on_event(Box::new({
             let watch = Arc::clone(&watch);
-            let told = Arc::clone(&told);
+            let reports = Arc::clone(&reports);
             move |event| {
                 lock(&watch).event(event);
                 let what = match event.what {
@@ -75,7 +75,7 @@ allow = [{{ what = "quorum-loss", why = "there is none" }}]
                     _ => return,
                 };
                 let host = event.host.and_then(|host| names.get(&host).cloned()).unwrap_or_default();
-                lock(&told).push((event.at.0 / 1_000_000, host, what));
+                lock(&reports).push((event.at.0 / 1_000_000, host, what));
             }
         }));
         for host in scenario.cluster.hosts() {
@@ -85,20 +85,20 @@ allow = [{{ what = "quorum-loss", why = "there is none" }}]
         let mut progress = |_| ();
         let mut driver = Driver::new(&world, &scenario, Arc::clone(&watch), recorder, hosts, &mut progress);
         let Ok(()) = player::phases::play(&mut driver).await;
-        then(&mut driver, &told).await
+        then(&mut driver, &reports).await
     })
 }
 
-fn events(told: &WorldReports, of: &str) -> Vec<(u64, &'static str)> {
-    let told = lock(told);
-    told.iter().filter(|(_, host, _)| host == of).map(|(at, _, what)| (*at, *what)).collect()
+fn events(reports: &WorldReports, of: &str) -> Vec<(u64, &'static str)> {
+    let reports = lock(reports);
+    reports.iter().filter(|(_, host, _)| host == of).map(|(at, _, what)| (*at, *what)).collect()
 }
 
 #[test]
 fn phases_and_faults_keep_their_times() {
     let kill = r#"at = "first+500ms", kill = "b1", restart_after = "1s", label = "kill""#;
     let cut = r#"at = "2500ms", cut = "b2 | b3", for = "1s", label = "cut""#;
-    driven(1, &[kill, cut], async |driver, told| {
+    driven(1, &[kill, cut], async |driver, reports| {
         let window = |window: &Window| (window.name.clone(), window.start_ns / SECOND, window.end_ns / SECOND);
         let windows: Vec<_> = driver.timeline.windows.iter().map(window).collect();
         assert_eq!(windows, [("first".to_owned(), 0, 2), ("second".to_owned(), 2, 5)]);
@@ -106,7 +106,7 @@ fn phases_and_faults_keep_their_times() {
             driver.timeline.faults.iter().map(|span| (&*span.label, span.start_ns, span.end_ns)).collect();
         let half = SECOND / 2;
         assert_eq!(spans, [("kill", half, 3 * half), ("cut", 5 * half, 7 * half)]);
-        assert_eq!(events(told, "b1"), [(0, "starts"), (500, "ends"), (1_500, "starts")]);
+        assert_eq!(events(reports, "b1"), [(0, "starts"), (500, "ends"), (1_500, "starts")]);
     });
 }
 
@@ -114,9 +114,9 @@ fn phases_and_faults_keep_their_times() {
 fn a_host_starts_after_the_last_of_its_faults() {
     let long = r#"at = "first", kill = "b1", restart_after = "3s", label = "long""#;
     let short = r#"at = "first+500ms", power_off = ["b1", "b2"], restart_after = "1s", label = "short""#;
-    driven(1, &[long, short], async |_, told| {
-        assert_eq!(events(told, "b1").last(), Some(&(3_000, "starts")));
-        assert_eq!(events(told, "b2").last(), Some(&(1_500, "starts")));
+    driven(1, &[long, short], async |_, reports| {
+        assert_eq!(events(reports, "b1").last(), Some(&(3_000, "starts")));
+        assert_eq!(events(reports, "b2").last(), Some(&(1_500, "starts")));
     });
 }
 
@@ -143,9 +143,9 @@ fn heal_ends_faults_and_starts_hosts() {
     let kill = r#"at = "first", kill = "b1", label = "kill""#;
     let pause = r#"at = "first", pause = "b2", label = "pause""#;
     let heal = r#"at = "second", heal = "all", label = "heal""#;
-    driven(1, &[kill, pause, heal], async |driver, told| {
+    driven(1, &[kill, pause, heal], async |driver, reports| {
         assert!(driver.timeline.faults.iter().all(|span| span.end_ns == 2 * SECOND), "{:?}", driver.timeline.faults);
-        assert_eq!(events(told, "b1").last(), Some(&(2_000, "starts")));
+        assert_eq!(events(reports, "b1").last(), Some(&(2_000, "starts")));
     });
 }
 
@@ -189,17 +189,17 @@ fn a_host_added_to_the_core_is_healed() {
 }
 
 #[test]
-fn a_rotten_node_is_frozen_but_not_killed() {
+fn a_corrupt_node_is_frozen_but_not_killed() {
     for seed in 1..=12 {
-        driven(seed, &[], async |driver, told| {
+        driven(seed, &[], async |driver, reports| {
             let impact = Impact { harm: [(NodeId(5), Harm::Rot)].into(), ..Impact::default() };
             let now = driver.now();
             driver.with_watch(|watch| watch.budget.begin(now, 0, &impact));
             let became = driver.heal_core(&core(&["b1", "b2", "b3", "b4"]), &mut ChaCha8Rng::seed_from_u64(seed));
             assert!(became.iter().all(|(host, how)| host == "b5" && *how != "kill"), "{became:?}");
             driver.replace_disk("b5");
-            assert!(driver.with_watch(|watch| watch.budget.rotten()).is_empty(), "an empty disk is a sound one");
-            assert_eq!(events(told, "b5").len(), 3, "it was killed for that, and started");
+            assert!(driver.with_watch(|watch| watch.budget.corrupt_nodes()).is_empty(), "an empty disk is a sound one");
+            assert_eq!(events(reports, "b5").len(), 3, "it was killed for that, and started");
         });
     }
 }

@@ -97,7 +97,7 @@ impl Driver<'_> {
         let mut busy = BTreeSet::new();
         for mut job in std::mem::take(&mut self.topics.jobs) {
             if job.begun.is_none() && !busy.contains(&job.topic) {
-                job.begun = Some(self.ask(&job));
+                job.begun = Some(self.request(&job));
             }
             let ended = job.begun.as_ref().and_then(|ended| lock(ended).clone());
             if ended.is_some() && matches!(job.order, JobKind::Reassign { cancel_after: Some(_), .. }) {
@@ -151,7 +151,7 @@ impl Driver<'_> {
         }
     }
 
-    fn ask(&mut self, job: &Job) -> JobResult {
+    fn request(&mut self, job: &Job) -> JobResult {
         let ended = JobResult::default();
         let end = |result| *lock(&ended) = Some(result);
         let Some(env) = self.cluster.env(load::start::READER).cloned() else {
@@ -178,7 +178,7 @@ impl Driver<'_> {
         let admin = Arc::clone(self.topics.admin.get_or_insert_with(|| Arc::new(Admin::new(&env, new()))));
         let partitions = || (0..scenario.topic(&job.topic).map_or(0, |it| it.partitions.cast_signed())).collect();
         let delete = id.map(TopicRequest::Delete);
-        let asks: Vec<TopicRequest> = match &job.order {
+        let requests: Vec<TopicRequest> = match &job.order {
             JobKind::Create => vec![TopicRequest::Create(self.like_before(&job.topic))],
             JobKind::CreateNew(partitions, replicas) => {
                 vec![TopicRequest::Create(self.placed(&job.topic, *partitions, *replicas))]
@@ -216,14 +216,14 @@ impl Driver<'_> {
                 [TopicRequest::Reassign(replicas)].into_iter().chain(cancel.into_iter().flatten()).collect()
             }
         };
-        if asks.iter().any(|ask| matches!(ask, TopicRequest::Delete(_))) {
+        if requests.iter().any(|request| matches!(request, TopicRequest::Delete(_))) {
             self.recorder.forget(&job.topic, self.now());
         }
         let topic = Str::from(job.topic.as_str());
         let done = Arc::clone(&ended);
         let recorder = self.recorder.clone();
         env.spawn_detached("administrator", async move {
-            let result = carry_out(&admin, &topic, asks, &recorder).await;
+            let result = carry_out(&admin, &topic, requests, &recorder).await;
             *lock(&done) = Some(result);
         });
         ended
@@ -290,10 +290,10 @@ impl Driver<'_> {
 
 /// Carries out requests one after the other, and repeats each until it succeeds. `Err` says what was refused for
 /// good.
-async fn carry_out(admin: &Admin, topic: &Str, asks: Vec<TopicRequest>, recorder: &Recorder) -> Result<(), String> {
-    for ask in asks {
+async fn carry_out(admin: &Admin, topic: &Str, requests: Vec<TopicRequest>, recorder: &Recorder) -> Result<(), String> {
+    for request in requests {
         loop {
-            let result = match &ask {
+            let result = match &request {
                 TopicRequest::Delete(id) => admin.delete_topic(*id).await,
                 TopicRequest::Create(new) => {
                     admin.create_topics(std::slice::from_ref(new)).await.remove(topic).map_or(Ok(()), |it| it.map(drop))

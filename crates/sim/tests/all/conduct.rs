@@ -83,8 +83,9 @@ fn kafka_handles_one_request_of_a_connection_at_a_time() {
     let sets = ["cluster.brokers=2", "topics.orders.replicas=2", "hardware.link.latency=20ms"];
     let [own, kafkas] = both(&sets, median_ms);
     assert!(own < 130 && kafkas > 180, "{own} and {kafkas} ms");
-    let told = played("kafka", &[&sets[..], &[r#"cluster.config."wavetank.connection.requests.max"=100"#]].concat());
-    assert!(median_ms(&told) < 130, "the property wins");
+    let overridden =
+        played("kafka", &[&sets[..], &[r#"cluster.config."wavetank.connection.requests.max"=100"#]].concat());
+    assert!(median_ms(&overridden) < 130, "the property wins");
 }
 
 #[test]

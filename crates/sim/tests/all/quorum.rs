@@ -37,7 +37,7 @@ fn a_killed_leader_is_replaced_within_two_rounds() {
         world.sleep(seconds(1)).await;
         let before = cluster.acknowledged();
         cluster.down(first, false);
-        // The fetch time-out of 600 ms, and two rounds of 2 x 600 + 600 ms.
+        // The fetch timeout of 600 ms, and two rounds of 2 x 600 + 600 ms.
         world.sleep(Duration::from_millis(600 + 2 * 1800)).await;
         let second = cluster.leader().expect("a new leader");
         assert_ne!(second, first);

@@ -10,7 +10,7 @@ use protocol::{NodeId, Offset, Str, TopicPartition};
 use runtime::{Address, Env};
 use world::{HostId, Stop, World};
 
-/// The time-outs of `timers = "fast"`.
+/// The timeouts of `timers = "fast"`.
 const FAST: &[(&str, &str)] = &[
     ("broker.heartbeat.interval.ms", "300"),
     ("broker.session.timeout.ms", "1500"),

@@ -2,7 +2,7 @@
 //!
 //! From the stream: epochs rise along a log. A leader's epoch begins at the end of its log and is higher than all
 //! before. A replica appends only epochs that it has heard of. A replica that asks where its log and another part
-//! gets the right answer.
+//! gets the right response.
 //!
 //! From the disks: each `leader-epoch-checkpoint` rises strictly, and together with the batches above the recovery
 //! point it gives every batch its epoch. This module has its own reader of the file:
@@ -60,7 +60,7 @@ struct Log {
     /// The truncations in a row that cut nothing, in this role.
     idle_cuts: i32,
     /// Whether the replica has asked for a truncation. A log also cuts by itself what a failed append has left.
-    is_asked: bool,
+    is_cut_requested: bool,
 }
 
 impl Default for Log {
@@ -75,7 +75,7 @@ impl Default for Log {
             leads: false,
             anew: false,
             idle_cuts: 0,
-            is_asked: false,
+            is_cut_requested: false,
         }
     }
 }
@@ -167,20 +167,26 @@ impl Epochs {
         }
     }
 
-    fn told(&mut self, event: &Stamped, partition: &TopicPartition, asked: LeaderEpoch, told: (LeaderEpoch, Offset)) {
+    fn judge_epoch_end(
+        &mut self,
+        event: &Stamped,
+        partition: &TopicPartition,
+        asked: LeaderEpoch,
+        reported: (LeaderEpoch, Offset),
+    ) {
         let log = self.log(event.node, partition);
         if !log.certain || !log.leads {
             return;
         }
         let Some(truth) = log.end_of(asked) else { return };
         // A log need not know the epochs below its start. Each of them ends there.
-        let is_forgotten = truth.1 <= log.start && told == (asked, log.start);
+        let is_forgotten = truth.1 <= log.start && reported == (asked, log.start);
         self.tally.judged += 1;
-        if truth != told && !is_forgotten {
+        if truth != reported && !is_forgotten {
             self.tally.breach(|| {
                 Violation::new("a leader reports a wrong end of an epoch")
-                    .with("asked", format!("{partition} on {}: the end of epoch {asked}", event.host))
-                    .with("told", format!("epoch {} ends at {}", told.0, grouped(told.1.0)))
+                    .with("request", format!("{partition} on {}: the end of epoch {asked}", event.host))
+                    .with("returned", format!("epoch {} ends at {}", reported.0, grouped(reported.1.0)))
                     .with("log", format!("epoch {} ends at {}", truth.0, grouped(truth.1.0)))
                     .at(event)
             });
@@ -190,7 +196,7 @@ impl Epochs {
     /// Checks that a follower comes to an end with its truncations: each one takes records or an epoch away (KIP-279).
     fn reconciles(&mut self, event: &Stamped, partition: &TopicPartition, is_idle: bool) {
         let log = self.log(event.node, partition);
-        log.idle_cuts = if is_idle && std::mem::take(&mut log.is_asked) { log.idle_cuts + 1 } else { 0 };
+        log.idle_cuts = if is_idle && std::mem::take(&mut log.is_cut_requested) { log.idle_cuts + 1 } else { 0 };
         let cuts = log.idle_cuts;
         let epochs = log.role.0 + 1;
         if cuts > epochs + 1 {
@@ -218,12 +224,12 @@ impl Epochs {
                 }
             }
             Observation::EpochEnd { partition, asked, epoch, end } => {
-                self.told(event, partition, *asked, (*epoch, *end))
+                self.judge_epoch_end(event, partition, *asked, (*epoch, *end))
             }
             Observation::Truncating { partition, to } => {
                 let log = self.log(event.node, partition);
                 log.anew = *to == Offset::ZERO;
-                log.is_asked = true;
+                log.is_cut_requested = true;
             }
             Observation::Truncated { partition, from, to, .. } => {
                 self.reconciles(event, partition, from == to);

@@ -12,7 +12,7 @@ fn orders() -> TopicPartition {
 struct EpochFixture(Epochs, u64);
 
 impl EpochFixture {
-    fn tell(&mut self, what: Observation) -> &mut Self {
+    fn emit(&mut self, what: Observation) -> &mut Self {
         self.1 += 1;
         let event = Stamped { id: self.1, at_ns: self.1, host: Arc::from("b1"), node: NodeId(1), cause: 0, what };
         self.0.observe(&event);
@@ -24,11 +24,11 @@ impl EpochFixture {
         let base = Offset(base);
         let last = Offset(last);
         let leader_epoch = LeaderEpoch(epoch);
-        self.tell(Observation::Appended { partition, base, last, leader_epoch, crc: 0, producer: None })
+        self.emit(Observation::Appended { partition, base, last, leader_epoch, crc: 0, producer: None })
     }
 
     fn role(&mut self, role: ReplicaRole, epoch: i32, start: i64) -> &mut Self {
-        self.tell(Observation::ReplicaRole {
+        self.emit(Observation::ReplicaRole {
             partition: orders(),
             role,
             leader_epoch: LeaderEpoch(epoch),
@@ -42,7 +42,7 @@ impl EpochFixture {
         let asked = LeaderEpoch(asked);
         let epoch = LeaderEpoch(epoch);
         let end = Offset(end);
-        self.tell(Observation::EpochEnd { partition: orders(), asked, epoch, end })
+        self.emit(Observation::EpochEnd { partition: orders(), asked, epoch, end })
     }
 
     fn claim(&mut self) -> Option<String> {
@@ -81,7 +81,7 @@ fn a_batch_with_an_impossible_epoch_is_found() {
     let partition = orders();
     let from = Offset(10);
     let to = Offset(5);
-    cut.tell(Observation::Truncated { partition, from, to, leader_epoch: LeaderEpoch(5) }).append(5, 6, 2);
+    cut.emit(Observation::Truncated { partition, from, to, leader_epoch: LeaderEpoch(5) }).append(5, 6, 2);
     assert_eq!(cut.claim(), None, "what was above has been cut");
 }
 
@@ -106,7 +106,7 @@ fn a_wrong_end_of_an_epoch_is_found() {
         assert_eq!(leader().answered(asked, epoch, end).claim().as_deref(), Some(wrong), "{asked} {epoch} {end}");
     }
     let mut unseen = leader();
-    unseen.tell(Observation::LogOpened {
+    unseen.emit(Observation::LogOpened {
         partition: orders(),
         start: Offset(0),
         end: Offset(20),

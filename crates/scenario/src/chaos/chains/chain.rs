@@ -36,9 +36,9 @@ pub struct Chain<'a> {
     pub steps: Vec<Step>,
 }
 
-/// The requests of one host to another, or their answers.
-pub fn messages(apis: &[ApiKey], answers: bool, asks: NodeTerm, answering: NodeTerm) -> MessageTerm {
-    let (from, to) = if answers { (answering, asks) } else { (asks, answering) };
+/// The requests of one host to another, or their responses.
+pub fn messages(apis: &[ApiKey], answers: bool, requester: NodeTerm, responder: NodeTerm) -> MessageTerm {
+    let (from, to) = if answers { (responder, requester) } else { (requester, responder) };
     let link = placeless(LinkTerm { from: vec![from], to: vec![to], one_way: true });
     MessageTerm { controller: false, apis: apis.to_vec(), answers, link }
 }

@@ -101,7 +101,7 @@ fn request(chain: &mut Chain<'_>) -> Option<(MessageTerm, NodeTerm)> {
     Some((messages(apis, false, NodeTerm::Host(client), writer.clone()), writer))
 }
 
-/// The next of these requests is later than the time-out of its client.
+/// The next of these requests is later than the timeout of its client.
 fn outlive_time_out(chain: &mut Chain<'_>, of: MessageTerm) {
     let by = chain.dice.log(1_100 * MS, 5 * S);
     chain.delay_next(of, by);

@@ -34,19 +34,19 @@ fn a_core_has_an_undamaged_isr_member() {
 }
 
 #[test]
-fn a_core_avoids_rotten_nodes() {
+fn a_core_avoids_corrupt_nodes() {
     let mut fixture = BudgetFixture::new(Keep::Committed);
     fixture.begin(&harm(3, Harm::Rot));
     assert_eq!(cores(&mut fixture), BTreeSet::from([vec![1, 2]]));
 }
 
 #[test]
-fn a_core_with_a_rotten_voter_has_all_voters() {
+fn a_core_with_a_corrupt_voter_has_all_voters() {
     let mut fixture = BudgetFixture::new(Keep::Committed);
     fixture.budget.partitions.get_mut(&tp()).unwrap().min_isr = 3;
     fixture.begin(&harm(3, Harm::Rot));
     assert_eq!(cores(&mut fixture), BTreeSet::from([vec![1, 2, 3]]));
-    assert_eq!(fixture.budget.rotten(), ids(&[3]));
+    assert_eq!(fixture.budget.corrupt_nodes(), ids(&[3]));
     assert!(fixture.budget.may_replace(fixture.now, NodeId(3)), "the others are well and remember everything");
     fixture.begin(&pause(&[1]));
     assert!(
@@ -56,7 +56,7 @@ fn a_core_with_a_rotten_voter_has_all_voters() {
 }
 
 #[test]
-fn a_rotten_voter_added_late_brings_all_voters() {
+fn a_corrupt_voter_added_late_brings_all_voters() {
     let mut fixture = BudgetFixture::of(Keep::Committed, 5);
     fixture.controller(3, 2);
     fixture.now += 2 * SETTLE;

@@ -73,22 +73,22 @@ impl BudgetFixture {
         fixture
     }
 
-    fn tell(&mut self, node: i32, what: Observation) {
+    fn emit(&mut self, node: i32, what: Observation) {
         self.now += 1;
         self.budget.observe(&on(node, self.now, what));
     }
 
     fn start(&mut self, node: i32) {
-        self.tell(node, Observation::ProcessStarted);
+        self.emit(node, Observation::ProcessStarted);
     }
 
     fn ended(&mut self, node: i32, how: ProcessEnd) {
-        self.tell(node, Observation::ProcessEnded { how, why: String::new() });
+        self.emit(node, Observation::ProcessEnded { how, why: String::new() });
     }
 
     fn register(&mut self, node: i32) {
         self.broker_epoch += 1;
-        self.tell(node, Observation::BrokerRunning { epoch: BrokerEpoch(self.broker_epoch) });
+        self.emit(node, Observation::BrokerRunning { epoch: BrokerEpoch(self.broker_epoch) });
     }
 
     fn isr(&mut self, leader: i32, epoch: i32, isr: &[i32]) {
@@ -109,7 +109,7 @@ impl BudgetFixture {
             replicas: ids(&self.replicas),
             offset: Offset(0),
         };
-        self.tell(1, what);
+        self.emit(1, what);
     }
 
     fn expanding(&mut self, leader: i32, epoch: i32, committed: &[i32], maximal: &[i32]) {
@@ -120,7 +120,7 @@ impl BudgetFixture {
             committed: ids(committed),
             maximal: ids(maximal),
         };
-        self.tell(leader, what);
+        self.emit(leader, what);
     }
 
     /// `leader` leads the quorum, and all other nodes follow.
@@ -130,15 +130,15 @@ impl BudgetFixture {
             let epoch = LeaderEpoch(epoch);
             let leader = NodeId(leader);
             let voted = NodeId::NONE;
-            self.tell(node, Observation::QuorumState { role, epoch, leader, voted });
+            self.emit(node, Observation::QuorumState { role, epoch, leader, voted });
         }
     }
 
     fn quorum_appends(&mut self, node: i32, end: i64) {
         let base = Offset(end - 1);
         let last = Offset(end - 1);
-        self.tell(node, Observation::QuorumAppended { base, last, epoch: LeaderEpoch(1), crc: 0 });
-        self.tell(node, Observation::QuorumFlushed { end: Offset(end) });
+        self.emit(node, Observation::QuorumAppended { base, last, epoch: LeaderEpoch(1), crc: 0 });
+        self.emit(node, Observation::QuorumFlushed { end: Offset(end) });
     }
 
     fn ask(&mut self, impact: &Impact) -> Result<(), BudgetRefusal> {
@@ -183,6 +183,6 @@ fn harm(node: i32, harm: Harm) -> Impact {
     Impact { harm: BTreeSet::from([(NodeId(node), harm)]), ..Impact::default() }
 }
 
-fn refused_for_partition(answer: &Result<(), BudgetRefusal>) -> bool {
-    matches!(answer, Err(BudgetRefusal::Partition { .. }))
+fn refused_for_partition(result: &Result<(), BudgetRefusal>) -> bool {
+    matches!(result, Err(BudgetRefusal::Partition { .. }))
 }

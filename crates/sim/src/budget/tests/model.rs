@@ -19,7 +19,7 @@ enum Step {
     /// A record is written and, if the maximal ISR allows it, committed.
     Write,
     /// The leader requests the ISR that it should have.
-    Ask,
+    Request,
     /// The request arrives.
     Arrive,
 }
@@ -49,7 +49,7 @@ fn step() -> impl Strategy<Value = Step> {
         3 => Just(Step::End),
         4 => (1..30u64).prop_map(Step::Pass),
         4 => Just(Step::Write),
-        3 => Just(Step::Ask),
+        3 => Just(Step::Request),
         3 => Just(Step::Arrive),
     ]
 }
@@ -67,11 +67,11 @@ struct Replica {
     /// The records that its log has, of those numbered from 0. A copy is sound if it has all committed records.
     has: BTreeSet<u64>,
     synced: BTreeSet<u64>,
-    rotten: bool,
+    corrupt: bool,
 }
 
 /// A change of the ISR on its way to the controller.
-struct Asked {
+struct IsrRequest {
     leader: i32,
     epoch: i32,
     isr: Vec<i32>,
@@ -79,7 +79,7 @@ struct Asked {
     partition_epoch: i32,
     /// The incarnations of the members.
     incarnations: Vec<u64>,
-    /// The time-out of the request.
+    /// The timeout of the request.
     until: u64,
 }
 
@@ -97,7 +97,7 @@ struct World {
     /// The ISR that the leader knows, the epoch of that state, and the ISR that it requested.
     leader_isr: Vec<i32>,
     leader_knows: i32,
-    asked: Option<Asked>,
+    request: Option<IsrRequest>,
     incarnation: BTreeMap<i32, u64>,
     next: u64,
     committed: BTreeSet<u64>,
@@ -115,7 +115,7 @@ impl World {
             active: true,
             has: BTreeSet::new(),
             synced: BTreeSet::new(),
-            rotten: false,
+            corrupt: false,
         };
         let mut fixture = BudgetFixture::new(Keep::Committed);
         fixture.budget.has_elr = min_isr.is_some();
@@ -131,7 +131,7 @@ impl World {
             last_known: None,
             leader_isr: vec![1, 2, 3],
             leader_knows: 1,
-            asked: None,
+            request: None,
             incarnation: (1..=3).map(|id| (id, 0)).collect(),
             next: 0,
             committed: BTreeSet::new(),
@@ -172,7 +172,7 @@ impl World {
             if alive != self.leader {
                 self.leader = alive;
                 self.epoch += 1;
-                self.asked = None;
+                self.request = None;
                 elected = alive.is_some();
                 if elected {
                     self.leader_isr = self.isr.clone();
@@ -244,8 +244,8 @@ impl World {
             }
         }
         let mut maximal: BTreeSet<i32> = self.leader_isr.iter().copied().collect();
-        if let Some(asked) = &self.asked {
-            maximal.extend(&asked.isr);
+        if let Some(request) = &self.request {
+            maximal.extend(&request.isr);
         }
         if self.min_isr.is_some_and(|min_isr| self.leader_isr.len() < min_isr) {
             return;
@@ -270,15 +270,15 @@ impl World {
                 self.replicas.get_mut(&leader).unwrap().has.insert(self.next);
                 self.replicate();
             }
-            Step::Ask => {
+            Step::Request => {
                 let Some(leader) = self.leader.filter(|leader| self.well(*leader)) else { return };
                 self.replicate();
-                if self.asked.is_none() {
+                if self.request.is_none() {
                     let isr: Vec<i32> = (1..=3).filter(|id| *id == leader || self.well(*id)).collect();
                     if isr != self.leader_isr {
                         let incarnations = isr.iter().map(|id| self.incarnation[id]).collect();
                         let until = self.fixture.now + SETTLE - SESSION;
-                        self.asked = Some(Asked {
+                        self.request = Some(IsrRequest {
                             leader,
                             epoch: self.epoch,
                             isr: isr.clone(),
@@ -295,7 +295,8 @@ impl World {
                 }
             }
             Step::Arrive => {
-                let Some(Asked { leader, epoch, isr, partition_epoch, incarnations, until }) = self.asked.take() else {
+                let Some(IsrRequest { leader, epoch, isr, partition_epoch, incarnations, until }) = self.request.take()
+                else {
                     return;
                 };
                 let newest = partition_epoch == self.fixture.partition_epoch;
@@ -342,14 +343,14 @@ impl World {
             let replica = self.replicas.get_mut(id).unwrap();
             match kind {
                 FaultKind::Pause => replica.paused = true,
-                FaultKind::Rot => replica.rotten = true,
+                FaultKind::Rot => replica.corrupt = true,
                 FaultKind::Kill => (replica.up, replica.serving) = (false, false),
                 FaultKind::PowerOff | FaultKind::Wipe => {
                     replica.up = false;
                     replica.serving = false;
                     replica.has = if kind == FaultKind::Wipe { BTreeSet::new() } else { replica.synced.clone() };
                     if kind == FaultKind::Wipe {
-                        replica.rotten = false;
+                        replica.corrupt = false;
                     }
                 }
             }
@@ -386,12 +387,12 @@ impl World {
         if let Some(leader) = self.leader.filter(|leader| self.well(*leader)) {
             let replica = &self.replicas[&leader];
             let lacks: Vec<_> = self.committed.difference(&replica.has).collect();
-            assert!(lacks.is_empty() || replica.rotten, "b{leader} leads without {lacks:?}");
+            assert!(lacks.is_empty() || replica.corrupt, "b{leader} leads without {lacks:?}");
         }
         let mut members = self.isr.clone();
         members.extend(self.leader_isr.iter().filter(|id| !self.isr.contains(id)));
         members.extend(self.elr.iter().chain(&self.last_known));
-        let whole = |id: &&i32| !self.replicas[id].rotten && self.committed.is_subset(&self.replicas[id].has);
+        let whole = |id: &&i32| !self.replicas[id].corrupt && self.committed.is_subset(&self.replicas[id].has);
         assert!(
             members.iter().any(|id| whole(&id)),
             "no member of {members:?} has {:?}: {:?}",
@@ -425,12 +426,12 @@ fn a_replica_that_asks_to_join_does_not_replace_the_last_sound_one() {
         Step::Fault(FaultKind::Kill, vec![3]),
         Step::Pass(10),
         Step::End,
-        Step::Ask,
+        Step::Request,
         Step::Arrive,
         Step::Fault(FaultKind::PowerOff, vec![2]),
         Step::End,
         // The request to add broker 3 never arrives.
-        Step::Ask,
+        Step::Request,
         Step::Fault(FaultKind::Kill, vec![1]),
         Step::End,
         Step::End,
@@ -455,8 +456,8 @@ fn the_budget_allows_many_faults() {
             world.go(&Step::Pass(20));
             world.go(&Step::End);
             world.go(&Step::Pass(20));
-            // The first request is refused as stale, and the answer tells the leader the present state.
-            let twice = [Step::Ask, Step::Arrive, Step::Ask, Step::Arrive];
+            // The first request is refused as stale, and the response tells the leader the present state.
+            let twice = [Step::Request, Step::Arrive, Step::Request, Step::Arrive];
             for step in twice.into_iter().chain([Step::Write, Step::Pass(25)]) {
                 world.go(&step);
             }

@@ -205,7 +205,7 @@ fn a_voter_is_wiped_only_if_others_have_its_log() {
 }
 
 #[test]
-fn a_rotten_voter_must_not_end_unpredictably() {
+fn a_corrupt_voter_must_not_end_unpredictably() {
     let crash_at = Impact { later: ids(&[2]).into_iter().collect(), ..kill(&[2]) };
     let mut fixture = BudgetFixture::new(Keep::Committed);
     fixture.begin(&harm(2, Harm::Rot));
@@ -225,7 +225,7 @@ fn no_vote_may_be_forgotten_during_an_election() {
     let role = QuorumRole::Candidate;
     let epoch = LeaderEpoch(2);
     let leader = NodeId::NONE;
-    fixture.tell(3, Observation::QuorumState { role, epoch, leader, voted: NodeId(3) });
+    fixture.emit(3, Observation::QuorumState { role, epoch, leader, voted: NodeId(3) });
     assert!(matches!(fixture.ask(&harm(2, Harm::Wiped)), Err(BudgetRefusal::Quorum { .. })));
 }
 

@@ -10,8 +10,8 @@ fn a_late_clock_refuses_timestamps_from_the_future() {
     // message.timestamp.after.max.ms is an hour. Retries do not help against INVALID_TIMESTAMP.
     assert!((150..=201).contains(&run.errors("storm")), "{}", run.errors("storm"));
     assert_eq!(run.errors("after"), 0, "the clock is right again");
-    let patient = r#", "log.message.timestamp.after.max.ms" = 86400000"#;
-    let run = with_config(patient, &[fault], &[], 3, 1);
+    let lenient = r#", "log.message.timestamp.after.max.ms" = 86400000"#;
+    let run = with_config(lenient, &[fault], &[], 3, 1);
     assert_eq!(run.errors("storm"), 0, "who takes timestamps of the next day does not mind");
 }
 

@@ -1,9 +1,9 @@
 //! Faults of disks.
 
-use super::support::{with_config, with_synced_logs as disks};
+use super::support::{with_config, with_fsynced_logs as disks};
 
 #[test]
-fn a_slow_disk_delays_only_acknowledgements_that_need_syncs() {
+fn a_slow_disk_delays_only_acknowledgements_that_need_fsyncs() {
     let fault = r#"at = "storm", slow_disk = "leader(orders/0)", fsync = "40ms", for = "4s""#;
     let synced = with_config(r#", "log.flush.interval.messages" = 1"#, &[fault], &[], 4, 16);
     assert!(synced.hits("slow_disk") > 50, "{}", synced.hits("slow_disk"));
@@ -59,7 +59,7 @@ fn a_failed_write_stops_the_broker() {
 }
 
 #[test]
-fn a_failed_sync_stops_the_broker() {
+fn a_failed_fsync_stops_the_broker() {
     let faults = [
         r#"at = "storm", fsync_error = "leader(orders/0)", nth = 4, restart_after = "4s""#,
         r#"at = "storm+6s", power_off = "b1", lose = "unsynced", restart_after = "500ms", label = "b1""#,
@@ -81,7 +81,7 @@ fn replicas_restore_what_a_lying_disk_lost() {
     let run = disks("nothing", &faults, &["isr_expanded(orders)"], 8, 6);
     assert!(run.hits("lie") + run.hits("lie-2") > 5);
     let lost: i64 = run.0.losses.iter().map(|loss| loss.to - loss.from).sum();
-    assert!(lost > 20, "{lost}: more than one sync's worth");
+    assert!(lost > 20, "{lost}: more than one fsync's worth");
 }
 
 #[test]
@@ -145,7 +145,7 @@ fn a_broker_starts_after_losing_unsynced_names() {
 }
 
 #[test]
-fn rotten_sectors_are_cut_and_copied_again() {
+fn corrupt_sectors_are_cut_and_copied_again() {
     let faults = [
         r#"at = "storm", kill = "b1", restart_after = "1s""#,
         r#"at = "storm+500ms", bit_rot = "b1", files = "orders-*/*.log", share = "20%""#,

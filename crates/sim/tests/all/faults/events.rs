@@ -33,7 +33,7 @@ fn a_fault_strikes_after_each_of_several_events() {
 }
 
 #[test]
-fn a_leader_is_killed_when_the_answer_to_its_change_is_lost() {
+fn a_leader_is_killed_when_the_response_to_its_change_is_lost() {
     // The restart of a follower changes the ISR.
     let restart = r#"at = "storm", kill = "follower(orders/0)", restart_after = "2s", label = "restart""#;
     let lost =

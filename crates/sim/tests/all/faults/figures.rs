@@ -1,4 +1,4 @@
-//! The figures of whole runs in which partitions, consumers or pipelines stand still, or records expire.
+//! The figures of whole runs in which partitions, consumers or pipelines stall, or records expire.
 
 use report::{RunResult, SloVerdict, Style, Verdict, summary};
 
@@ -15,7 +15,7 @@ fn said(result: &RunResult) -> String {
 }
 
 #[test]
-fn records_that_expire_unread_are_told_and_are_no_lag() {
+fn records_that_expire_unread_are_reported_and_are_no_lag() {
     // Everything is deleted, so that the group finds nothing to read when it is back.
     let result = run(&[
         r#"load.indexer={ consume = "orders", group = "index" }"#,
@@ -94,7 +94,7 @@ fn a_pipeline_that_stands_still_shows_in_latency_outage_and_recovery() {
 }
 
 #[test]
-fn a_power_cut_tells_the_acknowledged_records_before_the_copies() {
+fn a_power_cut_reports_the_acknowledged_records_before_the_copies() {
     let result = run(&[
         r#"timeline.faults=[{ at = "steady + 2s", power_off = "b1", restart_after = "500ms" }]"#,
         "expect.keep=nothing",

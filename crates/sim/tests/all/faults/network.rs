@@ -102,7 +102,7 @@ fn a_hanging_leader_keeps_its_partition() {
 }
 
 #[test]
-fn a_lost_answer_of_the_controller_delays_one_change_of_an_isr() {
+fn a_lost_response_of_the_controller_delays_one_change_of_an_isr() {
     // The follower rejoins the ISR after its restart. The leader asks for that, and does not hear that it was granted.
     let kill = r#"at = "storm", kill = "follower(orders/0)", restart_after = "2s""#;
     let lost =

@@ -34,9 +34,9 @@ pub fn with_config(config: &str, faults: &[&str], reach: &[&str], storm_s: u32, 
     run_text(&text(&Small { config, ..Small::default() }, faults, reach, storm_s), seed)
 }
 
-/// The same with separate controllers, a fault budget, and logs that are synced every 20 records, so that there is
+/// The same with separate controllers, a fault budget, and logs that are fsynced every 20 records, so that there is
 /// data on the disks.
-pub fn with_synced_logs(keep: &str, faults: &[&str], reach: &[&str], storm_s: u32, seed: u64) -> Run {
+pub fn with_fsynced_logs(keep: &str, faults: &[&str], reach: &[&str], storm_s: u32, seed: u64) -> Run {
     let keep = format!("keep = \"{keep}\"");
     let topic = "config = { \"flush.messages\" = 20 }";
     let small = Small { cluster: "controllers = 3", topic, expect: &keep, ..Small::default() };
@@ -174,7 +174,7 @@ impl Run {
         self.produce(phase).map(|row| row.latency.p50_us).max().unwrap_or(0)
     }
 
-    /// Records that were refused or got no answer.
+    /// Records that were refused or got no response.
     pub fn errors(&self, phase: &str) -> u64 {
         self.produce(phase).map(|row| row.failed + row.unresolved).sum()
     }

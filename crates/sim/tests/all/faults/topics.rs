@@ -41,7 +41,7 @@ fn a_changed_configuration_applies_and_is_restored() {
     let calm = run.median_us("calm");
     let storm = run.median_us("storm");
     let after = run.median_us("after");
-    assert!(storm > calm + 900, "each record waits for a sync of a millisecond: {calm} and {storm} us");
+    assert!(storm > calm + 900, "each record waits for an fsync of a millisecond: {calm} and {storm} us");
     assert!(after < calm + 500, "{calm} and {after} us");
 }
 

@@ -15,6 +15,12 @@ fn progress(result: &RunResult) -> &CheckOutcome {
     &result.checks.iter().find(|check| check.slug == "progress").expect("it is one of all").outcome
 }
 
+/// The ids of the checks that were violated.
+fn violated(result: &RunResult) -> Vec<&str> {
+    let broken = result.checks.iter().filter(|check| matches!(check.outcome, CheckOutcome::Violated(_)));
+    broken.map(|check| check.id.as_str()).collect()
+}
+
 #[test]
 fn two_of_three_nodes_recover_alone() {
     let mut ways = BTreeSet::new();
@@ -51,7 +57,7 @@ fn a_core_recovers_after_a_disk_is_replaced() {
 
 #[test]
 fn a_core_with_fenced_brokers_is_a_bug() {
-    // b3 sends a heartbeat only once a minute, so its sessions expire. No time-out explains that. A file with this
+    // b3 sends a heartbeat only once a minute, so its sessions expire. No timeout explains that. A file with this
     // value is refused, so it stands for a broker's bug here.
     let mut scenario = of_core_first("", 2, "", &[]);
     let rare = [("broker.heartbeat.interval.ms".to_owned(), "60000".to_owned())];
@@ -74,7 +80,7 @@ fn a_core_with_fenced_brokers_is_a_bug() {
 }
 
 #[test]
-fn a_rotten_only_voter_may_stay_stuck() {
+fn a_corrupt_only_voter_may_stay_stuck() {
     // Everything on the disk of the only controller rots, and no other node remembers what was committed.
     let rot = r#"at = "storm", bit_rot = "c1", files = "*", share = "100%", restart_after = "500ms", label = "rot""#;
     let kill = r#"at = "storm+1s", kill = "c1", restart_after = "500ms", label = "kill""#;
@@ -87,8 +93,13 @@ fn a_rotten_only_voter_may_stay_stuck() {
         // A number with a changed bit is still a valid vote.
         let unreadable = run.0.stops.iter().any(|stop| stop.host == "c1");
         if !unreadable {
-            // The voter may have forgotten the end of its log. The run must not pass then.
-            assert!(core.took_ns.is_some() || run.0.verdict != Verdict::Pass, "seed {seed}: {core:?}");
+            // The voter may have forgotten the end of its log. A check of the quorum or of progress must say so.
+            if core.took_ns.is_none() {
+                let broken = violated(&run.0);
+                let is_expected = |id: &&str| id.starts_with("C-RAFT-") || ["C-META", "C-LIVE"].contains(id);
+                assert_eq!(run.0.verdict, Verdict::Safety, "seed {seed}: {core:?}");
+                assert!(broken.iter().any(is_expected), "seed {seed}: {broken:?} {:?}", run.0.stuck);
+            }
             continue;
         }
         assert!(core.took_ns.is_none(), "seed {seed}: {core:?} {:?}", run.0.stops);

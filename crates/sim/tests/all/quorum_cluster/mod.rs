@@ -148,7 +148,7 @@ fn record(name: String) -> Bytes {
 async fn host(env: Env, id: i32, mut inbox: runtime::Inbox<HostEvent>, handle: quorum::Handle, seen: Arc<Mutex<Seen>>) {
     let mut random = env.rng("host");
     let mut leads: Option<LeaderEpoch> = None;
-    // Everything below `applied` is applied. Pending values were proposed and have no answer yet.
+    // Everything below `applied` is applied. Pending values were proposed and have no response yet.
     let mut applied = Offset::ZERO;
     let mut next = Offset::ZERO;
     let mut pending: Vec<(Offset, Bytes)> = Vec::new();
@@ -275,7 +275,7 @@ impl Cluster {
         self.world.apply(NetworkFault::Cut(Link::between(self.host(a), self.host(b))))
     }
 
-    /// Makes each sync of a node's disk take this time.
+    /// Makes each fsync of a node's disk take this time.
     pub fn slow_disk(&self, id: NodeId, sync: Duration) -> FaultId {
         self.world.apply(DiskFault::Slow {
             disk: Drive::all_of(self.host(id)),
@@ -398,7 +398,7 @@ impl Cluster {
         cuts.into_iter().for_each(|cut| self.world.heal(cut));
     }
 
-    /// Eight times a leader with slow syncs loses power and is back before the others notice.
+    /// Eight times a leader with slow fsyncs loses power and is back before the others notice.
     pub async fn lose_leaders_with_slow_disks(&self) {
         let mut random = self.world.rng("test/leaders");
         for _ in 0..8 {

@@ -7,7 +7,7 @@ use runtime::observation::QuorumRole;
 
 /// The time in which a node was the active controller, as the node itself saw it.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub(crate) struct Reign {
+pub(crate) struct Term {
     pub node: NodeId,
     pub from_ns: u64,
     /// `u64::MAX` while the node leads.
@@ -16,19 +16,19 @@ pub(crate) struct Reign {
 
 /// In order of their beginnings.
 #[derive(Clone, Default, Debug)]
-pub struct Reigns(Vec<Reign>);
+pub struct ActiveControllers(Vec<Term>);
 
-impl Reigns {
+impl ActiveControllers {
     pub fn observe(&mut self, event: &Stamped) {
         let leads = match &event.what {
             Observation::QuorumState { role, .. } => *role == QuorumRole::Leader,
             Observation::ProcessEnded { .. } => false,
             _ => return,
         };
-        let own = self.0.iter_mut().rev().find(|reign| reign.node == event.node && reign.to_ns == u64::MAX);
+        let own = self.0.iter_mut().rev().find(|term| term.node == event.node && term.to_ns == u64::MAX);
         match (own, leads) {
-            (Some(reign), false) => reign.to_ns = event.at_ns,
-            (None, true) => self.0.push(Reign { node: event.node, from_ns: event.at_ns, to_ns: u64::MAX }),
+            (Some(term), false) => term.to_ns = event.at_ns,
+            (None, true) => self.0.push(Term { node: event.node, from_ns: event.at_ns, to_ns: u64::MAX }),
             _ => {}
         }
     }
@@ -37,20 +37,20 @@ impl Reigns {
     pub(crate) fn longest_without(&self, from: u64, to: u64) -> Option<(u64, u64)> {
         let mut since = from;
         let mut longest = None;
-        let ends = [Reign { node: NodeId::NONE, from_ns: to, to_ns: to }];
-        for reign in self.0.iter().chain(&ends) {
-            let until = reign.from_ns.min(to);
+        let ends = [Term { node: NodeId::NONE, from_ns: to, to_ns: to }];
+        for term in self.0.iter().chain(&ends) {
+            let until = term.from_ns.min(to);
             if until > since && longest.is_none_or(|(start, end)| end - start < until - since) {
                 longest = Some((since, until));
             }
-            since = since.max(reign.to_ns);
+            since = since.max(term.to_ns);
         }
         longest
     }
 
     /// The last leader that began before this time.
     pub(crate) fn last_before(&self, at_ns: u64) -> Option<NodeId> {
-        self.0.iter().rfind(|reign| reign.from_ns < at_ns).map(|reign| reign.node)
+        self.0.iter().rfind(|term| term.from_ns < at_ns).map(|term| term.node)
     }
 }
 
@@ -60,12 +60,12 @@ mod tests {
 
     #[test]
     fn time_between_two_leaders_has_no_leader() {
-        let reign = |node, from_ns, to_ns| Reign { node: NodeId(node), from_ns, to_ns };
-        let reigns = Reigns(vec![reign(1, 5, 20), reign(2, 15, 30), reign(3, 42, u64::MAX)]);
-        assert_eq!(reigns.longest_without(6, 30), None);
-        assert_eq!(reigns.longest_without(0, 100), Some((30, 42)));
-        assert_eq!(reigns.longest_without(25, 40), Some((30, 40)));
-        assert_eq!(reigns.last_before(40), Some(NodeId(2)));
-        assert_eq!(Reigns::default().longest_without(1, 9), Some((1, 9)));
+        let term = |node, from_ns, to_ns| Term { node: NodeId(node), from_ns, to_ns };
+        let active_controllers = ActiveControllers(vec![term(1, 5, 20), term(2, 15, 30), term(3, 42, u64::MAX)]);
+        assert_eq!(active_controllers.longest_without(6, 30), None);
+        assert_eq!(active_controllers.longest_without(0, 100), Some((30, 42)));
+        assert_eq!(active_controllers.longest_without(25, 40), Some((30, 40)));
+        assert_eq!(active_controllers.last_before(40), Some(NodeId(2)));
+        assert_eq!(ActiveControllers::default().longest_without(1, 9), Some((1, 9)));
     }
 }

@@ -7,9 +7,9 @@ use protocol::batch::Codec;
 use crate::diagnostic::Spanned;
 use crate::model::shape::Shape;
 
-/// The values of a load that [`Habit`] names. The default is a steady load without transactions.
+/// The values of a load that [`LoadOption`] names. The default is a steady load without transactions.
 #[derive(Clone, PartialEq, Eq, Debug)]
-pub struct Habits {
+pub struct LoadOptions {
     /// `partitions`: only so many partitions get records; 0 means all.
     pub partitions: u64,
     /// `burst`: how many records are sent at one instant.
@@ -25,7 +25,7 @@ pub struct Habits {
     pub reads_committed: bool,
     /// `rack`; empty for none.
     pub rack: String,
-    /// `fetch`: the most bytes of a partition in one answer.
+    /// `fetch`: the most bytes of a partition in one response.
     pub fetch: u64,
     /// `fetch_wait`; 0 means that of the timers.
     pub fetch_wait: u64,
@@ -35,7 +35,7 @@ pub struct Habits {
     pub copies_to: Option<Spanned<String>>,
     /// `aborts`: the share of transactions that their producer aborts.
     pub aborts: u64,
-    /// `abandons`: the share that is left to its time-out.
+    /// `abandons`: the share that is left to its timeout.
     pub abandons: u64,
     /// `twins`: the share during which a second producer takes the transactional id.
     pub twins: u64,
@@ -48,7 +48,7 @@ pub struct Habits {
     pub shape: Shape,
 }
 
-impl Default for Habits {
+impl Default for LoadOptions {
     fn default() -> Self {
         Self {
             partitions: 0,
@@ -74,38 +74,40 @@ impl Default for Habits {
     }
 }
 
-impl Habits {
+impl LoadOptions {
     /// Whether the load writes in transactions.
     pub const fn transacts(&self) -> bool {
         self.transaction > 0 || self.copies_to.is_some()
     }
 
     /// The number of a key. `None` if its values are words.
-    pub(crate) const fn number(&mut self, habit: Habit) -> Option<&mut u64> {
-        Some(match habit {
-            Habit::Partitions => &mut self.partitions,
-            Habit::Burst => &mut self.burst,
-            Habit::TimeSpread => &mut self.time_spread,
-            Habit::Silence => &mut self.silence,
-            Habit::Lifetime => &mut self.lifetime,
-            Habit::Fetch => &mut self.fetch,
-            Habit::FetchWait => &mut self.fetch_wait,
-            Habit::Transaction => &mut self.transaction,
-            Habit::Aborts => &mut self.aborts,
-            Habit::Abandons => &mut self.abandons,
-            Habit::Twins => &mut self.twins,
-            Habit::Offsets => &mut self.offsets,
-            Habit::Version => &mut self.version,
-            Habit::TransactionTimeout => &mut self.transaction_timeout,
-            Habit::RequestTimeout => &mut self.shape.request_timeout,
-            Habit::Compression | Habit::Isolation | Habit::Rack | Habit::Partitioner => return None,
+    pub(crate) const fn number(&mut self, option: LoadOption) -> Option<&mut u64> {
+        Some(match option {
+            LoadOption::Partitions => &mut self.partitions,
+            LoadOption::Burst => &mut self.burst,
+            LoadOption::TimeSpread => &mut self.time_spread,
+            LoadOption::Silence => &mut self.silence,
+            LoadOption::Lifetime => &mut self.lifetime,
+            LoadOption::Fetch => &mut self.fetch,
+            LoadOption::FetchWait => &mut self.fetch_wait,
+            LoadOption::Transaction => &mut self.transaction,
+            LoadOption::Aborts => &mut self.aborts,
+            LoadOption::Abandons => &mut self.abandons,
+            LoadOption::Twins => &mut self.twins,
+            LoadOption::Offsets => &mut self.offsets,
+            LoadOption::Version => &mut self.version,
+            LoadOption::TransactionTimeout => &mut self.transaction_timeout,
+            LoadOption::RequestTimeout => &mut self.shape.request_timeout,
+            LoadOption::Compression | LoadOption::Isolation | LoadOption::Rack | LoadOption::Partitioner => {
+                return None;
+            }
         })
     }
 }
 
-/// A key of [`Habits`], which a file may set and a seed may draw.
+/// A key of [`LoadOptions`], which a file may set and a seed may draw.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub enum Habit {
+pub enum LoadOption {
     Partitions,
     Burst,
     Compression,

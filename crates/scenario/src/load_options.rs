@@ -1,17 +1,17 @@
-//! Which loads have which keys of [`Habits`], and the values of these keys for files and for `[swarm]`.
+//! Which loads have which keys of [`LoadOptions`], and the values of these keys for files and for `[swarm]`.
 
 use protocol::batch::Codec;
 
-use crate::model::habits::{Habit, Habits};
+use crate::model::load_options::{LoadOption, LoadOptions};
 use crate::model::swarm::{Choice, Drawn, Key, Kind, PLACES, SwarmLine};
 use crate::model::{Load, Work};
 use crate::toml_text::quoted;
 
-impl Habit {
+impl LoadOption {
     /// All keys with their names.
     pub(super) fn all() -> impl Iterator<Item = (&'static str, Self)> {
         PLACES.iter().filter_map(|(path, key)| match key {
-            Key::Habit(habit) => Some((*path.last()?, *habit)),
+            Key::LoadOption(option) => Some((*path.last()?, *option)),
             _ => None,
         })
     }
@@ -60,27 +60,27 @@ impl Habit {
     }
 }
 
-impl Habits {
+impl LoadOptions {
     /// Sets a value that was read as one of this key.
-    pub(super) fn set(&mut self, habit: Habit, value: &Drawn) -> Option<()> {
-        match (habit, value) {
-            (_, Drawn::Number(number)) => *self.number(habit)? = *number,
-            (Habit::Compression, Drawn::Word(word)) => self.compression = Codec::from_name(word)?,
-            (Habit::Isolation, Drawn::Word(word)) => self.reads_committed = word == "read_committed",
-            (Habit::Rack, Drawn::Word(word)) => self.rack.clone_from(word),
-            (Habit::Partitioner, Drawn::Word(word)) => self.shape.is_sticky = Some(word == "sticky"),
+    pub(super) fn set(&mut self, option: LoadOption, value: &Drawn) -> Option<()> {
+        match (option, value) {
+            (_, Drawn::Number(number)) => *self.number(option)? = *number,
+            (LoadOption::Compression, Drawn::Word(word)) => self.compression = Codec::from_name(word)?,
+            (LoadOption::Isolation, Drawn::Word(word)) => self.reads_committed = word == "read_committed",
+            (LoadOption::Rack, Drawn::Word(word)) => self.rack.clone_from(word),
+            (LoadOption::Partitioner, Drawn::Word(word)) => self.shape.is_sticky = Some(word == "sticky"),
             _ => return None,
         }
         Some(())
     }
 
-    fn get(&mut self, habit: Habit) -> Drawn {
-        match (self.number(habit).copied(), habit) {
+    fn get(&mut self, option: LoadOption) -> Drawn {
+        match (self.number(option).copied(), option) {
             (Some(number), _) => Drawn::Number(number),
-            (_, Habit::Compression) => Drawn::Word(self.compression.name().to_owned()),
-            (_, Habit::Isolation) if self.reads_committed => Drawn::Word("read_committed".to_owned()),
-            (_, Habit::Isolation) => Drawn::Word("read_uncommitted".to_owned()),
-            (_, Habit::Partitioner) => {
+            (_, LoadOption::Compression) => Drawn::Word(self.compression.name().to_owned()),
+            (_, LoadOption::Isolation) if self.reads_committed => Drawn::Word("read_committed".to_owned()),
+            (_, LoadOption::Isolation) => Drawn::Word("read_uncommitted".to_owned()),
+            (_, LoadOption::Partitioner) => {
                 let word = self.shape.is_sticky.map(|is_sticky| if is_sticky { "sticky" } else { "round-robin" });
                 Drawn::Word(word.unwrap_or_default().to_owned())
             }
@@ -92,12 +92,12 @@ impl Habits {
 /// The lines of a load's keys that differ from their defaults.
 pub(super) fn lines(load: &Load) -> String {
     let mut own = load.habits.clone();
-    let mut usual = Habits::default();
+    let mut usual = LoadOptions::default();
     let mut lines = String::new();
-    for (name, habit) in Habit::all().filter(|(_, habit)| habit.obstacle(load).is_none()) {
-        let key = Key::Habit(habit);
-        let value = own.get(habit);
-        if value != usual.get(habit) {
+    for (name, option) in LoadOption::all().filter(|(_, option)| option.obstacle(load).is_none()) {
+        let key = Key::LoadOption(option);
+        let value = own.get(option);
+        if value != usual.get(option) {
             let line = SwarmLine { path: Vec::new(), key, choice: Choice::Even(0, 0), span: 0..0 };
             let shown = line.show(&value);
             let shown = if matches!(key.kind(), Kind::Count(_)) { shown } else { quoted(&shown) };
