@@ -3,7 +3,6 @@
 use std::time::Duration;
 
 use client::{Acks, AutoOffsetReset, ClientConfig, IsolationLevel};
-use rand_distr::Distribution;
 use runtime::Address;
 use scenario::timers::client_config;
 use scenario::{Effective, Load, Scenario, Work};

@@ -6,7 +6,6 @@ use bytes::Bytes;
 use client::{ClientConfig, Consumer, ConsumerEvent, Start};
 use protocol::TopicPartition;
 use protocol::batch::Record;
-use rand_distr::Distribution;
 use runtime::Env;
 use scenario::{Conduct, LoadOptions};
 

@@ -5,7 +5,6 @@ use std::sync::{Arc, Mutex};
 use client::{ClientConfig, Producer, ProducerCounters};
 use history::SendOutcome;
 use protocol::Str;
-use rand_distr::Distribution;
 use runtime::{Env, lock};
 use scenario::Conduct;
 

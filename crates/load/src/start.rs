@@ -90,7 +90,7 @@ fn writes_as(scenario: &Scenario, load: u16) -> u16 {
     let (before, rest) = scenario.loads.split_at(load.into());
     let pipelines = before.iter().filter(|load| load.habits.copies_to.is_some()).count();
     let behind = scenario.loads.len() + usize::from(scenario.core_first) + pipelines;
-    if rest[0].options.copies_to.is_some() { u16::try_from(behind).expect("fewer loads than that") } else { load }
+    if rest[0].habits.copies_to.is_some() { u16::try_from(behind).expect("fewer loads than that") } else { load }
 }
 
 /// What the loads of a cluster are started with.

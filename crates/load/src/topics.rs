@@ -1,7 +1,6 @@
 //! Creates the topics of a scenario.
 
 use client::{Admin, NewTopic};
-use rand_distr::Distribution;
 use runtime::{Address, Env};
 use scenario::Scenario;
 

@@ -40,8 +40,8 @@ fn steps_and_bursts_send_what_they_say_in_each_second() {
     let mut seconds = [(0, 0); 3];
     for send in sends {
         let (records, bytes) = &mut seconds[((send.intended_ns - result.windows[1].start_ns) / 1_000_000_000) as usize];
-        *records = *records + 1;
-        *bytes = *bytes + send.size;
+        *records += 1;
+        *bytes += send.size;
     }
     assert_eq!(seconds, [(107, 107 * 50), (7, 7 * 1_024), (37, 37 * 1_024)]);
     assert_eq!((result.verdict, result.hardware.as_str()), (Verdict::Pass, "nvme-plp"));
