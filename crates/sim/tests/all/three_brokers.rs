@@ -8,23 +8,8 @@ use bytes::Bytes;
 use client::{Acks, Admin, ClientConfig, Consumer, ConsumerEvent, NewTopic, Outcome, Producer, ProducerRecord, Start};
 use protocol::{NodeId, Offset, Str, TopicPartition};
 use runtime::{Address, Env};
+use scenario::node::FAST;
 use world::{HostId, Stop, World};
-
-/// The timeouts of `timers = "fast"`.
-const FAST: &[(&str, &str)] = &[
-    ("broker.heartbeat.interval.ms", "300"),
-    ("broker.session.timeout.ms", "1500"),
-    ("controller.quorum.fetch.timeout.ms", "600"),
-    ("controller.quorum.election.timeout.ms", "300"),
-    ("controller.quorum.request.timeout.ms", "600"),
-    ("controller.socket.timeout.ms", "600"),
-    ("replica.socket.timeout.ms", "600"),
-    ("request.timeout.ms", "600"),
-    ("controller.quorum.append.linger.ms", "5"),
-    ("replica.fetch.wait.max.ms", "100"),
-    ("replica.fetch.backoff.ms", "100"),
-    ("replica.lag.time.max.ms", "2500"),
-];
 
 fn config(id: i32) -> Config {
     let node = id.to_string();
@@ -36,7 +21,9 @@ fn config(id: i32) -> Config {
         ("controller.quorum.voters", "1@b1:19092,2@b2:19092,3@b3:19092"),
         ("min.insync.replicas", "2"),
     ];
-    Config::from_properties(own.into_iter().chain(FAST.iter().copied())).expect("a good configuration")
+    let fast: Vec<(&str, String)> = FAST.iter().map(|(name, ms)| (*name, ms.to_string())).collect();
+    let fast = fast.iter().map(|(name, ms)| (*name, ms.as_str()));
+    Config::from_properties(own.into_iter().chain(fast)).expect("a good configuration")
 }
 
 fn run(env: Env, id: i32) {
