@@ -4,6 +4,7 @@
 //! was created again.
 
 use history::hosts::partition_of_file;
+use protocol::topics::METADATA_TOPIC;
 use protocol::{Chunks, TopicPartition, Uuid};
 
 use crate::run_end::{HostDisk, RunEnd};
@@ -18,7 +19,7 @@ impl Topics {
             let Some(dir) = path.strip_suffix("/partition.metadata") else { continue };
             // The metadata log is never made again, so another id in its file is damage.
             if let (Some(partition), Some(id)) = (partition_of_file(path), id_in(content))
-                && partition.topic != "__cluster_metadata"
+                && partition.topic != METADATA_TOPIC
             {
                 let called = self.checker_name(&partition.topic, id);
                 if called != partition.topic {

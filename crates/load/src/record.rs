@@ -5,8 +5,8 @@ use std::sync::{Arc, Mutex};
 
 use history::topics::{TopicNames, name_of};
 use history::{
-    Bookmark, Deletion, GroupAct, GroupStep, History, Latest, LoadInfo, Read, Send, SendOutcome, Takeover, Transaction,
-    Value,
+    Bookmark, ClientId, Deletion, GroupAct, GroupStep, History, Latest, LoadInfo, PartitionIndex, Read, Send,
+    SendOutcome, Takeover, Transaction, Value,
 };
 use protocol::{NodeId, Offset, Timestamp, TopicPartition, Uuid};
 use runtime::lock;
@@ -40,26 +40,26 @@ struct RecorderState {
     /// By partition index: where the acknowledged records end, if some were lost. Those no longer count as lag.
     surviving_ends: Vec<Option<Offset>>,
     /// By load: whether it has sent records with acks=0, whose offsets it does not learn.
-    is_unanswered: Vec<bool>,
+    has_acks_0: Vec<bool>,
     /// By load: the load that has its positions.
     reads_as: Vec<usize>,
     /// By load.
     paused: Vec<bool>,
-    /// Clients that rest: the indexes of the load and of the client.
-    resting: BTreeSet<(u16, u16)>,
+    /// Clients that rest.
+    resting: BTreeSet<ClientId>,
     ended_ns: Option<u64>,
     /// By load: the last number that a reader of a group got.
     readers: Vec<u16>,
     /// The loads whose sends are in transactions. Readers lag behind these only after their commit.
     in_transactions: Vec<u16>,
-    /// The transactional clients that have not finished: the indexes of the load and of the client.
-    transacting: BTreeSet<(u16, u16)>,
+    /// The transactional clients that have not finished.
+    transacting: BTreeSet<ClientId>,
     /// The members of groups stop without a word.
     groups_ended: bool,
-    /// By load and client: when the member was last certainly in its group.
-    heard: BTreeMap<(u16, u16), u64>,
+    /// When each member was last certainly in its group.
+    heard: BTreeMap<ClientId, u64>,
     /// The partitions that members of a group have, by the load that stands for the group.
-    owned: BTreeSet<(usize, u32, u16, u16)>,
+    owned: BTreeSet<(usize, PartitionIndex, ClientId)>,
 }
 
 impl RecorderState {
@@ -73,12 +73,12 @@ impl RecorderState {
         }
     }
 
-    /// A client was told the end of a partition. That is all that is known of records with acks=0. It does not help in
+    /// A client was given the end of a partition. That is all that is known of records with acks=0. It does not help in
     /// a topic with transactions, whose last offset may be a marker that no consumer returns.
     fn ends_at(&mut self, index: usize, end: Offset) {
         let topic = &self.history.partitions[index].topic;
         let mut writers = self.history.loads.iter().zip(0u16..).filter(|(it, _)| it.produces && *topic == *it.topic);
-        if writers.clone().any(|(_, load)| self.is_unanswered[usize::from(load)])
+        if writers.clone().any(|(_, load)| self.has_acks_0[usize::from(load)])
             && !writers.any(|(_, load)| self.in_transactions.contains(&load))
         {
             self.acked_end[index] = self.acked_end[index].max(end.0);
@@ -122,7 +122,7 @@ impl Recorder {
             acked_end: vec![0; width],
             positions: vec![vec![0; width]; count],
             reads_as,
-            is_unanswered: vec![false; count],
+            has_acks_0: vec![false; count],
             paused: vec![false; count],
             resting: BTreeSet::new(),
             readers: vec![0; count],
@@ -139,7 +139,7 @@ impl Recorder {
         self.with(|state| {
             let id = state.history.sends.len() as u64;
             state.pending += 1;
-            state.is_unanswered[usize::from(send.load)] |= send.acks == 0;
+            state.has_acks_0[usize::from(send.load)] |= send.acks == 0;
             state.history.sends.push(Send { id, ..send });
             id
         })
@@ -149,12 +149,13 @@ impl Recorder {
     pub fn sent(&self, id: u64, at_ns: u64, connection: Option<(NodeId, u64)>) {
         self.with(|state| {
             let send = &mut state.history.sends[id as usize];
-            (send.sent_ns, send.connection) = (at_ns, connection);
+            send.sent_ns = at_ns;
+            send.connection = connection;
         });
     }
 
     /// The leader gave the record this timestamp.
-    pub fn appended_at(&self, id: u64, timestamp: Timestamp) {
+    pub(crate) fn appended_at(&self, id: u64, timestamp: Timestamp) {
         self.with(|state| state.history.sends[id as usize].timestamp = timestamp);
     }
 
@@ -163,7 +164,8 @@ impl Recorder {
         self.with(|state| {
             let send = &mut state.history.sends[id as usize];
             assert_eq!(send.outcome, SendOutcome::Unresolved, "send {id} ended twice");
-            (send.done_ns, send.outcome) = (at_ns, outcome);
+            send.done_ns = at_ns;
+            send.outcome = outcome;
             state.pending -= 1;
             if !state.in_transactions.contains(&send.load) {
                 state.readable(id);
@@ -216,10 +218,10 @@ impl Recorder {
     pub fn step(&self, step: GroupStep) {
         self.with(|state| {
             let group = state.reads_as[usize::from(step.load)];
-            let own = |partition: &u32| (group, *partition, step.load, step.client);
+            let own = |partition: &u32| (group, PartitionIndex(*partition), step.client_id());
             match &step.what {
                 GroupAct::Started => {
-                    state.owned.retain(|(_, _, load, client)| (*load, *client) != (step.load, step.client));
+                    state.owned.retain(|(_, _, owner)| *owner != step.client_id());
                 }
                 GroupAct::Assigned { partitions, .. } => {
                     state.owned.extend(partitions.iter().map(|(partition, _)| own(partition)));
@@ -231,7 +233,7 @@ impl Recorder {
                 }
                 _ => {}
             }
-            state.heard.insert((step.load, step.client), step.heard_ns);
+            state.heard.insert(step.client_id(), step.heard_ns);
             state.history.groups.push(step);
         });
     }
@@ -240,8 +242,8 @@ impl Recorder {
     pub fn are_groups_whole(&self, now_ns: u64) -> bool {
         self.with(|state| {
             let History { loads, partitions, .. } = &state.history;
-            let all_heard = state.heard.iter().all(|((load, _), at)| {
-                let load = usize::from(*load);
+            let all_heard = state.heard.iter().all(|(member, at)| {
+                let load = usize::from(member.load);
                 let session_ns = loads[load].group.as_ref().map_or(0, |group| group.session_ns);
                 state.paused[load] || at + session_ns / 2 > now_ns
             });
@@ -252,8 +254,9 @@ impl Recorder {
                     let own = (0u32..).zip(partitions).zip(&state.gone);
                     let mut own = own.filter(|((_, it), gone)| gone.is_none() && it.topic == load.topic.as_str());
                     own.all(|((partition, _), _)| {
-                        let first = (state.reads_as[index], partition, 0, 0);
-                        let last = (state.reads_as[index], partition, u16::MAX, u16::MAX);
+                        let first = (state.reads_as[index], PartitionIndex(partition), ClientId::new(0, 0));
+                        let last =
+                            (state.reads_as[index], PartitionIndex(partition), ClientId::new(u16::MAX, u16::MAX));
                         state.owned.range(first..=last).next().is_some()
                     })
                 })
@@ -266,10 +269,10 @@ impl Recorder {
     }
 
     /// The process of a transactional client starts, whose sends count for the load `writes_as`. What its last process
-    /// has sent will get no answer.
-    pub fn transactor_started(&self, load: u16, client: u16, writes_as: u16, at_ns: u64) {
+    /// has sent will get no response.
+    pub(crate) fn transactor_started(&self, load: u16, client: u16, writes_as: u16, at_ns: u64) {
         self.with(|state| {
-            state.transacting.insert((load, client));
+            state.transacting.insert(ClientId::new(load, client));
             if !state.in_transactions.contains(&writes_as) {
                 state.in_transactions.push(writes_as);
             }
@@ -278,7 +281,8 @@ impl Recorder {
             for id in last.iter().flat_map(|it| &it.sends) {
                 let send = &mut sends[*id as usize];
                 if send.outcome == SendOutcome::Unresolved {
-                    (send.done_ns, send.outcome) = (at_ns, SendOutcome::Unknown(-1));
+                    send.done_ns = at_ns;
+                    send.outcome = SendOutcome::Unknown(-1);
                     state.pending -= 1;
                 }
             }
@@ -286,16 +290,16 @@ impl Recorder {
     }
 
     /// A transactional client has ended its last transaction.
-    pub fn transactor_finished(&self, load: u16, client: u16) {
-        self.with(|state| state.transacting.remove(&(load, client)));
+    pub(crate) fn transactor_finished(&self, load: u16, client: u16) {
+        self.with(|state| state.transacting.remove(&ClientId::new(load, client)));
     }
 
     /// Whether a transactional client has not finished.
-    pub fn is_transacting(&self) -> bool {
+    pub(crate) fn is_transacting(&self) -> bool {
         self.with(|state| !state.transacting.is_empty())
     }
 
-    pub fn took_over(&self, takeover: Takeover) {
+    pub(crate) fn took_over(&self, takeover: Takeover) {
         self.with(|state| state.history.takeovers.push(takeover));
     }
 
@@ -308,7 +312,7 @@ impl Recorder {
     }
 
     /// The bookmarks, with the indexes of their transactions.
-    pub fn bookmarks(&self) -> Vec<(usize, Bookmark)> {
+    pub(crate) fn bookmarks(&self) -> Vec<(usize, Bookmark)> {
         self.with(|state| {
             state
                 .history
@@ -335,7 +339,7 @@ impl Recorder {
     }
 
     /// Whether the loads have ended, or the first one that writes to this topic pauses.
-    pub fn is_draining(&self, topic: &str) -> bool {
+    pub(crate) fn is_draining(&self, topic: &str) -> bool {
         self.with(|state| {
             let writer = state.history.loads.iter().position(|load| load.produces && load.topic == topic);
             state.ended_ns.is_some() || writer.is_some_and(|writer| state.paused[writer])
@@ -343,7 +347,7 @@ impl Recorder {
     }
 
     /// A number that no client of the load has had, for a client that begins anew.
-    pub fn new_reader(&self, load: u16) -> u16 {
+    pub(crate) fn new_reader(&self, load: u16) -> u16 {
         self.with(|state| {
             let readers = &mut state.readers[usize::from(load)];
             *readers = readers.saturating_add(1);
@@ -356,7 +360,7 @@ impl Recorder {
         self.with(|state| state.groups_ended = true);
     }
 
-    pub fn are_groups_ended(&self) -> bool {
+    pub(crate) fn are_groups_ended(&self) -> bool {
         self.with(|state| state.groups_ended)
     }
 
@@ -366,23 +370,23 @@ impl Recorder {
     }
 
     /// The same at an earlier time.
-    pub fn was_gone(&self, partition: u32, at_ns: u64) -> bool {
+    pub(crate) fn was_gone(&self, partition: u32, at_ns: u64) -> bool {
         self.with(|state| state.gone[partition as usize].is_some_and(|since| since <= at_ns))
     }
 
-    /// Whether the topic of a send is gone. An answer without a topic id does not say then where the record is.
-    pub fn is_topic_gone(&self, send: u64) -> bool {
+    /// Whether the topic of a send is gone. A response without a topic id does not say then where the record is.
+    pub(crate) fn is_topic_gone(&self, send: u64) -> bool {
         self.with(|state| {
             let History { sends, partitions, .. } = &state.history;
             partitions.iter().zip(&state.gone).any(|(it, gone)| gone.is_some() && *it == sends[send as usize].partition)
         })
     }
 
-    /// The ends that a client was told, in order of time.
-    pub fn latest(&self, answers: impl IntoIterator<Item = Latest>) {
+    /// The ends that a client was given, in order of time.
+    pub fn latest(&self, responses: impl IntoIterator<Item = Latest>) {
         self.with(|state| {
-            // An answer names the topic but not its id.
-            for latest in answers {
+            // A response names the topic but not its id.
+            for latest in responses {
                 if state.gone[latest.partition as usize].is_none() {
                     state.ends_at(latest.partition as usize, latest.offset);
                     state.history.latest.push(latest);
@@ -405,7 +409,7 @@ impl Recorder {
         self.with(|state| {
             let RecorderState { history, gone, .. } = state;
             for (partition, below) in below {
-                // An answer names the topic but not its id.
+                // A response names the topic but not its id.
                 let index = history.partitions.iter().position(|known| known == partition);
                 let certain = index.is_some_and(|index| gone[index].is_none());
                 let asked = history.deletions.iter_mut().rev().find(|it| it.partition == *partition);
@@ -429,14 +433,14 @@ impl Recorder {
         self.with(|state| state.paused[load] = paused);
     }
 
-    /// Makes exactly these clients rest: pairs of a load and a client.
-    pub fn set_resting(&self, clients: BTreeSet<(u16, u16)>) {
+    /// Makes exactly these clients rest.
+    pub fn set_resting(&self, clients: BTreeSet<ClientId>) {
         self.with(|state| state.resting = clients);
     }
 
     /// Whether a client has to pause, with its load or by itself.
     pub fn is_paused(&self, load: u16, client: u16) -> bool {
-        self.with(|state| state.paused[usize::from(load)] || state.resting.contains(&(load, client)))
+        self.with(|state| state.paused[usize::from(load)] || state.resting.contains(&ClientId::new(load, client)))
     }
 
     /// Ends the loads: none starts another operation.
@@ -462,7 +466,7 @@ impl Recorder {
         })
     }
 
-    pub fn is_ended(&self) -> bool {
+    pub(crate) fn is_ended(&self) -> bool {
         self.ended_ns().is_some()
     }
 
@@ -485,11 +489,11 @@ impl Recorder {
     pub fn set_surviving_ends(&self, end_of: impl Fn(&TopicPartition) -> Option<Offset>) {
         self.with(|state| {
             // Records with acks=0 may lie behind the last acknowledged one.
-            let is_answered = |partition: &TopicPartition| {
-                let mut loads = state.history.loads.iter().zip(&state.is_unanswered);
-                !loads.any(|(load, is_unanswered)| *is_unanswered && name_of(&partition.topic) == load.topic.as_str())
+            let is_acknowledged = |partition: &TopicPartition| {
+                let mut loads = state.history.loads.iter().zip(&state.has_acks_0);
+                !loads.any(|(load, has_acks_0)| *has_acks_0 && name_of(&partition.topic) == load.topic.as_str())
             };
-            let ends = state.history.partitions.iter().map(|it| end_of(it).filter(|_| is_answered(it)));
+            let ends = state.history.partitions.iter().map(|it| end_of(it).filter(|_| is_acknowledged(it)));
             let ends: Vec<Option<Offset>> = ends.collect();
             state.surviving_ends = ends;
         });

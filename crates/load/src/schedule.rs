@@ -1,4 +1,4 @@
-//! The send times of one client of an open-loop load. They are fixed in advance and do not depend on answers.
+//! The send times of one client of an open-loop load. They are fixed in advance and do not depend on responses.
 
 use std::task::Poll;
 use std::time::Duration;
@@ -186,7 +186,9 @@ impl Schedule {
 
     /// Goes on after a pause. Sends that would have been due meanwhile are skipped.
     pub fn restart(&mut self, now: u64) {
-        (self.origin, self.count, self.last) = (now, 0, now);
+        self.origin = now;
+        self.count = 0;
+        self.last = now;
     }
 }
 

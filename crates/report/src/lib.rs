@@ -7,6 +7,7 @@
 pub mod acks;
 mod circumstances;
 mod command;
+pub mod controllers;
 mod csv;
 mod files;
 mod format;
@@ -16,7 +17,6 @@ pub mod meters;
 pub mod objective;
 pub mod outage;
 mod plot;
-pub mod reigns;
 pub mod removals;
 mod result;
 mod story;
@@ -33,8 +33,8 @@ pub use result::{
     Build, CheckOutcome, CheckRow, CoreRow, Cost, Crash, LossRow, ReachRow, RunResult, SkippedRow, SloRow, SloVerdict,
     StoryRow, StuckRow, Verdict, ViolationRow,
 };
-pub use story::check_rows;
 pub use terminal::findings::Judged;
+pub use story::{check_rows, is_wanted};
 pub use terminal::{Style, closing, failure_text, story_time, summary, summary_with, table};
 pub use usage::{ResourceRow, Usage, WorkRow};
 pub use whose::Whose;

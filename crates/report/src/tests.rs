@@ -105,7 +105,7 @@ pub(crate) fn result() -> RunResult {
             terms: vec![
                 ("broker session".into(), 1_500_000_000),
                 ("append linger".into(), 5_000_000),
-                ("client request time-out".into(), 1_000_000_000),
+                ("client request timeout".into(), 1_000_000_000),
                 ("client back-off".into(), 500_000_000),
                 ("metadata fetch".into(), 255_000_000),
             ],
@@ -266,7 +266,7 @@ fn report_files_are_complete_and_reproducible() {
 }
 
 /// Saves the files if `WAVETANK_PLOTS` names a folder. To look at the plots:
-/// `WAVETANK_PLOTS=folder cargo test -p wavetank-harness report_files`.
+/// `WAVETANK_PLOTS=folder cargo test -p wavetank-report report_files`.
 #[expect(clippy::disallowed_methods, reason = "a test that a person runs by hand")]
 fn save(folder: &std::path::Path, files: &[(&'static str, Vec<u8>)]) {
     for (name, bytes) in files {

@@ -12,6 +12,7 @@ use std::iter::Peekable;
 
 use history::Setup;
 use history::hosts::partition_of;
+use protocol::topics::METADATA_TOPIC;
 use protocol::{Chunks, LeaderEpoch, Offset, TopicPartition};
 
 use crate::disk::producers::{Numbered, Producers};
@@ -58,7 +59,7 @@ pub struct ReplicaLog {
 }
 
 pub fn metadata() -> TopicPartition {
-    TopicPartition::new("__cluster_metadata", 0)
+    TopicPartition::new(METADATA_TOPIC, 0)
 }
 
 impl ReplicaLog {

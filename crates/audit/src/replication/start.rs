@@ -9,7 +9,7 @@
 use std::collections::BTreeMap;
 
 use check::Violation;
-use history::{Deletion, Seconds, grouped};
+use history::{ClientId, Deletion, PartitionIndex, Seconds, grouped};
 use protocol::{NodeId, Offset, TopicPartition};
 
 use crate::event::Stamped;
@@ -113,11 +113,12 @@ impl Memory {
         };
         // A consumer asks for more once it has handled what it got. So it asked between the last time it got
         // something and now.
-        let mut given: BTreeMap<(u16, u16, u32), (u64, u64)> = BTreeMap::new();
+        let mut given: BTreeMap<(ClientId, PartitionIndex), (u64, u64)> = BTreeMap::new();
         for read in &run.history.reads {
-            let (before, last) = given.entry((read.load, read.client, read.partition)).or_default();
+            let (before, last) = given.entry(read.reader()).or_default();
             if *last < read.at_ns {
-                (*before, *last) = (*last, read.at_ns);
+                *before = *last;
+                *last = read.at_ns;
             }
             let partition = run.history.partition_of(read);
             if !outside.iter().any(|(of, offsets)| offsets.contains(&read.offset) && of == partition) {
@@ -144,7 +145,7 @@ impl Memory {
     }
 
     /// Whether a replica that was outside the ISR during a deletion has led later, and has never heard of it. Its first
-    /// fetch brings it into the ISR, and only the answer has the log start.
+    /// fetch brings it into the ISR, and only the response has the log start.
     fn has_led_unaware(&self, deletion: &Deletion, answered_ns: u64) -> bool {
         let Some(known) = self.partitions.get(&deletion.partition) else { return false };
         let (before, after) = known.isrs.split_at(known.isrs.partition_point(|(at_ns, _)| *at_ns <= answered_ns));

@@ -29,11 +29,11 @@ struct Ownership {
     until_ns: u64,
     owner: ClientId,
     epoch: i32,
-    /// When the owner last waited so long for an answer that it may have given up a heartbeat, before this ownership.
+    /// When the owner last waited so long for a response that it may have given up a heartbeat, before this ownership.
     silent_ns: Option<u64>,
 }
 
-/// When members went without answers.
+/// When members went without responses.
 #[derive(Default)]
 struct Silences {
     /// By client: the first step of its present member.
@@ -111,7 +111,7 @@ impl Ownerships {
         let mut silences = Silences::default();
         for step in steps {
             let owner = step.client_id();
-            // A request's time-out is at least a third of a session.
+            // A request's timeout is at least a third of a session.
             let silent_ns = silences.take(step, session_ns / 3);
             // What an earlier process had ends before this one is heard.
             let until_ns = step.at_ns.min(membership.until(step) + session_ns);
@@ -198,7 +198,7 @@ fn shown(history: &History, ownership: &Ownership) -> String {
 }
 
 /// C-GRP-EXCL: two members never own one partition at the same time.
-pub fn one_owner(run: &Run<'_>, tally: &mut Tally) -> Judgement {
+pub(crate) fn one_owner(run: &Run<'_>, tally: &mut Tally) -> Judgement {
     let none = GroupFacts::default();
     for (group, steps) in by_group(&run.history) {
         let facts = run.group_facts.get(group).unwrap_or(&none);
@@ -234,7 +234,7 @@ pub fn one_owner(run: &Run<'_>, tally: &mut Tally) -> Judgement {
 }
 
 /// C-GRP-COVER: once everything has healed, each partition of a group's topics has an owner.
-pub fn all_owned(run: &Run<'_>, tally: &mut Tally) -> Judgement {
+pub(crate) fn all_owned(run: &Run<'_>, tally: &mut Tally) -> Judgement {
     let history = &run.history;
     if run.is_stuck() {
         return Judgement::NothingToJudge { why: "the cluster had not recovered".to_owned() };

@@ -2,6 +2,7 @@
 
 use history::sample::orders;
 use history::{GroupAnswer, GroupEnd, GroupFacts, GroupInfo, Input, Keep, Retention, Takeover, Transaction, Value};
+use protocol::topics::OFFSETS_TOPIC;
 use protocol::{LeaderEpoch, Offset};
 
 use super::{Check, Judged};
@@ -43,7 +44,8 @@ fn claim(check: &str, mut fixture: Fixture, change: fn(&mut Transaction)) -> Str
 const ALL: &[u64] = &[0, 1, 2, 3];
 
 fn aborted(it: &mut Transaction) {
-    (it.asked_ns, it.committed_ns) = (None, None);
+    it.asked_ns = None;
+    it.committed_ns = None;
 }
 
 #[test]
@@ -134,7 +136,7 @@ fn a_pipeline_may_copy_again_only_after_its_group_was_away_for_the_retention() {
         let mut run = fixture(ALL).run;
         let name = "copiers".to_owned();
         run.ended_ns = 1_000 * MS;
-        run.setup.kept.insert("__consumer_offsets".to_owned(), Retention { ms: Some(100), bytes: None });
+        run.setup.kept.insert(OFFSETS_TOPIC.to_owned(), Retention { ms: Some(100), bytes: None });
         run.history.to_mut().loads[0].group = Some(GroupInfo { name: name.clone(), is_modern: false, session_ns: 1 });
         let offsets = Some([(orders(), (Offset(end), LeaderEpoch::NONE))].into());
         run.groups.push(GroupEnd { name, asked_ns: 0, offsets, answer: GroupAnswer::None });

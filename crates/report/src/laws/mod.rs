@@ -1,4 +1,4 @@
-//! Laws that the figures of every run obey. A broken law is a bug of the harness, and no figure of that run can be
+//! Laws that the figures of every run obey. A broken law is a bug of the simulator, and no figure of that run can be
 //! believed.
 //!
 //! Each law compares figures that were derived in different ways: rows with series, the ledger of records with the
@@ -24,7 +24,7 @@ const LAWS: [(&str, Law); 7] = [
     ("an objective has the value of the tables", tables::objectives_match),
     ("acknowledged = read + expired + lag", readers::records_add_up),
     ("`until` ends a phase only at its lag", readers::drained_phases_have_no_lag),
-    ("nothing has recovered while it stands still", recovery::nothing_stands_still),
+    ("nothing has recovered while it is stalled", recovery::nothing_is_stalled),
 ];
 
 /// A sentence for each broken law.

@@ -29,7 +29,7 @@ fn laws(run: &MadeUp, change: impl FnOnce(&mut Figures), amend: impl FnOnce(&mut
         delivery: &figures.delivery,
         ledger: &figures.ledger,
         history: &figures.history,
-        answers: &figures.history,
+        responses: &figures.history,
         windows: &run.windows,
         objectives: &[slo::read(&judged.expr).unwrap()],
         judged: &[judged],
@@ -145,10 +145,11 @@ fn a_recovery_in_a_standstill_breaks_a_law() {
     // The records show it even if the row's other figures agree.
     let claims = |recovered: u64| {
         changed(|it| {
-            (it.measured.faults[0].recover_ns, it.measured.faults[0].unavailable_ns) = (Some(recovered), 0);
+            it.measured.faults[0].recover_ns = Some(recovered);
+            it.measured.faults[0].unavailable_ns = 0;
             it.delivery.faults[0].no_progress_ns = Some(0);
         })
     };
-    assert_breaks(law, "but orders/0 stood from 15.0s to 20.0s", &claims(S));
-    assert_breaks(law, "but billing in orders/0 stood from", &claims(9 * S));
+    assert_breaks(law, "but orders/0 stalled from 15.0s to 20.0s", &claims(S));
+    assert_breaks(law, "but billing in orders/0 stalled from", &claims(9 * S));
 }

@@ -77,7 +77,8 @@ pub(super) fn gaps_of(mut steps: Vec<(u64, Step)>, end_ns: u64) -> Vec<Gap> {
             // A failure does not end a gap: the client got nothing. Many quick refusals are one long outage.
             Step::Fails => {
                 pending -= 1;
-                (failed_ns, resumed_ns) = (at, None);
+                failed_ns = at;
+                resumed_ns = None;
             }
             Step::Succeeds => {
                 pending -= 1;
@@ -133,5 +134,5 @@ impl Stretch<'_> {
     }
 }
 
-/// A longer gap is an outage. A shorter one may be the time that an answer takes.
+/// A longer gap is an outage. A shorter one may be the time that a response takes.
 pub const OUTAGE_NS: u64 = 500_000_000;

@@ -13,7 +13,8 @@ mod page;
 
 use std::fmt::Write;
 
-use history::grouped;
+use history::{Seconds, grouped};
+use unicode_width::UnicodeWidthStr;
 
 use crate::format::{self, beyond, bytes, count, duration, rate, sparkline, words_of, wrap};
 use crate::measure::{FaultRow, GroupRow, PhaseRow, Rebalance};
@@ -92,7 +93,7 @@ pub fn closing(result: &RunResult, report: Option<&str>, cost: Option<&Cost>, st
         push(&mut out, &format!("report {report}"));
     }
     if let Some(cost) = cost {
-        let virtual_s = result.virtual_ns as f64 / 1e9;
+        let virtual_s = Seconds(result.virtual_ns).as_f64();
         let mut words = vec![
             format!("wall {:.1}s", cost.wall_s),
             format!("CPU {:.2}s", cost.cpu_s),
@@ -124,7 +125,7 @@ fn head(out: &mut String, result: &RunResult, style: Style) {
         format!("simctl {}{commit}{name}target {}", build.version, result.target),
         format!("seed {}", result.seed),
     ];
-    words.extend(result.conditions.timers.as_ref().map(|timers| format!("time-outs {timers}")));
+    words.extend(result.conditions.timers.as_ref().map(|timers| format!("timeouts {timers}")));
     words.push(format!("hardware {}", result.hardware));
     words.extend(result.plant.as_ref().map(|plant| format!("planted {plant}")));
     for (index, line) in wrap("", &words, "  ", WIDTH - 2).into_iter().enumerate() {
@@ -234,7 +235,7 @@ fn faults(out: &mut String, result: &RunResult, style: Style) {
     head.extend(["recovered", "dip", "late records"]);
     table(out, &head, &rows.collect::<Vec<_>>(), 3);
     for row in &result.measured.faults {
-        if row.span.what.chars().count() > WHAT_WIDTH {
+        if row.span.what.width() > WHAT_WIDTH {
             for line in wrap(&format!("  {} = ", row.span.label), &words_of(&row.span.what), " ", WIDTH) {
                 push(out, &line);
             }
@@ -312,8 +313,10 @@ const WHAT_WIDTH: usize = 24;
 const UNKNOWN: usize = 3;
 
 fn fault_cells(row: &FaultRow, no_progress_ns: Option<u64>) -> Vec<String> {
-    let what = if row.span.what.chars().count() > WHAT_WIDTH {
-        format!("{}…", row.span.what.chars().take(WHAT_WIDTH - 1).collect::<String>())
+    let what = if row.span.what.width() > WHAT_WIDTH {
+        let what = &row.span.what;
+        let mut beginnings = what.char_indices().rev().map(|(at, _)| &what[..at]);
+        format!("{}…", beginnings.find(|text| text.width() < WHAT_WIDTH).unwrap_or_default())
     } else {
         row.span.what.clone()
     };

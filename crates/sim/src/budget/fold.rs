@@ -45,7 +45,8 @@ impl Budget {
             }
             Observation::QuorumOpened { end, .. } => {
                 if let Some(voter) = self.voters.get_mut(&node) {
-                    (voter.end, voter.flushed) = (*end, Offset::ZERO);
+                    voter.end = *end;
+                    voter.flushed = Offset::ZERO;
                 }
             }
             Observation::QuorumAppended { last, .. } => {
@@ -77,17 +78,19 @@ impl Budget {
         self.settle(event.at_ns);
         if let Observation::BrokerCommitted { broker, offset, .. } = &event.what {
             // A restarted leader of the quorum reports the past again.
-            let told = self.brokers_told.entry(*broker).or_insert(Offset::NONE);
-            if *offset <= *told {
+            let known = self.broker_offsets.entry(*broker).or_insert(Offset::NONE);
+            if *offset <= *known {
                 return;
             }
-            *told = *offset;
+            *known = *offset;
         }
         let id = if let Observation::BrokerCommitted { broker, .. } = &event.what { *broker } else { event.node };
         let Some(node) = self.nodes.get_mut(&id) else { return };
         match &event.what {
             Observation::ProcessStarted => {
-                (node.running, node.serving, node.before) = (true, false, node.epoch);
+                node.running = true;
+                node.serving = false;
+                node.before = node.epoch;
                 node.starts += 1;
             }
             Observation::ProcessEnded { .. } => (node.running, node.serving) = (false, false),
@@ -126,7 +129,7 @@ impl Budget {
             Some(known) => known,
             None => {
                 let min_isr = self.min_isr.get(&*name.topic).copied().unwrap_or(1);
-                // A fault that keeps losing data also damages a new partition, and a rotten disk will be replaced.
+                // A fault that keeps losing data also damages a new partition, and a corrupt disk will be replaced.
                 let is_unsafe = |node: &BudgetNode| !node.losing.is_empty() || !node.rot.is_empty();
                 let losing = self.nodes.iter().filter(|(id, node)| replicas.contains(id) && is_unsafe(node));
                 let damage = |node: &BudgetNode| Damage {
@@ -170,7 +173,9 @@ impl Budget {
 
     fn quorum_state(&mut self, at_ns: u64, node: NodeId, role: QuorumRole, epoch: LeaderEpoch, leader: NodeId) {
         if let Some(voter) = self.voters.get_mut(&node) {
-            (voter.role, voter.epoch, voter.leader) = (role, epoch, leader);
+            voter.role = role;
+            voter.epoch = epoch;
+            voter.leader = leader;
         }
         let newer = self.controller.is_none_or(|(known, _)| epoch > known);
         let lost = self.controller == Some((epoch, node)) && role != QuorumRole::Leader;

@@ -4,13 +4,14 @@ use std::collections::{BTreeMap, VecDeque};
 use std::sync::{Arc, Mutex};
 
 use client::Admin;
+use history::ClientId;
 use world::FaultId;
 
 /// What a fault has done to the world. It has the same index as in the timeline.
 pub(super) struct Applied {
     pub(super) ids: Vec<FaultId>,
     /// Clients that rest while the fault lasts: the indexes of the load and of the client.
-    pub(super) resting: Vec<(u16, u16)>,
+    pub(super) resting: Vec<ClientId>,
     /// Whether the fault counts for `max_concurrent`.
     pub(super) counted: bool,
 }
