@@ -4,6 +4,8 @@
 //! has every one, also the black-box checks of the crate `check`. A checker never calls the code that it judges: this
 //! crate has its own readers of batches and files, and does not know the broker.
 
+#![doc(hidden)]
+
 mod checker;
 mod compaction;
 mod crashes;

@@ -28,6 +28,8 @@
 //! 11. `file_budget`: the shares of the limit of open files
 //! 12. `throttle`: warnings that are logged once a minute
 
+#![doc(hidden)]
+
 mod authorizer;
 pub mod controller;
 pub mod controller_link;

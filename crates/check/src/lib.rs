@@ -6,6 +6,8 @@
 //! A check that found nothing to judge says so: an empty check never passes. A check never calls the code that it
 //! judges, and it does not know planted bugs.
 
+#![doc(hidden)]
+
 pub mod acknowledged;
 pub mod compaction;
 pub mod duplicates;

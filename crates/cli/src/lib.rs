@@ -4,6 +4,8 @@
 //! own (`sweep`). Only this crate uses files, terminals and the real clock, so that the result of a run depends
 //! on scenario and seed alone.
 
+#![doc(hidden)]
+
 mod answers;
 mod arguments;
 mod calibrate;

@@ -11,6 +11,7 @@
 //! fetch sessions, and a send to a full buffer fails at once, unless a client is told to be like Java's
 //! ([`Producer::like_java`], [`Consumer::like_java`]).
 
+#![doc(hidden)]
 #![warn(missing_docs)]
 
 mod admin;

@@ -4,6 +4,8 @@
 //! `_ms`, fields for sizes in `_bytes`, as in Kafka. A property that no node acts on is an error and is never silently
 //! dropped.
 
+#![doc(hidden)]
+
 mod conduct;
 mod contradictions;
 mod endpoints;

@@ -24,6 +24,8 @@
 //!
 //! Deliberately absent: sockets, clocks and the log itself; share groups and streams groups, whose records are skipped.
 
+#![doc(hidden)]
+
 mod alarms;
 pub mod assignor;
 mod census;

@@ -2,6 +2,8 @@
 //!
 //! Nothing is defined here, and nothing is added. New programs use the crate `wavetank`.
 
+#![doc(hidden)]
+
 pub use ::history::hosts;
 pub use ::report::measure;
 pub use ::scenario;

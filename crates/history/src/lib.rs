@@ -5,6 +5,8 @@
 //!
 //! This crate knows no broker, no event and no disk.
 
+#![doc(hidden)]
+
 mod clients;
 mod ending;
 pub mod file;

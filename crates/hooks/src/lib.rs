@@ -9,6 +9,8 @@
 //!
 //! Deliberately absent: anything else that a broker's behaviour could depend on.
 
+#![doc(hidden)]
+
 #[macro_use]
 pub mod plants;
 pub mod counters;

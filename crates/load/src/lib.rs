@@ -3,6 +3,8 @@
 //! [`start`] starts them, the [`record::Recorder`] writes their history, and [`read_back`] reads everything in the end.
 //! They know the cluster only through Kafka's protocol.
 
+#![doc(hidden)]
+
 pub mod config;
 mod consumer;
 pub mod curve;

@@ -14,6 +14,8 @@
 //!
 //! Nothing here reads a file. Only [`cleaning`] decodes records, and the [`Marker`] of a transaction.
 
+#![doc(hidden)]
+
 pub mod cleaning;
 
 mod checkpoint;

@@ -10,6 +10,8 @@
 //! Deliberately absent: sockets, clocks and the log itself (`broker::controller` and `broker::quorum` drive the
 //! machine), dynamic voters, ACLs, quotas. Records for absent features are read and stored for snapshots.
 
+#![doc(hidden)]
+
 mod broker;
 pub mod broker_configs;
 pub mod config_value;

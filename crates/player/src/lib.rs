@@ -3,6 +3,8 @@
 //! The player decides what is due and whom it hits, and records that in the [`Timeline`]. The target has the clock and
 //! the processes. [`local`] is the target of real processes; the crate `sim` has that of the simulated world.
 
+#![doc(hidden)]
+
 pub mod faults;
 pub mod local;
 mod pacer;

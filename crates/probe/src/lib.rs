@@ -5,6 +5,8 @@
 //! [`never_reached`] say which were reached. [`planted!`] and [`sometimes!`] are the macros of `hooks`, with the name
 //! checked at compile time.
 
+#![doc(hidden)]
+
 #[macro_use]
 pub mod plants;
 pub mod probes;

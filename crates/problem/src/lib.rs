@@ -5,6 +5,8 @@
 //! texts. They collect all problems in lists, so that one run shows all of them. Nothing that is rendered shows a
 //! [`secret`].
 
+#![doc(hidden)]
+
 mod decode;
 pub mod secret;
 

@@ -54,6 +54,14 @@ pub struct Scope<'a> {
 }
 
 impl<'a> Scope<'a> {
+    /// Those of `read` and `write`. Messages that carry no records are optimized for size, which is quicker to build.
+    fn attributes(&self) -> &'static str {
+        let name = &self.message.root.name;
+        let is_hot =
+            ["ProduceRe", "FetchRe", "RequestHeader", "ResponseHeader"].iter().any(|hot| name.starts_with(hot));
+        if is_hot { "" } else { "        #[cold]\n        #[inline(never)]\n" }
+    }
+
     /// The structs of a message, its own first, without those that no valid version has.
     pub fn all(message: &'a Message) -> impl Iterator<Item = Self> {
         let owners = [&message.root].into_iter().chain(&message.structs);
@@ -298,6 +306,7 @@ fn definition(scope: &Scope, out: &mut String) -> Result<(), String> {
 
 fn reader(scope: &Scope, out: &mut String) {
     let flexible = When::of(scope.message.flexible, scope.within);
+    out.push_str(scope.attributes());
     let _ = writeln!(out, "        pub(super) fn read(d: &mut Decoder, v: i16) -> Result<Self, DecodeError> {{");
     let _ = writeln!(out, "            let f = {};\n            let mut out = Self::default();", flexible.expr());
     for field in scope.fields() {
@@ -351,6 +360,7 @@ fn reader(scope: &Scope, out: &mut String) {
 
 fn writer(scope: &Scope, out: &mut String) -> Result<(), String> {
     let flexible = When::of(scope.message.flexible, scope.within);
+    out.push_str(scope.attributes());
     let _ = writeln!(out, "        pub(super) fn write(&self, e: &mut Encoder, v: i16) -> Result<(), EncodeError> {{");
     let _ = writeln!(out, "            let f = {};", flexible.expr());
     for field in scope.fields() {

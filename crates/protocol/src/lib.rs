@@ -4,6 +4,7 @@
 //! generated from `schemas/`; [`ApiKey`] and [`ErrorCode`] the tables; [`batch`] the views of record batches. Nothing
 //! here does IO, and no input makes a decoder allocate much more memory than the input has.
 
+#![doc(hidden)]
 #![warn(missing_docs)]
 
 mod api;

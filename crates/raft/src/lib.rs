@@ -28,6 +28,8 @@
 //! If the log names the voters (KIP-853), a new leader repeats their names at the beginning of its epoch. A node that
 //! copies other names uses them at once ([`Event::Voters`]). Deliberately absent: a leader that changes the voters.
 
+#![doc(hidden)]
+
 mod config;
 mod event;
 mod log;

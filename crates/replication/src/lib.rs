@@ -9,6 +9,8 @@
 //! Time is an argument, and the results of IO come back as events. Deliberately absent: records, of which only the
 //! facts about batches pass through here, and decisions about transactions, which are only read from their batches.
 
+#![doc(hidden)]
+
 mod fetcher;
 mod gather;
 mod partition;

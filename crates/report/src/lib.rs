@@ -4,6 +4,8 @@
 //! [`RunResult`] holds everything. The same seed and build give the same bytes in every file except `env.json`, which
 //! holds what differs from run to run ([`Cost`]).
 
+#![doc(hidden)]
+
 pub mod acks;
 mod circumstances;
 mod command;
@@ -33,8 +35,8 @@ pub use result::{
     Build, CheckOutcome, CheckRow, CoreRow, Cost, Crash, LossRow, ReachRow, RunResult, SkippedRow, SloRow, SloVerdict,
     StoryRow, StuckRow, Verdict, ViolationRow,
 };
-pub use terminal::findings::Judged;
 pub use story::{check_rows, is_wanted};
+pub use terminal::findings::Judged;
 pub use terminal::{Style, closing, failure_text, story_time, summary, summary_with, table};
 pub use usage::{ResourceRow, Usage, WorkRow};
 pub use whose::Whose;

@@ -10,6 +10,7 @@
 //! This crate deliberately has no generic parameter for the kind of machine and no global current world. Outside an
 //! `Env` there is no way to reach a clock, a socket, a file or entropy.
 
+#![doc(hidden)]
 #![warn(missing_docs)]
 
 mod alarm;

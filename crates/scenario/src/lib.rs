@@ -6,6 +6,8 @@
 //!
 //! The crate reads no files; the caller does that.
 
+#![doc(hidden)]
+
 mod chaos;
 mod configs;
 mod diagnostic;

@@ -9,6 +9,8 @@
 //! of a configuration at their lines. Deliberately absent: everything that a simulated broker does as well, which is in
 //! `broker`.
 
+#![doc(hidden)]
+
 mod arguments;
 mod check;
 mod cluster;

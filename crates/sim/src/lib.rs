@@ -5,6 +5,8 @@
 //! phase everything is healed, and the cluster gets the time that it may take to recover, which follows from its
 //! timeouts. Then a new consumer reads every partition.
 
+#![doc(hidden)]
+
 mod brokers;
 pub mod budget;
 pub mod cluster;

@@ -9,6 +9,8 @@
 //! All IO uses a [`runtime::Disk`]. Errors are values with path and position; [`DiskError`] tells which of them a log
 //! survives. Deliberately absent: the decoding or copying of records, except by [`Cleaning`].
 
+#![doc(hidden)]
+
 mod batches;
 mod cleaning;
 mod config;

@@ -15,6 +15,8 @@
 //! A map costs a plain B-tree plus one journal entry for each uncommitted write. Deliberately absent: snapshots at
 //! other offsets below the committed one, which have no use, and interior mutability.
 
+#![doc(hidden)]
+
 mod map;
 mod value;
 

@@ -8,6 +8,8 @@
 //! Each end has one task for each connection and none for a request. This crate deliberately has no TLS and no SASL
 //! (the principal is always `User:ANONYMOUS`), and does not know what requests mean.
 
+#![doc(hidden)]
+
 pub mod client;
 pub mod frame;
 pub mod header;

@@ -11,6 +11,8 @@
 //!
 //! The world deliberately has no packets, kernels or real threads.
 
+#![doc(hidden)]
+
 mod clock;
 mod disk;
 mod event;
