@@ -25,7 +25,7 @@ pub enum SendOutcome {
     Ok(Offset),
     /// The record was certainly not written by any attempt. The number is Kafka's error code.
     Failed(i16),
-    /// The record may have been written: a time-out or a lost connection. The number is Kafka's error code, or -1.
+    /// The record may have been written: a timeout or a lost connection. The number is Kafka's error code, or -1.
     Unknown(i16),
     /// The run ended before the outcome was known.
     Unresolved,
@@ -117,7 +117,7 @@ pub struct GroupStep {
     pub client: u16,
     /// When the member's user heard of it.
     pub at_ns: u64,
-    /// When the member sent the last request that was answered as to a member in good standing.
+    /// When the member sent the last request that its coordinator accepted from it as a member.
     pub heard_ns: u64,
     /// The generation of a classic group, or the member's epoch.
     pub epoch: i32,
@@ -129,7 +129,7 @@ pub struct GroupStep {
 pub enum GroupAct {
     /// The client's process started. What an earlier one had is over.
     Started,
-    /// The member got these partitions. It was told their committed offsets, if they had any, after it asked at
+    /// The member got these partitions. It fetched their committed offsets, if they had any, with a request sent at
     /// `asked_ns`.
     Assigned {
         partitions: Vec<(u32, Option<Offset>)>,
@@ -152,7 +152,7 @@ pub enum GroupAct {
     Failed(i16),
 }
 
-/// An answer to ListOffsets(latest).
+/// A response to ListOffsets(latest).
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct Latest {
     /// Index into [`History::partitions`].
@@ -220,8 +220,8 @@ pub struct Bookmark {
     pub written: Offset,
     /// The offset of a plain commit that followed before the transaction ended.
     pub overwritten: Option<Offset>,
-    /// What the group had at the end of the run, if its coordinator answered. Before, a former coordinator might
-    /// answer.
+    /// What the group had at the end of the run, if its coordinator responded. Before, a former coordinator might
+    /// respond.
     pub found: Option<Option<Offset>>,
 }
 
@@ -241,7 +241,7 @@ pub struct History {
     pub sends: Vec<Send>,
     /// In the order in which consumers returned them.
     pub reads: Vec<Read>,
-    /// The ends of partitions as one client was told them, in order of [`Latest::at_ns`].
+    /// The ends of partitions as ListOffsets returned them to one client, in order of [`Latest::at_ns`].
     pub latest: Vec<Latest>,
     /// In the order of the requests.
     pub deletions: Vec<Deletion>,

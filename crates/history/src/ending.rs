@@ -72,12 +72,12 @@ pub struct CoreEnd {
     pub stuck: Vec<Stuck>,
 }
 
-/// What the coordinator of a group answered in the end, after the group's members had ended.
+/// What the coordinator of a group returned in the end, after the group's members had ended.
 #[derive(Clone, PartialEq, Debug)]
 pub struct GroupEnd {
     pub name: String,
     pub asked_ns: u64,
-    /// The committed offsets, with the epochs of the records before them. `None` if there was no answer.
+    /// The committed offsets, with the epochs of the records before them. `None` if there was no response.
     pub offsets: Option<BTreeMap<TopicPartition, (Offset, LeaderEpoch)>>,
     pub answer: GroupAnswer,
 }
@@ -87,6 +87,6 @@ pub struct GroupEnd {
 pub enum GroupAnswer {
     Classic(ClassicGroup),
     Consumer(ConsumerGroup),
-    /// There was no answer, or there is no such group.
+    /// There was no response, or there is no such group.
     None,
 }

@@ -9,21 +9,21 @@ use crate::clients::Value;
 /// One partition, read from its start to its end after everything has healed.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct PartitionRead {
-    /// The earliest offset that ListOffsets answered.
+    /// The earliest offset that ListOffsets returned.
     pub start: Offset,
-    /// The latest offset (the high watermark) that ListOffsets answered before the reading began.
+    /// The latest offset (the high watermark) that ListOffsets returned before the reading began.
     pub end: Offset,
     /// In the order in which they were read.
     pub records: Vec<(Offset, Value)>,
     /// The timestamps of `records`, in the same order.
     pub times: Vec<Timestamp>,
-    /// What the leader answered to ListOffsets by time, right after the reading.
+    /// The leader's responses to ListOffsets by time, right after the reading.
     pub lookups: Vec<Lookup>,
     /// Why the reading did not reach `end`. `None` if it did.
     pub incomplete: Option<String>,
 }
 
-/// An answer to ListOffsets by time.
+/// A response to ListOffsets by time.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct Lookup {
     /// The timestamp that was asked for; `None` asks for the newest record.

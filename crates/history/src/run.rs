@@ -29,7 +29,7 @@ pub struct Run<'a> {
     pub seeks: BTreeSet<usize>,
     /// By the number in [`Value::Of`]: what a file calls the value. Empty if that is the number itself.
     pub value_names: Vec<ValueName>,
-    /// What the coordinators answered in the end.
+    /// What the coordinators returned in the end.
     pub groups: Vec<GroupEnd>,
     /// By the name of the group.
     pub group_facts: BTreeMap<String, GroupFacts>,

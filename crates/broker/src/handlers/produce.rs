@@ -27,7 +27,7 @@ use transport::server::{Reply, RequestContext, RequestFrame, ServiceResponse};
 use super::lookup::{Named, current_leader, find};
 use super::metadata::INTERNAL;
 use super::scatter::ShardRequests;
-use super::transactions::question;
+use super::transactions::to_verify;
 use super::{HandlerContext, read};
 use crate::shard::requests::produce::{Produce, ProducePart, ProduceReply};
 use crate::shard::requests::verification::Transactional;
@@ -164,7 +164,7 @@ impl Producing {
         let mut transactional = false;
         let has_id = request.transactional_id.is_some();
         let joins = self.context.api_version >= 12;
-        self.transaction = request.transactional_id.and_then(|id| question(&self.broker, &image, id, joins));
+        self.transaction = request.transactional_id.and_then(|id| to_verify(&self.broker, &image, id, joins));
         let count: usize = request.topic_data.iter().map(|topic| topic.partition_data.len()).sum();
         let mut batches = SmallVec::<[_; 1]>::with_capacity(count);
         self.partitions.reserve_exact(count);

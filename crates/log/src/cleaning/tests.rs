@@ -478,11 +478,11 @@ impl Model {
             let AnyBatch::Now(batch) = batch else { continue };
             assert!(rebuild.take(&BatchSpan::of(&batch.header).with_marker(&batch.bytes)), "{:?}", batch.header);
         }
-        let told = |states: &ProducerStates| {
+        let described = |states: &ProducerStates| {
             let last = states.iter().map(|(id, state)| (id, (state.epoch, state.last_sequence())));
             (last.collect::<BTreeMap<_, _>>(), states.open_transactions())
         };
-        assert_eq!(told(&rebuild.finish()), told(&self.log.producers));
+        assert_eq!(described(&rebuild.finish()), described(&self.log.producers));
     }
 }
 

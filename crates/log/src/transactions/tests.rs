@@ -21,8 +21,8 @@ fn a_marker_is_read_from_its_record() {
         let batch = marker(outcome, 5, 3, coordinator_epoch);
         assert_eq!(Marker::of(&batch), Some(Marker { outcome, coordinator_epoch }));
         let span = BatchSpan::of(&batch.header);
-        let told = |span: BatchSpan| span.producer.expect("it has one").marker;
-        assert_eq!((told(span), told(span.with_marker(&batch.bytes))), (None, Marker::of(&batch)));
+        let described = |span: BatchSpan| span.producer.expect("it has one").marker;
+        assert_eq!((described(span), described(span.with_marker(&batch.bytes))), (None, Marker::of(&batch)));
     }
 }
 

@@ -450,11 +450,11 @@ fn records_are_removed_alike_from_a_stream_and_from_plain_bytes() {
     for (codec, horizon) in CODECS.into_iter().flat_map(|codec| [(codec, None), (codec, Some(Timestamp(77)))]) {
         let batch = sample(codec, 5);
         let kept = batch.retain(|index| index % 2 == 1, horizon).expect("a batch");
-        let told = |batch: &Batch| -> Vec<_> {
+        let described = |batch: &Batch| -> Vec<_> {
             let records = batch.records().expect("records").map(|record| record.expect("a record"));
             records.map(|it| (it.offset, it.timestamp, it.key, it.value, it.headers)).collect()
         };
-        assert_eq!(told(&kept), told(&batch).into_iter().skip(1).step_by(2).collect::<Vec<_>>(), "{codec}");
+        assert_eq!(described(&kept), described(&batch).into_iter().skip(1).step_by(2).collect::<Vec<_>>(), "{codec}");
         assert_eq!((kept.header.delete_horizon(), kept.header.last_offset()), (horizon, batch.header.last_offset()));
         let plain = batch.plain().expect("records");
         let mut places = Vec::new();

@@ -64,7 +64,7 @@ impl Leader {
     }
 }
 
-fn told(high_watermark: i64) -> PartitionResponse {
+fn partition_response(high_watermark: i64) -> PartitionResponse {
     PartitionResponse {
         is_error: false,
         has_data: false,
@@ -126,19 +126,23 @@ fn responses_contain_changes_and_errors() {
     let mut leader = Leader::new(1000);
     let id = leader.open(at(0), &[1]);
     let place = SessionEntry { session: id, rank: 0 };
-    let error =
-        PartitionResponse { is_error: true, high_watermark: Offset::NONE, log_start_offset: Offset::NONE, ..told(0) };
-    let data = PartitionResponse { has_data: true, ..told(6) };
-    for (told, must) in [
-        (told(5), true),
-        (told(5), false),
+    let error = PartitionResponse {
+        is_error: true,
+        high_watermark: Offset::NONE,
+        log_start_offset: Offset::NONE,
+        ..partition_response(0)
+    };
+    let data = PartitionResponse { has_data: true, ..partition_response(6) };
+    for (partition_response, must) in [
+        (partition_response(5), true),
+        (partition_response(5), false),
         (error, true),
         (error, true),
-        (told(5), true),
-        (told(6), true),
+        (partition_response(5), true),
+        (partition_response(6), true),
         (data, true),
     ] {
-        assert_eq!(leader.cache.tell(place, told), must, "{told:?}");
+        assert_eq!(leader.cache.tell(place, partition_response), must, "{partition_response:?}");
     }
 }
 
@@ -150,7 +154,7 @@ fn quiet_partitions_become_due_when_marked_or_listed() {
     let due = |leader: &Leader| leader.cache.due(id).iter().map(|due| due.key).collect::<Vec<_>>();
     leader.cache.watched(place, Offset(5), Offset::ZERO, true);
     assert_eq!(due(&leader), [1, 2], "the client has not been told");
-    leader.cache.tell(place, told(5));
+    leader.cache.tell(place, partition_response(5));
     assert_eq!(due(&leader), [2]);
     leader.cache.mark(place);
     assert_eq!(due(&leader), [1, 2]);

@@ -56,7 +56,7 @@ impl Victim {
     /// Checks that the program responds to another client.
     fn serves(&self) {
         let mut good = self.connect();
-        good.write_all(&frame(ApiKey::ApiVersions, 0, &ApiVersionsRequest::default())).expect("a question");
+        good.write_all(&frame(ApiKey::ApiVersions, 0, &ApiVersionsRequest::default())).expect("a request");
         assert!(read_response(&mut good).is_some());
     }
 }
@@ -91,12 +91,12 @@ fn another_protocol_is_named_in_the_log() {
     ];
     for (opening, _) in openings {
         let mut stranger = victim.connect();
-        stranger.write_all(opening).expect("a question");
+        stranger.write_all(opening).expect("a request");
         assert_eq!(read_response(&mut stranger), None);
     }
     // A node that believes this to be the controller listener.
     let mut lost = victim.connect();
-    lost.write_all(&frame(ApiKey::Vote, 2, &VoteRequest::default())).expect("a question");
+    lost.write_all(&frame(ApiKey::Vote, 2, &VoteRequest::default())).expect("a request");
     assert_eq!(read_response(&mut lost), None);
     victim.serves();
     victim.program.ask_to_end(false);

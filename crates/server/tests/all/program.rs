@@ -48,7 +48,7 @@ fn metrics(address: (&str, u16), request: &str) -> String {
     use std::io::Write as _;
     #[expect(clippy::disallowed_types, reason = "a scraper that is not ours")]
     let mut stream = std::net::TcpStream::connect(address).expect("metrics are served");
-    write!(stream, "{request} HTTP/1.1\r\nHost: here\r\n\r\n").expect("a question");
+    write!(stream, "{request} HTTP/1.1\r\nHost: here\r\n\r\n").expect("a request");
     let mut response = String::new();
     stream.read_to_string(&mut response).expect("an answer");
     response

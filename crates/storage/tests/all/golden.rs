@@ -411,7 +411,7 @@ fn damaged_logs_keep_at_least_what_kafka_keeps() {
             }
         });
     }
-    assert!(whole > 0 && corrupted > 0, "{whole} whole, {corrupted} spoilt");
+    assert!(whole > 0 && corrupted > 0, "{whole} whole, {corrupted} corrupted");
 }
 
 #[test]

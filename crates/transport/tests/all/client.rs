@@ -39,7 +39,7 @@ fn metadata_response(frame: &Chunks, topic: &str) -> Vec<u8> {
     if header.api_key.response_header_version(header.api_version) > 0 {
         out.push(0);
     }
-    out.extend(encoded(&told(topic.into()), header.api_version));
+    out.extend(encoded(&metadata_of(topic.into()), header.api_version));
     framed(&out)
 }
 

@@ -350,7 +350,7 @@ fn counting(
         ServiceResponse::later(async move {
             env.sleep(Duration::from_millis(1)).await;
             now.fetch_sub(1, Ordering::SeqCst);
-            context.reply(&told(topic))
+            context.reply(&metadata_of(topic))
         })
     }
 }

@@ -35,7 +35,7 @@ pub fn partition(image: &Image, id: &str) -> Option<TopicIdPartition> {
 }
 
 /// What a partition asks the coordinator before it takes data of a transaction. `None` if it asks nothing.
-pub fn question(broker: &HandlerContext, image: &Image, id: Str, joins: bool) -> Option<Transactional> {
+pub fn to_verify(broker: &HandlerContext, image: &Image, id: Str, joins: bool) -> Option<Transactional> {
     let verifies = || {
         let value = BrokerValues::new(image, &broker.config).value("transaction.partition.verification.enable");
         value.is_none_or(|value| !value.trim().eq_ignore_ascii_case("false"))

@@ -11,7 +11,7 @@ use protocol::{ErrorCode, Str};
 use tokio::sync::oneshot;
 use transport::server::{Reply, RequestContext, ServiceResponse};
 
-use super::question;
+use super::to_verify;
 use crate::handlers::HandlerContext;
 use crate::handlers::groups::{Submitted, ask_partition, commit, partition};
 use crate::shard::{OFFSETS_TOPIC, ShardMessage};
@@ -27,7 +27,7 @@ pub fn call(broker: &HandlerContext, context: &RequestContext, request: TxnOffse
     let image = broker.image.load();
     let producer_id = request.producer_id;
     let producer_epoch = request.producer_epoch;
-    let transaction = question(broker, &image, request.transactional_id, context.api_version >= JOINS_FROM);
+    let transaction = to_verify(broker, &image, request.transactional_id, context.api_version >= JOINS_FROM);
     let mut request = OffsetCommitRequest {
         group_id: request.group_id,
         generation_id_or_member_epoch: request.generation_id,

@@ -237,7 +237,7 @@ fn data_outside_of_a_transaction_is_refused() {
         );
         producer.add().await;
         assert_eq!(producer.produce(leader).await, Ok(0));
-        assert_eq!(producer.produce(leader).await, Ok(1), "it needs no further question");
+        assert_eq!(producer.produce(leader).await, Ok(1), "it needs no further request");
         producer.end(true).await;
         cluster.until(async || state(&cluster, producer.coordinator).await == "CompleteCommit").await;
         assert_eq!(producer.produce(leader).await, Err(ErrorCode::TransactionAbortable), "a late batch");

@@ -28,20 +28,20 @@ fn served_apis_and_their_versions_are_the_releases() {
     let known: Vec<String> = known.into_values().map(|(row, listeners)| format!("{row} | {listeners}")).collect();
     let page = sections(PAGE);
     let rows = &section(&page, "APIs").tables[0].rows;
-    let told: Vec<String> = rows.iter().map(|row| row[..4].join(" | ")).collect();
-    assert_eq!(told, known);
+    let listed: Vec<String> = rows.iter().map(|row| row[..4].join(" | ")).collect();
+    assert_eq!(listed, known);
 }
 
 #[test]
 fn features_and_their_levels_are_the_releases() {
     let page = sections(PAGE);
-    let told = first_column(&section(&page, "Features").tables[0]);
-    assert_same("features", told, Release::current().features.iter().map(|feature| feature.name));
+    let listed = first_column(&section(&page, "Features").tables[0]);
+    assert_same("features", listed, Release::current().features.iter().map(|feature| feature.name));
 }
 
 #[test]
 fn the_projects_own_properties_have_their_rows() {
     let page = sections(PAGE);
-    let told = first_column(&section(&page, "Properties of the project").tables[0]);
-    assert_same("own properties", told, acted_of_node().filter(|name| name.starts_with("wavetank.")));
+    let listed = first_column(&section(&page, "Properties of the project").tables[0]);
+    assert_same("own properties", listed, acted_of_node().filter(|name| name.starts_with("wavetank.")));
 }

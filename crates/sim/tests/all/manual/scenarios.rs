@@ -258,8 +258,8 @@ fn tables_have_the_keys_that_the_reader_takes() {
         let known = named(&part(place, IMPOSSIBLE, "1"), "keys here").expect("the reader names the keys");
         let rows = key_rows(&page, title);
         // Keys that are named after a host are read, as the examples show, and not listed.
-        let told = rows.iter().flat_map(|(keys, ..)| keys).filter(|key| !key.ends_with("b3"));
-        assert_same(title, told.copied(), known.iter().map(String::as_str));
+        let listed = rows.iter().flat_map(|(keys, ..)| keys).filter(|key| !key.ends_with("b3"));
+        assert_same(title, listed.copied(), known.iter().map(String::as_str));
     }
 }
 
@@ -311,8 +311,8 @@ fn every_fault_has_a_row_with_its_keys_and_an_example() {
     let of_faults = |table: &&page::Table| table.head == ["fault", "of", "keys", "what happens"];
     let rows: Vec<&Vec<String>> =
         page.iter().flat_map(|section| &section.tables).filter(of_faults).flat_map(|table| &table.rows).collect();
-    let told = rows.iter().flat_map(|row| codes(&row[0]));
-    assert_same("faults", told, fault_words().filter(|word| fault_is_here(word)));
+    let listed = rows.iter().flat_map(|row| codes(&row[0]));
+    assert_same("faults", listed, fault_words().filter(|word| fault_is_here(word)));
     let mut of_some = BTreeSet::new();
     for row in rows {
         let word = codes(&row[0])[0];
@@ -332,9 +332,9 @@ fn every_fault_has_a_row_with_its_keys_and_an_example() {
 fn effects_are_those_of_the_machines() {
     let page = sections(PAGE);
     let table = &section(&page, "Effects for `crash_at`").tables[0];
-    let told: Vec<(&str, &str)> = table.rows.iter().map(|row| (codes(&row[0])[0], row[1].as_str())).collect();
+    let listed: Vec<(&str, &str)> = table.rows.iter().map(|row| (codes(&row[0])[0], row[1].as_str())).collect();
     let known: Vec<(&str, &str)> = runtime::effect::EFFECTS.iter().map(|effect| (effect.name, effect.about)).collect();
-    assert_eq!(told, known);
+    assert_eq!(listed, known);
 }
 
 #[test]
@@ -350,9 +350,9 @@ fn hosts_and_links_are_read_as_the_page_says() {
     let known = named(&nonsense, "host terms").expect("the reader names the terms");
     // The word of a term that is no host's name: `leader` of `leader(orders/0)`.
     let word = |term: &&str| !term.ends_with(|last: char| last.is_ascii_digit());
-    let told = first_column(&tables[0]).into_iter().filter(word).map(|term| term.split('(').next().unwrap_or(term));
+    let listed = first_column(&tables[0]).into_iter().filter(word).map(|term| term.split('(').next().unwrap_or(term));
     let known = known.iter().map(String::as_str).filter(word).map(|term| term.split('(').next().unwrap_or(term));
-    assert_same("host terms", told, known);
+    assert_same("host terms", listed, known);
 }
 
 #[test]
@@ -367,14 +367,14 @@ fn units_are_read_as_the_page_says() {
             "share" => units::share(text).map(|_| ()),
             other => panic!("no quantity `{other}`"),
         };
-        let told = codes(&row[1]);
-        for text in told.iter().map(|unit| format!("1{unit}")).chain(words(&row[2]).map(str::to_owned)) {
+        let listed = codes(&row[1]);
+        for text in listed.iter().map(|unit| format!("1{unit}")).chain(words(&row[2]).map(str::to_owned)) {
             assert_eq!(read(&text), Ok(()), "{text}");
         }
         let refusal = read("1 no such unit").expect_err("no unit");
         let known =
             refusal.label.as_deref().and_then(|label| label.split_once("a unit: ")).map_or("", |(_, list)| list);
-        let missing: Vec<&str> = known.split(", ").filter(|unit| !unit.is_empty() && !told.contains(unit)).collect();
+        let missing: Vec<&str> = known.split(", ").filter(|unit| !unit.is_empty() && !listed.contains(unit)).collect();
         assert!(missing.is_empty(), "{}: the page lacks {missing:?}", row[0]);
     }
 }
@@ -385,9 +385,9 @@ fn objectives_and_events_are_the_readers() {
     let nonsense = part("[expect]", "slo", &format!("[\"{IMPOSSIBLE} <= 1s\"]"));
     let known = named(&nonsense, "metrics").expect("the reader names the metrics");
     let base = |metric: &str| metric.split('.').next().unwrap_or_default().to_owned();
-    let told: Vec<String> = first_column(&section(&page, "Objectives").tables[0]).into_iter().map(base).collect();
+    let listed: Vec<String> = first_column(&section(&page, "Objectives").tables[0]).into_iter().map(base).collect();
     let known: Vec<String> = known.iter().map(|metric| base(metric)).collect();
-    assert_same("metrics", told.iter().map(String::as_str), known.iter().map(String::as_str));
+    assert_same("metrics", listed.iter().map(String::as_str), known.iter().map(String::as_str));
     let statistics = PAGE.lines().find(|line| line.starts_with("Instead of `p99`")).expect("the other statistics");
     for metric in codes(statistics).into_iter().flat_map(|name| [format!("produce.{name}"), format!("e2e.{name}")]) {
         good(&part("[expect]", "slo", &format!("[\"{metric} <= 5s\"]")));

@@ -80,7 +80,7 @@ pub fn clusters() -> Vec<(String, Vec<Left>)> {
 pub struct Damaged {
     pub name: String,
     /// Kafka's results.
-    told: Value,
+    described: Value,
 }
 
 /// The partition that was damaged.
@@ -89,8 +89,10 @@ pub const CRASH: &str = "crash-0";
 /// All damaged directories that have the partition [`CRASH`].
 pub fn damaged() -> Vec<Damaged> {
     let all = lines(&disks().join("unclean/results.jsonl")).into_iter();
-    let of_crash = all.filter(|told| told["before"].is_object());
-    of_crash.map(|told| Damaged { name: told["case"].as_str().expect("a name").to_owned(), told }).collect()
+    let of_crash = all.filter(|described| described["before"].is_object());
+    of_crash
+        .map(|described| Damaged { name: described["case"].as_str().expect("a name").to_owned(), described })
+        .collect()
 }
 
 /// The records and the batches of [`CRASH`] before the damage.
@@ -107,21 +109,21 @@ impl Damaged {
 
     /// The end of the log in Kafka; `None` if Kafka did not start.
     pub fn end(&self) -> Option<i64> {
-        let offsets = self.told["offsets"][0].as_str()?;
+        let offsets = self.described["offsets"][0].as_str()?;
         let mut words = offsets.split(' ').skip_while(|word| *word != "end").skip(1);
         Some(words.next().expect("an end").parse().expect("a number"))
     }
 
     /// The last record that Kafka's consumer read, and whether the consumer ended with an error.
     pub fn read(&self) -> Option<(i64, bool)> {
-        let read = self.told["read"][0].as_str()?;
+        let read = self.described["read"][0].as_str()?;
         let last = read.split("last ").nth(1).expect("a last offset").split(' ').next().expect("a word");
         Some((last.parse().expect("a number"), read.contains(" then ")))
     }
 
     /// Whether the directory had the marker of a clean shutdown.
     pub fn was_clean(&self) -> bool {
-        self.told["base"] == "clean"
+        self.described["base"] == "clean"
     }
 
     /// Whether a segment is missing between others.
@@ -133,7 +135,7 @@ impl Damaged {
 
     /// The segments that were there, by their first offsets.
     pub fn segments(&self) -> Vec<i64> {
-        let names = self.told["before"].as_object().expect("files").keys();
+        let names = self.described["before"].as_object().expect("files").keys();
         let mut bases: Vec<i64> = names.filter_map(|name| name.strip_suffix(".log")?.parse().ok()).collect();
         bases.sort_unstable();
         bases

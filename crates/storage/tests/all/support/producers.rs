@@ -35,7 +35,7 @@ pub fn fold(batches: &[Seen]) -> BTreeMap<i64, Known> {
 }
 
 /// The producers that a log reports.
-pub fn told(log: &storage::Log) -> BTreeMap<i64, Known> {
+pub fn reported_by(log: &storage::Log) -> BTreeMap<i64, Known> {
     let of = |state: &log::ProducerState| {
         let window = state.window().iter().map(|it| (it.first, it.last, it.base.0, it.end.0));
         (state.epoch, window.collect())

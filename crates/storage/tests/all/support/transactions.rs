@@ -42,7 +42,7 @@ pub fn fold(batches: &[Seen]) -> Transactions {
 }
 
 /// The transactions that a log reports.
-pub fn told(log: &storage::Log) -> Transactions {
+pub fn reported_by(log: &storage::Log) -> Transactions {
     Transactions {
         open: log.producers().open_transactions().into_iter().map(|(id, first)| (id, first.0)).collect(),
         aborted: log.aborted().iter().map(|it| (it.producer, it.first.0, it.last.0)).collect(),
@@ -53,7 +53,7 @@ pub fn told(log: &storage::Log) -> Transactions {
 pub fn overlapping(log: &storage::Log, range: Range<i64>) -> (Vec<Aborted>, Vec<Aborted>) {
     let overlap = log.aborted().overlapping(Offset(range.start)..Offset(range.end));
     let reported = overlap.map(|it| (it.producer, it.first.0, it.last.0)).collect();
-    let all = self::told(log).aborted.into_iter();
+    let all = self::reported_by(log).aborted.into_iter();
     (reported, all.filter(|(_, first, last)| *first < range.end && *last >= range.start).collect())
 }
 

@@ -106,7 +106,7 @@ pub fn asked(request: &RequestFrame, version: i16) -> Str {
 }
 
 /// A Metadata response with this topic.
-pub fn told(topic: Str) -> MetadataResponse {
+pub fn metadata_of(topic: Str) -> MetadataResponse {
     let topic = MetadataResponseTopic { name: Some(topic), ..Default::default() };
     MetadataResponse { topics: vec![topic], ..Default::default() }
 }
@@ -114,7 +114,7 @@ pub fn told(topic: Str) -> MetadataResponse {
 /// Responds to a Metadata request with the topic that it asks for.
 pub fn echo(context: RequestContext, request: RequestFrame) -> ServiceResponse {
     let topic = asked(&request, context.api_version);
-    context.respond(&told(topic))
+    context.respond(&metadata_of(topic))
 }
 
 /// A peer that sends raw bytes.
@@ -231,7 +231,7 @@ impl Gates {
             let gate = gates.wait(&topic);
             ServiceResponse::later(async move {
                 gate.await.ok();
-                context.reply(&told(topic))
+                context.reply(&metadata_of(topic))
             })
         }
     }

@@ -89,7 +89,7 @@ impl Peer {
     }
 
     /// Opens a connection that asks for `command`.
-    pub async fn told(&self, command: &str) -> Connection {
+    pub async fn command(&self, command: &str) -> Connection {
         let mut connection = self.env.connect(self.address.clone()).await.expect("it listens");
         connection.writer.write_chunks(text(command)).await.expect("it is connected");
         connection

@@ -12,7 +12,7 @@ const MS: Duration = Duration::from_millis(1);
 
 with_a_peer! {
     async fn a_process_that_is_killed_closes_its_sockets(peer) {
-        let mut one = peer.told(ECHO).await;
+        let mut one = peer.command(ECHO).await;
         one.writer.write_chunks(text("hello")).await.unwrap();
         assert_eq!(read_exactly(&mut one.reader, 5).await, b"hello");
         peer.kill();
@@ -23,7 +23,7 @@ with_a_peer! {
     }
 
     async fn killing_a_process_with_unread_data_resets(peer) {
-        let mut deaf = peer.told(DEAF).await;
+        let mut deaf = peer.command(DEAF).await;
         deaf.writer.write_chunks(text("nobody reads this")).await.unwrap();
         peer.env.sleep(100 * MS).await;
         peer.kill();
@@ -32,7 +32,7 @@ with_a_peer! {
     }
 
     async fn killing_a_process_ends_its_tasks(peer) {
-        let mut ticking = [peer.told(TICK).await, peer.told(TICK).await, peer.told(TICK).await];
+        let mut ticking = [peer.command(TICK).await, peer.command(TICK).await, peer.command(TICK).await];
         for one in &mut ticking {
             read_exactly(&mut one.reader, 2).await;
         }
@@ -44,14 +44,14 @@ with_a_peer! {
     }
 
     async fn a_paused_process_accepts_and_answers_later(peer) {
-        let mut before = peer.told(ECHO).await;
+        let mut before = peer.command(ECHO).await;
         before.writer.write_chunks(text("x")).await.unwrap();
         assert_eq!(read_exactly(&mut before.reader, 1).await, b"x");
         peer.stop();
         peer.env.sleep(20 * MS).await;
         before.writer.write_chunks(text("old")).await.unwrap();
         // The kernel accepts connections and data without the process.
-        let mut during = peer.told(ECHO).await;
+        let mut during = peer.command(ECHO).await;
         during.writer.write_chunks(text("new")).await.unwrap();
         for connection in [&mut before, &mut during] {
             let response = peer.env.timeout(300 * MS, connection.reader.read(&mut VecDeque::new(), 1)).await;
@@ -63,7 +63,7 @@ with_a_peer! {
     }
 
     async fn timers_of_a_paused_process_ring_afterwards(peer) {
-        let mut ticking = peer.told(TICK).await;
+        let mut ticking = peer.command(TICK).await;
         read_exactly(&mut ticking.reader, 2).await;
         peer.stop();
         peer.env.sleep(100 * MS).await;
@@ -82,7 +82,7 @@ with_a_peer! {
     }
 
     async fn a_stopped_process_can_be_killed(peer) {
-        let mut one = peer.told(TICK).await;
+        let mut one = peer.command(TICK).await;
         read_exactly(&mut one.reader, 1).await;
         peer.stop();
         peer.kill();
@@ -91,7 +91,7 @@ with_a_peer! {
     }
 
     async fn unsynced_data_survives_a_kill(peer) {
-        let mut one = peer.told(WRITE).await;
+        let mut one = peer.command(WRITE).await;
         assert_eq!(read_exactly(&mut one.reader, 1).await, b"w");
         peer.kill();
         peer.ended().await;
@@ -100,10 +100,10 @@ with_a_peer! {
     }
 
     async fn a_panic_in_a_task_ends_its_process(peer) {
-        let mut other = peer.told(ECHO).await;
+        let mut other = peer.command(ECHO).await;
         other.writer.write_chunks(text("x")).await.unwrap();
         assert_eq!(read_exactly(&mut other.reader, 1).await, b"x");
-        let _told = peer.told(PANIC).await;
+        let _connection = peer.command(PANIC).await;
         assert_eq!(read_to_end(&mut other.reader).await, b"");
         assert!(peer.ended().await, "it is reported as a crash");
     }

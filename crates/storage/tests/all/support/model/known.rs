@@ -6,7 +6,7 @@ impl Model {
     /// After a restart, the batches that were removed at the start are known only from a snapshot, which has the last
     /// one of each producer.
     pub(super) fn producers_are_known(&self) {
-        let reported = producers::told(&self.driver.log);
+        let reported = producers::reported_by(&self.driver.log);
         if self.forgotten.is_empty() {
             return assert_eq!(reported, producers::fold(&self.batches), "{:?}", self.driver.recovery);
         }
@@ -27,7 +27,7 @@ impl Model {
     /// The batches tell which transactions are open and which were aborted. Transactions whose markers were removed at
     /// the start need not be known.
     pub(super) fn transactions_are_known(&self) {
-        let reported = transactions::told(&self.driver.log);
+        let reported = transactions::reported_by(&self.driver.log);
         let all: Vec<_> = self.forgotten.iter().chain(&self.batches).cloned().collect();
         let first = self.driver.log.first_segment().0;
         let expected = |batches: &[Seen]| {
