@@ -170,11 +170,13 @@ impl<'a> Sizes<'a> {
 
 fn deleted_early(run: &Run<'_>, send: &Send, offset: Offset, count: usize) -> Violation {
     let read = &run.read_back.partitions[&send.partition];
-    let kept = run.setup.kept.get(name_of(&send.partition.topic));
+    let kept = run.setup.kept.get(name_of(&send.partition.topic)).copied().unwrap_or_default();
+    let limits = [("retention.ms", kept.ms), ("retention.bytes", kept.bytes)].into_iter();
+    let limits: Vec<String> = limits.filter_map(|(name, limit)| Some(format!("{name}={}", limit?))).collect();
     let mut violation = Violation::new("an acknowledged record was deleted within the retention of its topic")
         .with("record", format!("{} offset {}, sent at {}", send.partition, grouped(offset.0), Seconds(send.sent_ns)))
         .with("log start", format!("{} at the end, {}", grouped(read.start.0), Seconds(run.ended_ns)))
-        .with("kept", kept.map_or_else(|| "longer than the run".to_owned(), |kept| format!("{kept:?}")));
+        .with("kept", if limits.is_empty() { "for the whole run".to_owned() } else { limits.join(", ") });
     violation.count = count as u64;
     violation.partition = Some(send.partition.clone());
     violation.at_ns = Some(send.done_ns);

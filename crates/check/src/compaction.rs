@@ -117,8 +117,9 @@ impl<'a> Judge<'a> {
                     .with(
                         "record",
                         format!(
-                            "{partition} offset {}, key {key}, {}",
+                            "{partition} offset {}, {}, {}",
                             grouped(offset.0),
+                            run.show_key(key),
                             run.show(Value::Of(send.id))
                         ),
                     )

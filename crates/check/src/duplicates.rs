@@ -61,7 +61,7 @@ fn twice(run: &Run<'_>, send: &Send, partition: &TopicPartition, first: Offset, 
         .with(
             "record",
             format!(
-                "{} of {}, handed over at {}: {:?}",
+                "{} of {}, handed over at {}: {}",
                 run.show(Value::Of(send.id)),
                 run.history.client(send.load, send.client),
                 Seconds(send.sent_ns),

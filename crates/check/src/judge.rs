@@ -1,8 +1,9 @@
 //! Judges a history with all black-box checks.
 
-use history::{Run, SendOutcome};
+use std::collections::{BTreeMap, BTreeSet};
+
+use history::{PartitionRead, Run, Send, SendOutcome, Value};
 use protocol::TopicPartition;
-use std::collections::BTreeSet;
 
 use crate::groups::{commits, members, owners, reads};
 use crate::judgement::{Finding, Judgement};
@@ -86,7 +87,20 @@ pub fn judge(run: &Run<'_>) -> Findings {
         let (judgement, excused) = judged.take(row);
         findings.add(row.1, judgement, excused);
     }
+    let unprotected = run.history.sends.iter().filter(|send| send.acks != -1 && is_missing(run, send)).count() as u64;
+    let why = "a record that is acknowledged with acks=1 may be lost with its leader";
+    findings.excused.extend((unprotected > 0).then_some(("acked-durable", unprotected, why)));
     findings
+}
+
+/// Whether the read-back lacks a record at the offset of its acknowledgement, although neither retention nor compaction
+/// can have taken it.
+fn is_missing(run: &Run<'_>, send: &Send) -> bool {
+    let SendOutcome::Ok(offset) = send.outcome else { return false };
+    let read =
+        run.read_back.partitions.get(&send.partition).filter(|read| read.incomplete.is_none() && read.start <= offset);
+    run.setup.compacted(&send.partition).is_none()
+        && read.is_some_and(|read| read.at(offset) != Some(Value::Of(send.id)))
 }
 
 fn unread(run: &Run<'_>) -> Vec<TopicPartition> {
@@ -99,7 +113,10 @@ fn unread(run: &Run<'_>) -> Vec<TopicPartition> {
     let is_unread = |partition: &&TopicPartition| {
         let committed = run.setup.is_transacted(partition).then_some(&run.read_back.committed);
         let mut views = committed.into_iter().chain([&run.read_back.partitions]);
-        views.any(|view| view.get(*partition).is_none_or(|read| read.incomplete.is_some()))
+        let start = |view: &BTreeMap<TopicPartition, PartitionRead>| view.get(*partition).map(|read| read.start);
+        // The reading with `read_committed` comes first, so the log cannot have begun later then.
+        let begins_late = committed.is_some_and(|view| start(view) > start(&run.read_back.partitions));
+        begins_late || views.any(|view| view.get(*partition).is_none_or(|read| read.incomplete.is_some()))
     };
     partitions.into_iter().filter(is_unread).cloned().collect()
 }

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use history::topics::{name_of, named};
-use history::{ClientId, PartitionIndex, Run, Seconds, SendOutcome, Value, grouped};
+use history::{ClientId, PartitionIndex, PartitionRead, Run, Seconds, SendOutcome, Value, grouped};
 use protocol::{Offset, TopicPartition};
 
 use crate::judgement::{Judgement, Violation};
@@ -61,7 +61,7 @@ pub fn one_value_per_offset(run: &Run<'_>, tally: &mut Tally) -> Judgement {
     for read in &run.history.reads {
         look(run.history.partition_of(read), read.offset, read.value, Sighting::Read { at_ns: read.at_ns });
     }
-    for (partition, read) in &run.read_back.partitions {
+    for (partition, read) in run.read_back.all() {
         for (offset, value) in &read.records {
             look(partition, *offset, *value, Sighting::ReadBack);
         }
@@ -112,24 +112,29 @@ pub fn no_gap_no_step_back(run: &Run<'_>, tally: &mut Tally) -> Judgement {
             violation
         });
     }
-    let whole =
-        |partition: &&TopicPartition| run.setup.compacted(partition).is_none() && !run.setup.is_transacted(partition);
-    for (partition, read) in run.read_back.partitions.iter().filter(|(partition, _)| whole(partition)) {
-        for pair in read.records.windows(2) {
-            tally.judged += 1;
-            if pair[1].0 != pair[0].0.plus(1) {
-                tally.breach(|| {
-                    let mut violation = Violation::new("the final read-back has a gap").with(
-                        "offsets",
-                        format!("{partition}: {} after {}", grouped(pair[1].0.0), grouped(pair[0].0.0)),
-                    );
-                    violation.partition = Some(partition.clone());
-                    violation
-                });
-            }
-        }
+    for (partition, read) in &run.read_back.partitions {
+        let is_whole = run.setup.compacted(partition).is_none() && !run.setup.is_transacted(partition);
+        tally.judged += if is_whole { read.records.len().saturating_sub(1) as u64 } else { 0 };
+        read_back_in_order(partition, read, is_whole, tally);
+    }
+    for (partition, read) in &run.read_back.committed {
+        read_back_in_order(partition, read, false, tally);
     }
     tally.verdict("no consumer read two records")
+}
+
+/// The offsets of a read-back rise. If the log has a record at each, none is missing, at its beginning and end either.
+fn read_back_in_order(partition: &TopicPartition, read: &PartitionRead, is_whole: bool, tally: &mut Tally) {
+    let end = (is_whole && read.incomplete.is_none() && read.start <= read.end).then_some(read.end);
+    let mut next = read.start;
+    for offset in read.records.iter().map(|(offset, _)| *offset).chain(end) {
+        if offset < next {
+            tally.breach(|| Violation::new("the final read-back steps back").with_place("again", (partition, offset)));
+        } else if offset > next && is_whole {
+            tally.breach(|| Violation::new("the final read-back has a gap").with_place("missing", (partition, next)));
+        }
+        next = offset.plus(1);
+    }
 }
 
 /// C-PHANTOM: consumers read no record that was never sent or whose send certainly failed.
@@ -146,7 +151,7 @@ pub fn no_phantom(run: &Run<'_>, tally: &mut Tally) -> Judgement {
                 Some("it was read before it was sent".to_owned())
             }
             Some(send) => match send.outcome {
-                SendOutcome::Failed(code) => Some(format!("its send failed for certain, error {code}")),
+                SendOutcome::Failed(_) => Some(format!("its send was {}", send.outcome)),
                 _ => None,
             },
         };
@@ -164,7 +169,7 @@ pub fn no_phantom(run: &Run<'_>, tally: &mut Tally) -> Judgement {
     for read in &run.history.reads {
         look(run.history.partition_of(read), read.offset, read.value, Some(read.at_ns));
     }
-    for (partition, read) in &run.read_back.partitions {
+    for (partition, read) in run.read_back.all() {
         for (offset, value) in &read.records {
             look(partition, *offset, *value, None);
         }

@@ -108,7 +108,7 @@ pub fn judge(run: &Run<'_>, tally: &mut Tally) -> Judgement {
 
 fn out_of_order(run: &Run<'_>, first: (&Send, Offset), then: (&Send, Offset)) -> Violation {
     let line = |(send, offset): (&Send, Offset)| {
-        let seen = if matches!(send.outcome, SendOutcome::Ok(_)) { "acknowledged" } else { "found" };
+        let seen = if send.outcome == SendOutcome::Ok(offset) { "acknowledged" } else { "found" };
         format!("at {}, {seen} at offset {}", Seconds(send.sent_ns), grouped(offset.0))
     };
     let mut violation = Violation::new("records of one producer lie in another order than they were sent in")

@@ -112,9 +112,7 @@ fn service(run: &Run<'_>, bound_ns: u64) -> (u64, Option<Violation>) {
     let violation = sends().find(late).map(|send| {
         let became = match send.outcome {
             SendOutcome::Ok(_) => format!("acknowledged at {}", Seconds(send.done_ns)),
-            SendOutcome::Failed(code) => format!("refused with error {code}"),
-            SendOutcome::Unknown(code) => format!("given up with error {code}"),
-            SendOutcome::Unresolved => "never answered".to_owned(),
+            outcome => outcome.to_string(),
         };
         let mut violation =
             Violation::new("a record was not acknowledged in time although enough replicas were reachable")

@@ -193,3 +193,32 @@ proptest::proptest! {
         }
     }
 }
+
+#[test]
+fn a_read_back_lacks_no_record_at_its_beginning_or_its_end() {
+    let claim = |change: fn(&mut history::PartitionRead)| {
+        let mut fixture = Fixture::new(Keep::Committed);
+        let mut read = sample::read_back(&[0, 1, 2]);
+        change(&mut read);
+        fixture.run.read_back.to_mut().partitions.insert(orders(), read);
+        fixture.claim("C-CONT").unwrap_or_default()
+    };
+    assert_eq!(claim(|_| {}), "");
+    assert!(claim(|read| read.records[2].0 = Offset(1)).contains("steps back"));
+    for change in
+        [|it: &mut history::PartitionRead| it.records.clear(), |it: &mut history::PartitionRead| it.end = Offset(4)]
+    {
+        assert!(claim(change).contains("gap"));
+    }
+    assert!(claim(|read| read.records.retain(|(offset, _)| offset.0 > 0)).contains("gap"));
+    assert_eq!(claim(|read| (read.end, read.incomplete) = (Offset(4), Some("timeout".to_owned()))), "");
+}
+
+#[test]
+fn lost_records_with_acks_one_are_counted_as_excused() {
+    let mut fixture = Fixture::new(Keep::Committed);
+    (0..3).for_each(|id| fixture.sent(id, 1, SendOutcome::Ok(Offset(id.cast_signed()))));
+    fixture.read_back(&[0]);
+    let findings = judge(&fixture.run);
+    assert!(findings.passed() && matches!(findings.excused[..], [("acked-durable", 2, _)]), "{findings:?}");
+}

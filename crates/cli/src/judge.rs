@@ -38,7 +38,7 @@ fn open(path: &Path) -> Result<Run<'static>, ReadError> {
 /// How much the history has, so that its writer can see that nothing is missing.
 fn contents(run: &Run<'_>) -> String {
     let history = &run.history;
-    let read_back = run.read_back.partitions.values().map(|read| read.records.len()).sum();
+    let read_back = run.read_back.all().map(|(_, read)| read.records.len()).sum();
     let parts = [
         ("sends", history.sends.len()),
         ("reads", history.reads.len()),

@@ -4,10 +4,12 @@
 //! unknown. Every value written is unique ([`Value`]), so a read value identifies its send.
 
 use std::borrow::Cow;
+use std::fmt;
 
 use protocol::{CommitOutcome, ErrorCode, LeaderEpoch, NodeId, Offset, Str, Timestamp, TopicPartition};
 
 use crate::ids::{ClientId, PartitionIndex};
+use crate::text::grouped;
 use crate::topics::{name_of, named};
 
 /// The value of a record, by the send that wrote it.
@@ -34,6 +36,20 @@ pub enum SendOutcome {
 impl SendOutcome {
     /// That of a transactional load's record which no transaction has taken.
     pub const NOT_TAKEN: Self = Self::Failed(ErrorCode::TransactionAbortable.code());
+}
+
+impl fmt::Display for SendOutcome {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match *self {
+            Self::Ok(Offset::NONE) => f.write_str("sent without a response"),
+            Self::Ok(offset) => write!(f, "acknowledged at offset {}", grouped(offset.0)),
+            Self::Failed(-1) => f.write_str("refused"),
+            Self::Failed(code) => write!(f, "refused with error {code}"),
+            Self::Unknown(-1) => f.write_str("given up"),
+            Self::Unknown(code) => write!(f, "given up with error {code}"),
+            Self::Unresolved => f.write_str("left without an outcome"),
+        }
+    }
 }
 
 /// One record that a load sent.
@@ -365,6 +381,9 @@ impl Read {
 }
 
 impl GroupStep {
+    /// In place of a generation that the member does not know.
+    pub const NO_EPOCH: i32 = i32::MIN;
+
     pub const fn client_id(&self) -> ClientId {
         ClientId::new(self.load, self.client)
     }

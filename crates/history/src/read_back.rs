@@ -34,6 +34,11 @@ pub struct Lookup {
 }
 
 impl PartitionRead {
+    /// Whether the reading has passed this offset and found no record there.
+    pub fn lacks(&self, offset: Offset) -> bool {
+        self.incomplete.is_none() && (self.start..self.end).contains(&offset) && self.at(offset).is_none()
+    }
+
     /// A partition of which nothing has been read yet.
     pub const fn new(start: Offset, end: Offset) -> Self {
         Self { start, end, records: Vec::new(), times: Vec::new(), lookups: Vec::new(), incomplete: None }
@@ -60,4 +65,11 @@ pub struct ReadBack {
     pub committed: BTreeMap<TopicPartition, PartitionRead>,
     /// When the reading began.
     pub began_ns: Option<u64>,
+}
+
+impl ReadBack {
+    /// Each reading, with `read_committed` or without.
+    pub fn all(&self) -> impl Iterator<Item = (&TopicPartition, &PartitionRead)> {
+        self.partitions.iter().chain(&self.committed)
+    }
 }

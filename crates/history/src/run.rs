@@ -29,6 +29,8 @@ pub struct Run<'a> {
     pub seeks: BTreeSet<usize>,
     /// By the number in [`Value::Of`]: what a file calls the value. Empty if that is the number itself.
     pub value_names: Vec<ValueName>,
+    /// The same for the numbers in `Send::key`.
+    pub key_names: Vec<ValueName>,
     /// What the coordinators returned in the end.
     pub groups: Vec<GroupEnd>,
     /// By the name of the group.
@@ -130,6 +132,7 @@ impl Run<'_> {
             setup: self.setup,
             seeks: self.seeks,
             value_names: self.value_names,
+            key_names: self.key_names,
             groups: self.groups,
             group_facts: self.group_facts,
             losses: self.losses,
@@ -154,6 +157,11 @@ impl Run<'_> {
             },
             Value::Foreign => "bytes that no load wrote".to_owned(),
         }
+    }
+
+    /// A key in a message.
+    pub fn show_key(&self, key: u64) -> String {
+        self.key_names.get(key as usize).map_or_else(|| format!("key {key}"), |name| format!("key {name}"))
     }
 
     /// The number of nodes that have crashed since this time.

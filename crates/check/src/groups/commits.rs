@@ -38,16 +38,31 @@ struct Register {
 impl Register {
     /// The responses that no order of the requests explains, each with the last commit that it contradicts.
     fn contradictions(&self) -> impl Iterator<Item = (Response, Write)> {
-        self.responses.iter().filter_map(|response| {
-            let before = self.writes.iter().filter(|write| write.done_ns < response.asked_ns);
+        let mut done = self.writes.clone();
+        done.sort_by_key(|write| write.done_ns);
+        // For each of them: the last one to be sent, up to there.
+        let last_sent = done.iter().scan(None::<Write>, |last, write| {
+            Some(*last.insert(last.filter(|last| last.sent_ns > write.sent_ns).unwrap_or(*write)))
+        });
+        let last_sent: Vec<Write> = last_sent.collect();
+        // By offset: when each commit was sent, and the latest end up to there.
+        let mut of_offset: BTreeMap<Option<Offset>, Vec<(u64, u64)>> = BTreeMap::new();
+        let mut sent = self.writes.clone();
+        sent.sort_by_key(|write| write.sent_ns);
+        for write in sent {
+            let list = of_offset.entry(write.offset).or_default();
+            list.push((write.sent_ns, list.last().map_or(0, |(_, done_ns)| *done_ns).max(write.done_ns)));
+        }
+        self.responses.iter().filter_map(move |response| {
             // Everything that ended before this one began is overwritten.
-            let last = before.max_by_key(|write| write.sent_ns)?;
-            let explains = |write: &&Write| {
-                response.offset.is_some_and(|returned| write.offset.is_none_or(|offset| offset == returned))
-                    && write.sent_ns < response.at_ns
-                    && write.done_ns >= last.sent_ns
+            let last = *last_sent[..done.partition_point(|write| write.done_ns < response.asked_ns)].last()?;
+            let explains = |offset: Option<Offset>| {
+                let list = of_offset.get(&offset).map_or(&[][..], Vec::as_slice);
+                let before = &list[..list.partition_point(|(sent_ns, _)| *sent_ns < response.at_ns)];
+                before.last().is_some_and(|(_, done_ns)| *done_ns >= last.sent_ns)
             };
-            self.writes.iter().find(explains).is_none().then_some((*response, *last))
+            let is_explained = response.offset.is_some() && (explains(response.offset) || explains(None));
+            (!is_explained).then_some((*response, last))
         })
     }
 }
@@ -127,10 +142,14 @@ pub(crate) fn commit_durable(run: &Run<'_>, tally: &mut Tally) -> Judgement {
             tally.breach(|| {
                 let partition = run.history.partitions[partition as usize].clone();
                 let returned = shown(response.offset);
-                let mut violation = Violation::new("a committed offset is gone")
-                    .with("partition", format!("{partition} of group {group}"))
-                    .with("committed", format!("{} at {}", shown(last.offset), Seconds(last.done_ns)))
-                    .with("returned", format!("{returned}, asked at {}", Seconds(response.asked_ns)));
+                let mut violation = Violation::new(if response.offset > last.offset {
+                    "a group has an offset that was not committed"
+                } else {
+                    "a committed offset is gone"
+                })
+                .with("partition", format!("{partition} of group {group}"))
+                .with("committed", format!("{} at {}", shown(last.offset), Seconds(last.done_ns)))
+                .with("returned", format!("{returned}, asked at {}", Seconds(response.asked_ns)));
                 violation.partition = Some(partition);
                 violation.at_ns = Some(response.asked_ns);
                 violation
@@ -148,22 +167,36 @@ pub(crate) fn zombie_commit_rejected(run: &Run<'_>, tally: &mut Tally) -> Judgem
     }
     for (group, steps) in by_group(history) {
         let sizes = run.group_facts.get(group).map_or(&[][..], |facts| &facts.sizes);
-        let mut assigned: Vec<&GroupStep> = Vec::new();
+        let emptied: Vec<u64> = sizes.iter().filter(|(_, members)| *members == 0).map(|(at_ns, _)| *at_ns).collect();
+        // Each assignment, with the highest generation up to there.
+        let mut assigned: Vec<(&GroupStep, i32)> = Vec::new();
+        let mut last_assigned: BTreeMap<ClientId, u64> = BTreeMap::new();
         for step in steps {
-            if let GroupAct::Committed { offsets, sent_ns, outcome: CommitOutcome::Done } = &step.what {
-                tally.judged += 1;
-                let own = assigned.iter().rfind(|own| own.client_id() == step.client_id()).map_or(0, |own| own.at_ns);
-                let emptied = sizes.iter().rfind(|(at_ns, members)| *members == 0 && *at_ns < own);
-                let commit = Commit { step, offsets, sent_ns: *sent_ns, emptied_ns: emptied.map(|(at_ns, _)| *at_ns) };
-                if let Some(newer) = assigned.iter().rfind(|newer| commit.is_fenced_by(history, newer)) {
-                    tally.breach(|| commit.violation(history, group, newer));
+            match &step.what {
+                GroupAct::Assigned { .. } => {
+                    assigned.push((step, assigned.last().map_or(step.epoch, |(_, highest)| step.epoch.max(*highest))));
+                    last_assigned.insert(step.client_id(), step.at_ns);
                 }
-            } else if matches!(step.what, GroupAct::Assigned { .. }) {
-                assigned.push(step);
+                GroupAct::Committed { offsets, sent_ns, outcome: CommitOutcome::Done }
+                    if step.epoch != GroupStep::NO_EPOCH =>
+                {
+                    tally.judged += 1;
+                    let own_ns = last_assigned.get(&step.client_id()).copied().unwrap_or(0);
+                    let emptied_ns = emptied[..emptied.partition_point(|at_ns| *at_ns < own_ns)].last().copied();
+                    let commit = Commit { step, offsets, sent_ns: *sent_ns, emptied_ns };
+                    let mut later = assigned
+                        .iter()
+                        .rev()
+                        .take_while(|(it, highest)| *highest > step.epoch && Some(it.at_ns) > emptied_ns);
+                    if let Some((newer, _)) = later.find(|(newer, _)| commit.is_fenced_by(history, newer)) {
+                        tally.breach(|| commit.violation(history, group, newer));
+                    }
+                }
+                _ => {}
             }
         }
     }
-    tally.verdict("no group took a commit")
+    tally.verdict("no group took a commit with a known generation")
 }
 
 /// A commit that a group has accepted.

@@ -194,7 +194,11 @@ fn shown(history: &History, ownership: &Ownership) -> String {
     let until =
         if ownership.until_ns == u64::MAX { "the end".to_owned() } else { Seconds(ownership.until_ns).to_string() };
     let from = Seconds(ownership.from_ns);
-    format!("{} from {from} to {until}, generation {}", history.host(ownership.owner), ownership.epoch)
+    let generation = match ownership.epoch {
+        GroupStep::NO_EPOCH => String::new(),
+        epoch => format!(", generation {epoch}"),
+    };
+    format!("{} from {from} to {until}{generation}", history.host(ownership.owner))
 }
 
 /// C-GRP-EXCL: two members never own one partition at the same time.

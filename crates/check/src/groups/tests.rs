@@ -93,3 +93,10 @@ fn in_the_end_a_partition_has_an_owner_that_is_heard() {
     assert!(holds("C-GRP-LIVE", group(steps((900, 0, GroupAct::Heard)))));
     assert!(!holds("C-GRP-LIVE", group(steps((899, 0, GroupAct::Heard)))));
 }
+
+#[test]
+fn a_commit_without_a_generation_is_not_judged() {
+    let mut fixture = group(vec![(10, 0, assigned(None, 9)), (30, 0, committed(7, 25))]);
+    fixture.run.history.to_mut().groups[1].epoch = history::GroupStep::NO_EPOCH;
+    assert!(matches!(fixture.judge("C-GRP-FENCE"), Judgement::NothingToJudge { .. }));
+}

@@ -54,11 +54,14 @@ impl Tallies {
             (Some(at_ns), None) => format!("asked to commit at {}, and heard of no success", Seconds(at_ns)),
             (None, None) => "never asked to commit".to_owned(),
         };
-        let (id, epoch) = by.producer;
+        let producer = match by.producer {
+            (..0, _) => outcome,
+            (id, epoch) => format!("{id} in epoch {epoch} {outcome}"),
+        };
         violation.at_ns = violation.at_ns.or(by.asked_ns).or(Some(by.began_ns));
         let violation = violation
             .with("transaction", format!("of {}, begun at {}", by.id, Seconds(by.began_ns)))
-            .with("producer", format!("{id} in epoch {epoch} {outcome}"));
+            .with("producer", producer);
         if by.shares_epoch && !by.has_own_epoch && check != Check::Fence {
             let cause = "allows this in version 1: a late EndTxn or marker ends the next transaction. Version 2 does not (KIP-890)";
             self.of(Check::Hole).breach(|| violation.with("the protocol", cause));

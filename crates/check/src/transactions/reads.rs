@@ -31,7 +31,28 @@ pub fn judge(facts: &Facts<'_>, tallies: &mut Tallies) {
             None => tallies.of(Check::Isolation).breach(|| violation),
         }
     }
+    plain_records(facts, tallies);
     cycles(facts, tallies);
+}
+
+/// The final reading with `read_committed` has the acknowledged records that are in no transaction.
+fn plain_records(facts: &Facts<'_>, tallies: &mut Tallies) {
+    let run = facts.run;
+    for (partition, sends) in &facts.acknowledged {
+        let Some((view, later)) = run.read_back.committed.get(*partition).zip(run.read_back.partitions.get(*partition))
+        else {
+            continue;
+        };
+        for (offset, send) in sends.iter().filter(|(_, send)| facts.writer(Value::Of(send.id)).is_none()) {
+            let is_there = later.at(*offset) == Some(Value::Of(send.id));
+            if is_there && view.lacks(*offset) && !facts.keyed.may_be_gone(send, *offset, run.ended_ns) {
+                tallies.of(Check::Isolation).breach(|| {
+                    Violation::new("read_committed hides a record that is in no transaction")
+                        .with_place("hidden", (partition, *offset))
+                });
+            }
+        }
+    }
 }
 
 /// A wrong read, and the transaction that it is about.

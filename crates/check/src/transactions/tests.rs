@@ -156,3 +156,28 @@ fn a_pipeline_may_copy_again_only_after_its_group_was_away_for_the_retention() {
     assert_eq!(excused(148, 4, 0), None);
     assert_eq!(excused(150, 1, 1), None, "a copy after the return needs its offset");
 }
+
+#[test]
+fn the_reading_with_read_committed_is_judged_like_the_other() {
+    let changed = |change: fn(&mut history::PartitionRead)| {
+        let mut fixture = fixture(ALL);
+        change(fixture.run.read_back.to_mut().committed.get_mut(&orders()).unwrap());
+        fixture
+    };
+    assert!(crate::judge(&changed(|_| {}).run).passed());
+    assert!(changed(|view| view.records[0].1 = Value::Of(1)).claim("C-OFF").is_some());
+    assert!(changed(|view| view.records[0].1 = Value::Foreign).claim("C-PHANTOM").is_some());
+    assert!(changed(|view| view.records.push((Offset(3), Value::Of(3)))).claim("C-CONT").is_some());
+    let late = changed(|view| *view = history::PartitionRead::new(Offset(4), Offset(4)));
+    assert_eq!(crate::judge(&late.run).unread, [orders()]);
+    assert!(claim("C-TXN-ISO", fixture(&[0, 1, 2]), |it| it.sends = vec![2]).contains("in no transaction"));
+}
+
+#[test]
+fn a_record_that_was_read_is_missing_between_markers() {
+    let mut fixture = fixture(ALL);
+    fixture.read(1, 1);
+    assert_eq!(fixture.claim("C-READ-HW"), None);
+    fixture.run.read_back.to_mut().partitions.get_mut(&orders()).unwrap().records.remove(1);
+    assert!(fixture.claim("C-READ-HW").is_some());
+}

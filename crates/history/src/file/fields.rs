@@ -110,6 +110,11 @@ impl<'a> Fields<'a> {
         self.get(name).map(read).transpose()
     }
 
+    /// A duration or a size that may have no limit.
+    pub fn limit(&self, name: &'static str) -> Read<Option<u64>> {
+        self.get(name).and_then(Field::unless_negative).map(Field::amount).transpose()
+    }
+
     pub fn flag(&self, name: &'static str) -> Read<bool> {
         Ok(self.maybe(name, |field| field.parse("`true` or `false`"))?.unwrap_or(false))
     }
@@ -135,13 +140,19 @@ impl<'a> Fields<'a> {
 }
 
 impl<'a> Field<'a> {
+    fn position(self) -> usize {
+        self.json.as_ptr().addr() - self.line.as_ptr().addr()
+    }
+
     pub fn error(self, problem: impl Into<String>) -> ReadError {
-        let at = self.json.as_ptr().addr() - self.line.as_ptr().addr();
+        let at = self.position();
         ReadError::Invalid { line: self.number, column: self.line[..at].chars().count() + 1, problem: problem.into() }
     }
 
     pub fn wrong(self, expected: &str) -> ReadError {
-        self.error(format!("`{}` must be {expected}, not {}", self.name, quoted(self.json)))
+        let is_part = !self.line[..self.position()].trim_end().ends_with(':');
+        let what = if is_part { "this part of " } else { "" };
+        self.error(format!("{what}`{}` must be {expected}, not {}", self.name, quoted(self.json)))
     }
 
     pub fn unless_null(self) -> Option<Self> {
@@ -193,9 +204,14 @@ impl<'a> Field<'a> {
         self.within(0..=OFFSET_MAX).map(Offset)
     }
 
-    /// An offset, or -1 for none.
+    /// An offset. Clients have -1 or -1001 for none.
     pub fn offset_or_none(self) -> Read<Offset> {
-        self.within(-1..=OFFSET_MAX).map(Offset)
+        Ok(self.unless_negative().map(Self::offset).transpose()?.unwrap_or(Offset::NONE))
+    }
+
+    /// `None` for `null` and for a negative number, which in Kafka means none or no limit.
+    pub fn unless_negative(self) -> Option<Self> {
+        self.unless_null().filter(|field| !field.json.parse::<i64>().is_ok_and(i64::is_negative))
     }
 
     /// An id, an epoch or an error code; -1 stands for none.

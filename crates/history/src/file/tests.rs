@@ -82,6 +82,11 @@ fn other_spellings_give_the_same_history() {
     let same =
         |text: String| assert_eq!(written(&read(text.as_bytes()).unwrap()), written(&read(clean.as_bytes()).unwrap()));
     same(format!("\u{feff}{}", clean.replace('\n', "\r\n\r\n")));
+    same(
+        clean
+            .replace(r#""partitions": 2"#, r#""partitions": 2, "retention_ms": -1"#)
+            .replace("6}", r#"6, "offset": -1001}"#),
+    );
     same(clean.trim_end().to_owned());
     same(clean.replace(r#""sent_ns": 5"#, r#""sent_ns": 5.0, "key": null, "_pid": [1]"#));
     same(clean.replace(r#""done_ns": 6"#, r#""done_ns": "6""#).replace("orders", r"\u006frders"));
@@ -122,4 +127,27 @@ fn a_file_that_is_cut_or_in_another_encoding_is_refused() {
     assert!(refusal(b"{\"type\": \"caf\xe9\"}").starts_with("line 1, column 14: this is not UTF-8"));
     assert!(refusal([0x1f, 0x8b, 8]).contains("compressed"));
     assert!(refusal(vec![b' '; 17 << 20]).contains("longer than 16 MiB"));
+}
+
+#[test]
+fn sends_are_in_the_order_of_their_order_or_else_of_their_time() {
+    let first = |one: &str, two: &str| {
+        let later =
+            SEND.replace(r#"7, "outcome": "unknown", "sent_ns": 5"#, r#"8, "outcome": "unknown", "sent_ns": 6"#);
+        let lines = [later.replace('}', two), SEND.replace('}', one)];
+        read(file(&[&lines[0], &lines[1]]).as_bytes()).map(|run| run.show(Value::Of(0))).ok()
+    };
+    assert_eq!(first(r#", "due_ns": 2}"#, r#", "due_ns": 1}"#).as_deref(), Some("value 7"));
+    assert_eq!(first(r#", "order": 2}"#, r#", "order": 1}"#).as_deref(), Some("value 8"));
+    assert_eq!(first(r#", "order": 2}"#, "}"), None);
+}
+
+#[test]
+fn a_read_back_that_contradicts_itself_is_refused() {
+    let line = |rest: &str| format!(r#"{{"topic": "orders", "partition": 0, {rest}}}"#);
+    let range = |start, end| line(&format!(r#""type": "read_back", "start": {start}, "end": {end}"#));
+    let record = line(r#""type": "record", "offset": 2, "value": 7"#);
+    assert!(refusal(file(&[&range(3, 2)])).contains("`end` must be at least `start`"));
+    assert!(refusal(file(&[&range(0, 2), &record])).contains("at offset 2, outside"));
+    assert!(refusal(file(&[&record])).contains("orders/0 has no line `read_back`"));
 }

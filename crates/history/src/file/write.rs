@@ -88,10 +88,14 @@ impl Writer<'_> {
     fn value(&mut self, value: Value) -> &mut Self {
         let Value::Of(id) = value else { return self.field("value", ()) };
         let run = self.run;
-        match run.value_names.get(id as usize) {
-            Some(ValueName::Text(text)) => self.field("value", &**text),
-            Some(ValueName::Number(number)) => self.field("value", *number),
-            None => self.field("value", id),
+        self.named("value", &run.value_names, id)
+    }
+
+    fn named(&mut self, field: &str, names: &[ValueName], number: u64) -> &mut Self {
+        match names.get(number as usize) {
+            Some(ValueName::Text(text)) => self.field(field, &**text),
+            Some(ValueName::Number(name)) => self.field(field, *name),
+            None => self.field(field, number),
         }
     }
 
@@ -173,16 +177,22 @@ impl Writer<'_> {
             SendOutcome::Unresolved => self.field("outcome", "pending"),
         };
         self.maybe("due_ns", (send.intended_ns != send.sent_ns).then_some(send.intended_ns));
-        self.field("sent_ns", send.sent_ns).maybe("done_ns", finite(send.done_ns));
+        self.field("order", send.id).field("sent_ns", send.sent_ns).maybe("done_ns", finite(send.done_ns));
         self.maybe("acks", (send.acks != -1).then_some(send.acks)).field("size", send.size);
-        self.maybe("key", send.key).flag("tombstone", send.is_tombstone).maybe("timestamp", known(send.timestamp));
+        if let Some(key) = send.key {
+            let run = self.run;
+            self.named("key", &run.key_names, key);
+        }
+        self.flag("tombstone", send.is_tombstone).maybe("timestamp", known(send.timestamp));
         self.maybe("connection", send.connection.map(|(node, number)| (node.0, number)))
     }
 
     fn groups(&mut self) -> io::Result<()> {
         let Run { history, groups, .. } = self.run;
         for step in &history.groups {
-            self.step(step).client(step.client_id()).field("generation", step.epoch);
+            self.step(step)
+                .client(step.client_id())
+                .maybe("generation", (step.epoch != GroupStep::NO_EPOCH).then_some(step.epoch));
             self.field("heard_ns", step.heard_ns).field("at_ns", step.at_ns).done()?;
         }
         for (group, offsets) in groups.iter().filter_map(|group| Some((group, group.offsets.as_ref()?))) {
@@ -257,7 +267,7 @@ impl Writer<'_> {
         for (views, is_committed) in [(&read_back.partitions, false), (&read_back.committed, true)] {
             for (partition, view) in views {
                 self.begin("read_back").partition(partition).flag("read_committed", is_committed);
-                self.field("start", view.start.0).field("end", view.end.0);
+                self.field("start", view.start.0).field("end", view.end.max(view.start).0);
                 self.maybe("incomplete", view.incomplete.as_deref()).done()?;
                 for (index, (offset, value)) in view.records.iter().enumerate() {
                     self.begin("record").partition(partition).flag("read_committed", is_committed);

@@ -54,7 +54,9 @@ impl Judged {
             if self.unread.len() > NAMED {
                 names += &format!(" and {} more", self.unread.len() - NAMED);
             }
-            let text = format!("{names}: no complete `read_back`, or none with `read_committed` despite transactions");
+            let text = format!(
+                "{names}: no complete `read_back`, with transactions also one with `read_committed` from the same start"
+            );
             wrap("  unread   ", &words_of(&text), " ", WIDTH).iter().for_each(|line| push(&mut out, line));
         }
         let word = self.verdict.word();

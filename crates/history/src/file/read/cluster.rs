@@ -56,8 +56,8 @@ pub fn topic(reader: &mut Reader, fields: &Fields<'_>) -> Read<()> {
     let replicas = fields.maybe("replicas", |field| field.within(1..=i16::MAX.into()))?.unwrap_or(1);
     let min_isr = fields.maybe("min_isr", |field| field.within(1..=i32::MAX.into()))?.unwrap_or(1);
     setup.topics.extend((!is_deleted).then(|| TopicInfo { name: name.to_string(), partitions, replicas, min_isr }));
-    let ms = fields.maybe("retention_ms", Field::amount)?;
-    let kept = Retention { ms, bytes: fields.maybe("retention_bytes", Field::amount)? };
+    let ms = fields.limit("retention_ms")?;
+    let kept = Retention { ms, bytes: fields.limit("retention_bytes")? };
     let tombstones_ms = fields.maybe("delete_retention_ms", Field::amount)?.unwrap_or(TOMBSTONES_MS);
     let own = || name_of(&name).to_owned();
     setup.kept.extend((kept != Retention::default()).then(|| (own(), kept)));

@@ -24,7 +24,7 @@ fn step(reader: &mut Reader, fields: &Fields<'_>, what: GroupAct, heard_ns: u64)
         client: client.client,
         at_ns: reader.time(fields.need("at_ns")?)?,
         heard_ns: fields.maybe("heard_ns", Field::amount)?.unwrap_or(heard_ns),
-        epoch: fields.maybe("generation", Field::int)?.unwrap_or(0),
+        epoch: fields.maybe("generation", Field::int)?.unwrap_or(GroupStep::NO_EPOCH),
         what,
     };
     reader.history.groups.push(step);
@@ -47,7 +47,7 @@ pub fn member(reader: &mut Reader, fields: &Fields<'_>) -> Read<()> {
 
 pub fn assigned(reader: &mut Reader, fields: &Fields<'_>) -> Read<()> {
     let partitions = fields.need("partitions")?.rows(WITH_OFFSET, |[topic, partition, offset]| {
-        Ok((reader.index(topic, partition)?, offset.unless_null().map(Field::offset).transpose()?))
+        Ok((reader.index(topic, partition)?, offset.unless_negative().map(Field::offset).transpose()?))
     })?;
     let asked_ns = fields.need("sent_ns")?.amount()?;
     reader.time_after(fields.need("at_ns")?, "sent_ns", asked_ns)?;
@@ -95,10 +95,10 @@ fn group(reader: &Reader, fields: &Fields<'_>) -> Read<String> {
 pub fn offsets(reader: &mut Reader, fields: &Fields<'_>) -> Read<()> {
     let name = group(reader, fields)?;
     let offsets = fields.need("offsets")?.rows(WITH_OFFSET, |[topic, partition, offset]| {
-        Ok((any_partition(topic, partition)?, (offset.offset()?, LeaderEpoch::NONE)))
+        Ok((any_partition(topic, partition)?, (offset.offset_or_none()?, LeaderEpoch::NONE)))
     })?;
     let asked_ns = reader.time(fields.need("sent_ns")?)?;
-    let offsets = Some(offsets.into_iter().collect());
+    let offsets = Some(offsets.into_iter().filter(|(_, (offset, _))| !offset.is_none()).collect());
     reader.run.groups.push(GroupEnd { name, asked_ns, offsets, answer: GroupAnswer::None });
     Ok(())
 }

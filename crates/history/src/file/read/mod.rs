@@ -91,7 +91,7 @@ fn text(number: u64, bytes: &[u8]) -> Read<&str> {
     let refuse = |problem: &str| Err(ReadError::in_line(number, problem));
     match bytes {
         [0xff, 0xfe, ..] | [0xfe, 0xff, ..] | [b'{', 0, ..] | [0, b'{', ..] => {
-            refuse("this is UTF-16; save it as UTF-8")
+            refuse("this is UTF-16 or UTF-32; save it as UTF-8")
         }
         [0x1f, 0x8b, ..] | [0x28, 0xb5, 0x2f, 0xfd, ..] => refuse("this is compressed; unpack it first"),
         _ if bytes.len() as u64 > LINE_MAX => {

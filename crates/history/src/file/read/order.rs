@@ -13,8 +13,11 @@ use crate::run::{Run, ValueName};
 
 pub fn finish(mut reader: Reader) -> Read<Run<'static>> {
     place_sends(&mut reader);
-    let Reader { mut run, mut history, values, seeks, transactions, read_back, end, .. } = reader;
-    history.sends.sort_by_key(|send| send.intended_ns);
+    let Reader { mut run, mut history, values, seeks, transactions, read_back, end, order, keys, .. } = reader;
+    history.sends.sort_by_key(|send| (order[send.id as usize], send.sent_ns));
+    let mut keys: Vec<_> = keys.into_iter().collect();
+    keys.sort_unstable_by_key(|(_, number)| *number);
+    run.key_names = keys.into_iter().map(|(name, _)| name).collect();
     let numbers = number_values(&mut history, values, &mut run.value_names);
     let renumber = |value: &mut Value| {
         if let Value::Of(id) = value {
@@ -27,6 +30,13 @@ pub fn finish(mut reader: Reader) -> Read<Run<'static>> {
         if !view.is_described {
             let how = if is_committed { " with `read_committed`" } else { "" };
             return Err(ReadError::in_line(view.line, format!("{partition} has no line `read_back`{how}")));
+        }
+        let range = view.item.start..view.item.end;
+        if let Some((offset, _)) = view.item.records.iter().find(|(offset, _)| !range.contains(offset)) {
+            let problem = format!(
+                "{partition} has a `record` at offset {offset}, outside of the `start` and `end` of its `read_back`"
+            );
+            return Err(ReadError::in_line(view.line, problem));
         }
         view.item.records.iter_mut().for_each(|(_, value)| renumber(value));
         let all = run.read_back.to_mut();

@@ -37,6 +37,12 @@ pub fn send(reader: &mut Reader, fields: &Fields<'_>) -> Read<()> {
     if let before @ 1.. = std::mem::replace(&mut reader.sent_in[id as usize], fields.number()) {
         return Err(value.error(format!("line {before} has sent this value already; each send needs one of its own")));
     }
+    let order = fields.maybe("order", Field::amount)?;
+    if *reader.has_order.entry(client.load).or_insert(order.is_some()) != order.is_some() {
+        return Err(fields.error("either all sends of a load have an `order`, or none"));
+    }
+    reader.order.resize(reader.values.len(), 0);
+    reader.order[id as usize] = order.unwrap_or(0);
     let acks = fields.maybe("acks", |field| field.word(&ACKS))?.unwrap_or(-1);
     let outcome = outcome(fields, acks)?;
     let topic = fields.need("topic")?;
@@ -117,7 +123,11 @@ pub fn read_back(reader: &mut Reader, fields: &Fields<'_>) -> Read<()> {
         return Err(fields.error("this partition has a line `read_back` already"));
     }
     view.item.start = fields.need("start")?.offset()?;
-    view.item.end = fields.need("end")?.offset()?;
+    let end = fields.need("end")?;
+    view.item.end = end.offset()?;
+    if view.item.end < view.item.start {
+        return Err(end.wrong("at least `start`"));
+    }
     view.item.incomplete = fields.maybe("incomplete", Field::text)?.map(String::from);
     Ok(())
 }

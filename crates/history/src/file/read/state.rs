@@ -25,6 +25,10 @@ pub struct Reader {
     /// By value: the line of its send, or 0.
     pub sent_in: Vec<u64>,
     pub keys: BTreeMap<ValueName, u64>,
+    /// By value: the `order` of its send, or 0.
+    pub order: Vec<u64>,
+    /// By load: whether its sends have an `order`.
+    pub has_order: BTreeMap<u16, bool>,
     /// The indexes of the sends that named no partition.
     pub unplaced: Vec<usize>,
     /// By read: whether it follows a seek.

@@ -16,8 +16,11 @@ pub fn transaction(reader: &mut Reader, fields: &Fields<'_>) -> Read<()> {
     let committed_ns = fields.maybe("committed_ns", |field| {
         reader.time_after(field, "commit_ns", asked_ns.ok_or_else(|| fields.missing("commit_ns"))?)
     })?;
-    let id = fields.maybe("transactional_id", Field::text)?.unwrap_or_else(|| reader.history.host(client).into());
     let name = fields.need("name")?;
+    let id = match fields.maybe("transactional_id", Field::text)? {
+        Some(id) => id.into_owned(),
+        None => format!("{}, called {}", reader.history.host(client), super::state::name(name)?),
+    };
     let named = reader.transaction(fields, name)?;
     if std::mem::replace(&mut named.is_described, true) {
         return Err(name.error("a transaction of this name has a line already"));
