@@ -48,7 +48,7 @@ pub trait Alter: Request + Clone {
     }
     /// The released form of `check`, which knows only the node's file. An impl must define one of the two.
     #[doc(hidden)]
-    fn judge(config: &crate::config::Config, resource: &Self::Resource) -> Result<(), Refusal> {
+    fn judge(config: &config::Config, resource: &Self::Resource) -> Result<(), Refusal> {
         Self::check(&BrokerValues::new(&metadata::Image::new(), config), resource)
     }
     /// The response with an outcome for each resource.
