@@ -213,7 +213,7 @@ const fn millis(ms: u64) -> Duration {
 }
 
 impl ClientConfig {
-    /// Kafka's defaults.
+    /// Kafka's defaults, except that [`Self::enable_idempotence`] is off.
     pub fn new(client_id: impl Into<Str>, bootstrap_servers: Vec<Address>) -> Self {
         Self {
             bootstrap_servers,

@@ -29,6 +29,7 @@ pub enum Verdict {
 }
 
 impl Verdict {
+    /// That of `simctl run`.
     pub const fn exit_code(self) -> u8 {
         match self {
             Self::Pass => 0,

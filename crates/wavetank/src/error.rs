@@ -2,6 +2,8 @@
 
 use std::path::PathBuf;
 
+use history::file::ReadError as HistoryError;
+
 /// Why something could not be done. A run that breaks a promise is no error: see [`Report`](crate::Report).
 #[derive(Debug, thiserror::Error)]
 #[non_exhaustive]
@@ -20,11 +22,11 @@ pub enum Error {
     Scenario(String),
     /// A text is not a history.
     #[error(transparent)]
-    History(#[from] history::file::ReadError),
+    History(#[from] HistoryError),
     /// A node cannot start with these properties. The list has each problem.
     #[error("{}", .0.join("; "))]
     Properties(Vec<String>),
-    /// A node could not open its log directory or its listeners, or could not stop cleanly.
+    /// A node could not start, go on, or stop cleanly.
     #[error(transparent)]
     Broker(Box<dyn std::error::Error + Send + Sync>),
     /// Nothing more could happen in the world before the run was over.

@@ -42,23 +42,29 @@ pub use runs::{Report, Scenario};
 pub use {
     check::{Finding, Findings, Judgement, Violation},
     history::file::ReadError as HistoryError,
+    protocol::Monotonic,
     report::Verdict,
     report::measure::{Latency, PhaseRow},
     runtime::os::run as run_on_os,
-    runtime::{Address, Env, Host},
+    runtime::{Address, Env, Host, Task},
 };
+
+/// The types that only the methods of [`Host`] and the less usual ones of [`Env`] name.
+#[doc(hidden)]
+pub use runtime as host;
 
 /// Kafka's clients. They run on any [`Env`].
 pub mod client {
     #[doc(inline)]
     pub use {
         ::client::{
-            Acks, Admin, AdminError, AutoOffsetReset, ClientConfig, Consumer, ConsumerEvent, Delivered, GroupConsumer,
-            GroupEvent, GroupProtocol, IsolationLevel, NewTopic, Outcome, Producer, ProducerRecord, SendError, Start,
-            TransactionError, TransactionalProducer,
+            Acks, Admin, AdminError, Assignor, AutoOffsetReset, ClientConfig, Commit, CommitOutcome, Consumer,
+            ConsumerEvent, Delivered, GroupConsumer, GroupEvent, GroupProtocol, IsolationLevel, ListedOffset,
+            Membership, Metadata, NewTopic, OffsetSpec, Outcome, Partitioner, Producer, ProducerRecord, SendError,
+            Start, TransactionError, TransactionalProducer,
         },
-        protocol::batch::Record,
-        protocol::{Bytes, ErrorCode, NodeId, Offset, Str, TopicPartition},
+        protocol::batch::{Codec, Record, RecordHeader},
+        protocol::{Bytes, ErrorCode, NodeId, Offset, Str, Timestamp, TopicPartition},
     };
 }
 
@@ -66,7 +72,8 @@ pub mod client {
 pub mod world {
     #[doc(inline)]
     pub use ::world::{
-        ClockFault, DiskFault, Drive, Fault, FaultId, HostId, Link, NetworkFault, ProcessFault, Stop, World,
+        ClockFault, DiskFault, Drive, End, Fault, FaultId, Glob, HostId, Link, Lose, Messages, NetworkFault,
+        ProcessFault, ResetOf, Stop, Which, World,
     };
 }
 

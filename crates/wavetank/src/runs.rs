@@ -136,9 +136,11 @@ impl Report {
         &self.result.trace_hash
     }
 
-    /// Throughput and latency: a row for each phase and load that produces.
+    /// Throughput and latency: a row for each of the scenario's phases and each load that produces, in their order.
     pub fn phases(&self) -> &[PhaseRow] {
-        &self.result.measured.phases
+        // The first rows are those of the time in which the cluster formed.
+        let rows = &self.result.measured.phases;
+        &rows[rows.iter().take_while(|row| row.start_ns == 0).count()..]
     }
 
     /// The names and the contents of the report's files, such as `result.json` and the tables (docs/reports.md).

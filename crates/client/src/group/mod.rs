@@ -1,9 +1,5 @@
 //! A member of a consumer group.
 //!
-//! Like a [`Consumer`], the member has no task of its own: [`GroupConsumer::next`] does all the work and returns one
-//! [`GroupEvent`] after the other. So it must be called more often than `session.timeout.ms`, or the group takes the
-//! member for dead. A record counts as processed when `next` is called again, and only then is its offset committed.
-//!
 //! | file | has |
 //! |---|---|
 //! | `classic` | the protocol in which members join and sync, and one of them assigns |
@@ -108,7 +104,11 @@ struct HeartbeatState {
     in_doubt: Option<u8>,
 }
 
-/// Reads the partitions that a group assigns. See the module's documentation.
+/// Reads the partitions that a group assigns.
+///
+/// Like a [`Consumer`], the member has no task of its own: [`Self::next`] does all the work and returns one
+/// [`GroupEvent`] after the other. So it must be called more often than `session.timeout.ms`, or the group takes the
+/// member for dead. A record counts as processed when `next` is called again, and only then is its offset committed.
 pub struct GroupConsumer {
     consumer: Consumer,
     topics: Vec<Str>,

@@ -36,8 +36,8 @@ pub enum TransactionError {
     Fatal(SendError),
 }
 
-/// See the module's documentation. Its calls are not cancel-safe: a producer whose call was dropped must be dropped
-/// too.
+/// Writes records and the offsets of a group as a whole or not at all. A transaction begins with its first record or
+/// offset. The calls are not cancel-safe: a producer whose call was dropped must be dropped too.
 #[derive(Debug)]
 pub struct TransactionalProducer {
     producer: Producer,

@@ -18,9 +18,11 @@ pub(crate) fn late_after(slowest_ns: u64) -> u64 {
 #[derive(Clone, Copy, PartialEq, Debug, Default, Serialize, Deserialize)]
 #[serde(default)]
 pub struct Latency {
+    /// The number of operations.
     pub samples: u64,
     /// The number of operations that had not ended. They count with their age, so their latencies are lower bounds.
     pub censored: u64,
+    /// The median in µs. The other percentiles have their names likewise: `p999_us` is the 99.9th.
     pub p50_us: u64,
     pub p90_us: u64,
     pub p99_us: u64,

@@ -84,6 +84,7 @@ pub struct PhaseRow {
 }
 
 impl PhaseRow {
+    /// The length of the phase.
     pub fn seconds(&self) -> f64 {
         Seconds(self.end_ns - self.start_ns).as_f64()
     }
