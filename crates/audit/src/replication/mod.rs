@@ -51,17 +51,16 @@ enum Promise {
 }
 
 impl Promise {
-    /// Its tally, and why there may have been nothing to judge.
-    fn tally(self, memory: &mut Memory) -> (&mut Tally, &'static str) {
+    const fn tally(self, memory: &Memory) -> &Tally {
         match self {
-            Self::HighWatermarkSafe => (&mut memory.safe, "no leader's high watermark advanced"),
-            Self::LogMatching => (&mut memory.matching, "no batch was on two replicas"),
-            Self::LeaderComplete => (&mut memory.complete, "no leader was elected after a record was committed"),
-            Self::AcksOne => (&mut memory.acks_one, "nothing was acknowledged with acks=1"),
-            Self::Readable => (&mut memory.readable, "no consumer got a record"),
-            Self::Latest => (&mut memory.latest, "no high watermark moved and no client asked for an end"),
-            Self::LogStart => (&mut memory.log_start, "no log was opened"),
-            Self::NoDuplicate => (&mut memory.no_duplicate, "no record was read that may be there only once"),
+            Self::HighWatermarkSafe => &memory.safe,
+            Self::LogMatching => &memory.matching,
+            Self::LeaderComplete => &memory.complete,
+            Self::AcksOne => &memory.acks_one,
+            Self::Readable => &memory.readable,
+            Self::Latest => &memory.latest,
+            Self::LogStart => &memory.log_start,
+            Self::NoDuplicate => &memory.no_duplicate,
         }
     }
 }
@@ -123,27 +122,31 @@ impl Checker for PromiseChecker {
     }
 
     fn breach(&self) -> Option<Violation> {
-        self.promise.tally(&mut self.memory()).0.first()
+        self.promise.tally(&self.memory()).first()
     }
 
     fn finish(&mut self, run: &RunEnd) -> Judgement {
         let memory = &mut *self.memory();
         match self.promise {
-            Promise::AcksOne => memory.judge_acks_one(&run.black_box()),
+            Promise::HighWatermarkSafe => memory.safe.verdict("no leader's high watermark advanced"),
+            Promise::LogMatching => memory.matching.verdict("no batch was on two replicas"),
+            Promise::LeaderComplete => memory.complete.verdict("no leader was elected after a record was committed"),
+            Promise::AcksOne => {
+                memory.judge_acks_one(&run.black_box());
+                memory.acks_one.verdict("nothing was acknowledged with acks=1")
+            }
             Promise::LogStart => {
                 memory.start_went_back(u64::MAX);
                 memory.judge_deletions(run);
+                memory.log_start.verdict("no log was opened")
             }
-            Promise::Readable => return check::vanished::judge(&run.black_box(), &mut memory.readable),
-            Promise::NoDuplicate => return check::duplicates::judge(&run.black_box(), &mut memory.no_duplicate),
+            Promise::Readable => check::vanished::judge(&run.black_box(), &mut memory.readable),
+            Promise::NoDuplicate => check::duplicates::judge(&run.black_box(), &mut memory.no_duplicate),
             Promise::Latest => {
-                // No end is lower than what clients had been given, or told to be committed, when they asked.
+                // No end is lower than what clients had been given or had seen committed when they sent their request.
                 let shown = |partition: &TopicPartition| memory.partitions.get(partition).map(|known| &known.shown);
-                return check::latest::judge_with(&run.black_box(), &mut memory.latest, shown);
+                check::latest::judge_with(&run.black_box(), &mut memory.latest, shown)
             }
-            _ => {}
         }
-        let (tally, nothing) = self.promise.tally(memory);
-        tally.verdict(nothing)
     }
 }

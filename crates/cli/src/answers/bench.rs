@@ -103,10 +103,7 @@ pub fn bench(arguments: &BenchArguments, terminal: &mut Terminal) -> Result<u8, 
 
 /// The findings of the checks that a scenario asks for, and does not allow to break.
 fn wanted(plan: &Scenario, mut findings: Findings) -> Findings {
-    let asked = &plan.expect.safety;
-    findings
-        .checks
-        .retain(|it| (asked.is_empty() || asked.iter().any(|slug| slug == it.slug)) && !plan.allows(it.slug));
+    findings.checks.retain(|it| report::is_wanted(&plan.expect.safety, it.slug) && !plan.allows(it.slug));
     findings
 }
 
