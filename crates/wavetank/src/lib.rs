@@ -53,6 +53,10 @@ pub use {
 #[doc(hidden)]
 pub use runtime as host;
 
+// The lines of a `Violation`.
+#[doc(hidden)]
+pub use check::{Event, StoryLine};
+
 /// Kafka's clients. They run on any [`Env`].
 pub mod client {
     #[doc(inline)]
@@ -66,6 +70,15 @@ pub mod client {
         protocol::batch::{Codec, Record, RecordHeader},
         protocol::{Bytes, ErrorCode, NodeId, Offset, Str, Timestamp, TopicPartition},
     };
+    // What the methods above take and return, for a program that must name it.
+    #[doc(hidden)]
+    pub use {
+        ::client::{
+            Cluster, ClusterDescription, ClusterError, ConfigError, ConsumerCounters, Delivery, PartitionMetadata,
+            ProducerCounters, TopicMetadata,
+        },
+        protocol::{LeaderEpoch, Uuid, messages},
+    };
 }
 
 /// Simulated hosts with a network, disks and clocks, and their faults.
@@ -74,6 +87,16 @@ pub mod world {
     pub use ::world::{
         ClockFault, DiskFault, Drive, End, Fault, FaultId, Glob, HostId, Link, Lose, Messages, NetworkFault,
         ProcessFault, ResetOf, Stop, Which, World,
+    };
+    // What the methods above take and return, for a program that must name it.
+    #[doc(hidden)]
+    pub use {
+        ::world::{
+            Account, Checkpoint, ClockSetting, Config, Counters, CpuProfile, Damage, DiskProfile, DriveProfile, Event,
+            FaultReport, LinkProfile, MachineProfile, MessageKind, Price, Quantiles, Recorded, SentFrame, Stalled,
+            Tape, TcpProfile, Time, Totals, TraceHash, WorkDone,
+        },
+        protocol::Chunks,
     };
 }
 
