@@ -221,4 +221,6 @@ fn lost_records_with_acks_one_are_counted_as_excused() {
     fixture.read_back(&[0]);
     let findings = judge(&fixture.run);
     assert!(findings.passed() && matches!(findings.excused[..], [("acked-durable", 2, _)]), "{findings:?}");
+    fixture.run.history.to_mut().sends[2].acks = -1;
+    assert!(fixture.claim("C-ACK").is_some(), "with acks=all the same loss is not excused");
 }

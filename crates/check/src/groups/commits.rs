@@ -177,9 +177,10 @@ pub(crate) fn zombie_commit_rejected(run: &Run<'_>, tally: &mut Tally) -> Judgem
                     assigned.push((step, assigned.last().map_or(step.epoch, |(_, highest)| step.epoch.max(*highest))));
                     last_assigned.insert(step.client_id(), step.at_ns);
                 }
-                GroupAct::Committed { offsets, sent_ns, outcome: CommitOutcome::Done }
-                    if step.epoch != GroupStep::NO_EPOCH =>
-                {
+                GroupAct::Committed { outcome: CommitOutcome::Done, .. } if step.epoch == GroupStep::NO_EPOCH => {
+                    tally.excuse(1, "the commit was recorded without its generation");
+                }
+                GroupAct::Committed { offsets, sent_ns, outcome: CommitOutcome::Done } => {
                     tally.judged += 1;
                     let own_ns = last_assigned.get(&step.client_id()).copied().unwrap_or(0);
                     let emptied_ns = emptied[..emptied.partition_point(|at_ns| *at_ns < own_ns)].last().copied();

@@ -95,8 +95,19 @@ fn in_the_end_a_partition_has_an_owner_that_is_heard() {
 }
 
 #[test]
-fn a_commit_without_a_generation_is_not_judged() {
-    let mut fixture = group(vec![(10, 0, assigned(None, 9)), (30, 0, committed(7, 25))]);
-    fixture.run.history.to_mut().groups[1].epoch = history::GroupStep::NO_EPOCH;
-    assert!(matches!(fixture.judge("C-GRP-FENCE"), Judgement::NothingToJudge { .. }));
+fn only_the_commit_that_lacks_its_generation_is_excused() {
+    let no_epoch = history::GroupStep::NO_EPOCH;
+    // Two commits after another member was assigned partitions in generation 9.
+    let judged = |generations: [i32; 2]| {
+        let mut fixture = group(vec![(10, 1, assigned(None, 9)), (30, 0, committed(7, 25)), (40, 0, committed(8, 35))]);
+        let steps = &mut fixture.run.history.to_mut().groups;
+        steps[0].epoch = 9;
+        steps[1].epoch = generations[0];
+        steps[2].epoch = generations[1];
+        let excused = crate::judge(&fixture.run).excused.into_iter().find(|it| it.0 == "zombie-commit-rejected");
+        (fixture.judge("C-GRP-FENCE"), excused.map(|(_, commits, _)| commits))
+    };
+    assert!(matches!(judged([no_epoch, no_epoch]), (Judgement::NothingToJudge { .. }, Some(2))));
+    assert!(matches!(judged([no_epoch, 9]), (Judgement::Held { .. }, Some(1))));
+    assert!(matches!(judged([no_epoch, 8]), (Judgement::Violated(_), Some(1))));
 }
