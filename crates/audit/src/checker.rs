@@ -1,8 +1,8 @@
 //! The trait of a check that follows a simulated run.
 
-use check::{Check, Judgement, Violation};
+use check::{Check, Excused, Judgement, Violation};
 
-use crate::event::Stamped;
+use crate::event::{Stamped, StampedFact};
 use crate::run_end::{HostDisk, RunEnd};
 
 /// A checker judges one promise.
@@ -43,6 +43,16 @@ pub trait Checker: Send {
         let _ = event;
     }
 
+    /// Whether [`Self::observe_fact`] needs the requests and responses, which are most of a run's facts.
+    fn follows_messages(&self) -> bool {
+        false
+    }
+
+    /// Takes a fact, in order with the events.
+    fn observe_fact(&mut self, fact: &StampedFact) {
+        let _ = fact;
+    }
+
     /// The first breach that the events so far have shown. [`Self::finish`] reports it too, whatever follows. A checker
     /// that needs the end of the run has none.
     fn breach(&self) -> Option<Violation> {
@@ -52,8 +62,8 @@ pub trait Checker: Send {
     /// Judges the whole run. This is called once.
     fn finish(&mut self, run: &RunEnd) -> Judgement;
 
-    /// How many items [`Self::finish`] has excused, and the event that excuses each.
-    fn excused(&self) -> Option<(u64, &'static str)> {
-        None
+    /// What was excused. It is complete after [`Self::finish`].
+    fn excused(&self) -> Excused {
+        Excused::new()
     }
 }

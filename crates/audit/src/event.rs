@@ -9,8 +9,8 @@ use check::StoryLine;
 use history::grouped;
 use history::hosts::node_name as name;
 use protocol::{NodeId, Offset, TopicPartition};
-use runtime::Observation;
 use runtime::observation::{ProcessEnd, QuorumRole, ReplicaRole};
+use runtime::{Fact, Observation};
 
 /// An observation with its time and host.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -35,6 +35,25 @@ impl check::Event for Stamped {
 
     fn partition(&self) -> Option<TopicPartition> {
         partition_of(&self.what).cloned()
+    }
+}
+
+/// A fact with its time and host.
+#[derive(Clone, Debug)]
+#[non_exhaustive]
+pub struct StampedFact {
+    /// The number of the last event before it.
+    pub after: u64,
+    pub at_ns: u64,
+    pub host: Arc<str>,
+    /// The `node.id` of the host; [`NodeId::NONE`] for a client, and for a twin that is not the node.
+    pub node: NodeId,
+    pub what: Fact,
+}
+
+impl StampedFact {
+    pub const fn new(after: u64, at_ns: u64, host: Arc<str>, node: NodeId, what: Fact) -> Self {
+        Self { after, at_ns, host, node, what }
     }
 }
 

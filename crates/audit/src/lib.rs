@@ -79,7 +79,9 @@ pub fn judge_stopped(checkers: &mut [Box<dyn Checker>]) -> Vec<Finding> {
 
 /// The slug of each checker that has excused items, with their number and the reason.
 pub fn excused(checkers: &[Box<dyn Checker>]) -> Vec<(&'static str, u64, &'static str)> {
-    let all = checkers.iter().filter_map(|checker| checker.excused().map(|(items, why)| (checker.slug(), items, why)));
+    let all = checkers
+        .iter()
+        .flat_map(|checker| checker.excused().into_iter().map(|(why, items)| (checker.slug(), items, why)));
     all.filter(|(_, items, _)| *items > 0).collect()
 }
 

@@ -1,6 +1,6 @@
 //! The black-box checks as checkers of a simulated run.
 
-use check::{Judgement, StoryLine, Tally, Violation};
+use check::{Excused, Judgement, StoryLine, Tally, Violation};
 use history::{Seconds, Send, grouped};
 use protocol::Offset;
 use runtime::Observation;
@@ -38,8 +38,8 @@ impl Checker for OfClients {
         check::judge_of(self.id).expect("a black-box check")(&run, &mut self.tally)
     }
 
-    fn excused(&self) -> Option<(u64, &'static str)> {
-        self.tally.excused
+    fn excused(&self) -> Excused {
+        self.tally.excused.clone()
     }
 }
 

@@ -8,7 +8,7 @@ use protocol::TopicPartition;
 use crate::groups::{commits, members, owners, reads};
 use crate::judgement::{Finding, Judgement};
 use crate::table::Check;
-use crate::tally::Tally;
+use crate::tally::{Excused, Tally};
 use crate::transactions::{self, Judged};
 use crate::{acknowledged, compaction, duplicates, latest, observed, order, progress, timestamps, vanished};
 
@@ -66,10 +66,10 @@ impl Findings {
         has_judged && self.broken().next().is_none() && self.unread.is_empty()
     }
 
-    fn add(&mut self, id: &str, judgement: Judgement, excused: Option<(u64, &'static str)>) {
+    fn add(&mut self, id: &str, judgement: Judgement, excused: Excused) {
         let Check { id, slug, unit, .. } = *Check::of(id).expect("a row of the table");
         self.checks.push(Finding { id, slug, unit, judgement });
-        self.excused.extend(excused.map(|(items, why)| (slug, items, why)));
+        self.excused.extend(excused.into_iter().map(|(why, items)| (slug, items, why)));
     }
 }
 

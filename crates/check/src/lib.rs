@@ -30,7 +30,7 @@ pub mod vanished;
 pub use judge::{Findings, Judge, judge, judge_of};
 pub use judgement::{Event, Finding, Judgement, StoryLine, Violation};
 pub use table::{CHECKS, Check, Input, NAMES};
-pub use tally::Tally;
+pub use tally::{Excused, Tally};
 
 #[cfg(test)]
 mod tests;

@@ -1,13 +1,18 @@
 //! Counts how often a promise was judged and broken, and keeps the first breach.
 
+use std::collections::BTreeMap;
+
 use crate::judgement::{Judgement, Violation};
+
+/// How many items were excused, by the kind of event that excuses each.
+pub type Excused = BTreeMap<&'static str, u64>;
 
 #[derive(Default, Debug)]
 #[non_exhaustive]
 pub struct Tally {
+    /// The items that were judged. An excused item is not among them.
     pub judged: u64,
-    /// How many items were excused, and the event that excuses each.
-    pub excused: Option<(u64, &'static str)>,
+    pub excused: Excused,
     broken: u64,
     first: Option<Violation>,
 }
@@ -23,7 +28,7 @@ impl Tally {
 
     pub fn excuse(&mut self, items: usize, why: &'static str) {
         if items > 0 {
-            self.excused.get_or_insert((0, why)).0 += items as u64;
+            *self.excused.entry(why).or_default() += items as u64;
         }
     }
 
@@ -36,7 +41,8 @@ impl Tally {
     pub fn verdict(&mut self, nothing: &str) -> Judgement {
         match self.first.take() {
             Some(first) => Judgement::Violated(Box::new(Violation { count: self.broken, ..first })),
-            None => Judgement::held(self.judged, nothing),
+            None if self.excused.is_empty() => Judgement::held(self.judged, nothing),
+            None => Judgement::held(self.judged, "every item was excused"),
         }
     }
 }

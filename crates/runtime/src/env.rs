@@ -11,6 +11,7 @@ use tokio::sync::oneshot;
 
 use crate::disk::Disk;
 use crate::effect::{EffectPoint, Side};
+use crate::fact::Fact;
 use crate::host::Host;
 use crate::net::{Address, Connection, Listener};
 use crate::observation::Observation;
@@ -154,6 +155,13 @@ impl Env {
     pub fn observe(&self, what: Observation) {
         if let Self::Sim(host) = self {
             host.observe(what);
+        }
+    }
+
+    /// Like [`Env::observe`], for what is not part of the trace.
+    pub fn report(&self, what: Fact) {
+        if let Self::Sim(host) = self {
+            host.report(what);
         }
     }
 

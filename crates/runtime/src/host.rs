@@ -11,6 +11,7 @@ use rand_chacha::ChaCha8Rng;
 
 use crate::disk::RawDisk;
 use crate::effect::{EffectPoint, Side};
+use crate::fact::Fact;
 use crate::net::{Address, Connection, RawListener};
 use crate::observation::Observation;
 use crate::task::TaskHandle;
@@ -61,6 +62,9 @@ pub trait Host: Send + Sync + 'static {
 
     /// Reports that something happened. The world adds time, host and cause.
     fn observe(&self, what: Observation);
+
+    /// Like [`Self::observe`], for what is not part of the trace.
+    fn report(&self, _what: Fact) {}
 
     /// Announces that a driver is between two effects of a machine. The world may end the process here; then the call
     /// unwinds instead of returning.

@@ -1,16 +1,16 @@
 //! Connections that move lists of byte pieces without copying them.
 
 use std::collections::VecDeque;
-use std::fmt;
 use std::future::poll_fn;
-use std::io;
 use std::net::IpAddr;
 use std::sync::Arc;
 use std::task::{Context, Poll};
+use std::{fmt, io};
 
 use bytes::Bytes;
+use protocol::{Chunks, FilePart};
 
-use protocol::{ApiKey, Chunks, FilePart};
+use crate::wire::{Frame, Outgoing};
 
 /// An address to connect to or to listen at.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -66,17 +66,6 @@ pub trait RawReader: Send {
     fn expect(&mut self, _bytes: usize) {}
 }
 
-/// A frame of Kafka's protocol that is about to be written.
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub struct Frame {
-    /// The API of the request, or of the request that the frame responds to.
-    pub api: ApiKey,
-    /// Whether the frame is a response.
-    pub is_answer: bool,
-    /// Its length, with the size that stands before it.
-    pub bytes: usize,
-}
-
 /// The sending half of a connection. Dropping it without [`RawWriter::shutdown`] closes the connection as dropping a
 /// socket does.
 pub trait RawWriter: Send {
@@ -93,6 +82,11 @@ pub trait RawWriter: Send {
     /// Says what will be written next, behind all frames that were announced before. A simulated network can then aim a
     /// fault at it; a real one has no use for it.
     fn announce(&mut self, _frame: Frame) {}
+
+    /// Like [`Self::announce`], with the content of the frame, which a simulated network shows to checks.
+    fn announce_message(&mut self, outgoing: &Outgoing<'_>) {
+        self.announce(outgoing.frame);
+    }
 
     /// Ends the stream: the peer reads what was written before, then the end (FIN).
     fn shutdown(&mut self);

@@ -187,6 +187,10 @@ impl<'a> Stage<'a> {
                 fail_fast.examine(&watch);
             }
         }));
+        world.on_fact(Box::new({
+            let watch = Arc::clone(&watch);
+            move |fact| lock(&watch).fact(fact)
+        }));
         let partitions = if scenario.needs_cluster() {
             setup.partitions().collect()
         } else {

@@ -86,6 +86,15 @@ impl Twins {
         }
     }
 
+    /// The node that the process on a host is. `node` is the id of the host itself.
+    pub fn node_on(&mut self, host: &str, node: NodeId) -> NodeId {
+        match self.pair(host) {
+            Some((pair, which)) if which == pair.is_node => pair.node,
+            Some(_) => NodeId::NONE,
+            None => node,
+        }
+    }
+
     /// A process is about to start on this disk. Returns whether it is the node.
     pub fn starts(&mut self, disk: &HostDisk) -> bool {
         let Some((pair, which)) = self.pair(&disk.host) else {

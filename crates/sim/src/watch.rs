@@ -7,7 +7,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use audit::event::{Stamped, is_milestone, is_of_records};
+use audit::event::{Stamped, StampedFact, is_milestone, is_of_records};
 use audit::topics::{PresentEvent, Topics};
 use audit::{Checker, Crashes, HostDisk};
 use history::hosts::twin_of;
@@ -57,6 +57,8 @@ pub struct Watch {
     checkers: Vec<Box<dyn Checker>>,
     /// The indexes of those that follow records.
     following: Vec<usize>,
+    /// The indexes of those that follow messages.
+    following_messages: Vec<usize>,
     /// Names of topics. Checkers get all events with these names; the runner uses the present topic of each name.
     topics: Topics,
     /// Which faults are still allowed.
@@ -123,6 +125,7 @@ impl Watch {
             hosts: BTreeMap::new(),
             world_name: Arc::from("world"),
             following: (0..checkers.len()).filter(|index| checkers[*index].follows_records()).collect(),
+            following_messages: (0..checkers.len()).filter(|index| checkers[*index].follows_messages()).collect(),
             checkers,
             topics: Topics::default(),
             budget,
@@ -190,6 +193,7 @@ impl Watch {
     /// Takes the checkers out, so that they can judge.
     pub fn take_checkers(&mut self) -> Vec<Box<dyn Checker>> {
         self.following.clear();
+        self.following_messages.clear();
         std::mem::take(&mut self.checkers)
     }
 
@@ -299,6 +303,19 @@ impl Watch {
             self.milestones.push(stamped);
         } else {
             self.traffic.push(stamped.at_ns, stamped);
+        }
+    }
+
+    /// Takes a fact of the world.
+    pub fn fact(&mut self, fact: world::FactEvent) {
+        let Some((host, node)) = self.hosts.get(&fact.host.0).cloned() else { return };
+        let node = self.twins.node_on(&host, node);
+        let mut stamped = StampedFact::new(fact.after, fact.at.0, host, node, fact.what);
+        if stamped.what.message().is_some() {
+            self.following_messages.iter().for_each(|index| self.checkers[*index].observe_fact(&stamped));
+        } else {
+            self.topics.rename_fact(&mut stamped);
+            self.checkers.iter_mut().for_each(|checker| checker.observe_fact(&stamped));
         }
     }
 

@@ -61,25 +61,29 @@ impl RequestHeader {
     }
 
     /// Adds the beginning of a frame with this header to `out`, as [`begin_frame`] does.
-    pub(crate) fn begin(&self, out: &mut VecDeque<Bytes>, body_len: usize, first: Bytes) -> usize {
+    pub(crate) fn begin(&self, out: &mut VecDeque<Bytes>, body_len: usize, first: Bytes) {
         let client_id = self.client_id.as_ref().map(Str::as_bytes);
-        let client_len = client_id.map_or(0, Bytes::len);
-        let len = FIXED_LEN + 2 + client_len + usize::from(self.is_flexible());
-        begin_frame(out, len, body_len, first, |head| {
+        begin_frame(out, self.frame_len(body_len), first, |head| {
             head.put_i16(self.api_key.code());
             head.put_i16(self.api_version);
             head.put_i32(self.correlation_id);
             match client_id {
                 None => head.put_i16(-1),
                 Some(text) => {
-                    head.put_i16(i16::try_from(client_len).expect("a client id below 32 KiB"));
+                    head.put_i16(i16::try_from(text.len()).expect("a client id below 32 KiB"));
                     head.put_slice(text);
                 }
             }
             if self.is_flexible() {
                 head.put_u8(0);
             }
-        })
+        });
+    }
+
+    /// The length of the frame of this header and a body, with the size that stands before it.
+    pub(crate) fn frame_len(&self, body_len: usize) -> usize {
+        let client_len = self.client_id.as_ref().map_or(0, |text| text.len());
+        SIZE_LEN + FIXED_LEN + 2 + client_len + usize::from(self.is_flexible()) + body_len
     }
 }
 
@@ -87,18 +91,11 @@ impl RequestHeader {
 const COPIED_MAX: usize = 512;
 
 /// Adds the beginning of a frame to `out`: its size, its header and the first piece of its body. A small piece is
-/// copied behind the header, so that most frames are written and read as one piece. Returns the length of the whole
-/// frame.
-fn begin_frame(
-    out: &mut VecDeque<Bytes>,
-    header_len: usize,
-    body_len: usize,
-    first: Bytes,
-    write_header: impl FnOnce(&mut BytesMut),
-) -> usize {
+/// copied behind the header, so that most frames are written and read as one piece.
+fn begin_frame(out: &mut VecDeque<Bytes>, frame_len: usize, first: Bytes, write_header: impl FnOnce(&mut BytesMut)) {
     let is_copied = first.len() <= COPIED_MAX;
     out.push_back(Encoder::piece_of_frame(|head| {
-        head.extend_from_slice(&size_of(header_len + body_len));
+        head.extend_from_slice(&size_of(frame_len - SIZE_LEN));
         write_header(head);
         if is_copied {
             head.extend_from_slice(&first);
@@ -107,7 +104,6 @@ fn begin_frame(
     if !is_copied {
         out.push_back(first);
     }
-    SIZE_LEN + header_len + body_len
 }
 
 /// No more is copied to find the end of a header. The longest client id takes half of it.
@@ -187,14 +183,19 @@ pub(crate) fn begin_response(
     correlation_id: i32,
     body_len: usize,
     first: Bytes,
-) -> usize {
+) {
     let is_flexible = response_is_flexible(api_key, api_version);
-    begin_frame(out, 4 + usize::from(is_flexible), body_len, first, |head| {
+    begin_frame(out, response_len((api_key, api_version), body_len), first, |head| {
         head.put_i32(correlation_id);
         if is_flexible {
             head.put_u8(0);
         }
-    })
+    });
+}
+
+/// The length of the frame of a response, with the size that stands before it.
+pub(crate) fn response_len((api_key, api_version): (ApiKey, i16), body_len: usize) -> usize {
+    SIZE_LEN + 4 + usize::from(response_is_flexible(api_key, api_version)) + body_len
 }
 
 /// Takes the tagged fields off the front of a response. The caller has taken the correlation id.
@@ -236,7 +237,8 @@ mod tests {
         ) {
             let header = RequestHeader { api_key, api_version, correlation_id, client_id: client_id.map(Str::from) };
             let mut out = VecDeque::new();
-            let written = header.begin(&mut out, body.len(), Bytes::copy_from_slice(&body));
+            header.begin(&mut out, body.len(), Bytes::copy_from_slice(&body));
+            let written = header.frame_len(body.len());
             let frame = out.into_iter().collect::<Chunks>().to_vec();
             prop_assert_eq!(frame.len(), written);
             let (size, frame) = frame.split_at(SIZE_LEN);

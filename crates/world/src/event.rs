@@ -1,6 +1,7 @@
 //! The events that subscribers of a world receive.
 
-use runtime::{Observation, cause::Cause};
+use runtime::cause::Cause;
+use runtime::{Fact, Observation};
 
 use crate::ids::HostId;
 use crate::time::Time;
@@ -17,4 +18,18 @@ pub struct Event {
     /// The event that caused it.
     pub cause: Cause,
     pub what: Observation,
+}
+
+/// A fact with its time and host.
+#[derive(Clone, Debug)]
+#[non_exhaustive]
+pub struct FactEvent {
+    /// The number of the last event before it.
+    pub after: u64,
+    /// The true time.
+    pub at: Time,
+    /// Where it happened.
+    pub host: HostId,
+    /// What happened.
+    pub what: Fact,
 }

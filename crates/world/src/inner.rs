@@ -8,11 +8,12 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::task::Waker;
 
+use runtime::cause::Cause;
 use runtime::observation::ProcessEnd;
-use runtime::{Completion, DiskResult, Observation, cause::Cause};
+use runtime::{Completion, DiskResult, Observation};
 
 use crate::disk::profile::DiskProfile;
-use crate::event::Event;
+use crate::event::{Event, FactEvent};
 use crate::executor::Node;
 use crate::fault::registry::Faults;
 use crate::hardware::machine::Hardware;
@@ -63,6 +64,7 @@ pub(crate) struct Out {
     pub wakes: Vec<(u64, Waker)>,
     pub completions: Vec<(u64, HostId, u32, Completion, DiskResult)>,
     pub events: Vec<Event>,
+    pub facts: Vec<FactEvent>,
     /// Values that are only dropped.
     pub garbage: Vec<Garbage>,
 }
@@ -78,7 +80,11 @@ pub(crate) enum Garbage {
 
 impl Out {
     pub fn is_empty(&self) -> bool {
-        self.wakes.is_empty() && self.completions.is_empty() && self.events.is_empty() && self.garbage.is_empty()
+        self.wakes.is_empty()
+            && self.completions.is_empty()
+            && self.events.is_empty()
+            && self.facts.is_empty()
+            && self.garbage.is_empty()
     }
 }
 
@@ -96,6 +102,8 @@ pub(crate) struct Inner {
     pub out: Out,
     /// Whether the world has subscribers.
     pub observed: bool,
+    /// Whether it has a subscriber for facts.
+    pub reports_facts: bool,
     pub disk_profile: DiskProfile,
     /// The number of the event that is happening.
     pub current: u64,

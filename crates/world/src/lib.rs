@@ -17,6 +17,7 @@ mod clock;
 mod disk;
 mod event;
 mod executor;
+mod facts;
 mod fault;
 mod hardware;
 mod heap;
@@ -43,7 +44,7 @@ pub use crate::{
         profile::DiskProfile,
         trouble::Which,
     },
-    event::Event,
+    event::{Event, FactEvent},
     fault::{
         clock::ClockFault,
         disk::{DiskFault, Drive},

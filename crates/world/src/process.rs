@@ -2,15 +2,16 @@
 
 use std::io;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
+use std::sync::atomic::AtomicBool;
+use std::sync::atomic::Ordering::Relaxed;
 use std::task::Waker;
 
 use protocol::{Monotonic, Now};
 use rand_chacha::ChaCha8Rng;
 use runtime::cause::Cause;
 use runtime::{
-    Address, Connection, EffectPoint, Env, Host, Observation, RawDisk, RawListener, Serials, Side, TaskHandle, TimerId,
-    Work,
+    Address, Connection, EffectPoint, Env, Fact, Host, Observation, RawDisk, RawListener, Serials, Side, TaskHandle,
+    TimerId, Work,
 };
 
 use crate::clock::HostClock;
@@ -174,6 +175,12 @@ impl Host for Process {
     fn observe(&self, what: Observation) {
         if self.is_alive() {
             self.world.observe(Some(self.host), what);
+        }
+    }
+
+    fn report(&self, what: Fact) {
+        if self.is_alive() {
+            self.world.with(|inner| inner.report(self.host, what));
         }
     }
 

@@ -4,17 +4,19 @@ use std::collections::BTreeMap;
 use std::future::{Future, poll_fn};
 use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
 use std::pin::{Pin, pin};
-use std::sync::atomic::{AtomicBool, AtomicU64, Ordering::Relaxed};
+use std::sync::atomic::Ordering::Relaxed;
+use std::sync::atomic::{AtomicBool, AtomicU64};
 use std::sync::{Arc, Mutex, MutexGuard, TryLockError};
 use std::task::{Poll, Waker};
 use std::time::Duration;
 
 use rand_chacha::ChaCha8Rng;
-use runtime::{Observation, cause, cause::Cause, lock};
+use runtime::cause::{self, Cause};
+use runtime::{Observation, lock};
 
 use crate::clock::{ClockSetting, HostClock};
 use crate::disk::profile::DiskProfile;
-use crate::event::Event;
+use crate::event::{Event, FactEvent};
 use crate::executor::{Executor, Node, quietly};
 use crate::fault::registry::Faults;
 use crate::hardware::machine::Hardware;
@@ -55,6 +57,7 @@ pub struct Stalled {
 pub struct World(Arc<Shared>);
 
 type Subscriber = Box<dyn FnMut(&Event) + Send>;
+type FactSubscriber = Box<dyn FnMut(FactEvent) + Send>;
 
 struct Shared {
     inner: Mutex<Inner>,
@@ -62,6 +65,7 @@ struct Shared {
     now: AtomicU64,
     executor: Executor,
     subscribers: Mutex<Vec<Subscriber>>,
+    fact_subscriber: Mutex<Option<FactSubscriber>>,
     /// Events that a subscriber caused while it received another one.
     later: Mutex<Vec<Event>>,
     has_later: AtomicBool,
@@ -139,12 +143,14 @@ impl World {
                 counters: Counters::default(),
                 out: Out::default(),
                 observed: false,
+                reports_facts: false,
                 disk_profile: config.disk,
                 current: 0,
             }),
             now: AtomicU64::new(0),
             executor: Executor::default(),
             subscribers: Mutex::default(),
+            fact_subscriber: Mutex::default(),
             later: Mutex::default(),
             has_later: AtomicBool::new(false),
             stalled: AtomicBool::new(false),
@@ -287,6 +293,13 @@ impl World {
         lock(&self.0.subscribers).push(subscriber);
     }
 
+    /// Calls `subscriber` with every fact from now on, in order with the events. It must neither panic nor call the
+    /// world.
+    pub fn on_fact(&self, subscriber: Box<dyn FnMut(FactEvent) + Send>) {
+        self.with(|inner| inner.reports_facts = true);
+        *lock(&self.0.fact_subscriber) = Some(subscriber);
+    }
+
     /// Reports that something happened to the world, or to `host` from outside.
     pub fn observe(&self, host: Option<HostId>, what: Observation) {
         let cause = cause::current();
@@ -347,6 +360,11 @@ impl World {
         if !out.events.is_empty() {
             self.publish(&out.events);
             out.events.clear();
+        }
+        if !out.facts.is_empty()
+            && let Some(subscriber) = &mut *lock(&self.0.fact_subscriber)
+        {
+            out.facts.drain(..).for_each(subscriber);
         }
         for (event, waker) in out.wakes.drain(..) {
             cause::set(Cause(event));
@@ -414,6 +432,7 @@ impl World {
         });
         drop((events, net, out));
         lock(&self.0.subscribers).clear();
+        *lock(&self.0.fact_subscriber) = None;
         *lock(&self.0.main) = None;
     }
 }

@@ -9,7 +9,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use check::groups::steps::NO_GROUP;
-use check::{Judgement, Tally, Violation};
+use check::{Excused, Judgement, Tally, Violation};
 use history::{GroupAnswer, GroupEnd};
 use protocol::messages::consumer_group_describe_response::TopicPartitions as DescribedPartitions;
 use protocol::messages::{
@@ -221,8 +221,8 @@ impl Checker for CoordinatorState {
         "C-GRP-FOLD"
     }
 
-    fn excused(&self) -> Option<(u64, &'static str)> {
-        Some((self.excused, "a member was removed after the group was described"))
+    fn excused(&self) -> Excused {
+        Excused::from([("a member was removed after the group was described", self.excused)])
     }
 
     fn observe(&mut self, event: &Stamped) {

@@ -31,7 +31,7 @@ fn is_excused(checker: Box<dyn Checker>, run: &RunEnd) -> bool {
 /// The number of excused items, if the promise holds.
 fn excused(mut checker: Box<dyn Checker>, run: &RunEnd) -> Option<u64> {
     match checker.finish(run) {
-        Judgement::Held { .. } => Some(checker.excused().map_or(0, |(items, _)| items)),
+        Judgement::Held { .. } => Some(checker.excused().values().sum()),
         Judgement::Violated(_) => None,
         Judgement::NothingToJudge { why } => panic!("{why}"),
     }

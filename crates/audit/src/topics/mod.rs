@@ -14,7 +14,7 @@ use history::topics::{AGAIN, name_of};
 use protocol::{Offset, Str, TopicPartition, Uuid};
 use runtime::{Observation, lock};
 
-use crate::event::{Stamped, partition_of, partition_of_mut};
+use crate::event::{Stamped, StampedFact, partition_of, partition_of_mut};
 
 #[cfg(test)]
 mod tests;
@@ -110,6 +110,15 @@ impl Topics {
     /// Whether a name has ever passed to another topic.
     pub fn has_moved(&self) -> bool {
         self.lock().moved
+    }
+
+    /// Renames the partition of a fact to the name that checkers use. Messages keep the names that clients use.
+    pub fn rename_fact(&self, fact: &mut StampedFact) {
+        if let Some(partition) = fact.what.partition_mut()
+            && let Some(called) = self.lock().replicas.get(&(Arc::clone(&fact.host), partition.clone()))
+        {
+            partition.topic = called.clone();
+        }
     }
 
     /// The name that checkers use for the topic of this id.

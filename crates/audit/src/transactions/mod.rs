@@ -4,8 +4,8 @@ mod logs;
 
 use std::sync::{Arc, Mutex};
 
-use check::Judgement;
 use check::transactions::{Check, Judged};
+use check::{Excused, Judgement};
 use runtime::lock;
 
 use crate::checker::Checker;
@@ -16,14 +16,14 @@ use crate::run_end::RunEnd;
 pub fn checkers() -> impl Iterator<Item = Box<dyn Checker>> {
     let shared = Arc::default();
     (0..Check::ALL.len())
-        .map(move |row| Box::new(OfTransactions { row, shared: Arc::clone(&shared), excused: None }) as _)
+        .map(move |row| Box::new(OfTransactions { row, shared: Arc::clone(&shared), excused: Excused::new() }) as _)
 }
 
 /// One row of [`Check::ALL`]. The first one observes for all, and the first one that finishes judges for all.
 struct OfTransactions {
     row: usize,
     shared: Arc<Mutex<(Witness, Option<Judged>)>>,
-    excused: Option<(u64, &'static str)>,
+    excused: Excused,
 }
 
 impl Checker for OfTransactions {
@@ -37,8 +37,8 @@ impl Checker for OfTransactions {
         }
     }
 
-    fn excused(&self) -> Option<(u64, &'static str)> {
-        self.excused
+    fn excused(&self) -> Excused {
+        self.excused.clone()
     }
 
     fn finish(&mut self, end: &RunEnd) -> Judgement {

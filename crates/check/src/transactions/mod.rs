@@ -17,6 +17,8 @@ mod tests;
 
 use history::{Keep, Run};
 
+use crate::tally::Excused;
+
 pub use facts::{Check, Facts, Tallies};
 
 use crate::judgement::Judgement;
@@ -49,13 +51,13 @@ impl Judged {
     }
 
     /// Takes the judgement of a row of [`Check::ALL`], and what it has excused.
-    pub fn take(&mut self, (check, id): (Check, &str)) -> (Judgement, Option<(u64, &'static str)>) {
+    pub fn take(&mut self, (check, id): (Check, &str)) -> (Judgement, Excused) {
         match &mut self.0 {
             Ok(tallies) => {
                 let unit = table::Check::of(id).expect("a row of the table").unit;
-                (tallies.of(check).verdict(&format!("there were no {unit}")), tallies.of(check).excused)
+                (tallies.of(check).verdict(&format!("there were no {unit}")), tallies.of(check).excused.clone())
             }
-            Err(why) => (Judgement::NothingToJudge { why: (*why).to_owned() }, None),
+            Err(why) => (Judgement::NothingToJudge { why: (*why).to_owned() }, Excused::new()),
         }
     }
 }

@@ -147,7 +147,7 @@ fn a_pipeline_may_copy_again_only_after_its_group_was_away_for_the_retention() {
         facts.sizes = vec![(0, 1), (50 * MS, 0), (back_ms * MS, 1)];
         run.group_facts.insert("copiers".to_owned(), facts);
         let (judgement, excused) = Judged::new(&run, |_, _| {}).take((Check::Once, "C-EOS"));
-        matches!(judgement, Judgement::Held { .. }).then(|| excused.map_or(0, |(items, _)| items))
+        matches!(judgement, Judgement::Held { .. }).then(|| excused.values().sum::<u64>())
     };
     assert_eq!(excused(150, 1, 2), Some(0));
     assert_eq!(excused(150, 0, 1), Some(1), "a second copy");

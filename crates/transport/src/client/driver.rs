@@ -10,7 +10,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use protocol::{ApiKey, Chunks, Monotonic, Str};
-use runtime::{Env, Frame, Inbox, Post, ReadHalf, Sleep, WriteHalf};
+use runtime::{Env, Frame, Inbox, Outgoing, Post, ReadHalf, Sleep, WriteHalf};
 use tokio::sync::oneshot;
 
 use super::error::{Reason, RpcError};
@@ -126,10 +126,14 @@ impl Driver {
         let header = RequestHeader { api_key, api_version, correlation_id, client_id: self.client_id.clone() };
         let begins = self.queued;
         let len = body.len();
+        let bytes = header.frame_len(len);
+        let frame = Frame { api: api_key, is_answer: false, bytes };
+        let mut outgoing = Outgoing::new(frame, api_version, correlation_id, &body);
+        outgoing.expects_response = answered;
+        self.writer.0.announce_message(&outgoing);
         let mut pieces = body.into_iter();
         let first = pieces.next().unwrap_or_default();
-        let bytes = header.begin(&mut self.out, len, first);
-        self.writer.0.announce(Frame { api: api_key, is_answer: false, bytes });
+        header.begin(&mut self.out, len, first);
         self.queued += bytes as u64;
         pieces.for_each(|piece| self.out.push_back(piece));
         if answered {

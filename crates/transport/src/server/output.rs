@@ -6,9 +6,9 @@ use std::task::Context;
 
 use bytes::Bytes;
 use protocol::{ApiKey, Chunks, FileRun};
-use runtime::{Frame, WriteHalf};
+use runtime::{Frame, Outgoing, WriteHalf};
 
-use crate::header::begin_response;
+use crate::header::{begin_response, response_len};
 
 /// What was added to an [`Output`] since it was last empty.
 #[derive(Clone, Copy, Default)]
@@ -40,10 +40,12 @@ impl Output {
     pub fn push(&mut self, api: (ApiKey, i16), correlation_id: i32, body: Chunks) -> usize {
         let last = self.files.back_mut().map_or(&mut self.pieces, |(_, pieces)| pieces);
         let len = body.len();
+        let bytes = response_len(api, len);
+        let frame = Frame { api: api.0, is_answer: true, bytes };
+        self.writer.0.announce_message(&Outgoing::new(frame, api.1, correlation_id, &body));
         let (mut pieces, files) = body.into_runs();
         let first = pieces.next().unwrap_or_default();
-        let bytes = begin_response(last, api, correlation_id, len, first);
-        self.writer.0.announce(Frame { api: api.0, is_answer: true, bytes });
+        begin_response(last, api, correlation_id, len, first);
         pieces.for_each(|piece| last.push_back(piece));
         self.unwritten.responses += 1;
         self.unwritten.bytes += bytes;

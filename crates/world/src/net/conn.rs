@@ -1,6 +1,10 @@
 //! A connection, which has two sockets and a pipe in each direction.
 
+use std::collections::VecDeque;
 use std::io;
+use std::sync::Arc;
+
+use runtime::WireMessage;
 
 use crate::heap::Key;
 use crate::ids::HostId;
@@ -58,11 +62,13 @@ pub(crate) struct Conn {
     pub listener: u64,
     /// The last part of the handshake, while it is on its way to the listener.
     pub handshake: Option<Key>,
+    /// Requests whose responses have not been written.
+    pub unanswered: VecDeque<Arc<WireMessage>>,
 }
 
 impl Conn {
     pub fn new(client: Socket, server: Socket, listener: u64) -> Self {
         let pipes = [Pipe::new(client.host, server.host), Pipe::new(server.host, client.host)];
-        Self { ends: [client, server], pipes, listener, handshake: None }
+        Self { ends: [client, server], pipes, listener, handshake: None, unanswered: VecDeque::new() }
     }
 }

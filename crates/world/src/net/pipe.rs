@@ -4,9 +4,11 @@
 //! counts the bytes between writer and reader and the credits on their way, and is at most the window.
 
 use std::collections::VecDeque;
+use std::sync::Arc;
 use std::task::Waker;
 
 use bytes::Bytes;
+use runtime::WireMessage;
 
 use crate::heap::Key;
 use crate::ids::HostId;
@@ -47,6 +49,10 @@ pub(crate) struct Pipe {
     pub sent: u64,
     /// Frames in `unsent`, or behind it, that a fault strikes, in order.
     pub marks: VecDeque<Mark>,
+    /// Messages that have not been read whole, each with the number of bytes up to its end.
+    pub unread: VecDeque<(u64, Arc<WireMessage>)>,
+    /// The number of bytes that were read.
+    pub read: u64,
     pub fin: Fin,
     pub flights: VecDeque<Flight>,
     /// When the last bytes of this pipe will have left the network card.
@@ -78,6 +84,8 @@ impl Pipe {
             unsent: VecDeque::new(),
             sent: 0,
             marks: VecDeque::new(),
+            unread: VecDeque::new(),
+            read: 0,
             fin: Fin::No,
             flights: VecDeque::new(),
             card_free: 0,

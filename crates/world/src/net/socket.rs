@@ -73,6 +73,7 @@ impl Inner {
         if taken > 0 {
             self.hardware.charge(Work::Receive, 0, taken as u64);
             self.consumed(pipe_id, taken);
+            self.messages_read(pipe_id, taken);
             return Poll::Ready(Ok(taken));
         }
         // As in Linux, the end of the stream comes before an error, and an error is reported once.

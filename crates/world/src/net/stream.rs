@@ -6,7 +6,7 @@ use std::sync::Arc;
 use std::task::{Context, Poll};
 
 use bytes::Bytes;
-use runtime::{Address, Connection, Frame, RawReader, RawWriter, ReadHalf, WriteHalf};
+use runtime::{Address, Connection, Frame, Outgoing, RawReader, RawWriter, ReadHalf, WriteHalf};
 
 use crate::inner::Inner;
 use crate::net::ids::{ConnId, PipeId};
@@ -66,6 +66,15 @@ impl RawWriter for Writer {
         let at = self.announced;
         self.announced += frame.bytes as u64;
         self.world.with(|inner| inner.announced(self.pipe, frame, at));
+    }
+
+    fn announce_message(&mut self, outgoing: &Outgoing<'_>) {
+        let at = self.announced;
+        self.announced += outgoing.frame.bytes as u64;
+        self.world.with(|inner| {
+            inner.message_written(self.pipe, outgoing, self.announced);
+            inner.announced(self.pipe, outgoing.frame, at);
+        });
     }
 
     fn shutdown(&mut self) {

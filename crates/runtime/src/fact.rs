@@ -1,0 +1,42 @@
+//! What checks and stories may know of a host beside its [`Observation`](crate::Observation)s.
+//!
+//! Facts are not part of the trace, so a new kind of fact changes no trace hash.
+
+#![expect(missing_docs, reason = "the comment on each variant names its fields")]
+
+use std::sync::Arc;
+
+use protocol::TopicPartition;
+
+use crate::wire::WireMessage;
+
+/// Something that happened on a host.
+#[derive(Clone, Debug)]
+#[non_exhaustive]
+pub enum Fact {
+    /// Reported by the world: the process has written this message to a connection.
+    MessageWritten(Arc<WireMessage>),
+    /// Reported by the world: the process has read the last byte of this message.
+    MessageRead(Arc<WireMessage>),
+
+    /// A replica has forgotten a producer, because `producer.id.expiration.ms` has passed since its last batch.
+    ProducerExpired { partition: TopicPartition, id: i64 },
+}
+
+impl Fact {
+    /// The replica that it is about, to rename it.
+    pub const fn partition_mut(&mut self) -> Option<&mut TopicPartition> {
+        match self {
+            Self::ProducerExpired { partition, .. } => Some(partition),
+            _ => None,
+        }
+    }
+
+    /// The message that it is about.
+    pub const fn message(&self) -> Option<&Arc<WireMessage>> {
+        match self {
+            Self::MessageWritten(message) | Self::MessageRead(message) => Some(message),
+            _ => None,
+        }
+    }
+}

@@ -1,0 +1,57 @@
+//! Passes facts to a subscriber: what processes report beside their observations, and the messages on connections.
+
+use std::sync::Arc;
+
+use runtime::{Fact, Outgoing, Route, WireMessage};
+
+use crate::event::FactEvent;
+use crate::ids::HostId;
+use crate::inner::Inner;
+use crate::net::ids::PipeId;
+use crate::time::Time;
+
+impl Inner {
+    /// The subscriber sees the fact after the lock is released.
+    pub fn report(&mut self, host: HostId, what: Fact) {
+        if self.reports_facts {
+            let at = Time(self.now);
+            self.out.facts.push(FactEvent { after: self.trace.events, at, host, what });
+        }
+    }
+
+    /// A process will write this message, which ends behind `end` bytes of the stream.
+    pub fn message_written(&mut self, id: PipeId, outgoing: &Outgoing<'_>, end: u64) {
+        let Some(conn) = self.net.get(id.conn).filter(|_| self.reports_facts) else { return };
+        let writer = conn.pipes[id.side].from;
+        let mut route = Route::default();
+        route.from = Arc::clone(&self.hosts[writer.index()].name);
+        route.to = Arc::clone(&self.hosts[conn.pipes[id.side].to.index()].name);
+        route.connection = u64::from(id.conn.generation) << 32 | u64::from(id.conn.index);
+        route.port = conn.ends[1].port;
+        let mut message = WireMessage::new(outgoing, route, self.now);
+        if outgoing.frame.is_answer {
+            let place = conn.unanswered.iter().position(|request| request.correlation_id == outgoing.correlation_id);
+            message.request = place.and_then(|place| conn.unanswered.remove(place));
+        }
+        let message = Arc::new(message);
+        if outgoing.expects_response {
+            conn.unanswered.push_back(Arc::clone(&message));
+        }
+        conn.pipes[id.side].unread.push_back((end, Arc::clone(&message)));
+        self.report(writer, Fact::MessageWritten(message));
+    }
+
+    /// The reader of a pipe has taken so many more bytes.
+    pub fn messages_read(&mut self, id: PipeId, bytes: usize) {
+        let Some(conn) = self.net.get(id.conn) else { return };
+        conn.pipes[id.side].read += bytes as u64;
+        while let Some(pipe) = self.net.get(id.conn).map(|conn| &mut conn.pipes[id.side])
+            && pipe.unread.front().is_some_and(|(end, _)| *end <= pipe.read)
+            && let Some((_, message)) = pipe.unread.pop_front()
+        {
+            let reader = pipe.to;
+            message.read_ns.get_or_init(|| self.now);
+            self.report(reader, Fact::MessageRead(message));
+        }
+    }
+}
