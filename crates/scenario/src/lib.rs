@@ -17,6 +17,7 @@ mod fault;
 mod formula;
 pub mod hardware;
 mod include;
+mod interpret;
 mod lint;
 mod load_options;
 mod model;
@@ -31,6 +32,7 @@ mod set;
 pub mod setup;
 pub mod slo;
 mod term;
+mod themes;
 pub mod timers;
 mod toml_text;
 mod tree;
@@ -135,17 +137,11 @@ pub fn read_with(
         return Err(Rejection::unreadable(path, "this file is empty, or all comments", Some(what_to_do)));
     }
     document::guessed(&root, &decoded, &mut problems);
-    if !problems.has_errors() {
-        precedence::of_profile(&mut root, &changes, &mut problems);
-        include::include(&mut root, &changes, files, &mut problems)
-            .map_err(|file| Rejection { source: file.0, problems: file.1 })?;
-        precedence::of_values(&mut root, &changes, &mut problems);
-    }
-    // The parser goes on after broken TOML, which would lead to wrong problems here.
-    let mut scenario = if problems.has_errors() { None } else { reader::read(&root, &mut problems, &source) };
-    if let Some(scenario) = &mut scenario {
-        precedence::in_scenario(scenario, &changes, &mut problems);
-        lint::lint(scenario, &root, &mut problems, &source);
+    let themes = themes::take(&mut root, &changes, &mut problems);
+    let mut scenario = interpret::interpret(root, &changes, files, &source, &mut problems)
+        .map_err(|file| Rejection { source: file.0, problems: file.1 })?;
+    if let Some(scenario) = scenario.as_mut().filter(|_| !problems.has_errors()) {
+        themes::add(scenario, &themes, &changes, &source, &mut problems);
     }
     problems.sort();
     match scenario {

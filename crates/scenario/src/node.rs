@@ -4,9 +4,11 @@ use std::collections::BTreeMap;
 
 use config::{Config, Numbers};
 use history::hosts::{DEVICE, is_broker, node_id};
+use probe::Scale;
 use runtime::Address;
 
 use crate::model::{Scenario, Timers};
+use crate::property::range_in_worlds;
 
 /// The port for clients and other brokers.
 pub const PORT: u16 = 9092;
@@ -77,7 +79,13 @@ pub fn properties(scenario: &Scenario, host: &str) -> BTreeMap<String, String> {
     }
     properties.extend(scenario.cluster.config.clone());
     properties.extend(scenario.cluster.host_config.get(host).cloned().unwrap_or_default());
+    properties.retain(|name, _| range_in_worlds(name).is_none());
     properties
+}
+
+/// The value to which the scenario scales a limit or a lifetime of all nodes.
+pub fn scaled(scenario: &Scenario, scale: Scale) -> Option<u32> {
+    scenario.cluster.config.get(scale.property())?.trim().parse().ok()
 }
 
 /// The hosts with properties of their own, and one of the others.

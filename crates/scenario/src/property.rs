@@ -1,7 +1,10 @@
 //! The names of Kafka's properties that a scenario may set: those of a real node, except for those that follow from
 //! the scenario.
 
+use std::ops::RangeInclusive;
+
 use config::names::{self, Standing};
+use probe::Scale;
 
 /// Properties that the simulator sets.
 pub(super) const OURS: &[&str] = &[
@@ -47,15 +50,30 @@ pub(super) enum PropertyProblem {
 /// Every supported name that may be set.
 pub(super) fn names(of: PropertyOf) -> Vec<&'static str> {
     match of {
-        PropertyOf::Node => names::acted_of_node().filter(|name| !OURS.contains(name)).collect(),
+        PropertyOf::Node => {
+            let of_worlds = Scale::ALL.iter().map(|(_, name, _)| *name);
+            names::acted_of_node().filter(|name| !OURS.contains(name)).chain(of_worlds).collect()
+        }
         PropertyOf::Topic => names::acted_of_topic().collect(),
     }
+}
+
+/// The range of a property that no node has, but only a simulated world as a whole.
+pub(super) fn range_in_worlds(name: &str) -> Option<&'static RangeInclusive<u32>> {
+    Scale::ALL.iter().find(|(_, known, _)| *known == name).map(|(.., range)| range)
 }
 
 /// Whether `name = value` may be set.
 pub(super) fn check(of: PropertyOf, name: &str, value: &str) -> Result<(), PropertyProblem> {
     if of == PropertyOf::Node && OURS.contains(&name) {
         return Err(PropertyProblem::Ours);
+    }
+    if of == PropertyOf::Node
+        && let Some(range) = range_in_worlds(name)
+    {
+        let is_valid = value.trim().parse().is_ok_and(|value| range.contains(&value));
+        let wanted = || PropertyProblem::Value(format!("a whole number from {} to {}", range.start(), range.end()));
+        return is_valid.then_some(()).ok_or_else(wanted);
     }
     let standing = if of == PropertyOf::Node { names::of_node(name) } else { names::of_topic(name) };
     match standing {

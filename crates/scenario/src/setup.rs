@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use history::hosts::{is_broker, node_id};
 use history::{NodeInfo, Retention, Setup, TopicInfo};
+use probe::Scale;
 use protocol::topics::{OFFSETS_TOPIC, TRANSACTIONS_TOPIC};
 
 use crate::{Action, ClockAction, Effective, Scenario, Topic, node, timers};
@@ -77,7 +78,9 @@ fn kept(scenario: &Scenario, effective: &Effective<'_>) -> BTreeMap<String, Rete
     };
     let topics = scenario.topics.iter().filter(|topic| effective.has_policy(topic, "delete"));
     let topics = topics.map(|topic| (topic.name.value.clone(), of(topic)));
-    let ms = least(scenario, "offsets.retention.minutes").map(|minutes| (minutes * 60_000).saturating_sub(error_ms));
+    let ms = least(scenario, "offsets.retention.minutes").map(|minutes| minutes * 60_000);
+    let ms = ms.into_iter().chain(node::scaled(scenario, Scale::OffsetsRetentionMs).map(u64::from)).min();
+    let ms = ms.map(|ms| ms.saturating_sub(error_ms));
     let offsets = (OFFSETS_TOPIC.to_owned(), Retention { ms, bytes: None });
     topics.chain([offsets]).filter(|(_, kept)| *kept != Retention::default()).collect()
 }

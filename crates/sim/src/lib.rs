@@ -87,6 +87,7 @@ pub fn carry_out(
 ) -> Result<Finished, RunError> {
     let scenario = &scenario.derive(options.seed);
     let config = hardware::world_config(scenario);
+    let _scaled = probe::Scaled::new(|scale| scenario::node::scaled(scenario, scale));
     let collected = World::run_with(options.seed, config, |world| {
         stages::carry_out(world, scenario, options, detail, keeps_history, progress)
     });

@@ -9,6 +9,7 @@ use std::collections::VecDeque;
 use std::io;
 use std::ops::Range;
 
+use hooks::Scale;
 use log::cleaning::{Fate, Filter, Filtered, GroupLimits, Indexing, KeyOffsets, Producers, SegmentSizes, groups};
 use log::{AbortedTransaction, AbortedTransactions, BatchSpan};
 use protocol::batch::{AnyBatch, AnyBatches, Batch, BatchBuilder, BatchError, Codec};
@@ -210,7 +211,9 @@ impl Cleaning {
                 self.stage = Some(Stage::Indexing(indexing));
             }
             Stage::Filtering(mut filter) => {
-                while self.bytes_read < slice && self.output.as_ref().is_none_or(|it| it.data.len() < UNWRITTEN_MAX) {
+                while self.bytes_read < slice
+                    && self.output.as_ref().is_none_or(|it| it.data.len() < Scale::PieceBytes.limit(UNWRITTEN_MAX))
+                {
                     match self.next().await? {
                         Some(batch) => {
                             // A replica that copies the log learns from this batch where the epoch begins. As a leader

@@ -3,6 +3,7 @@
 use std::io;
 
 use ::log::BadBatch;
+use hooks::Scale;
 use protocol::batch::HEADER_SIZE;
 use protocol::{Chunks, Offset};
 use runtime::{Disk, OpenFile};
@@ -25,7 +26,7 @@ pub(crate) struct Scan {
 
 impl Scan {
     pub(crate) fn new(disk: &Disk, file: &OpenFile, position: u64, len: u64) -> Self {
-        Self::in_pieces(disk, file, position, len, PIECE)
+        Self::in_pieces(disk, file, position, len, Scale::PieceBytes.limit(PIECE))
     }
 
     pub(crate) fn in_pieces(disk: &Disk, file: &OpenFile, position: u64, len: u64, piece: u64) -> Self {

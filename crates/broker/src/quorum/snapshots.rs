@@ -5,6 +5,7 @@
 //! follow, and then a control batch with a SNAPSHOT_FOOTER.
 
 use bytes::Bytes;
+use hooks::Scale;
 use protocol::batch::{Batch, BatchBuilder, Batches, Codec, ControlRecord, ControlType};
 use protocol::messages::{SnapshotFooterRecord, SnapshotHeaderRecord, VotersRecord};
 use protocol::{Chunks, Offset, Timestamp};
@@ -65,7 +66,7 @@ fn batches(
     let mut footer = Some(footer);
     let rest = std::iter::from_fn(move || {
         let mut builder = BatchBuilder::new(Codec::None).at(next, id.epoch);
-        while builder.size() < BATCH_BYTES
+        while builder.size() < Scale::PieceBytes.limit(BATCH_BYTES)
             && let Some(record) = records.next()
         {
             builder.append(now, None, Some(record), &[]);

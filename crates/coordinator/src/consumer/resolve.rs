@@ -7,6 +7,7 @@
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
 
+use hooks::Scale;
 use protocol::messages::ConsumerGroupRegularExpressionValue as Resolved;
 use protocol::{Str, Timestamp};
 
@@ -150,7 +151,7 @@ impl Group {
         let has_reason = || {
             is_new || version < topics.created_at || passed > interval || !self.index.regexes.keys().all(is_resolved)
         };
-        passed > AT_MOST_EVERY && has_reason()
+        passed > Scale::UpkeepMs.limit(AT_MOST_EVERY) && has_reason()
     }
 
     /// Writes the topics of the expressions that the group still has. Another result begins a new epoch of the group.

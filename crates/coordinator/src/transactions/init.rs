@@ -3,6 +3,7 @@
 
 use std::time::Duration;
 
+use hooks::Scale;
 use protocol::messages::{InitProducerIdRequest, InitProducerIdResponse};
 use protocol::{ErrorCode, Str};
 
@@ -72,7 +73,7 @@ fn created(core: &mut Core, request: &InitProducerIdRequest) -> Result<Transacti
     let producer_id = core.spare_id.take().ok_or(ErrorCode::CoordinatorLoadInProgress)?;
     Ok(Transaction {
         producer_id,
-        producer_epoch: 0,
+        producer_epoch: Scale::FirstProducerEpoch.value().unwrap_or(0),
         last_epoch: NO_EPOCH,
         previous_id: producer_id,
         next_id: NO_ID,

@@ -10,6 +10,7 @@
 //! | a broker returns without the proof of a clean shutdown | it leaves every ISR, like every broker that returns | it is not eligible either |
 //! | no replica is in sync or eligible | – | the last leader is elected when it returns, as an unclean leader |
 
+use hooks::Scale;
 use protocol::messages::partition_change_record::PartitionChangeRecord;
 use protocol::{NodeId, TopicIdPartition};
 
@@ -237,7 +238,7 @@ impl Work<'_> {
             let change =
                 PartitionChange { election: Election::Preferred, ..self.change_of(id, partition, &acceptable) };
             if let Some(record) = change.build() {
-                if self.active.batch.len() == RECORDS_MAX {
+                if self.active.batch.len() == Scale::TurnItems.limit(RECORDS_MAX) {
                     return true;
                 }
                 self.push(record.into());

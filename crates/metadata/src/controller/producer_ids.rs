@@ -2,6 +2,7 @@
 //!
 //! A block belongs to one registration of a broker. Ids that the broker does not use are never given again.
 
+use hooks::Scale;
 use protocol::messages::allocate_producer_ids_request::AllocateProducerIdsRequest;
 use protocol::messages::allocate_producer_ids_response::AllocateProducerIdsResponse;
 use protocol::messages::producer_ids_record::ProducerIdsRecord;
@@ -20,7 +21,8 @@ impl Work<'_> {
             return request.refused(ErrorCode::StaleBrokerEpoch);
         }
         let first = *self.state.next_producer_id.get();
-        let Some(next) = first.checked_add(i64::from(PRODUCER_IDS_BLOCK)) else {
+        let block = Scale::ProducerIdsBlock.value().unwrap_or(PRODUCER_IDS_BLOCK);
+        let Some(next) = first.checked_add(i64::from(block)) else {
             return request.refused(ErrorCode::UnknownServerError);
         };
         self.push(
@@ -32,10 +34,6 @@ impl Work<'_> {
             }
             .into(),
         );
-        AllocateProducerIdsResponse {
-            producer_id_start: first,
-            producer_id_len: PRODUCER_IDS_BLOCK,
-            ..Default::default()
-        }
+        AllocateProducerIdsResponse { producer_id_start: first, producer_id_len: block, ..Default::default() }
     }
 }

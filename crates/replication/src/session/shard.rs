@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
+use hooks::Scale;
 use protocol::Monotonic;
 
 use super::held::Session;
@@ -60,7 +61,8 @@ impl<K: Clone + Ord> Shard<K> {
 
     /// Evicts a session that has not been used for a long time, and returns whether there was one.
     pub(super) fn evict_unused(&mut self, now: Monotonic) -> bool {
-        let unused = self.last_used.first().copied().filter(|(at, _)| now.since(*at) > EVICTION);
+        let unused =
+            self.last_used.first().copied().filter(|(at, _)| now.since(*at) > Scale::UpkeepMs.limit_time(EVICTION));
         if let Some((_, id)) = unused {
             hooks::sometimes!("fetch_session_evicted");
             self.remove(id);
@@ -89,7 +91,7 @@ impl<K: Clone + Ord> Shard<K> {
             self.evictable_by_all.remove(&before);
             self.evictable_by_follower.remove(&before);
         }
-        let is_old = now.since(session.created) > EVICTION;
+        let is_old = now.since(session.created) > Scale::UpkeepMs.limit_time(EVICTION);
         if is_old {
             self.evictable_by_all.insert(rank);
         }

@@ -32,8 +32,8 @@ const FAULTS_MAX: usize = 2_000;
 impl Scenario {
     /// The plan of `seed`. It is always the same, and every seed has one.
     pub fn plan(&self, seed: u64) -> Plan {
-        let mut scenario = self.clone();
-        let drawn = swarm::draw(&mut scenario, seed);
+        let (mut scenario, mut drawn) = self.with_themes_of(seed);
+        drawn.extend(swarm::draw(&mut scenario, seed));
         let mut plan = Plan { scenario, drawn, taken: Vec::new(), left_out: Vec::new(), pace: 1_000 };
         if let Some(chaos) = plan.scenario.chaos.take() {
             strike(&mut plan, &chaos, seed);

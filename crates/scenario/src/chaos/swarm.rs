@@ -19,6 +19,7 @@ impl SwarmLine {
             Choice::Even(from, to) => Drawn::Number(dice.even(*from, *to)),
             Choice::Log(from, to) if self.is_size() => Drawn::Number(dice.log_binary(*from, *to)),
             Choice::Log(from, to) => Drawn::Number(dice.log(*from, *to)),
+            Choice::Theme(share, _) => Drawn::Number(dice.share(*share).into()),
         }
     }
 
@@ -34,6 +35,7 @@ impl SwarmLine {
                 .expect("never empty")
                 .clone(),
             Choice::Even(from, _) | Choice::Log(from, _) => Drawn::Number(*from),
+            Choice::Theme(..) => Drawn::Number(0),
         }
     }
 
@@ -42,6 +44,7 @@ impl SwarmLine {
         let all = match &self.choice {
             Choice::OneOf(list) => list.clone(),
             Choice::Even(_, to) | Choice::Log(_, to) => vec![Drawn::Number(*to)],
+            Choice::Theme(..) => Vec::new(),
         };
         let number = |drawn: &Drawn| if let Drawn::Number(number) = drawn { Some(*number) } else { None };
         let greatest = all.iter().filter_map(number).max().map(Drawn::Number);
@@ -156,6 +159,7 @@ pub fn put(scenario: &mut Scenario, line: &SwarmLine, drawn: &Drawn) -> Option<(
     let topic = scenario.topics.iter_mut().find(|topic| topic.name.value == line.owner());
     let load = scenario.loads.iter_mut().find(|load| load.name.value == line.owner());
     match line.key {
+        Key::Theme => {}
         Key::Brokers => cluster.brokers = small,
         Key::Controllers => cluster.controllers = small,
         Key::Timers => cluster.timers = if word == "kafka" { Timers::Kafka } else { Timers::Fast },

@@ -13,7 +13,7 @@ use crate::property::PropertyOf;
 use crate::toml_text;
 use crate::units::{show_duration, show_rate, show_share, show_size};
 
-/// One line of `[swarm]`.
+/// One line of `[swarm]`, or a theme. Themes follow all lines.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct SwarmLine {
     /// The path of the value.
@@ -33,6 +33,8 @@ pub enum Choice {
     Even(u64, u64),
     /// Log-uniformly, including both ends. Invariant: 0 < the first <= the second.
     Log(u64, u64),
+    /// A theme: its share of the seeds in parts per million, and its values as lines of TOML.
+    Theme(u32, String),
 }
 
 /// A drawn value.
@@ -74,6 +76,8 @@ pub enum Key {
     Assignor,
     Static,
     LoadOption(LoadOption),
+    /// Whether the seed has a theme.
+    Theme,
 }
 
 /// Every path that can be drawn; `*` stands for any name.
@@ -170,7 +174,7 @@ impl Key {
             Self::Batch => Kind::Size(0..=1 << 30),
             Self::Arrivals => Kind::Word(&["uniform", "poisson"]),
             Self::Acks => Kind::Word(&["all", "1", "0"]),
-            Self::Idempotent | Self::Static => Kind::Word(&["true", "false"]),
+            Self::Idempotent | Self::Static | Self::Theme => Kind::Word(&["true", "false"]),
             Self::Protocol => Kind::Word(&["classic", "consumer"]),
             Self::Assignor => Kind::Word(&["range", "cooperative-sticky", "uniform"]),
             Self::InFlight => Kind::Count(1..=100),
@@ -253,6 +257,7 @@ impl fmt::Display for SwarmLine {
             }
             Choice::Even(from, to) => write!(f, "{place} = \"{}\"", ends(from, to)),
             Choice::Log(from, to) => write!(f, "{place} = \"log({})\"", ends(from, to)),
+            Choice::Theme(share, lines) => write!(f, "\n[{place}]\nshare = \"{}\"{lines}", show_share(*share)),
         }
     }
 }

@@ -16,7 +16,7 @@ use crate::diagnostic::{Problems, Source, Spanned, code};
 use crate::document::{Entry, Fields, table};
 use crate::model::shape::RateSource;
 use crate::model::{Cluster, Hardware, Load, Scenario, Timers, Topic};
-use crate::property::PropertyOf;
+use crate::property::{PropertyOf, range_in_worlds};
 use crate::reader::context::host_lists;
 use crate::{term, tree};
 use context::{Context, file_name};
@@ -69,6 +69,8 @@ pub(super) fn read(root: &[Entry], problems: &mut Problems, source: &Source) -> 
     let expect =
         top.table("expect", cx.problems).map(|(entry, entries)| expect(entry, entries, chaos_keep.as_ref(), &mut cx));
     let expect = top.require("expect", expect, cx.problems);
+    // They were taken out before.
+    top.get("themes");
     top.finish(cx.problems);
 
     let Timeline { phases, faults, max_concurrent, core_first, early_end, fail_fast } = timeline.unwrap_or_default();
@@ -125,6 +127,10 @@ fn cluster(entry: &Entry, entries: &[Entry], default: Timers, cx: &mut Context<'
     for extra in fields.rest(is_host_config) {
         let host = extra.key.trim_start_matches("config_").to_owned();
         if let Some(inner) = table(&extra.node, &extra.key, cx.problems) {
+            for entry in inner.iter().filter(|entry| range_in_worlds(&entry.key).is_some()) {
+                let title = format!("`{}` holds for a whole world", entry.key);
+                cx.problems.error(code::NOT_TOGETHER, entry.key_span.clone(), title).label("set it in `config`");
+            }
             host_config.insert(host, read_properties(inner, PropertyOf::Node, cx.problems));
         }
     }

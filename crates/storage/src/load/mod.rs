@@ -15,6 +15,7 @@ use std::io;
 use std::sync::Arc;
 
 use ::log::{BadBatch, BatchSpan, IndexTail, OffsetIndex, TimeIndex, Walk};
+use hooks::Scale;
 use protocol::batch::HEADER_SIZE;
 use protocol::{Chunks, LeaderEpoch, Offset};
 use runtime::{Disk, DiskResult, OpenFile, OpenMode};
@@ -339,8 +340,11 @@ impl Loader<'_> {
     async fn write_again(&self, file: &OpenFile, path: &str, len: u64) -> Result<(), OpenError> {
         let mut at = 0;
         while at < len {
-            let bytes =
-                self.disk.read_at(file, at, AGAIN_BYTES.min(len - at)).await.map_err(failed_at("read", path, at))?;
+            let bytes = self
+                .disk
+                .read_at(file, at, Scale::PieceBytes.limit(AGAIN_BYTES).min(len - at))
+                .await
+                .map_err(failed_at("read", path, at))?;
             if bytes.is_empty() {
                 break;
             }

@@ -3,6 +3,7 @@
 use std::io;
 
 use ::log::{BadBatch, TimeEntry};
+use hooks::Scale;
 use protocol::{Chunks, Offset};
 
 use super::Log;
@@ -38,7 +39,11 @@ impl Log {
         }
         let (_, position, bound) = self.find_from(to);
         self.cut().step = CutStep::Find { position, rest: Chunks::new(), newest: None };
-        self.on_file(id, FileOp::ReadAt { at: position, len: (bound - position).max(FIND_BYTES) }, OpKind::Cut);
+        self.on_file(
+            id,
+            FileOp::ReadAt { at: position, len: (bound - position).max(Scale::PieceBytes.limit(FIND_BYTES)) },
+            OpKind::Cut,
+        );
     }
 
     pub(super) fn found(&mut self, chunks: Chunks) {
@@ -85,7 +90,7 @@ impl Log {
         let at = position + rest.len() as u64;
         self.cut().step = CutStep::Find { position, rest, newest };
         let id = self.segments.last().expect("there is a segment").id;
-        self.on_file(id, FileOp::ReadAt { at, len: FIND_BYTES }, OpKind::Cut);
+        self.on_file(id, FileOp::ReadAt { at, len: Scale::PieceBytes.limit(FIND_BYTES) }, OpKind::Cut);
     }
 
     /// There is no batch at an expected position: the index is wrong, or the segment is damaged.
@@ -96,7 +101,7 @@ impl Log {
             hooks::sometimes!("log_index_distrusted");
             last.index.clear();
             self.cut().step = CutStep::Find { position: 0, rest: Chunks::new(), newest: None };
-            return self.on_file(id, FileOp::ReadAt { at: 0, len: FIND_BYTES }, OpKind::Cut);
+            return self.on_file(id, FileOp::ReadAt { at: 0, len: Scale::PieceBytes.limit(FIND_BYTES) }, OpKind::Cut);
         }
         let error = io::Error::new(io::ErrorKind::InvalidData, bad.to_string());
         let path = self.segments.last().expect("there is a segment").path(&self.dir);

@@ -9,6 +9,7 @@ use std::io;
 use std::time::Duration;
 
 use ::log::{AbortedTransactions, ProducerSnapshot, ProducerStates, Rebuild};
+use hooks::Scale;
 use protocol::batch::HEADER_SIZE;
 use protocol::{Chunks, Offset, Timestamp};
 use runtime::{DiskOp, DiskOutput, DiskResult, OpenMode};
@@ -166,7 +167,11 @@ impl Log {
             let size = self.segment(id).expect("segments stay during a cut").size;
             let rebuilding = self.cut().rebuilding().expect("the step");
             if position < size {
-                return self.on_file(id, FileOp::ReadAt { at, len: READ_BYTES.min(size - at) }, OpKind::Cut);
+                return self.on_file(
+                    id,
+                    FileOp::ReadAt { at, len: Scale::PieceBytes.limit(READ_BYTES).min(size - at) },
+                    OpKind::Cut,
+                );
             }
             rebuilding.segments.pop_front();
             rebuilding.position = 0;

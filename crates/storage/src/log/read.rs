@@ -5,6 +5,7 @@ use std::io;
 use std::ops::Range;
 
 use ::log::{BadBatch, BatchSpan};
+use hooks::Scale;
 use protocol::batch::HEADER_SIZE;
 use protocol::{Chunks, Offset};
 use runtime::{DiskOutput, DiskResult};
@@ -144,8 +145,11 @@ impl Log {
         self.read_more(
             ticket,
             match part {
-                FileUse::No => search.min(SEARCH_BYTES_MAX).saturating_add(bounds.bytes).max(READ_BYTES_MIN),
-                _ => search.clamp(HEADER_SIZE as u64, READ_BYTES_MIN),
+                FileUse::No => search
+                    .min(SEARCH_BYTES_MAX)
+                    .saturating_add(bounds.bytes)
+                    .max(Scale::PieceBytes.limit(READ_BYTES_MIN)),
+                _ => search.clamp(HEADER_SIZE as u64, Scale::PieceBytes.limit(READ_BYTES_MIN)),
             },
         );
     }
@@ -185,7 +189,9 @@ impl Log {
         let looked = look(read, unchecked, size);
         let at = read.position - read.rest.len() as u64;
         match looked {
-            Looked::More(bytes) if !exhausted => self.read_more(ticket, bytes.max(READ_BYTES_MIN)),
+            Looked::More(bytes) if !exhausted => {
+                self.read_more(ticket, bytes.max(Scale::PieceBytes.limit(READ_BYTES_MIN)))
+            }
             Looked::More(_) => self.read_exhausted(ticket),
             Looked::First(first) => self.find_part(ticket, &first),
             Looked::Done => {
@@ -215,7 +221,7 @@ impl Log {
             // reports an error after ten of them.
             Some(next) if !read.has_records && read.rest.is_empty() && self.segments[next].base < read.bounds.upper => {
                 let segment = self.segments[next].id;
-                let bytes = read.bounds.bytes.max(READ_BYTES_MIN);
+                let bytes = read.bounds.bytes.max(Scale::PieceBytes.limit(READ_BYTES_MIN));
                 self.reads.0.insert(ticket, Read { segment, position: 0, from_index: false, ..read });
                 self.read_more(ticket, bytes);
             }
@@ -259,7 +265,7 @@ impl Log {
         read.part = FileUse::Copy;
         read.bounds.bytes = read.bounds.bytes.min(Self::SENT_FROM_MEMORY_MAX);
         let bytes = read.bounds.bytes.saturating_sub(read.rest.len() as u64);
-        self.read_more(ticket, bytes.max(READ_BYTES_MIN));
+        self.read_more(ticket, bytes.max(Scale::PieceBytes.limit(READ_BYTES_MIN)));
     }
 
     /// Ends a read whose records are in memory.

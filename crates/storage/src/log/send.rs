@@ -6,6 +6,7 @@
 use std::ops::Range;
 
 use ::log::{BadBatch, BatchSpan};
+use hooks::Scale;
 use protocol::batch::{Checksum, HEADER_SIZE};
 use protocol::{Chunks, Offset};
 
@@ -50,7 +51,7 @@ impl Log {
         read.found = begins..begins;
         let unchecked = &segment.unchecked;
         if !unchecked.is_empty() && unchecked.start < to && unchecked.end > begins {
-            let to = to.min(first_end.max(begins + CHECKED_MAX));
+            let to = to.min(first_end.max(begins + Scale::PieceBytes.limit(CHECKED_MAX)));
             read.part = FileUse::Checking(to);
             return self.check_until(ticket, to, false);
         }
@@ -71,7 +72,7 @@ impl Log {
         let found = read.found.clone();
         let end = read.data.end;
         match checked {
-            Ok(false) if !exhausted => self.read_more(ticket, CHECK_BYTES),
+            Ok(false) if !exhausted => self.read_more(ticket, Scale::PieceBytes.limit(CHECK_BYTES)),
             _ if !found.is_empty() => self.send_until(ticket, found.end, Some(end)),
             Ok(_) => self.read_corrupt(ticket, found.start, "the file ends inside a batch".to_owned()),
             Err(bad) => self.read_corrupt(ticket, found.start, bad.to_string()),

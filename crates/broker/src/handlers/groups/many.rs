@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use hooks::Scale;
 use metadata::Image;
 
 use super::Submitted;
@@ -28,7 +29,7 @@ where
     let mut responses = Vec::with_capacity(parts.len());
     let mut next_turn = move || -> Vec<Submitted<R>> {
         let image = broker.image.load();
-        parts.by_ref().take(TURN).map(|part| ask(&broker, &image, part)).collect()
+        parts.by_ref().take(Scale::TurnItems.limit(TURN)).map(|part| ask(&broker, &image, part)).collect()
     };
     let mut turn = next_turn();
     async move {

@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use config::Config;
 use coordinator::{Request, Response, TransactionEnd};
+use hooks::Scale;
 use protocol::messages::write_txn_markers_response::{
     WritableTxnMarkerPartitionResult, WritableTxnMarkerResult, WritableTxnMarkerTopicResult,
 };
@@ -66,7 +67,7 @@ pub fn call(broker: &HandlerContext, context: &RequestContext, request: &WriteTx
     let producers: Vec<i64> = request.markers.iter().map(|marker| marker.producer_id).collect();
     let until = broker.env.mono() + Config::ms(broker.config.numbers.request_timeout_ms);
     ServiceResponse::later(async move {
-        for first in (TURN..targets.len()).step_by(TURN) {
+        for first in (Scale::TurnItems.limit(TURN)..targets.len()).step_by(Scale::TurnItems.limit(TURN)) {
             broker.env.sleep(PAUSE).await;
             of_groups.extend(send(&broker, &mut targets, first, &reply));
         }
@@ -99,7 +100,7 @@ fn send(
     let image = broker.image.load();
     let mut of_groups = Vec::new();
     let mut requests = ShardRequests::new(&broker.shards);
-    for (part, target) in targets.iter_mut().enumerate().skip(first).take(TURN) {
+    for (part, target) in targets.iter_mut().enumerate().skip(first).take(Scale::TurnItems.limit(TURN)) {
         let end = target.end;
         match &find(&image, false, &target.topic, Default::default(), target.partition) {
             // The offsets of groups change with the marker, so their coordinator writes it.

@@ -1,5 +1,6 @@
 //! Processes the events of the metadata log, and reads committed batches.
 
+use hooks::Scale;
 use protocol::{Chunks, Offset};
 use raft::Event;
 use runtime::Observation;
@@ -119,7 +120,7 @@ impl Driver {
         if self.feeding.is_some() {
             return false;
         }
-        match self.log.read(from, to, FEED_BYTES, true) {
+        match self.log.read(from, to, Scale::PieceBytes.limit(FEED_BYTES), true) {
             Ok(Reading::Ready(data)) => self.hand_on(data.records),
             Ok(Reading::Pending(ticket)) => self.feeding = Some(ticket),
             Err(error) => self.fail(format!("committed metadata cannot be read: {error}")),

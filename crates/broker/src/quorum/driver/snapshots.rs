@@ -5,6 +5,7 @@
 use std::io;
 use std::time::Duration;
 
+use hooks::Scale;
 use protocol::Chunks;
 use raft::{Event, Piece, Response, Snapshot, SnapshotId};
 use runtime::Observation;
@@ -110,7 +111,7 @@ impl Driver {
 
     /// Reports the sizes of the segments to the machine, which may decide to remove some.
     pub fn look(&mut self) {
-        self.snapshots.look_at = self.env.mono() + LOOK;
+        self.snapshots.look_at = self.env.mono() + Scale::UpkeepMs.limit_time(LOOK);
         self.events.push_back(Event::Clean { segments: self.log.segment_sizes().collect() });
     }
 

@@ -5,6 +5,7 @@ use std::time::Duration;
 use config::values::BrokerValues;
 use config::{Config, assignor};
 use coordinator::config::{Bounded, ClassicConfig, ConsumerConfig, Migration};
+use hooks::Scale;
 use metadata::Image;
 use metadata::feature::GROUP_VERSION;
 use protocol::Str;
@@ -39,7 +40,7 @@ pub fn settings(image: &Image, config: &Config) -> coordinator::Config {
     coordinator::Config {
         commit_timeout: Config::ms(numbers.offsets_commit_timeout_ms),
         offset_metadata_max: size(numbers.offset_metadata_max_bytes),
-        offsets_retention: Duration::from_secs(minutes.saturating_mul(60)),
+        offsets_retention: Scale::OffsetsRetentionMs.limit_time(Duration::from_secs(minutes.saturating_mul(60))),
         offsets_check_interval: Config::ms(numbers.offsets_retention_check_interval_ms),
         batch_max: rules::max_batch(image, config, &Str::from_static(OFFSETS_TOPIC)),
         classic: ClassicConfig {

@@ -4,6 +4,7 @@
 
 use std::time::Duration;
 
+use hooks::Scale;
 use protocol::{ErrorCode, LeaderEpoch, Offset};
 use replication::{ListOffsets, ListOffsetsPlan, ListedOffset};
 use runtime::Post;
@@ -61,7 +62,7 @@ impl HostedPartition {
                     None => return scan.respond(scan.plan.found(None)),
                 }
             }
-            match self.log.read(scan.next, scan.end, SCAN_BYTES, true) {
+            match self.log.read(scan.next, scan.end, Scale::PieceBytes.limit(SCAN_BYTES), true) {
                 Err(_) => return scan.respond(Err(ErrorCode::KafkaStorageError)),
                 Ok(Reading::Pending(ticket)) => {
                     self.tickets.insert(ticket, Purpose::Scan(Box::new(scan)));

@@ -1,6 +1,7 @@
 //! Fetch sessions that wait at a partition (KIP-227). The partition notifies them of changes, so no task has to poll
 //! idle partitions.
 
+use hooks::Scale;
 use protocol::{NodeId, Offset};
 use replication::{Effects, Event, SessionEntry, View, WatchKind};
 
@@ -42,7 +43,7 @@ impl HostedPartition {
         for displaced in self.parked_sessions.extract_if(.., same).filter(|displaced| displaced.place != place) {
             ctx.sessions.changed(displaced.place, false);
         }
-        if self.parked_sessions.len() >= PARKED_MANY {
+        if self.parked_sessions.len() >= Scale::TurnItems.limit(PARKED_MANY) {
             self.parked_sessions.retain(|parked_sessions| ctx.sessions.last_asked(parked_sessions.place).is_some());
         }
         self.parked_sessions.push(ParkedSession { place, replica, kind });

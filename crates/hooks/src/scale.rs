@@ -1,0 +1,98 @@
+//! Limits and lifetimes that a simulated world may scale to its run, below the range that Kafka allows.
+//!
+//! A run lasts seconds and writes kilobytes, so it would never fill a buffer of a megabyte or see an offset expire. A
+//! world runs on one thread, and its values hold for that thread. On the operating system none is ever set.
+
+use std::cell::Cell;
+use std::ops::RangeInclusive;
+use std::time::Duration;
+
+/// Something that a world may scale.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+#[non_exhaustive]
+pub enum Scale {
+    /// The most bytes that background work reads or writes at once.
+    PieceBytes,
+    /// The most items that long work does before it lets other work go first.
+    TurnItems,
+    /// The longest of the fixed pauses between two clean-ups.
+    UpkeepMs,
+    /// It takes the place of `offsets.retention.minutes`.
+    OffsetsRetentionMs,
+    /// The number of ids in a block of producer ids.
+    ProducerIdsBlock,
+    /// The epoch with which a new transactional id begins.
+    FirstProducerEpoch,
+}
+
+type Values = [Option<u32>; Scale::ALL.len()];
+
+thread_local! {
+    static VALUES: Cell<Values> = const { Cell::new([None; Scale::ALL.len()]) };
+}
+
+impl Scale {
+    /// All of them, each with its property in a scenario and its range.
+    pub const ALL: &[(Self, &str, RangeInclusive<u32>)] = &[
+        (Self::PieceBytes, "wavetank.world.piece.bytes", 128..=1 << 30),
+        (Self::TurnItems, "wavetank.world.turn.items", 1..=10_000),
+        (Self::UpkeepMs, "wavetank.world.upkeep.ms", 100..=300_000),
+        (Self::OffsetsRetentionMs, "wavetank.world.offsets.retention.ms", 100..=86_400_000),
+        (Self::ProducerIdsBlock, "wavetank.world.producer.ids.block", 1..=1_000_000),
+        (Self::FirstProducerEpoch, "wavetank.world.first.producer.epoch", 0..=32_766),
+    ];
+
+    /// Its property in a scenario.
+    pub const fn property(self) -> &'static str {
+        Self::ALL[self as usize].1
+    }
+
+    /// The value of this thread's world, if it has one.
+    pub fn value<T: TryFrom<u32>>(self) -> Option<T> {
+        VALUES.get()[self as usize].and_then(|value| value.try_into().ok())
+    }
+
+    /// The smaller of `usual` and the world's value.
+    pub fn limit<T: TryFrom<u32> + Ord + Copy>(self, usual: T) -> T {
+        self.value().map_or(usual, |value| usual.min(value))
+    }
+
+    /// Like [`Self::limit`], for a value in milliseconds.
+    pub fn limit_time(self, usual: Duration) -> Duration {
+        self.value().map_or(usual, |ms| usual.min(Duration::from_millis(ms)))
+    }
+}
+
+/// Keeps a world's values for this thread until it is dropped.
+#[derive(Debug)]
+pub struct Scaled(Values);
+
+impl Scaled {
+    /// `value_of` gives the value of each scale that has one.
+    pub fn new(value_of: impl Fn(Scale) -> Option<u32>) -> Self {
+        Self(VALUES.replace(std::array::from_fn(|row| value_of(Scale::ALL[row].0))))
+    }
+}
+
+impl Drop for Scaled {
+    fn drop(&mut self) {
+        VALUES.set(self.0);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_value_lowers_its_own_limit_while_it_is_kept() {
+        for (scale, property, _) in Scale::ALL {
+            let scaled = Scaled::new(|other| (other.property() == *property).then_some(200));
+            let limits: Vec<u64> = Scale::ALL.iter().map(|(other, ..)| other.limit(1_000)).collect();
+            assert_eq!(limits.iter().filter(|limit| **limit == 200).count(), 1);
+            assert_eq!((scale.limit(1_000), scale.limit(100)), (200, 100));
+            drop(scaled);
+            assert_eq!(scale.limit(1_000), 1_000);
+        }
+    }
+}

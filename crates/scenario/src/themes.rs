@@ -1,0 +1,233 @@
+//! Themes: bundles of values and draws that a share of the seeds gets together.
+//!
+//! A theme is a part of a scenario, and wins over the rest as `--set` does. A seed may have several.
+
+use problem::Place;
+
+use crate::diagnostic::{Problems, Severity, Source, code};
+use crate::document::{self, Entry, Fields, TomlValue};
+use crate::interpret::interpret;
+use crate::model::Scenario;
+use crate::model::swarm::{Choice, Drawn, Key, SwarmLine};
+use crate::set::Change;
+use crate::{precedence, toml_text, tree, units};
+
+const THEMES: &str = "themes";
+const SHARE: &str = "share";
+/// Each theme is checked whenever the file is read.
+const THEMES_MAX: usize = 100;
+
+/// Takes the themes out of a document, without what the command line sets.
+pub(super) fn take(root: &mut Vec<Entry>, changes: &[Change], problems: &mut Problems) -> Vec<Entry> {
+    let themes = tree::find(root, &[THEMES]).and_then(|all| document::table(&all.node, THEMES, problems));
+    let mut themes = themes.unwrap_or_default().to_vec();
+    tree::remove(root, &[THEMES]);
+    if let Some(extra) = themes.get(THEMES_MAX) {
+        problems.error(
+            code::OUT_OF_RANGE,
+            extra.key_span.clone(),
+            format!("a scenario has at most {THEMES_MAX} themes"),
+        );
+    }
+    for theme in &mut themes {
+        let TomlValue::Table(values) = &mut theme.node.value else { continue };
+        precedence::of_profile(values, changes, &mut Problems::default());
+        precedence::of_values(values, changes, &mut Problems::default());
+        for change in changes {
+            let path: Vec<&str> = change.path.iter().map(String::as_str).collect();
+            tree::remove(values, &path);
+            tree::remove(values, path.strip_prefix(&["swarm"]).unwrap_or_default());
+        }
+    }
+    themes
+}
+
+/// Checks each theme by itself, and adds it to the scenario.
+pub(super) fn add(
+    scenario: &mut Scenario,
+    themes: &[Entry],
+    changes: &[Change],
+    source: &Source,
+    problems: &mut Problems,
+) {
+    if themes.is_empty() {
+        return;
+    }
+    let base = Base::new(scenario, &source.text);
+    let has_sets = changes.iter().any(|change| change.path[0] != THEMES);
+    for theme in themes {
+        let Some(values) = document::table(&theme.node, &theme.key, problems) else { continue };
+        let mut fields = Fields::new(format!("[themes.{}]", theme.key), theme.key_span.clone(), values);
+        let share = fields.read(SHARE, problems, source, units::share_or_none);
+        let Some(share) = fields.require(SHARE, share, problems) else { continue };
+        let values: Vec<Entry> = values.iter().filter(|entry| entry.key != SHARE).cloned().collect();
+        match base.with(std::slice::from_ref(&values)) {
+            Ok(_) => scenario.swarm.push(SwarmLine {
+                path: vec![THEMES.to_owned(), theme.key.clone()],
+                key: Key::Theme,
+                choice: Choice::Theme(share.value, lines(&values, "")),
+                span: theme.key_span.clone(),
+            }),
+            Err(errors) if has_sets => {
+                let title = format!("no seed has the theme `{}`, which does not go with `--set`", theme.key);
+                let warning = problems.warning(code::REPLACED, theme.key_span.clone(), title);
+                warning.notes.extend(errors.list.into_iter().map(|error| error.title));
+            }
+            Err(errors) => problems.list.extend(errors.list.into_iter().map(|mut error| {
+                let span = error.place.take().and_then(|place| place.span);
+                let in_theme = span.filter(|span| !span.is_empty() && span.end <= source.text.len());
+                error.place = Some(Place::at(0, in_theme.unwrap_or_else(|| theme.key_span.clone())));
+                error.note(format!("this applies to seeds with the theme `{}`", theme.key));
+                error
+            })),
+        }
+    }
+}
+
+impl Scenario {
+    /// The scenario with the themes that this seed draws, and the row of a plan that names them. While they
+    /// contradict each other, the last one is left out.
+    pub(crate) fn with_themes_of(&self, seed: u64) -> (Self, Vec<(String, String)>) {
+        let mut plain = self.clone();
+        plain.swarm.retain(|line| line.key != Key::Theme);
+        let mut text = String::new();
+        let mut names = Vec::new();
+        let mut themes = Vec::new();
+        for line in &self.swarm {
+            if let Choice::Theme(_, lines) = &line.choice
+                && line.draw(seed) == Drawn::Number(1)
+            {
+                names.push(line.owner());
+                themes.push(document::parse_piece(lines, text.len(), &mut Problems::default()));
+                text.push_str(lines);
+            }
+        }
+        let themed = (1..=themes.len()).rev().find_map(|count| {
+            let scenario = Base::new(&plain, &text).with(&themes[..count]).ok()?;
+            Some((scenario, vec![(THEMES.to_owned(), names[..count].join(", "))]))
+        });
+        themed.unwrap_or((plain, Vec::new()))
+    }
+}
+
+/// A scenario without themes, as a document that stands behind the text with the themes.
+struct Base {
+    root: Vec<Entry>,
+    source: Source,
+}
+
+impl Base {
+    fn new(scenario: &Scenario, before: &str) -> Self {
+        let resolved = scenario.resolved();
+        let root = document::parse_piece(&resolved, before.len(), &mut Problems::default());
+        let text = format!("{before}{resolved}");
+        Self { root, source: Source { path: String::new(), sets_from: text.len(), text } }
+    }
+
+    /// The scenario with the values of these themes, or its errors.
+    fn with(&self, themes: &[Vec<Entry>]) -> Result<Scenario, Problems> {
+        let mut root = self.root.clone();
+        let mut changes = Vec::new();
+        for values in themes {
+            changes.extend(tree::leaves(values).into_iter().map(|path| Change { path, span: 0..0, is_name: false }));
+            tree::merge(&mut root, values.clone());
+        }
+        let mut problems = Problems::default();
+        let scenario = interpret(root, &changes, None, &self.source, &mut problems).map_err(|file| file.1)?;
+        problems.list.retain(|problem| problem.severity == Severity::Error);
+        scenario.filter(|_| problems.list.is_empty()).ok_or(problems)
+    }
+}
+
+/// A line `path = value` for each value, each behind a line break.
+fn lines(entries: &[Entry], prefix: &str) -> String {
+    let line = |entry: &Entry| {
+        let path = format!("{prefix}{}", toml_text::key(&entry.key));
+        match &entry.node.value {
+            TomlValue::Table(inner) => lines(inner, &format!("{path}.")),
+            value => format!("\n{path} = {}", written(value)),
+        }
+    };
+    entries.iter().map(line).collect()
+}
+
+fn written(value: &TomlValue) -> String {
+    match value {
+        TomlValue::Text(text) => toml_text::quoted(text),
+        TomlValue::Other(kind) => toml_text::quoted(kind),
+        TomlValue::Integer(number) => number.to_string(),
+        TomlValue::Float(number) => format!("{number:?}"),
+        TomlValue::Boolean(value) => value.to_string(),
+        TomlValue::List(items) => toml_text::list(items.iter().map(|item| written(&item.value))),
+        TomlValue::Table(entries) => {
+            let field = |entry: &Entry| format!("{} = {}", toml_text::key(&entry.key), written(&entry.node.value));
+            toml_text::table(&entries.iter().map(field).collect::<Vec<_>>())
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use crate::{Timers, good, read};
+
+    const FILE: &str = r#"
+schema = 1
+name = "themed"
+about = "Themes."
+cluster.brokers = 3
+topics.orders = { partitions = 1, replicas = 2 }
+load.writers = { produce = "orders", rate = "5/s", record = "64B" }
+timeline.phases = [{ name = "run", for = "2s" }]
+expect.safety = "all"
+swarm.topics.orders.partitions = "1..4"
+
+[themes.wide]
+share = "50%"
+topics.orders.partitions = 20
+cluster.timers = "kafka"
+swarm.topics.orders.config."retention.ms" = [5000, 6000]
+"#;
+
+    #[test]
+    fn a_share_of_the_seeds_gets_all_of_a_theme_and_the_others_none() {
+        let scenario = good(FILE);
+        assert_eq!(good(&scenario.resolved()).resolved(), scenario.resolved());
+        let themed = (1..=200).map(|seed| scenario.plan(seed)).filter(|plan| {
+            let topic = &plan.scenario.topics[0];
+            let is_themed = plan.drawn.contains(&("themes".to_owned(), "wide".to_owned()));
+            assert_eq!(topic.partitions == 20, is_themed);
+            assert_eq!(topic.config.contains_key("retention.ms"), is_themed);
+            assert_eq!(plan.scenario.cluster.timers == Timers::Kafka, is_themed);
+            assert!(!plan.scenario.is_drawn());
+            is_themed
+        });
+        assert!((80..120).contains(&themed.count()));
+    }
+
+    #[test]
+    fn the_command_line_wins_over_a_theme() {
+        let sets = ["themes.wide.share=100%", "topics.orders.partitions=7"].map(str::to_owned);
+        let plan = read("test.toml", FILE.as_bytes(), &sets).expect("valid").scenario.derive(1);
+        assert_eq!((plan.topics[0].partitions, plan.cluster.timers), (7, Timers::Kafka));
+    }
+
+    #[test]
+    fn of_two_themes_that_contradict_each_other_the_first_counts() {
+        let more = "themes.few = { share = '100%', cluster.brokers = 2 }\nthemes.many = { share = '100%', topics.orders.replicas = 3 }";
+        let plan =
+            good(&FILE.replace("swarm.topics.orders.partitions = \"1..4\"", more).replace("50%", "0%")).derive(1);
+        assert_eq!((plan.cluster.brokers, plan.topics[0].replicas.value), (2, 2));
+    }
+
+    #[test]
+    fn a_mistake_in_a_theme_is_reported_at_its_place() {
+        for (wrong, place) in [("cluster.timer = 1", "timer"), ("cluster.brokers = 1", "wide")] {
+            let text = format!("{FILE}{wrong}");
+            let rejection = read("test.toml", text.as_bytes(), &[]).expect_err("a mistake");
+            assert_eq!(
+                &text[rejection.problems.list[0].place.clone().and_then(|place| place.span).expect("a place")],
+                place
+            );
+        }
+    }
+}
