@@ -1,10 +1,10 @@
 //! `simctl check`: reports every problem of scenario files and runs nothing.
 
 use std::io;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 use scenario::units::show_duration;
-use scenario::{Reading, Severity, property_names};
+use scenario::{Reading, Rejection, Severity, property_names};
 
 use crate::arguments::CheckArguments;
 use crate::estimate::Estimate;
@@ -25,6 +25,16 @@ pub fn plant(name: Option<&str>, terminal: &mut Terminal) -> bool {
 
 /// Reads every file and reports the problems of all of them. `None` if any file has an error.
 pub fn read_all(files: &[PathBuf], sets: &[String], terminal: &mut Terminal) -> Option<Vec<Reading>> {
+    read_all_with(load, files, sets, terminal)
+}
+
+/// Like [`read_all`], with another way to load a file.
+pub fn read_all_with(
+    load: fn(&Path, &[String]) -> Result<Reading, Box<Rejection>>,
+    files: &[PathBuf],
+    sets: &[String],
+    terminal: &mut Terminal,
+) -> Option<Vec<Reading>> {
     let mut readings = Vec::new();
     let mut errors = 0;
     let mut warnings = 0;

@@ -3,7 +3,7 @@
 use std::io::ErrorKind;
 use std::path::Path;
 
-use scenario::{Reading, Rejection, Scenario};
+use scenario::{Files, Reading, Rejection, Scenario};
 use wavetank::Beside;
 
 use crate::estimate::within_limits;
@@ -15,15 +15,26 @@ pub fn valid(text: &str) -> Option<Scenario> {
 }
 
 /// Reads a scenario from a file or from the program.
-#[expect(clippy::disallowed_methods, reason = "the command line reads its own files")]
 pub fn load(path: &Path, sets: &[String]) -> Result<Reading, Box<Rejection>> {
+    load_with(scenario::read_with, path, sets)
+}
+
+/// Like [`load`], for one of many runs whose parent has accepted the scenario.
+pub fn load_again(path: &Path, sets: &[String]) -> Result<Reading, Box<Rejection>> {
+    load_with(scenario::read_again, path, sets)
+}
+
+type Read = fn(&str, &[u8], &[String], Option<&dyn Files>) -> Result<Reading, Box<Rejection>>;
+
+#[expect(clippy::disallowed_methods, reason = "the command line reads its own files")]
+fn load_with(read: Read, path: &Path, sets: &[String]) -> Result<Reading, Box<Rejection>> {
     let file = shipped::file(path);
     let path = file.as_deref().unwrap_or(path);
     let name = path.display().to_string();
     if file.is_none()
         && let Some((name, text)) = shipped::find(path)
     {
-        return of_text(name, text, sets);
+        return read_text(read, name, text, sets);
     }
     if path.is_dir() {
         let inside = format!("give its files: {}", path.join("*.toml").display());
@@ -42,12 +53,16 @@ pub fn load(path: &Path, sets: &[String]) -> Result<Reading, Box<Rejection>> {
         }
         _ => Rejection::unreadable(&name, format!("failed to read it: {error}"), None),
     })?;
-    scenario::read_with(&name, &bytes, sets, Some(&Beside(path))).and_then(within_limits)
+    read(&name, &bytes, sets, Some(&Beside(path))).and_then(within_limits)
 }
 
 /// Reads a scenario that is in no file.
 pub fn of_text(name: &str, text: &str, sets: &[String]) -> Result<Reading, Box<Rejection>> {
-    scenario::read_with(name, text.as_bytes(), sets, Some(&Beside(Path::new("")))).and_then(within_limits)
+    read_text(scenario::read_with, name, text, sets)
+}
+
+fn read_text(read: Read, name: &str, text: &str, sets: &[String]) -> Result<Reading, Box<Rejection>> {
+    read(name, text.as_bytes(), sets, Some(&Beside(Path::new("")))).and_then(within_limits)
 }
 
 /// Reads a scenario of the project. A unit test has no shipped ones.

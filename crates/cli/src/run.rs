@@ -9,12 +9,13 @@ use scenario::{Reading, Scenario, timers};
 use sim::{Detail, Options, Outcome, TraceOf, check_trace};
 
 use crate::arguments::RunArguments;
-use crate::check::{plant, read_all};
+use crate::check::{plant, read_all_with};
 use crate::child::{self, ChildRun};
 use crate::diagnosis::Diagnosis;
 use crate::divergence::{self, Divergence};
 use crate::exit::{BUG, INTERRUPTED, USAGE};
 use crate::line::Line;
+use crate::load::{load, load_again};
 use crate::machine::{Meter, Uptime};
 use crate::played::{Played, USUAL};
 use crate::program::build;
@@ -37,7 +38,8 @@ pub fn run(arguments: &RunArguments, terminal: &mut Terminal) -> io::Result<u8> 
             Err(rejection) => Ok(terminal.refuse(&rejection.problems.render(&rejection.source, false))),
         };
     }
-    let Some(readings) = read_all(&arguments.files, &arguments.sets, terminal) else { return Ok(USAGE) };
+    let load = if arguments.one_of_many { load_again } else { load };
+    let Some(readings) = read_all_with(load, &arguments.files, &arguments.sets, terminal) else { return Ok(USAGE) };
     if arguments.second {
         child::fragment_heap();
     }

@@ -5,26 +5,25 @@ use crate::document::Entry;
 use crate::include::{self, Files, Refused};
 use crate::model::Scenario;
 use crate::set::Change;
-use crate::{lint, precedence, reader};
+use crate::{precedence, reader};
 
 /// `changes` are the values that win over the others. `Err` is another file, with its errors.
 pub(super) fn interpret(
-    mut root: Vec<Entry>,
+    root: &mut Vec<Entry>,
     changes: &[Change],
     files: Option<&dyn Files>,
     source: &Source,
     problems: &mut Problems,
 ) -> Result<Option<Scenario>, Refused> {
     if !problems.has_errors() {
-        precedence::of_profile(&mut root, changes, problems);
-        include::include(&mut root, changes, files, problems)?;
-        precedence::of_values(&mut root, changes, problems);
+        precedence::of_profile(root, changes, problems);
+        include::include(root, changes, files, problems)?;
+        precedence::of_values(root, changes, problems);
     }
     // The parser goes on after broken TOML, which would lead to wrong problems here.
-    let mut scenario = if problems.has_errors() { None } else { reader::read(&root, problems, source) };
+    let mut scenario = if problems.has_errors() { None } else { reader::read(root, problems, source) };
     if let Some(scenario) = &mut scenario {
         precedence::in_scenario(scenario, changes, problems);
-        lint::lint(scenario, &root, problems, source);
     }
     Ok(scenario)
 }

@@ -114,6 +114,26 @@ pub fn read_with(
     sets: &[String],
     files: Option<&dyn Files>,
 ) -> Result<Reading, Box<Rejection>> {
+    read_checking(path, bytes, sets, files, true)
+}
+
+/// Like [`read_with`], for a file that was accepted before. It does not check each theme again, which takes long.
+pub fn read_again(
+    path: &str,
+    bytes: &[u8],
+    sets: &[String],
+    files: Option<&dyn Files>,
+) -> Result<Reading, Box<Rejection>> {
+    read_checking(path, bytes, sets, files, false)
+}
+
+fn read_checking(
+    path: &str,
+    bytes: &[u8],
+    sets: &[String],
+    files: Option<&dyn Files>,
+    checks_themes: bool,
+) -> Result<Reading, Box<Rejection>> {
     let decoded = problem::decode(bytes)
         .map_err(|why| Rejection::unreadable(path, why, Some("a scenario is a TOML file".to_owned())))?;
     let mut source = Source { path: path.to_owned(), text: decoded.text.clone(), sets_from: 0 };
@@ -137,11 +157,15 @@ pub fn read_with(
         return Err(Rejection::unreadable(path, "this file is empty, or all comments", Some(what_to_do)));
     }
     document::guessed(&root, &decoded, &mut problems);
-    let themes = themes::take(&mut root, &changes, &mut problems);
-    let mut scenario = interpret::interpret(root, &changes, files, &source, &mut problems)
+    let themes = themes::take(&mut root, &changes, &source, &mut problems);
+    let mut scenario = interpret::interpret(&mut root, &changes, files, &source, &mut problems)
         .map_err(|file| Rejection { source: file.0, problems: file.1 })?;
-    if let Some(scenario) = scenario.as_mut().filter(|_| !problems.has_errors()) {
-        themes::add(scenario, &themes, &changes, &source, &mut problems);
+    if let Some(scenario) = &mut scenario {
+        lint::lint(scenario, &root, &mut problems, &source);
+        if checks_themes && !problems.has_errors() {
+            themes::check(scenario, &themes, &changes, &source, &mut problems);
+        }
+        scenario.swarm.extend(themes.into_iter().map(|theme| theme.line));
     }
     problems.sort();
     match scenario {

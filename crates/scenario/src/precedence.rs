@@ -40,6 +40,8 @@ pub(super) fn of_values(root: &mut Vec<Entry>, changes: &[Change], problems: &mu
                     clearing.remove(&["cluster", &table, Conduct::PROPERTY]);
                 }
             }
+            ["chaos", "keep"] => clearing.remove(&["expect", "keep"]),
+            ["expect", "keep"] => clearing.remove(&["chaos", "keep"]),
             ["hardware", part, key] => {
                 for host in clearing.keys("hardware").iter().filter(|key| term::is_host(key)) {
                     clearing.remove(&["hardware", host, part, key]);

@@ -4,139 +4,142 @@
 
 use problem::Place;
 
-use crate::diagnostic::{Problems, Severity, Source, code};
+use crate::chaos::swarm;
+use crate::diagnostic::{Problem, Problems, Severity, Source, code};
 use crate::document::{self, Entry, Fields, TomlValue};
 use crate::interpret::interpret;
 use crate::model::Scenario;
 use crate::model::swarm::{Choice, Drawn, Key, SwarmLine};
 use crate::set::Change;
-use crate::{precedence, toml_text, tree, units};
+use crate::{lint, precedence, toml_text, tree, units};
 
 const THEMES: &str = "themes";
 const SHARE: &str = "share";
 /// Each theme is checked whenever the file is read.
 const THEMES_MAX: usize = 100;
 
+/// A theme of a file.
+pub(super) struct Theme {
+    pub line: SwarmLine,
+    /// Its values, with their places in the file.
+    values: Vec<Entry>,
+}
+
 /// Takes the themes out of a document, without what the command line sets.
-pub(super) fn take(root: &mut Vec<Entry>, changes: &[Change], problems: &mut Problems) -> Vec<Entry> {
-    let themes = tree::find(root, &[THEMES]).and_then(|all| document::table(&all.node, THEMES, problems));
-    let mut themes = themes.unwrap_or_default().to_vec();
+pub(super) fn take(root: &mut Vec<Entry>, changes: &[Change], source: &Source, problems: &mut Problems) -> Vec<Theme> {
+    let entries = tree::find(root, &[THEMES]).and_then(|all| document::table(&all.node, THEMES, problems));
+    let entries = entries.unwrap_or_default();
+    if let Some(extra) = entries.get(THEMES_MAX) {
+        let title = format!("a scenario has at most {THEMES_MAX} themes");
+        problems.error(code::OUT_OF_RANGE, extra.key_span.clone(), title);
+    }
+    let themes = entries.iter().filter_map(|entry| read(entry, changes, source, problems)).collect();
     tree::remove(root, &[THEMES]);
-    if let Some(extra) = themes.get(THEMES_MAX) {
-        problems.error(
-            code::OUT_OF_RANGE,
-            extra.key_span.clone(),
-            format!("a scenario has at most {THEMES_MAX} themes"),
-        );
-    }
-    for theme in &mut themes {
-        let TomlValue::Table(values) = &mut theme.node.value else { continue };
-        precedence::of_profile(values, changes, &mut Problems::default());
-        precedence::of_values(values, changes, &mut Problems::default());
-        for change in changes {
-            let path: Vec<&str> = change.path.iter().map(String::as_str).collect();
-            tree::remove(values, &path);
-            tree::remove(values, path.strip_prefix(&["swarm"]).unwrap_or_default());
-        }
-    }
     themes
 }
 
-/// Checks each theme by itself, and adds it to the scenario.
-pub(super) fn add(
-    scenario: &mut Scenario,
-    themes: &[Entry],
+fn read(entry: &Entry, changes: &[Change], source: &Source, problems: &mut Problems) -> Option<Theme> {
+    let mut values = document::table(&entry.node, &entry.key, problems)?.to_vec();
+    let mut fields = Fields::new(format!("[themes.{}]", entry.key), entry.key_span.clone(), &values);
+    let share = fields.read(SHARE, problems, source, units::share_or_none);
+    let share = fields.require(SHARE, share, problems)?.value;
+    tree::remove(&mut values, &[SHARE]);
+    precedence::of_profile(&mut values, changes, &mut Problems::default());
+    precedence::of_values(&mut values, changes, &mut Problems::default());
+    for change in changes {
+        let path: Vec<&str> = change.path.iter().map(String::as_str).collect();
+        tree::remove(&mut values, path.strip_prefix(&["swarm"]).unwrap_or(&path));
+        tree::remove(&mut values, &path);
+    }
+    let line = SwarmLine {
+        path: vec![THEMES.to_owned(), entry.key.clone()],
+        key: Key::Theme,
+        choice: Choice::Theme(share, lines(&values, "")),
+        span: entry.key_span.clone(),
+    };
+    Some(Theme { line, values })
+}
+
+/// Checks each theme by itself in a scenario without themes.
+pub(super) fn check(
+    scenario: &Scenario,
+    themes: &[Theme],
     changes: &[Change],
     source: &Source,
     problems: &mut Problems,
 ) {
-    if themes.is_empty() {
-        return;
-    }
-    let base = Base::new(scenario, &source.text);
     let has_sets = changes.iter().any(|change| change.path[0] != THEMES);
-    for theme in themes {
-        let Some(values) = document::table(&theme.node, &theme.key, problems) else { continue };
-        let mut fields = Fields::new(format!("[themes.{}]", theme.key), theme.key_span.clone(), values);
-        let share = fields.read(SHARE, problems, source, units::share_or_none);
-        let Some(share) = fields.require(SHARE, share, problems) else { continue };
-        let values: Vec<Entry> = values.iter().filter(|entry| entry.key != SHARE).cloned().collect();
-        match base.with(std::slice::from_ref(&values)) {
-            Ok(_) => scenario.swarm.push(SwarmLine {
-                path: vec![THEMES.to_owned(), theme.key.clone()],
-                key: Key::Theme,
-                choice: Choice::Theme(share.value, lines(&values, "")),
-                span: theme.key_span.clone(),
-            }),
-            Err(errors) if has_sets => {
-                let title = format!("no seed has the theme `{}`, which does not go with `--set`", theme.key);
-                let warning = problems.warning(code::REPLACED, theme.key_span.clone(), title);
-                warning.notes.extend(errors.list.into_iter().map(|error| error.title));
-            }
-            Err(errors) => problems.list.extend(errors.list.into_iter().map(|mut error| {
-                let span = error.place.take().and_then(|place| place.span);
-                let in_theme = span.filter(|span| !span.is_empty() && span.end <= source.text.len());
-                error.place = Some(Place::at(0, in_theme.unwrap_or_else(|| theme.key_span.clone())));
-                error.note(format!("this applies to seeds with the theme `{}`", theme.key));
-                error
-            })),
+    for Theme { line, values } in themes {
+        let Err(errors) = apply(scenario, &[values], &source.text, None) else { continue };
+        let name = line.owner();
+        if has_sets {
+            let title = format!("the theme `{name}` does not go with `--set`, and seeds may leave it out");
+            let warning = problems.warning(code::REPLACED, line.span.clone(), title);
+            warning.notes.extend(errors.into_iter().map(|error| error.title));
+            continue;
+        }
+        for mut error in errors {
+            let span = error.place.take().and_then(|place| place.span);
+            let in_theme = span.filter(|span| !span.is_empty() && span.end <= source.text.len());
+            error.place = Some(Place::at(0, in_theme.unwrap_or_else(|| line.span.clone())));
+            error.note(format!("this applies to seeds with the theme `{name}`"));
+            problems.list.push(error);
         }
     }
 }
 
 impl Scenario {
-    /// The scenario with the themes that this seed draws, and the row of a plan that names them. While they
-    /// contradict each other, the last one is left out.
+    /// The scenario with the themes that this seed draws, and the row of a plan that names them. A theme is left out
+    /// if it makes no valid scenario with those before it.
     pub(crate) fn with_themes_of(&self, seed: u64) -> (Self, Vec<(String, String)>) {
         let mut plain = self.clone();
         plain.swarm.retain(|line| line.key != Key::Theme);
         let mut text = String::new();
-        let mut names = Vec::new();
-        let mut themes = Vec::new();
+        let mut drawn = Vec::new();
         for line in &self.swarm {
             if let Choice::Theme(_, lines) = &line.choice
                 && line.draw(seed) == Drawn::Number(1)
             {
-                names.push(line.owner());
-                themes.push(document::parse_piece(lines, text.len(), &mut Problems::default()));
+                drawn.push((line.owner(), document::parse_piece(lines, text.len(), &mut Problems::default())));
                 text.push_str(lines);
             }
         }
-        let themed = (1..=themes.len()).rev().find_map(|count| {
-            let scenario = Base::new(&plain, &text).with(&themes[..count]).ok()?;
-            Some((scenario, vec![(THEMES.to_owned(), names[..count].join(", "))]))
-        });
+        let mut names = Vec::new();
+        let mut taken = Vec::new();
+        let mut themed = None;
+        for (name, values) in &drawn {
+            if let Ok(scenario) = apply(&plain, &[&taken[..], &[values]].concat(), &text, Some(seed)) {
+                names.push(*name);
+                taken.push(values);
+                themed = Some((scenario, vec![(THEMES.to_owned(), names.join(", "))]));
+            }
+        }
         themed.unwrap_or((plain, Vec::new()))
     }
 }
 
-/// A scenario without themes, as a document that stands behind the text with the themes.
-struct Base {
-    root: Vec<Entry>,
-    source: Source,
-}
-
-impl Base {
-    fn new(scenario: &Scenario, before: &str) -> Self {
-        let resolved = scenario.resolved();
-        let root = document::parse_piece(&resolved, before.len(), &mut Problems::default());
-        let text = format!("{before}{resolved}");
-        Self { root, source: Source { path: String::new(), sets_from: text.len(), text } }
+/// A scenario without themes with the values of these themes, whose places are in `text`. `Err` has its errors for
+/// one seed, or for any.
+fn apply(plain: &Scenario, themes: &[&Vec<Entry>], text: &str, seed: Option<u64>) -> Result<Scenario, Vec<Problem>> {
+    let mut problems = Problems::default();
+    let resolved = plain.resolved();
+    let mut root = document::parse_piece(&resolved, text.len(), &mut problems);
+    let text = format!("{text}{resolved}");
+    let source = Source { path: String::new(), sets_from: text.len(), text };
+    let mut changes = Vec::new();
+    for values in themes {
+        changes.extend(tree::leaves(values).into_iter().map(|path| Change { path, span: 0..0, is_name: false }));
+        tree::merge(&mut root, Vec::clone(values));
     }
-
-    /// The scenario with the values of these themes, or its errors.
-    fn with(&self, themes: &[Vec<Entry>]) -> Result<Scenario, Problems> {
-        let mut root = self.root.clone();
-        let mut changes = Vec::new();
-        for values in themes {
-            changes.extend(tree::leaves(values).into_iter().map(|path| Change { path, span: 0..0, is_name: false }));
-            tree::merge(&mut root, values.clone());
+    let scenario = interpret(&mut root, &changes, None, &source, &mut problems).map_err(|file| file.1.list)?;
+    if let Some(mut checked) = scenario.clone() {
+        if let Some(seed) = seed {
+            swarm::draw(&mut checked, seed);
         }
-        let mut problems = Problems::default();
-        let scenario = interpret(root, &changes, None, &self.source, &mut problems).map_err(|file| file.1)?;
-        problems.list.retain(|problem| problem.severity == Severity::Error);
-        scenario.filter(|_| problems.list.is_empty()).ok_or(problems)
+        lint::lint(&checked, &root, &mut problems, &source);
     }
+    problems.list.retain(|problem| problem.severity == Severity::Error);
+    scenario.filter(|_| problems.list.is_empty()).ok_or(problems.list)
 }
 
 /// A line `path = value` for each value, each behind a line break.

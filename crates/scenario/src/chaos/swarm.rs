@@ -54,7 +54,7 @@ impl SwarmLine {
 }
 
 /// Puts the values that `seed` draws into the scenario. Returns the place and the value of each line.
-pub(super) fn draw(scenario: &mut Scenario, seed: u64) -> Vec<(String, String)> {
+pub fn draw(scenario: &mut Scenario, seed: u64) -> Vec<(String, String)> {
     let lines = std::mem::take(&mut scenario.swarm);
     let drawn = lines
         .iter()

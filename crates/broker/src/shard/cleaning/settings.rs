@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use config::Config;
 use config::values::BrokerValues;
+use hooks::Scale;
 use metadata::Image;
 
 #[derive(Clone, Copy, PartialEq, Debug, Default)]
@@ -37,7 +38,7 @@ impl Settings {
             backoff: backoff.max(Duration::from_millis(1)),
             bytes_a_second: real("log.cleaner.io.max.bytes.per.second"),
             slice_bytes: (share("log.cleaner.io.buffer.size") / 2).max(1),
-            memory_bytes: share("log.cleaner.dedupe.buffer.size"),
+            memory_bytes: Scale::PieceBytes.limit(share("log.cleaner.dedupe.buffer.size")),
             load: real("log.cleaner.io.buffer.load.factor"),
         }
     }
