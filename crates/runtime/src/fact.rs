@@ -18,6 +18,8 @@ pub enum Fact {
     MessageWritten(Arc<WireMessage>),
     /// Reported by the world: the process has read the last byte of this message.
     MessageRead(Arc<WireMessage>),
+    /// Reported by the world: the fault with this label holds this message back, until it is released or its time is up.
+    MessageHeld { label: String, message: Arc<WireMessage> },
 
     /// A replica has forgotten a producer, because `producer.id.expiration.ms` has passed since its last batch.
     ProducerExpired { partition: TopicPartition, id: i64 },

@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use config::{Config, Numbers};
 use history::hosts::{DEVICE, is_broker, node_id};
 use probe::Scale;
+use protocol::topics::{OFFSETS_TOPIC, TRANSACTIONS_TOPIC};
 use runtime::Address;
 
 use crate::model::{Scenario, Timers};
@@ -107,6 +108,17 @@ pub fn numbers(scenario: &Scenario, name: &str) -> impl Iterator<Item = i64> {
     distinct_hosts(scenario).into_iter().map(move |host| number(&properties(scenario, &host), name))
 }
 
+/// The number of partitions of an internal topic; `None` if no load makes the cluster create it.
+pub(crate) fn internal_partitions(scenario: &Scenario, topic: &str) -> Option<u32> {
+    let transacts = scenario.transacting().next().is_some();
+    let property = match topic {
+        OFFSETS_TOPIC if transacts || scenario.groups().next().is_some() => "offsets.topic.num.partitions",
+        TRANSACTIONS_TOPIC if transacts => "transaction.state.log.num.partitions",
+        _ => return None,
+    };
+    numbers(scenario, property).min()?.try_into().ok()
+}
+
 /// The properties of a host's node. `address` says where a host listens that has this port in a simulated world.
 pub fn node_properties(
     scenario: &Scenario,
@@ -144,6 +156,8 @@ pub fn node_properties(
 pub fn config(scenario: &Scenario, host: &str) -> Result<Config, String> {
     let properties = node_properties(scenario, host, &|host, port| Address::new(host, port));
     let pairs = properties.iter().map(|(name, value)| (name.as_str(), value.as_str()));
-    Config::from_properties(pairs)
-        .map_err(|errors| errors.iter().map(ToString::to_string).collect::<Vec<_>>().join("; "))
+    let config = Config::from_properties(pairs)
+        .map_err(|errors| errors.iter().map(ToString::to_string).collect::<Vec<_>>().join("; "))?;
+    let descriptors_max = scenario.hardware.costs.kernel.open_files.unwrap_or(config.descriptors_max);
+    Ok(Config { descriptors_max, ..config })
 }

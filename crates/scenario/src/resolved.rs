@@ -4,7 +4,7 @@ use std::fmt::Write;
 
 use config::Conduct;
 
-use crate::fault::{Action, At, FaultLine, Heal, Target, Trigger};
+use crate::fault::{Action, At, Details, FaultLine, Heal, Target, Trigger};
 use crate::formula::{show_distribution, show_factor, show_phase_rate, show_price, show_steps};
 use crate::load_options;
 use crate::model::costs::{Figure, IDEAL};
@@ -49,6 +49,8 @@ impl Scenario {
         ] {
             out.extend(text.map(|text| format!("{key} = {}\n", quoted(text))));
         }
+        out.extend(costs.kernel.sendfile.map(|bytes| format!("sendfile = \"{}\"\n", show_size(bytes))));
+        out.extend(costs.kernel.open_files.map(|limit| format!("open_files = {limit}\n")));
         if !costs.shared.is_empty() {
             let machines = costs
                 .shared
@@ -79,7 +81,7 @@ impl Scenario {
         }
         writeln!(out, "]\nfaults = [")?;
         for fault in &self.faults {
-            writeln!(out, "  {},", fault_line(fault))?;
+            writeln!(out, "  {},", fault_line(fault, self.details(&fault.label)))?;
         }
         writeln!(out, "]")?;
         if let Some(max_concurrent) = self.max_concurrent {
@@ -251,7 +253,7 @@ fn phase_line(phase: &Phase) -> String {
 }
 
 /// A fault line in the form of a scenario.
-fn fault_line(fault: &FaultLine) -> String {
+fn fault_line(fault: &FaultLine, details: &Details) -> String {
     let at = match &fault.at.value {
         At::Absolute(at) => show_duration(*at),
         At::Phase(name, 0) => name.clone(),
@@ -260,6 +262,7 @@ fn fault_line(fault: &FaultLine) -> String {
     let mut fields = vec![format!("at = {}", quoted(&at))];
     fields.extend(fault.on.iter().flat_map(Trigger::arguments));
     fields.extend(action_fields(&fault.action));
+    fields.extend(details.arguments());
     fields.extend(fault.lasts.map(|lasts| format!("for = \"{}\"", show_duration(lasts))));
     fields.extend(fault.restart_after.map(|after| format!("restart_after = \"{}\"", show_duration(after))));
     if fault.within_budget {

@@ -10,7 +10,7 @@ use serde::Serialize;
 use crate::hardware::{machine_of, world_config};
 use crate::model::Work;
 pub use crate::node::{FAST, properties};
-use crate::{Scenario, Timers, node};
+use crate::{Action, FaultLine, NetworkAction, Scenario, Timers, node};
 
 /// The longest unavailability that the configuration explains, and its terms.
 #[derive(Clone, PartialEq, Eq, Debug, Default, Serialize)]
@@ -182,10 +182,20 @@ pub fn bound(scenario: &Scenario, controller_lost: bool) -> Bound {
 
 /// The longest time until a record is acknowledged while enough replicas can be reached, in ns: a failover, or the
 /// removal of a follower that keeps its session and does not fetch. A leader looks for those twice in
-/// `replica.lag.time.max.ms`.
+/// `replica.lag.time.max.ms`. If a link fails for good, a new leader may have to remove the follower behind it, so one
+/// may follow the other.
 pub fn service_bound(scenario: &Scenario) -> u64 {
     let without_session = bound(scenario, false).total_ns - ms(scenario, "broker.session.timeout.ms");
-    bound(scenario, true).total_ns.max(without_session + ms(scenario, "replica.lag.time.max.ms") * 3 / 2)
+    let failover = bound(scenario, true).total_ns;
+    let removal = ms(scenario, "replica.lag.time.max.ms") * 3 / 2;
+    let stays = |fault: &FaultLine| {
+        let fails = matches!(
+            fault.action,
+            Action::Network(NetworkAction::Cut(_) | NetworkAction::LostMessage { nth: None, .. })
+        );
+        fails && fault.lasts.is_none() && fault.within_budget
+    };
+    if scenario.faults.iter().any(stays) { failover + removal } else { failover.max(without_session + removal) }
 }
 
 /// The most that the loads may have written so far, for one replica of all partitions.

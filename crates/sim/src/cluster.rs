@@ -110,6 +110,7 @@ impl SimulatedCluster {
     /// Applies the hardware that differs from host to host. A link between two hosts has the slower profile of both.
     fn hardware(&self, scenario: &Scenario) {
         let costs = &scenario.hardware.costs;
+        self.world.set_kernel(costs.kernel);
         for (name, host) in self.nodes.iter().chain(&self.clients).filter(|_| !costs.are_none()) {
             self.world.place(*host, costs.machine_of(name), machine_of(scenario, name));
         }

@@ -10,6 +10,7 @@
 mod brokers;
 pub mod budget;
 pub mod cluster;
+mod content;
 mod core;
 mod ending;
 mod evidence;
@@ -18,6 +19,7 @@ mod fresh;
 mod gauges;
 mod goals;
 mod groups;
+mod holds;
 mod outcome;
 mod overload;
 mod stages;

@@ -1,4 +1,4 @@
-//! Faults that wait for an event, and the events that have come.
+//! Faults and held messages that wait for an event, and the events that have come.
 
 use std::sync::Arc;
 
@@ -6,10 +6,13 @@ use audit::event::Stamped;
 use history::hosts::host_of;
 use player::Cue;
 use protocol::{NodeId, TopicPartition};
+use runtime::Fact;
 use runtime::observation::{Observation, QuorumRole};
 use scenario::reach::is_about;
 use scenario::{ReachKind, Trigger, TriggerEvent};
 use tokio::sync::Notify;
+
+use crate::holds::Holds;
 
 /// A fault that waits.
 struct Waiting {
@@ -27,12 +30,13 @@ struct Waiting {
 pub struct Triggers {
     waiting: Vec<Waiting>,
     come: Vec<Cue>,
+    pub holds: Holds,
     /// Notified when an event has come.
     bell: Arc<Notify>,
 }
 
 impl Triggers {
-    /// Notified when [`Self::take`] has something to return.
+    /// Notified when [`Self::take`] or [`Holds::take_due`] has something to return.
     pub fn bell(&self) -> Arc<Notify> {
         Arc::clone(&self.bell)
     }
@@ -60,6 +64,26 @@ impl Triggers {
             TriggerEvent::Struck(_) => false,
         };
         self.come(at_ns, (!node.is_none()).then(|| host_of(node)), is);
+        self.holds.hit(kind, partition, at_ns);
+        self.ring_for_holds();
+    }
+
+    /// Shows an event to the held messages.
+    pub fn observe(&mut self, event: &Stamped) {
+        self.holds.observe(event);
+        self.ring_for_holds();
+    }
+
+    /// The same for a fact.
+    pub fn fact(&mut self, fact: &Fact, at_ns: u64) {
+        self.holds.fact(fact, at_ns);
+        self.ring_for_holds();
+    }
+
+    fn ring_for_holds(&self) {
+        if self.holds.has_due() {
+            self.bell.notify_one();
+        }
     }
 
     /// The fault with this label has struck a message.

@@ -214,6 +214,11 @@ impl Watch {
         self.twins.add(number, host, name, node);
     }
 
+    /// Whether the last process of a node has given up after its disk was full.
+    pub fn has_lacked_room(&self, node: NodeId) -> bool {
+        self.lives.get(&node).is_some_and(|life| life.full && life.given_up)
+    }
+
     /// Whether a node has begun to serve since then: a broker was unfenced, another node has a leader of the quorum.
     pub fn serves_since(&self, node: NodeId, broker: bool, since_ns: u64) -> bool {
         let since = self.serves.get(&(node, broker)).is_some_and(|at| *at >= since_ns);
@@ -308,6 +313,7 @@ impl Watch {
 
     /// Takes a fact of the world.
     pub fn fact(&mut self, fact: world::FactEvent) {
+        self.triggers.fact(&fact.what, fact.at.0);
         let Some((host, node)) = self.hosts.get(&fact.host.0).cloned() else { return };
         let node = self.twins.node_on(&host, node);
         let mut stamped = StampedFact::new(fact.after, fact.at.0, host, node, fact.what);
@@ -338,6 +344,7 @@ impl Watch {
 
     fn follow(&mut self, event: &Stamped) {
         self.active_controllers.observe(event);
+        self.triggers.observe(event);
         if let Some((kind, partition, node)) = event_of(event) {
             self.hit(kind, partition, node, event.at_ns);
         }

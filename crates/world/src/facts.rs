@@ -19,14 +19,16 @@ impl Inner {
         }
     }
 
-    /// A process will write this message, which ends behind `end` bytes of the stream.
-    pub fn message_written(&mut self, id: PipeId, outgoing: &Outgoing<'_>, end: u64) {
-        let Some(conn) = self.net.get(id.conn).filter(|_| self.reports_facts) else { return };
+    /// A process will write this message, which ends behind `end` bytes of the stream. Returns it, unless neither a
+    /// subscriber nor a fault may want it.
+    pub fn message_written(&mut self, id: PipeId, outgoing: &Outgoing<'_>, end: u64) -> Option<Arc<WireMessage>> {
+        let is_wanted = self.reports_facts || !self.net.aims.is_empty();
+        let conn = self.net.get(id.conn).filter(|_| is_wanted)?;
         let writer = conn.pipes[id.side].from;
         let mut route = Route::default();
         route.from = Arc::clone(&self.hosts[writer.index()].name);
         route.to = Arc::clone(&self.hosts[conn.pipes[id.side].to.index()].name);
-        route.connection = u64::from(id.conn.generation) << 32 | u64::from(id.conn.index);
+        route.connection = id.conn.number();
         route.port = conn.ends[1].port;
         let mut message = WireMessage::new(outgoing, route, self.now);
         if outgoing.frame.is_answer {
@@ -38,7 +40,8 @@ impl Inner {
             conn.unanswered.push_back(Arc::clone(&message));
         }
         conn.pipes[id.side].unread.push_back((end, Arc::clone(&message)));
-        self.report(writer, Fact::MessageWritten(message));
+        self.report(writer, Fact::MessageWritten(Arc::clone(&message)));
+        Some(message)
     }
 
     /// The reader of a pipe has taken so many more bytes.

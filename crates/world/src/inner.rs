@@ -20,6 +20,7 @@ use crate::hardware::machine::Hardware;
 use crate::heap::{Heap, Key, Scheduled};
 use crate::host::{End, HostState};
 use crate::ids::HostId;
+use crate::kernel::Kernel;
 use crate::net::state::Net;
 use crate::streams::Streams;
 use crate::time::Time;
@@ -105,6 +106,7 @@ pub(crate) struct Inner {
     /// Whether it has a subscriber for facts.
     pub reports_facts: bool,
     pub disk_profile: DiskProfile,
+    pub kernel: Kernel,
     /// The number of the event that is happening.
     pub current: u64,
 }

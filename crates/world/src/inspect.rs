@@ -9,6 +9,7 @@ use crate::disk::device::{Damage, Device};
 use crate::disk::profile::DiskProfile;
 use crate::ids::HostId;
 use crate::inner::Counters;
+use crate::kernel::Kernel;
 use crate::net::link::LinkProfile;
 use crate::tape::{SentFrame, Tape};
 use crate::trace::{Checkpoint, Recorded, TraceHash};
@@ -72,6 +73,11 @@ impl World {
     /// Sets the speed of the disk called `device`.
     pub fn set_disk(&self, host: HostId, device: &str, profile: DiskProfile) {
         self.with(|inner| inner.device_mut(host, device).profile = profile);
+    }
+
+    /// Sets the kernel of all hosts. No process may have started.
+    pub fn set_kernel(&self, kernel: Kernel) {
+        self.with(|inner| inner.kernel = kernel);
     }
 
     /// Sets how many bytes the disk called `device` can hold.

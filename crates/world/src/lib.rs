@@ -14,6 +14,7 @@
 #![doc(hidden)]
 
 mod clock;
+mod descriptors;
 mod disk;
 mod event;
 mod executor;
@@ -25,6 +26,7 @@ mod host;
 mod ids;
 mod inner;
 mod inspect;
+mod kernel;
 mod net;
 mod process;
 mod strays;
@@ -50,6 +52,7 @@ pub use crate::{
         disk::{DiskFault, Drive},
         network::{Link, MessageKind, Messages, NetworkFault, ResetOf},
         process::ProcessFault,
+        refinement::{Chooser, Refinement},
         registry::{Fault, FaultReport},
         vocabulary::{By, VOCABULARY, Word},
     },
@@ -63,6 +66,7 @@ pub use crate::{
     host::{End, Stop},
     ids::{FaultId, HostId},
     inner::Counters,
+    kernel::Kernel,
     net::{link::LinkProfile, state::TcpProfile},
     streams::{below, stream},
     tape::{SentFrame, Tape},

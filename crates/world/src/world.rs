@@ -24,6 +24,7 @@ use crate::heap::{Heap, Key};
 use crate::host::{End, HostState, Stop};
 use crate::ids::HostId;
 use crate::inner::{Counters, Inner, Out};
+use crate::kernel::Kernel;
 use crate::net::link::LinkProfile;
 use crate::net::ports::HostNet;
 use crate::net::state::{Net, TcpProfile};
@@ -145,6 +146,7 @@ impl World {
                 observed: false,
                 reports_facts: false,
                 disk_profile: config.disk,
+                kernel: Kernel::default(),
                 current: 0,
             }),
             now: AtomicU64::new(0),

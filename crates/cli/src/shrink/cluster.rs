@@ -155,5 +155,11 @@ pub fn without_properties(case: &Case, size: usize) -> Vec<Scenario> {
 }
 
 pub fn plain_hardware(case: &Case) -> Vec<Scenario> {
-    vec![case.with(|plan| plan.hardware = Hardware::default()), case.with(|plan| plan.cluster.host_config.clear())]
+    let plain = case.with(|plan| {
+        plan.hardware = Hardware::default();
+        for fault in &case.plan.faults {
+            plan.set_details(fault.label.clone(), case.plan.details(&fault.label).clone());
+        }
+    });
+    vec![plain, case.with(|plan| plan.cluster.host_config.clear())]
 }

@@ -147,6 +147,7 @@ impl<'a> Search<'a> {
             self.apply(&|case| cluster::fewer_brokers(case, 1))?;
         }
         self.apply(&faults::shorter)?;
+        self.apply(&faults::without_details)?;
         self.apply(&|case| cluster::less_load(case, 5))?;
         self.apply(&cluster::steady_loads)?;
         self.apply(&cluster::plain_hardware)?;

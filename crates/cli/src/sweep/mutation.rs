@@ -34,6 +34,7 @@ pub fn mutate(plan: &Scenario, donor: &Scenario, window: &str, rng: &mut Rng) ->
     let (mut drawn, fixed): (Vec<FaultLine>, Vec<FaultLine>) = plan.faults.iter().cloned().partition(is_drawn);
     // Another fault budget has other faults.
     let donor = if donor.expect.keep == plan.expect.keep { donor } else { plan };
+    let mut changed = plan.clone();
     for _ in 0..=rng.below(4) {
         let index = rng.index(drawn.len());
         match rng.below(if drawn.len() < FULL { 100 } else { 45 }) {
@@ -43,16 +44,20 @@ pub fn mutate(plan: &Scenario, donor: &Scenario, window: &str, rng: &mut Rng) ->
                 shift(&mut drawn[index], length - length / 20 + rng.below(length / 10 / MILLISECOND) * MILLISECOND)
             }
             choice => {
-                let from = &if choice < 70 { plan } else { donor }.faults;
+                let source = if choice < 70 { plan } else { donor };
+                let from = &source.faults;
                 let some = from.iter().skip(rng.index(from.len())).filter(|it| is_drawn(it)).take(1 + rng.index(5));
-                let mut copies = relabelled(some.cloned().collect(), rng);
+                let mut copies = relabelled(some.clone().cloned().collect(), rng);
+                for (copy, fault) in copies.iter().zip(some) {
+                    changed.set_details(copy.label.clone(), source.details(&fault.label).clone());
+                }
                 let by = rng.below(length / MILLISECOND) * MILLISECOND;
                 copies.iter_mut().for_each(|fault| shift(fault, by));
                 drawn.extend(copies);
             }
         }
     }
-    Scenario { faults: [fixed, drawn].concat(), ..plan.clone() }
+    Scenario { faults: [fixed, drawn].concat(), ..changed }
 }
 
 /// Gives faults new labels. One that follows another of them still does.

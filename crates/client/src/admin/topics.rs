@@ -61,8 +61,18 @@ impl Admin {
     /// Makes the preferred replicas the leaders of these partitions. Partitions whose preferred replica leads already
     /// or is not available stay as they are.
     pub async fn elect_preferred_leaders(&self, topic: &Str, partitions: Vec<i32>) -> Result<(), AdminError> {
+        self.elect_leaders(0, topic, partitions).await
+    }
+
+    /// Makes any live replica the leader of those of these partitions that have none. It may lack committed records.
+    pub async fn elect_unclean_leaders(&self, topic: &Str, partitions: Vec<i32>) -> Result<(), AdminError> {
+        self.elect_leaders(1, topic, partitions).await
+    }
+
+    async fn elect_leaders(&self, election_type: i8, topic: &Str, partitions: Vec<i32>) -> Result<(), AdminError> {
         let partitions = TopicPartitions { topic: topic.clone(), partitions, ..TopicPartitions::default() };
         let request = ElectLeadersRequest {
+            election_type,
             topic_partitions: Some(vec![partitions]),
             timeout_ms: self.patience(),
             ..ElectLeadersRequest::default()
@@ -73,7 +83,10 @@ impl Admin {
             let is_reportable = |(code, _): &(i16, _)| {
                 !matches!(
                     ErrorCode::from_code(*code),
-                    ErrorCode::None | ErrorCode::ElectionNotNeeded | ErrorCode::PreferredLeaderNotAvailable
+                    ErrorCode::None
+                        | ErrorCode::ElectionNotNeeded
+                        | ErrorCode::PreferredLeaderNotAvailable
+                        | ErrorCode::EligibleLeadersNotAvailable
                 )
             };
             Some(failed.into_iter().find(is_reportable).unwrap_or((response.error_code, None)))

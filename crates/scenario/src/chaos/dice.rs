@@ -50,6 +50,13 @@ impl Dice {
         (drawn / unit * unit).clamp(from, to)
     }
 
+    /// Like [`Self::log`], positive or negative.
+    pub fn either_way(&mut self, from: u64, to: u64) -> i64 {
+        let back = self.one_in(2);
+        let by = self.log(from, to).cast_signed();
+        if back { -by } else { by }
+    }
+
     /// Like [`Self::log`] for sizes: rounded to few binary digits.
     pub fn log_binary(&mut self, from: u64, to: u64) -> u64 {
         let drawn = self.log_exact(from, to);

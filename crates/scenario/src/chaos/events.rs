@@ -4,7 +4,7 @@
 //! change of that partition.
 
 use crate::chaos::dice::Dice;
-use crate::chaos::rules::{DrawnFault, MS, S, lasting, returning};
+use crate::chaos::drawn::{DrawnFault, MS, S, lasting, returning};
 use crate::chaos::targets::placeless;
 use crate::fault::{Action, ProcessAction, Target, Trigger, TriggerEvent};
 use crate::reach::{EventTerm, ReachKind};

@@ -4,17 +4,17 @@ use protocol::ApiKey;
 
 use crate::chaos::dice::Dice;
 use crate::chaos::targets::{Targets, placeless};
-use crate::fault::MessageTerm;
-use crate::term::{LinkTerm, NodeTerm};
+use crate::fault::{Awaited, Content, Details, MessageTerm, WITH_PARTITIONS};
+use crate::term::{self, LinkTerm, NodeTerm};
 
 /// Who asks whom.
-#[derive(Clone, Copy)]
-enum Pair {
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Pair {
     /// A follower asks the leader.
     Follower,
     /// The leader of a partition asks the active controller.
     Leader,
-    /// Any broker asks the active controller.
+    /// A broker asks the active controller.
     Broker,
     /// A voter asks the active controller.
     Voter,
@@ -24,91 +24,175 @@ enum Pair {
     Producer,
     /// A member of a group asks its coordinator.
     Member,
+    /// A transactional producer asks a broker.
+    Transactor,
+    /// A coordinator of transactions asks a leader.
+    Coordinator,
+    /// A leader asks a coordinator of transactions.
+    Verifier,
 }
 
-/// Requests that are worth a fault, with their frequency relative to the others.
-const TALKS: &[(u64, Pair, &[ApiKey])] = &[
-    (4, Pair::Follower, &[ApiKey::Fetch]),
+/// Requests with their frequency relative to the others.
+type Talk = (u64, Pair, &'static [ApiKey]);
+
+/// Requests that are worth a fault.
+const TALKS: &[Talk] = &[
+    (8, Pair::Follower, &[ApiKey::Fetch]),
     (1, Pair::Follower, &[]),
-    (5, Pair::Leader, &[ApiKey::AlterPartition]),
-    (2, Pair::Broker, &[ApiKey::BrokerHeartbeat]),
-    (1, Pair::Broker, &[ApiKey::BrokerRegistration]),
+    (9, Pair::Leader, &[ApiKey::AlterPartition]),
+    (4, Pair::Broker, &[ApiKey::BrokerHeartbeat]),
+    (2, Pair::Broker, &[ApiKey::BrokerRegistration]),
+    (1, Pair::Broker, &[ApiKey::AllocateProducerIds]),
+    (1, Pair::Broker, &[ApiKey::Fetch]),
     (1, Pair::Broker, &[]),
-    (2, Pair::Voter, &[ApiKey::Fetch]),
-    (1, Pair::Voters, &[ApiKey::Vote]),
-    (1, Pair::Voters, &[ApiKey::BeginQuorumEpoch, ApiKey::EndQuorumEpoch]),
-    (2, Pair::Producer, &[ApiKey::Produce]),
+    (4, Pair::Voter, &[ApiKey::Fetch]),
+    (1, Pair::Voter, &[ApiKey::FetchSnapshot]),
+    (3, Pair::Voters, &[ApiKey::Vote]),
+    (2, Pair::Voters, &[ApiKey::BeginQuorumEpoch]),
+    (1, Pair::Voters, &[ApiKey::EndQuorumEpoch]),
+    (5, Pair::Producer, &[ApiKey::Produce]),
     (1, Pair::Producer, &[ApiKey::InitProducerId]),
-    (3, Pair::Member, &[ApiKey::Heartbeat, ApiKey::ConsumerGroupHeartbeat]),
-    (3, Pair::Member, &[ApiKey::OffsetCommit]),
+    (6, Pair::Member, &[ApiKey::Heartbeat, ApiKey::ConsumerGroupHeartbeat]),
+    (6, Pair::Member, &[ApiKey::OffsetCommit]),
     (1, Pair::Member, &[ApiKey::OffsetFetch]),
-    (2, Pair::Member, &[ApiKey::JoinGroup, ApiKey::SyncGroup]),
+    (2, Pair::Member, &[ApiKey::JoinGroup, ApiKey::ConsumerGroupHeartbeat]),
+    (3, Pair::Member, &[ApiKey::SyncGroup, ApiKey::ConsumerGroupHeartbeat]),
     (1, Pair::Member, &[ApiKey::LeaveGroup]),
 ];
 
-/// Requests of transactions, and whether a broker sends them. Else their producer does.
-const OF_TRANSACTIONS: &[(ApiKey, bool)] = &[
-    (ApiKey::EndTxn, false),
-    (ApiKey::EndTxn, false),
-    (ApiKey::Produce, false),
-    (ApiKey::TxnOffsetCommit, false),
-    (ApiKey::InitProducerId, false),
-    (ApiKey::AddPartitionsToTxn, true),
-    (ApiKey::WriteTxnMarkers, true),
-    (ApiKey::WriteTxnMarkers, true),
+/// The same of transactions.
+const OF_TRANSACTIONS: &[Talk] = &[
+    (4, Pair::Transactor, &[ApiKey::EndTxn]),
+    (3, Pair::Transactor, &[ApiKey::Produce]),
+    (2, Pair::Transactor, &[ApiKey::TxnOffsetCommit]),
+    (1, Pair::Transactor, &[ApiKey::InitProducerId]),
+    (1, Pair::Transactor, &[ApiKey::AddPartitionsToTxn, ApiKey::AddOffsetsToTxn]),
+    (2, Pair::Verifier, &[ApiKey::AddPartitionsToTxn]),
+    (4, Pair::Coordinator, &[ApiKey::WriteTxnMarkers]),
 ];
 
-impl Targets {
-    /// One time in three messages of transactions, if a load has any.
-    fn messages_of_transactions(&self, dice: &mut Dice) -> Option<MessageTerm> {
-        let (producer, mut brokers) = self.transactor(dice).filter(|_| dice.one_in(3))?;
-        let (api, of_broker) = *dice.pick(OF_TRANSACTIONS);
-        let answers = dice.one_in(3);
-        let requester = if of_broker { dice.pick(&brokers).clone() } else { producer };
-        brokers.retain(|broker| *broker != requester);
-        brokers.first()?;
-        let (from, to) = if answers { (brokers, vec![requester]) } else { (vec![requester], brokers) };
-        Some(MessageTerm {
-            controller: false,
-            apis: vec![api],
-            answers,
-            link: placeless(LinkTerm { from, to, one_way: true }),
-        })
+/// Requests or responses between hosts that have something to decide.
+pub(super) struct Exchange {
+    pub pair: Pair,
+    pub of: MessageTerm,
+    /// By what the messages are chosen.
+    pub details: Details,
+    /// The partition that they may be about.
+    pub partition: (String, i32),
+    /// The roles in whose epochs they are valid.
+    roles: Vec<NodeTerm>,
+}
+
+impl Exchange {
+    /// The hosts that ask.
+    pub fn requesters(&self) -> &[NodeTerm] {
+        let link = &self.of.link.value;
+        if self.of.answers { &link.to } else { &link.from }
     }
 
-    /// Requests or responses between two hosts that have something to decide. `None` if there are no such hosts.
-    pub fn messages(&self, dice: &mut Dice) -> Option<MessageTerm> {
-        if let Some(messages) = self.messages_of_transactions(dice) {
-            return Some(messages);
+    /// The group that the messages are about.
+    pub fn group(&self) -> Option<&str> {
+        self.roles.iter().find_map(NodeTerm::group)
+    }
+
+    /// Draws a state in which the messages are out of date.
+    pub fn awaited(&self, dice: &mut Dice) -> Awaited {
+        let role = dice.pick(&self.roles).clone();
+        let mut states = vec![(3, Awaited::NextEpoch(role.clone())), (3, Awaited::Returned(role))];
+        states.extend(self.group().map(|group| (6, Awaited::NextGeneration(group.to_owned()))));
+        if matches!(self.pair, Pair::Transactor | Pair::Coordinator | Pair::Verifier) {
+            states.push((5, Awaited::NextProducerEpoch));
         }
-        let weights: Vec<u64> = TALKS.iter().map(|(weight, ..)| *weight).collect();
-        let (_, pair, apis) = TALKS[dice.weighted(&weights)?];
-        let answers = dice.one_in(2);
-        let (requester, responder) = self.pair(pair, dice)?;
-        let (from, to) = if answers { (responder, requester) } else { (requester, responder) };
-        let controller =
-            matches!(pair, Pair::Voter | Pair::Voters) || (matches!(pair, Pair::Broker) && apis.is_empty());
-        let link = placeless(LinkTerm { from: vec![from], to: vec![to], one_way: true });
-        Some(MessageTerm { controller, apis: apis.to_vec(), answers, link })
+        // A requester that has given up reads no response any more.
+        if !self.of.answers {
+            let is_client = |term: &NodeTerm| matches!(term, NodeTerm::Host(name) if !term::is_host(name));
+            let is_broker =
+                !self.requesters().iter().any(is_client) && !matches!(self.pair, Pair::Voter | Pair::Voters);
+            states.push((3, Awaited::Retried));
+            states.extend((self.pair != Pair::Producer).then_some((2, Awaited::Restarted)));
+            states.extend(is_broker.then_some((3, Awaited::Registered)));
+        }
+        let weights: Vec<u64> = states.iter().map(|(weight, _)| *weight).collect();
+        states.swap_remove(dice.weighted(&weights).expect("no weight is 0")).1
     }
 
-    /// The host that asks, and the one that answers.
-    fn pair(&self, pair: Pair, dice: &mut Dice) -> Option<(NodeTerm, NodeTerm)> {
-        let (topic, partition, has_followers) = self.partition(dice)?;
-        let leader = NodeTerm::Leader(topic.clone(), partition);
-        let mut voters = dice.some(self.voters().to_vec(), 2).into_iter().map(NodeTerm::Host);
-        Some(match pair {
-            Pair::Follower if has_followers => (NodeTerm::Follower(topic, partition), leader),
-            Pair::Follower => return None,
-            Pair::Leader => (leader, NodeTerm::Controller),
-            Pair::Broker => (NodeTerm::Any, NodeTerm::Controller),
-            Pair::Voter => (voters.next()?, NodeTerm::Controller),
-            Pair::Voters => (voters.next()?, voters.next()?),
-            Pair::Producer => (NodeTerm::Host(self.producer(&topic, dice)?), leader),
+    /// Chooses every second time by a content that the messages may have, and every third time by the partition.
+    fn narrow(&mut self, dice: &mut Dice) {
+        let MessageTerm { apis, answers, controller, .. } = &self.of;
+        let fits = |content: &Content| {
+            let is_possible = *content != Content::SnapshotId || *controller;
+            is_possible && content.apis(*answers).iter().any(|api| apis.contains(api))
+        };
+        let mut contents: Vec<Content> = Content::WORDS.iter().map(|(_, content)| *content).filter(fits).collect();
+        // Errors are rare, and every response may have one.
+        contents.retain(|content| *content != Content::Error || dice.one_in(3));
+        if !contents.is_empty() && dice.one_in(2) {
+            self.details.with = Some(*dice.pick(&contents));
+        }
+        if !controller && apis.iter().any(|api| WITH_PARTITIONS.contains(api)) && dice.one_in(3) {
+            self.details.of = Some(placeless(self.partition.clone()));
+        }
+    }
+}
+
+impl Targets {
+    /// Messages that are responses once in `answers_one_in` times. One time in three they are of transactions, if a load
+    /// has any. `None` if there are no hosts for them.
+    pub fn exchange(&self, answers_one_in: u64, dice: &mut Dice) -> Option<Exchange> {
+        let talks = if self.transacts() && dice.one_in(3) { OF_TRANSACTIONS } else { TALKS };
+        self.exchange_of(talks, answers_one_in, dice)
+    }
+
+    /// The same of transactions only.
+    pub fn transactional_exchange(&self, answers_one_in: u64, dice: &mut Dice) -> Option<Exchange> {
+        self.exchange_of(OF_TRANSACTIONS, answers_one_in, dice)
+    }
+
+    fn exchange_of(&self, talks: &[Talk], answers_one_in: u64, dice: &mut Dice) -> Option<Exchange> {
+        let weights: Vec<u64> = talks.iter().map(|(weight, ..)| *weight).collect();
+        let (_, pair, apis) = talks[dice.weighted(&weights)?];
+        let answers = dice.one_in(answers_one_in);
+        let (topic, index, has_followers) = self.partition(dice)?;
+        let leader = NodeTerm::Leader(topic.clone(), index);
+        let one = |hosts: &[NodeTerm], dice: &mut Dice| vec![dice.pick(hosts).clone()];
+        let (brokers, voters, quorum) = (self.all_brokers(), self.all_voters(), vec![NodeTerm::Controller]);
+        let (requesters, responders, roles) = match pair {
+            Pair::Follower if !has_followers => return None,
+            Pair::Follower => (vec![NodeTerm::Follower(topic.clone(), index)], vec![leader.clone()], vec![leader]),
+            Pair::Leader => (vec![leader.clone()], voters, vec![leader.clone(), leader, NodeTerm::Controller]),
+            Pair::Broker => (one(&brokers, dice), voters, quorum),
+            Pair::Voter => (one(&voters, dice), quorum.clone(), quorum),
+            Pair::Voters => (voters.clone(), voters, quorum),
+            Pair::Producer => (vec![NodeTerm::Host(self.producer(&topic, dice)?)], vec![leader.clone()], vec![leader]),
             Pair::Member => {
                 let (group, members) = self.group(dice)?;
-                (NodeTerm::Host(dice.pick(members).clone()), NodeTerm::Coordinator(group.to_owned()))
+                let coordinator = vec![NodeTerm::Coordinator(group.to_owned())];
+                (vec![NodeTerm::Host(dice.pick(members).clone())], coordinator.clone(), coordinator)
             }
-        })
+            Pair::Transactor => {
+                let role = match apis {
+                    [ApiKey::Produce] => leader,
+                    [ApiKey::TxnOffsetCommit] => self.coordinator(dice)?,
+                    _ => self.transaction_coordinator(dice)?,
+                };
+                (vec![self.transactor(dice)?.0], brokers, vec![role])
+            }
+            Pair::Coordinator | Pair::Verifier => {
+                let coordinator = self.transaction_coordinator(dice)?;
+                let roles = vec![coordinator.clone(), coordinator.clone(), leader];
+                if pair == Pair::Coordinator {
+                    (vec![coordinator], brokers, roles)
+                } else {
+                    (brokers, vec![coordinator], roles)
+                }
+            }
+        };
+        let (from, to) = if answers { (responders, requesters) } else { (requesters, responders) };
+        let controller = matches!((pair, apis), (Pair::Voter | Pair::Voters, _) | (Pair::Broker, [] | [ApiKey::Fetch]));
+        let link = placeless(LinkTerm { from, to, one_way: true });
+        let of = MessageTerm { controller, apis: apis.to_vec(), answers, link };
+        let mut exchange = Exchange { pair, of, details: Details::default(), partition: (topic, index), roles };
+        exchange.narrow(dice);
+        Some(exchange)
     }
 }

@@ -10,7 +10,9 @@
 
 mod chains;
 mod dice;
+mod drawn;
 mod events;
+mod files;
 mod messages;
 mod plan;
 mod rules;

@@ -2,11 +2,11 @@
 
 use crate::chaos::chains::{self, Step};
 use crate::chaos::dice::Dice;
-use crate::chaos::rules::DrawnFault;
+use crate::chaos::drawn::DrawnFault;
 use crate::chaos::targets::Targets;
 use crate::chaos::{events, service, swarm};
 use crate::diagnostic::Spanned;
-use crate::fault::{Action, At, FaultLine, Heal, Trigger, TriggerEvent};
+use crate::fault::{Action, At, Details, FaultLine, Heal, Trigger, TriggerEvent};
 use crate::model::Scenario;
 use crate::model::chaos::{Chaos, ChaosWord};
 use crate::units::Distribution;
@@ -73,17 +73,17 @@ fn strike(plan: &mut Plan, chaos: &Chaos, seed: u64) {
     let length = plan.scenario.phases[index].length;
     let mut lines = Lines { chaos, length, drawn: Vec::new() };
     if dice("out/service").share(chaos.service) {
-        service::owe(&mut plan.scenario);
-        let timers = plan.scenario.cluster.timers;
-        let targets = Targets::new(&plan.scenario);
-        lines.add_steps(0, service::draw(timers, length, &targets, &mut dice("service")));
+        lines.add_steps(0, service::draw(&mut plan.scenario, length, &mut dice("service")));
     } else {
         storm(&mut lines, plan, &weights, &dice);
     }
     plan.scenario.max_concurrent = Some(chaos.max_concurrent);
     // Freezing nodes gives most partitions a new leader epoch, which also ends whatever was stuck in the old one.
     plan.scenario.core_first = !(chaos.swarm && dice("out/core").one_in(3));
-    plan.scenario.faults.extend(lines.drawn);
+    for (line, details) in lines.drawn {
+        plan.scenario.set_details(line.label.clone(), details);
+        plan.scenario.faults.push(line);
+    }
     if chaos.heal_at_end
         && let Some(next) = plan.scenario.phases.get(index + 1)
     {
@@ -152,7 +152,7 @@ struct Lines<'a> {
     chaos: &'a Chaos,
     /// The length of the window, in ns.
     length: u64,
-    drawn: Vec<FaultLine>,
+    drawn: Vec<(FaultLine, Details)>,
 }
 
 impl Lines<'_> {
@@ -171,7 +171,7 @@ impl Lines<'_> {
             let is_of_messages = on.is_none() && !fault.action.before_link().is_empty();
             self.add(at + after, on, fault);
             if is_of_messages {
-                last_of_messages = self.drawn.get(before).map(|line| line.label.clone());
+                last_of_messages = self.drawn.get(before).map(|(line, _)| line.label.clone());
             }
         }
     }
@@ -183,7 +183,7 @@ impl Lines<'_> {
         if at >= self.length || self.chaos.menu.iter().all(|(known, _)| *known != word) {
             return;
         }
-        self.drawn.push(FaultLine {
+        let line = FaultLine {
             at: Spanned::new(At::Phase(self.chaos.window.value.clone(), at), 0..0),
             on: on.map(|on| Trigger { wait: on.wait.map(|wait| wait.min(self.length - at)), ..on }),
             action: hit.action,
@@ -192,6 +192,7 @@ impl Lines<'_> {
             within_budget: true,
             label: self.next_label(word),
             span: 0..0,
-        });
+        };
+        self.drawn.push((line, hit.details));
     }
 }

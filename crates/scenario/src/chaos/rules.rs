@@ -4,28 +4,22 @@
 //! Durations reach from below the shortest timeout of `timers = "fast"` to well above the longest one (a session
 //! takes 1.5 s). So some faults stay unnoticed and others affect every node.
 
+use history::Keep;
 use runtime::effect::EFFECTS;
 use runtime::{EffectPoint, Side};
 use world::{Lose, Which};
 
 use crate::chaos::dice::Dice;
+use crate::chaos::drawn::{DrawnFault, MS, S, at_once, elect, held, lasting, returning};
+use crate::chaos::files;
+use crate::chaos::messages::Exchange;
 use crate::chaos::targets::{Targets, placeless};
 use crate::fault::{
-    Action, ClientAction, ClockAction, DiskAction, ELR_FEATURE, MessageTerm, NetworkAction, ProcessAction, Slower,
-    Target, TopicAction, TopicOrder, Upgrade,
+    Action, ClientAction, ClockAction, DiskAction, ELR_FEATURE, NetworkAction, ProcessAction, Slower, Target,
+    TopicAction, TopicOrder, Upgrade,
 };
 use crate::model::chaos::ChaosWord;
-
-/// A drawn fault without its time and its name.
-pub(super) struct DrawnFault {
-    pub action: Action,
-    pub lasts: Option<u64>,
-    pub restart_after: Option<u64>,
-}
-
-pub(super) const MS: u64 = 1_000_000;
-
-pub(super) const S: u64 = 1_000 * MS;
+use crate::term::NodeTerm;
 
 impl ChaosWord {
     /// Draws a fault of this word. `None` if there is no host that it could hit.
@@ -127,13 +121,21 @@ impl ChaosWord {
             }
             Self::Swizzle => lasting(NetworkAction::Swizzle(targets.several(dice)), dice.log(S, 15 * S)),
             Self::Hang => lasting(NetworkAction::Hang(targets.some(dice)), dice.log(100 * MS, 10 * S)),
-            Self::LateMessage => {
-                let (of, nth, lasts) = messages(targets, dice)?;
-                lasting(NetworkAction::LateMessage { of, nth, by: dice.log(20 * MS, 5 * S) }, lasts)
-            }
-            Self::LostMessage => {
-                let (of, nth, lasts) = messages(targets, dice)?;
-                lasting(NetworkAction::LostMessage { of, nth }, lasts)
+            Self::LateMessage | Self::LostMessage => {
+                let exchange = targets.exchange(2, dice)?;
+                let (nth, lasts) = which_messages(dice);
+                let Exchange { of, details, .. } = match self {
+                    Self::LateMessage if dice.one_in(3) => {
+                        let state = exchange.awaited(dice);
+                        return Some(held(exchange, state, nth, lasts, dice));
+                    }
+                    _ => exchange,
+                };
+                let action = match self {
+                    Self::LateMessage => NetworkAction::LateMessage { of, nth, by: dice.log(20 * MS, 5 * S) },
+                    _ => NetworkAction::LostMessage { of, nth },
+                };
+                DrawnFault { details, ..lasting(action, lasts) }
             }
             _ => unreachable!("{self:?} is no fault of the network"),
         })
@@ -143,7 +145,7 @@ impl ChaosWord {
         match self {
             Self::ClockOffset => {
                 let hosts = targets.some(dice);
-                let by = either_way(dice, MS, 24 * 3_600 * S);
+                let by = dice.either_way(MS, 24 * 3_600 * S);
                 lasting(ClockAction::Offset { hosts, by }, dice.log(500 * MS, 15 * S))
             }
             Self::ClockJump => {
@@ -151,13 +153,13 @@ impl ChaosWord {
                 // its producers (`message.timestamp.after.max.ms`). The sum of several jumps must stay far below
                 // that.
                 let hosts = targets.some(dice);
-                let by = either_way(dice, MS, 600 * S);
+                let by = dice.either_way(MS, 600 * S);
                 at_once(ClockAction::Jump { hosts, by })
             }
             Self::ClockDrift => {
                 // From a bad crystal to a virtual machine that gets four fifths of its time.
                 let hosts = targets.some(dice);
-                let ppm = either_way(dice, 10, 200_000);
+                let ppm = dice.either_way(10, 200_000);
                 lasting(ClockAction::Drift { hosts, ppm }, dice.log(500 * MS, 15 * S))
             }
             Self::ClockFreeze => lasting(ClockAction::Freeze(targets.some(dice)), dice.log(500 * MS, 15 * S)),
@@ -182,7 +184,7 @@ impl ChaosWord {
                 let action = Action::Process(ProcessAction::CrashAt { hosts, effect, side, nth });
                 // After this time the effect is no longer waited for.
                 let lasts = Some(dice.log(S, 10 * S));
-                DrawnFault { action, lasts, restart_after: Some(dice.log(100 * MS, 10 * S)) }
+                DrawnFault { lasts, restart_after: Some(dice.log(100 * MS, 10 * S)), ..at_once(action) }
             }
             Self::Wipe => {
                 let host = placeless(targets.one_without_a_vote(dice)?);
@@ -218,24 +220,30 @@ impl ChaosWord {
                     _ => (slower(dice), slower(dice), slower(dice)),
                 };
                 lasting(DiskAction::Slow { host, read, write, fsync }, dice.log(500 * MS, 15 * S))
+                    .of_files(files::sometimes(files::BACKGROUND, dice))
             }
             Self::StallDisk => lasting(DiskAction::Stall(placeless(targets.one(dice))), dice.log(50 * MS, 10 * S)),
             Self::ReadError => {
                 let action = DiskAction::ReadError(targets.storing(dice), Which::Share(share(dice, 500, 10_000)));
-                stopping(action, dice, 15 * S)
+                stopping(action, dice, 15 * S).of_files(files::sometimes(files::READ, dice))
             }
-            Self::WriteError => {
-                let action = DiskAction::WriteError(placeless(targets.one(dice)), Which::Nth(dice.log(1, 300)));
-                stopping(action, dice, 5 * S)
-            }
-            Self::FsyncError => {
-                let action = DiskAction::SyncError(placeless(targets.one(dice)), Which::Nth(dice.log(1, 50)));
-                stopping(action, dice, 10 * S)
+            Self::WriteError | Self::FsyncError => {
+                let host = placeless(targets.one(dice));
+                let files = files::sometimes(files::WRITTEN, dice);
+                // Few operations concern some files only.
+                let (nth_max, lasts_max) = match (files, self) {
+                    (Some(_), _) => (6, 15 * S),
+                    (None, Self::WriteError) => (300, 5 * S),
+                    (None, _) => (50, 10 * S),
+                };
+                let error = if self == Self::WriteError { DiskAction::WriteError } else { DiskAction::SyncError };
+                stopping(error(host, Which::Nth(dice.log(1, nth_max))), dice, lasts_max).of_files(files)
             }
             Self::FsyncLie => lasting(DiskAction::SyncLie(placeless(targets.one(dice))), dice.log(500 * MS, 15 * S)),
             Self::DiskFull => {
                 let after = dice.log_binary(64, 256 << 10);
-                lasting(DiskAction::Full(placeless(targets.one(dice)), after), dice.log(500 * MS, 10 * S))
+                let host = if dice.one_in(2) { targets.storing(dice) } else { placeless(targets.one(dice)) };
+                lasting(DiskAction::Full(host, after), dice.log(500 * MS, 10 * S))
             }
             Self::ShortWrite => {
                 let action =
@@ -258,7 +266,7 @@ impl ChaosWord {
                 let host = placeless(host);
                 let files = files.to_owned();
                 let restart_after = Some(dice.log(100 * MS, 10 * S));
-                DrawnFault { action: DiskAction::BitRot { host, files, share }.into(), lasts: None, restart_after }
+                DrawnFault { restart_after, ..at_once(DiskAction::BitRot { host, files, share }) }
             }
             Self::MisdirectedWrite => {
                 let action =
@@ -302,7 +310,8 @@ impl ChaosWord {
                 at_once(TopicAction { topic, order: TopicOrder::DeleteRecords { leave } })
             }
             Self::ElectLeaders => {
-                at_once(TopicAction { topic: placeless(targets.topic(dice)?), order: TopicOrder::ElectLeaders })
+                let topic = targets.topic(dice)?;
+                elect(topic, targets.keep == Keep::Nothing && dice.one_in(2))
             }
             Self::Reassign => {
                 let topic = placeless(targets.topic(dice)?);
@@ -319,14 +328,13 @@ impl ChaosWord {
     }
 }
 
-/// Messages: the next one, one of the next, or all for a while. The last value is how long the fault waits or lasts.
-fn messages(targets: &Targets, dice: &mut Dice) -> Option<(MessageTerm, Option<u64>, u64)> {
-    let of = targets.messages(dice)?;
-    Some(match dice.below(4) {
-        0 => (of, Some(1), dice.log(S, 10 * S)),
-        1 => (of, Some(dice.log(1, 30)), dice.log(S, 10 * S)),
-        _ => (of, None, dice.log(100 * MS, 10 * S)),
-    })
+/// The next message, one of the next, or all for a while. The last value is how long the fault waits or lasts.
+fn which_messages(dice: &mut Dice) -> (Option<u64>, u64) {
+    match dice.below(4) {
+        0 => (Some(1), dice.log(S, 10 * S)),
+        1 => (Some(dice.log(1, 30)), dice.log(S, 10 * S)),
+        _ => (None, dice.log(100 * MS, 10 * S)),
+    }
 }
 
 /// Faults that follow a fault on the same hosts: the delay, and the fault.
@@ -354,6 +362,12 @@ impl ChaosWord {
                 let back = dice.log(100 * MS, lasts - after) / MS * MS;
                 vec![(after, returning(ProcessAction::Kill(hosts), back))]
             }
+            // The process starts while there is no room.
+            Self::DiskFull if often && matches!(host.value, NodeTerm::Host(_)) => {
+                let after = after(dice, 100 * MS);
+                let end = *dice.pick::<fn(_) -> _>(&[ProcessAction::Kill, ProcessAction::Stop]);
+                vec![(after, returning(end(hosts), dice.log(100 * MS, lasts - after) / MS * MS))]
+            }
             Self::ZeroTail if often => {
                 let after = after(dice, 100 * MS);
                 vec![(after, power_off(dice))]
@@ -377,30 +391,8 @@ fn share(dice: &mut Dice, from: u64, to: u64) -> u32 {
     u32::try_from(dice.log(from, to) * 100).expect("at most a million")
 }
 
-/// A value in this range, positive or negative.
-fn either_way(dice: &mut Dice, from: u64, to: u64) -> i64 {
-    let back = dice.one_in(2);
-    let by = dice.log(from, to).cast_signed();
-    if back { -by } else { by }
-}
-
-/// A fault without a duration.
-fn at_once(action: impl Into<Action>) -> DrawnFault {
-    DrawnFault { action: action.into(), lasts: None, restart_after: None }
-}
-
-/// A fault with a duration.
-pub(super) fn lasting(action: impl Into<Action>, lasts: u64) -> DrawnFault {
-    DrawnFault { action: action.into(), lasts: Some(lasts), restart_after: None }
-}
-
 /// A fault of a disk that may stop a process, which is then started again.
 fn stopping(action: DiskAction, dice: &mut Dice, lasts_max: u64) -> DrawnFault {
     let lasts = dice.log(500 * MS, lasts_max);
-    DrawnFault { action: action.into(), lasts: Some(lasts), restart_after: Some(lasts + dice.log(100 * MS, 5 * S)) }
-}
-
-/// A fault after which its hosts are started again.
-pub(super) fn returning(action: ProcessAction, restart_after: u64) -> DrawnFault {
-    DrawnFault { action: Action::Process(action), lasts: None, restart_after: Some(restart_after) }
+    DrawnFault { restart_after: Some(lasts + dice.log(100 * MS, 5 * S)), ..lasting(action, lasts) }
 }

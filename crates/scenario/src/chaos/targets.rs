@@ -1,10 +1,12 @@
 //! Draws the hosts of a fault: as terms that are resolved when it fires, or by name.
 
 use history::Keep;
+use protocol::topics::TRANSACTIONS_TOPIC;
 
 use crate::chaos::dice::Dice;
 use crate::diagnostic::Spanned;
-use crate::model::{Load, Scenario, Work, client_host};
+use crate::model::{Load, Scenario, Timers, Work, client_host};
+use crate::node;
 use crate::term::{LinkTerm, NodeTerm};
 
 /// The hosts and topics that a seed's faults may hit.
@@ -23,8 +25,11 @@ pub(super) struct Targets {
     producers: Vec<(String, Vec<String>)>,
     /// The hosts of transactional producers.
     transactors: Vec<String>,
+    /// The number of partitions of `__transaction_state`; 0 without transactions.
+    transaction_partitions: u32,
     needs_cluster: bool,
-    keep: Keep,
+    pub keep: Keep,
+    pub timers: Timers,
 }
 
 impl Targets {
@@ -50,13 +55,37 @@ impl Targets {
                 .flat_map(|(_, hosts)| hosts)
                 .collect(),
             needs_cluster: scenario.needs_cluster(),
+            transaction_partitions: node::internal_partitions(scenario, TRANSACTIONS_TOPIC).unwrap_or(0),
             keep: scenario.expect.keep,
+            timers: scenario.cluster.timers,
         }
     }
 
     /// The controllers.
     pub fn voters(&self) -> &[String] {
         if self.brokers_vote() { &self.hosts } else { &self.hosts[self.brokers as usize..] }
+    }
+
+    /// The controllers as terms.
+    pub fn all_voters(&self) -> Vec<NodeTerm> {
+        self.voters().iter().cloned().map(NodeTerm::Host).collect()
+    }
+
+    /// The brokers as terms.
+    pub fn all_brokers(&self) -> Vec<NodeTerm> {
+        self.hosts[..self.brokers as usize].iter().cloned().map(NodeTerm::Host).collect()
+    }
+
+    /// The coordinator of some transactional ids.
+    pub fn transaction_coordinator(&self, dice: &mut Dice) -> Option<NodeTerm> {
+        let partition = (self.transaction_partitions > 0).then(|| dice.below(self.transaction_partitions.into()))?;
+        Some(NodeTerm::Leader(TRANSACTIONS_TOPIC.to_owned(), partition.try_into().ok()?))
+    }
+
+    /// A coordinator of transactions or of a group.
+    pub fn coordinator(&self, dice: &mut Dice) -> Option<NodeTerm> {
+        let of_group = self.group(dice).map(|(group, _)| NodeTerm::Coordinator(group.to_owned()));
+        self.transaction_coordinator(dice).filter(|_| of_group.is_none() || dice.one_in(2)).or(of_group)
     }
 
     /// A group with the hosts of members.
@@ -77,9 +106,8 @@ impl Targets {
 
     /// The host of a transactional producer, and all brokers, since any of them may coordinate it.
     pub fn transactor(&self, dice: &mut Dice) -> Option<(NodeTerm, Vec<NodeTerm>)> {
-        let brokers = self.hosts[..self.brokers as usize].iter().cloned().map(NodeTerm::Host);
         (!self.transactors.is_empty())
-            .then(|| (NodeTerm::Host(dice.pick(&self.transactors).clone()), brokers.collect()))
+            .then(|| (NodeTerm::Host(dice.pick(&self.transactors).clone()), self.all_brokers()))
     }
 
     /// A partition, and whether it has followers.
@@ -108,8 +136,12 @@ impl Targets {
         self.needs_cluster.then(|| (number(dice, 4), number(dice, self.brokers.min(3))))
     }
 
-    /// One host: any broker, the leader or a follower of a partition, the active controller, or a host by name.
+    /// One host: any broker, the leader or a follower of a partition, the active controller, a coordinator, or a host
+    /// by name.
     pub fn one(&self, dice: &mut Dice) -> NodeTerm {
+        if let Some(coordinator) = self.coordinator(dice).filter(|_| dice.one_in(6)) {
+            return coordinator;
+        }
         let kind = dice.below(10);
         let partition = self.partition(dice);
         match (kind, partition) {
@@ -121,20 +153,19 @@ impl Targets {
         }
     }
 
-    /// A host of the cluster like [`Self::one`], or a member of a group if there is any.
+    /// A host of the cluster like [`Self::one`], or one time in four a member of a group.
     pub fn one_or_member(&self, dice: &mut Dice) -> NodeTerm {
-        self.member(dice).unwrap_or_else(|| self.one(dice))
+        self.member(dice).filter(|_| dice.one_in(4)).unwrap_or_else(|| self.one(dice))
     }
 
-    /// Hosts of the cluster like [`Self::some`], or a member of a group if there is any.
+    /// Hosts of the cluster like [`Self::some`], or one time in four a member of a group.
     pub fn some_or_member(&self, dice: &mut Dice) -> Vec<Spanned<NodeTerm>> {
-        self.member(dice).map_or_else(|| self.some(dice), |member| vec![placeless(member)])
+        self.member(dice).filter(|_| dice.one_in(4)).map_or_else(|| self.some(dice), |member| vec![placeless(member)])
     }
 
-    /// One time in four a member, if there is any.
-    fn member(&self, dice: &mut Dice) -> Option<NodeTerm> {
-        // Without groups nothing is drawn here.
-        (!self.members.is_empty() && dice.one_in(4)).then(|| NodeTerm::Host(dice.pick(&self.members).clone()))
+    /// A client that a coordinator knows, if there is any.
+    pub fn member(&self, dice: &mut Dice) -> Option<NodeTerm> {
+        (!self.members.is_empty()).then(|| NodeTerm::Host(dice.pick(&self.members).clone()))
     }
 
     /// A client, and rather a member of a group than another one.

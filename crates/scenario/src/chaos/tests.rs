@@ -140,7 +140,10 @@ fn half_of_the_seeds_leave_out_a_word() {
         assert!(plans.iter().any(strikes), "{name} never strikes");
         // Faults that follow another fault are left out here, since the first one would have no effect without them.
         let brings = match word {
-            ChaosWord::Kill => &[ChaosWord::ReadError, ChaosWord::LateMessage, ChaosWord::LostMessage][..],
+            ChaosWord::Kill => {
+                &[ChaosWord::ReadError, ChaosWord::DiskFull, ChaosWord::LateMessage, ChaosWord::LostMessage][..]
+            }
+            ChaosWord::Stop => &[ChaosWord::DiskFull],
             ChaosWord::Pause => &[ChaosWord::LateMessage, ChaosWord::LostMessage],
             ChaosWord::PowerOff => &[ChaosWord::ZeroTail, ChaosWord::LostRename],
             ChaosWord::SlowDisk => &[ChaosWord::LostRename],

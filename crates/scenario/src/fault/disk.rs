@@ -255,7 +255,7 @@ fn disk(text: &str) -> Result<NodeTerm, units::Refusal> {
     term::node(host)
 }
 
-fn glob(text: &str) -> Result<String, units::Refusal> {
+pub(super) fn glob(text: &str) -> Result<String, units::Refusal> {
     if text.is_empty() || text.starts_with('/') {
         return Err(units::Refusal::new(code::BAD_TERM, 0..text.len(), format!("`{text}` names no file"))
             .label("a pattern like `*.log`, or `orders-*/*.log` with the directory"));

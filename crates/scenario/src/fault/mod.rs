@@ -6,6 +6,8 @@
 
 mod client;
 mod clock;
+mod content;
+mod details;
 mod disk;
 mod message;
 mod network;
@@ -13,6 +15,7 @@ mod process;
 mod target;
 mod topic;
 mod trigger;
+mod until;
 mod upgrade;
 
 use std::ops::Range;
@@ -24,6 +27,9 @@ use crate::units;
 
 pub use client::ClientAction;
 pub use clock::ClockAction;
+pub use content::Content;
+pub(crate) use content::WITH_PARTITIONS;
+pub use details::Details;
 pub use disk::{DiskAction, Slower};
 pub use message::MessageTerm;
 pub use network::NetworkAction;
@@ -31,6 +37,7 @@ pub use process::ProcessAction;
 pub use target::Target;
 pub use topic::{TopicAction, TopicOrder};
 pub use trigger::{Trigger, TriggerEvent};
+pub use until::{Awaited, Until};
 pub use upgrade::{ELR_FEATURE, Upgrade};
 
 /// Words of `faults` that are not in the world's vocabulary. `heal` ends faults, `run` is not supported by this
@@ -177,9 +184,13 @@ impl Action {
 
     /// What stands before the link in a scenario: which of its messages are meant, or nothing for all that it carries.
     pub fn before_link(&self) -> String {
+        self.messages().map_or(String::new(), |of| format!("{} ", of.which()))
+    }
+
+    const fn messages(&self) -> Option<&MessageTerm> {
         match self {
-            Self::Network(action) => action.messages().map_or(String::new(), |of| format!("{} ", of.which())),
-            _ => String::new(),
+            Self::Network(action) => action.messages(),
+            _ => None,
         }
     }
 
@@ -227,7 +238,7 @@ impl Action {
 }
 
 /// Reads one line of `faults`.
-pub fn read(node: &TomlNode, problems: &mut Problems, source: &Source) -> Option<FaultLine> {
+pub fn read(node: &TomlNode, problems: &mut Problems, source: &Source) -> Option<(FaultLine, Details)> {
     let entries = document::table(node, "faults", problems)?;
     let mut fields = Fields::new("a fault", node.span.clone(), entries);
     let at = fields.read("at", problems, source, read_at_term);
@@ -272,6 +283,7 @@ pub fn read(node: &TomlNode, problems: &mut Problems, source: &Source) -> Option
         return None;
     }
     let action = read_action(name, &mut fields, problems, source);
+    let details = details::read(name, action.as_ref().and_then(Action::messages), &mut fields, problems, source);
     let lasts = if action.as_ref().is_none_or(Action::has_length) {
         document::duration(&mut fields, "for", problems, source)
     } else {
@@ -285,7 +297,7 @@ pub fn read(node: &TomlNode, problems: &mut Problems, source: &Source) -> Option
     fields.hint("restart_after", "for");
     fields.title = format!("the fault `{name}`");
     fields.finish(problems);
-    Some(FaultLine {
+    let line = FaultLine {
         at: at?,
         on,
         action: action?,
@@ -294,7 +306,8 @@ pub fn read(node: &TomlNode, problems: &mut Problems, source: &Source) -> Option
         within_budget: within_budget.is_some_and(|within| within.value),
         label: label.unwrap_or_else(|| name.to_owned()),
         span: node.span.clone(),
-    })
+    };
+    Some((line, details))
 }
 
 fn read_action(

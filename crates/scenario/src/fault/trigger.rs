@@ -44,7 +44,7 @@ impl fmt::Display for TriggerEvent {
 impl Trigger {
     /// The keys in the form of a scenario.
     pub fn arguments(&self) -> Vec<String> {
-        let delay = if self.delay == 0 { String::new() } else { format!(" + {}", show_duration(self.delay)) };
+        let delay = show_delay(self.delay);
         let mut arguments = vec![format!("on = \"{}{delay}\"", self.event.value)];
         arguments.extend((self.skip > 0).then(|| format!("skip = {}", self.skip)));
         arguments.extend((self.times > 1).then(|| format!("times = {}", self.times)));
@@ -79,18 +79,24 @@ pub(super) fn read(fields: &mut Fields<'_>, problems: &mut Problems, source: &So
     Some(Trigger { event: Spanned::new(event, span), delay, skip, times, wait: wait.map(|wait| wait.value) })
 }
 
-/// Reads an event and the time after it.
-fn event(text: &str) -> Result<(TriggerEvent, u64), Refusal> {
+/// What follows an event with this time after it.
+pub(super) fn show_delay(delay: u64) -> String {
+    if delay == 0 { String::new() } else { format!(" + {}", show_duration(delay)) }
+}
+
+/// Splits a text into an event and the time after it.
+pub(super) fn split_delay(text: &str) -> Result<(&str, u64), Refusal> {
     // A label may have a `+`, but what follows the last parenthesis is no label.
     let end = text.rfind(')').map_or(0, |at| at + 1);
-    let (event, delay) = match text[end..].split_once('+') {
-        Some((before, after)) => {
-            let delay = units::duration(after.trim())
-                .map_err(|refusal| refusal.shifted(text.len() - after.trim_start().len()))?;
-            (text[..end + before.len()].trim_end(), delay)
-        }
-        None => (text.trim_end(), 0),
-    };
+    let Some((before, after)) = text[end..].split_once('+') else { return Ok((text.trim_end(), 0)) };
+    let delay =
+        units::duration(after.trim()).map_err(|refusal| refusal.shifted(text.len() - after.trim_start().len()))?;
+    Ok((text[..end + before.len()].trim_end(), delay))
+}
+
+/// Reads an event and the time after it.
+fn event(text: &str) -> Result<(TriggerEvent, u64), Refusal> {
+    let (event, delay) = split_delay(text)?;
     let label = event.strip_prefix(STRUCK).and_then(|rest| rest.strip_prefix('(')?.strip_suffix(')'));
     let event = match label {
         Some(label) => TriggerEvent::Struck(label.to_owned()),

@@ -6,6 +6,7 @@ use crate::diagnostic::{Problems, Source, Suggest, code};
 use crate::document::within;
 use crate::fault::{Action, At, FaultLine, Target};
 use crate::model::Scenario;
+use crate::node;
 use crate::slo::Slo;
 use crate::term::NodeTerm;
 
@@ -67,16 +68,17 @@ impl Lint<'_> {
     }
 
     pub(super) fn partition(&mut self, topic: &str, partition: Option<i32>, span: Range<usize>) {
-        let Some(known) = self.scenario.topic(topic) else {
+        let own = self.scenario.topic(topic).map(|known| known.partitions);
+        let Some(partitions) = own.or_else(|| node::internal_partitions(self.scenario, topic)) else {
             self.no_such_topic(topic, span, "");
             return;
         };
         if let Some(partition) = partition
-            && u32::try_from(partition).is_ok_and(|partition| partition >= known.partitions)
+            && u32::try_from(partition).is_ok_and(|partition| partition >= partitions)
         {
             self.problems
                 .error(code::NO_SUCH_TOPIC, span, format!("topic `{topic}` has no partition {partition}"))
-                .label(format!("0 to {}", known.partitions - 1));
+                .label(format!("0 to {}", partitions - 1));
         }
     }
 

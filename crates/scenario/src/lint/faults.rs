@@ -4,7 +4,7 @@ use std::ops::Range;
 
 use crate::diagnostic::{Spanned, Suggest, code};
 use crate::document::within;
-use crate::fault::{Action, At, FaultLine, Heal, ProcessAction, TriggerEvent};
+use crate::fault::{Action, At, Awaited, FaultLine, Heal, ProcessAction, TriggerEvent};
 use crate::lint::context::{Lint, terms};
 use crate::reach::EventTerm;
 use crate::term::NodeTerm;
@@ -47,6 +47,7 @@ impl Lint<'_> {
                 self.no_such_label(label.value.as_str(), label.span.clone());
             }
             self.follows(fault);
+            self.details(fault);
             self.identity(fault);
             self.administered(fault);
             let word = fault.action.word();
@@ -101,6 +102,25 @@ impl Lint<'_> {
                     "`there` is the host of an event, and this fault follows none with a host",
                 )
                 .label("like `on = \"truncated(orders/0)\"`");
+        }
+    }
+
+    /// Checks the partitions and groups that the further keys of a fault name.
+    fn details(&mut self, fault: &FaultLine) {
+        let details = self.scenario.details(&fault.label);
+        if let Some(Spanned { value: (topic, partition), span }) = &details.of {
+            self.partition(topic, Some(*partition), span.clone());
+        }
+        let Some(Spanned { value: until, span }) = &details.until else { return };
+        match &until.state {
+            Awaited::NextEpoch(role) | Awaited::Returned(role) => self.term(role, span.clone(), Vec::new()),
+            Awaited::NextGeneration(group) => {
+                self.term(&NodeTerm::Coordinator(group.clone()), span.clone(), Vec::new())
+            }
+            Awaited::Event(EventTerm { topic: Some(topic), partition, .. }) => {
+                self.partition(topic, *partition, self.inside(span, topic));
+            }
+            _ => {}
         }
     }
 

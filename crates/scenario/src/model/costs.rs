@@ -2,9 +2,10 @@
 
 use std::collections::BTreeMap;
 
-use world::{Price, Quantiles};
+use world::{Kernel, Price, Quantiles};
 
 use crate::diagnostic::Spanned;
+use crate::fault::Details;
 
 /// The profile without costs.
 pub const IDEAL: &str = "ideal";
@@ -24,6 +25,10 @@ pub struct Costs {
     pub(crate) all: Figures,
     /// `[hardware.bN]`.
     pub(crate) hosts: BTreeMap<String, Figures>,
+    /// `sendfile` and `open_files`.
+    pub kernel: Kernel,
+    /// What `Scenario::details` gives. It is no hardware, but no other part of a scenario can get further fields.
+    pub(crate) details_of_faults: BTreeMap<String, Details>,
 }
 
 /// The figures that are set, each with its table and its key.

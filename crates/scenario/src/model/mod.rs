@@ -16,7 +16,7 @@ use config::Conduct;
 use history::Keep;
 
 use crate::diagnostic::Spanned;
-use crate::fault::FaultLine;
+use crate::fault::{Details, FaultLine};
 use crate::reach::ReachKind;
 use crate::slo::Slo;
 use chaos::Chaos;
@@ -440,6 +440,22 @@ pub fn client_host(load: &str, client: u32) -> String {
 }
 
 impl Scenario {
+    /// The further keys of the fault with this label.
+    pub fn details(&self, label: &str) -> &Details {
+        static NONE: Details = Details::NONE;
+        self.hardware.costs.details_of_faults.get(label).unwrap_or(&NONE)
+    }
+
+    /// Sets them. Whoever renames a fault, copies it from another scenario or replaces the hardware must do that.
+    pub fn set_details(&mut self, label: String, details: Details) {
+        let all = &mut self.hardware.costs.details_of_faults;
+        if details == Details::NONE {
+            all.remove(&label);
+        } else {
+            all.insert(label, details);
+        }
+    }
+
     /// The hosts of all clients. Echo loads run on hosts of the cluster.
     pub fn client_hosts(&self) -> Vec<String> {
         self.hosts_of(|load| !matches!(load.work, Work::Echo { .. }))

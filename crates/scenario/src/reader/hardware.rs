@@ -26,6 +26,9 @@ pub(crate) fn read(span: Range<usize>, entries: &[Entry], problems: &mut Problem
     [costs.name, costs.compared] =
         ["name", "compared"].map(|key| Some(fields.text(key, cx.problems)?.value.to_owned()));
     costs.shared = host_lists(&mut fields, "hosts", cx.problems);
+    costs.kernel.sendfile = fields.read("sendfile", cx.problems, source, units::size).map(|found| found.value);
+    let open_files = fields.integer("open_files", 64..=1 << 20, cx.problems);
+    costs.kernel.open_files = open_files.and_then(|found| found.value.try_into().ok());
     (hardware.link, hardware.disk, costs.all) = parts(&mut fields, cx);
     for extra in fields.rest(term::is_host) {
         if let Some(inner) = table(&extra.node, &extra.key, cx.problems) {

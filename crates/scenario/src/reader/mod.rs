@@ -73,7 +73,8 @@ pub(super) fn read(root: &[Entry], problems: &mut Problems, source: &Source) -> 
     top.get("themes");
     top.finish(cx.problems);
 
-    let Timeline { phases, faults, max_concurrent, core_first, early_end, fail_fast } = timeline.unwrap_or_default();
+    let Timeline { phases, faults, details, max_concurrent, core_first, early_end, fail_fast } =
+        timeline.unwrap_or_default();
     // A file of rates may be far longer than the scenario, whose text is in every report.
     let length = phases.iter().fold(0_u64, |sum, phase| sum.saturating_add(phase.length));
     for load in &mut loads {
@@ -81,7 +82,7 @@ pub(super) fn read(root: &[Entry], problems: &mut Problems, source: &Source) -> 
             steps.retain(|step| step.from <= length);
         }
     }
-    Some(Scenario {
+    let mut scenario = Scenario {
         schema: schema?,
         name: name?.value,
         about: about?.value.to_owned(),
@@ -99,7 +100,11 @@ pub(super) fn read(root: &[Entry], problems: &mut Problems, source: &Source) -> 
         chaos,
         swarm,
         expect: expect?,
-    })
+    };
+    for (index, details) in details.into_iter().enumerate() {
+        scenario.set_details(scenario.faults[index].label.clone(), details);
+    }
+    Some(scenario)
 }
 
 /// `default`: the timeouts of a file that does not name any.

@@ -18,6 +18,8 @@ use crate::{fault, formula, slo};
 pub(super) struct Timeline {
     pub phases: Vec<Phase>,
     pub faults: Vec<fault::FaultLine>,
+    /// Those of each fault.
+    pub details: Vec<fault::Details>,
     pub max_concurrent: Option<u32>,
     pub core_first: bool,
     pub early_end: bool,
@@ -39,7 +41,8 @@ pub(super) fn timeline(entry: &Entry, entries: &[Entry], cx: &mut Context<'_>) -
             .label("at least one is needed");
     }
     let list = fields.list("faults", cx.problems).unwrap_or_default();
-    let mut faults: Vec<_> = list.iter().filter_map(|node| fault::read(node, cx.problems, cx.source)).collect();
+    let (mut faults, details): (Vec<_>, Vec<_>) =
+        list.iter().filter_map(|node| fault::read(node, cx.problems, cx.source)).unzip();
     let max_concurrent = fields.integer("max_concurrent", 1..=99, cx.problems);
     let core_first = fields.boolean("core_first", cx.problems);
     let early_end = fields.boolean("early_end", cx.problems);
@@ -49,6 +52,7 @@ pub(super) fn timeline(entry: &Entry, entries: &[Entry], cx: &mut Context<'_>) -
     Timeline {
         phases,
         faults,
+        details,
         max_concurrent: max_concurrent.and_then(|found| u32::try_from(found.value).ok()),
         core_first: core_first.is_some_and(|found| found.value),
         early_end: early_end.is_some_and(|found| found.value),

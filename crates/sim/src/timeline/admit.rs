@@ -1,5 +1,6 @@
 //! Asks the fault budget whether a fault of a random plan may begin.
 
+use history::Keep;
 use history::hosts::{DEVICE, node_id, partition_of_file};
 use player::Refusal;
 use scenario::{Action, FaultLine, ProcessAction};
@@ -16,6 +17,8 @@ impl Driver<'_> {
         let now = self.now();
         let (reason, why) = if let Some(host) = down {
             ("nobody", format!("{host} is down already"))
+        } else if self.scenario.details(&line.label).unclean && self.scenario.expect.keep != Keep::Nothing {
+            ("budget", "an unclean leader may lack committed records".to_owned())
         } else if impact.harms_data().next().is_some() && self.is_placing_replicas() {
             ("budget", "partitions are being created, and they rely on the disks that are sound now".to_owned())
         } else {

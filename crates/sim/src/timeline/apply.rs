@@ -12,7 +12,8 @@ use scenario::{
     Sides, Slower,
 };
 use world::{
-    ClockFault, DiskFault, Drive, Fault, Glob, Link, MessageKind, Messages, NetworkFault, ProcessFault, ResetOf,
+    ClockFault, DiskFault, Drive, Fault, Glob, Link, MessageKind, Messages, NetworkFault, ProcessFault, Refinement,
+    ResetOf,
 };
 
 use crate::timeline::driver::Driver;
@@ -50,8 +51,21 @@ impl Driver<'_> {
             }
             Action::Heal(_) => Vec::new(),
         };
-        let ids = faults.into_iter().map(|fault| self.world.apply_as(line.label.clone(), fault)).collect();
-        (Applied { ids, resting, counted: false }, down)
+        let apply = |fault| self.world.apply_refined(line.label.clone(), fault, self.refinement(line));
+        (Applied { ids: faults.into_iter().map(apply).collect(), resting, counted: false }, down)
+    }
+
+    /// The details of a fault, as the world takes them.
+    fn refinement(&self, line: &FaultLine) -> Refinement {
+        let details = self.scenario.details(&line.label);
+        let mut refinement = Refinement::default();
+        refinement.chooses = self.chooser(details);
+        refinement.files = details.files.as_deref().map(Glob::new);
+        if let (Some(until), Action::Network(NetworkAction::LateMessage { by, .. })) = (&details.until, &line.action) {
+            refinement.holds = true;
+            self.with_watch(|watch| watch.triggers.holds.expect(&line.label, &until.value, *by));
+        }
+        refinement
     }
 
     fn network(&self, action: &NetworkAction, line: &FaultLine, hosts: &[String], links: Option<&Sides>) -> Vec<Fault> {

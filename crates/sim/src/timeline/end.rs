@@ -18,6 +18,7 @@ impl Driver<'_> {
             self.await_stops(1_200).await;
             self.stopping.clear();
         }
+        self.release_all();
         self.timeline.cancel();
         let names: Vec<String> = self.cluster.names().cloned().collect();
         for host in names {

@@ -74,6 +74,7 @@ impl Driver<'_> {
                 faults::end(self, index);
             }
         }
+        self.release_all();
         for host in core {
             self.set_clock_right(host);
             self.cluster.start(host);

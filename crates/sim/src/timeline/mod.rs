@@ -7,6 +7,7 @@ mod apply;
 mod driver;
 mod end;
 mod freeze;
+mod messages;
 mod process;
 mod state;
 mod target;

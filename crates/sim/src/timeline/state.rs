@@ -98,7 +98,9 @@ pub(super) enum JobKind {
     Alter(BTreeMap<String, Option<String>>),
     /// Keeps this number of records in each partition.
     DeleteRecords(u32),
-    Elect,
+    Elect {
+        unclean: bool,
+    },
     Reassign {
         replicas: Option<u32>,
         cancel_after: Option<u64>,

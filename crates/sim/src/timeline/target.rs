@@ -89,7 +89,11 @@ impl<'a> Target<'a> for Driver<'a> {
     }
 
     fn after_end(&mut self, index: usize) {
-        if self.timeline.faults[index].kind == "disk_full" && self.scenario.cluster.conduct().is_kafka() {
+        let fault = &self.timeline.faults[index];
+        let lacked_room = |host: &String| self.with_watch(|watch| watch.has_lacked_room(node_id(host)));
+        if fault.kind == "disk_full"
+            && (self.scenario.cluster.conduct().is_kafka() || fault.hosts.iter().any(lacked_room))
+        {
             faults::restart(self, index);
         }
     }
@@ -115,6 +119,7 @@ impl<'a> Target<'a> for Driver<'a> {
             }
         }
         self.topics_go_on();
+        self.release_due();
         for cue in self.with_watch(|watch| watch.triggers.take()) {
             self.timeline.follow(cue);
         }

@@ -28,6 +28,7 @@ enum TopicRequest {
     Alter(BTreeMap<String, Option<String>>),
     DeleteRecords(Vec<i32>, u32),
     Elect(Vec<i32>),
+    ElectUnclean(Vec<i32>),
     Reassign(BTreeMap<i32, Vec<NodeId>>),
     Wait(Duration),
     Cancel(Vec<i32>),
@@ -55,7 +56,7 @@ impl Driver<'_> {
                 (JobKind::Alter(set), Some(JobKind::Alter(back)))
             }
             TopicOrder::DeleteRecords { leave } => (JobKind::DeleteRecords(*leave), None),
-            TopicOrder::ElectLeaders => (JobKind::Elect, None),
+            TopicOrder::ElectLeaders => (JobKind::Elect { unclean: self.scenario.details(&line.label).unclean }, None),
             TopicOrder::Reassign => (JobKind::Reassign { replicas: None, cancel_after: None }, None),
             &TopicOrder::ReassignWith { replicas, cancel_after } => {
                 (JobKind::Reassign { replicas, cancel_after }, None)
@@ -164,7 +165,7 @@ impl Driver<'_> {
                 job.order,
                 JobKind::Alter(_)
                     | JobKind::DeleteRecords(_)
-                    | JobKind::Elect
+                    | JobKind::Elect { .. }
                     | JobKind::Reassign { .. }
                     | JobKind::AddPartitions(_)
             )
@@ -189,7 +190,8 @@ impl Driver<'_> {
             }
             JobKind::Alter(changes) => vec![TopicRequest::Alter(changes.clone())],
             JobKind::DeleteRecords(leave) => vec![TopicRequest::DeleteRecords(partitions(), *leave)],
-            JobKind::Elect => vec![TopicRequest::Elect(partitions())],
+            JobKind::Elect { unclean: false } => vec![TopicRequest::Elect(partitions())],
+            JobKind::Elect { unclean: true } => vec![TopicRequest::ElectUnclean(partitions())],
             JobKind::Upgrade(level) => vec![TopicRequest::Upgrade(*level)],
             JobKind::AddPartitions(more) => {
                 let is_guarded = job.index.is_some_and(|index| self.timeline.active[index].within_budget);
@@ -303,6 +305,7 @@ async fn carry_out(admin: &Admin, topic: &Str, requests: Vec<TopicRequest>, reco
                     delete_records(admin, topic, partitions, i64::from(*leave), recorder).await
                 }
                 TopicRequest::Elect(partitions) => admin.elect_preferred_leaders(topic, partitions.clone()).await,
+                TopicRequest::ElectUnclean(partitions) => admin.elect_unclean_leaders(topic, partitions.clone()).await,
                 TopicRequest::Reassign(replicas) => admin.reassign(topic, replicas).await,
                 TopicRequest::Wait(time) => break admin.cluster().env().sleep(*time).await,
                 TopicRequest::Cancel(partitions) => admin.cancel_reassignments(topic, partitions).await,

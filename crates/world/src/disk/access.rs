@@ -2,12 +2,16 @@
 
 use std::io;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering::Relaxed};
 
+use protocol::FilePart;
 use runtime::{Completion, DiskOp, DiskOutput, Observation, OpenFile, OpenMode, RawDisk, Work, cause::Cause};
 
 use crate::disk::device::Device;
 use crate::disk::event::{DiskEvent, Synced};
+use crate::disk::glob::Glob;
+use crate::disk::handle::SimFile;
+use crate::disk::part;
 use crate::disk::profile::Cost;
 use crate::heap::Scheduled;
 use crate::ids::{FaultId, HostId};
@@ -18,30 +22,6 @@ use crate::world::World;
 /// The most bytes of an fsync for which its task pays. Another thread does a real fsync, so a long one stops no task.
 const SYNC_CHARGED: u64 = 1 << 20;
 
-/// The handle in [`OpenFile::raw`].
-struct SimFile {
-    world: World,
-    host: HostId,
-    device: Arc<str>,
-    handles: u32,
-    file: u64,
-    writable: bool,
-}
-
-impl Drop for SimFile {
-    fn drop(&mut self) {
-        self.world.with(|inner| {
-            if let Some(device) = inner.host_mut(self.host).devices.get_mut(&self.device)
-                && device.handles == self.handles
-                && let Some(file) = device.files.get_mut(&self.file)
-            {
-                file.handles -= 1;
-                device.free_if_unused(self.file);
-            }
-        });
-    }
-}
-
 /// A device as a process sees it.
 pub(crate) struct SimDisk {
     world: World,
@@ -49,12 +29,21 @@ pub(crate) struct SimDisk {
     start: u32,
     alive: Arc<AtomicBool>,
     device: Arc<str>,
+    part_bytes_min: Option<u64>,
 }
 
 impl SimDisk {
     /// Opens the device for the process with the number `start` on this host.
     pub fn open(world: &World, host: HostId, start: u32, alive: &Arc<AtomicBool>, device: &str) -> Arc<dyn RawDisk> {
-        Arc::new(Self { world: world.clone(), host, start, alive: Arc::clone(alive), device: device.into() })
+        let part_bytes_min = world.with(|inner| inner.kernel.sendfile);
+        Arc::new(Self {
+            world: world.clone(),
+            host,
+            start,
+            alive: Arc::clone(alive),
+            device: device.into(),
+            part_bytes_min,
+        })
     }
 }
 
@@ -64,6 +53,34 @@ impl RawDisk for SimDisk {
             // This may drop the last handle of a file, so it happens after the lock is released.
             drop(self.world.with(|inner| inner.submit(&self.world, self, op, done)));
         }
+    }
+
+    fn part_bytes_min(&self) -> Option<u64> {
+        self.part_bytes_min
+    }
+
+    fn part(&self, file: &OpenFile, at: u64, len: usize) -> Option<FilePart> {
+        self.part_bytes_min.and_then(|_| part::make(file, at, len))
+    }
+}
+
+/// The paths that an operation concerns. That of an open file is the one by which it was opened.
+fn paths(op: &DiskOp) -> [Option<&str>; 2] {
+    match op {
+        DiskOp::Append { file, .. }
+        | DiskOp::WriteAt { file, .. }
+        | DiskOp::ReadAt { file, .. }
+        | DiskOp::Sync { file }
+        | DiskOp::SetLen { file, .. }
+        | DiskOp::Len { file } => [Some(&file.path), None],
+        DiskOp::Open { path, .. }
+        | DiskOp::Remove { path }
+        | DiskOp::CreateDir { path }
+        | DiskOp::RemoveDir { path }
+        | DiskOp::List { path }
+        | DiskOp::SyncDir { path } => [Some(path), None],
+        DiskOp::Rename { from, to } => [Some(from), Some(to)],
+        DiskOp::Space => [None, None],
     }
 }
 
@@ -95,20 +112,24 @@ impl Inner {
     ) -> Option<(OpenFile, Arc<SimFile>)> {
         let now = self.now;
         self.counters.disk_ops += 1;
+        let is_meant = |files: &Glob| paths(&op).into_iter().flatten().any(|path| files.matches(path));
+        let of_files = self.faults.of_files.iter().map(|(fault, files)| (*fault, is_meant(files))).collect();
+        let descriptor = if matches!(op, DiskOp::Open { .. }) { self.check_descriptors(disk.host) } else { Ok(()) };
         let device = self.device_mut(disk.host, &disk.device);
+        device.troubles.of_files = of_files;
         let mut file = None;
         let mut syncs = None;
         let mut position = 0;
         let mut bytes = 0;
         let open_file = |file: &mut Option<(OpenFile, Arc<SimFile>)>, open: OpenFile| {
-            let sim = Arc::clone(&open.raw).downcast::<SimFile>().expect("a file that this world opened");
+            let sim = SimFile::of(&open);
             let parts = (sim.file, Arc::clone(&sim));
             *file = Some((open, sim));
             parts
         };
         let (code, cost, result) = match op {
             DiskOp::Open { path, mode } => {
-                let result = device.open(now, &path, mode).map(|id| {
+                let result = descriptor.and_then(|()| device.open(now, &path, mode)).map(|id| {
                     let raw = SimFile {
                         world: world.clone(),
                         host: disk.host,
@@ -116,6 +137,7 @@ impl Inner {
                         handles: device.handles,
                         file: id,
                         writable: mode != OpenMode::ReadOnly,
+                        cuts: AtomicU64::new(0),
                     };
                     DiskOutput::Opened(OpenFile { path: path.into(), raw: Arc::new(raw) })
                 });
@@ -155,6 +177,7 @@ impl Inner {
                 let growth = len.saturating_sub(device.file(id).len);
                 let result = check_writable(&sim).and_then(|()| device.check_faults(Cost::Write)).and_then(|()| {
                     device.check_room(growth)?;
+                    sim.cuts.fetch_add(1, Relaxed);
                     device.file(id).set_len(len);
                     Ok(DiskOutput::Done)
                 });

@@ -119,6 +119,23 @@ impl Device {
         Err(io::Error::from_raw_os_error(ENOSPC))
     }
 
+    /// Refuses an operation if a fault makes it fail.
+    pub fn check_faults(&mut self, cost: Cost) -> io::Result<()> {
+        let fault = self.troubles.fails(cost);
+        self.fail_by(fault)
+    }
+
+    /// The same for a change of names.
+    fn check_names(&mut self) -> io::Result<()> {
+        let fault = self.troubles.fails_names();
+        self.fail_by(fault)
+    }
+
+    fn fail_by(&mut self, fault: Option<FaultId>) -> io::Result<()> {
+        self.hits.extend(fault);
+        fault.map_or(Ok(()), |_| Err(io::Error::from_raw_os_error(EIO)))
+    }
+
     pub fn file(&mut self, id: u64) -> &mut File {
         self.files.get_mut(&id).expect("an open file exists")
     }
@@ -136,6 +153,7 @@ impl Device {
             (None, OpenMode::Existing | OpenMode::ReadOnly) => return Err(io::ErrorKind::NotFound.into()),
             (None, OpenMode::Create | OpenMode::CreateNew | OpenMode::Truncate) => {
                 self.names.check_parent(path)?;
+                self.check_names()?;
                 // A name needs hardly any space, but it needs some.
                 self.check_room(1)?;
                 let id = self.new_file();
@@ -178,6 +196,7 @@ impl Device {
 
     pub fn rename(&mut self, now: u64, from: &str, to: &str) -> io::Result<()> {
         let changes = self.names.rename(from, to)?;
+        self.check_names()?;
         self.change(now, changes);
         Ok(())
     }
@@ -187,6 +206,7 @@ impl Device {
             None => Err(io::ErrorKind::NotFound.into()),
             Some(Node::Dir) => Err(io::ErrorKind::IsADirectory.into()),
             Some(Node::File(_)) => {
+                self.check_names()?;
                 self.change(now, vec![(path.to_owned(), None)]);
                 Ok(())
             }
@@ -203,6 +223,7 @@ impl Device {
 
     pub fn remove_dir(&mut self, now: u64, path: &str) -> io::Result<()> {
         let changes = self.names.remove_dir(path)?;
+        self.check_names()?;
         self.change(now, changes);
         Ok(())
     }
@@ -224,7 +245,7 @@ impl Device {
         let profile = self.profile;
         let mut time = nanos(of(profile.read, profile.write, profile.sync));
         let mut slowed_by = None;
-        for (fault, slow) in &self.slowed {
+        for (fault, slow) in self.slowed.iter().filter(|(fault, _)| !self.troubles.spares(*fault)) {
             let absolute = of(
                 slow.read.unwrap_or(profile.read),
                 slow.write.unwrap_or(profile.write),
@@ -260,6 +281,7 @@ impl Device {
 
     /// Writes a file that is durable at once.
     pub fn put(&mut self, now: u64, path: &str, content: Chunks) {
+        self.troubles.of_files.clear();
         let dir = path.rsplit_once('/').map_or("", |(dir, _)| dir);
         self.create_dir(now, dir).expect("the path of a file that is somewhere");
         let id = self.open(now, path, OpenMode::CreateNew).expect("an empty disk has no such file");
@@ -315,4 +337,5 @@ impl Device {
     }
 }
 
+const EIO: i32 = 5;
 const ENOSPC: i32 = 28;

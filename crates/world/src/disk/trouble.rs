@@ -61,17 +61,22 @@ impl Trouble {
     }
 }
 
-/// The faults of one disk, in the order in which they began.
+/// The faults of one disk.
 #[derive(Default)]
-pub(crate) struct Troubles(Vec<Trouble>);
+pub(crate) struct Troubles {
+    /// In the order in which they began.
+    all: Vec<Trouble>,
+    /// The faults that concern only some files, and whether the operation at hand is on one of them.
+    pub of_files: Vec<(FaultId, bool)>,
+}
 
 impl Troubles {
     pub fn begin(&mut self, fault: FaultId, harm: Harm, rng: ChaCha8Rng) {
-        self.0.push(Trouble { fault, harm, rng, seen: 0 });
+        self.all.push(Trouble { fault, harm, rng, seen: 0 });
     }
 
     pub fn end(&mut self, fault: FaultId) {
-        self.0.retain(|trouble| trouble.fault != fault);
+        self.all.retain(|trouble| trouble.fault != fault);
     }
 
     /// The fault that stalls the disk.
@@ -93,21 +98,40 @@ impl Troubles {
     }
 
     fn find(&self, is: impl Fn(Harm) -> bool) -> Option<FaultId> {
-        self.0.iter().find(|trouble| is(trouble.harm)).map(|trouble| trouble.fault)
+        self.all.iter().find(|trouble| is(trouble.harm)).map(|trouble| trouble.fault)
     }
 
     /// The fault that limits the disk most, and the number of bytes that it allows.
     pub fn full(&self) -> Option<(FaultId, u64)> {
         let bound =
             |trouble: &Trouble| if let Harm::Full(bytes) = trouble.harm { Some((trouble.fault, bytes)) } else { None };
-        self.0.iter().filter_map(bound).min_by_key(|(_, bytes)| *bytes)
+        self.all.iter().filter_map(bound).min_by_key(|(_, bytes)| *bytes)
     }
 
     /// The fault that makes this operation fail. Every fault that may do so takes its draw, so that they do not
     /// influence each other.
     pub fn fails(&mut self, cost: Cost) -> Option<FaultId> {
+        self.fails_among(cost, true)
+    }
+
+    /// The same for a change of names, which only faults of some files make fail.
+    pub fn fails_names(&mut self) -> Option<FaultId> {
+        self.fails_among(Cost::Write, false)
+    }
+
+    /// Whether a fault leaves the operation at hand alone, because it is on another file.
+    pub fn spares(&self, fault: FaultId) -> bool {
+        self.of_files.contains(&(fault, false))
+    }
+
+    /// `of_all_files`: whether faults count that name no files.
+    fn fails_among(&mut self, cost: Cost, of_all_files: bool) -> Option<FaultId> {
         let mut fails = None;
-        for trouble in &mut self.0 {
+        for trouble in &mut self.all {
+            let named = self.of_files.iter().find(|(fault, _)| *fault == trouble.fault);
+            if !named.map_or(of_all_files, |(_, is_meant)| *is_meant) {
+                continue;
+            }
             let which = match (trouble.harm, cost) {
                 (Harm::ReadError(which), Cost::Read)
                 | (Harm::WriteError(which), Cost::Write)
@@ -124,7 +148,7 @@ impl Troubles {
     /// The fault that shortens a write of `len` bytes, and how many of them are written.
     pub fn shortens(&mut self, len: u64) -> Option<(FaultId, u64)> {
         let mut short = None;
-        for trouble in &mut self.0 {
+        for trouble in &mut self.all {
             if let Harm::ShortWrite(which) = trouble.harm
                 && len > 1
                 && trouble.hits(which)
@@ -139,7 +163,7 @@ impl Troubles {
     /// place.
     pub fn misdirects(&mut self, sectors: u64) -> Option<(FaultId, u64, u64)> {
         let mut astray = None;
-        for trouble in &mut self.0 {
+        for trouble in &mut self.all {
             if let Harm::Misdirect(which) = trouble.harm
                 && sectors > 0
                 && trouble.hits(which)

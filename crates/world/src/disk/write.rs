@@ -16,20 +16,7 @@ use crate::streams::{below, strikes};
 /// The unit that a drive writes as a whole and that faults hit, in bytes.
 const SECTOR: u64 = 512;
 
-const EIO: i32 = 5;
-
 impl Device {
-    /// Refuses an operation if a fault makes it fail.
-    pub fn check_faults(&mut self, cost: Cost) -> io::Result<()> {
-        match self.troubles.fails(cost) {
-            None => Ok(()),
-            Some(fault) => {
-                self.hits.push(fault);
-                Err(io::Error::from_raw_os_error(EIO))
-            }
-        }
-    }
-
     /// Writes as much of `data` as faults allow.
     pub fn write(&mut self, id: u64, at: u64, mut data: Chunks) -> io::Result<DiskOutput> {
         self.check_faults(Cost::Write)?;

@@ -8,5 +8,6 @@ pub(crate) mod clock;
 pub(crate) mod disk;
 pub(crate) mod network;
 pub(crate) mod process;
+pub(crate) mod refinement;
 pub(crate) mod registry;
 pub(crate) mod vocabulary;

@@ -1,5 +1,6 @@
 //! The faults of a world, and what became of each.
 
+use crate::disk::glob::Glob;
 use crate::disk::loss::PowerLoss;
 use crate::fault::clock::{ClockFault, WrongClock};
 use crate::fault::disk::DiskFault;
@@ -87,6 +88,8 @@ pub(crate) struct Faults {
     pub steps: Vec<Steps>,
     /// Clocks that are wrong now.
     pub wrong_clocks: Vec<WrongClock>,
+    /// Lasting faults of disks that concern only some files.
+    pub of_files: Vec<(FaultId, Glob)>,
 }
 
 impl Faults {

@@ -28,6 +28,7 @@ pub(crate) fn listen(world: &World, host: HostId, start: u32, at: &Address) -> i
         if !inner.is_running(host, start) {
             return Err(dead());
         }
+        inner.check_descriptors(host)?;
         let state = inner.host_mut(host);
         let everywhere = matches!(&*at.host, "" | "0.0.0.0" | "::" | "127.0.0.1" | "localhost");
         if !everywhere && at.host != state.name {
@@ -55,6 +56,7 @@ pub(crate) fn connect(world: &World, host: HostId, start: u32, to: &Address) -> 
         if !inner.is_running(host, start) {
             return Err(dead());
         }
+        inner.check_descriptors(host)?;
         let target = match &*to.host {
             "" | "0.0.0.0" | "127.0.0.1" | "localhost" => host,
             name => *inner.by_name.get(name).ok_or_else(|| {
@@ -135,6 +137,9 @@ impl RawListener for SimListener {
     fn poll_accept(&mut self, cx: &mut Context<'_>) -> Poll<io::Result<Connection>> {
         self.world.with(|inner| {
             loop {
+                if self.listening(inner).is_some_and(|listening| !listening.queue.is_empty()) {
+                    inner.check_descriptors(self.host)?;
+                }
                 let Some(listening) = self.listening(inner) else { return Poll::Ready(Err(dead())) };
                 let Some(conn) = listening.queue.pop_front() else {
                     let mut slot = listening.waker.take();

@@ -6,7 +6,7 @@ use crate::heap::Scheduled;
 use crate::inner::Inner;
 use crate::net::aim::Blow;
 use crate::net::ids::{ConnId, PipeId};
-use crate::net::pipe::{Fin, Flight, Recovery};
+use crate::net::pipe::{Fin, Flight, Hold, Recovery};
 use crate::net::state::Net;
 use crate::time::nanos;
 use crate::words::Kind;
@@ -39,9 +39,8 @@ impl Inner {
         }
         let marks = if pipe.marks.is_empty() { Vec::new() } else { pipe.take_marks(&mut room) };
         let first_new = pipe.flights.len();
-        let flight = |bytes| Flight { bytes, depart: 0, arrive: 0, lost: false, resets: false };
         if marks.iter().any(|mark| mark.blow == Blow::Lost) {
-            pipe.flights.push_back(Flight { resets: true, ..flight(Bytes::new()) });
+            pipe.flights.push_back(Flight { resets: true, ..Flight::of(Bytes::new()) });
         }
         let mut bytes_sent = 0;
         while room > 0
@@ -54,20 +53,20 @@ impl Inner {
             };
             room -= bytes.len();
             bytes_sent += bytes.len();
-            pipe.flights.push_back(flight(bytes));
+            pipe.flights.push_back(Flight::of(bytes));
         }
         pipe.sent += bytes_sent as u64;
         if pipe.unsent.is_empty() && pipe.fin == Fin::Queued {
             pipe.fin = Fin::Sent;
-            pipe.flights.push_back(flight(Bytes::new()));
+            pipe.flights.push_back(Flight::of(Bytes::new()));
         }
         let passed = self.hardware.pass(now, pipe.from, pipe.to, bytes_sent as u64);
         let depart = link.occupy(now, bytes_sent).max(passed) + self.hardware.spent();
         pipe.card_free = depart;
         let late = link.late.draw();
         let loss = link.loss.draw();
-        let held = marks.iter().map(|mark| if let Blow::Late(by) = mark.blow { by } else { 0 }).max();
-        let by = late.map_or(0, |(_, by)| by).saturating_add(held.unwrap_or(0));
+        let marked = marks.iter().map(|mark| if let Blow::Late(by) = mark.blow { by } else { 0 }).max();
+        let by = late.map_or(0, |(_, by)| by).saturating_add(marked.unwrap_or(0));
         let latency = link.draw_latency();
         let slowed = link.slowed_by(bytes_sent, latency);
         let arrive = depart.saturating_add(latency).saturating_add(by).max(pipe.last_arrive);
@@ -76,6 +75,13 @@ impl Inner {
             let flight = &mut pipe.flights[index];
             (flight.depart, flight.arrive, flight.lost) = (depart, arrive, loss.is_some());
         }
+        let first = &mut pipe.flights[first_new];
+        for mark in &marks {
+            if let Blow::Held(most) = mark.blow {
+                first.arrive = first.arrive.max(arrive.saturating_add(most));
+                first.hold = mark.message.clone().map(|message| Hold { message, due: arrive });
+            }
+        }
         for fault in slowed.into_iter().chain(late.into_iter().chain(loss).map(|(fault, _)| fault)) {
             self.faults.hit(fault);
         }
@@ -83,7 +89,8 @@ impl Inner {
             pipe.transmit = Some(self.heap.push(pipe.card_free, Scheduled::Transmit(id)));
         }
         if pipe.deliver.is_none() {
-            pipe.deliver = Some(self.heap.push(arrive, Scheduled::Deliver(id)));
+            let at = pipe.flights.front().map_or(arrive, |first| first.arrive);
+            pipe.deliver = Some(self.heap.push(at, Scheduled::Deliver(id)));
         }
         let from = pipe.from;
         let to = pipe.to;
@@ -107,13 +114,15 @@ impl Inner {
         let arrive = depart.saturating_add(link.draw_latency()).saturating_add(by);
         (pipe.card_free, pipe.last_arrive) = (depart, arrive);
         for flight in &mut pipe.flights {
+            let arrive = if flight.hold.is_some() { arrive.max(flight.arrive) } else { arrive };
             (flight.depart, flight.arrive, flight.lost) = (depart, arrive, false);
         }
         if let Some((fault, _)) = late {
             self.faults.hit(fault);
         }
         if pipe.deliver.is_none() {
-            pipe.deliver = Some(self.heap.push(arrive, Scheduled::Deliver(id)));
+            let at = pipe.flights.front().map_or(arrive, |first| first.arrive);
+            pipe.deliver = Some(self.heap.push(at, Scheduled::Deliver(id)));
         }
     }
 
@@ -169,7 +178,7 @@ impl Inner {
             }
         }
         if let Some(next) = pipe.flights.front() {
-            pipe.deliver = Some(self.heap.push(next.arrive, Scheduled::Deliver(id)));
+            pipe.deliver = Some(self.heap.push(next.arrive.max(now), Scheduled::Deliver(id)));
         }
         let reader = pipe.reader.take();
         self.counters.deliveries += 1;
@@ -218,8 +227,10 @@ impl Inner {
             self.lose_head(id, depart);
             return;
         }
-        let at = self.now + self.latency(to, from);
-        self.heap.push(at, Scheduled::Reset(id.conn, id.side));
+        if !self.reset_behind_held(PipeId { conn: id.conn, side: 1 - id.side }) {
+            let at = self.now + self.latency(to, from);
+            self.heap.push(at, Scheduled::Reset(id.conn, id.side));
+        }
         self.silence(id);
     }
 

@@ -11,6 +11,15 @@ impl ConnId {
     pub const fn slot(self) -> usize {
         self.index as usize
     }
+
+    /// The number in the route of a message.
+    pub const fn number(self) -> u64 {
+        (self.generation as u64) << 32 | self.index as u64
+    }
+
+    pub const fn of_number(number: u64) -> Self {
+        Self { index: number as u32, generation: (number >> 32) as u32 }
+    }
 }
 
 /// The direction of `conn` in which the socket `side` writes.

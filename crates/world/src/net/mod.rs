@@ -14,6 +14,7 @@ pub(crate) mod conn;
 pub(crate) mod connect;
 mod flow;
 mod handshake;
+mod hold;
 pub(crate) mod ids;
 pub(crate) mod link;
 pub(crate) mod pipe;

@@ -23,6 +23,21 @@ pub(crate) struct Flight {
     pub lost: bool,
     /// Whether both ends of the connection get an RST instead of it.
     pub resets: bool,
+    pub hold: Option<Hold>,
+}
+
+impl Flight {
+    /// A flight without times.
+    pub const fn of(bytes: Bytes) -> Self {
+        Self { bytes, depart: 0, arrive: 0, lost: false, resets: false, hold: None }
+    }
+}
+
+/// A message that a fault holds back.
+pub(crate) struct Hold {
+    pub message: Arc<WireMessage>,
+    /// When it would have arrived.
+    pub due: u64,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]

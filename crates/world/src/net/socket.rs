@@ -142,10 +142,12 @@ impl Inner {
         self.release_port(id, side);
         let pipe = PipeId { conn: id, side };
         if was_open && unread {
-            self.silence(pipe);
-            if !self.drops(here, there) {
-                let at = self.now + self.latency(here, there);
-                self.heap.push(at, Scheduled::Reset(id, 1 - side));
+            if !self.reset_behind_held(pipe) {
+                self.silence(pipe);
+                if !self.drops(here, there) {
+                    let at = self.now + self.latency(here, there);
+                    self.heap.push(at, Scheduled::Reset(id, 1 - side));
+                }
             }
         } else if was_open {
             let Some(conn) = self.net.get(id) else { return };

@@ -114,6 +114,12 @@ impl Net {
         self.select(|conn| conn.ends.iter().any(|end| end.host == host))
     }
 
+    /// The number of sockets on `host` that are not closed.
+    pub fn sockets(&self, host: HostId) -> usize {
+        let ends = self.conns.iter().filter_map(|slot| slot.conn.as_deref()).flat_map(|conn| &conn.ends);
+        ends.filter(|end| end.host == host && !end.is_let_go()).count()
+    }
+
     pub fn all(&self) -> Vec<ConnId> {
         self.select(|_| true)
     }

@@ -6,8 +6,10 @@ use std::sync::Arc;
 use std::task::{Context, Poll};
 
 use bytes::Bytes;
+use protocol::FilePart;
 use runtime::{Address, Connection, Frame, Outgoing, RawReader, RawWriter, ReadHalf, WriteHalf};
 
+use crate::disk::part;
 use crate::inner::Inner;
 use crate::net::ids::{ConnId, PipeId};
 use crate::world::World;
@@ -62,18 +64,30 @@ impl RawWriter for Writer {
         self.world.with(|inner| inner.poll_write(self.pipe, cx, list))
     }
 
+    fn poll_send(&mut self, cx: &mut Context<'_>, part: &mut FilePart) -> Poll<io::Result<()>> {
+        let mut list = part::to_send(part)?.into_list();
+        let result = self.poll_write(cx, &mut list);
+        let left: usize = list.iter().map(Bytes::len).sum();
+        part.at += (part.len - left) as u64;
+        part.len = left;
+        result
+    }
+
     fn announce(&mut self, frame: Frame) {
         let at = self.announced;
         self.announced += frame.bytes as u64;
-        self.world.with(|inner| inner.announced(self.pipe, frame, at));
+        self.world.with(|inner| inner.announced(self.pipe, frame, None, at));
     }
 
     fn announce_message(&mut self, outgoing: &Outgoing<'_>) {
         let at = self.announced;
         self.announced += outgoing.frame.bytes as u64;
+        let body = outgoing.body.has_files().then(|| part::in_memory(outgoing.body));
+        let mut outgoing = *outgoing;
+        outgoing.body = body.as_ref().unwrap_or(outgoing.body);
         self.world.with(|inner| {
-            inner.message_written(self.pipe, outgoing, self.announced);
-            inner.announced(self.pipe, outgoing.frame, at);
+            let message = inner.message_written(self.pipe, &outgoing, self.announced);
+            inner.announced(self.pipe, outgoing.frame, message.as_ref(), at);
         });
     }
 

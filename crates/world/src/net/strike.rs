@@ -4,17 +4,19 @@
 //! fault is aimed at it, the pipe gets a mark at the frame's first byte. The frame then begins a flight of its own, so
 //! that the fault does not concern what stands before it.
 
-use runtime::{Frame, Observation, cause::Cause};
+use std::sync::Arc;
+
+use runtime::{Fact, Frame, Observation, WireMessage, cause::Cause};
 
 use crate::ids::HostId;
 use crate::inner::Inner;
-use crate::net::aim::Mark;
+use crate::net::aim::{Blow, Mark};
 use crate::net::ids::PipeId;
 use crate::tape::SentFrame;
 
 impl Inner {
     /// A process will write this frame, behind `at` bytes of the stream.
-    pub fn announced(&mut self, id: PipeId, frame: Frame, at: u64) {
+    pub fn announced(&mut self, id: PipeId, frame: Frame, message: Option<&Arc<WireMessage>>, at: u64) {
         self.hardware.totals.requests += u64::from(!frame.is_answer);
         if let Some(conn) = self.net.get(id.conn) {
             let pipe = &conn.pipes[id.side];
@@ -31,9 +33,18 @@ impl Inner {
                 if !aim.pairs.contains(&(pipe.from, pipe.to)) || !aim.of.has(frame, port) {
                     continue;
                 }
+                if aim.chooses.as_ref().is_some_and(|chooses| !message.is_some_and(|message| chooses(message))) {
+                    continue;
+                }
                 aim.seen += 1;
                 if aim.of.nth.is_none_or(|nth| nth == aim.seen) {
-                    pipe.marks.push_back(Mark { at, fault: aim.fault, blow: aim.blow, frame });
+                    pipe.marks.push_back(Mark {
+                        at,
+                        fault: aim.fault,
+                        blow: aim.blow,
+                        frame,
+                        message: message.cloned(),
+                    });
                 }
             }
         }
@@ -46,6 +57,9 @@ impl Inner {
         let label = self.faults.label(mark.fault).to_owned();
         let way = if mark.frame.is_answer { "answer" } else { "request" };
         let what = format!("{} {way} {} -> {}", mark.frame.api, self.host(from).name, self.host(to).name);
+        if let (Blow::Held(_), Some(message)) = (mark.blow, &mark.message) {
+            self.report(from, Fact::MessageHeld { label: label.clone(), message: Arc::clone(message) });
+        }
         self.observe(None, Cause(self.current), Observation::FaultStruck { label, what });
     }
 }

@@ -6,12 +6,13 @@ use runtime::{EffectPoint, Side};
 use world::Lose;
 
 use crate::chaos::dice::Dice;
+use crate::chaos::drawn::{DrawnFault, MS, S, lasting, returning};
 use crate::chaos::events::delay;
-use crate::chaos::rules::{DrawnFault, MS, S, lasting, returning};
 use crate::chaos::targets::{Targets, placeless};
-use crate::fault::{ClientAction, MessageTerm, NetworkAction, ProcessAction, Trigger, TriggerEvent};
+use crate::fault::{Action, ClientAction, MessageTerm, NetworkAction, ProcessAction, Trigger, TriggerEvent};
+use crate::model::chaos::ChaosWord;
 use crate::reach::{EventTerm, ReachKind};
-use crate::term::{LinkTerm, NodeTerm};
+use crate::term::{self, LinkTerm, NodeTerm};
 
 /// How long a fault waits for its event.
 pub const WAIT: u64 = 7 * S;
@@ -31,15 +32,20 @@ pub struct Chain<'a> {
     pub dice: &'a mut Dice,
     /// The partition that the chain is about, if it is about one.
     pub topic: String,
-    partition: i32,
+    pub partition: i32,
     now: u64,
     pub steps: Vec<Step>,
 }
 
 /// The requests of one host to another, or their responses.
 pub fn messages(apis: &[ApiKey], answers: bool, requester: NodeTerm, responder: NodeTerm) -> MessageTerm {
-    let (from, to) = if answers { (responder, requester) } else { (requester, responder) };
-    let link = placeless(LinkTerm { from: vec![from], to: vec![to], one_way: true });
+    between(apis, answers, vec![requester], vec![responder])
+}
+
+/// The same between several hosts.
+pub fn between(apis: &[ApiKey], answers: bool, requesters: Vec<NodeTerm>, responders: Vec<NodeTerm>) -> MessageTerm {
+    let (from, to) = if answers { (responders, requesters) } else { (requesters, responders) };
+    let link = placeless(LinkTerm { from, to, one_way: true });
     MessageTerm { controller: false, apis: apis.to_vec(), answers, link }
 }
 
@@ -146,6 +152,24 @@ impl<'a> Chain<'a> {
         self.push(on, fault);
     }
 
+    /// A process ends and is started again at once.
+    pub fn bounce(&mut self, host: NodeTerm, on: Option<Trigger>) {
+        let is_node = !matches!(&host, NodeTerm::Host(name) if !term::is_host(name));
+        let end = if is_node && self.dice.one_in(2) { ProcessAction::Stop } else { ProcessAction::Kill };
+        let back = self.dice.log(20 * MS, 500 * MS);
+        self.push(on, returning(end(vec![placeless(host)]), back));
+    }
+
+    /// An administrator does this to the chain's topic.
+    pub fn administer(&mut self, word: ChaosWord) -> Option<()> {
+        let mut fault = word.draw(self.targets, self.dice)?;
+        if let Action::Topic(action) = &mut fault.action {
+            action.topic.value.clone_from(&self.topic);
+        }
+        self.push(None, fault);
+        Some(())
+    }
+
     pub fn power_off(&mut self, host: NodeTerm) -> ProcessAction {
         let (lose, torn_write) = self.pick(&[(Lose::Unsynced, None), (Lose::Mix, None), (Lose::Mix, Some(512))]);
         ProcessAction::PowerOff { hosts: vec![placeless(host)], lose, torn_write }
@@ -158,10 +182,9 @@ impl<'a> Chain<'a> {
         let effect = EffectPoint::of_row(self.pick(&rows));
         let side = self.pick(&[Side::Before, Side::After]);
         let action =
-            ProcessAction::CrashAt { hosts: vec![placeless(host)], effect, side, nth: self.pick(&[1, 1, 2, 3, 5]) }
-                .into();
+            ProcessAction::CrashAt { hosts: vec![placeless(host)], effect, side, nth: self.pick(&[1, 1, 2, 3, 5]) };
         let restart_after = Some(self.dice.log(100 * MS, 3 * S));
-        self.push(None, DrawnFault { action, lasts: Some(WAIT / 2), restart_after });
+        self.push(None, DrawnFault { restart_after, ..lasting(action, WAIT / 2) });
     }
 
     /// A member of a group leaves, dies or falls silent.

@@ -3,10 +3,10 @@
 use protocol::ApiKey;
 
 use super::chain::{Chain, WAIT, messages};
+use crate::chaos::drawn::{DrawnFault, MS, S, lasting, returning};
 use crate::chaos::events::delay;
-use crate::chaos::rules::{DrawnFault, MS, S, lasting, returning};
 use crate::chaos::targets::placeless;
-use crate::fault::{Action, DiskAction, MessageTerm, NetworkAction, ProcessAction, Slower, Trigger};
+use crate::fault::{DiskAction, MessageTerm, NetworkAction, ProcessAction, Slower, Trigger};
 use crate::model::chaos::ChaosWord;
 use crate::reach::ReachKind;
 use crate::term::{LinkTerm, NodeTerm};
@@ -88,11 +88,7 @@ pub fn absence(chain: &mut Chain<'_>) -> Option<()> {
             AlterConfig,
             AddPartitions,
         ]);
-        let mut fault = word.draw(chain.targets, chain.dice)?;
-        if let Action::Topic(action) = &mut fault.action {
-            action.topic.value.clone_from(&chain.topic);
-        }
-        chain.push(None, fault);
+        chain.administer(word)?;
     }
     if chain.dice.one_in(2) {
         chain.follow(&[ReachKind::IsrJoining, ReachKind::IsrExpanded], &[NodeTerm::There, chain.leader()]);
@@ -154,7 +150,7 @@ pub fn rebalance(chain: &mut Chain<'_>) -> Option<()> {
 
 /// The quorum loses its leader, and another voter during the election.
 pub fn election(chain: &mut Chain<'_>) -> Option<()> {
-    let voters: Vec<NodeTerm> = chain.targets.voters().iter().cloned().map(NodeTerm::Host).collect();
+    let voters = chain.targets.all_voters();
     if chain.dice.one_in(2) {
         let behind = if chain.dice.one_in(2) { voters.clone() } else { vec![chain.pick(&voters)] };
         let link = placeless(LinkTerm { from: vec![NodeTerm::Controller], to: behind, one_way: true });

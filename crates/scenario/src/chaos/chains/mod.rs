@@ -8,15 +8,23 @@
 
 mod chain;
 mod cluster;
+mod held;
 mod requests;
+mod roles;
+mod standing;
 
 use crate::chaos::dice::Dice;
 use crate::chaos::targets::Targets;
+use crate::fault::{Action, NetworkAction};
+use crate::model::Timers;
 use crate::model::chaos::Chaos;
 use chain::Chain;
-pub(super) use chain::{Step, messages};
+pub(super) use chain::{Step, between, messages};
 use cluster::{absence, election, failover, rebalance, rejoin, restart};
+use held::{outdated, outdated_transaction};
 use requests::{late_transaction, paused_transaction, straggler, unreplicated, unreplicated_transaction};
+use roles::{controller_failover, coordinator_failover, wrong_clock};
+use standing::{last_replica, partial_cut, slow_background};
 
 /// Adds the steps of one kind of chain. `None` if the scenario has nothing that it could strike.
 type Kind = fn(&mut Chain<'_>) -> Option<()>;
@@ -31,6 +39,14 @@ const KINDS: &[(u64, Kind, bool)] = &[
     (2, restart, false),
     (3, unreplicated, false),
     (2, straggler, false),
+    (10, outdated, false),
+    (3, coordinator_failover, false),
+    (2, controller_failover, false),
+    (2, wrong_clock, false),
+    (2, partial_cut, false),
+    (2, slow_background, false),
+    (2, last_replica, false),
+    (9, outdated_transaction, true),
     (9, late_transaction, true),
     (3, paused_transaction, true),
     (7, unreplicated_transaction, true),
@@ -55,5 +71,20 @@ pub(super) fn mixture(chaos: &Chaos, targets: &Targets, dice: &mut Dice) -> (u32
 /// Draws a chain of the kind with this index.
 pub(super) fn draw(kind: usize, targets: &Targets, dice: &mut Dice) -> Vec<Step> {
     let Some(mut chain) = Chain::new(targets, dice) else { return Vec::new() };
-    KINDS[kind].1(&mut chain).map_or_else(Vec::new, |()| chain.steps)
+    let mut steps = KINDS[kind].1(&mut chain).map_or_else(Vec::new, |()| chain.steps);
+    if targets.timers == Timers::Kafka {
+        steps.iter_mut().for_each(stretch);
+    }
+    steps
+}
+
+/// Chains are made for fast timers. With Kafka's a broker's session is six times as long.
+fn stretch(step: &mut Step) {
+    let by = match &mut step.fault.action {
+        Action::Network(NetworkAction::LateMessage { by, .. }) => Some(by),
+        _ => None,
+    };
+    let wait = step.on.as_mut().and_then(|on| on.wait.as_mut());
+    let times = [Some(&mut step.after), step.fault.lasts.as_mut(), step.fault.restart_after.as_mut(), wait, by];
+    times.into_iter().flatten().for_each(|time| *time *= 6);
 }

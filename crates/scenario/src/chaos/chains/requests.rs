@@ -3,8 +3,8 @@
 use protocol::ApiKey;
 
 use super::chain::{Chain, messages};
+use crate::chaos::drawn::{MS, S, lasting};
 use crate::chaos::events::delay;
-use crate::chaos::rules::{MS, S, lasting};
 use crate::chaos::targets::placeless;
 use crate::fault::{MessageTerm, NetworkAction, ProcessAction};
 use crate::reach::ReachKind;

@@ -6,6 +6,7 @@ use rand_chacha::ChaCha8Rng;
 use runtime::{Observation, cause::Cause};
 
 use crate::disk::device::Device;
+use crate::disk::glob::Glob;
 use crate::disk::profile::SlowDisk;
 use crate::fault::disk::{DiskFault, Drive};
 use crate::fault::registry::{Fault, FaultReport, Faults};
@@ -66,7 +67,8 @@ impl Faults {
 }
 
 impl Inner {
-    pub(super) fn apply_disk(&mut self, id: FaultId, fault: DiskFault) {
+    pub(super) fn apply_disk(&mut self, id: FaultId, fault: DiskFault, files: Option<Glob>) {
+        self.faults.of_files.extend(files.map(|files| (id, files)));
         let host = fault.disk().host;
         let streams = self.streams;
         let mut rotten = Vec::new();
@@ -99,6 +101,7 @@ impl Inner {
             device.slowed.retain(|(fault, _)| *fault != id);
             device.troubles.end(id);
         }
+        self.faults.of_files.retain(|(fault, _)| *fault != id);
         self.release_held(host);
     }
 }

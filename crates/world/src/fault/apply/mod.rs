@@ -5,13 +5,16 @@ mod disk;
 mod network;
 mod process;
 
-use runtime::{Observation, cause::Cause};
+use std::time::Duration;
 
+use runtime::{Observation, WireMessage, cause::Cause};
+
+use crate::fault::refinement::Refinement;
 use crate::fault::registry::{Fault, FaultReport};
 use crate::fault::vocabulary::VOCABULARY;
 use crate::ids::{FaultId, HostId};
 use crate::inner::Inner;
-use crate::time::Time;
+use crate::time::{Time, nanos};
 use crate::words::Kind;
 use crate::world::World;
 
@@ -25,7 +28,17 @@ impl World {
 
     /// Applies a fault now, with a name for reports.
     pub fn apply_as(&self, label: String, fault: Fault) -> FaultId {
-        self.with(|inner| inner.apply(label, fault))
+        self.apply_refined(label, fault, Refinement::default())
+    }
+
+    /// Like [`World::apply_as`], with further arguments.
+    pub fn apply_refined(&self, label: String, fault: Fault, refinement: Refinement) -> FaultId {
+        self.with(|inner| inner.apply(label, fault, refinement))
+    }
+
+    /// Lets a message that a fault holds arrive after this time. Returns whether that is earlier than it would have.
+    pub fn release_message(&self, message: &WireMessage, after: Duration) -> bool {
+        self.with(|inner| inner.release(message, inner.now.saturating_add(nanos(after))))
     }
 
     /// Ends a lasting fault. Does nothing if it has ended.
@@ -56,7 +69,7 @@ impl World {
 }
 
 impl Inner {
-    fn apply(&mut self, label: String, fault: Fault) -> FaultId {
+    fn apply(&mut self, label: String, fault: Fault, refinement: Refinement) -> FaultId {
         let id = FaultId(self.faults.all.len() as u32);
         let kind = VOCABULARY.iter().position(|word| word.word == fault.word()).unwrap_or_default();
         let cause = Cause(self.begin(None, Kind::Fault, kind as u64));
@@ -66,9 +79,9 @@ impl Inner {
         let report = FaultReport { id, label, fault: fault.clone(), began, ended: None, hits: 0, losses: Vec::new() };
         self.faults.all.push(report);
         match fault {
-            Fault::Network(fault) => self.apply_network(id, fault),
+            Fault::Network(fault) => self.apply_network(id, fault, refinement),
             Fault::Process(fault) => self.apply_process(id, fault),
-            Fault::Disk(fault) => self.apply_disk(id, fault),
+            Fault::Disk(fault) => self.apply_disk(id, fault, refinement.files),
             Fault::Clock(fault) => self.apply_clock(id, fault),
         }
         id

@@ -5,6 +5,7 @@
 use runtime::{Observation, cause::Cause};
 
 use crate::fault::network::{Link, Messages, NetworkFault, Plan, ResetOf, Steps};
+use crate::fault::refinement::{Chooser, Refinement};
 use crate::heap::Scheduled;
 use crate::ids::{FaultId, HostId};
 use crate::inner::Inner;
@@ -57,7 +58,7 @@ impl Link {
 }
 
 impl Inner {
-    pub(super) fn apply_network(&mut self, id: FaultId, fault: NetworkFault) {
+    pub(super) fn apply_network(&mut self, id: FaultId, fault: NetworkFault, refinement: Refinement) {
         match fault {
             NetworkFault::Cut(link) => self.cut(id, link.pairs()),
             NetworkFault::Isolate(host) => self.cut_off(id, host),
@@ -106,14 +107,17 @@ impl Inner {
                     self.host_mut(host).net.hung.push((id, start));
                 }
             }
-            NetworkFault::LateMessage { of, by } => self.aim(id, of, Blow::Late(nanos(by))),
-            NetworkFault::LostMessage(of) => self.aim(id, of, Blow::Lost),
+            NetworkFault::LateMessage { of, by } => {
+                let blow = if refinement.holds { Blow::Held(nanos(by)) } else { Blow::Late(nanos(by)) };
+                self.aim(id, of, refinement.chooses, blow);
+            }
+            NetworkFault::LostMessage(of) => self.aim(id, of, refinement.chooses, Blow::Lost),
         }
     }
 
-    fn aim(&mut self, fault: FaultId, of: Messages, blow: Blow) {
+    fn aim(&mut self, fault: FaultId, of: Messages, chooses: Option<Chooser>, blow: Blow) {
         let pairs = of.link.pairs();
-        self.net.aims.push(Aim { fault, of, pairs, blow, seen: 0 });
+        self.net.aims.push(Aim { fault, of, chooses, pairs, blow, seen: 0 });
     }
 
     /// Draws when each host is cut off and when it is restored.

@@ -1,0 +1,57 @@
+//! A fault that is drawn, and the ways to make one.
+
+use crate::chaos::dice::Dice;
+use crate::chaos::messages::Exchange;
+use crate::chaos::targets::placeless;
+use crate::fault::{Action, Awaited, Details, NetworkAction, ProcessAction, TopicAction, TopicOrder, Until};
+
+/// A drawn fault without its time and its name.
+pub(super) struct DrawnFault {
+    pub action: Action,
+    pub lasts: Option<u64>,
+    pub restart_after: Option<u64>,
+    pub details: Details,
+}
+
+impl DrawnFault {
+    /// The same fault of a disk, for these files only.
+    pub fn of_files(mut self, files: Option<&str>) -> Self {
+        self.details.files = files.map(str::to_owned);
+        self
+    }
+}
+
+pub(super) const MS: u64 = 1_000_000;
+
+pub(super) const S: u64 = 1_000 * MS;
+
+/// A fault without a duration.
+pub(super) fn at_once(action: impl Into<Action>) -> DrawnFault {
+    DrawnFault { action: action.into(), lasts: None, restart_after: None, details: Details::default() }
+}
+
+/// A fault with a duration.
+pub(super) fn lasting(action: impl Into<Action>, lasts: u64) -> DrawnFault {
+    DrawnFault { lasts: Some(lasts), ..at_once(action) }
+}
+
+/// A fault after which its hosts are started again.
+pub(super) fn returning(action: ProcessAction, restart_after: u64) -> DrawnFault {
+    DrawnFault { restart_after: Some(restart_after), ..at_once(action) }
+}
+
+/// Messages are held until a state.
+pub(super) fn held(exchange: Exchange, state: Awaited, nth: Option<u64>, lasts: u64, dice: &mut Dice) -> DrawnFault {
+    let Exchange { of, mut details, .. } = exchange;
+    // Nodes learn of a state some time after it is committed.
+    let delay = if dice.one_in(5) { 0 } else { dice.log(MS, S) };
+    details.until = Some(placeless(Until { state, delay }));
+    DrawnFault { details, ..lasting(NetworkAction::LateMessage { of, nth, by: dice.log(6 * S, 15 * S) }, lasts) }
+}
+
+/// An administrator orders an election.
+pub(super) fn elect(topic: String, unclean: bool) -> DrawnFault {
+    let mut fault = at_once(TopicAction { topic: placeless(topic), order: TopicOrder::ElectLeaders });
+    fault.details.unclean = unclean;
+    fault
+}

@@ -1,0 +1,182 @@
+//! Messages that faults hold until a state, and those whose state has come.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use audit::event::Stamped;
+use history::hosts::node_id;
+use protocol::{NodeId, Str, TopicPartition};
+use runtime::observation::{Observation, QuorumRole};
+use runtime::{Fact, WireMessage};
+use scenario::reach::is_about;
+use scenario::{Awaited, Content, NodeTerm, ReachKind, Until};
+
+use crate::content;
+
+/// Something that has epochs.
+#[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
+enum Subject {
+    Partition(TopicPartition),
+    Quorum,
+    Group(Str),
+    Broker(NodeId),
+    Producer(i64),
+}
+
+/// An epoch of a subject, with the node that has its role in it.
+#[derive(Clone, Copy)]
+struct Term {
+    epoch: i64,
+    node: NodeId,
+}
+
+/// A message that a fault holds.
+pub struct Held {
+    pub label: String,
+    pub message: Arc<WireMessage>,
+    pub until: Until,
+    /// When it arrives in any case.
+    latest_ns: u64,
+    /// The term to which it belongs, if it waits for a later one.
+    term: Option<(Subject, Term)>,
+}
+
+impl Held {
+    /// The request of the exchange.
+    fn request(&self) -> &WireMessage {
+        self.message.request.as_ref().unwrap_or(&self.message)
+    }
+
+    /// Whether this is a response without an error to a later request of the same kind, by the same host.
+    fn is_retried_by(&self, response: &WireMessage) -> bool {
+        let (first, Some(again)) = (self.request(), &response.request) else { return false };
+        let kind = |request: &WireMessage| (request.frame.api, request.route.port, Arc::clone(&request.route.from));
+        if again.written_ns <= first.written_ns || kind(again) != kind(first) {
+            return false;
+        }
+        let (before, now) = (content::partitions(first), content::partitions(again));
+        let is_shared = |one| now.iter().any(|other| content::is_same(one, other));
+        (before.is_empty() || before.iter().any(is_shared)) && !content::has(response, Content::Error)
+    }
+}
+
+#[derive(Default)]
+pub struct Holds {
+    /// By the label of a fault: until when it holds messages, and for how many ns at most.
+    faults: BTreeMap<String, (Until, u64)>,
+    /// The present term of each subject but producers.
+    terms: BTreeMap<Subject, Term>,
+    /// The partition of each group.
+    groups: BTreeMap<Str, TopicPartition>,
+    waiting: Vec<Held>,
+    due: Vec<Held>,
+}
+
+impl Holds {
+    /// The fault with this label holds messages from now on, each for at most `longest_ns`.
+    pub fn expect(&mut self, label: &str, until: &Until, longest_ns: u64) {
+        self.faults.insert(label.to_owned(), (until.clone(), longest_ns));
+    }
+
+    pub fn has_due(&self) -> bool {
+        !self.due.is_empty()
+    }
+
+    /// The messages whose state has come since the last call.
+    pub fn take_due(&mut self) -> Vec<Held> {
+        std::mem::take(&mut self.due)
+    }
+
+    /// The messages that still wait.
+    pub fn take_waiting(&mut self) -> Vec<Held> {
+        std::mem::take(&mut self.waiting)
+    }
+
+    pub fn fact(&mut self, fact: &Fact, at_ns: u64) {
+        match fact {
+            Fact::MessageHeld { label, message } => {
+                let Some((until, longest_ns)) = self.faults.get(label).cloned() else { return };
+                let latest_ns = at_ns.saturating_add(longest_ns);
+                let mut held =
+                    Held { label: label.clone(), message: Arc::clone(message), until, latest_ns, term: None };
+                held.term = self.term_of(&held);
+                self.waiting.push(held);
+            }
+            Fact::MessageRead(message) if message.frame.is_answer => {
+                self.release(at_ns, |held| held.until.state == Awaited::Retried && held.is_retried_by(message));
+            }
+            _ => {}
+        }
+    }
+
+    /// An event has happened, with its partition if it has one.
+    pub fn hit(&mut self, kind: ReachKind, partition: Option<&TopicPartition>, at_ns: u64) {
+        self.release(at_ns, |held| match &held.until.state {
+            Awaited::Event(event) => event.kind == kind && is_about(event.topic.as_deref(), event.partition, partition),
+            _ => false,
+        });
+    }
+
+    pub fn observe(&mut self, event: &Stamped) {
+        let here = |epoch: i64| Term { epoch, node: event.node };
+        let (subject, term) = match &event.what {
+            Observation::PartitionCommitted { partition, leader, leader_epoch, .. } => {
+                (Subject::Partition(partition.clone()), Term { epoch: leader_epoch.0.into(), node: *leader })
+            }
+            Observation::QuorumState { role: QuorumRole::Leader, epoch, .. } => (Subject::Quorum, here(epoch.0.into())),
+            Observation::GroupState { partition, group, generation, .. } => {
+                self.groups.insert(group.clone(), partition.clone());
+                (Subject::Group(group.clone()), here((*generation).into()))
+            }
+            Observation::BrokerCommitted { broker, epoch, .. } => (Subject::Broker(*broker), here(epoch.0)),
+            // Markers have no sequence number.
+            Observation::Appended { producer: Some(batch), .. } if batch.base_sequence >= 0 => {
+                return self.begins(&Subject::Producer(batch.id), here(batch.epoch.into()), event.at_ns);
+            }
+            Observation::ProcessStarted => {
+                let is_sender = |held: &Held| held.message.route.from == event.host;
+                return self.release(event.at_ns, |held| held.until.state == Awaited::Restarted && is_sender(held));
+            }
+            _ => return,
+        };
+        self.begins(&subject, term, event.at_ns);
+        self.terms.insert(subject, term);
+    }
+
+    /// A subject is in this term.
+    fn begins(&mut self, subject: &Subject, term: Term, at_ns: u64) {
+        self.release(at_ns, |held| {
+            let Some((_, own)) = held.term.as_ref().filter(|(known, _)| known == subject) else { return false };
+            let is_node = match held.until.state {
+                Awaited::Returned(_) => term.node == own.node,
+                _ => !term.node.is_none(),
+            };
+            is_node && term.epoch > own.epoch
+        });
+    }
+
+    /// The present term of the subject for which a message waits.
+    fn term_of(&self, held: &Held) -> Option<(Subject, Term)> {
+        let subject = match &held.until.state {
+            Awaited::NextEpoch(role) | Awaited::Returned(role) => match role {
+                NodeTerm::Leader(topic, index) => Subject::Partition(TopicPartition::new(topic.as_str(), *index)),
+                NodeTerm::Coordinator(group) => Subject::Partition(self.groups.get(group.as_str())?.clone()),
+                _ => Subject::Quorum,
+            },
+            Awaited::NextGeneration(group) => Subject::Group(group.as_str().into()),
+            Awaited::Registered => Subject::Broker(node_id(&held.message.route.from)),
+            Awaited::NextProducerEpoch => {
+                let (id, epoch) = content::producer(held.request())?;
+                return Some((Subject::Producer(id), Term { epoch: epoch.into(), node: NodeId::NONE }));
+            }
+            _ => return None,
+        };
+        let term = self.terms.get(&subject).copied().unwrap_or(Term { epoch: -1, node: NodeId::NONE });
+        Some((subject, term))
+    }
+
+    fn release(&mut self, at_ns: u64, has_come: impl Fn(&Held) -> bool) {
+        self.waiting.retain(|held| at_ns < held.latest_ns);
+        self.due.extend(self.waiting.extract_if(.., |held| has_come(held)));
+    }
+}

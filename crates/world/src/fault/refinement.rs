@@ -1,0 +1,20 @@
+//! What narrows a fault to some messages or files, or lets it hold messages.
+
+use runtime::WireMessage;
+
+use crate::disk::glob::Glob;
+
+/// Says by its content whether a message is meant. It must not call the world.
+pub type Chooser = Box<dyn Fn(&WireMessage) -> bool + Send>;
+
+/// Further arguments of a fault. The default changes nothing.
+#[derive(Default)]
+#[non_exhaustive]
+pub struct Refinement {
+    /// Of `late_message` and `lost_message`: only these messages are struck and counted.
+    pub chooses: Option<Chooser>,
+    /// Of `late_message`: [`World::release_message`](crate::World::release_message) lets a message arrive before its time is up.
+    pub holds: bool,
+    /// Of faults that slow operations of a disk or make them fail: only those on these files.
+    pub files: Option<Glob>,
+}
