@@ -90,25 +90,31 @@ impl Exchange {
         if self.of.answers { &link.to } else { &link.from }
     }
 
+    /// Only this host is asked.
+    pub fn ask_only(&mut self, responder: NodeTerm) {
+        let link = &mut self.of.link.value;
+        *(if self.of.answers { &mut link.from } else { &mut link.to }) = vec![responder];
+    }
+
     /// The group that the messages are about.
-    pub fn group(&self) -> Option<&str> {
+    fn group(&self) -> Option<&str> {
         self.roles.iter().find_map(NodeTerm::group)
     }
 
     /// Draws a state in which the messages are out of date.
     pub fn awaited(&self, dice: &mut Dice) -> Awaited {
         let role = dice.pick(&self.roles).clone();
-        let mut states = vec![(3, Awaited::NextEpoch(role.clone())), (3, Awaited::Returned(role))];
+        let mut states = vec![(3, Awaited::NextEpoch(role.clone()))];
         states.extend(self.group().map(|group| (6, Awaited::NextGeneration(group.to_owned()))));
         if matches!(self.pair, Pair::Transactor | Pair::Coordinator | Pair::Verifier) {
             states.push((5, Awaited::NextProducerEpoch));
         }
-        // A requester that has given up reads no response any more.
+        // By these states a requester has given up, and reads no response any more.
         if !self.of.answers {
             let is_client = |term: &NodeTerm| matches!(term, NodeTerm::Host(name) if !term::is_host(name));
             let is_broker =
                 !self.requesters().iter().any(is_client) && !matches!(self.pair, Pair::Voter | Pair::Voters);
-            states.push((3, Awaited::Retried));
+            states.extend([(3, Awaited::Returned(role)), (3, Awaited::Retried)]);
             states.extend((self.pair != Pair::Producer).then_some((2, Awaited::Restarted)));
             states.extend(is_broker.then_some((3, Awaited::Registered)));
         }

@@ -128,7 +128,9 @@ fn storm(lines: &mut Lines<'_>, plan: &Plan, weights: &[u64], dice: &dyn Fn(&str
         }
         if of_chains.share(share_of_chains) {
             let kind = of_chains.weighted(&kinds).expect("one kind has a weight");
-            lines.add_steps(at, chains::draw(kind, &targets, &mut of_chains));
+            let (steps, quiet) = chains::draw(kind, &targets, &mut of_chains);
+            lines.add_steps(at, steps);
+            at = at.saturating_add(quiet);
             continue;
         }
         let Some(chosen) = which.weighted(weights) else { break };

@@ -355,3 +355,36 @@ fn a_share_of_the_seeds_owes_service() {
     let owing = plans.filter(|plan| plan.contains("keep = \"service\"")).inspect(|plan| drop(good(plan))).count();
     assert!((12..40).contains(&owing), "{owing}");
 }
+
+#[test]
+fn chains_with_every_word_read_back_with_their_details() {
+    let mut text = with_every_word().resolved().replacen("chains = \"0%\"", "chains = \"60%\"", 1);
+    text += "[load.members]\nconsume = \"orders\"\ngroup = \"billing\"\nclients = 2\n";
+    text += "[load.payers]\nproduce = \"orders\"\nrate = \"5/s\"\ntransaction = 2\n";
+    let scenario = good(&text.replacen("keep = \"committed\"", "keep = \"nothing\"", 1));
+    let mut all = String::new();
+    for plan in (0..100).map(|seed| scenario.derive(seed)) {
+        let text = plan.resolved();
+        assert_eq!(placeless(&good(&text)), placeless(&plan));
+        all += &text;
+    }
+    for key in ["until = \"returned(", "until = \"retried", " with = ", " of = ", " files = ", " unclean = true"] {
+        assert!(all.contains(key), "no plan has {key}");
+    }
+}
+
+#[test]
+fn wrong_details_of_a_fault_get_help() {
+    for (keys, wanted, words) in [
+        ("with = \"vote\"", code::NOT_TOGETHER, "only those of Vote can"),
+        ("with = \"commit\"", code::NOT_TOGETHER, "only requests can"),
+        ("with = \"record\"", code::UNKNOWN_WORD, "did you mean `records`?"),
+        ("of = \"order/0\"", code::NO_SUCH_TOPIC, "did you mean `orders`?"),
+        ("until = \"next_generation(billing)\"", code::NO_SUCH_LOAD, "no load has the group"),
+        ("until = \"returned(leader(__consumer_offsets/0))\"", code::NO_SUCH_TOPIC, "no topic"),
+    ] {
+        let fault = format!("{{ at = \"after\", late_message = \"Fetch answers b1 -> b2\", by = \"1s\", {keys} }}");
+        let (said, codes) = problems_with("\n]\n\n[chaos]", &format!("\n]\nfaults = [{fault}]\n[chaos]"));
+        assert!(codes.contains(&wanted) && said.contains(words), "{keys}: {said}");
+    }
+}

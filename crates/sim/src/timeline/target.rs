@@ -59,7 +59,8 @@ impl<'a> Target<'a> for Driver<'a> {
         // A fault without a duration ends at once.
         let goes_on = matches!(&line.action, Action::Process(action) if action.goes_on());
         let instant = down.is_empty() && !line.action.has_length() && !goes_on;
-        applied.counted = line.within_budget && !instant;
+        // A fault that holds messages must leave room for those that bring its state about.
+        applied.counted = line.within_budget && !instant && self.scenario.details(&line.label).until.is_none();
         if instant {
             let mattered = self.mattered(&applied);
             self.with_watch(|watch| watch.budget.end(start, index, mattered));

@@ -1,13 +1,14 @@
 //! Faults that are aimed at messages: the right frame is late or lost, and no other.
 
 use std::io::ErrorKind;
+use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use crate::support::{MS, Pair, US, read};
 use bytes::Bytes;
 use protocol::ApiKey;
-use runtime::{Address, Chunks, Connection, Frame};
-use world::{Link, MessageKind, Messages, NetworkFault, World};
+use runtime::{Address, Chunks, Connection, Fact, Frame, Outgoing, WireMessage};
+use world::{Link, MessageKind, Messages, NetworkFault, Refinement, World};
 
 use crate::support;
 
@@ -120,4 +121,65 @@ fn other_messages_are_left_alone() {
         assert!(read(&mut pair.far, 1).await.is_err());
         assert_eq!(world.fault(fault).hits, 1);
     });
+}
+
+/// Like [`send`] for requests with a content, which is their number.
+async fn send_requests(connection: &mut Connection, count: u8) {
+    for number in 0..count {
+        let body = Chunks::from(vec![number; LEN]);
+        let frame = Frame { api: ApiKey::Fetch, is_answer: false, bytes: LEN };
+        connection.writer.0.announce_message(&Outgoing::new(frame, 0, number.into(), &body));
+        connection.writer.write_chunks(body).await.expect("the connection lives");
+    }
+}
+
+/// Holds the request with the number 1 for at most a second. The list gets it.
+fn hold_second(pair: &Pair) -> Arc<Mutex<Vec<Arc<WireMessage>>>> {
+    let held = Arc::new(Mutex::new(Vec::new()));
+    let list = Arc::clone(&held);
+    pair.world.on_fact(Box::new(move |fact| {
+        if let Fact::MessageHeld { message, .. } = fact.what {
+            runtime::lock(&list).push(message);
+        }
+    }));
+    let mut refinement = Refinement::default();
+    refinement.holds = true;
+    refinement.chooses = Some(Box::new(|message| message.body.to_vec()[0] == 1));
+    let of = requests(Link::one_way(pair.a, pair.b), ApiKey::Fetch, Some(1));
+    let fault = NetworkFault::LateMessage { of, by: Duration::from_secs(1) };
+    pair.world.apply_refined("hold".to_owned(), fault.into(), refinement);
+    held
+}
+
+#[test]
+fn a_held_message_arrives_when_it_is_released_or_its_time_is_up() {
+    for (after, arrives) in [(30 * MS, 30 * MS), (2_000 * MS, 1_000 * MS + 100 * US)] {
+        World::run(1, |world| async move {
+            let mut pair = Pair::new(&world).await;
+            let held = hold_second(&pair);
+            send_requests(&mut pair.near, 3).await;
+            let message = runtime::lock(&held).pop().expect("one is held");
+            assert_eq!(world.release_message(&message, Duration::from_nanos(after)), after == arrives);
+            assert_eq!(arrivals(&world, &mut pair.far, 3).await, [100 * US, arrives, arrives]);
+        });
+    }
+}
+
+#[test]
+fn a_held_request_arrives_although_its_sender_has_reset_the_connection() {
+    // A response that is unread at the close, or arrives after it, causes an RST.
+    for response_takes in [Duration::from_millis(1), Duration::ZERO] {
+        World::run(1, |world| async move {
+            let mut pair = Pair::new(&world).await;
+            let held = hold_second(&pair);
+            send_requests(&mut pair.near, 2).await;
+            support::write(&mut pair.far, b"response").await.expect("the connection lives");
+            world.sleep(response_takes).await;
+            drop(pair.near);
+            world.sleep(Duration::from_millis(100)).await;
+            let message = runtime::lock(&held).pop().expect("one is held");
+            assert!(world.release_message(&message, Duration::ZERO));
+            assert_eq!(arrivals(&world, &mut pair.far, 2).await, [0, 0]);
+        });
+    }
 }

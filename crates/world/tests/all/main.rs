@@ -7,6 +7,7 @@ mod conformance;
 mod determinism;
 mod disk_faults;
 mod hardware;
+mod kernel;
 mod network;
 mod network_faults;
 mod power;

@@ -35,6 +35,8 @@ pub struct Chain<'a> {
     pub partition: i32,
     now: u64,
     pub steps: Vec<Step>,
+    /// For how many ns nothing else is drawn, so that the chain gets to its end.
+    pub quiet: u64,
 }
 
 /// The requests of one host to another, or their responses.
@@ -53,7 +55,7 @@ impl<'a> Chain<'a> {
     /// A chain without steps. `None` if the scenario has no partition.
     pub fn new(targets: &'a Targets, dice: &'a mut Dice) -> Option<Self> {
         let (topic, partition, _) = targets.partition(dice)?;
-        Some(Self { targets, dice, topic, partition, now: 0, steps: Vec::new() })
+        Some(Self { targets, dice, topic, partition, now: 0, steps: Vec::new(), quiet: 0 })
     }
 
     /// The next of these messages is late by this time. [`Self::struck`] follows it.

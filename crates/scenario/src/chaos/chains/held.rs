@@ -5,7 +5,7 @@
 use protocol::ApiKey;
 
 use super::chain::{Chain, WAIT};
-use crate::chaos::drawn::{MS, S, held, returning};
+use crate::chaos::drawn::{MS, S, held, lasting, returning};
 use crate::chaos::events::delay;
 use crate::chaos::messages::{Exchange, Pair};
 use crate::chaos::targets::placeless;
@@ -28,13 +28,23 @@ fn outdate(chain: &mut Chain<'_>, mut exchange: Exchange) -> Option<()> {
     (chain.topic, chain.partition) = exchange.partition.clone();
     let state = exchange.awaited(chain.dice);
     let requester = chain.pick(exchange.requesters());
+    if let (Pair::Transactor, Awaited::NextEpoch(role) | Awaited::Returned(role)) = (exchange.pair, &state) {
+        exchange.ask_only(role.clone());
+    }
+    let is_response = exchange.of.answers;
     let wait = if provoke(chain, &mut exchange, &requester)? { WAIT } else { WAIT / 2 };
     let nth = chain.pick(&[1, 1, 1, 2, 3]);
     let fault = held(exchange, state.clone(), Some(nth), wait, chain.dice);
     chain.push(None, fault);
     let delay = delay(chain.dice);
     let on = Some(Trigger { wait: Some(wait), ..chain.struck(delay) });
+    if is_response && chain.dice.one_in(2) {
+        // Otherwise the requester may time out before the state comes.
+        let pause = lasting(ProcessAction::Pause(vec![placeless(requester.clone())]), chain.dice.log(2 * S, 4 * S));
+        chain.push(on.clone(), pause);
+    }
     match state {
+        Awaited::NextEpoch(role) if is_response && chain.dice.one_in(2) => chain.bounce(role, on),
         Awaited::NextEpoch(role) => chain.depose(&role, on),
         Awaited::Returned(role) => {
             chain.depose(&role, on);

@@ -68,23 +68,22 @@ pub(super) fn mixture(chaos: &Chaos, targets: &Targets, dice: &mut Dice) -> (u32
     (chaos.chains.max(800_000), (0..KINDS.len()).map(|kind| u64::from(Some(kind) == only)).collect())
 }
 
-/// Draws a chain of the kind with this index.
-pub(super) fn draw(kind: usize, targets: &Targets, dice: &mut Dice) -> Vec<Step> {
-    let Some(mut chain) = Chain::new(targets, dice) else { return Vec::new() };
-    let mut steps = KINDS[kind].1(&mut chain).map_or_else(Vec::new, |()| chain.steps);
-    if targets.timers == Timers::Kafka {
-        steps.iter_mut().for_each(stretch);
-    }
-    steps
+/// Draws a chain of the kind with this index. Also returns for how many ns nothing else is to be drawn.
+pub(super) fn draw(kind: usize, targets: &Targets, dice: &mut Dice) -> (Vec<Step>, u64) {
+    let chain = Chain::new(targets, dice).and_then(|mut chain| KINDS[kind].1(&mut chain).map(|()| chain));
+    let Some(Chain { mut steps, quiet, .. }) = chain else { return (Vec::new(), 0) };
+    // Chains are made for fast timers. With Kafka's a broker's session is six times as long.
+    let factor = if targets.timers == Timers::Kafka { 6 } else { 1 };
+    steps.iter_mut().for_each(|step| stretch(step, factor));
+    (steps, quiet * factor)
 }
 
-/// Chains are made for fast timers. With Kafka's a broker's session is six times as long.
-fn stretch(step: &mut Step) {
+fn stretch(step: &mut Step, factor: u64) {
     let by = match &mut step.fault.action {
         Action::Network(NetworkAction::LateMessage { by, .. }) => Some(by),
         _ => None,
     };
     let wait = step.on.as_mut().and_then(|on| on.wait.as_mut());
     let times = [Some(&mut step.after), step.fault.lasts.as_mut(), step.fault.restart_after.as_mut(), wait, by];
-    times.into_iter().flatten().for_each(|time| *time *= 6);
+    times.into_iter().flatten().for_each(|time| *time *= factor);
 }

@@ -34,6 +34,7 @@ fn after(kind: ReachKind, role: &NodeTerm, delay: u64) -> Trigger {
 impl Chain<'_> {
     /// A node loses its role. Mostly its process lives on, with its connections and with what it knew.
     pub fn depose(&mut self, role: &NodeTerm, on: Option<Trigger>) {
+        self.quiet += S;
         let host = role.clone();
         let time = if log_of(role).is_some() { self.dice.log(2_100 * MS, 3 * S) } else { self.dice.log(S, 2 * S) };
         let fault = match self.dice.below(6) {
@@ -50,6 +51,7 @@ impl Chain<'_> {
 
     /// The successor of a node gives the role up as soon as that node can have it again.
     pub fn give_back(&mut self, role: &NodeTerm) {
+        self.quiet += 2 * S;
         let is_own = log_of(role).is_some_and(|(topic, _)| topic == self.topic);
         let delay = if log_of(role).is_some() { delay(self.dice) } else { self.dice.log(S, 2 * S) };
         let fault = if is_own && self.dice.one_in(2) {

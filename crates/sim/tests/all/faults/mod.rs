@@ -7,6 +7,8 @@ mod clock;
 mod disk;
 mod events;
 mod figures;
+mod held;
+mod limits;
 mod loads;
 mod network;
 mod process;

@@ -2,7 +2,7 @@
 
 use report::{Build, RunResult, Verdict};
 use scenario::Scenario;
-use sim::{Options, run};
+use sim::{Options, Outcome, TraceOf, run};
 
 pub struct Run(pub RunResult);
 
@@ -54,6 +54,15 @@ pub fn of_core_first(cluster: &str, min_isr: u32, expect: &str, faults: &[&str])
     let topic = format!("config = {{ \"min.insync.replicas\" = {min_isr}, \"flush.messages\" = 20 }}");
     let small = Small { cluster, topic: &topic, expect, timeline: "core_first = true", ..Small::default() };
     read(&text(&small, faults, &[], 4))
+}
+
+/// The small cluster with controllers of their own, after a change of its scenario. Also returns what the world itself
+/// has done. The run may have any verdict.
+pub fn traced(faults: &[&str], reach: &[&str], change: impl FnOnce(String) -> String) -> (Run, String) {
+    let small = Small { cluster: "controllers = 3", ..Small::default() };
+    let scenario = read(&change(text(&small, faults, reach, 10)));
+    let outcome = outcome(&scenario, 1, Some(TraceOf::Hosts(vec!["world".to_owned()])));
+    (Run(outcome.result), outcome.trace.join("\n"))
 }
 
 /// Lines that a scenario has in addition.
@@ -145,16 +154,19 @@ fn read(text: &str) -> Scenario {
 
 /// A run that may have any verdict.
 pub fn play(scenario: &Scenario, seed: u64) -> Run {
+    Run(outcome(scenario, seed, None).result)
+}
+
+fn outcome(scenario: &Scenario, seed: u64, trace: Option<TraceOf>) -> Outcome {
     let options = Options {
         path: "small.toml".to_owned(),
         sets: Vec::new(),
         seed,
-        trace: None,
+        trace,
         build: Build { version: String::new(), commit: String::new(), profile: "test".to_owned() },
         record: None,
     };
-    let outcome = run(scenario, &options, &mut |_| ()).unwrap_or_else(|why| panic!("{why}\n{}", scenario.resolved()));
-    Run(outcome.result)
+    run(scenario, &options, &mut |_| ()).unwrap_or_else(|why| panic!("{why}\n{}", scenario.resolved()))
 }
 
 #[allow(dead_code, reason = "each family looks at some of it")]
