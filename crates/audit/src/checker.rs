@@ -1,6 +1,7 @@
 //! The trait of a check that follows a simulated run.
 
 use check::{Check, Excused, Judgement, Violation};
+use history::Run;
 
 use crate::event::{Stamped, StampedFact};
 use crate::run_end::{HostDisk, RunEnd};
@@ -51,6 +52,11 @@ pub trait Checker: Send {
     /// Takes a fact, in order with the events.
     fn observe_fact(&mut self, fact: &StampedFact) {
         let _ = fact;
+    }
+
+    /// Adds to the history of the run what this checker has seen and black-box checks need.
+    fn add_to_history(&self, end: &RunEnd, run: &mut Run<'_>) {
+        let _ = (end, run);
     }
 
     /// The first breach that the events so far have shown. [`Self::finish`] reports it too, whatever follows. A checker

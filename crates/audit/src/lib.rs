@@ -36,8 +36,7 @@ pub use crashes::Crashes;
 pub use released::Today;
 pub use run_end::{HostDisk, RunEnd};
 
-use crate::event::Stamped;
-use crate::groups::witness::Witness;
+use crate::groups::witness::Shared;
 use crate::of_clients::{Acknowledged, OfClients};
 
 #[cfg(test)]
@@ -58,10 +57,9 @@ pub fn all(setup: &Setup) -> Vec<Box<dyn Checker>> {
     checkers.extend(compaction::checkers(setup));
     checkers.push(Box::<progress::Progress>::default());
     checkers.extend(quorum::checkers(setup));
-    checkers.extend(["C-GRP-EXCL", "C-GRP-COVER", "C-GRP-OFF", "C-GRP-FENCE", "C-GRP-LOSS"].map(OfClients::boxed));
-    checkers.push(Box::new(groups::rebalance::RebalanceEnds::new(setup)));
-    checkers.push(Box::<groups::state::CoordinatorState>::default());
-    checkers.extend(transactions::checkers());
+    let witness = Shared::new(setup);
+    checkers.extend(groups::all(setup, &witness));
+    checkers.extend(transactions::checkers(&witness));
     checkers
 }
 
@@ -85,12 +83,10 @@ pub fn excused(checkers: &[Box<dyn Checker>]) -> Vec<(&'static str, u64, &'stati
     all.filter(|(_, items, _)| *items > 0).collect()
 }
 
-/// The history of a run with the facts that the black-box checks need, for a file. `milestones` are its rare events.
-pub fn history_of<'a>(end: &'a RunEnd, milestones: &[Stamped]) -> Run<'a> {
-    let mut witness = Witness::default();
-    milestones.iter().for_each(|event| witness.observe(event));
+/// The history of a run with the facts that the black-box checks need, for a file.
+pub fn history_of<'a>(end: &'a RunEnd, checkers: &[Box<dyn Checker>]) -> Run<'a> {
     let mut run = end.black_box();
-    run.group_facts = witness.facts(&end.losses);
+    checkers.iter().for_each(|checker| checker.add_to_history(end, &mut run));
     run
 }
 

@@ -7,19 +7,17 @@ use runtime::Observation;
 
 use crate::checker::Checker;
 use crate::event::Stamped;
-use crate::groups::witness::Witness;
 use crate::run_end::RunEnd;
 
-/// A check that needs nothing but the history, and perhaps the facts about groups.
+/// A check that needs nothing but the history.
 pub(crate) struct OfClients {
     id: &'static str,
-    witness: Option<Witness>,
     tally: Tally,
 }
 
 impl OfClients {
     pub fn boxed(id: &'static str) -> Box<dyn Checker> {
-        Box::new(Self { id, witness: id.starts_with("C-GRP-").then(Witness::default), tally: Tally::default() })
+        Box::new(Self { id, tally: Tally::default() })
     }
 }
 
@@ -28,14 +26,8 @@ impl Checker for OfClients {
         self.id
     }
 
-    fn observe(&mut self, event: &Stamped) {
-        self.witness.iter_mut().for_each(|witness| witness.observe(event));
-    }
-
     fn finish(&mut self, end: &RunEnd) -> Judgement {
-        let mut run = end.black_box();
-        run.group_facts = self.witness.as_ref().map(|witness| witness.facts(&end.losses)).unwrap_or_default();
-        check::judge_of(self.id).expect("a black-box check")(&run, &mut self.tally)
+        check::judge_of(self.id).expect("a black-box check")(&end.black_box(), &mut self.tally)
     }
 
     fn excused(&self) -> Excused {

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use history::{PartitionRead, Run, Send, SendOutcome, Value};
 use protocol::TopicPartition;
 
-use crate::groups::{commits, members, owners, reads};
+use crate::groups::{commits, fencing, members, owners, reads};
 use crate::judgement::{Finding, Judgement};
 use crate::table::Check;
 use crate::tally::{Excused, Tally};
@@ -32,7 +32,7 @@ const JUDGES: &[(&str, Judge)] = &[
     ("C-GRP-EXCL", owners::one_owner),
     ("C-GRP-COVER", owners::all_owned),
     ("C-GRP-OFF", commits::commit_durable),
-    ("C-GRP-FENCE", commits::zombie_commit_rejected),
+    ("C-GRP-FENCE", fencing::zombie_commit_rejected),
     ("C-GRP-LOSS", reads::at_least_once),
     ("C-GRP-LIVE", members::judge),
 ];

@@ -18,6 +18,7 @@ pub mod keyed;
 pub mod latest;
 pub mod lost;
 mod observed;
+pub mod obstacle;
 mod order;
 pub mod progress;
 pub mod shown;

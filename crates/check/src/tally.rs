@@ -32,6 +32,16 @@ impl Tally {
         }
     }
 
+    /// Counts an item that breaks the promise: as excused if it has an `excuse`, else as judged and as a breach.
+    pub fn count_breach(&mut self, excuse: Option<&'static str>, violation: impl FnOnce() -> Violation) {
+        if let Some(why) = excuse {
+            self.excuse(1, why);
+        } else {
+            self.judged += 1;
+            self.breach(violation);
+        }
+    }
+
     /// The first breach so far.
     pub fn first(&self) -> Option<Violation> {
         self.first.clone().map(|first| Violation { count: self.broken, ..first })

@@ -45,6 +45,13 @@ impl Fixture {
         self.run.read_back.to_mut().partitions.insert(orders(), sample::read_back(values));
     }
 
+    /// The number of items that the check `id` has excused. `None` if it found a breach.
+    pub(crate) fn excused(&self, id: &str) -> Option<u64> {
+        let slug = crate::Check::of(id).expect("a check of this id").slug;
+        let excused = judge(&self.run).excused.into_iter().filter(|(of, ..)| *of == slug);
+        self.claim(id).is_none().then(|| excused.map(|(_, items, _)| items).sum())
+    }
+
     /// The claim of the check `id`, if it found a breach.
     pub(crate) fn claim(&self, id: &str) -> Option<String> {
         match self.judge(id) {

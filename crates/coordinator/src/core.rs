@@ -32,6 +32,9 @@ pub struct Core {
     pub rebalances: u64,
     /// Whether the response to every heartbeat waits until all records so far are committed.
     pub(crate) heartbeats_wait: bool,
+    /// For planted bugs: whether it found records at its election, and whether it has seen a topic deleted.
+    pub(crate) took_over: bool,
+    pub(crate) saw_deletion: bool,
     random: ChaCha8Rng,
     pub(crate) journal: Journal<Effect>,
 }
@@ -65,6 +68,8 @@ impl Core {
             commits: 0,
             rebalances: 0,
             heartbeats_wait: false,
+            took_over: false,
+            saw_deletion: false,
             random,
             journal: Journal::new(limits),
         }
@@ -72,6 +77,7 @@ impl Core {
 
     /// Begins to write at `start`.
     pub fn elected(&mut self, start: Offset, high_watermark: Offset) {
+        self.took_over = start > Offset::ZERO;
         self.journal.elected(start);
         self.committed(high_watermark);
     }

@@ -164,6 +164,7 @@ impl Coordinator {
                 expire(core, &name, Since::Commit, |_, topic| consumer.is_subscribed(&name, topic))
             } else {
                 match classic.get(&name).map(|group| (since(group, core.state.classic.get(&name)), group)) {
+                    None if hooks::planted!(memberless_offsets_never_expire) => false,
                     None => expire(core, &name, Since::Commit, |_, _| false),
                     Some((Some(since), group)) => {
                         let topics = subscribed_topics(group).unwrap_or_default();
@@ -192,6 +193,7 @@ fn since(group: &Group, record: Option<&std::sync::Arc<GroupMetadataValue>>) -> 
         (Some(_), Phase::Empty) if record.is_some_and(|record| record.current_state_timestamp == -1) => {
             Some(Since::Commit)
         }
+        (Some(_), Phase::Empty) if hooks::planted!(retention_counts_from_commit) => Some(Since::Commit),
         (Some(_), Phase::Empty) => Some(Since::Empty(group.since)),
         (Some(kind), Phase::Stable) if *kind == CONSUMER && subscribed_topics(group).is_some() => Some(Since::Commit),
         _ => None,

@@ -101,7 +101,10 @@ impl State {
             self.undecided_partitions.remove(at, (key.clone(), producer));
             let is_newest = self.offsets.get(&key).is_none_or(|present| offset.record > present.record);
             let committed = committed || hooks::planted!(aborted_offsets_kept);
-            if committed && (is_newest || hooks::planted!(txn_commit_order)) {
+            let is_dropped = hooks::planted!(memberless_offsets_dropped)
+                && !self.classic.contains_key(&key.group)
+                && !self.is_consumer(&key.group);
+            if committed && !is_dropped && (is_newest || hooks::planted!(txn_commit_order)) {
                 self.offsets.insert(at, key, offset);
             }
         }

@@ -8,6 +8,7 @@
 #![doc(hidden)]
 
 mod clients;
+mod coordinators;
 mod ending;
 pub mod file;
 pub mod hosts;
@@ -23,10 +24,11 @@ pub use clients::{
     Bookmark, Deletion, GroupAct, GroupInfo, GroupStep, History, Input, Latest, LoadInfo, Read, Send, SendOutcome,
     Takeover, Transaction, Value,
 };
+pub use coordinators::{GroupFacts, Rollback, Upset, UpsetBy};
 pub use ending::{CoreEnd, GroupAnswer, GroupEnd, Loss, Stuck, StuckClass};
 pub use ids::{ClientId, PartitionIndex};
 pub use protocol::CommitOutcome;
 pub use read_back::{Lookup, PartitionRead, ReadBack};
-pub use run::{GroupFacts, Recovery, Rollback, Run, ValueName, crashed_since};
+pub use run::{Recovery, Run, ValueName, crashed_since};
 pub use setup::{Keep, NodeInfo, Retention, Setup, TopicInfo};
 pub use text::{Seconds, grouped};

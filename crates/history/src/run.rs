@@ -3,11 +3,11 @@
 use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
-use std::ops::Range;
 
-use protocol::NodeId;
+use protocol::{NodeId, TopicPartition};
 
 use crate::clients::{History, Send, Value};
+use crate::coordinators::{GroupFacts, Upset, UpsetBy};
 use crate::ending::{CoreEnd, GroupEnd, Loss, Stuck};
 use crate::read_back::ReadBack;
 use crate::setup::Setup;
@@ -35,6 +35,10 @@ pub struct Run<'a> {
     pub groups: Vec<GroupEnd>,
     /// By the name of the group.
     pub group_facts: BTreeMap<String, GroupFacts>,
+    /// What has upset single transactions.
+    pub upsets: Vec<Upset>,
+    /// Partitions of groups and transactions that took no records in the end, because their replicas were damaged.
+    pub halted: Vec<TopicPartition>,
     /// Losses in power failures. They are legal only if the budget is `Keep::Nothing`.
     pub losses: Vec<Loss>,
     /// Each crash as node and time. The time is `u64::MAX` for a node whose disk failed: it stays crashed.
@@ -75,37 +79,6 @@ impl Recovery {
     }
 }
 
-/// What was seen of a group apart from its members. All lists are in order of time.
-#[derive(Clone, PartialEq, Eq, Debug, Default)]
-#[non_exhaustive]
-pub struct GroupFacts {
-    /// Times, and the number of members from then on.
-    pub sizes: Vec<(u64, u32)>,
-    /// When the group got a coordinator.
-    pub new_coordinators: Vec<u64>,
-    /// The times in which more than one node believed that it was the coordinator.
-    pub two_coordinators: Vec<Range<u64>>,
-    pub rollbacks: Vec<Rollback>,
-}
-
-/// A group went back to an earlier generation because a power failure took its records.
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
-#[non_exhaustive]
-pub struct Rollback {
-    /// When a node found that it had lost them.
-    pub lost_ns: u64,
-    /// When that node became the coordinator.
-    pub elected_ns: u64,
-    /// When the earlier generation was seen.
-    pub seen_ns: u64,
-}
-
-impl Rollback {
-    pub const fn new(lost_ns: u64, elected_ns: u64, seen_ns: u64) -> Self {
-        Self { lost_ns, elected_ns, seen_ns }
-    }
-}
-
 /// What a file calls a value.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Debug)]
 #[non_exhaustive]
@@ -135,6 +108,8 @@ impl Run<'_> {
             key_names: self.key_names,
             groups: self.groups,
             group_facts: self.group_facts,
+            upsets: self.upsets,
+            halted: self.halted,
             losses: self.losses,
             crashes: self.crashes,
             unbootable: self.unbootable,
@@ -146,6 +121,22 @@ impl Run<'_> {
             loads_ended_ns: self.loads_ended_ns,
             ended_ns: self.ended_ns,
         }
+    }
+
+    /// By transaction: what has upset it. A late request cannot upset one that has its own epoch.
+    pub fn upset_transactions(&self) -> Vec<Option<UpsetBy>> {
+        let transactions = &self.history.transactions;
+        let mut causes = vec![None; transactions.len()];
+        let begun = transactions.iter().enumerate().map(|(index, it)| ((it.producer, it.began_ns), index));
+        let begun: BTreeMap<_, _> = if self.upsets.is_empty() { BTreeMap::new() } else { begun.collect() };
+        for upset in &self.upsets {
+            if let Some((_, &index)) = begun.range((upset.producer, 0)..=(upset.producer, upset.at_ns)).next_back()
+                && (upset.by == UpsetBy::Loss || !transactions[index].has_own_epoch)
+            {
+                causes[index] = causes[index].max(Some(upset.by));
+            }
+        }
+        causes
     }
 
     /// A value in a message.

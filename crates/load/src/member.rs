@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use client::{Assignor, ClientConfig, CommitOutcome, ConsumerEvent, GroupConsumer, GroupEvent, GroupProtocol};
-use history::{GroupAct, GroupInfo, GroupStep, Input};
+use history::{ClientId, GroupAct, GroupInfo, GroupStep, Input};
 use protocol::{Monotonic, Offset, Str, TopicPartition};
 use runtime::Env;
 use scenario::{Conduct, Group, GroupAssignor, Scenario, timers};
@@ -87,8 +87,7 @@ impl Member {
             if let Some(pipeline) = &mut pipeline {
                 pipeline.get_ready().await;
             }
-            let mut member =
-                GroupConsumer::new(&env, self.config.clone(), [self.topic.clone()]).like_java(self.conduct.is_kafka());
+            let mut member = self.new_member(&env, &recorder);
             let mut leaves = false;
             let mut noted = env.mono();
             let mut copy_at = noted;
@@ -128,6 +127,20 @@ impl Member {
         }
     }
 
+    fn new_member(&self, env: &Env, recorder: &Recorder) -> GroupConsumer {
+        let own = self.clone();
+        let recorder = recorder.clone();
+        GroupConsumer::new(env, self.config.clone(), [self.topic.clone()])
+            .like_java(self.conduct.is_kafka())
+            .with_commit_sink(move |commit| own.committing(&commit.offsets, commit.sent.0, commit.epoch, &recorder))
+    }
+
+    /// A commit is about to be sent.
+    fn committing(&self, offsets: &[(TopicPartition, Offset)], sent_ns: u64, epoch: i32, recorder: &Recorder) {
+        let what = self.committed(offsets, sent_ns, CommitOutcome::Unknown, recorder);
+        recorder.committing(ClientId::new(self.load, self.client), epoch, what);
+    }
+
     /// Copies what was read in one transaction, if the member is in its group. After an abort the records stay for the
     /// next one.
     async fn copy(
@@ -145,6 +158,7 @@ impl Member {
         let ends = Vec::from_iter(ends);
         let sent_ns = env.mono().0;
         let offsets: Vec<_> = ends.iter().map(|(of, end)| (of.clone(), *end, member.leader_epoch(of))).collect();
+        self.committing(&ends, sent_ns, membership.epoch, recorder);
         let outcome = pipeline.copy(&inputs, &membership, &offsets).await;
         if !matches!(outcome, CommitOutcome::Refused(_)) {
             self.uncopied.clear();

@@ -58,11 +58,22 @@ struct RecorderState {
     groups_ended: bool,
     /// When each member was last certainly in its group.
     heard: BTreeMap<ClientId, u64>,
+    /// By member: the commit that has no outcome yet, with its generation.
+    committing: BTreeMap<ClientId, (i32, GroupAct)>,
     /// The partitions that members of a group have, by the load that stands for the group.
     owned: BTreeSet<(usize, PartitionIndex, ClientId)>,
 }
 
 impl RecorderState {
+    /// A member will never learn the outcome of its last commit.
+    fn give_up_commit(&mut self, member: ClientId, at_ns: u64) {
+        if let Some((epoch, what)) = self.committing.remove(&member) {
+            let heard_ns = self.heard.get(&member).copied().unwrap_or(0);
+            let step = GroupStep { load: member.load, client: member.client, at_ns, heard_ns, epoch, what };
+            self.history.groups.push(step);
+        }
+    }
+
     /// Readers have a send's record to read, if it was acknowledged.
     fn readable(&mut self, id: u64) {
         let send = &self.history.sends[id as usize];
@@ -214,6 +225,11 @@ impl Recorder {
         });
     }
 
+    /// A member is about to send this commit. It stays without an outcome unless a step follows that has one.
+    pub(crate) fn committing(&self, member: ClientId, epoch: i32, commit: GroupAct) {
+        self.with(|state| state.committing.insert(member, (epoch, commit)));
+    }
+
     /// A member of a group heard from its coordinator.
     pub fn step(&self, step: GroupStep) {
         self.with(|state| {
@@ -222,6 +238,15 @@ impl Recorder {
             match &step.what {
                 GroupAct::Started => {
                     state.owned.retain(|(_, _, owner)| *owner != step.client_id());
+                    state.give_up_commit(step.client_id(), step.at_ns);
+                }
+                GroupAct::Committed { sent_ns, .. } => {
+                    if let Some((_, GroupAct::Committed { sent_ns: last_ns, .. })) =
+                        state.committing.get(&step.client_id())
+                        && last_ns == sent_ns
+                    {
+                        state.committing.remove(&step.client_id());
+                    }
                 }
                 GroupAct::Assigned { partitions, .. } => {
                     state.owned.extend(partitions.iter().map(|(partition, _)| own(partition)));
@@ -542,6 +567,10 @@ impl Recorder {
     /// Takes the history out.
     pub fn take(&self) -> History {
         self.with(|state| {
+            while let Some((&member, (_, GroupAct::Committed { sent_ns, .. }))) = state.committing.first_key_value() {
+                let last_ns = state.history.groups.last().map_or(0, |step| step.at_ns);
+                state.give_up_commit(member, last_ns.max(*sent_ns));
+            }
             let paused = state.paused.clone();
             let gone = state.gone.iter().map(Option::is_some).collect();
             History { paused, gone, ..std::mem::take(&mut state.history) }

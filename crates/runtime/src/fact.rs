@@ -6,8 +6,9 @@
 
 use std::sync::Arc;
 
-use protocol::TopicPartition;
+use protocol::{Now, TopicPartition};
 
+use crate::coordinator::CoordinatorStep;
 use crate::wire::WireMessage;
 
 /// Something that happened on a host.
@@ -20,6 +21,10 @@ pub enum Fact {
     MessageRead(Arc<WireMessage>),
     /// Reported by the world: the fault with this label holds this message back, until it is released or its time is up.
     MessageHeld { label: String, message: Arc<WireMessage> },
+
+    /// The coordinator of a partition of `__consumer_offsets` or `__transaction_state` took a step, while the clocks of
+    /// its host showed `now`. An offset, a group or a transactional id expires with a tombstone that it writes.
+    Coordinator { partition: TopicPartition, now: Now, step: CoordinatorStep },
 
     /// A replica has forgotten a producer, because `producer.id.expiration.ms` has passed since its last batch.
     ProducerExpired { partition: TopicPartition, id: i64 },

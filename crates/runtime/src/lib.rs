@@ -15,6 +15,7 @@
 
 mod alarm;
 pub mod cause;
+mod coordinator;
 mod damage;
 mod disk;
 pub mod effect;
@@ -34,6 +35,7 @@ mod wire;
 mod work;
 
 pub use alarm::{Alarm, Elapsed};
+pub use coordinator::CoordinatorStep;
 pub use damage::Damage;
 pub use disk::{Completion, DirEntry, Disk, DiskOp, DiskOutput, DiskResult, DiskSpace, OpenFile, OpenMode, RawDisk};
 pub use effect::{EffectPoint, Side};

@@ -80,7 +80,6 @@ fn kept(scenario: &Scenario, effective: &Effective<'_>) -> BTreeMap<String, Rete
     let topics = topics.map(|topic| (topic.name.value.clone(), of(topic)));
     let ms = least(scenario, "offsets.retention.minutes").map(|minutes| minutes * 60_000);
     let ms = ms.into_iter().chain(node::scaled(scenario, Scale::OffsetsRetentionMs).map(u64::from)).min();
-    let ms = ms.map(|ms| ms.saturating_sub(error_ms));
     let offsets = (OFFSETS_TOPIC.to_owned(), Retention { ms, bytes: None });
     topics.chain([offsets]).filter(|(_, kept)| *kept != Retention::default()).collect()
 }

@@ -6,7 +6,7 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use audit::RunEnd;
-use check::Finding;
+use check::{Finding, Judgement};
 use history::Run;
 use history::hosts::{DEVICE, host_of};
 use history::{CoreEnd, GroupEnd, ReadBack, Setup, Stuck};
@@ -386,12 +386,16 @@ impl<'a> Stage<'a> {
         driver.usage.excused = audit::excused(&checkers);
         // Without groups their checks have nothing to judge. The report leaves them out unless the scenario names them.
         let asked = |slug: &str| self.scenario.expect.safety.iter().any(|wanted| wanted == slug);
-        findings.retain(|it| scenario.groups().next().is_some() || !it.id.starts_with("C-GRP-") || asked(it.slug));
+        findings.retain(|it| {
+            // A transaction may commit offsets for a group without members.
+            let is_broken = matches!(it.judgement, Judgement::Violated(_));
+            scenario.groups().next().is_some() || !it.id.starts_with("C-GRP-") || asked(it.slug) || is_broken
+        });
         findings.retain(|it| {
             !end.setup.transacted.is_empty() || !check::transactions::is_of_transactions(it.id) || asked(it.slug)
         });
         let logs = watch.removals.logs(&end, &self.recorder.deleted_ns());
-        let history = keeps_history.then(|| audit::history_of(&end, &watch.milestones).into_owned());
+        let history = keeps_history.then(|| audit::history_of(&end, &checkers).into_owned());
         end.history.name();
         let reached = watch.goals.reached().map(|(reach, reached)| ReachRow {
             what: reach.text.value.clone(),

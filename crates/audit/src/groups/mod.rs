@@ -1,16 +1,45 @@
-//! What the checks of consumer groups read in events and disks.
+//! What the checks of consumer groups read in events and disks, and the witness that they share with those of
+//! transactions.
 //!
-//! | file | judges |
+//! | file | has |
 //! |---|---|
+//! | `checkers` | the checkers that need nothing but the witness |
 //! | `rebalance` | whether rebalances end: C-GRP-LIVE |
 //! | `state` | the responses of coordinators, compared with the bytes of `__consumer_offsets`: C-GRP-FOLD |
-//! | `witness` | nothing: it gathers the facts about groups that the black-box checks need |
-//! | `log` | nothing: it reads records |
+//! | `witness` | the facts that excuse an item, gathered with the files below |
+//! | `succession` | who coordinates when |
+//! | `coordinator`, `due` | whether each expiry was due, and what is due expires: C-GRP-EXP, C-TXN-EXP |
+//! | `requests` | requests that arrive late |
+//! | `lost` | committed batches that a log has lost |
+//! | `table`, `log` | the records of coordinators |
 
+pub mod checkers;
+mod coordinator;
+mod due;
 pub mod log;
-pub mod rebalance;
-pub mod state;
+mod lost;
+mod rebalance;
+mod requests;
+mod state;
+mod succession;
+pub mod table;
 pub mod witness;
 
 #[cfg(test)]
 mod tests;
+
+use history::Setup;
+
+use crate::checker::Checker;
+use checkers::{Expiry, OfGroups};
+use witness::Shared;
+
+/// The checkers of groups, in the order of the report.
+pub fn all(setup: &Setup, witness: &Shared) -> Vec<Box<dyn Checker>> {
+    let black_box = ["C-GRP-EXCL", "C-GRP-COVER", "C-GRP-OFF", "C-GRP-FENCE", "C-GRP-LOSS"];
+    let mut all = Vec::from(black_box.map(|id| OfGroups::boxed(id, witness)));
+    all.push(Box::new(rebalance::RebalanceEnds::new(setup, witness)));
+    all.push(Box::new(state::CoordinatorState::new(witness)));
+    all.push(Box::new(Expiry { witness: witness.clone(), is_of_groups: true }));
+    all
+}

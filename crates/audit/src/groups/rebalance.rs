@@ -1,18 +1,35 @@
 //! What C-GRP-LIVE reads in the events: rebalances end.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 
-use check::{Judgement, Tally, Violation};
+use check::{Excused, Judgement, Tally, Violation};
 use history::{Seconds, Setup};
-use protocol::{NodeId, Str};
-use runtime::Observation;
+use protocol::{Str, TopicPartition};
+use runtime::{CoordinatorStep, Fact, Observation};
 
 use crate::checker::Checker;
-use crate::event::Stamped;
+use crate::event::{Stamped, StampedFact};
+use crate::groups::witness::Shared;
 use crate::run_end::RunEnd;
 
-/// C-GRP-LIVE: a coordinator waits for the members of a group no longer than their timeouts allow. A rebalance during
-/// which a fault acts is not judged, since the fault may hold any member up.
+/// A coordinator that takes a step has handled the timeouts that were due so long before its last one.
+const HANDLED_NS: u64 = 100_000_000;
+
+/// A state of a rebalance.
+struct Waiting {
+    since: Stamped,
+    partition: TopicPartition,
+    /// When the timeouts end by the coordinator's clock, counted from its first step in this state.
+    due_ns: Option<u64>,
+    /// That clock at its first step after that.
+    overdue_ns: Option<u64>,
+    /// Whether it has gone on working after that.
+    was_running: bool,
+}
+
+/// C-GRP-LIVE: a coordinator waits for the members of a group no longer than their timeouts allow. A fault may hold
+/// the coordinator itself up, or its clock.
 pub struct RebalanceEnds {
     /// The longest time that a group may spend in one state of a rebalance.
     most_ns: u64,
@@ -20,33 +37,46 @@ pub struct RebalanceEnds {
     faults: BTreeSet<String>,
     /// When the last fault ended; `u64::MAX` while one acts.
     calm_since_ns: u64,
-    /// The groups in a rebalance, with their coordinator and the event that began the present state.
-    open: BTreeMap<Str, (NodeId, Stamped)>,
+    /// By the coordinator's host and the group.
+    open: BTreeMap<(Arc<str>, Str), Waiting>,
+    witness: Shared,
     tally: Tally,
 }
 
 impl RebalanceEnds {
-    pub fn new(setup: &Setup) -> Self {
+    pub fn new(setup: &Setup, witness: &Shared) -> Self {
         Self {
             most_ns: setup.rebalance_ns,
             faults: BTreeSet::new(),
             calm_since_ns: 0,
             open: BTreeMap::new(),
+            witness: witness.clone(),
             tally: Tally::default(),
         }
     }
 
-    /// The group leaves the state that it entered with `since`.
-    fn left(&mut self, since: &Stamped, at_ns: u64) {
-        self.tally.judged += 1;
-        if since.at_ns >= self.calm_since_ns && at_ns - since.at_ns > self.most_ns {
-            let took = Seconds(at_ns - since.at_ns);
-            let most = Seconds(self.most_ns);
-            self.tally.breach(|| {
-                Violation::new("a group waited too long for its members")
-                    .with("took", format!("{took}, the timeouts allow {most}"))
-                    .at(since)
-            });
+    fn left(&mut self, waiting: &Waiting, at_ns: u64) {
+        let took_ns = at_ns.saturating_sub(waiting.since.at_ns);
+        if took_ns <= self.most_ns {
+            self.tally.judged += 1;
+            return;
+        }
+        let was_held_up = waiting.since.at_ns < self.calm_since_ns && !waiting.was_running;
+        self.tally.count_breach(was_held_up.then_some("a fault held the coordinator up"), || {
+            Violation::new("a group waited too long for its members")
+                .with("took", format!("{}, the timeouts allow {}", Seconds(took_ns), Seconds(self.most_ns)))
+                .at(&waiting.since)
+        });
+    }
+
+    /// Coordinators end, and the next ones begin anew.
+    fn end(&mut self, at_ns: u64, ends: impl Fn(&str, &Waiting) -> bool) {
+        for (key, waiting) in std::mem::take(&mut self.open) {
+            if ends(&key.0, &waiting) {
+                self.left(&waiting, at_ns);
+            } else {
+                self.open.insert(key, waiting);
+            }
         }
     }
 }
@@ -68,21 +98,34 @@ impl Checker for RebalanceEnds {
                     self.calm_since_ns = event.at_ns;
                 }
             }
-            Observation::GroupState { group, state, .. } => {
-                if let Some((node, since)) = self.open.remove(group)
-                    && node == event.node
-                {
-                    self.left(&since, event.at_ns);
+            Observation::GroupState { partition, group, state, .. } => {
+                let key = (Arc::clone(&event.host), group.clone());
+                if let Some(waiting) = self.open.remove(&key) {
+                    self.left(&waiting, event.at_ns);
                 }
                 if matches!(*state, "PreparingRebalance" | "CompletingRebalance") {
-                    self.open.insert(group.clone(), (event.node, event.clone()));
+                    let since = event.clone();
+                    let partition = partition.clone();
+                    self.open
+                        .insert(key, Waiting { since, partition, due_ns: None, overdue_ns: None, was_running: false });
                 }
             }
-            // The next coordinator begins anew.
-            Observation::ProcessEnded { .. } | Observation::ReplicaRole { .. } => {
-                self.open.retain(|_, (node, _)| *node != event.node);
-            }
+            Observation::ProcessEnded { .. } => self.end(event.at_ns, |_, it| it.since.node == event.node),
             _ => {}
+        }
+    }
+
+    fn observe_fact(&mut self, fact: &StampedFact) {
+        let Fact::Coordinator { partition, now, step } = &fact.what else { return };
+        let is_own = |host: &str, waiting: &Waiting| *host == *fact.host && waiting.partition == *partition;
+        if matches!(step, CoordinatorStep::Refused(_) | CoordinatorStep::Ended) {
+            return self.end(fact.at_ns, is_own);
+        }
+        let now_ns = now.mono.0;
+        for (_, waiting) in self.open.iter_mut().filter(|((host, _), waiting)| is_own(host, waiting)) {
+            if now_ns > *waiting.due_ns.get_or_insert(now_ns.saturating_add(self.most_ns)) {
+                waiting.was_running = now_ns >= *waiting.overdue_ns.get_or_insert(now_ns) + HANDLED_NS;
+            }
         }
     }
 
@@ -91,9 +134,11 @@ impl Checker for RebalanceEnds {
     }
 
     fn finish(&mut self, run: &RunEnd) -> Judgement {
-        for (_, since) in std::mem::take(&mut self.open).into_values() {
-            self.left(&since, run.groups_ended_ns);
-        }
-        check::groups::members::judge(&run.black_box(), &mut self.tally)
+        self.end(run.groups_ended_ns, |_, _| true);
+        check::groups::members::judge(&self.witness.run(run), &mut self.tally)
+    }
+
+    fn excused(&self) -> Excused {
+        self.tally.excused.clone()
     }
 }

@@ -1,167 +1,306 @@
-//! The checks of groups excuse what the events of the coordinators explain, and no more.
+//! The witness sees exactly the events that excuse, and the checks of expiry find what is early or overdue.
+
+use std::sync::Arc;
+use std::time::Duration;
 
 use check::Judgement;
-use history::sample::{self, assigned, committed};
-use history::{GroupAct, GroupAnswer, GroupEnd, GroupStep, Keep, Loss, Retention};
+use history::sample;
+use history::{GroupAnswer, GroupEnd, Run, Setup, Upset, UpsetBy};
+use protocol::batch::{BatchBuilder, Codec};
 use protocol::messages::describe_groups_response::DescribedGroup;
-use protocol::topics::OFFSETS_TOPIC;
-use protocol::{LeaderEpoch, NodeId, Offset, TopicPartition};
-use runtime::Observation;
+use protocol::messages::write_txn_markers_request::WritableTxnMarker;
+use protocol::messages::{
+    DeleteGroupsRequest, EndTxnRequest, GroupMetadataValue, OffsetCommitValue, TransactionLogValue,
+    WriteTxnMarkersRequest,
+};
+use protocol::topics::{OFFSETS_TOPIC, TRANSACTIONS_TOPIC};
+use protocol::{
+    Bytes, Encoder, LeaderEpoch, Message, Monotonic, NodeId, Now, Offset, Request, Timestamp, TopicPartition, Uuid,
+    versioned,
+};
 use runtime::observation::ReplicaRole;
+use runtime::{CoordinatorStep, Fact, Frame, Observation, Outgoing, Route, WireMessage};
 
-use super::state::CoordinatorState;
 use crate::checker::Checker;
-use crate::event::Stamped;
-use crate::of_clients::OfClients;
+use crate::event::{Stamped, StampedFact};
 use crate::run_end::RunEnd;
 
-fn run(steps: Vec<(u64, u16, GroupAct)>) -> RunEnd {
-    RunEnd { history: sample::group(steps), groups_ended_ns: 1_000, ended_ns: 1_000, ..RunEnd::default() }
+const MS: u64 = 1_000_000;
+
+/// All checkers, and a coordinator on the first broker for which things expire after 100 ms. Times are in ms.
+struct Scene {
+    checkers: Vec<Box<dyn Checker>>,
+    partition: TopicPartition,
+    next: Offset,
+    /// How far the wall clock is ahead.
+    ahead_ms: i64,
+    end: RunEnd,
 }
 
-fn holds(checker: Box<dyn Checker>, run: &RunEnd) -> bool {
-    excused(checker, run).is_some()
-}
+impl Scene {
+    fn new(topic: &str) -> Self {
+        let checkers = crate::all(&Setup { rebalance_ns: 100 * MS, ..Setup::default() });
+        let end = RunEnd { history: sample::group(Vec::new()), ..RunEnd::default() };
+        let mut scene = Self { checkers, partition: TopicPartition::new(topic, 0), next: Offset(0), ahead_ms: 0, end };
+        let lifetime = Duration::from_millis(100);
+        scene.step(0, CoordinatorStep::Began { epoch: LeaderEpoch(0), lifetime, interval: lifetime / 10 });
+        scene.step(0, CoordinatorStep::Serves);
+        scene
+    }
 
-/// Whether the promise holds by exactly one excuse. It must not hold without one.
-fn is_excused(checker: Box<dyn Checker>, run: &RunEnd) -> bool {
-    excused(checker, run).inspect(|items| assert_eq!(*items, 1)).is_some()
-}
+    fn event(&mut self, at_ms: u64, node: i32, what: Observation) {
+        let host = format!("b{node}").into();
+        let event = Stamped { id: at_ms, at_ns: at_ms * MS, host, node: NodeId(node), cause: 0, what };
+        self.checkers.iter_mut().filter(|it| it.id().starts_with("C-GRP-")).for_each(|it| it.observe(&event));
+    }
 
-/// The number of excused items, if the promise holds.
-fn excused(mut checker: Box<dyn Checker>, run: &RunEnd) -> Option<u64> {
-    match checker.finish(run) {
-        Judgement::Held { .. } => Some(checker.excused().values().sum()),
-        Judgement::Violated(_) => None,
-        Judgement::NothingToJudge { why } => panic!("{why}"),
+    fn fact(&mut self, at_ms: u64, what: Fact) {
+        let fact = StampedFact::new(0, at_ms * MS, "b1".into(), NodeId(1), what);
+        self.checkers.iter_mut().filter(|it| it.id().starts_with("C-GRP-")).for_each(|it| it.observe_fact(&fact));
+    }
+
+    fn step(&mut self, at_ms: u64, step: CoordinatorStep) {
+        let now = Now { mono: Monotonic(at_ms * MS), wall: Timestamp(at_ms.cast_signed() + self.ahead_ms) };
+        self.fact(at_ms, Fact::Coordinator { partition: self.partition.clone(), now, step });
+    }
+
+    fn write(&mut self, at_ms: u64, key: &'static [u8], value: Option<Bytes>) {
+        let mut batch = BatchBuilder::new(Codec::None);
+        batch.append(Timestamp(0), Some(Bytes::from_static(key)), value, &[]);
+        let base = self.next;
+        self.next = base.plus(1);
+        self.step(at_ms, CoordinatorStep::Wrote { base, epoch: LeaderEpoch(0), batch: batch.build().unwrap() });
+    }
+
+    fn commit(&mut self, at_ms: u64) {
+        let value = OffsetCommitValue { offset: 7, commit_timestamp: at_ms.cast_signed(), ..Default::default() };
+        self.write(at_ms, OFFSET, versioned::write(&value, 3).ok());
+    }
+
+    fn empty_group(&mut self, at_ms: u64) {
+        let current_state_timestamp = at_ms.cast_signed();
+        let value =
+            GroupMetadataValue { protocol_type: "consumer".into(), current_state_timestamp, ..Default::default() };
+        self.write(at_ms, GROUP, versioned::write(&value, 3).ok());
+    }
+
+    fn transaction(&mut self, at_ms: u64, transaction_status: i8) {
+        let value = TransactionLogValue {
+            producer_id: 7,
+            transaction_status,
+            transaction_last_update_timestamp_ms: at_ms.cast_signed(),
+            ..Default::default()
+        };
+        self.write(at_ms, ID, versioned::write(&value, 0).ok());
+    }
+
+    fn state(&mut self, at_ms: u64, state: &'static str, members: u32) {
+        let partition = self.partition.clone();
+        self.event(
+            at_ms,
+            1,
+            Observation::GroupState { partition, group: "billing".into(), state, generation: 1, members },
+        );
+    }
+
+    fn arrives<R: Request + Message>(&mut self, request: &R, version: i16, written_ms: u64, read_ms: u64) {
+        let mut body = Encoder::new();
+        request.encode(&mut body, version).unwrap();
+        let body = body.finish();
+        let outgoing = Outgoing::new(Frame { api: R::KEY, is_answer: false, bytes: 0 }, version, 0, &body);
+        let mut route = Route::default();
+        route.to = "b1".into();
+        self.fact(read_ms, Fact::MessageRead(Arc::new(WireMessage::new(&outgoing, route, written_ms * MS))));
+    }
+
+    /// The number of excused items, or the claim of a breach.
+    fn judge(&mut self, id: &str) -> Result<u64, String> {
+        let checker = self.checkers.iter_mut().find(|checker| checker.id() == id).unwrap();
+        match checker.finish(&self.end) {
+            Judgement::Violated(violation) => Err(violation.claim),
+            _ => Ok(checker.excused().values().sum()),
+        }
+    }
+
+    fn history(&self) -> Run<'_> {
+        crate::history_of(&self.end, &self.checkers)
     }
 }
 
-/// An event of the first broker.
-fn event(at_ns: u64, what: Observation) -> Stamped {
-    Stamped { id: at_ns, at_ns, host: "b1".into(), node: NodeId(1), cause: 0, what }
+const OFFSET: &[u8] = b"\0\x01\0\x07billing\0\x06orders\0\0\0\0";
+const GROUP: &[u8] = b"\0\x02\0\x07billing";
+const ID: &[u8] = b"\0\0\0\x01t";
+
+#[test]
+fn an_offset_expires_when_its_group_was_empty_for_the_retention_by_that_clock() {
+    let judge = |at_ms, before: &dyn Fn(&mut Scene)| {
+        let mut scene = Scene::new(OFFSETS_TOPIC);
+        scene.commit(10);
+        scene.empty_group(50);
+        before(&mut scene);
+        scene.write(at_ms, OFFSET, None);
+        let expiries = scene.history().group_facts["billing"].expired.len();
+        scene.judge("C-GRP-EXP").ok().map(|_| expiries)
+    };
+    assert_eq!((judge(150, &|_| {}), judge(149, &|_| {})), (Some(1), None));
+    assert_eq!((judge(60, &|it| it.ahead_ms = 90), judge(60, &|it| it.ahead_ms = 89)), (Some(1), None));
+    assert_eq!(judge(150, &|it| it.state(140, "PreparingRebalance", 1)), None);
+    let delete = |group: &str| DeleteGroupsRequest { groups_names: vec![group.into()], ..Default::default() };
+    assert_eq!(judge(60, &|it| it.arrives(&delete("billing"), 2, 55, 56)), Some(1));
+    assert_eq!(judge(60, &|it| it.arrives(&delete("other"), 2, 55, 56)), None);
+    let deleted = |topic: &str| CoordinatorStep::TopicsDeleted(vec![(Uuid([1; 16]), topic.into())]);
+    assert_eq!(
+        (judge(60, &|it| it.step(55, deleted("orders"))), judge(60, &|it| it.step(55, deleted("audit")))),
+        (Some(0), None)
+    );
 }
 
 #[test]
-fn a_replaced_coordinator_proves_nothing() {
-    let records = TopicPartition::new(OFFSETS_TOPIC, 0);
-    let state = Observation::GroupState {
-        partition: records.clone(),
-        group: "billing".into(),
-        state: "Stable",
-        generation: 1,
-        members: 2,
-    };
-    let leads = Observation::ReplicaRole {
-        partition: records,
-        role: ReplicaRole::Leader,
-        leader_epoch: LeaderEpoch(2),
-        log_end_offset: Offset(0),
-        high_watermark: Offset(0),
-        epoch_start: Offset(0),
-    };
-    let heard = |at_ns| (at_ns, 0, GroupAct::Heard);
-    let mut steps = vec![(1, 0, assigned(None, 1)), heard(150), heard(190), (210, 1, assigned(None, 209))];
-    steps.push(heard(220));
-    let after_failover = |steps| {
-        let mut checker = OfClients::boxed("C-GRP-EXCL");
-        checker.observe(&event(2, state.clone()));
-        checker.observe(&event(100, leads.clone()));
-        holds(checker, &run(steps))
-    };
-    assert!(after_failover(steps.clone()), "the old coordinator may have answered the heartbeat");
-    let removed = vec![(1, 0, assigned(None, 1)), (120, 1, assigned(None, 119)), heard(150)];
-    assert!(after_failover(removed), "a later heartbeat does not prove that the member was there at the failover");
-    steps.insert(1, (180, 0, committed(1, 170)));
-    assert!(!after_failover(steps), "the new coordinator took a commit of the first member");
-}
-
-/// A report about the group.
-fn reported(at_ns: u64, generation: i32, members: u32) -> Stamped {
-    let partition = TopicPartition::new(OFFSETS_TOPIC, 0);
-    event(at_ns, Observation::GroupState { partition, group: "billing".into(), state: "Stable", generation, members })
-}
-
-#[test]
-fn only_a_member_that_a_power_failure_made_the_group_forget_may_share_a_partition() {
-    let records = TopicPartition::new(OFFSETS_TOPIC, 0);
-    let loss = Loss { node: NodeId(1), partition: records.clone(), from: Offset(0), to: Offset(16), at_ns: 40 };
-    let judge = |end: i64, generation: i32, change: &dyn Fn(&mut RunEnd)| {
-        let steps = vec![(10, 0, assigned(None, 9)), (60, 1, assigned(None, 59)), (70, 0, GroupAct::Lost(vec![0]))];
-        let mut run = run(steps);
-        run.setup.keep = Keep::Nothing;
-        run.losses.push(loss.clone());
-        change(&mut run);
-        let leads = Observation::ReplicaRole {
-            partition: records.clone(),
-            role: ReplicaRole::Leader,
-            leader_epoch: LeaderEpoch(2),
-            log_end_offset: Offset(end),
-            high_watermark: Offset(end),
-            epoch_start: Offset(end),
-        };
-        let mut checker = OfClients::boxed("C-GRP-EXCL");
-        checker.observe(&reported(9, 3, 2));
-        checker.observe(&event(50, leads));
-        checker.observe(&reported(59, generation, 1));
-        is_excused(checker, &run)
-    };
-    assert!(judge(0, 2, &|_| {}));
-    assert!(!judge(0, 3, &|_| {}), "the group did not go back");
-    assert!(!judge(16, 2, &|_| {}), "the leader had copied what it lost");
-    assert!(!judge(0, 2, &|run| run.setup.keep = Keep::Committed), "the budget allows no loss");
-    assert!(!judge(0, 2, &|run| run.losses[0].node = NodeId(2)), "another node lost records");
-    assert!(!judge(0, 2, &|run| run.losses[0].partition.partition = 1), "records of other groups were lost");
-    assert!(!judge(0, 2, &|run| run.losses[0].at_ns = 9), "the member got the partition after the loss");
-    let commit = GroupStep { load: 0, client: 0, at_ns: 56, heard_ns: 55, epoch: 1, what: committed(1, 55) };
-    assert!(!judge(0, 2, &|run| run.history.groups.insert(1, commit.clone())), "the coordinator knew the member");
-}
-
-#[test]
-fn members_are_compared_with_the_log_unless_one_was_removed_after_the_response() {
-    // The log is empty, and the response has one member.
-    let judge = |report: Stamped, offset: Option<i64>| {
-        let group =
-            DescribedGroup { group_state: "Stable".into(), members: vec![Default::default()], ..Default::default() };
-        let offsets = offset.map(|offset| (TopicPartition::new("orders", 0), (Offset(offset), LeaderEpoch(0))));
-        let mut run = run(Vec::new());
-        run.groups.push(GroupEnd {
-            name: "billing".to_owned(),
-            asked_ns: 500,
-            offsets: Some(offsets.into_iter().collect()),
-            answer: GroupAnswer::Classic(group),
-        });
-        let mut checker = Box::new(CoordinatorState::default());
-        checker.observe(&report);
-        is_excused(checker, &run)
-    };
-    assert!(judge(reported(501, 2, 0), None));
-    assert!(!judge(reported(499, 2, 0), None), "the member was removed before the request");
-    assert!(!judge(reported(501, 2, 1), None), "no member was removed");
-    assert!(!judge(reported(501, 2, 0), Some(7)), "offsets are compared all the same");
-}
-
-#[test]
-fn an_offset_expires_only_while_its_group_is_away_for_the_retention() {
-    const MS: u64 = 1_000_000;
-    let judge = |is_modern: bool, left_ms: u64, back_ms: u64, returned: Option<i64>| {
-        let back = (back_ms * MS + 2, 0, assigned(returned, back_ms * MS + 1));
-        let mut run = run(vec![(1, 0, assigned(None, 1)), (10 * MS + 1, 0, committed(7, 10 * MS)), back]);
-        run.ended_ns = 1_000 * MS;
-        run.history.loads[0].group.as_mut().expect("a group").is_modern = is_modern;
-        run.setup.kept.insert(OFFSETS_TOPIC.to_owned(), Retention { ms: Some(100), bytes: None });
-        let mut checker = OfClients::boxed("C-GRP-OFF");
-        for (at_ms, members) in [(0, 1), (left_ms, 0), (back_ms, 1)] {
-            let partition = TopicPartition::new(OFFSETS_TOPIC, 0);
-            let state =
-                Observation::GroupState { partition, group: "billing".into(), state: "", generation: 1, members };
-            checker.observe(&event(at_ms * MS, state));
+fn a_group_expires_only_without_offsets() {
+    let judge = |is_refused: bool| {
+        let mut scene = Scene::new(OFFSETS_TOPIC);
+        scene.empty_group(0);
+        scene.commit(1);
+        if is_refused {
+            scene.step(2, CoordinatorStep::Refused(Offset(1)));
         }
-        is_excused(checker, &run)
+        scene.write(3, GROUP, None);
+        (scene.judge("C-GRP-EXP"), scene.history().group_facts["billing"].removed.len())
     };
-    assert!(judge(false, 50, 150, None));
-    assert!(!judge(false, 50, 148, None), "a classic group must be away for the whole retention");
-    assert!(!judge(false, 50, 150, Some(3)), "an expiry brings no older offset back");
-    assert!(judge(true, 50, 110, None), "with KIP-848 it counts from the commit");
-    assert!(!judge(true, 50, 108, None));
+    assert_eq!(judge(true), (Ok(0), 1));
+    assert_eq!(judge(false), (Err("a group expired too early".to_owned()), 0));
+}
+
+#[test]
+fn what_is_due_has_to_expire() {
+    let judge = |until_ms, is_set_back: bool| {
+        let mut scene = Scene::new(OFFSETS_TOPIC);
+        scene.commit(0);
+        for at_ms in (10..=until_ms).step_by(5) {
+            scene.ahead_ms = if is_set_back && at_ms % 10 == 5 { -1_000 } else { 0 };
+            scene.step(at_ms, CoordinatorStep::Woke);
+        }
+        scene.judge("C-GRP-EXP")
+    };
+    assert_eq!((judge(135, false), judge(200, true)), (Ok(0), Ok(0)));
+    assert_eq!(judge(140, false), Err("an offset does not expire".to_owned()));
+}
+
+#[test]
+fn a_transactional_id_expires_only_when_it_is_idle_for_its_lifetime() {
+    let holds = |status, at_ms| {
+        let mut scene = Scene::new(TRANSACTIONS_TOPIC);
+        scene.transaction(10, status);
+        scene.write(at_ms, ID, None);
+        scene.judge("C-TXN-EXP").is_ok()
+    };
+    assert_eq!([holds(4, 110), holds(4, 109), holds(1, 500)], [true, false, false]);
+}
+
+#[test]
+fn a_request_is_late_only_if_the_producer_has_gone_on() {
+    let upsets = |act: &dyn Fn(&mut Scene)| {
+        let mut scene = Scene::new(TRANSACTIONS_TOPIC);
+        [(10, 1), (20, 4), (30, 1)].into_iter().for_each(|(at_ms, status)| scene.transaction(at_ms, status));
+        act(&mut scene);
+        scene.history().upsets
+    };
+    let late = |at_ms| [Upset::new((7, 0), at_ms * MS, UpsetBy::LateRequest)];
+    let markers = vec![WritableTxnMarker { producer_id: 7, ..Default::default() }];
+    let markers = WriteTxnMarkersRequest { markers, ..Default::default() };
+    assert_eq!(upsets(&|it| it.arrives(&markers, 1, 29, 40)), late(30));
+    assert_eq!(upsets(&|it| it.arrives(&markers, 1, 31, 400)), []);
+    let end = EndTxnRequest { producer_id: 7, ..Default::default() };
+    let ends =
+        |version, written: [u64; 2]| upsets(&|it| written.iter().for_each(|ms| it.arrives(&end, version, *ms, 40)));
+    assert_eq!(ends(4, [18, 15]), late(40));
+    assert_eq!((ends(4, [15, 18]), ends(5, [18, 15])), (Vec::new(), Vec::new()));
+}
+
+#[test]
+fn only_a_committed_batch_that_the_new_leader_lacks_is_lost() {
+    let rollbacks = |committed: i64, copied: i64| {
+        let mut scene = Scene::new(OFFSETS_TOPIC);
+        let partition = scene.partition.clone();
+        let leader_epoch = LeaderEpoch(0);
+        for base in (0..2).map(Offset) {
+            scene.commit(10 + base.0.cast_unsigned());
+            for node in (1..=2).filter(|node| *node == 1 || base.0 < copied) {
+                let partition = partition.clone();
+                scene.event(
+                    12,
+                    node,
+                    Observation::Appended { partition, base, last: base, leader_epoch, crc: 0, producer: None },
+                );
+            }
+        }
+        let role = ReplicaRole::Leader;
+        let moves = Observation::HighWatermark {
+            partition: partition.clone(),
+            role,
+            leader_epoch,
+            from: Offset(0),
+            to: Offset(committed),
+            maximal_isr: Vec::new(),
+            committed_isr: Vec::new(),
+            min_isr: 1,
+        };
+        scene.event(13, 1, moves);
+        let end = Offset(copied);
+        let leader_epoch = LeaderEpoch(1);
+        let leads = Observation::ReplicaRole {
+            partition,
+            role,
+            leader_epoch,
+            log_end_offset: end,
+            high_watermark: end,
+            epoch_start: end,
+        };
+        scene.event(20, 2, leads);
+        Vec::from_iter(
+            scene.history().group_facts["billing"].rollbacks.iter().map(|it| (it.written_ns / MS, it.lost_ns / MS)),
+        )
+    };
+    assert_eq!((rollbacks(2, 0), rollbacks(2, 1)), (vec![(10, 20)], vec![(11, 20)]));
+    assert_eq!((rollbacks(2, 2), rollbacks(1, 1)), (Vec::new(), Vec::new()));
+}
+
+#[test]
+fn a_fault_excuses_a_long_rebalance_only_while_the_coordinator_does_not_run() {
+    let judge = |has_fault: bool, woke: &[u64]| {
+        let mut scene = Scene::new(OFFSETS_TOPIC);
+        if has_fault {
+            scene.event(1, 1, Observation::FaultBegan { label: String::new(), what: String::new() });
+        }
+        scene.state(10, "PreparingRebalance", 1);
+        woke.iter().for_each(|at_ms| scene.step(*at_ms, CoordinatorStep::Woke));
+        scene.state(500, "Stable", 1);
+        scene.judge("C-GRP-LIVE").ok()
+    };
+    assert_eq!((judge(true, &[20, 500]), judge(true, &[20, 200, 300]), judge(false, &[])), (Some(1), None, None));
+}
+
+#[test]
+fn a_response_is_compared_with_the_log_but_for_what_was_removed_after_it() {
+    // The log is empty. The response was asked for at 200 ms, and has a member or an offset.
+    let judge = |has_member: bool, after: &dyn Fn(&mut Scene)| {
+        let mut scene = Scene::new(OFFSETS_TOPIC);
+        let members = Vec::from_iter(has_member.then(Default::default));
+        let group = DescribedGroup { group_state: "Stable".into(), members, ..Default::default() };
+        let offsets =
+            Some((!has_member).then(|| (sample::orders(), (Offset(7), LeaderEpoch(0)))).into_iter().collect());
+        let answer = GroupAnswer::Classic(group);
+        scene.end.groups.push(GroupEnd { name: "billing".to_owned(), asked_ns: 200 * MS, offsets, answer });
+        scene.commit(0);
+        after(&mut scene);
+        scene.judge("C-GRP-FOLD").ok()
+    };
+    assert_eq!(judge(true, &|it| it.state(201, "Empty", 0)), Some(1));
+    assert_eq!(judge(true, &|it| it.state(199, "Empty", 0)), None, "the member was removed before the request");
+    assert_eq!(judge(true, &|it| it.state(201, "Stable", 1)), None, "no member was removed");
+    assert_eq!(judge(false, &|it| it.state(201, "Empty", 0)), None, "offsets are compared all the same");
+    assert_eq!(
+        (judge(false, &|it| it.write(200, OFFSET, None)), judge(false, &|it| it.write(199, OFFSET, None))),
+        (Some(1), None)
+    );
 }

@@ -1,116 +1,224 @@
-//! Takes from the events what the black-box checks need to know of groups: their sizes, their coordinators, and when a
-//! power failure took one back to an earlier generation.
+//! Follows the coordinators for all checks of groups and transactions, and gives them the facts that excuse an item.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::ops::{Range, RangeInclusive};
+use std::sync::{Arc, Mutex, MutexGuard};
+use std::time::Duration;
 
-use history::{GroupFacts, Loss, Rollback};
-use protocol::topics::OFFSETS_TOPIC;
-use protocol::{NodeId, Offset, Str, TopicPartition};
-use runtime::Observation;
-use runtime::observation::ReplicaRole;
+use check::Tally;
+use history::{GroupFacts, Rollback, Run, Setup, Upset, UpsetBy};
+use protocol::batch::AnyBatch;
+use protocol::topics::{OFFSETS_TOPIC, TRANSACTIONS_TOPIC};
+use protocol::{Now, Str, TopicPartition};
+use runtime::{CoordinatorStep, Fact, Observation, lock};
 
-use crate::event::Stamped;
+use crate::event::{Stamped, StampedFact, partition_of};
+use crate::groups::coordinator::{Change, Coordinator, Step};
+use crate::groups::lost::{BatchId, Lost};
+use crate::groups::requests::{Begun, Requests};
+use crate::groups::succession::{Believer, Succession};
+use crate::known;
+use crate::run_end::RunEnd;
 
-#[derive(Default)]
-pub(crate) struct Witness {
-    coordinators: BTreeMap<TopicPartition, Coordinators>,
-    groups: BTreeMap<Str, Group>,
+/// One witness for several checkers. Clones share it.
+#[derive(Clone)]
+pub struct Shared(Arc<Mutex<Witness>>);
+
+impl Shared {
+    pub fn new(setup: &Setup) -> Self {
+        Self(Arc::new(Mutex::new(Witness { setup: setup.clone(), ..Witness::default() })))
+    }
+
+    pub fn lock(&self) -> MutexGuard<'_, Witness> {
+        lock(&self.0)
+    }
+
+    /// What the black-box checks read, with the facts about groups and transactions.
+    pub fn run<'a>(&self, end: &'a RunEnd) -> Run<'a> {
+        let mut run = end.black_box();
+        self.lock().add_facts(end, &mut run);
+        run
+    }
 }
 
-/// Who has led a partition of the groups' records.
+/// A batch that a coordinator has written.
 #[derive(Default)]
-struct Coordinators {
-    elections: Vec<Election>,
-    /// The nodes that believe that they lead it.
-    leading: BTreeSet<NodeId>,
-    /// The times in which there was more than one, in order.
-    rivalries: Vec<Range<u64>>,
-}
-
-/// A node became the leader, with a log that ended at `end`.
-struct Election {
-    node: NodeId,
-    end: Offset,
+struct Written {
     at_ns: u64,
+    groups: BTreeSet<Str>,
+    producers: BTreeSet<(i64, i16)>,
 }
 
-struct Group {
-    /// The partition with its records.
-    partition: TopicPartition,
-    sizes: Vec<(u64, u32)>,
-    generation: i32,
-    /// The times of two reports of which the second had a lower generation.
-    steps_back: Vec<RangeInclusive<u64>>,
+#[derive(Default)]
+pub struct Witness {
+    setup: Setup,
+    /// C-GRP-EXP.
+    pub offsets_expire: Tally,
+    /// C-TXN-EXP.
+    pub ids_expire: Tally,
+    pub lost: Lost,
+    /// When a replica of a partition forgot a producer.
+    pub forgotten: BTreeMap<(TopicPartition, i64), Vec<u64>>,
+    successions: BTreeMap<TopicPartition, Succession>,
+    /// Each group with the partition of its records, and its expiries.
+    groups: BTreeMap<Str, (TopicPartition, GroupFacts)>,
+    written: BTreeMap<(TopicPartition, BatchId), Written>,
+    begun: Begun,
+    requests: Requests,
 }
 
-impl Coordinators {
-    fn take(&mut self, event: &Stamped, leads: bool) {
-        let were_two = self.leading.len() > 1;
-        if leads {
-            self.leading.insert(event.node);
-        } else {
-            self.leading.remove(&event.node);
-        }
-        match (self.leading.len() > 1, self.rivalries.last_mut().filter(|_| were_two)) {
-            (true, None) => self.rivalries.push(event.at_ns..u64::MAX),
-            (false, Some(rivalry)) => rivalry.end = event.at_ns,
-            _ => {}
-        }
-    }
-}
-
-impl Group {
-    /// The rollback if the elected node lacked records that it had lost, and the group went back with it.
-    fn rollback(&self, election: &Election, losses: &[Loss]) -> Option<Rollback> {
-        let step_back = self.steps_back.iter().find(|between| between.contains(&election.at_ns))?;
-        let own = losses.iter().filter(|loss| loss.node == election.node && loss.partition == self.partition);
-        let lacking = own.filter(|loss| loss.at_ns <= election.at_ns && election.end < loss.to);
-        Some(Rollback::new(lacking.map(|loss| loss.at_ns).max()?, election.at_ns, *step_back.end()))
-    }
+fn is_internal(partition: &TopicPartition) -> bool {
+    partition.topic == OFFSETS_TOPIC || partition.topic == TRANSACTIONS_TOPIC
 }
 
 impl Witness {
     pub fn observe(&mut self, event: &Stamped) {
-        let at_ns = event.at_ns;
-        match &event.what {
-            Observation::ReplicaRole { partition, role, log_end_offset, .. } if partition.topic == OFFSETS_TOPIC => {
-                let coordinators = self.coordinators.entry(partition.clone()).or_default();
-                let leads = *role == ReplicaRole::Leader;
-                coordinators.take(event, leads);
-                coordinators.elections.extend(leads.then_some(Election {
-                    node: event.node,
-                    end: *log_end_offset,
-                    at_ns,
-                }));
-            }
-            Observation::ProcessEnded { .. } => self.coordinators.values_mut().for_each(|it| it.take(event, false)),
-            Observation::GroupState { partition, group, generation, members, .. } => {
-                let generation = *generation;
-                let new =
-                    || Group { partition: partition.clone(), sizes: Vec::new(), generation, steps_back: Vec::new() };
-                let group = self.groups.entry(group.clone()).or_insert_with(new);
-                if let Some((before_ns, _)) = group.sizes.last().filter(|_| generation < group.generation) {
-                    group.steps_back.push(*before_ns..=at_ns);
+        match partition_of(&event.what) {
+            Some(partition) if is_internal(partition) => {
+                let succession = known::of(&mut self.successions, partition);
+                succession.observe(&event.what);
+                if let Observation::GroupState { group, state, .. } = &event.what
+                    && let Some(believer) = succession.believers.get_mut(&event.host)
+                {
+                    believer.coordinator.group_entered(group, state, event.at_ns);
                 }
-                group.generation = generation;
-                group.sizes.push((at_ns, *members));
+            }
+            Some(partition) if !self.setup.is_transacted(partition) => return,
+            None if matches!(event.what, Observation::ProcessEnded { .. }) => {
+                for succession in self.successions.values_mut() {
+                    succession.believers.remove(&event.host);
+                    succession.changed(event.at_ns);
+                }
             }
             _ => {}
         }
+        self.lost.observe(event);
     }
 
-    pub fn facts(&self, losses: &[Loss]) -> BTreeMap<String, GroupFacts> {
-        let of = |group: &Group| {
-            let mut facts = GroupFacts::default();
-            facts.sizes.clone_from(&group.sizes);
-            if let Some(Coordinators { elections, rivalries, .. }) = self.coordinators.get(&group.partition) {
-                facts.new_coordinators = elections.iter().map(|election| election.at_ns).collect();
-                facts.two_coordinators.clone_from(rivalries);
-                facts.rollbacks = elections.iter().filter_map(|election| group.rollback(election, losses)).collect();
+    pub fn observe_fact(&mut self, fact: &StampedFact) {
+        match &fact.what {
+            Fact::Coordinator { partition, now, step } => self.step(fact, partition, *now, step),
+            Fact::ProducerExpired { partition, id, .. } => {
+                self.forgotten.entry((partition.clone(), *id)).or_default().push(fact.at_ns);
             }
-            facts
-        };
-        self.groups.iter().map(|(name, group)| (name.to_string(), of(group))).collect()
+            _ => self.requests.observe(fact, &self.begun),
+        }
+    }
+
+    fn step(&mut self, fact: &StampedFact, partition: &TopicPartition, now: Now, step: &CoordinatorStep) {
+        let succession = known::of(&mut self.successions, partition);
+        if let CoordinatorStep::Began { epoch, lifetime, interval } = step {
+            let configured = self.setup.kept.get(&*partition.topic).and_then(|kept| kept.ms).unwrap_or(0);
+            let lifetime = Duration::from_millis(configured).max(*lifetime);
+            let coordinator = Coordinator::new(partition.clone(), lifetime, *interval);
+            let believer = Believer { coordinator, epoch: *epoch, clock: (fact.at_ns, now.mono) };
+            succession.begin(&fact.host, believer);
+        }
+        succession.read_clock(&fact.host, fact.at_ns, now.mono);
+        let Some(believer) = succession.believers.get_mut(&fact.host) else { return };
+        let coordinator = &mut believer.coordinator;
+        let tally = if partition.topic == OFFSETS_TOPIC { &mut self.offsets_expire } else { &mut self.ids_expire };
+        let circumstances = Step { fact, now, requests: &self.requests };
+        let mut wrote = None;
+        match step {
+            CoordinatorStep::Read(batches) => {
+                for batch in batches {
+                    if let AnyBatch::Now(batch) = batch {
+                        coordinator.read(batch);
+                    }
+                }
+            }
+            CoordinatorStep::Serves => coordinator.serves = true,
+            CoordinatorStep::Wrote { base, epoch, batch } => {
+                wrote = Some(((*base, *epoch), coordinator.wrote((*base, batch), &circumstances, tally)));
+            }
+            CoordinatorStep::Refused(from) => coordinator.refused(*from),
+            CoordinatorStep::Woke => coordinator.woke_ms = now.wall.0,
+            CoordinatorStep::TopicsDeleted(topics) => coordinator.topics_deleted(topics),
+            _ => {}
+        }
+        // The states of groups reach no check once a twin has replaced the process.
+        if !fact.node.is_none() {
+            coordinator.look(&circumstances, tally);
+        }
+        if matches!(step, CoordinatorStep::Ended) {
+            succession.believers.remove(&fact.host);
+        }
+        succession.changed(fact.at_ns);
+        if let Some((id, changes)) = wrote {
+            self.wrote(partition, id, changes, fact.at_ns);
+        }
+    }
+
+    fn wrote(&mut self, partition: &TopicPartition, id: BatchId, changes: Vec<Change>, at_ns: u64) {
+        let mut written = Written { at_ns, ..Written::default() };
+        for change in changes {
+            match change {
+                Change::Group(group) => {
+                    self.group(partition, &group);
+                    written.groups.insert(group);
+                }
+                Change::OffsetRemoved(group, of, offset) => {
+                    self.group(partition, &group).expired.entry(of).or_default().push((at_ns, offset));
+                }
+                Change::GroupRemoved(group) => self.group(partition, &group).removed.push(at_ns),
+                Change::Producer(producer, begins) => {
+                    written.producers.insert(producer);
+                    if begins {
+                        self.begun.add(producer, at_ns);
+                    }
+                }
+            }
+        }
+        self.written.insert((partition.clone(), id), written);
+    }
+
+    fn group(&mut self, partition: &TopicPartition, group: &Str) -> &mut GroupFacts {
+        &mut self.groups.entry(group.clone()).or_insert_with(|| (partition.clone(), GroupFacts::default())).1
+    }
+
+    pub fn add_facts(&self, end: &RunEnd, run: &mut Run<'_>) {
+        let history = &end.history;
+        let members: BTreeSet<_> = history.groups.iter().map(history::GroupStep::client_id).collect();
+        for (name, (partition, own)) in &self.groups {
+            let has_load = history.loads.iter().any(|load| load.group.as_ref().is_some_and(|it| *name == *it.name));
+            let mut facts = GroupFacts::default();
+            if has_load {
+                facts.clone_from(&self.successions[partition].facts);
+                facts.removed.clone_from(&own.removed);
+                let late = self.requests.late_heartbeats.get(name).into_iter().flatten();
+                let member = |host: &str| members.iter().copied().find(|member| history.host(*member) == host);
+                facts.late_heartbeats = late.filter_map(|(at_ns, host)| Some((*at_ns, member(host)?))).collect();
+            }
+            facts.expired.clone_from(&own.expired);
+            run.group_facts.insert(name.to_string(), facts);
+        }
+        run.upsets.clone_from(&self.requests.upsets);
+        self.add_losses(run);
+        run.upsets.sort_unstable();
+        run.upsets.dedup();
+        run.halted = self.successions.iter().filter(|(_, it)| it.is_halted(end)).map(|(it, _)| it.clone()).collect();
+    }
+
+    /// Each lost batch takes its groups back, and upsets the transactions of its producers.
+    fn add_losses(&self, run: &mut Run<'_>) {
+        for lost in &self.lost.batches {
+            let appended = self.lost.appended(&lost.partition, lost.id);
+            run.upsets.extend(appended.and_then(|(id, at_ns)| self.begun.upset(id, at_ns, UpsetBy::Loss)));
+            let Some(written) = self.written.get(&(lost.partition.clone(), lost.id)) else { continue };
+            for producer in &written.producers {
+                run.upsets.push(Upset::new(*producer, written.at_ns, UpsetBy::Loss));
+                run.upsets.extend(self.begun.upset(producer.0, written.at_ns, UpsetBy::Loss));
+            }
+            for group in &written.groups {
+                let rollbacks = &mut run.group_facts.entry(group.to_string()).or_default().rollbacks;
+                if let Some(same) = rollbacks.last_mut().filter(|last| last.lost_ns == lost.lost_ns) {
+                    same.written_ns = same.written_ns.min(written.at_ns);
+                } else {
+                    let mut rollback = Rollback::new(lost.lost_ns, lost.elected_ns, lost.elected_ns);
+                    rollback.written_ns = written.at_ns;
+                    rollbacks.push(rollback);
+                }
+            }
+        }
     }
 }

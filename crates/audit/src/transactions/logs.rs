@@ -7,32 +7,44 @@
 use std::collections::BTreeMap;
 
 use check::Violation;
+use check::obstacle::obstacle;
 use check::transactions::{Check, Facts, Tallies};
 use history::Value;
 use history::hosts::partition_of_file;
-use protocol::messages::{Message, TransactionLogValue};
+use history::topics::named;
+use protocol::messages::TransactionLogValue;
 use protocol::topics::{OFFSETS_TOPIC, TRANSACTIONS_TOPIC};
-use protocol::{Bytes, Decoder, Offset};
+use protocol::{Bytes, Offset, TopicPartition};
 
-use crate::disk::reader::ReplicaLog;
+use crate::disk::reader::{self, DiskBatch, ReplicaLog};
 use crate::disk::sound_logs;
 use crate::groups::log::{LogRecord, batch_records};
+use crate::groups::table::value;
+use crate::groups::witness::Witness;
 use crate::run_end::{HostDisk, RunEnd};
 
-pub fn judge(run: &RunEnd, facts: &Facts<'_>, tallies: &mut Tallies) {
-    let must_end = facts.must_end();
-    for disk in run.disks.iter().filter(|disk| !run.spoilt.contains(&disk.node)) {
+/// The excuse for what a replica lacks because its node is down.
+const DOWN: &str = "the replica's node cannot start, because its disk is damaged";
+
+pub fn judge(run: &RunEnd, witness: &Witness, facts: &Facts<'_>, tallies: &mut Tallies) {
+    for disk in &run.disks {
         let mut disk = disk.clone();
         disk.files.retain(|path, _| {
             partition_of_file(path).is_some_and(|it| {
                 it.topic == TRANSACTIONS_TOPIC || it.topic == OFFSETS_TOPIC || run.read_back.committed.contains_key(&it)
             })
         });
-        for log in sound_logs(&disk, &run.setup) {
+        let logs = sound_logs(&disk, &run.setup);
+        if !disk.damage.is_empty() {
+            let damaged = reader::logs(&disk.files, &run.setup).len() - logs.len();
+            tallies.of(Check::Stable).excuse(damaged, "a fault had damaged the log");
+        }
+        for log in &logs {
+            let replica = Replica { facts, witness, disk: &disk, log, is_down: run.spoilt.contains(&disk.node) };
             if log.partition.topic == TRANSACTIONS_TOPIC {
-                states(&disk, &log, must_end, tallies);
+                replica.states(tallies);
             } else {
-                markers(facts, &disk, &log, must_end, tallies);
+                replica.markers(tallies);
             }
         }
     }
@@ -43,61 +55,130 @@ pub fn judge(run: &RunEnd, facts: &Facts<'_>, tallies: &mut Tallies) {
 struct Written {
     epoch: i16,
     coordinator_epoch: i32,
-    /// The first offsets of its batches with records since the last marker.
-    open: Vec<Offset>,
+    /// Its last batch, and its last marker.
+    last: [Option<DiskBatch>; 2],
+    /// The first offsets and the epochs of its batches with records since the last marker.
+    open: Vec<(Offset, i16)>,
 }
 
-fn markers(facts: &Facts<'_>, disk: &HostDisk, log: &ReplicaLog, must_end: bool, tallies: &mut Tallies) {
-    let at = |violation: Violation, offset| {
-        violation.with_place("batch", (&log.partition, offset)).with("disk", &*disk.host)
-    };
-    let check = if log.compacted { Check::Compaction } else { Check::Markers };
-    let mut producers: BTreeMap<i64, Written> = BTreeMap::new();
-    for (batch, bytes) in log.contents(&disk.files) {
-        let header = bytes.slice(0, 61).to_vec();
-        let is_transactional = header[22] & 0x10 != 0;
-        let is_marker = header[22] & 0x20 != 0;
-        let is_empty = header[57..] == [0; 4];
-        if !is_transactional {
-            continue;
+struct Replica<'a> {
+    facts: &'a Facts<'a>,
+    witness: &'a Witness,
+    disk: &'a HostDisk,
+    log: &'a ReplicaLog,
+    is_down: bool,
+}
+
+impl Replica<'_> {
+    fn at(&self, violation: Violation, offset: Offset) -> Violation {
+        violation.with_place("batch", (&self.log.partition, offset)).with("disk", &*self.disk.host)
+    }
+
+    /// A leader forgets the epochs of a producer when that expires.
+    fn expired(&self, producer: i64, before: Option<DiskBatch>, batch: &DiskBatch) -> Option<&'static str> {
+        let partition = &self.log.partition;
+        let appended_ns = |batch: &DiskBatch| Some(self.witness.lost.appended(partition, (batch.base, batch.epoch))?.1);
+        let between = appended_ns(&before?).unwrap_or(0)..=appended_ns(batch).unwrap_or(u64::MAX);
+        let mut expiries = self.witness.forgotten.get(&(partition.clone(), producer))?.iter();
+        expiries.any(|at_ns| between.contains(at_ns)).then_some("the producer had expired between the two batches")
+    }
+
+    fn markers(&self, tallies: &mut Tallies) {
+        let mut producers: BTreeMap<i64, Written> = BTreeMap::new();
+        for (batch, bytes) in self.log.contents(&self.disk.files) {
+            let header = bytes.slice(0, 61).to_vec();
+            let is_transactional = header[22] & 0x10 != 0;
+            let is_marker = header[22] & 0x20 != 0;
+            let is_empty = header[57..] == [0; 4];
+            if !is_transactional {
+                continue;
+            }
+            let id = i64::from_be_bytes(header[43..51].try_into().expect("eight bytes"));
+            let epoch = i16::from_be_bytes([header[51], header[52]]);
+            let written = producers.entry(id).or_default();
+            // A producer with an open transaction does not expire.
+            let may_expire = written.open.is_empty();
+            let before = written.last[0].replace(*batch);
+            if epoch < std::mem::replace(&mut written.epoch, epoch) {
+                tallies.of(Check::Markers).count_breach(self.expired(id, before, batch).filter(|_| may_expire), || {
+                    self.at(Violation::new("the epoch of a producer goes back in a log"), batch.base)
+                });
+            }
+            if !is_marker {
+                written.open.extend((!is_empty).then_some((batch.base, epoch)));
+                continue;
+            }
+            let Some((commits, coordinator_epoch)) = records(bytes.to_vec()).first().and_then(marker) else { continue };
+            let before = written.last[1].replace(*batch);
+            if coordinator_epoch < std::mem::replace(&mut written.coordinator_epoch, coordinator_epoch) {
+                tallies.of(Check::Markers).count_breach(self.expired(id, before, batch), || {
+                    self.at(Violation::new("a log took the marker of a former coordinator"), batch.base)
+                });
+            } else {
+                tallies.of(Check::Markers).judged += 1;
+            }
+            for (base, epoch) in written.open.drain(..) {
+                self.outcome((id, epoch), base, (batch.base, commits), tallies);
+            }
         }
-        let written = producers.entry(i64::from_be_bytes(header[43..51].try_into().expect("eight bytes"))).or_default();
-        let epoch = i16::from_be_bytes([header[51], header[52]]);
-        // A leader forgets both epochs when the producer expires.
-        let is_known = facts.run.setup.producers_expire_ms.is_none() || !written.open.is_empty();
-        if epoch < std::mem::replace(&mut written.epoch, epoch) && is_known {
-            tallies
-                .of(Check::Markers)
-                .breach(|| at(Violation::new("the epoch of a producer goes back in a log"), batch.base));
-        }
-        if !is_marker {
-            written.open.extend((!is_empty).then_some(batch.base));
-            continue;
-        }
-        let Some((commits, coordinator_epoch)) = records(bytes.to_vec()).first().and_then(marker) else { continue };
-        tallies.of(Check::Markers).judged += 1;
-        if coordinator_epoch < std::mem::replace(&mut written.coordinator_epoch, coordinator_epoch) && is_known {
-            tallies
-                .of(Check::Markers)
-                .breach(|| at(Violation::new("a log took the marker of a former coordinator"), batch.base));
-        }
-        for base in written.open.drain(..) {
-            let send = facts.acknowledged.get(&log.partition).and_then(|sends| sends.get(&base));
-            let Some((index, writer)) = send.and_then(|send| facts.writer(Value::Of(send.id))) else { continue };
-            tallies.of(Check::Compaction).judged += u64::from(log.compacted);
-            if facts.is_committed(index) == Some(!commits) {
-                let says = format!("{} at offset {}", if commits { "COMMIT" } else { "ABORT" }, batch.base);
-                let violation = Violation::new("the marker behind a batch has the wrong outcome");
-                tallies.breach(check, writer, at(violation, base).with("marker", says));
+        tallies.of(Check::Stable).judged += 1;
+        for (id, written) in &producers {
+            let Some(&(base, epoch)) = written.open.first() else { continue };
+            if self.is_down {
+                tallies.of(Check::Stable).excuse(1, DOWN);
+            } else {
+                let violation = self.at(Violation::new("a transaction hangs: no marker follows its batch"), base);
+                self.facts.hangs(tallies, &self.log.partition, |it| it.producer == (*id, epoch), violation);
             }
         }
     }
-    if must_end {
-        tallies.of(Check::Stable).judged += 1;
-        for base in producers.values().filter_map(|written| written.open.first()) {
-            tallies
-                .of(Check::Stable)
-                .breach(|| at(Violation::new("a transaction hangs: no marker follows its batch"), *base));
+
+    /// Judges the marker that follows the batch at `base`.
+    fn outcome(&self, producer: (i64, i16), base: Offset, (at, commits): (Offset, bool), tallies: &mut Tallies) {
+        let facts = self.facts;
+        let send = facts.acknowledged.get(&self.log.partition).and_then(|sends| sends.get(&base));
+        let writer = send.and_then(|send| facts.writer(Value::Of(send.id)));
+        // A replica that is not in sync may have another batch at this offset.
+        let Some((index, _)) = writer.filter(|(_, writer)| writer.producer == producer) else { return };
+        if facts.is_committed(index) == Some(!commits) {
+            let check = if self.log.compacted { Check::Compaction } else { Check::Markers };
+            let says = format!("{} at offset {at}", if commits { "COMMIT" } else { "ABORT" });
+            let violation = Violation::new("the marker behind a batch has the wrong outcome");
+            facts.breach(tallies, check, index, self.at(violation, base).with("marker", says));
+        } else {
+            tallies.of(Check::Compaction).judged += u64::from(self.log.compacted);
+        }
+    }
+
+    fn states(&self, tallies: &mut Tallies) {
+        let mut last: BTreeMap<Bytes, (i64, usize, TransactionLogValue)> = BTreeMap::new();
+        // Compaction has removed no record between these offsets.
+        let mut whole = 0..0;
+        for record in self.log.contents(&self.disk.files).flat_map(|(_, bytes)| records(bytes.to_vec())) {
+            whole = if record.offset == whole.end { whole.start } else { record.offset }..record.offset + 1;
+            let before = last.remove(&record.key);
+            let Some((next, state)) = record.value.as_ref().and_then(state) else { continue };
+            last.insert(record.key, (record.offset, next, state));
+            let Some((_, before, _)) = before.filter(|(offset, ..)| whole.contains(offset)) else { continue };
+            tallies.of(Check::Markers).judged += 1;
+            if !ORDER[before].1.contains(&next) {
+                let step = format!("{} after {}", ORDER[next].0, ORDER[before].0);
+                let violation = Violation::new("a transaction took a step that does not exist");
+                tallies.of(Check::Markers).breach(|| self.at(violation, Offset(record.offset)).with("step", step));
+            }
+        }
+        for (offset, number, state) in last.values().filter(|(_, number, _)| ORDER[*number].0.starts_with("Prepare")) {
+            let needs = |partition: &TopicPartition| {
+                let TopicPartition { topic, partition: index } = named(partition);
+                let mut topics = state.transaction_partitions.iter().flatten();
+                *partition == self.log.partition
+                    || topics.any(|it| it.topic == topic && it.partition_ids.contains(&index))
+            };
+            let excuse = self.is_down.then_some(DOWN).or_else(|| obstacle(self.facts.run, needs));
+            tallies.of(Check::Stable).count_breach(excuse, || {
+                let violation = Violation::new("a transaction hangs: it is decided and never complete");
+                self.at(violation, Offset(*offset)).with("state", ORDER[*number].0)
+            });
         }
     }
 }
@@ -124,39 +205,7 @@ const ORDER: [(&str, &[usize]); 6] = [
     ("CompleteAbort", &[0, 1, 3]),
 ];
 
-fn state(value: Bytes) -> Option<usize> {
-    let mut input = Decoder::from(value);
-    let version = input.i16().ok()?;
-    let number = TransactionLogValue::decode(&mut input, version).ok()?.transaction_status;
-    usize::try_from(number).ok().filter(|number| *number < ORDER.len())
-}
-
-fn states(disk: &HostDisk, log: &ReplicaLog, must_end: bool, tallies: &mut Tallies) {
-    let at = |violation: Violation, offset| {
-        violation.with_place("record", (&log.partition, Offset(offset))).with("disk", &*disk.host)
-    };
-    let mut last: BTreeMap<Bytes, (i64, usize)> = BTreeMap::new();
-    // Compaction has removed no record between these offsets.
-    let mut whole = 0..0;
-    for record in log.contents(&disk.files).flat_map(|(_, bytes)| records(bytes.to_vec())) {
-        whole = if record.offset == whole.end { whole.start } else { record.offset }..record.offset + 1;
-        let before = last.remove(&record.key);
-        let Some(next) = record.value.and_then(state) else { continue };
-        last.insert(record.key, (record.offset, next));
-        let Some((_, before)) = before.filter(|(offset, _)| whole.contains(offset)) else { continue };
-        tallies.of(Check::Markers).judged += 1;
-        if !ORDER[before].1.contains(&next) {
-            let step = format!("{} after {}", ORDER[next].0, ORDER[before].0);
-            tallies.of(Check::Markers).breach(|| {
-                at(Violation::new("a transaction took a step that does not exist"), record.offset).with("step", step)
-            });
-        }
-    }
-    let decided = last.values().filter(|(_, state)| must_end && ORDER[*state].0.starts_with("Prepare"));
-    for (offset, state) in decided {
-        tallies.of(Check::Stable).breach(|| {
-            at(Violation::new("a transaction hangs: it is decided and never complete"), *offset)
-                .with("state", ORDER[*state].0)
-        });
-    }
+fn state(bytes: &Bytes) -> Option<(usize, TransactionLogValue)> {
+    let state: TransactionLogValue = value(bytes)?;
+    Some((usize::try_from(state.transaction_status).ok().filter(|number| *number < ORDER.len())?, state))
 }

@@ -9,32 +9,33 @@ use check::{Excused, Judgement};
 use runtime::lock;
 
 use crate::checker::Checker;
-use crate::event::Stamped;
-use crate::groups::witness::Witness;
+use crate::groups::checkers::Expiry;
+use crate::groups::witness::Shared;
 use crate::run_end::RunEnd;
 
-pub fn checkers() -> impl Iterator<Item = Box<dyn Checker>> {
-    let shared = Arc::default();
-    (0..Check::ALL.len())
-        .map(move |row| Box::new(OfTransactions { row, shared: Arc::clone(&shared), excused: Excused::new() }) as _)
+pub fn checkers(witness: &Shared) -> Vec<Box<dyn Checker>> {
+    let judged = Arc::default();
+    let of_row = |row| {
+        let checker =
+            OfTransactions { row, witness: witness.clone(), judged: Arc::clone(&judged), excused: Excused::new() };
+        Box::new(checker) as Box<dyn Checker>
+    };
+    let mut checkers = Vec::from(Check::ALL.map(of_row));
+    checkers.push(Box::new(Expiry { witness: witness.clone(), is_of_groups: false }));
+    checkers
 }
 
-/// One row of [`Check::ALL`]. The first one observes for all, and the first one that finishes judges for all.
+/// One row of [`Check::ALL`]. The first one that finishes judges for all.
 struct OfTransactions {
-    row: usize,
-    shared: Arc<Mutex<(Witness, Option<Judged>)>>,
+    row: (Check, &'static str),
+    witness: Shared,
+    judged: Arc<Mutex<Option<Judged>>>,
     excused: Excused,
 }
 
 impl Checker for OfTransactions {
     fn id(&self) -> &'static str {
-        Check::ALL[self.row].1
-    }
-
-    fn observe(&mut self, event: &Stamped) {
-        if self.row == 0 {
-            lock(&self.shared).0.observe(event);
-        }
+        self.row.1
     }
 
     fn excused(&self) -> Excused {
@@ -42,13 +43,12 @@ impl Checker for OfTransactions {
     }
 
     fn finish(&mut self, end: &RunEnd) -> Judgement {
-        let (witness, judged) = &mut *lock(&self.shared);
+        let mut judged = lock(&self.judged);
         let judged = judged.get_or_insert_with(|| {
-            let mut run = end.black_box();
-            run.group_facts = witness.facts(&end.losses);
-            Judged::new(&run, |facts, tallies| logs::judge(end, facts, tallies))
+            let run = self.witness.run(end);
+            Judged::new(&run, |facts, tallies| logs::judge(end, &self.witness.lock(), facts, tallies))
         });
-        let (judgement, excused) = judged.take(Check::ALL[self.row]);
+        let (judgement, excused) = judged.take(self.row);
         self.excused = excused;
         judgement
     }

@@ -1,9 +1,17 @@
-//! When committed offsets may have expired: after their group was seen without members for `offsets.retention.minutes`.
+//! When offsets and groups have expired. A history that cannot know it may have the sizes of its groups instead: then
+//! an expiry counts as observed when the group was without members for `offsets.retention.minutes`.
 
-use std::ops::Range;
+use std::ops::{Range, RangeInclusive};
 
-use history::Run;
+use history::topics::named;
+use history::{CommitOutcome, GroupAct, GroupStep, Run};
+use protocol::TopicPartition;
 use protocol::topics::OFFSETS_TOPIC;
+
+use crate::groups::steps::facts_of;
+
+/// The reason for what [`has_expired`] excuses.
+pub(crate) const EXPIRED: &str = "the offset had expired";
 
 /// The times in which a group had no members.
 fn absences(sizes: &[(u64, u32)]) -> Vec<Range<u64>> {
@@ -18,17 +26,38 @@ fn absences(sizes: &[(u64, u32)]) -> Vec<Range<u64>> {
     absences
 }
 
-/// Whether an offset whose commit was sent at `committed_ns` may have expired before `until_ns`. Its retention
+/// Whether an absence outlasts the retention of an offset within a time that begins with its commit. The retention
 /// counts from the commit, and in a classic group from the departure of the last member.
-pub(crate) fn may_have_expired(run: &Run<'_>, group: &str, committed_ns: u64, until_ns: u64) -> bool {
+fn outlasts(run: &Run<'_>, group: &str, absence: &Range<u64>, time: &RangeInclusive<u64>) -> bool {
     let Some(retention_ms) = run.setup.kept.get(OFFSETS_TOPIC).and_then(|kept| kept.ms) else { return false };
     let mut infos = run.history.loads.iter().filter_map(|load| load.group.as_ref());
     let is_modern = infos.any(|info| info.name == group && info.is_modern);
-    let Some(facts) = run.group_facts.get(group) else { return false };
-    absences(&facts.sizes).iter().any(|absence| {
-        let since_ns = if is_modern { committed_ns } else { committed_ns.max(absence.start) };
-        // Timestamps are whole milliseconds.
-        let due_ns = since_ns.saturating_add(retention_ms.saturating_sub(1).saturating_mul(1_000_000));
-        due_ns.max(absence.start) <= absence.end.min(until_ns).min(run.ended_ns)
-    })
+    let since_ns = if is_modern { *time.start() } else { absence.start.max(*time.start()) };
+    // Timestamps are whole milliseconds.
+    let due_ns = since_ns.saturating_add(retention_ms.saturating_sub(1).saturating_mul(1_000_000));
+    due_ns.max(absence.start) <= absence.end.min(*time.end()).min(run.ended_ns)
+}
+
+/// Whether the offset of a partition expired within a time that begins when its commit was sent.
+pub(crate) fn has_expired(run: &Run<'_>, group: &str, partition: &TopicPartition, time: &RangeInclusive<u64>) -> bool {
+    let facts = facts_of(run, group);
+    let expiries = facts.expired.get(&named(partition)).map_or(&[][..], Vec::as_slice);
+    let next = expiries.get(expiries.partition_point(|(at_ns, _)| at_ns < time.start()));
+    next.is_some_and(|(at_ns, _)| time.contains(at_ns))
+        || absences(&facts.sizes).iter().any(|absence| outlasts(run, group, absence, time))
+}
+
+/// When a group expired. It does so when it has neither members nor offsets.
+pub(crate) fn removals(run: &Run<'_>, group: &str, steps: &[&GroupStep]) -> Vec<u64> {
+    let facts = facts_of(run, group);
+    let has_no_offsets = |absence: &Range<u64>| {
+        let before = &steps[..steps.partition_point(|step| step.at_ns <= absence.start)];
+        let committed_ns = before.iter().rev().find_map(|step| match step.what {
+            GroupAct::Committed { sent_ns, outcome: CommitOutcome::Done, .. } => Some(sent_ns),
+            _ => None,
+        });
+        committed_ns.is_none_or(|committed_ns| outlasts(run, group, absence, &(committed_ns..=u64::MAX)))
+    };
+    let inferred = absences(&facts.sizes).into_iter().filter(has_no_offsets).map(|absence| absence.start);
+    inferred.chain(facts.removed.iter().copied()).collect()
 }

@@ -4,14 +4,11 @@ use std::collections::BTreeMap;
 
 use history::{GroupAct, Run, Seconds};
 
-use crate::groups::steps::nothing_in_the_end;
+use crate::groups::steps::{nothing_in_the_end, obstacle_of};
 use crate::judgement::{Judgement, Violation};
 use crate::tally::Tally;
 
 pub fn judge(run: &Run<'_>, tally: &mut Tally) -> Judgement {
-    if run.is_stuck() {
-        return tally.verdict(nothing_in_the_end(run));
-    }
     let history = &run.history;
     let last: BTreeMap<_, _> = history.groups.iter().map(|step| (step.client_id(), step)).collect();
     for (client, step) in last {
@@ -19,13 +16,15 @@ pub fn judge(run: &Run<'_>, tally: &mut Tally) -> Judgement {
         if history.paused[usize::from(client.load)] {
             continue;
         }
-        tally.judged += 1;
         let why = match step.what {
             GroupAct::Failed(code) => format!("the group refused it with error {code}"),
-            _ if step.heard_ns + group.session_ns >= run.groups_ended_ns => continue,
+            _ if step.heard_ns + group.session_ns >= run.groups_ended_ns => {
+                tally.judged += 1;
+                continue;
+            }
             _ => format!("it was a member for certain at {}", Seconds(step.heard_ns)),
         };
-        tally.breach(|| {
+        tally.count_breach(obstacle_of(run, &group.name), || {
             let mut violation = Violation::new("a client has no place in its group in the end")
                 .with("member", history.host(client))
                 .with("last", why);

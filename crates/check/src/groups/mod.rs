@@ -3,16 +3,20 @@
 //! | file | judges |
 //! |---|---|
 //! | `owners` | who owns a partition when: C-GRP-EXCL, C-GRP-COVER |
-//! | `commits` | what becomes of committed offsets: C-GRP-OFF, C-GRP-FENCE |
+//! | `commits` | what becomes of committed offsets: C-GRP-OFF |
+//! | `fencing` | who may commit: C-GRP-FENCE |
 //! | `reads` | whether a group reads everything: C-GRP-LOSS |
 //! | `members` | whether every client has its place in the end: C-GRP-LIVE |
-//! | `expiry` | nothing: it says when offsets may have expired |
+//! | `expiry` | nothing: it says when offsets and groups have expired |
+//! | `ownership` | nothing: it says when a member owned a partition for certain |
 //! | `steps` | what the others share |
 
 pub(crate) mod commits;
 pub(crate) mod expiry;
+pub(crate) mod fencing;
 pub mod members;
 pub(crate) mod owners;
+mod ownership;
 pub(crate) mod reads;
 pub mod steps;
 

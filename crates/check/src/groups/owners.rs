@@ -1,193 +1,66 @@
 //! C-GRP-EXCL and C-GRP-COVER: at any time a partition has at most one member that reads it, and in the end exactly
 //! one.
-//!
-//! A member certainly owns a partition from the time at which it hears of it until it gives it up, or until its session
-//! ends: that is a session after it sent the last request that the coordinator answered as to a member. What it does
-//! after that is its own affair. The group cannot know of it.
-//!
-//! A coordinator that was replaced and does not know it yet still answers heartbeats. The new one may have removed the
-//! member meanwhile, as in Kafka. Only what a coordinator writes into the group's log proves that it was the present
-//! one.
-//!
-//! With KIP-848 a heartbeat says which partitions its member has. One that the member gave up may arrive behind later
-//! ones, and release a partition that the member has got since, as in Kafka.
-//!
-//! A coordinator that has lost a group's records does not know what a member owns, until that member has reached it.
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use history::{ClientId, CommitOutcome, GroupAct, GroupFacts, GroupStep, History, Keep, Rollback, Run, Seconds};
+use history::topics::is_first_of_its_name;
+use history::{ClientId, CommitOutcome, GroupAct, GroupFacts, GroupStep, History, Rollback, Run, Seconds, UpsetBy};
 
-use crate::groups::steps::{NO_GROUP, by_group, nothing_in_the_end};
+use crate::groups::ownership::{Membership, Ownership, Ownerships};
+use crate::groups::steps::{NO_GROUP, ROLLED_BACK, by_group, facts_of, nothing_in_the_end, obstacle_of, transacts};
 use crate::judgement::{Judgement, Violation};
 use crate::tally::Tally;
 
-/// The time in which a member certainly owned a partition.
-#[derive(Clone, Copy, Debug)]
-struct Ownership {
-    from_ns: u64,
-    until_ns: u64,
-    owner: ClientId,
-    epoch: i32,
-    /// When the owner last waited so long for a response that it may have given up a heartbeat, before this ownership.
-    silent_ns: Option<u64>,
-}
-
-/// When members went without responses.
-#[derive(Default)]
-struct Silences {
-    /// By client: the first step of its present member.
-    since: BTreeMap<ClientId, u64>,
-    last: BTreeMap<ClientId, u64>,
-}
-
-impl Silences {
-    /// Takes a step, and returns the last time at which its client had heard nothing for `timeout_ns`.
-    fn take(&mut self, step: &GroupStep, timeout_ns: u64) -> Option<u64> {
-        let client = step.client_id();
-        if matches!(step.what, GroupAct::Started | GroupAct::Left | GroupAct::Failed(_)) {
-            self.since.remove(&client);
-        } else if step.heard_ns.max(*self.since.entry(client).or_insert(step.at_ns)) + timeout_ns <= step.at_ns {
-            self.last.insert(client, step.at_ns);
-        }
-        self.last.get(&client).copied()
-    }
-}
-
-/// When each client was a member for certain.
-struct Membership<'a> {
-    facts: &'a GroupFacts,
-    /// Whether commits go where heartbeats go. Those of a transaction have a connection of their own.
-    commits_prove: bool,
-    /// By client: the first time that the group's log proves under the latest coordinator of which it proves any.
-    proven: BTreeMap<ClientId, u64>,
-    /// By client: the last heartbeat of a member. A commit only proves which coordinator hears them: with KIP-848
-    /// it does not prolong the session.
-    heard: BTreeMap<ClientId, u64>,
-}
-
-impl<'a> Membership<'a> {
-    const fn new(facts: &'a GroupFacts, commits_prove: bool) -> Self {
-        Self { facts, commits_prove, proven: BTreeMap::new(), heard: BTreeMap::new() }
-    }
-
-    /// The last time at which the client of this step was a member for certain.
-    fn until(&mut self, step: &GroupStep) -> u64 {
-        let client = step.client_id();
-        let proven = self.proven.entry(client).or_default();
-        let proof = match &step.what {
-            GroupAct::Assigned { .. } => step.heard_ns,
-            GroupAct::Committed { sent_ns, outcome: CommitOutcome::Done, .. } if self.commits_prove => *sent_ns,
-            _ => 0,
-        };
-        let changes = &self.facts.new_coordinators;
-        if changes.iter().any(|at_ns| *proven < *at_ns && *at_ns <= proof) {
-            *proven = proof;
-        }
-        // Later heartbeats may have been answered by the coordinator that was replaced then, or by one that was still
-        // loading, which accepts those of any member, as in Kafka.
-        let replaced = changes.iter().copied().find(|at_ns| at_ns > proven).unwrap_or(u64::MAX);
-        let heard = self.heard.entry(client).or_default();
-        // A member may also return to a former coordinator after it has reached the present one.
-        let is_doubtful =
-            proof != step.heard_ns && self.facts.two_coordinators.iter().any(|time| time.contains(&step.heard_ns));
-        if (*proven..=replaced).contains(&step.heard_ns) && !is_doubtful {
-            *heard = (*heard).max(step.heard_ns);
-        }
-        *heard
-    }
-}
-
-/// The ownerships of each partition of a group that have ended, and those that last.
-#[derive(Default)]
-struct Ownerships {
-    ended: BTreeMap<u32, Vec<Ownership>>,
-    present: BTreeMap<(u32, ClientId), Ownership>,
-}
-
-impl Ownerships {
-    fn of(steps: &[&GroupStep], session_ns: u64, end_ns: u64, mut membership: Membership<'_>) -> Self {
-        let mut ownerships = Self::default();
-        let mut silences = Silences::default();
-        for step in steps {
-            let owner = step.client_id();
-            // A request's timeout is at least a third of a session.
-            let silent_ns = silences.take(step, session_ns / 3);
-            // What an earlier process had ends before this one is heard.
-            let until_ns = step.at_ns.min(membership.until(step) + session_ns);
-            match &step.what {
-                GroupAct::Started => {
-                    let had = ownerships.present.keys().filter(|(_, it)| *it == owner).map(|(partition, _)| *partition);
-                    for partition in had.collect::<Vec<_>>() {
-                        ownerships.end(partition, owner, until_ns);
-                    }
-                }
-                GroupAct::Assigned { partitions, .. } => {
-                    for (partition, _) in partitions {
-                        // It may have come back to the same member.
-                        ownerships.end(*partition, owner, until_ns);
-                        let ownership =
-                            Ownership { from_ns: step.at_ns, until_ns: u64::MAX, owner, epoch: step.epoch, silent_ns };
-                        ownerships.present.insert((*partition, owner), ownership);
-                    }
-                }
-                GroupAct::Revoked(list) | GroupAct::Lost(list) => {
-                    list.iter().for_each(|partition| ownerships.end(*partition, owner, until_ns));
-                }
-                GroupAct::Committed { .. } | GroupAct::Heard | GroupAct::Left | GroupAct::Failed(_) => {}
-            }
-        }
-        for ((_, owner), ownership) in &mut ownerships.present {
-            ownership.until_ns = end_ns.min(membership.heard[owner] + session_ns);
-        }
-        ownerships
-    }
-
-    fn end(&mut self, partition: u32, owner: ClientId, until_ns: u64) {
-        if let Some(ownership) = self.present.remove(&(partition, owner)) {
-            self.ended.entry(partition).or_default().push(Ownership { until_ns, ..ownership });
-        }
-    }
-
-    /// Two members that owned a partition at the same time.
-    fn overlaps(mut self) -> Vec<(u32, Ownership, Ownership)> {
-        for ((partition, _), ownership) in std::mem::take(&mut self.present) {
-            self.ended.entry(partition).or_default().push(ownership);
-        }
-        let mut found = Vec::new();
-        for (partition, mut list) in self.ended {
-            // A member that hears of a partition only after its session never owned it for certain.
-            list.retain(|ownership| ownership.from_ns <= ownership.until_ns);
-            list.sort_by_key(|ownership| ownership.from_ns);
-            let mut longest: Option<Ownership> = None;
-            for ownership in list {
-                let before =
-                    longest.filter(|before| before.owner != ownership.owner && ownership.from_ns < before.until_ns);
-                found.extend(before.map(|before| (partition, before, ownership)));
-                if longest.is_none_or(|longest| ownership.until_ns >= longest.until_ns) {
-                    longest = Some(ownership);
-                }
-            }
-        }
-        found
-    }
-}
-
 /// The session on which a member of a group can rely.
 fn session_ns(run: &Run<'_>, steps: &[&GroupStep]) -> u64 {
-    let info = steps.first().and_then(|step| run.history.group_of(step.load));
-    let session = info.map_or(0, |group| group.session_ns);
-    // A coordinator whose clock runs too fast ends sessions early.
-    if run.setup.clocks_lie { session / 2 } else { session }
+    steps.first().and_then(|step| run.history.group_of(step.load)).map_or(0, |group| group.session_ns)
 }
 
-/// Whether the owner got partitions or had a commit accepted between `since_ns` and the end of its ownership.
+/// Whether the owner got more partitions or had a commit accepted between `since_ns` and the end of its ownership.
 fn was_confirmed(steps: &[&GroupStep], ownership: &Ownership, since_ns: u64) -> bool {
-    steps.iter().any(|step| {
+    let later = &steps[steps.partition_point(|step| step.at_ns <= since_ns.max(ownership.from_ns))..];
+    let mut own = later.iter().take_while(|step| step.at_ns < ownership.until_ns);
+    own.any(|step| {
         step.client_id() == ownership.owner
-            && (since_ns..ownership.until_ns).contains(&step.at_ns)
-            && matches!(step.what, GroupAct::Assigned { .. } | GroupAct::Committed { outcome: CommitOutcome::Done, .. })
+            && match step.what {
+                GroupAct::Assigned { .. } => since_ns < step.heard_ns,
+                GroupAct::Committed { sent_ns, outcome: CommitOutcome::Done, .. } => since_ns < sent_ns,
+                _ => false,
+            }
     })
+}
+
+/// Why the group may have given `two` a partition that `one` still owned.
+fn excuse(
+    facts: &GroupFacts,
+    steps: &[&GroupStep],
+    session_ns: u64,
+    one: &Ownership,
+    two: &Ownership,
+) -> Option<&'static str> {
+    // With KIP-848 a heartbeat says which partitions its member has. A late one releases those that it has got since.
+    let since = one.from_ns.saturating_sub(session_ns)..=two.from_ns;
+    if facts.late_heartbeats.iter().any(|(at_ns, client)| *client == one.owner && since.contains(at_ns)) {
+        return Some("a heartbeat of the first owner arrived behind a later one");
+    }
+    let fast = facts.fast_clocks.iter().filter(|(time, _)| one.heard_ns < time.end && time.start < two.from_ns);
+    let gained_ns = fast.fold(0, |sum: u64, (_, gained_ns)| sum.saturating_add(*gained_ns));
+    if one.heard_ns + session_ns <= two.from_ns.saturating_add(gained_ns) {
+        return Some("the coordinator's clock had gained the rest of the session");
+    }
+    // A coordinator that lacks an assignment does not know what the member owns, until that member has reached it.
+    let forgets = |rollback: &Rollback, ownership: &Ownership| {
+        rollback.took(ownership.granted_ns, ownership.from_ns)
+            && rollback.seen_ns <= two.from_ns
+            && !was_confirmed(steps, ownership, last_loss_ns(facts, rollback))
+    };
+    facts.rollbacks.iter().any(|it| forgets(it, one) || forgets(it, two)).then_some(ROLLED_BACK)
+}
+
+/// A former coordinator may go on after an unclean election, and all that it writes is lost.
+fn last_loss_ns(facts: &GroupFacts, rollback: &Rollback) -> u64 {
+    let same = facts.rollbacks.iter().filter(|it| it.elected_ns == rollback.elected_ns);
+    same.map(|it| it.lost_ns).fold(rollback.elected_ns, u64::max)
 }
 
 fn shown(history: &History, ownership: &Ownership) -> String {
@@ -201,48 +74,107 @@ fn shown(history: &History, ownership: &Ownership) -> String {
     format!("{} from {from} to {until}{generation}", history.host(ownership.owner))
 }
 
-/// C-GRP-EXCL: two members never own one partition at the same time.
+/// C-GRP-EXCL: two members never own one partition at the same time, and a group reads only what its members own.
 pub(crate) fn one_owner(run: &Run<'_>, tally: &mut Tally) -> Judgement {
-    let none = GroupFacts::default();
     for (group, steps) in by_group(&run.history) {
-        let facts = run.group_facts.get(group).unwrap_or(&none);
-        tally.judged += steps.iter().filter(|step| matches!(step.what, GroupAct::Assigned { .. })).count() as u64;
-        let transacts =
-            steps.first().is_some_and(|step| run.history.transactions.iter().any(|it| it.load == step.load));
+        let facts = facts_of(run, group);
         let session_ns = session_ns(run, &steps);
-        let ownerships = Ownerships::of(&steps, session_ns, run.groups_ended_ns, Membership::new(facts, !transacts));
-        for (partition, one, two) in ownerships.overlaps() {
-            let is_modern = run.history.group_of(one.owner.load).is_some_and(|it| it.is_modern);
-            if is_modern && one.silent_ns.is_some_and(|at_ns| two.from_ns < at_ns + 2 * session_ns) {
+        let commits_prove = !transacts(&run.history, group);
+        let overlaps = |facts| {
+            Ownerships::of(&steps, session_ns, run.groups_ended_ns, Membership::new(facts, commits_prove)).overlaps()
+        };
+        let certain = overlaps(facts);
+        // By the assignment that made the second owner.
+        let second = |(_, _, two): &(u32, Ownership, Ownership)| (two.owner, two.from_ns);
+        let former = "a former or a loading coordinator may have answered the heartbeats";
+        let mut excused: BTreeMap<_, _> =
+            overlaps(&GroupFacts::default()).iter().map(|it| (second(it), former)).collect();
+        for overlap in &certain {
+            let (partition, one, two) = overlap;
+            if let Some(why) = excuse(facts, &steps, session_ns, one, two) {
+                excused.insert(second(overlap), why);
                 continue;
             }
-            let is_between = |it: &&Rollback| one.from_ns <= it.lost_ns && it.seen_ns <= two.from_ns;
-            let rollback = facts.rollbacks.iter().rfind(is_between).filter(|_| run.setup.keep == Keep::Nothing);
-            if rollback.is_some_and(|it| !was_confirmed(&steps, &one, it.elected_ns)) {
-                tally.excuse(1, "a power failure took the group back to an earlier generation");
-                continue;
-            }
+            excused.remove(&second(overlap));
             tally.breach(|| {
-                let partition = run.history.partitions[partition as usize].clone();
+                let partition = run.history.partitions[*partition as usize].clone();
                 let mut violation = Violation::new("two members of a group owned one partition")
                     .with("partition", format!("{partition} of group {group}"))
-                    .with("first", shown(&run.history, &one))
-                    .with("second", shown(&run.history, &two));
+                    .with("first", shown(&run.history, one))
+                    .with("second", shown(&run.history, two));
                 violation.partition = Some(partition);
                 violation.at_ns = Some(two.from_ns);
                 violation
             });
         }
+        let assignments = steps.iter().filter(|step| matches!(step.what, GroupAct::Assigned { .. })).count();
+        tally.judged += (assignments - excused.len()) as u64;
+        excused.values().for_each(|why| tally.excuse(1, why));
+        reads_have_owners(&run.history, group, &steps, tally);
     }
     tally.verdict(NO_GROUP)
+}
+
+/// A partition is read only while a member believes that it owns it. A reader may get another number with each
+/// assignment, so it is not known which member reads.
+fn reads_have_owners(history: &History, group: &str, steps: &[&GroupStep], tally: &mut Tally) {
+    let is_of_group: Vec<bool> =
+        history.loads.iter().map(|load| load.group.as_ref().is_some_and(|it| it.name == group)).collect();
+    // Steps do not name the partitions of a topic once it is deleted.
+    let is_named: Vec<bool> = history
+        .partitions
+        .iter()
+        .zip(&history.gone)
+        .map(|(it, gone)| !gone && is_first_of_its_name(&it.topic))
+        .collect();
+    // By partition: its owners, and when one last gave it up.
+    let mut owners: Vec<(BTreeSet<ClientId>, Option<u64>)> = vec![Default::default(); history.partitions.len()];
+    let mut steps = steps.iter().peekable();
+    let reads = history.reads.iter();
+    for read in reads.filter(|read| is_of_group[usize::from(read.load)] && is_named[read.partition as usize]) {
+        while let Some(step) = steps.next_if(|step| step.at_ns <= read.at_ns) {
+            let give_up = |(owners, ended_ns): &mut (BTreeSet<ClientId>, Option<u64>)| {
+                if owners.remove(&step.client_id()) {
+                    *ended_ns = Some(step.at_ns);
+                }
+            };
+            match &step.what {
+                GroupAct::Assigned { partitions, .. } => {
+                    for (partition, _) in partitions {
+                        owners[*partition as usize].0.insert(step.client_id());
+                    }
+                }
+                GroupAct::Revoked(list) | GroupAct::Lost(list) => {
+                    list.iter().for_each(|partition| give_up(&mut owners[*partition as usize]));
+                }
+                GroupAct::Started => owners.iter_mut().for_each(give_up),
+                _ => {}
+            }
+        }
+        let (owners, ended_ns) = &owners[read.partition as usize];
+        if owners.is_empty() && *ended_ns != Some(read.at_ns) {
+            tally.breach(|| {
+                let violation = Violation::new("a group read a partition that no member owned")
+                    .with_place("read", (history.partition_of(read), read.offset))
+                    .with("reader", format!("{} of group {group}", history.host(read.client_id())));
+                Violation { at_ns: Some(read.at_ns), ..violation }
+            });
+        }
+    }
+}
+
+/// The partitions of a group whose offsets may be in a transaction that has lost its end. Nobody gets such an offset.
+fn undecided(run: &Run<'_>, group: &str) -> BTreeSet<u32> {
+    let transactions = run.history.transactions.iter().zip(run.upset_transactions());
+    let lost = transactions.filter(|(it, upset)| {
+        *upset == Some(UpsetBy::Loss) && run.history.group_of(it.load).is_some_and(|it| it.name == group)
+    });
+    lost.flat_map(|(it, _)| &it.inputs).map(|input| input.partition).collect()
 }
 
 /// C-GRP-COVER: once everything has healed, each partition of a group's topics has an owner.
 pub(crate) fn all_owned(run: &Run<'_>, tally: &mut Tally) -> Judgement {
     let history = &run.history;
-    if run.is_stuck() {
-        return Judgement::NothingToJudge { why: "the cluster had not recovered".to_owned() };
-    }
     for (group, steps) in by_group(history) {
         let ownerships = Ownerships::of(
             &steps,
@@ -251,6 +183,8 @@ pub(crate) fn all_owned(run: &Run<'_>, tally: &mut Tally) -> Judgement {
             Membership::new(&GroupFacts::default(), true),
         );
         let owned: BTreeSet<u32> = ownerships.present.keys().map(|(partition, _)| *partition).collect();
+        let undecided = undecided(run, group);
+        let obstacle = obstacle_of(run, group);
         let loads = history.loads.iter().zip(&history.paused);
         let wanted: BTreeSet<&str> = loads
             .filter(|(load, paused)| !**paused && load.group.as_ref().is_some_and(|it| it.name == group))
@@ -258,9 +192,10 @@ pub(crate) fn all_owned(run: &Run<'_>, tally: &mut Tally) -> Judgement {
             .collect();
         let partitions = (0u32..).zip(&history.partitions).zip(&history.gone);
         for ((index, partition), _) in partitions.filter(|((_, it), gone)| !**gone && wanted.contains(&*it.topic)) {
-            tally.judged += 1;
-            if !owned.contains(&index) {
-                tally.breach(|| {
+            if owned.contains(&index) {
+                tally.judged += 1;
+            } else {
+                tally.count_breach(obstacle.or(undecided.contains(&index).then_some(UpsetBy::Loss.reason())), || {
                     let members = ownerships.present.keys().map(|(_, owner)| *owner).collect::<BTreeSet<_>>().len();
                     let mut violation = Violation::new("a partition has no owner, long after everything has healed")
                         .with("partition", format!("{partition} of group {group}"))

@@ -1,10 +1,10 @@
-//! C-GRP-LOSS: a group reads every record at least once.
+//! C-GRP-LOSS: a group reads every record at least once, and commits no offset beyond the end of a log.
 
 use std::collections::BTreeMap;
 
-use history::topics::is_first_of_its_name;
-use history::{CommitOutcome, GroupAct, GroupStep, Run, grouped};
-use protocol::Offset;
+use history::topics::{is_first_of_its_name, named};
+use history::{CommitOutcome, GroupAct, GroupStep, Run, Seconds, UpsetBy, grouped};
+use protocol::{Offset, TopicPartition};
 
 use crate::groups::steps::{NO_GROUP, by_group};
 use crate::judgement::{Judgement, Violation};
@@ -12,18 +12,53 @@ use crate::keyed::Keyed;
 use crate::lost::legally_lost;
 use crate::tally::Tally;
 
-/// How far a group says it is in each partition.
-fn claimed(steps: &[&GroupStep]) -> BTreeMap<u32, Offset> {
-    let mut claimed: BTreeMap<u32, Offset> = BTreeMap::new();
-    for step in steps {
-        if let GroupAct::Committed { offsets, outcome: CommitOutcome::Done, .. } = &step.what {
-            for (partition, offset) in offsets {
-                let known = claimed.entry(*partition).or_insert(*offset);
-                *known = (*known).max(*offset);
-            }
-        }
+/// The reason for a record that has taken the place of a lost one.
+pub(crate) const REPLACED: &str = "the log had lost the records at this offset";
+/// The reason for a record that a reader may not have found.
+pub(crate) const COMPACTED: &str = "a later record had its key";
+
+/// The commits that succeeded, for each partition: when it was sent, the partition, and the offset.
+fn commits<'a>(steps: &'a [&GroupStep]) -> impl Iterator<Item = (u64, u32, Offset)> + 'a {
+    let done = steps.iter().filter_map(|step| match &step.what {
+        GroupAct::Committed { offsets, sent_ns, outcome: CommitOutcome::Done } => Some((*sent_ns, offsets)),
+        _ => None,
+    });
+    done.flat_map(|(sent_ns, offsets)| offsets.iter().map(move |(partition, offset)| (sent_ns, *partition, *offset)))
+}
+
+/// What a group has done in a partition.
+struct Progress {
+    /// The offsets that its members got, in order.
+    read: Vec<Offset>,
+    /// How far it says it is.
+    end: Offset,
+}
+
+fn progress(run: &Run<'_>, steps: &[&GroupStep], is_of_group: impl Fn(u16) -> bool) -> BTreeMap<u32, Progress> {
+    let mut all: BTreeMap<u32, Progress> = BTreeMap::new();
+    let committed = commits(steps).map(|(_, partition, end)| (partition, None, end));
+    let read = run.history.reads.iter().filter(|it| is_of_group(it.load));
+    for (partition, offset, end) in committed.chain(read.map(|it| (it.partition, Some(it.offset), it.offset.plus(1)))) {
+        let progress = all.entry(partition).or_insert(Progress { read: Vec::new(), end });
+        progress.read.extend(offset);
+        progress.end = progress.end.max(end);
     }
-    claimed
+    all.values_mut().for_each(|progress| progress.read.sort_unstable());
+    all
+}
+
+/// In a topic that was created again, members go on at the offsets that they had in a former topic of its name, as
+/// Kafka's do. Returns the offset below which they may have passed over records so.
+fn inherited(run: &Run<'_>, all: &BTreeMap<u32, Progress>, partition: &TopicPartition, own: &Progress) -> Offset {
+    if is_first_of_its_name(&partition.topic) {
+        return Offset::ZERO;
+    }
+    let former = all.iter().filter(|(index, _)| {
+        let other = &run.history.partitions[**index as usize];
+        other != partition && named(other) == named(partition)
+    });
+    // A position may be behind the last record that was read, and then only the first read shows it.
+    former.map(|(_, progress)| progress.end).chain(own.read.first().copied()).max().unwrap_or(Offset::ZERO)
 }
 
 /// C-GRP-LOSS: below the offsets that a group has committed, and below those that it has read, some member got every
@@ -31,54 +66,62 @@ fn claimed(steps: &[&GroupStep]) -> BTreeMap<u32, Offset> {
 pub(crate) fn at_least_once(run: &Run<'_>, tally: &mut Tally) -> Judgement {
     let history = &run.history;
     let keyed = Keyed::new(run);
+    let upsets = run.upset_transactions();
+    let of_sends = history.transaction_of_sends();
     for (group, steps) in by_group(history) {
-        let is_of_group = |load: u16| {
-            let info = history.loads[usize::from(load)].group.as_ref();
-            info.is_some_and(|info| info.name == group)
-        };
+        let is_of_group = |load: u16| history.group_of(load).is_some_and(|info| info.name == group);
         let reads_committed = history.reading_committed.iter().any(|load| is_of_group(*load));
-        let mut claimed = claimed(&steps);
-        let mut read: BTreeMap<u32, Vec<Offset>> = BTreeMap::new();
-        for it in history.reads.iter().filter(|it| is_of_group(it.load)) {
-            read.entry(it.partition).or_default().push(it.offset);
-        }
-        for (partition, offsets) in &mut read {
-            offsets.sort_unstable();
-            let end = offsets.last().map_or(Offset::ZERO, |last| last.plus(1));
-            let known = claimed.entry(*partition).or_insert(end);
-            *known = (*known).max(end);
-        }
-        for (index, end) in claimed {
-            let partition = &history.partitions[index as usize];
-            // The records of a deleted topic cannot be asked for. In a topic that was created again under its name,
-            // members go on at their old offsets, as Kafka's do, and pass over what is below them.
-            let is_judged = !history.gone[index as usize] && is_first_of_its_name(&partition.topic);
+        let all = progress(run, &steps, is_of_group);
+        // The records of a deleted topic cannot be asked for.
+        for (index, progress) in all.iter().filter(|(index, _)| !history.gone[**index as usize]) {
+            let partition = &history.partitions[*index as usize];
             let view = if reads_committed && run.setup.is_transacted(partition) {
                 &run.read_back.committed
             } else {
                 &run.read_back.partitions
             };
-            let Some(back) = view.get(partition).filter(|_| is_judged) else {
-                continue;
-            };
-            let offsets = read.remove(&index).unwrap_or_default();
-            for (offset, value) in back.records.iter().take_while(|(offset, _)| *offset < end) {
-                tally.judged += 1;
-                if offsets.binary_search(offset).is_ok()
-                    || keyed.may_be_gone_elsewhere(*value, *offset)
-                    || legally_lost(run, partition, *offset, history.sent_ns(*value))
-                {
+            let inherited = inherited(run, &all, partition, progress);
+            let records = view.get(partition).into_iter().flat_map(|back| &back.records);
+            for (offset, value) in records.take_while(|(offset, _)| *offset < progress.end) {
+                if progress.read.binary_search(offset).is_ok() {
+                    tally.judged += 1;
                     continue;
                 }
-                tally.breach(|| {
+                let upset =
+                    history.index_of(*value).and_then(|send| upsets[of_sends[send]?]).filter(|_| reads_committed);
+                let excuse = (*offset < inherited)
+                    .then_some("the group went on at its offset in a former topic of this name")
+                    .or_else(|| keyed.may_be_gone_elsewhere(*value, *offset).then_some(COMPACTED))
+                    .or_else(|| legally_lost(run, partition, *offset, history.sent_ns(*value)).then_some(REPLACED))
+                    .or(upset.map(UpsetBy::reason));
+                tally.count_breach(excuse, || {
+                    let end = grouped(progress.end.0);
                     let mut violation = Violation::new("a group passed over a record")
                         .with("record", format!("{partition} offset {}, group {group}", grouped(offset.0)))
-                        .with("group", format!("it is at offset {}, and no member got the record", grouped(end.0)));
+                        .with("group", format!("it is at offset {end}, and no member got the record"));
                     violation.partition = Some(partition.clone());
                     violation
                 });
             }
         }
+        within_logs(run, group, &steps, tally);
     }
     tally.verdict(NO_GROUP)
+}
+
+/// A group with an offset beyond the end of a log would pass over the next records.
+fn within_logs(run: &Run<'_>, group: &str, steps: &[&GroupStep], tally: &mut Tally) {
+    let read_back_ns = run.read_back.began_ns.unwrap_or(u64::MAX);
+    for (sent_ns, index, offset) in commits(steps).filter(|(sent_ns, ..)| *sent_ns <= read_back_ns) {
+        let partition = &run.history.partitions[index as usize];
+        let back = run.read_back.partitions.get(partition).filter(|_| !run.history.gone[index as usize]);
+        let Some(back) = back.filter(|back| back.incomplete.is_none() && back.end < offset) else { continue };
+        tally.count_breach(legally_lost(run, partition, offset.plus(-1), 0).then_some(REPLACED), || {
+            let violation = Violation::new("a group committed an offset beyond the end of the log")
+                .with_place("committed", (partition, offset))
+                .with("group", format!("{group}, at {}", Seconds(sent_ns)))
+                .with("end", grouped(back.end.0));
+            Violation { at_ns: Some(sent_ns), ..violation }
+        });
+    }
 }

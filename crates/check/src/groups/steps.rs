@@ -1,9 +1,12 @@
 //! What members of groups have reported, by group.
 
 use std::collections::BTreeMap;
+use std::sync::LazyLock;
 
-use history::{GroupStep, History, Keep, Run};
-use protocol::topics::OFFSETS_TOPIC;
+use history::{GroupFacts, GroupStep, History, Run};
+use protocol::topics::{OFFSETS_TOPIC, TRANSACTIONS_TOPIC};
+
+use crate::obstacle::obstacle;
 
 /// Why there is nothing to judge in a run without groups.
 pub const NO_GROUP: &str = "no load is in a group";
@@ -24,7 +27,24 @@ pub fn by_group(history: &History) -> BTreeMap<&str, Vec<&GroupStep>> {
     groups
 }
 
-/// Whether the fault budget allows that groups have forgotten something.
-pub fn may_have_forgotten(run: &Run<'_>) -> bool {
-    run.setup.keep == Keep::Nothing && run.losses.iter().any(|loss| loss.partition.topic == OFFSETS_TOPIC)
+/// The reason for what a [`history::Rollback`] excuses.
+pub(crate) const ROLLED_BACK: &str = "the group's log lost committed records of that time";
+
+pub(crate) fn facts_of<'a>(run: &'a Run<'_>, group: &str) -> &'a GroupFacts {
+    static NONE: LazyLock<GroupFacts> = LazyLock::new(GroupFacts::default);
+    run.group_facts.get(group).unwrap_or(&NONE)
+}
+
+/// Whether the members of a group commit in transactions.
+pub(crate) fn transacts(history: &History, group: &str) -> bool {
+    history.transactions.iter().any(|it| history.group_of(it.load).is_some_and(|it| it.name == group))
+}
+
+/// Why the members of a group could not go on in the end. Those of a pipeline also wait for their transactions.
+pub(crate) fn obstacle_of(run: &Run<'_>, group: &str) -> Option<&'static str> {
+    let transacts = transacts(&run.history, group);
+    obstacle(run, |partition| {
+        let is_of_transactions = partition.topic == TRANSACTIONS_TOPIC || run.setup.is_transacted(partition);
+        partition.topic == OFFSETS_TOPIC || transacts && is_of_transactions
+    })
 }

@@ -1,7 +1,11 @@
-//! The checks of groups find what breaks their promises, and know what a client that was started again means.
+//! The checks of groups find what breaks their promises, and excuse only what an event explains.
 
-use history::sample::{self, assigned, committed};
-use history::{GroupAct, GroupFacts};
+use history::sample::{self, assigned, committed, orders};
+use history::{
+    ClientId, CommitOutcome, GroupAct, GroupFacts, Keep, Loss, Retention, Rollback, Transaction, Upset, UpsetBy,
+};
+use protocol::topics::OFFSETS_TOPIC;
+use protocol::{NodeId, Offset, TopicPartition};
 
 use crate::judgement::Judgement;
 use crate::tests::Fixture;
@@ -10,6 +14,18 @@ fn group(steps: Vec<(u64, u16, GroupAct)>) -> Fixture {
     let mut fixture = Fixture::of(sample::group(steps));
     fixture.run.groups_ended_ns = 1_000;
     fixture
+}
+
+/// The number of items that a check excuses after some facts about the group. `None` if the promise is broken.
+fn excused(id: &str, mut fixture: Fixture, change: impl FnOnce(&mut GroupFacts)) -> Option<u64> {
+    change(fixture.run.group_facts.entry("billing".to_owned()).or_default());
+    fixture.excused(id)
+}
+
+fn rollback(written_ns: u64, at_ns: u64) -> Rollback {
+    let mut rollback = Rollback::new(at_ns, at_ns, at_ns);
+    rollback.written_ns = written_ns;
+    rollback
 }
 
 fn holds(id: &str, fixture: Fixture) -> bool {
@@ -52,37 +68,7 @@ fn a_committed_offset_that_is_gone_is_found() {
     assert!(holds("C-GRP-OFF", group(steps(Some(7)))));
     assert!(!holds("C-GRP-OFF", group(steps(Some(5)))));
     assert!(!holds("C-GRP-OFF", group(steps(None))));
-}
-
-#[test]
-fn a_client_may_have_committed_when_its_process_ended() {
-    let steps = |returned| {
-        vec![
-            (1, 0, assigned(None, 1)),
-            (20, 0, committed(7, 10)),
-            (30, 0, GroupAct::Started),
-            (50, 1, assigned(returned, 40)),
-        ]
-    };
-    assert!(holds("C-GRP-OFF", group(steps(Some(9)))));
-    assert!(!holds("C-GRP-OFF", group(steps(None))), "no commit takes an offset away");
-}
-
-#[test]
-fn a_commit_behind_a_later_generation_is_found() {
-    let fenced = |sent_ns, emptied_ns: Option<u64>| {
-        let mut fixture =
-            group(vec![(10, 1, assigned(None, 9)), (20, 0, assigned(None, 19)), (30, 0, committed(7, sent_ns))]);
-        fixture.run.history.to_mut().groups[0].epoch = 2;
-        let mut facts = GroupFacts::default();
-        facts.sizes.extend(emptied_ns.map(|at_ns| (at_ns, 0)));
-        fixture.run.group_facts.insert("billing".to_owned(), facts);
-        !holds("C-GRP-FENCE", fixture)
-    };
-    assert!(fenced(25, None));
-    assert!(!fenced(10, None), "the commit was on its way");
-    assert!(!fenced(25, Some(15)), "the generations began again");
-    assert!(fenced(25, Some(5)) && fenced(25, Some(22)));
+    assert!(!holds("C-GRP-OFF", group(vec![(1, 0, assigned(Some(3), 1))])), "nothing was committed");
 }
 
 #[test]
@@ -110,4 +96,170 @@ fn only_the_commit_that_lacks_its_generation_is_excused() {
     assert!(matches!(judged([no_epoch, no_epoch]), (Judgement::NothingToJudge { .. }, Some(2))));
     assert!(matches!(judged([no_epoch, 9]), (Judgement::Held { .. }, Some(1))));
     assert!(matches!(judged([no_epoch, 8]), (Judgement::Violated(_), Some(1))));
+}
+
+#[test]
+fn a_process_that_ended_explains_only_the_commit_that_it_had_sent() {
+    let last = GroupAct::Committed { offsets: vec![(0, Offset(9))], sent_ns: 25, outcome: CommitOutcome::Unknown };
+    let steps = |returned| {
+        let restarted = [(30, 0, last.clone()), (30, 0, GroupAct::Started), (50, 1, assigned(returned, 40))];
+        [(1, 0, assigned(None, 1)), (20, 0, committed(7, 10))].into_iter().chain(restarted).collect()
+    };
+    assert!(holds("C-GRP-OFF", group(steps(Some(9)))) && holds("C-GRP-OFF", group(steps(Some(7)))));
+    assert!(!holds("C-GRP-OFF", group(steps(Some(8)))));
+    assert!(!holds("C-GRP-OFF", group(steps(None))), "no commit takes an offset away");
+}
+
+/// Two commits, and then a member gets this offset.
+fn two_commits(returned: Option<i64>) -> Fixture {
+    group(vec![(20, 0, committed(7, 10)), (40, 0, committed(9, 30)), (70, 1, assigned(returned, 60))])
+}
+
+#[test]
+fn an_offset_is_gone_only_after_its_own_expiry() {
+    let judge = |returned, partition, at_ns| {
+        excused("C-GRP-OFF", two_commits(returned), |facts| {
+            facts.expired.insert(TopicPartition::new("orders", partition), vec![(at_ns, Offset(9))]);
+        })
+    };
+    assert_eq!(judge(None, 0, 50), Some(1));
+    assert_eq!((judge(None, 0, 29), judge(None, 0, 71), judge(None, 1, 50)), (None, None, None));
+    assert_eq!(judge(Some(7), 0, 50), None, "an expiry brings no older offset back");
+}
+
+#[test]
+fn without_expiries_a_group_must_be_away_for_the_retention() {
+    const MS: u64 = 1_000_000;
+    let judge = |is_modern: bool, back_ms: u64| {
+        let back = (back_ms * MS + 2, 0, assigned(None, back_ms * MS + 1));
+        let mut fixture = group(vec![(10 * MS + 1, 0, committed(7, 10 * MS)), back]);
+        fixture.run.ended_ns = 1_000 * MS;
+        fixture.run.history.to_mut().loads[0].group.as_mut().expect("a group").is_modern = is_modern;
+        fixture.run.setup.kept.insert(OFFSETS_TOPIC.to_owned(), Retention { ms: Some(100), bytes: None });
+        excused("C-GRP-OFF", fixture, |facts| facts.sizes = vec![(0, 1), (50 * MS, 0), (back_ms * MS, 1)])
+    };
+    assert_eq!((judge(false, 150), judge(false, 148)), (Some(1), None));
+    assert_eq!((judge(true, 110), judge(true, 108)), (Some(1), None), "with KIP-848 it counts from the commit");
+}
+
+#[test]
+fn a_rollback_takes_only_the_commits_of_its_time() {
+    let judge = |returned, it| excused("C-GRP-OFF", two_commits(returned), |facts| facts.rollbacks.push(it));
+    assert_eq!(judge(Some(7), rollback(35, 50)), Some(1));
+    assert_eq!(judge(None, rollback(15, 50)), Some(1));
+    assert_eq!(judge(None, rollback(35, 50)), None, "the first commit was not lost");
+    assert_eq!(judge(Some(7), rollback(41, 50)), None, "only later records were lost");
+    assert_eq!(judge(Some(7), rollback(35, 71)), None, "they were lost after the response");
+    assert_eq!(judge(Some(8), rollback(15, 50)), None, "nobody committed that");
+}
+
+#[test]
+fn the_commit_of_an_upset_transaction_may_not_count() {
+    let judge = |upset_ns, returned| {
+        let mut fixture = two_commits(returned);
+        let transactions = [10, 30].map(|began_ns| Transaction { producer: (4, 0), began_ns, ..Default::default() });
+        fixture.run.history.to_mut().transactions = transactions.into();
+        fixture.run.upsets.push(Upset::new((4, 0), upset_ns, UpsetBy::Loss));
+        fixture.excused("C-GRP-OFF")
+    };
+    assert_eq!((judge(30, Some(7)), judge(30, None), judge(29, None)), (Some(1), None, None));
+}
+
+#[test]
+fn generations_begin_again_only_after_an_expiry_or_a_rollback() {
+    let judge = |sent_ns, change: &dyn Fn(&mut GroupFacts)| {
+        let steps = vec![(10, 1, assigned(None, 9)), (20, 0, assigned(None, 19)), (30, 0, committed(7, sent_ns))];
+        let mut fixture = group([vec![(5, 1, committed(1, 4))], steps].concat());
+        fixture.run.history.to_mut().groups[1].epoch = 2;
+        excused("C-GRP-FENCE", fixture, change)
+    };
+    assert_eq!(judge(25, &|_| {}), None);
+    assert_eq!(judge(10, &|_| {}), Some(0), "the commit was on its way");
+    assert_eq!(judge(25, &|facts| facts.removed.push(15)), Some(1));
+    assert_eq!(judge(25, &|facts| facts.rollbacks.push(rollback(9, 15))), Some(1));
+    assert_eq!(judge(25, &|facts| facts.removed.extend([9, 31])), None);
+    assert_eq!(judge(25, &|facts| facts.sizes = vec![(15, 0), (18, 1)]), None, "it was empty, and had an offset");
+}
+
+/// The second member gets the partition at 90, within the session of the first.
+fn two_owners(change: impl FnOnce(&mut GroupFacts)) -> Option<u64> {
+    let steps = vec![(10, 0, assigned(None, 9)), (90, 1, assigned(None, 89)), (200, 0, GroupAct::Lost(vec![0]))];
+    excused("C-GRP-EXCL", group(steps), change)
+}
+
+#[test]
+fn two_owners_need_a_late_heartbeat_a_fast_clock_or_a_rollback() {
+    let late = |at_ns, client| two_owners(|facts| facts.late_heartbeats.push((at_ns, ClientId::new(0, client))));
+    assert_eq!((late(50, 0), late(91, 0), late(50, 1)), (Some(1), None, None));
+    let fast = |time, gained_ns| two_owners(|facts| facts.fast_clocks.push((time, gained_ns)));
+    assert_eq!((fast(20..80, 20), fast(20..80, 19), fast(0..10, 20)), (Some(1), None, None));
+    let back = |it| two_owners(|facts| facts.rollbacks.push(it));
+    assert_eq!((back(rollback(8, 50)), back(rollback(11, 50)), back(rollback(8, 91))), (Some(1), None, None));
+    let steps = vec![(10, 0, assigned(None, 9)), (60, 0, committed(1, 55)), (90, 1, assigned(None, 89))];
+    let known = excused("C-GRP-EXCL", group(steps), |facts| facts.rollbacks.push(rollback(8, 50)));
+    assert_eq!(known, None, "the new coordinator knew the member");
+}
+
+#[test]
+fn a_heartbeat_after_a_failover_proves_something_only_at_the_sole_coordinator() {
+    let judge = |sole_ns: u64, proof: GroupAct| {
+        let steps = vec![(1, 0, assigned(None, 1)), (150, 0, proof), (210, 1, assigned(None, 209))];
+        excused("C-GRP-EXCL", group(steps), |facts| {
+            facts.new_coordinators.push(100);
+            facts.sole_coordinator.push(sole_ns..u64::MAX);
+        })
+    };
+    assert_eq!((judge(151, GroupAct::Heard), judge(150, GroupAct::Heard)), (Some(1), None));
+    assert_eq!(judge(151, committed(1, 140)), None, "the new coordinator took a commit");
+}
+
+#[test]
+fn a_read_without_an_owner_is_found() {
+    let judge = |at_ns| {
+        let mut fixture = group(vec![(10, 0, assigned(None, 9)), (20, 0, GroupAct::Revoked(vec![0]))]);
+        fixture.run.history.to_mut().reads.push(history::Read { load: 0, at_ns, ..sample::read(0, 0) });
+        holds("C-GRP-EXCL", fixture)
+    };
+    assert_eq!([9, 10, 20, 21].map(judge), [false, true, true, false]);
+}
+
+#[test]
+fn a_group_need_not_recover_only_without_its_own_partitions() {
+    let judge = |id, halted: &str| {
+        let mut fixture = group(vec![(1, 0, GroupAct::Started)]);
+        fixture.run.halted.push(TopicPartition::new(halted, 0));
+        fixture.excused(id)
+    };
+    for id in ["C-GRP-COVER", "C-GRP-LIVE"] {
+        assert_eq!((judge(id, OFFSETS_TOPIC), judge(id, "__transaction_state")), (Some(1), None));
+    }
+}
+
+#[test]
+fn a_group_passes_over_records_only_up_to_its_offset_in_a_former_topic() {
+    let judge = |former: i64| {
+        let mut fixture = group(vec![(1, 0, GroupAct::Started)]);
+        let again = TopicPartition::new("orders~2", 0);
+        fixture.run.read_back.to_mut().partitions.insert(again.clone(), sample::read_back(&[0, 1, 2, 3]));
+        let history = fixture.run.history.to_mut();
+        history.partitions.push(again);
+        history.gone = vec![true, false];
+        let read = |(partition, offset)| history::Read { load: 0, partition, ..sample::read(offset, 0) };
+        history.reads = [(0, former), (1, 0), (1, 3)].map(read).into();
+        fixture.excused("C-GRP-LOSS")
+    };
+    assert_eq!((judge(2), judge(1)), (Some(2), None));
+}
+
+#[test]
+fn a_commit_beyond_the_end_needs_a_loss_there() {
+    let judge = |offset, lost_to| {
+        let mut fixture = group(vec![(20, 0, committed(offset, 10))]);
+        fixture.read_back(&[]);
+        fixture.run.setup.keep = Keep::Nothing;
+        let loss = Loss { node: NodeId(1), partition: orders(), from: Offset(0), to: Offset(lost_to), at_ns: 30 };
+        fixture.run.losses.push(loss);
+        fixture.excused("C-GRP-LOSS")
+    };
+    assert_eq!((judge(0, 0), judge(3, 3), judge(4, 3)), (Some(0), Some(1), None));
 }

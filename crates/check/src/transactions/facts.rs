@@ -2,11 +2,13 @@
 
 use std::collections::BTreeMap;
 
-use history::{Run, Seconds, Send, SendOutcome, Transaction, Value};
+use history::{Run, Seconds, Send, SendOutcome, Transaction, UpsetBy, Value};
+use protocol::topics::TRANSACTIONS_TOPIC;
 use protocol::{Offset, TopicPartition};
 
 use crate::judgement::Violation;
 use crate::keyed::Keyed;
+use crate::obstacle::obstacle;
 use crate::tally::Tally;
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -45,30 +47,6 @@ impl Tallies {
     pub const fn of(&mut self, check: Check) -> &mut Tally {
         &mut self.0[check as usize]
     }
-
-    /// Counts a breach by a transaction. In version 1 of the protocol a late EndTxn or marker ends the next transaction
-    /// of its epoch, in any broker. So the breaches of such a transaction count for C-TXN-V1.
-    pub fn breach(&mut self, check: Check, by: &Transaction, mut violation: Violation) {
-        let outcome = match (by.asked_ns, by.committed_ns) {
-            (_, Some(at_ns)) => format!("heard at {} that it is committed", Seconds(at_ns)),
-            (Some(at_ns), None) => format!("asked to commit at {}, and heard of no success", Seconds(at_ns)),
-            (None, None) => "never asked to commit".to_owned(),
-        };
-        let producer = match by.producer {
-            (..0, _) => outcome,
-            (id, epoch) => format!("{id} in epoch {epoch} {outcome}"),
-        };
-        violation.at_ns = violation.at_ns.or(by.asked_ns).or(Some(by.began_ns));
-        let violation = violation
-            .with("transaction", format!("of {}, begun at {}", by.id, Seconds(by.began_ns)))
-            .with("producer", producer);
-        if by.shares_epoch && !by.has_own_epoch && check != Check::Fence {
-            let cause = "allows this in version 1: a late EndTxn or marker ends the next transaction. Version 2 does not (KIP-890)";
-            self.of(Check::Hole).breach(|| violation.with("the protocol", cause));
-        } else {
-            self.of(check).breach(|| violation);
-        }
-    }
 }
 
 /// The place of a record.
@@ -90,6 +68,8 @@ pub struct Facts<'a> {
     pub seen: Vec<Seen<'a>>,
     /// The records of topics with transactions that were acknowledged with acks=all.
     pub acknowledged: BTreeMap<&'a TopicPartition, BTreeMap<Offset, &'a Send>>,
+    /// By transaction.
+    pub upsets: Vec<Option<UpsetBy>>,
     of_sends: Vec<Option<usize>>,
 }
 
@@ -98,7 +78,8 @@ impl<'a> Facts<'a> {
         let history = &run.history;
         let seen = vec![Seen::default(); history.transactions.len()];
         let of_sends = history.transaction_of_sends();
-        let mut facts = Self { run, keyed: Keyed::new(run), seen, acknowledged: BTreeMap::new(), of_sends };
+        let upsets = run.upset_transactions();
+        let mut facts = Self { run, keyed: Keyed::new(run), seen, acknowledged: BTreeMap::new(), upsets, of_sends };
         let live = history.reads.iter().filter(|read| history.reading_committed.contains(&read.load));
         let live = live.map(|read| (history.partition_of(read), read.offset, read.value, Some(read.at_ns)));
         let views = run.read_back.committed.iter();
@@ -127,10 +108,33 @@ impl<'a> Facts<'a> {
         facts
     }
 
-    /// Whether every transaction had to end. One cannot while one of its partitions, or that of its coordinator, takes
-    /// no records.
-    pub fn must_end(&self) -> bool {
-        self.run.stuck.is_empty() && self.run.unbootable.is_empty() && !self.run.overloaded
+    /// Counts an item that the transaction with the index `by` has broken, unless something has upset that transaction.
+    /// In version 1 of the protocol a late request does so in any broker, and then the breach counts for C-TXN-V1.
+    pub fn breach(&self, tallies: &mut Tallies, check: Check, by: usize, violation: Violation) {
+        let upset = self.upsets[by];
+        let violation = described(&self.run.history.transactions[by], violation);
+        if upset == Some(UpsetBy::LateRequest) {
+            let cause =
+                "allows this in version 1: a late request reached this transaction. Version 2 does not (KIP-890)";
+            tallies.of(Check::Hole).breach(|| violation.clone().with("the protocol", cause));
+        }
+        tallies.of(check).count_breach(upset.map(UpsetBy::reason), || violation);
+    }
+
+    /// Counts a transaction that is open in a partition in the end. `may_be` tells the transactions that it may be.
+    pub fn hangs(
+        &self,
+        tallies: &mut Tallies,
+        partition: &TopicPartition,
+        may_be: impl Fn(&Transaction) -> bool,
+        violation: Violation,
+    ) {
+        let obstacle = obstacle(self.run, |it| it == partition || it.topic == TRANSACTIONS_TOPIC);
+        let mut transactions = self.run.history.transactions.iter().zip(&self.upsets);
+        match transactions.position(|(it, upset)| upset.is_some() && may_be(it)).filter(|_| obstacle.is_none()) {
+            Some(by) => self.breach(tallies, Check::Stable, by, violation),
+            None => tallies.of(Check::Stable).count_breach(obstacle, || violation),
+        }
     }
 
     /// The transaction that wrote a value, with its index.
@@ -150,4 +154,19 @@ impl<'a> Facts<'a> {
             _ => seen.shown.map(|_| true).or(seen.hidden.map(|_| false)),
         }
     }
+}
+
+/// Adds what the producer knows of its transaction.
+fn described(by: &Transaction, mut violation: Violation) -> Violation {
+    let outcome = match (by.asked_ns, by.committed_ns) {
+        (_, Some(at_ns)) => format!("heard at {} that it is committed", Seconds(at_ns)),
+        (Some(at_ns), None) => format!("asked to commit at {}, and heard of no success", Seconds(at_ns)),
+        (None, None) => "never asked to commit".to_owned(),
+    };
+    let producer = match by.producer {
+        (..0, _) => outcome,
+        (id, epoch) => format!("{id} in epoch {epoch} {outcome}"),
+    };
+    violation.at_ns = violation.at_ns.or(by.asked_ns).or(Some(by.began_ns));
+    violation.with("transaction", format!("of {}, begun at {}", by.id, Seconds(by.began_ns))).with("producer", producer)
 }

@@ -5,7 +5,7 @@
 //! | `outcomes` | what became of each transaction: C-TXN-ATOM, C-TXN-FENCE, and whether it ended: C-TXN-LSO |
 //! | `reads` | what consumers got, and when: C-TXN-ISO, C-TXN-CYCLE |
 //! | `pipelines` | whether each record was copied once: C-EOS |
-//! | `facts` | what the others share, and which breaches count for C-TXN-V1 |
+//! | `facts` | what the others share, and what excuses a transaction |
 
 mod facts;
 mod outcomes;
@@ -15,7 +15,7 @@ mod reads;
 #[cfg(test)]
 mod tests;
 
-use history::{Keep, Run};
+use history::Run;
 
 use crate::tally::Excused;
 
@@ -26,7 +26,7 @@ use crate::table;
 
 /// Whether a check has something to judge only in runs with transactions.
 pub fn is_of_transactions(id: &str) -> bool {
-    Check::ALL.iter().any(|(_, known)| *known == id)
+    id.starts_with("C-TXN-") || Check::ALL.iter().any(|(_, known)| *known == id)
 }
 
 /// The result of all checks of transactions, which are judged together. `Err` says why there was nothing to judge.
@@ -37,9 +37,6 @@ impl Judged {
     pub fn new(run: &Run<'_>, more: impl FnOnce(&Facts<'_>, &mut Tallies)) -> Self {
         if run.history.transactions.is_empty() {
             return Self(Err("no transaction began"));
-        }
-        if run.setup.keep == Keep::Nothing && !run.losses.is_empty() {
-            return Self(Err("the faults may have taken parts of transactions"));
         }
         let facts = Facts::new(run);
         let mut tallies = Tallies::default();

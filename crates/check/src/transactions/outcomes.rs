@@ -3,10 +3,12 @@
 
 use std::collections::BTreeMap;
 
-use history::{Seconds, SendOutcome, Takeover, Transaction};
+use history::topics::named;
+use history::{Seconds, SendOutcome, Takeover, Transaction, UpsetBy};
 use protocol::Offset;
 
 use super::facts::{Check, Facts, Seen, Tallies};
+use crate::groups::steps::{ROLLED_BACK, facts_of};
 use crate::judgement::Violation;
 
 pub fn judge(facts: &Facts<'_>, tallies: &mut Tallies) {
@@ -15,36 +17,50 @@ pub fn judge(facts: &Facts<'_>, tallies: &mut Tallies) {
     for takeover in &history.takeovers {
         takeovers.entry(takeover.producer).or_insert(takeover);
     }
+    // By producer: the highest epoch of which a log has lost something. It may be given again.
+    let mut forgotten: BTreeMap<i64, i16> = BTreeMap::new();
+    for (id, epoch) in facts.run.upsets.iter().filter(|it| it.by == UpsetBy::Loss).map(|it| it.producer) {
+        forgotten.insert(id, forgotten.get(&id).map_or(epoch, |known| epoch.max(*known)));
+    }
     for (index, transaction) in history.transactions.iter().enumerate() {
-        tallies.of(Check::Atomic).judged += 1;
-        tallies.of(Check::Fence).judged += 1;
         tallies.of(Check::Hole).judged += u64::from(transaction.shares_epoch);
         let is_committed = facts.is_committed(index);
-        let wrong = records(transaction, facts.seen[index]).or_else(|| offset(facts, transaction, is_committed?));
-        if let Some(violation) = wrong {
-            tallies.breach(Check::Atomic, transaction, violation);
-        }
+        let wrong = records(transaction, facts.seen[index]).map(|violation| (violation, None));
+        let atomic = wrong.or_else(|| offset(facts, transaction, is_committed?));
         let (id, epoch) = transaction.producer;
         let next = takeovers.range((id, epoch)..=(id, i16::MAX)).find(|((_, later), _)| *later > epoch);
-        if let Some(violation) = fence(facts, transaction, is_committed, next.map(|(_, takeover)| *takeover)) {
-            tallies.breach(Check::Fence, transaction, violation);
+        let fenced = fence(facts, transaction, is_committed, next.map(|(_, takeover)| *takeover));
+        let fenced = fenced.map(|(violation, by)| {
+            (violation, (forgotten.get(&id) >= Some(&by)).then_some("a log lost the epoch that fences the producer"))
+        });
+        for (check, wrong) in [(Check::Atomic, atomic), (Check::Fence, fenced)] {
+            match wrong {
+                None => tallies.of(check).judged += 1,
+                Some((_, Some(why))) => tallies.of(check).excuse(1, why),
+                Some((violation, None)) => facts.breach(tallies, check, index, violation),
+            }
         }
     }
 }
 
 pub(crate) fn judge_stable(facts: &Facts<'_>, tallies: &mut Tallies) {
     let run = facts.run;
-    for (partition, view) in run.read_back.committed.iter().filter(|_| facts.must_end()) {
-        let tally = tallies.of(Check::Stable);
-        tally.judged += 1;
-        let records = run.read_back.partitions.get(partition).and_then(|all| all.records.last());
-        if let Some((last, _)) = records.filter(|(last, _)| *last >= view.end) {
-            tally.breach(|| {
-                Violation::new("a transaction hangs: the last stable offset stays behind")
-                    .with_place("stable below", (partition, view.end))
-                    .with_place("last record", (partition, *last))
-            });
-        }
+    for (partition, view) in &run.read_back.committed {
+        let all = run.read_back.partitions.get(partition);
+        let Some((last, _)) = all.and_then(|all| all.records.last()).filter(|(last, _)| *last >= view.end) else {
+            tallies.of(Check::Stable).judged += 1;
+            continue;
+        };
+        let violation = Violation::new("a transaction hangs: the last stable offset stays behind")
+            .with_place("stable below", (partition, view.end))
+            .with_place("last record", (partition, *last));
+        // The first record of the transaction is at the last stable offset, unless it was deleted.
+        let first = all.filter(|all| all.start < view.end).and_then(|all| facts.writer(all.at(view.end)?));
+        let wrote_here = |it: &Transaction| {
+            it.sends.iter().any(|id| named(&run.history.sends[*id as usize].partition) == named(partition))
+        };
+        let may_be = |it: &Transaction| first.map_or_else(|| wrote_here(it), |(_, first)| std::ptr::eq(first, it));
+        facts.hangs(tallies, partition, may_be, violation);
     }
 }
 
@@ -72,38 +88,43 @@ fn records(transaction: &Transaction, seen: Seen<'_>) -> Option<Violation> {
     }
 }
 
-/// The offset of the later record counts, whenever the transaction ends.
-fn offset(facts: &Facts<'_>, transaction: &Transaction, is_committed: bool) -> Option<Violation> {
+/// The offset of the later record counts, whenever the transaction ends. A wrong one is returned with its excuse.
+fn offset(
+    facts: &Facts<'_>,
+    transaction: &Transaction,
+    is_committed: bool,
+) -> Option<(Violation, Option<&'static str>)> {
     let history = &facts.run.history;
     let bookmark = transaction.bookmark.as_ref()?;
-    let found = bookmark.found?;
-    let is_deleted = history.partitions.iter().zip(&history.gone).any(|(it, gone)| *gone && *it == bookmark.partition);
-    let may_have_expired = facts.run.setup.clocks_lie && found.is_none();
+    let group = facts_of(facts.run, &bookmark.group);
+    let expired = group.expired.get(&bookmark.partition).and_then(|expiries| expiries.last());
+    let found = bookmark.found?.or(expired.map(|(_, offset)| *offset));
     let right = bookmark.overwritten.or(is_committed.then_some(bookmark.written));
     let shown = |offset: Option<Offset>| offset.map_or("none".to_owned(), |offset| offset.to_string());
-    (found != right && !is_deleted && !may_have_expired).then(|| {
-        Violation::new("a group has the wrong offset after a transaction")
-            .with(
-                "written",
-                format!(
-                    "{} in the transaction, then {} by a plain commit",
-                    bookmark.written,
-                    shown(bookmark.overwritten)
-                ),
-            )
-            .with("found", format!("{} instead of {}", shown(found), shown(right)))
+    (found != right).then(|| {
+        let overwritten = shown(bookmark.overwritten);
+        let violation = Violation::new("a group has the wrong offset after a transaction")
+            .with("written", format!("{} in the transaction, then {overwritten} by a plain commit", bookmark.written))
+            .with("found", format!("{} instead of {}", shown(found), shown(right)));
+        let mut partitions = history.partitions.iter().zip(&history.gone);
+        let is_deleted = found.is_none() && partitions.any(|(it, gone)| *gone && *it == bookmark.partition);
+        let excuse = is_deleted.then_some("the offset was deleted with its topic");
+        (violation, excuse.or((!group.rollbacks.is_empty()).then_some(ROLLED_BACK)))
     })
 }
 
-/// `next` is the first producer with a later epoch.
+/// `next` is the first producer with a later epoch. Returns a breach with the epoch that should have prevented it.
 fn fence(
     facts: &Facts<'_>,
     transaction: &Transaction,
     is_committed: Option<bool>,
     next: Option<&Takeover>,
-) -> Option<Violation> {
+) -> Option<(Violation, i16)> {
     if transaction.has_own_epoch && transaction.shares_epoch {
-        return Some(Violation::new("the end of a transaction gave its producer no new epoch"));
+        return Some((
+            Violation::new("the end of a transaction gave its producer no new epoch"),
+            transaction.producer.1,
+        ));
     }
     let next = next?;
     let mut sends = transaction.sends.iter().map(|id| &facts.run.history.sends[*id as usize]);
@@ -111,13 +132,11 @@ fn fence(
         SendOutcome::Ok(offset) if send.sent_ns > next.at_ns => Some((&send.partition, offset)),
         _ => None,
     });
-    // In version 1 a former coordinator can confirm a record, because it writes nothing for that.
-    let violation = match late.filter(|_| transaction.has_own_epoch) {
+    let violation = match late {
         Some(place) => Violation::new("a leader took a record of a fenced producer").with_place("record", place),
-        None if is_committed? && transaction.asked_ns? > next.at_ns && !transaction.shares_epoch => {
-            Violation::new("a fenced producer committed")
-        }
+        None if is_committed? && transaction.asked_ns? > next.at_ns => Violation::new("a fenced producer committed"),
         None => return None,
     };
-    Some(violation.with("fenced", format!("by epoch {} at {}", next.producer.1, Seconds(next.at_ns))))
+    let epoch = next.producer.1;
+    Some((violation.with("fenced", format!("by epoch {epoch} at {}", Seconds(next.at_ns))), epoch))
 }

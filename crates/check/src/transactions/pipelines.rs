@@ -1,79 +1,134 @@
 //! C-EOS: a pipeline copies each record below its group's offset in exactly one committed transaction, and none beyond
-//! it. C-TXN-ATOM judges whether the copies are visible. A group whose offsets have expired begins again, and copies
-//! its records once more.
+//! it. C-TXN-ATOM judges whether the copies are visible. A group whose offset has expired begins again, and copies its
+//! records once more.
 
 use std::collections::BTreeMap;
 
 use history::topics::is_first_of_its_name;
-use history::{GroupEnd, Seconds, Transaction};
-use protocol::Offset;
+use history::{CommitOutcome, GroupAct, GroupEnd, Input, Run, Seconds};
+use protocol::{Offset, TopicPartition};
 
 use super::facts::{Check, Facts, Tallies};
-use crate::groups::expiry::may_have_expired;
+use crate::groups::expiry::{EXPIRED, has_expired};
+use crate::groups::reads::{COMPACTED, REPLACED};
+use crate::groups::steps::{ROLLED_BACK, facts_of};
 use crate::judgement::Violation;
+use crate::lost::legally_lost;
 
-const EXPIRED: &str = "the pipeline's group was seen without members until its offsets expired";
-
-/// The offsets of a partition that may have been copied, each with the transaction that certainly did so.
-type Copied<'a> = BTreeMap<Offset, Option<&'a Transaction>>;
+/// The offsets of a partition that may have been copied, each with the last transaction that certainly did so.
+type Copied = BTreeMap<Offset, Option<usize>>;
 
 pub fn judge(facts: &Facts<'_>, tallies: &mut Tallies) {
-    facts.run.groups.iter().for_each(|group| judge_group(facts, group, tallies));
+    for group in &facts.run.groups {
+        let pipeline = Pipeline { facts, group, named_until: named_until(facts.run) };
+        let copied = pipeline.copies(tallies);
+        for (index, copied) in &copied {
+            pipeline.judge_end(*index as usize, copied, tallies);
+        }
+    }
 }
 
-fn judge_group(facts: &Facts<'_>, group: &GroupEnd, tallies: &mut Tallies) {
-    let run = facts.run;
-    let history = &facts.run.history;
-    // The offsets of a deleted topic are deleted with it.
-    let is_judged = |index: usize| !history.gone[index] && is_first_of_its_name(&history.partitions[index].topic);
-    let has_expired = |by: &Transaction, until_ns| may_have_expired(run, &group.name, by.began_ns, until_ns);
-    let mut copied: Vec<Option<Copied<'_>>> = vec![None; history.partitions.len()];
-    for (index, transaction) in history.transactions.iter().enumerate() {
-        if history.group_of(transaction.load).is_none_or(|it| it.name != group.name) {
-            continue;
+/// By partition: when the last commit was sent that names it. Commits do not name a topic once it is deleted.
+fn named_until(run: &Run<'_>) -> Vec<u64> {
+    let mut until = vec![0; run.history.partitions.len()];
+    for step in &run.history.groups {
+        if let GroupAct::Committed { offsets, sent_ns, outcome: CommitOutcome::Done } = &step.what {
+            offsets.iter().for_each(|(partition, _)| until[*partition as usize] = *sent_ns);
         }
-        for input in transaction.inputs.iter().filter(|input| is_judged(input.partition as usize)) {
-            let of_partition = copied[input.partition as usize].get_or_insert_default();
-            match facts.is_committed(index) {
-                Some(false) => {}
-                None => {
-                    of_partition.entry(input.offset).or_default();
-                }
-                Some(true) => {
-                    tallies.of(Check::Once).judged += 1;
-                    if let Some(Some(first)) = of_partition.insert(input.offset, Some(transaction)) {
-                        if has_expired(first, transaction.began_ns) {
-                            tallies.of(Check::Once).excuse(1, EXPIRED);
-                            continue;
-                        }
-                        let violation = Violation::new("a pipeline copied a record twice")
-                            .with_place("record", (&history.partitions[input.partition as usize], input.offset))
-                            .with("again", format!("by {} at {}", transaction.id, Seconds(transaction.began_ns)));
-                        tallies.breach(Check::Once, first, violation);
-                    }
+    }
+    until
+}
+
+struct Pipeline<'a> {
+    facts: &'a Facts<'a>,
+    group: &'a GroupEnd,
+    named_until: Vec<u64>,
+}
+
+impl Pipeline<'_> {
+    /// Judges each copy by those before it. Returns what was copied, by partition.
+    fn copies(&self, tallies: &mut Tallies) -> BTreeMap<u32, Copied> {
+        let facts = self.facts;
+        let history = &facts.run.history;
+        let mut copied: BTreeMap<u32, Copied> = BTreeMap::new();
+        for (index, transaction) in history.transactions.iter().enumerate() {
+            if history.group_of(transaction.load).is_none_or(|it| it.name != self.group.name) {
+                continue;
+            }
+            for input in &transaction.inputs {
+                let of_partition = copied.entry(input.partition).or_default();
+                match facts.is_committed(index) {
+                    Some(false) if facts.upsets[index].is_none() => {}
+                    Some(false) | None => drop(of_partition.entry(input.offset).or_default()),
+                    Some(true) => match of_partition.insert(input.offset, Some(index)).flatten() {
+                        Some(first) => self.copied_twice(input, first, index, tallies),
+                        None => tallies.of(Check::Once).judged += 1,
+                    },
                 }
             }
         }
+        copied
     }
-    let Some(offsets) = &group.offsets else { return };
-    for (partition, copied) in history.partitions.iter().zip(&copied) {
-        let Some(copied) = copied else { continue };
+
+    /// Why the offset behind a record may have been gone by `until_ns`, although a transaction committed it.
+    fn excuse(&self, place: (&TopicPartition, Offset), by: usize, until_ns: u64) -> Option<&'static str> {
+        let run = self.facts.run;
+        let by = &run.history.transactions[by];
+        let name = &self.group.name;
+        // A coordinator that went back does not fence the members that it has forgotten.
+        let mut rollbacks = facts_of(run, name).rollbacks.iter();
+        (has_expired(run, name, place.0, &(by.began_ns..=until_ns)).then_some(EXPIRED))
+            .or_else(|| legally_lost(run, place.0, place.1, 0).then_some(REPLACED))
+            .or_else(|| {
+                rollbacks.any(|it| it.took(by.began_ns, by.committed_ns.unwrap_or(until_ns))).then_some(ROLLED_BACK)
+            })
+    }
+
+    fn copied_twice(&self, input: &Input, first: usize, second: usize, tallies: &mut Tallies) {
+        let history = &self.facts.run.history;
+        let index = input.partition as usize;
+        let place = (&history.partitions[index], input.offset);
+        let again = &history.transactions[second];
+        // Offsets are deleted with their topic, and a coordinator may do that after the next topic has begun.
+        let is_deleted =
+            history.gone[index] && self.named_until[index] < again.began_ns || !is_first_of_its_name(&place.0.topic);
+        let excuse = self.excuse(place, first, again.began_ns);
+        if let Some(why) = excuse.or(is_deleted.then_some("a topic of this name was deleted with its offsets")) {
+            return tallies.of(Check::Once).excuse(1, why);
+        }
+        let violation = Violation::new("a pipeline copied a record twice")
+            .with_place("record", place)
+            .with("again", format!("by {} at {}", again.id, Seconds(again.began_ns)));
+        let by = if self.facts.upsets[second].is_some() { second } else { first };
+        self.facts.breach(tallies, Check::Once, by, violation);
+    }
+
+    /// Compares the copies with the group's offset in the end. That of a name which several topics had may be of any.
+    fn judge_end(&self, index: usize, copied: &Copied, tallies: &mut Tallies) {
+        let facts = self.facts;
+        let run = facts.run;
+        let partition = &run.history.partitions[index];
+        let is_only = !run.history.gone[index] && is_first_of_its_name(&partition.topic);
+        let Some(offsets) = self.group.offsets.as_ref().filter(|_| is_only) else { return };
         let end = offsets.get(partition).map_or(Offset::ZERO, |(offset, _)| *offset);
-        let place = format!("{} is at offset {end}", group.name);
-        let beyond = copied.range(end..).filter_map(|(offset, by)| Some((*offset, (*by)?)));
-        let (expired, wrong): (Vec<_>, Vec<_>) = beyond.partition(|(_, by)| has_expired(by, u64::MAX));
-        tallies.of(Check::Once).excuse(expired.len(), EXPIRED);
-        if let Some(&(offset, by)) = wrong.first() {
-            let violation =
-                Violation::new("a copy was committed without its offset").with_place("record", (partition, offset));
-            tallies.breach(Check::Once, by, violation.with("group", &place));
+        let place = format!("{} is at offset {end}", self.group.name);
+        for (offset, by) in copied.range(end..).filter_map(|(offset, by)| Some((*offset, (*by)?))) {
+            if let Some(why) = self.excuse((partition, offset), by, u64::MAX) {
+                tallies.of(Check::Once).excuse(1, why);
+            } else {
+                let violation =
+                    Violation::new("a copy was committed without its offset").with_place("record", (partition, offset));
+                facts.breach(tallies, Check::Once, by, violation.with("group", &place));
+            }
         }
         let views =
             if run.setup.is_transacted(partition) { &run.read_back.committed } else { &run.read_back.partitions };
         let records = views.get(partition).into_iter().flat_map(|view| &view.records);
-        let records = records.filter(|(offset, value)| !facts.keyed.may_be_gone_elsewhere(*value, *offset));
-        for (offset, _) in records.filter(|(offset, _)| *offset < end && !copied.contains_key(offset)) {
-            tallies.of(Check::Once).breach(|| {
+        for (offset, value) in records.filter(|(offset, _)| *offset < end && !copied.contains_key(offset)) {
+            let excuse = (facts.keyed.may_be_gone_elsewhere(*value, *offset).then_some(COMPACTED))
+                .or_else(|| legally_lost(run, partition, *offset, run.history.sent_ns(*value)).then_some(REPLACED))
+                .or_else(|| Some(facts.upsets[facts.writer(*value)?.0]?.reason()));
+            tallies.of(Check::Once).count_breach(excuse, || {
                 Violation::new("an offset was committed without a copy of its record")
                     .with_place("record", (partition, *offset))
                     .with("group", &place)

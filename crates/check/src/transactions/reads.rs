@@ -6,29 +6,33 @@
 
 use std::collections::BTreeMap;
 
-use history::{ClientId, PartitionIndex, Read, Seconds, Transaction, Value};
+use history::{ClientId, PartitionIndex, Read, Seconds, Value};
 use protocol::Offset;
 
 use super::facts::{Check, Facts, Tallies};
+use crate::groups::reads::{COMPACTED, REPLACED};
 use crate::judgement::Violation;
+use crate::lost::legally_lost;
 
 pub fn judge(facts: &Facts<'_>, tallies: &mut Tallies) {
     let history = &facts.run.history;
     let mut positions: BTreeMap<(ClientId, PartitionIndex), (Offset, Value)> = BTreeMap::new();
     let reads = history.reads.iter().enumerate();
     for (index, read) in reads.filter(|(_, read)| facts.run.setup.is_transacted(history.partition_of(read))) {
-        tallies.of(Check::Isolation).judged += 1;
         let before = positions.insert(read.reader(), (read.offset, read.value));
         let before = before.filter(|_| !facts.run.seeks.contains(&index));
         let wrong = too_early(facts, read).or_else(|| skipped(facts, before?.0, read));
-        let Some((writer, violation)) = wrong else { continue };
+        let Some((blame, violation)) = wrong else {
+            tallies.of(Check::Isolation).judged += 1;
+            continue;
+        };
         let reader = format!("{} at {}", history.client(read.load, read.client), Seconds(read.at_ns));
         let mut violation =
             violation.with_place("read", (history.partition_of(read), read.offset)).with("reader", reader);
         violation.at_ns = Some(read.at_ns);
-        match writer {
-            Some(writer) => tallies.breach(Check::Isolation, writer, violation),
-            None => tallies.of(Check::Isolation).breach(|| violation),
+        match blame {
+            Blame::Transaction(writer) => facts.breach(tallies, Check::Isolation, writer, violation),
+            Blame::Log(excuse) => tallies.of(Check::Isolation).count_breach(excuse, || violation),
         }
     }
     plain_records(facts, tallies);
@@ -45,8 +49,9 @@ fn plain_records(facts: &Facts<'_>, tallies: &mut Tallies) {
         };
         for (offset, send) in sends.iter().filter(|(_, send)| facts.writer(Value::Of(send.id)).is_none()) {
             let is_there = later.at(*offset) == Some(Value::Of(send.id));
-            if is_there && view.lacks(*offset) && !facts.keyed.may_be_gone(send, *offset, run.ended_ns) {
-                tallies.of(Check::Isolation).breach(|| {
+            if is_there && view.lacks(*offset) {
+                let excuse = facts.keyed.may_be_gone(send, *offset, run.ended_ns).then_some(COMPACTED);
+                tallies.of(Check::Isolation).count_breach(excuse, || {
                     Violation::new("read_committed hides a record that is in no transaction")
                         .with_place("hidden", (partition, *offset))
                 });
@@ -55,11 +60,17 @@ fn plain_records(facts: &Facts<'_>, tallies: &mut Tallies) {
     }
 }
 
-/// A wrong read, and the transaction that it is about.
-type Wrong<'a> = (Option<&'a Transaction>, Violation);
+/// What a wrong read is about.
+enum Blame {
+    /// The transaction with this index.
+    Transaction(usize),
+    /// A record by itself, which may have an excuse.
+    Log(Option<&'static str>),
+}
 
-fn too_early<'a>(facts: &Facts<'a>, read: &Read) -> Option<Wrong<'a>> {
-    let (_, writer) = facts.writer(read.value).filter(|_| facts.run.history.reading_committed.contains(&read.load))?;
+fn too_early(facts: &Facts<'_>, read: &Read) -> Option<(Blame, Violation)> {
+    let (index, writer) =
+        facts.writer(read.value).filter(|_| facts.run.history.reading_committed.contains(&read.load))?;
     let violation = match writer.asked_ns {
         None => Violation::new("read_committed returned a record of an aborted transaction"),
         Some(asked_ns) if read.at_ns < asked_ns => {
@@ -67,24 +78,31 @@ fn too_early<'a>(facts: &Facts<'a>, read: &Read) -> Option<Wrong<'a>> {
         }
         Some(_) => return None,
     };
-    Some((Some(writer), violation))
+    Some((Blame::Transaction(index), violation))
 }
 
 /// A record between two reads that the consumer had to get. A consumer that passes the last stable offset either skips
 /// one, or reads it too early.
-fn skipped<'a>(facts: &Facts<'a>, before: Offset, read: &Read) -> Option<Wrong<'a>> {
+fn skipped(facts: &Facts<'_>, before: Offset, read: &Read) -> Option<(Blame, Violation)> {
     let history = &facts.run.history;
     let partition = history.partition_of(read);
     let reads_committed = history.reading_committed.contains(&read.load);
-    let mut between = facts.acknowledged.get(partition)?.range(before.plus(1).min(read.offset)..read.offset);
-    between.find_map(|(offset, send)| {
-        let writer = facts.writer(Value::Of(send.id)).filter(|_| reads_committed);
-        let is_owed = writer.is_none_or(|(index, _)| facts.is_committed(index) == Some(true));
-        (is_owed && !facts.keyed.may_be_gone(send, *offset, read.at_ns)).then(|| {
-            let violation = Violation::new("a consumer skipped a record that it had to get");
-            (writer.map(|(_, writer)| writer), violation.with_place("skipped", (partition, *offset)))
+    let between = facts.acknowledged.get(partition)?.range(before.plus(1).min(read.offset)..read.offset);
+    let owed = between.filter_map(|(offset, send)| {
+        let writer = facts.writer(Value::Of(send.id)).map(|(index, _)| index).filter(|_| reads_committed);
+        let is_owed = writer.is_none_or(|index| facts.is_committed(index) == Some(true));
+        is_owed.then(|| {
+            let excuse = (facts.keyed.may_be_gone(send, *offset, read.at_ns).then_some(COMPACTED))
+                .or_else(|| legally_lost(facts.run, partition, *offset, send.sent_ns).then_some(REPLACED));
+            (*offset, writer.filter(|_| excuse.is_none()).map_or(Blame::Log(excuse), Blame::Transaction))
         })
-    })
+    });
+    let (offset, blame) = owed.min_by_key(|(_, blame)| match blame {
+        Blame::Transaction(index) => u8::from(facts.upsets[*index].is_some()),
+        Blame::Log(excuse) => 2 * u8::from(excuse.is_some()),
+    })?;
+    let violation = Violation::new("a consumer skipped a record that it had to get");
+    Some((blame, violation.with_place("skipped", (partition, offset))))
 }
 
 /// A transaction depends on those whose records it has read, and on the one before it of its client. A search in depth
@@ -111,7 +129,7 @@ fn cycles(facts: &Facts<'_>, tallies: &mut Tallies) {
                         cycle.take(8).map(|it| format!("{} of {}", it.id, Seconds(it.began_ns))).collect();
                     let violation =
                         Violation::new("transactions depend on each other in a circle").with("cycle", cycle.join(", "));
-                    return tallies.breach(Check::Cycle, &transactions[next], violation);
+                    return facts.breach(tallies, Check::Cycle, next, violation);
                 }
                 Some(next) => path.push(next),
                 None => {

@@ -1,9 +1,12 @@
 //! Histories that break one promise each.
 
 use history::sample::orders;
-use history::{GroupAnswer, GroupEnd, GroupFacts, GroupInfo, Input, Keep, Retention, Takeover, Transaction, Value};
-use protocol::topics::OFFSETS_TOPIC;
-use protocol::{LeaderEpoch, Offset};
+use history::{
+    Bookmark, GroupAnswer, GroupEnd, GroupFacts, GroupInfo, Input, Keep, Loss, Retention, Takeover, Transaction, Upset,
+    UpsetBy, Value,
+};
+use protocol::topics::{OFFSETS_TOPIC, TRANSACTIONS_TOPIC};
+use protocol::{LeaderEpoch, NodeId, Offset, TopicPartition};
 
 use super::{Check, Judged};
 use crate::judgement::Judgement;
@@ -64,13 +67,6 @@ fn a_record_that_was_read_and_is_hidden_in_the_end_is_not_called_torn() {
     let mut fixture = fixture(&[0, 1]);
     fixture.read(2, 2);
     assert!(claim("C-TXN-ATOM", fixture, |it| it.committed_ns = None).contains("was visible, and is hidden"));
-}
-
-#[test]
-fn only_a_shared_epoch_makes_a_breach_the_protocols() {
-    assert_eq!(claim("C-TXN-V1", fixture(&[0, 1, 2]), |_| {}), "");
-    assert_eq!(claim("C-TXN-ATOM", fixture(&[0, 1, 2]), |it| it.shares_epoch = true), "");
-    assert!(claim("C-TXN-V1", fixture(&[0, 1, 2]), |it| it.shares_epoch = true).contains("torn"));
 }
 
 #[test]
@@ -180,4 +176,73 @@ fn a_record_that_was_read_is_missing_between_markers() {
     assert_eq!(fixture.claim("C-READ-HW"), None);
     fixture.run.read_back.to_mut().partitions.get_mut(&orders()).unwrap().records.remove(1);
     assert!(fixture.claim("C-READ-HW").is_some());
+}
+
+#[test]
+fn a_torn_transaction_needs_its_own_late_request_or_loss() {
+    // The second transaction begins at 50, in the epoch of the first.
+    let judge = |at_ns, by, has_own_epoch| {
+        let mut fixture = fixture(&[0, 1, 2]);
+        let second = &mut fixture.run.history.to_mut().transactions[1];
+        *second = Transaction { producer: (7, 0), shares_epoch: true, has_own_epoch, began_ns: 50, ..second.clone() };
+        fixture.run.upsets.push(Upset::new((7, 0), at_ns, by));
+        fixture.run.setup.keep = Keep::Nothing;
+        let elsewhere = TopicPartition::new("audit", 0);
+        fixture.run.losses.push(Loss { node: NodeId(1), partition: elsewhere, from: Offset(0), to: Offset(9), at_ns });
+        (fixture.excused("C-TXN-ATOM"), fixture.claim("C-TXN-V1").is_some())
+    };
+    assert_eq!(judge(50, UpsetBy::LateRequest, false), (Some(1), true));
+    assert_eq!(judge(49, UpsetBy::LateRequest, false), (None, false), "it reached the first transaction");
+    assert_eq!(judge(50, UpsetBy::LateRequest, true), (None, false), "version 2 refuses it");
+    assert_eq!(judge(50, UpsetBy::Loss, true), (Some(1), false));
+    assert_eq!(judge(49, UpsetBy::Loss, true), (None, false));
+}
+
+#[test]
+fn a_transaction_hangs_only_for_its_own_loss_or_partitions() {
+    let judge = |halted: &str, upset: i16| {
+        let mut fixture = fixture(&[0, 1]);
+        fixture.run.read_back.to_mut().committed.get_mut(&orders()).unwrap().end = Offset(2);
+        fixture.run.unbootable.push(NodeId(1));
+        fixture.run.halted.push(TopicPartition::new(halted, 0));
+        fixture.run.upsets.push(Upset::new((7, upset), 0, UpsetBy::Loss));
+        fixture.excused("C-TXN-LSO")
+    };
+    assert_eq!((judge(TRANSACTIONS_TOPIC, 0), judge("audit", 1), judge("audit", 0)), (Some(1), Some(1), None));
+}
+
+#[test]
+fn a_replaced_producer_commits_only_if_the_next_epoch_was_lost() {
+    let judge = |lost: i16| {
+        let mut fixture = fixture(ALL);
+        let history = fixture.run.history.to_mut();
+        history.takeovers.push(Takeover { producer: (7, 3), at_ns: 50 });
+        history.transactions[1].asked_ns = Some(51);
+        fixture.run.upsets.push(Upset::new((7, lost), 49, UpsetBy::Loss));
+        fixture.excused("C-TXN-FENCE")
+    };
+    assert_eq!((judge(3), judge(2)), (Some(1), None));
+}
+
+#[test]
+fn an_offset_that_expired_is_judged_by_what_it_was() {
+    let judge = |expired: Option<i64>, is_gone: bool| {
+        let mut fixture = fixture(ALL);
+        fixture.run.setup.clocks_lie = true;
+        let facts = fixture.run.group_facts.entry("marks".to_owned()).or_default();
+        facts.expired.extend(expired.map(|offset| (orders(), vec![(90, Offset(offset))])));
+        let history = fixture.run.history.to_mut();
+        history.gone[0] = is_gone;
+        let bookmark = Bookmark {
+            group: "marks".into(),
+            partition: orders(),
+            written: Offset(1),
+            overwritten: None,
+            found: Some(None),
+        };
+        history.transactions[1].bookmark = Some(bookmark);
+        fixture.excused("C-TXN-ATOM")
+    };
+    assert_eq!((judge(Some(1), false), judge(Some(2), false), judge(None, false)), (Some(0), None, None));
+    assert_eq!(judge(None, true), Some(1));
 }

@@ -46,6 +46,9 @@ pub use event::{Commit, CommitOutcome, GroupEvent, Membership};
 /// The response to a request.
 type RpcResult<T> = Result<T, RpcError>;
 
+/// Gets each commit before it is sent.
+type CommitSink = Box<dyn Fn(&Commit) + Send + Sync>;
+
 enum Event {
     Found(Result<FindCoordinatorResponse, ClusterError>),
     Topics(Result<Arc<Metadata>, ClusterError>),
@@ -161,6 +164,7 @@ pub struct GroupConsumer {
     commit_wanted: bool,
     /// The OffsetCommit that is in flight.
     committing: Option<Commit>,
+    commit_sink: Option<CommitSink>,
     commits: Attempts,
     commit_at: Monotonic,
 }
@@ -221,6 +225,7 @@ impl GroupConsumer {
             fetches: Attempts::default(),
             commit_wanted: false,
             committing: None,
+            commit_sink: None,
             commits: Attempts::default(),
             commit_at,
         }
@@ -262,6 +267,13 @@ impl GroupConsumer {
     #[must_use]
     pub fn like_java(self, is_like_java: bool) -> Self {
         Self { consumer: self.consumer.like_java(is_like_java), ..self }
+    }
+
+    /// The same member, which shows each commit to `sink` before it sends it. Its process may end before the outcome
+    /// is known.
+    #[must_use]
+    pub fn with_commit_sink(self, sink: impl Fn(&Commit) + Send + Sync + 'static) -> Self {
+        Self { commit_sink: Some(Box::new(sink)), ..self }
     }
 
     /// Takes the id that [`GroupConsumer::new`] gives a member after so many with the same `client.id`.

@@ -76,6 +76,9 @@ impl GroupConsumer {
         };
         let offsets = places.into_iter().map(|(partition, (offset, _))| (partition, offset)).collect();
         let commit = Commit { offsets, epoch: self.epoch, sent: now, outcome: CommitOutcome::Unknown };
+        if let Some(sink) = &self.commit_sink {
+            sink(&commit);
+        }
         (self.commit_wanted, self.committing) = (false, Some(commit.clone()));
         let events = self.events.clone();
         let id = self.id.clone();

@@ -132,6 +132,9 @@ impl Group {
             if !hooks::planted!(static_id_not_written) {
                 self.write(core);
             }
+            if hooks::planted!(static_return_rewinds_offsets) {
+                crate::offsets::commit::rewind(core, &self.name);
+            }
             let skips = caller.version >= SKIPS_ASSIGNMENT_FROM;
             let response = JoinGroupResponse {
                 members: if skips && led { self.member_list() } else { Vec::new() },

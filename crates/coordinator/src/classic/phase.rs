@@ -75,6 +75,9 @@ impl Group {
         }
         self.generation += 1;
         if self.members.is_empty() {
+            if hooks::planted!(empty_group_restarts_generations) {
+                self.generation = 0;
+            }
             self.protocol = None;
             self.enter(core, Phase::Empty);
             return self.write(core);
@@ -127,6 +130,7 @@ impl Group {
                     self.phase = Phase::Preparing { until: now + next, first: Some(first) };
                     self.remind(core, now + next);
                 }
+                None if hooks::planted!(rebalance_waits_for_the_silent) => {}
                 _ => self.complete(core),
             }
         }
@@ -144,7 +148,8 @@ impl Group {
     /// A member was heard from: its session begins anew.
     pub fn renew_session(&mut self, core: &mut Core, id: &Str) {
         let Some(member) = self.members.get_mut(id) else { return };
-        let until = core.now.mono + member.session_timeout;
+        let session = member.session_timeout;
+        let until = core.now.mono + if hooks::planted!(sessions_end_early) { session * 3 / 5 } else { session };
         // An earlier alarm reminds of the later end, too.
         let is_set = member.session_until <= until
             || hooks::planted!(newcomer_never_expires) && member.session_until < Monotonic::NEVER;
@@ -182,6 +187,10 @@ impl Group {
                 core.alarm(until, Alarm::Session { group: self.name.clone(), member: id.clone() });
             }
             return;
+        }
+        if hooks::planted!(rebalance_waits_for_the_silent) && matches!(self.phase, Phase::Preparing { .. }) {
+            member.session_until = Monotonic::NEVER;
+            return self.renew_session(core, id);
         }
         hooks::sometimes!("group_session_expired");
         self.drop_member(core, id);

@@ -145,7 +145,14 @@ impl Groups {
         group.retarget(core);
         let owned_before = group.assignment(core, &id).cloned();
         let has_resubscribed = change.names || change.regex;
-        group.reconcile(core, &id, has_resubscribed, request.topic_partitions.as_deref());
+        // A member repeats every field after a request without a response.
+        let releases = hooks::planted!(full_heartbeat_releases) && request.rebalance_timeout_ms >= 0;
+        group.reconcile(
+            core,
+            &id,
+            has_resubscribed,
+            if releases { Some(&[]) } else { request.topic_partitions.as_deref() },
+        );
         group.renew_session(core, &id);
         group.report(core);
 

@@ -56,6 +56,7 @@ pub fn topics_removed(core: &mut Core, removed: &[(Uuid, Str)]) {
     if removed.is_empty() {
         return;
     }
+    core.saw_deletion = true;
     // An offset without the id of its topic belongs to any topic of that name.
     let gone: BTreeSet<(Uuid, &str)> =
         removed.iter().flat_map(|(id, name)| [(*id, &**name), (Uuid::ZERO, name)]).collect();

@@ -53,7 +53,11 @@ fn one(core: &Core, key: &OffsetKey, topic_id: Uuid, require_stable: bool) -> Of
         let of = found.value.topic_id;
         of.is_zero() || topic_id.is_zero() || of == topic_id
     };
-    partition_response(key.partition, found.filter(is_same))
+    let mut response = partition_response(key.partition, found.filter(is_same));
+    if hooks::planted!(offsets_ahead_after_deletion) && core.saw_deletion && response.committed_offset > 0 {
+        response.committed_offset += 3;
+    }
+    response
 }
 
 /// All offsets of a group. Those in open transactions are left out unless the group has older ones.

@@ -64,6 +64,9 @@ fn join(core: &mut Core, request: &AddPartitionsToTxnTransaction, epoch_each: bo
     {
         next.partitions.clone_from(&committed.partitions);
     }
+    if hooks::planted!(shared_epoch_abort_commits) && !epoch_each && next.phase == Phase::CompleteCommit {
+        next.last_epoch = next.producer_epoch;
+    }
     next.phase = Phase::Ongoing;
     next.previous_id = next.producer_id;
     for partition in partitions(request) {

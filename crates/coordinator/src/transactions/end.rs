@@ -38,6 +38,8 @@ fn end_plainly(core: &mut Core, request: &EndTxnRequest) -> Result<(i64, i16), E
     let Found::Settled(transaction) = core.table.find(id) else { return Err(ErrorCode::ConcurrentTransactions) };
     match (transaction.phase, request.committed) {
         (Phase::Ongoing, committed) => {
+            let committed = committed
+                || hooks::planted!(shared_epoch_abort_commits) && transaction.last_epoch == transaction.producer_epoch;
             let next = Transaction {
                 phase: if committed { Phase::PrepareCommit } else { Phase::PrepareAbort },
                 previous_id: transaction.producer_id,

@@ -84,7 +84,8 @@ impl Markers {
                 self.done(&id, &partition);
                 continue;
             };
-            let queue = match core.image.live_broker(registration.leader) {
+            let waits = hooks::planted!(markers_wait_for_all_brokers) && core.image.brokers().any(|it| it.fenced);
+            let queue = match core.image.live_broker(registration.leader).filter(|_| !waits) {
                 Some(broker) => self.due.entry(broker.id).or_default(),
                 None if hooks::planted!(leaderless_marker_dropped) => {
                     self.done(&id, &partition);

@@ -58,7 +58,8 @@ pub fn end_overdue(core: &mut Core, open: &mut Open) {
 pub fn expire(core: &mut Core) {
     let expiration = i64::try_from(core.config.id_expiration.as_millis()).unwrap_or(i64::MAX);
     let before = core.now.wall.0.saturating_sub(expiration);
-    let expired = core.table.settled().filter(|(_, it)| it.phase.is_idle() && it.updated <= before);
+    let used = |it: &Transaction| if hooks::planted!(id_expires_from_start) { it.started } else { it.updated };
+    let expired = core.table.settled().filter(|(_, it)| it.phase.is_idle() && used(it) <= before);
     for id in expired.map(|(id, _)| id.clone()).collect::<Vec<Str>>() {
         core.write(id, None);
         core.end_operation();

@@ -1,5 +1,6 @@
 //! The version of the format, and its words for the values of enums.
 
+use crate::coordinators::UpsetBy;
 use crate::ending::StuckClass;
 use crate::setup::Keep;
 
@@ -10,6 +11,8 @@ pub const KEEPS: [(&str, Keep); 3] =
 
 /// Whether a group's coordinator assigns.
 pub const PROTOCOLS: [(&str, bool); 2] = [("classic", false), ("consumer", true)];
+
+pub const UPSETS: [(&str, UpsetBy); 2] = [("late_request", UpsetBy::LateRequest), ("loss", UpsetBy::Loss)];
 
 pub const CLASSES: [(&str, StuckClass); 5] = [
     ("no_quorum", StuckClass::NoQuorum),

@@ -7,8 +7,9 @@ use protocol::topics::OFFSETS_TOPIC;
 use protocol::{CommitOutcome, Offset, Timestamp, TopicPartition};
 use serde::Serialize;
 
-use super::words::{CLASSES, KEEPS, PROTOCOLS, VERSION, word_of};
+use super::words::{CLASSES, KEEPS, PROTOCOLS, UPSETS, VERSION, word_of};
 use crate::clients::{GroupAct, GroupStep, Send, SendOutcome, Transaction, Value};
+use crate::coordinators::GroupFacts;
 use crate::ids::ClientId;
 use crate::run::{Run, ValueName};
 use crate::topics::name_of;
@@ -30,6 +31,7 @@ pub fn write(run: &Run<'_>, mut out: impl Write) -> io::Result<()> {
     writer.groups()?;
     writer.transactions()?;
     writer.read_back()?;
+    writer.coordinators()?;
     writer.facts()?;
     writer.end()?;
     out.flush()
@@ -284,30 +286,60 @@ impl Writer<'_> {
         Ok(())
     }
 
-    fn facts(&mut self) -> io::Result<()> {
+    fn coordinators(&mut self) -> io::Result<()> {
         let run = self.run;
-        let groups: BTreeSet<&str> =
-            run.history.loads.iter().filter_map(|load| Some(&*load.group.as_ref()?.name)).collect();
-        for (group, facts) in groups.into_iter().filter_map(|group| Some((group, run.group_facts.get(group)?))) {
-            for (at_ns, members) in &facts.sizes {
-                self.begin("group_size")
-                    .field("group", group)
-                    .field("members", *members)
-                    .field("at_ns", *at_ns)
+        for (group, facts) in &run.group_facts {
+            self.group_facts(group, facts)?;
+        }
+        for upset in &run.upsets {
+            self.begin("upset").field("producer", upset.producer).field("by", word_of(&UPSETS, upset.by));
+            self.field("at_ns", upset.at_ns).done()?;
+        }
+        run.halted.iter().try_for_each(|partition| self.begin("halted").partition(partition).done())
+    }
+
+    fn group_fact(&mut self, kind: &str, group: &str, at_ns: u64) -> &mut Self {
+        self.begin(kind).field("group", group).field("at_ns", at_ns)
+    }
+
+    fn group_facts(&mut self, group: &str, facts: &GroupFacts) -> io::Result<()> {
+        for (at_ns, members) in &facts.sizes {
+            self.group_fact("group_size", group, *at_ns).field("members", *members).done()?;
+        }
+        for (partition, expiries) in &facts.expired {
+            for (at_ns, offset) in expiries {
+                self.group_fact("offset_expiry", group, *at_ns)
+                    .partition(partition)
+                    .field("offset", offset.0)
                     .done()?;
             }
-            for at_ns in &facts.new_coordinators {
-                self.begin("coordinator").field("group", group).field("at_ns", *at_ns).done()?;
-            }
-            for time in &facts.two_coordinators {
-                self.begin("two_coordinators").field("group", group).field("at_ns", time.start);
-                self.maybe("until_ns", finite(time.end)).done()?;
-            }
-            for rollback in &facts.rollbacks {
-                self.begin("rollback").field("group", group).field("lost_ns", rollback.lost_ns);
-                self.field("at_ns", rollback.elected_ns).field("seen_ns", rollback.seen_ns).done()?;
+        }
+        for (kind, times) in [("group_expiry", &facts.removed), ("coordinator", &facts.new_coordinators)] {
+            times.iter().try_for_each(|at_ns| self.group_fact(kind, group, *at_ns).done())?;
+        }
+        for (kind, times) in
+            [("two_coordinators", &facts.two_coordinators), ("sole_coordinator", &facts.sole_coordinator)]
+        {
+            for time in times {
+                self.group_fact(kind, group, time.start).maybe("until_ns", finite(time.end)).done()?;
             }
         }
+        for (time, gained_ns) in &facts.fast_clocks {
+            self.group_fact("fast_clock", group, time.start).maybe("until_ns", finite(time.end));
+            self.field("gained_ns", *gained_ns).done()?;
+        }
+        for (at_ns, client) in &facts.late_heartbeats {
+            self.group_fact("late_heartbeat", group, *at_ns).client(*client).done()?;
+        }
+        for rollback in &facts.rollbacks {
+            self.group_fact("rollback", group, rollback.elected_ns).field("written_ns", rollback.written_ns);
+            self.field("lost_ns", rollback.lost_ns).field("seen_ns", rollback.seen_ns).done()?;
+        }
+        Ok(())
+    }
+
+    fn facts(&mut self) -> io::Result<()> {
+        let run = self.run;
         for loss in &run.losses {
             self.begin("loss").field("node", loss.node.0).partition(&loss.partition);
             self.field("from", loss.from.0).field("to", loss.to.0).field("at_ns", loss.at_ns).done()?;

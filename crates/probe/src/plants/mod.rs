@@ -2,6 +2,7 @@
 //! them. A `planted!` without a row, and a row that no `planted!` names, fail a test of the crate `tidy`.
 
 mod controllers;
+mod excused_groups;
 mod groups;
 mod logs;
 mod nondeterminism;
@@ -19,6 +20,7 @@ const PARTS: &[&[Plant]] = &[
     logs::PLANTS,
     groups::PLANTS,
     transactions::PLANTS,
+    excused_groups::PLANTS,
     nondeterminism::PLANTS,
 ];
 

@@ -1,6 +1,7 @@
 //! Groups and their offsets: the partitions of `__consumer_offsets`.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use coordinator::{Coordinator, Effect as GroupEffect, Event as GroupEvent, Oversized, Request, Response};
 use metadata::Image;
@@ -61,6 +62,11 @@ impl Machine for Coordinator {
 
     fn configure(&mut self, ctx: &Context, image: &Image) {
         self.configure(settings(image, &ctx.config));
+    }
+
+    fn expiry(ctx: &Context, image: &Image) -> (Duration, Duration) {
+        let config = settings(image, &ctx.config);
+        (config.offsets_retention, config.offsets_check_interval)
     }
 
     fn take_oversized(&mut self) -> Option<Oversized> {

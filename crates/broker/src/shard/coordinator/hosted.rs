@@ -8,11 +8,11 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use coordinator::{Coordinator, Oversized, Token, transactions};
-use metadata::Image;
+use metadata::{Image, LeaderRecovery};
 use protocol::batch::AnyBatches;
 use protocol::{ErrorCode, Monotonic, Str, Uuid};
 use replication::{Event as PartitionEvent, Role};
-use runtime::{EffectPoint, effect};
+use runtime::{CoordinatorStep, EffectPoint, Fact, effect};
 use storage::{ReadData, Reading};
 use tokio::sync::oneshot;
 
@@ -61,7 +61,17 @@ impl HostedPartition {
         }
         if M::of(self).is_none() {
             let machine = M::new(ctx, image, self);
-            let load_from = Some(self.view.log_start_offset);
+            self.report_step(ctx, || {
+                let (lifetime, interval) = M::expiry(ctx, image);
+                CoordinatorStep::Began { epoch: self.view.leader_epoch, lifetime, interval }
+            });
+            let skips = match self.coordinates {
+                Some(Coordinated::Groups) => hooks::planted!(unclean_leader_forgets_groups),
+                _ => hooks::planted!(unclean_leader_forgets_transactions),
+            };
+            let skips =
+                skips && image.partition_named(&self.name).is_some_and(|it| it.recovery == LeaderRecovery::Recovering);
+            let load_from = Some(if skips { self.view.next_offset } else { self.view.log_start_offset });
             *M::of(self) = Some(Box::new(Hosted {
                 machine,
                 effects: Vec::new(),
@@ -80,6 +90,7 @@ impl HostedPartition {
             if epoch != self.view.leader_epoch {
                 self.apply_elected::<M>(ctx);
             } else if view.is_flushed && self.view.next_offset < view.next_offset {
+                self.report_step(ctx, || CoordinatorStep::Refused(self.view.next_offset));
                 self.apply::<M>(ctx, Event::AppendFailed(self.view.next_offset));
             } else if hooks::planted!(load_unload_reorder) && self.view.next_offset > view.next_offset {
                 return;
@@ -160,6 +171,8 @@ impl HostedPartition {
                 return;
             }
         };
+        self.report_step(ctx, || CoordinatorStep::Read(batches.clone()));
+        let Some(hosted) = M::of(self) else { return };
         hosted.load_from = Some(next);
         if let Err(error) = hosted.machine.step(ctx.now, M::event(Event::Load(batches)), &mut hosted.effects) {
             hosted.load_from = None;
@@ -175,6 +188,7 @@ impl HostedPartition {
         let epoch = self.view.leader_epoch;
         let end = self.view.next_offset;
         tracing::info!(partition = %self.name, %epoch, %end, "{} loaded", M::WHAT);
+        self.report_step(ctx, || CoordinatorStep::Serves);
         self.apply_elected::<M>(ctx);
         if self.coordinates == Some(Coordinated::Groups) {
             ctx.moves.push(Move { partition: self.id, tries: 0 });
@@ -221,6 +235,8 @@ impl HostedPartition {
                         continue; // an append has failed, or another writer has appended: see `coordinate`
                     }
                     let records = u32::try_from(end.0 - base.0).expect("a batch has at most 2^31 records");
+                    let epoch = self.view.leader_epoch;
+                    self.report_step(ctx, || CoordinatorStep::Wrote { base, epoch, batch: batch.clone() });
                     let token = ctx.token();
                     let event = PartitionEvent::Produce { token, acks: M::ACKS, records };
                     self.run_with(ctx, event, Incoming::Produced(batch));
@@ -280,6 +296,7 @@ impl HostedPartition {
         if M::of(self).is_some() {
             self.apply::<M>(ctx, Event::Lost);
             *M::of(self) = None;
+            self.report_step(ctx, || CoordinatorStep::Ended);
             // The next coordinator reads from the start, and must not take this one's read for its own.
             for purpose in self.tickets.values_mut().filter(|purpose| matches!(purpose, Purpose::Load)) {
                 *purpose = Purpose::Abandoned;
@@ -295,6 +312,9 @@ impl HostedPartition {
     fn image_for<M: Hostable>(&mut self, ctx: &mut Context, image: &Arc<Image>, removed: &[(Uuid, Str)]) {
         let Some(hosted) = M::of(self) else { return };
         hosted.machine.configure(ctx, image);
+        if !removed.is_empty() {
+            self.report_step(ctx, || CoordinatorStep::TopicsDeleted(removed.to_vec()));
+        }
         self.apply::<M>(ctx, Event::Metadata(Arc::clone(image), removed.to_vec()));
         self.settle(ctx);
     }
@@ -307,6 +327,7 @@ impl HostedPartition {
 
     pub fn tick_coordinator(&mut self, ctx: &mut Context) {
         if self.coordinator_deadline().is_some_and(|at| at <= ctx.now.mono) {
+            self.report_step(ctx, || CoordinatorStep::Woke);
             self.tick_with::<Coordinator>(ctx);
             self.tick_with::<transactions::Coordinator>(ctx);
         }
@@ -318,6 +339,12 @@ impl HostedPartition {
             hosted.retry_at.take_if(|at| *at <= ctx.now.mono);
         }
         self.apply::<M>(ctx, Event::Tick);
+    }
+
+    fn report_step(&self, ctx: &Context, step: impl FnOnce() -> CoordinatorStep) {
+        if ctx.env.observed() {
+            ctx.env.report(Fact::Coordinator { partition: self.name.clone(), now: ctx.now, step: step() });
+        }
     }
 }
 

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
+use std::time::Duration;
 
 use coordinator::{Oversized, Token};
 use metadata::Image;
@@ -25,6 +26,9 @@ pub trait Machine: Sized + Send + 'static {
 
     /// Gives it the configuration of this image.
     fn configure(&mut self, ctx: &Context, image: &Image);
+
+    /// After what time its offsets or ids expire, and how often it looks for them.
+    fn expiry(ctx: &Context, image: &Image) -> (Duration, Duration);
 
     /// The last operation that was refused for its size, once.
     fn take_oversized(&mut self) -> Option<Oversized>;

@@ -1,6 +1,7 @@
 //! Transactional ids and their transactions: the partitions of `__transaction_state`.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use coordinator::Oversized;
 use coordinator::transactions::{
@@ -52,6 +53,11 @@ impl Machine for Coordinator {
 
     fn configure(&mut self, ctx: &Context, image: &Image) {
         self.configure(transaction_settings(image, &ctx.config));
+    }
+
+    fn expiry(ctx: &Context, image: &Image) -> (Duration, Duration) {
+        let config = transaction_settings(image, &ctx.config);
+        (config.id_expiration, config.expiration_check)
     }
 
     fn take_oversized(&mut self) -> Option<Oversized> {

@@ -6,7 +6,6 @@ use super::state::{Reader, any_partition};
 use crate::clients::{GroupAct, GroupStep};
 use crate::ending::{GroupAnswer, GroupEnd};
 use crate::file::fields::{Field, Fields, Read};
-use crate::run::{GroupFacts, Rollback};
 
 /// In place of a step's `heard_ns`: the same as in the step before.
 pub const AS_BEFORE: u64 = u64::MAX;
@@ -81,7 +80,7 @@ pub fn commit(reader: &mut Reader, fields: &Fields<'_>) -> Read<()> {
 }
 
 /// The group that a line is about.
-fn group(reader: &Reader, fields: &Fields<'_>) -> Read<String> {
+pub fn group(reader: &Reader, fields: &Fields<'_>) -> Read<String> {
     let field = fields.need("group")?;
     let name = field.text()?;
     let mut groups = reader.history.loads.iter().filter_map(|load| load.group.as_ref());
@@ -100,36 +99,5 @@ pub fn offsets(reader: &mut Reader, fields: &Fields<'_>) -> Read<()> {
     let asked_ns = reader.time(fields.need("sent_ns")?)?;
     let offsets = Some(offsets.into_iter().filter(|(_, (offset, _))| !offset.is_none()).collect());
     reader.run.groups.push(GroupEnd { name, asked_ns, offsets, answer: GroupAnswer::None });
-    Ok(())
-}
-
-/// The facts about the group that a line is about, and the line's time.
-fn facts<'r>(reader: &'r mut Reader, fields: &Fields<'_>) -> Read<(&'r mut GroupFacts, u64)> {
-    let at_ns = reader.time(fields.need("at_ns")?)?;
-    let name = group(reader, fields)?;
-    Ok((reader.run.group_facts.entry(name).or_default(), at_ns))
-}
-
-pub fn size(reader: &mut Reader, fields: &Fields<'_>) -> Read<()> {
-    let (facts, at_ns) = facts(reader, fields)?;
-    facts.sizes.push((at_ns, fields.need("members")?.within(0..=u32::MAX.into())?));
-    Ok(())
-}
-
-pub fn coordinator(reader: &mut Reader, fields: &Fields<'_>) -> Read<()> {
-    let (facts, at_ns) = facts(reader, fields)?;
-    facts.new_coordinators.push(at_ns);
-    Ok(())
-}
-
-pub fn two_coordinators(reader: &mut Reader, fields: &Fields<'_>) -> Read<()> {
-    let (facts, at_ns) = facts(reader, fields)?;
-    facts.two_coordinators.push(at_ns..fields.maybe("until_ns", Field::amount)?.unwrap_or(u64::MAX));
-    Ok(())
-}
-
-pub fn rollback(reader: &mut Reader, fields: &Fields<'_>) -> Read<()> {
-    let (facts, at_ns) = facts(reader, fields)?;
-    facts.rollbacks.push(Rollback::new(fields.need("lost_ns")?.amount()?, at_ns, fields.need("seen_ns")?.amount()?));
     Ok(())
 }

@@ -1,6 +1,7 @@
 //! Reads a history line by line.
 
 mod cluster;
+mod coordinators;
 mod groups;
 mod order;
 mod records;
@@ -43,10 +44,17 @@ pub(super) const TYPES: &[(&str, Line)] = &[
     ("input", transactions::input),
     ("transaction_offset", transactions::offset),
     ("takeover", transactions::takeover),
-    ("group_size", groups::size),
-    ("coordinator", groups::coordinator),
-    ("two_coordinators", groups::two_coordinators),
-    ("rollback", groups::rollback),
+    ("group_size", coordinators::size),
+    ("offset_expiry", coordinators::offset_expiry),
+    ("group_expiry", coordinators::group_expiry),
+    ("coordinator", coordinators::coordinator),
+    ("two_coordinators", coordinators::two_coordinators),
+    ("sole_coordinator", coordinators::sole_coordinator),
+    ("fast_clock", coordinators::fast_clock),
+    ("late_heartbeat", coordinators::late_heartbeat),
+    ("rollback", coordinators::rollback),
+    ("upset", coordinators::upset),
+    ("halted", coordinators::halted),
     ("loss", cluster::loss),
     ("crash", cluster::crash),
     ("unbootable", cluster::unbootable),

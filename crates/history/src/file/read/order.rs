@@ -64,7 +64,10 @@ pub fn finish(mut reader: Reader) -> Read<Run<'static>> {
     }
     for facts in run.group_facts.values_mut() {
         facts.sizes.sort_by_key(|(at_ns, _)| *at_ns);
+        facts.expired.values_mut().for_each(|expiries| expiries.sort_unstable());
+        facts.removed.sort_unstable();
         facts.new_coordinators.sort_unstable();
+        facts.sole_coordinator.sort_by_key(|time| time.start);
         facts.rollbacks.sort_by_key(|rollback| rollback.elected_ns);
     }
     run.history = Cow::Owned(history);

@@ -4,7 +4,7 @@ use super::state::{Reader, any_partition};
 use crate::clients::{Bookmark, Input, Takeover};
 use crate::file::fields::{Field, Fields, Read};
 
-fn producer(field: Field<'_>) -> Read<(i64, i16)> {
+pub fn producer(field: Field<'_>) -> Read<(i64, i16)> {
     let [id, epoch] = field.tuple("`[producer id, epoch]`")?;
     Ok((id.int()?, epoch.int()?))
 }

@@ -1,0 +1,243 @@
+//! C-GRP-EXP and C-TXN-EXP: what a coordinator removes was due by the clock of its host, and what is due is removed.
+//!
+//! The check folds what the coordinator has read and written. Each tombstone for an offset, a group or a transactional
+//! id needs a reason: it was due, its topic was deleted, or a request asked for it.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+use check::{Tally, Violation};
+use protocol::batch::Batch;
+use protocol::messages::{OffsetCommitValue, TransactionLogValue};
+use protocol::{Monotonic, Now, Offset, Str, TopicPartition, Uuid};
+
+use crate::event::StampedFact;
+use crate::groups::due::{Group, due};
+use crate::groups::log::{LogRecord, batch_records};
+use crate::groups::requests::Requests;
+use crate::groups::table::{Item, Key, Table, value};
+
+/// Something is overdue if it was due at the ends of so many intervals in a row.
+const INTERVALS: u8 = 4;
+
+/// What a record has changed.
+pub enum Change {
+    /// Anything of a group.
+    Group(Str),
+    OffsetRemoved(Str, TopicPartition, Offset),
+    GroupRemoved(Str),
+    /// The state of a producer with this id and epoch, and whether a transaction begins with it.
+    Producer((i64, i16), bool),
+}
+
+/// One coordinator, from the first read of its log to its end.
+pub struct Coordinator {
+    partition: TopicPartition,
+    lifetime_ms: i64,
+    interval: Duration,
+    table: Table,
+    pub serves: bool,
+    /// The classic groups in a rebalance, and since when.
+    rebalancing: BTreeMap<Str, u64>,
+    /// The offsets of topics that it knows to be deleted.
+    deleted: BTreeSet<Key>,
+    /// Its wall clock when it last woke. It decides then what to remove.
+    pub woke_ms: i64,
+    /// The earliest time that its wall clock has shown in the present interval.
+    earliest_ms: i64,
+    interval_ends: Monotonic,
+    /// At the ends of how many intervals in a row a key was due.
+    overdue: BTreeMap<Key, u8>,
+}
+
+fn records(batch: &Batch) -> Vec<LogRecord> {
+    let mut records = Vec::new();
+    batch_records(&batch.bytes.clone().into_contiguous(), &mut records);
+    records
+}
+
+impl Coordinator {
+    pub fn new(partition: TopicPartition, lifetime: Duration, interval: Duration) -> Self {
+        Self {
+            partition,
+            lifetime_ms: i64::try_from(lifetime.as_millis()).unwrap_or(i64::MAX),
+            interval,
+            table: Table::default(),
+            serves: false,
+            rebalancing: BTreeMap::new(),
+            deleted: BTreeSet::new(),
+            woke_ms: i64::MIN,
+            earliest_ms: i64::MAX,
+            interval_ends: Monotonic::default(),
+            overdue: BTreeMap::new(),
+        }
+    }
+
+    pub fn read(&mut self, batch: &Batch) {
+        for record in records(batch) {
+            self.table.take(&self.partition.topic, &record);
+        }
+    }
+
+    /// The log has refused records. The groups begin again with what it has, and so does the interval.
+    pub fn refused(&mut self, from: Offset) {
+        self.table.revert(from.0);
+        self.rebalancing.clear();
+        self.overdue.clear();
+    }
+
+    pub fn group_entered(&mut self, group: &Str, state: &str, at_ns: u64) {
+        if matches!(state, "PreparingRebalance" | "CompletingRebalance") {
+            self.rebalancing.entry(group.clone()).or_insert(at_ns);
+        } else {
+            self.rebalancing.remove(group);
+        }
+    }
+
+    /// An offset without the id of its topic belongs to any topic of that name.
+    pub fn topics_deleted(&mut self, topics: &[(Uuid, Str)]) {
+        for (key, partition, bytes) in self.table.offsets() {
+            let of = value::<OffsetCommitValue>(bytes).map_or(Uuid::ZERO, |offset| offset.topic_id);
+            if topics.iter().any(|(id, name)| *name == partition.topic && (of.is_zero() || of == *id)) {
+                self.deleted.insert(key.clone());
+            }
+        }
+    }
+
+    /// A rebalance that began at this very time may have begun after the coordinator decided.
+    fn group(&self, name: &Str, at_ns: u64) -> Group {
+        Group::of(&self.table, name, self.rebalancing.get(name).is_some_and(|since_ns| *since_ns < at_ns))
+    }
+
+    /// Takes a batch that the coordinator appends, and judges its tombstones.
+    pub fn wrote(&mut self, (base, batch): (Offset, &Batch), step: &Step<'_>, tally: &mut Tally) -> Vec<Change> {
+        let mut changes = Vec::new();
+        let mut removed_groups = Vec::new();
+        for mut record in records(batch) {
+            record.offset += base.0 - batch.header.base_offset.0;
+            if let Some(key) = Key::read(&self.partition.topic, &record).filter(|_| !record.is_control) {
+                self.changes(&key, &record, &mut changes);
+                if matches!(key.item, Item::Offset(_)) {
+                    self.overdue.remove(&key);
+                } else {
+                    let own = self.overdue.range(Key::new(&key.name, Item::Classic)..=Key::new(&key.name, Item::Other));
+                    for key in Vec::from_iter(own.map(|(key, _)| key.clone())) {
+                        self.overdue.remove(&key);
+                    }
+                }
+                match (&key.item, self.early(&key, &record, step)) {
+                    (_, None) => {}
+                    (Item::Classic | Item::Epoch, Some(early)) => removed_groups.push((key, early)),
+                    (item, Some(early)) => {
+                        if let (Item::Offset(partition), None) = (item, &early) {
+                            let offset = self.table.get(&key).map_or(-1, |it: OffsetCommitValue| it.offset);
+                            changes.push(Change::OffsetRemoved(key.name.clone(), partition.clone(), Offset(offset)));
+                        }
+                        self.judge_removal(&key, early, step, tally);
+                    }
+                }
+            }
+            self.table.take(&self.partition.topic, &record);
+        }
+        for (key, early) in removed_groups {
+            changes.extend(early.is_none().then(|| Change::GroupRemoved(key.name.clone())));
+            // A group that changes its protocol has the other kind of record in the same batch.
+            if !self.group(&key.name, step.fact.at_ns).exists {
+                self.judge_removal(&key, early, step, tally);
+            }
+        }
+        changes
+    }
+
+    fn changes(&self, key: &Key, record: &LogRecord, changes: &mut Vec<Change>) {
+        const ONGOING: i8 = 1;
+        if key.item != Item::Transaction {
+            return changes.push(Change::Group(key.name.clone()));
+        }
+        let before: Option<TransactionLogValue> = self.table.get(key);
+        let was_open = before.as_ref().is_some_and(|before| before.transaction_status == ONGOING);
+        if let Some(state) = record.value.as_ref().and_then(value).or(before) {
+            let begins = state.transaction_status == ONGOING && !was_open;
+            changes.push(Change::Producer((state.producer_id, state.producer_epoch), begins));
+        }
+    }
+
+    /// For a record that makes something expire or deletes it on request: why that is too early, if it is.
+    fn early(&mut self, key: &Key, record: &LogRecord, step: &Step<'_>) -> Option<Option<String>> {
+        if record.value.is_some() || self.deleted.remove(key) {
+            return None;
+        }
+        let due = due(&self.table, &self.group(&key.name, step.fact.at_ns), key, self.lifetime_ms)?;
+        let now_ms = step.now.wall.0.max(self.woke_ms);
+        Some(match due {
+            _ if step.requests.is_deleting(&step.fact.host, &key.name) => None,
+            Ok(due_ms) => (now_ms < due_ms).then(|| format!("it was due {} ms later by this clock", due_ms - now_ms)),
+            Err(why) => Some(why.to_owned()),
+        })
+    }
+
+    fn judge_removal(&self, key: &Key, early: Option<String>, step: &Step<'_>, tally: &mut Tally) {
+        tally.judged += 1;
+        if let Some(why) = early {
+            let violation = Violation::new(format!("{} expired too early", kind(key)));
+            tally.breach(|| self.described(violation, key, step).with("but", why));
+        }
+    }
+
+    /// Looks once in an interval for what the coordinator should have removed. It may skip one look, since it may be
+    /// held up, and it may not have written yet what it has just decided.
+    pub fn look(&mut self, step: &Step<'_>, tally: &mut Tally) {
+        self.earliest_ms = self.earliest_ms.min(step.now.wall.0);
+        if !self.serves || step.now.mono < self.interval_ends {
+            return;
+        }
+        self.interval_ends = step.now.mono + self.interval;
+        let earliest_ms = std::mem::replace(&mut self.earliest_ms, step.now.wall.0);
+        let before = std::mem::take(&mut self.overdue);
+        let keys: Vec<&Key> = self.table.keys().collect();
+        for keys in keys.chunk_by(|one, two| one.name == two.name) {
+            let mut group = self.group(&keys[0].name, u64::MAX);
+            // A client that has got its id and has not joined with it yet keeps its group.
+            let is_joined = step.requests.is_joining(&keys[0].name, step.fact.at_ns);
+            group.is_rebalancing |= is_joined && !keys.iter().any(|key| matches!(key.item, Item::Offset(_)));
+            for &key in keys {
+                let Some(due) = due(&self.table, &group, key, self.lifetime_ms) else { continue };
+                tally.judged += 1;
+                if due.is_ok_and(|due_ms| due_ms <= earliest_ms) {
+                    let intervals = before.get(key).map_or(1, |intervals| intervals.saturating_add(1));
+                    self.overdue.insert(key.clone(), intervals);
+                    if intervals == INTERVALS {
+                        let violation = Violation::new(format!("{} does not expire", kind(key)));
+                        let since = format!("for {} times {:?}", INTERVALS - 1, self.interval);
+                        tally.breach(|| self.described(violation, key, step).with("due", since));
+                    }
+                }
+            }
+        }
+    }
+
+    fn described(&self, violation: Violation, key: &Key, step: &Step<'_>) -> Violation {
+        let violation = match &key.item {
+            Item::Transaction => violation.with("id", &*key.name),
+            Item::Offset(partition) => violation.with("offset", format!("{partition} of group {}", key.name)),
+            _ => violation.with("group", &*key.name),
+        };
+        let violation = violation.with("coordinator", &*step.fact.host);
+        Violation { at_ns: Some(step.fact.at_ns), partition: Some(self.partition.clone()), ..violation }
+    }
+}
+
+/// The circumstances of a coordinator's step.
+pub struct Step<'a> {
+    pub fact: &'a StampedFact,
+    pub now: Now,
+    pub requests: &'a Requests,
+}
+
+const fn kind(key: &Key) -> &'static str {
+    match key.item {
+        Item::Transaction => "a transactional id",
+        Item::Offset(_) => "an offset",
+        _ => "a group",
+    }
+}

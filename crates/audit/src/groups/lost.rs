@@ -1,0 +1,98 @@
+//! The committed batches that a log has lost, because a node without them became its leader. C-LEADERCOMP judges
+//! whether that may happen.
+
+use std::collections::BTreeMap;
+
+use protocol::{LeaderEpoch, NodeId, Offset, TopicPartition};
+use runtime::Observation;
+use runtime::observation::ReplicaRole;
+
+use crate::event::Stamped;
+use crate::known;
+use crate::shadow::{Held, HeldBatch, Shadow};
+
+/// A batch of a partition: its first offset, and the epoch in which it was written.
+pub type BatchId = (Offset, LeaderEpoch);
+
+pub struct LostBatch {
+    pub partition: TopicPartition,
+    pub id: BatchId,
+    /// When the leader without it was elected.
+    pub elected_ns: u64,
+    /// The same, or later if a former leader went on and committed it then.
+    pub lost_ns: u64,
+}
+
+#[derive(Default)]
+struct Log {
+    /// The leader with the highest epoch, and when it was elected.
+    leader: Option<(LeaderEpoch, NodeId, u64)>,
+    /// What is committed in this leader's log.
+    committed: Vec<(Offset, HeldBatch)>,
+    /// The producer of each batch that has one, and when the batch was first appended.
+    appended: BTreeMap<BatchId, (i64, u64)>,
+}
+
+#[derive(Default)]
+pub struct Lost {
+    shadow: Shadow,
+    logs: BTreeMap<TopicPartition, Log>,
+    pub batches: Vec<LostBatch>,
+}
+
+impl Lost {
+    /// The producer of a batch, and when the batch was first appended.
+    pub fn appended(&self, partition: &TopicPartition, id: BatchId) -> Option<(i64, u64)> {
+        self.logs.get(partition)?.appended.get(&id).copied()
+    }
+
+    pub fn leader(&self, partition: &TopicPartition) -> Option<NodeId> {
+        self.logs.get(partition)?.leader.map(|(_, node, _)| node)
+    }
+
+    pub fn observe(&mut self, event: &Stamped) {
+        self.shadow.fold(event);
+        match &event.what {
+            Observation::Appended { partition, base, leader_epoch, producer: Some(producer), .. } => {
+                let appended = &mut known::of(&mut self.logs, partition).appended;
+                appended.entry((*base, *leader_epoch)).or_insert((producer.id, event.at_ns));
+            }
+            Observation::ReplicaRole { partition, role: ReplicaRole::Leader, leader_epoch, .. } => {
+                let log = known::of(&mut self.logs, partition);
+                if log.leader.is_none_or(|(newest, ..)| newest <= *leader_epoch) {
+                    log.leader = Some((*leader_epoch, event.node, event.at_ns));
+                    let mut committed = std::mem::take(&mut log.committed);
+                    while committed.pop_if(|batch| self.is_lost(partition, *batch, event.at_ns)).is_some() {}
+                    known::of(&mut self.logs, partition).committed = committed;
+                }
+            }
+            Observation::HighWatermark { partition, role: ReplicaRole::Leader, leader_epoch, from, to, .. } => {
+                let log = known::of(&mut self.logs, partition);
+                let Some(replica) = self.shadow.replica(partition, event.node) else { return };
+                if log.leader.is_none_or(|(newest, ..)| newest <= *leader_epoch) {
+                    let end = log.committed.last().map_or(Offset::ZERO, |(_, batch)| batch.last.plus(1));
+                    log.committed.extend(replica.batches(end, *to));
+                } else {
+                    for batch in Vec::from_iter(replica.batches(*from, *to)) {
+                        self.is_lost(partition, batch, event.at_ns);
+                    }
+                }
+            }
+            _ => {}
+        }
+    }
+
+    /// Notes a committed batch as lost if the newest leader lacks it.
+    fn is_lost(&mut self, partition: &TopicPartition, (base, batch): (Offset, HeldBatch), lost_ns: u64) -> bool {
+        let Some((_, node, elected_ns)) = self.logs[partition].leader else { return false };
+        let is_lost = match self.shadow.replica(partition, node).map(|replica| replica.held(base)) {
+            Some(Held::Batch(held)) => held.epoch != batch.epoch,
+            Some(Held::Nothing) => true,
+            Some(Held::Unseen) | None => false,
+        };
+        if is_lost {
+            self.batches.push(LostBatch { partition: partition.clone(), id: (base, batch.epoch), elected_ns, lost_ns });
+        }
+        is_lost
+    }
+}

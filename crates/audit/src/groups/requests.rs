@@ -1,0 +1,141 @@
+//! What the requests on the wire show of groups and transactions: those that arrive late, and those that delete or join.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use history::{Upset, UpsetBy};
+use protocol::messages::{
+    ConsumerGroupHeartbeatRequest, DeleteGroupsRequest, EndTxnRequest, JoinGroupRequest, OffsetDeleteRequest,
+    WriteTxnMarkersRequest,
+};
+use protocol::{ApiKey, Str};
+use runtime::{Fact, WireMessage};
+
+use crate::event::StampedFact;
+
+/// From this version on, EndTxn gives its producer the next epoch.
+const EPOCH_EACH_FROM: i16 = 5;
+
+/// When coordinators began the transactions of each producer id, and in which epoch.
+#[derive(Default)]
+pub struct Begun(BTreeMap<i64, Vec<(u64, i16)>>);
+
+impl Begun {
+    pub fn add(&mut self, (id, epoch): (i64, i16), at_ns: u64) {
+        self.0.entry(id).or_default().push((at_ns, epoch));
+    }
+
+    /// The upset of the last transaction that a producer had begun by a time.
+    pub fn upset(&self, id: i64, at_ns: u64, by: UpsetBy) -> Option<Upset> {
+        let all = self.0.get(&id)?;
+        let (began_ns, epoch) = all[..all.partition_point(|(began_ns, _)| *began_ns <= at_ns)].last()?;
+        Some(Upset::new((id, *epoch), *began_ns, by))
+    }
+}
+
+#[derive(Default)]
+pub struct Requests {
+    pub upsets: Vec<Upset>,
+    /// By group: when a heartbeat was read behind a later one, and the host that wrote both.
+    pub late_heartbeats: BTreeMap<Str, Vec<(u64, Arc<str>)>>,
+    /// By the host of a client: when it wrote the latest EndTxn of version 1 that has arrived, and for which producer.
+    ends: BTreeMap<Arc<str>, (u64, i64)>,
+    /// The same for heartbeats.
+    heartbeats: BTreeMap<Arc<str>, u64>,
+    /// By broker and group: the requests to delete something that have no response yet.
+    deleting: BTreeMap<(Arc<str>, Str), i64>,
+    /// By group: until when a client that asked to join may keep it.
+    joining: BTreeMap<Str, u64>,
+}
+
+impl Requests {
+    /// Whether [`Self::observe`] may need a message.
+    pub const fn follows(message: &WireMessage) -> bool {
+        use ApiKey as A;
+        match message.frame.api {
+            A::DeleteGroups | A::OffsetDelete => true,
+            A::EndTxn | A::Produce | A::TxnOffsetCommit | A::WriteTxnMarkers => !message.frame.is_answer,
+            A::ConsumerGroupHeartbeat | A::JoinGroup => !message.frame.is_answer,
+            _ => false,
+        }
+    }
+
+    pub fn observe(&mut self, fact: &StampedFact, begun: &Begun) {
+        match &fact.what {
+            Fact::MessageRead(request) if !request.frame.is_answer => {
+                self.count_deleting(request, 1);
+                self.arrived(request, fact.at_ns, begun);
+            }
+            Fact::MessageWritten(response) => response.request.iter().for_each(|it| self.count_deleting(it, -1)),
+            _ => {}
+        }
+    }
+
+    pub fn is_deleting(&self, broker: &Arc<str>, group: &Str) -> bool {
+        self.deleting.get(&(Arc::clone(broker), group.clone())).is_some_and(|requests| *requests > 0)
+    }
+
+    pub fn is_joining(&self, group: &Str, at_ns: u64) -> bool {
+        self.joining.get(group).is_some_and(|until_ns| at_ns <= *until_ns)
+    }
+
+    fn count_deleting(&mut self, request: &WireMessage, more: i64) {
+        let groups = match request.frame.api {
+            ApiKey::DeleteGroups => request.decode().map(|it: &DeleteGroupsRequest| &it.groups_names[..]),
+            ApiKey::OffsetDelete => request.decode().map(|it: &OffsetDeleteRequest| std::slice::from_ref(&it.group_id)),
+            _ => None,
+        };
+        for group in groups.unwrap_or_default() {
+            *self.deleting.entry((Arc::clone(&request.route.to), group.clone())).or_default() += more;
+        }
+    }
+
+    fn arrived(&mut self, request: &WireMessage, at_ns: u64, begun: &Begun) -> Option<()> {
+        let client = &request.route.from;
+        let written_ns = request.written_ns;
+        let upset = |id, at_ns| begun.upset(id, at_ns, UpsetBy::LateRequest);
+        match request.frame.api {
+            // It ends the transaction that its producer has begun last, which the coordinator may just be adding.
+            ApiKey::EndTxn if request.version < EPOCH_EACH_FROM => {
+                let end: &EndTxnRequest = request.decode()?;
+                if self.ends.get(client).is_some_and(|(latest_ns, _)| written_ns < *latest_ns) {
+                    self.upsets.push(Upset::new((end.producer_id, end.producer_epoch), at_ns, UpsetBy::LateRequest));
+                } else {
+                    self.ends.insert(Arc::clone(client), (written_ns, end.producer_id));
+                }
+            }
+            // What belongs to a transaction that has ended joins the present one.
+            ApiKey::Produce | ApiKey::TxnOffsetCommit => {
+                let (_, id) = self.ends.get(client).filter(|(ended_ns, _)| written_ns < *ended_ns)?;
+                let (own, present) = upset(*id, written_ns).zip(upset(*id, at_ns))?;
+                if own != present && own.producer == present.producer {
+                    self.upsets.extend([own, present]);
+                }
+            }
+            ApiKey::WriteTxnMarkers => {
+                for marker in &request.decode::<WriteTxnMarkersRequest>()?.markers {
+                    let present = upset(marker.producer_id, at_ns);
+                    self.upsets
+                        .extend(present.filter(|it| written_ns < it.at_ns && it.producer.1 == marker.producer_epoch));
+                }
+            }
+            ApiKey::ConsumerGroupHeartbeat => {
+                let latest_ns = self.heartbeats.entry(Arc::clone(client)).or_default();
+                *latest_ns = written_ns.max(*latest_ns);
+                if written_ns < *latest_ns {
+                    let group = request.decode::<ConsumerGroupHeartbeatRequest>()?.group_id.clone();
+                    self.late_heartbeats.entry(group).or_default().push((at_ns, Arc::clone(client)));
+                }
+            }
+            ApiKey::JoinGroup => {
+                let join: &JoinGroupRequest = request.decode()?;
+                // The coordinator's clock may be slow.
+                let kept_ns = 2 * u64::try_from(join.session_timeout_ms).ok()? * 1_000_000;
+                let until_ns = self.joining.entry(join.group_id.clone()).or_default();
+                *until_ns = (at_ns + kept_ns).max(*until_ns);
+            }
+            _ => {}
+        }
+        Some(())
+    }
+}

@@ -1,0 +1,86 @@
+//! The coordinators of one partition after each other, and whether the partition takes records in the end.
+
+use std::collections::BTreeMap;
+use std::ops::Range;
+use std::sync::Arc;
+
+use history::GroupFacts;
+use protocol::{LeaderEpoch, Monotonic, NodeId};
+use runtime::Observation;
+
+use crate::groups::coordinator::Coordinator;
+use crate::run_end::RunEnd;
+
+/// A host that believes that it is the coordinator.
+pub struct Believer {
+    pub coordinator: Coordinator,
+    pub epoch: LeaderEpoch,
+    /// The time of its last step, and what its monotonic clock showed then.
+    pub clock: (u64, Monotonic),
+}
+
+#[derive(Default)]
+pub struct Succession {
+    pub believers: BTreeMap<Arc<str>, Believer>,
+    newest: Option<LeaderEpoch>,
+    /// What holds for all groups of the partition.
+    pub facts: GroupFacts,
+    /// The last state that the controller committed: its epoch, the leader, the ISR and the replicas.
+    state: Option<(i32, NodeId, Vec<NodeId>, Vec<NodeId>)>,
+    min_isr: usize,
+}
+
+/// Begins or ends the last of some times.
+fn set(times: &mut Vec<Range<u64>>, lasts: bool, at_ns: u64) {
+    match times.last_mut().filter(|last| last.end == u64::MAX) {
+        Some(last) if !lasts => last.end = at_ns,
+        None if lasts => times.push(at_ns..u64::MAX),
+        _ => {}
+    }
+}
+
+impl Succession {
+    pub fn begin(&mut self, host: &Arc<str>, believer: Believer) {
+        self.facts.new_coordinators.push(believer.clock.0);
+        self.newest = self.newest.max(Some(believer.epoch));
+        self.believers.insert(Arc::clone(host), believer);
+    }
+
+    /// The believers may have changed.
+    pub fn changed(&mut self, at_ns: u64) {
+        let is_present = |it: &Believer| it.coordinator.serves && Some(it.epoch) == self.newest;
+        let is_sole = self.believers.len() == 1 && self.believers.values().all(is_present);
+        set(&mut self.facts.sole_coordinator, is_sole, at_ns);
+        set(&mut self.facts.two_coordinators, self.believers.len() > 1, at_ns);
+    }
+
+    pub fn read_clock(&mut self, host: &str, at_ns: u64, mono: Monotonic) {
+        let Some(believer) = self.believers.get_mut(host) else { return };
+        let (before_ns, before) = std::mem::replace(&mut believer.clock, (at_ns, mono));
+        let gained_ns = mono.0.saturating_sub(before.0).saturating_sub(at_ns - before_ns);
+        self.facts.fast_clocks.extend((gained_ns > 0).then_some((before_ns..at_ns, gained_ns)));
+    }
+
+    pub fn observe(&mut self, what: &Observation) {
+        match what {
+            // A restarted leader of the quorum reports the past again.
+            Observation::PartitionCommitted { leader, partition_epoch, isr, replicas, .. }
+                if self.state.as_ref().is_none_or(|(epoch, ..)| *epoch < partition_epoch.0) =>
+            {
+                self.state = Some((partition_epoch.0, *leader, isr.clone(), replicas.clone()));
+            }
+            Observation::HighWatermark { min_isr, .. } => self.min_isr = self.min_isr.max(*min_isr as usize),
+            _ => {}
+        }
+    }
+
+    /// Whether the partition takes no records in the end, and one of its replicas is damaged.
+    pub fn is_halted(&self, end: &RunEnd) -> bool {
+        let Some((_, leader, isr, replicas)) = &self.state else { return false };
+        let is_down = |node: &NodeId| end.spoilt.contains(node);
+        let is_damaged = |node: &NodeId| end.disks.iter().any(|disk| disk.node == *node && !disk.damage.is_empty());
+        let takes_records =
+            !leader.is_none() && !isr.iter().any(is_down) && isr.len() >= self.min_isr.min(replicas.len());
+        !takes_records && replicas.iter().any(|node| is_down(node) || is_damaged(node))
+    }
+}

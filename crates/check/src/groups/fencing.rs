@@ -1,0 +1,116 @@
+//! C-GRP-FENCE: only present members commit.
+
+use history::{CommitOutcome, GroupAct, GroupStep, History, Run, Seconds};
+use protocol::Offset;
+
+use crate::groups::expiry::removals;
+use crate::groups::steps::{ROLLED_BACK, by_group, facts_of};
+use crate::judgement::{Judgement, Violation};
+use crate::tally::Tally;
+
+/// The generations of a group. They begin again when it expires or loses its records.
+#[derive(Default)]
+struct Generations<'a> {
+    /// Each assignment since the last new beginning, with the highest generation up to there.
+    assigned: Vec<(&'a GroupStep, i32)>,
+    /// The last new beginning, with its reason.
+    began: Option<(u64, &'static str)>,
+    /// The highest generation before it.
+    former: Option<i32>,
+}
+
+impl<'a> Generations<'a> {
+    fn begin_again(&mut self, beginning: (u64, &'static str)) {
+        self.former = self.former.max(self.assigned.last().map(|(_, highest)| *highest));
+        self.assigned.clear();
+        self.began = Some(beginning);
+    }
+
+    /// A member may hear of an assignment long after the group made it.
+    fn assign(&mut self, step: &'a GroupStep) {
+        if self.began.is_some_and(|(at_ns, _)| step.heard_ns <= at_ns) {
+            self.former = self.former.max(Some(step.epoch));
+        } else {
+            self.assigned
+                .push((step, self.assigned.last().map_or(step.epoch, |(_, highest)| step.epoch.max(*highest))));
+        }
+    }
+}
+
+/// C-GRP-FENCE: a commit of an old generation is refused, and one for a partition that has another owner now.
+pub(crate) fn zombie_commit_rejected(run: &Run<'_>, tally: &mut Tally) -> Judgement {
+    let history = &run.history;
+    for (group, steps) in by_group(history) {
+        let rollbacks = facts_of(run, group).rollbacks.iter().map(|it| (it.lost_ns.max(it.elected_ns), ROLLED_BACK));
+        let removals = removals(run, group, &steps).into_iter().map(|at_ns| (at_ns, "the group had expired"));
+        let mut beginnings: Vec<_> = removals.chain(rollbacks).collect();
+        beginnings.sort_unstable();
+        let mut beginnings = beginnings.into_iter().peekable();
+        let mut generations = Generations::default();
+        for step in steps {
+            while let Some(beginning) = beginnings.next_if(|(at_ns, _)| *at_ns <= step.at_ns) {
+                generations.begin_again(beginning);
+            }
+            match &step.what {
+                GroupAct::Assigned { .. } => generations.assign(step),
+                GroupAct::Committed { outcome: CommitOutcome::Done, .. } if step.epoch == GroupStep::NO_EPOCH => {
+                    tally.excuse(1, "the commit was recorded without its generation");
+                }
+                GroupAct::Committed { offsets, sent_ns, outcome: CommitOutcome::Done } => {
+                    let commit = Commit { step, offsets, sent_ns: *sent_ns };
+                    let mut later = generations.assigned.iter().rev().take_while(|(_, highest)| *highest > step.epoch);
+                    if let Some((newer, _)) = later.find(|(newer, _)| commit.is_fenced_by(history, newer)) {
+                        tally.count_breach(None, || commit.violation(history, group, newer));
+                    } else if let Some((_, why)) = generations.began.filter(|_| generations.former > Some(step.epoch)) {
+                        tally.excuse(1, why);
+                    } else {
+                        tally.judged += 1;
+                    }
+                }
+                _ => {}
+            }
+        }
+    }
+    tally.verdict("no group took a commit with a known generation")
+}
+
+/// A commit that a group has accepted.
+struct Commit<'a> {
+    step: &'a GroupStep,
+    offsets: &'a [(u32, Offset)],
+    sent_ns: u64,
+}
+
+impl Commit<'_> {
+    /// Whether the group had to refuse the commit because of an assignment. All of this must have happened:
+    ///
+    /// 1. A member got an assignment of a later generation.
+    /// 2. It got it before the commit was sent.
+    /// 3. With KIP-848 the assignment gave a partition of the commit to another member: a member may commit with an
+    ///    older epoch what it still has (KIP-1251). Classic groups have no such rule.
+    fn is_fenced_by(&self, history: &History, newer: &GroupStep) -> bool {
+        let GroupAct::Assigned { partitions, .. } = &newer.what else { return false };
+        let is_later = newer.epoch > self.step.epoch;
+        let was_known = newer.at_ns < self.sent_ns;
+        let is_classic = history.group_of(self.step.load).is_none_or(|group| !group.is_modern);
+        let has_moved = || {
+            let is_committed = |partition: u32| self.offsets.iter().any(|(own, _)| *own == partition);
+            newer.client_id() != self.step.client_id() && partitions.iter().any(|(it, _)| is_committed(*it))
+        };
+        is_later && was_known && (is_classic || has_moved())
+    }
+
+    fn violation(&self, history: &History, group: &str, newer: &GroupStep) -> Violation {
+        let by = history.host(self.step.client_id());
+        let other = history.host(newer.client_id());
+        let mut violation = Violation::new("a group took a commit of a generation that was over")
+            .with("group", group)
+            .with("commit", format!("by {by} in generation {}, sent at {}", self.step.epoch, Seconds(self.sent_ns)))
+            .with(
+                "newer",
+                format!("{other} was assigned partitions in generation {} at {}", newer.epoch, Seconds(newer.at_ns)),
+            );
+        violation.at_ns = Some(self.sent_ns);
+        violation
+    }
+}

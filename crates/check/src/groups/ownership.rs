@@ -1,0 +1,154 @@
+//! When the members of a group owned their partitions for certain.
+//!
+//! A member certainly owns a partition from the time at which it hears of it until it gives it up, or until its session
+//! ends: that is a session after it sent the last request that the coordinator answered as to a member. What it does
+//! after that is its own affair. The group cannot know of it.
+//!
+//! A coordinator that was replaced and does not know it yet still answers heartbeats. The new one may have removed the
+//! member meanwhile, as in Kafka. So a response proves something only if the coordinator wrote into the group's log for
+//! it, or if there was no other coordinator.
+
+use std::collections::BTreeMap;
+
+use history::{ClientId, CommitOutcome, GroupAct, GroupFacts, GroupStep};
+
+/// The time in which a member certainly owned a partition.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Ownership {
+    /// When the owner sent the request that proved its membership at the beginning.
+    pub granted_ns: u64,
+    pub from_ns: u64,
+    pub until_ns: u64,
+    /// When the owner's last session began.
+    pub heard_ns: u64,
+    pub owner: ClientId,
+    pub epoch: i32,
+}
+
+/// When each client was a member for certain.
+pub(super) struct Membership<'a> {
+    facts: &'a GroupFacts,
+    /// Whether commits go where heartbeats go. Those of a transaction have a connection of their own.
+    commits_prove: bool,
+    /// By client: the first time that the group's log proves under the latest coordinator of which it proves any.
+    proven: BTreeMap<ClientId, u64>,
+    /// By client: the last heartbeat of a member. A commit only proves which coordinator hears them: with KIP-848
+    /// it does not prolong the session.
+    heard: BTreeMap<ClientId, u64>,
+}
+
+impl<'a> Membership<'a> {
+    pub const fn new(facts: &'a GroupFacts, commits_prove: bool) -> Self {
+        Self { facts, commits_prove, proven: BTreeMap::new(), heard: BTreeMap::new() }
+    }
+
+    /// The last time at which the client of this step was a member for certain.
+    fn until(&mut self, step: &GroupStep) -> u64 {
+        let client = step.client_id();
+        let proven = self.proven.entry(client).or_default();
+        let sole = &self.facts.sole_coordinator;
+        let sole = sole[..sole.partition_point(|time| time.start <= step.heard_ns)].last();
+        let is_sole = sole.is_some_and(|time| step.at_ns < time.end);
+        let proof = match &step.what {
+            GroupAct::Assigned { .. } => step.heard_ns,
+            GroupAct::Committed { sent_ns, outcome: CommitOutcome::Done, .. } if self.commits_prove => *sent_ns,
+            _ if is_sole => step.heard_ns,
+            _ => 0,
+        };
+        let changes = &self.facts.new_coordinators;
+        if changes.iter().any(|at_ns| *proven < *at_ns && *at_ns <= proof) {
+            *proven = proof;
+        }
+        // Later heartbeats may have been answered by the coordinator that was replaced then, or by one that was still
+        // loading, which accepts those of any member, as in Kafka.
+        let replaced = changes.iter().copied().find(|at_ns| at_ns > proven).unwrap_or(u64::MAX);
+        let heard = self.heard.entry(client).or_default();
+        // A member may also return to a former coordinator after it has reached the present one.
+        let is_doubtful =
+            proof != step.heard_ns && self.facts.two_coordinators.iter().any(|time| time.contains(&step.heard_ns));
+        if (*proven..=replaced).contains(&step.heard_ns) && !is_doubtful {
+            *heard = (*heard).max(step.heard_ns);
+        }
+        *heard
+    }
+}
+
+/// The ownerships of each partition of a group that have ended, and those that last.
+#[derive(Default)]
+pub(super) struct Ownerships {
+    ended: BTreeMap<u32, Vec<Ownership>>,
+    pub present: BTreeMap<(u32, ClientId), Ownership>,
+}
+
+impl Ownerships {
+    pub fn of(steps: &[&GroupStep], session_ns: u64, end_ns: u64, mut membership: Membership<'_>) -> Self {
+        let mut ownerships = Self::default();
+        for step in steps {
+            let owner = step.client_id();
+            // What an earlier process had ends before this one is heard.
+            let heard_ns = membership.until(step);
+            let end = (heard_ns, step.at_ns.min(heard_ns + session_ns));
+            match &step.what {
+                GroupAct::Started => {
+                    let had = ownerships.present.keys().filter(|(_, it)| *it == owner).map(|(partition, _)| *partition);
+                    for partition in had.collect::<Vec<_>>() {
+                        ownerships.end(partition, owner, end);
+                    }
+                }
+                GroupAct::Assigned { partitions, .. } => {
+                    for (partition, _) in partitions {
+                        // It may have come back to the same member.
+                        ownerships.end(*partition, owner, end);
+                        let ownership = Ownership {
+                            granted_ns: step.heard_ns,
+                            from_ns: step.at_ns,
+                            until_ns: u64::MAX,
+                            heard_ns,
+                            owner,
+                            epoch: step.epoch,
+                        };
+                        ownerships.present.insert((*partition, owner), ownership);
+                    }
+                }
+                GroupAct::Revoked(list) | GroupAct::Lost(list) => {
+                    list.iter().for_each(|partition| ownerships.end(*partition, owner, end));
+                }
+                GroupAct::Committed { .. } | GroupAct::Heard | GroupAct::Left | GroupAct::Failed(_) => {}
+            }
+        }
+        for ((_, owner), ownership) in &mut ownerships.present {
+            ownership.heard_ns = membership.heard[owner];
+            ownership.until_ns = end_ns.min(ownership.heard_ns + session_ns);
+        }
+        ownerships
+    }
+
+    fn end(&mut self, partition: u32, owner: ClientId, (heard_ns, until_ns): (u64, u64)) {
+        if let Some(ownership) = self.present.remove(&(partition, owner)) {
+            self.ended.entry(partition).or_default().push(Ownership { until_ns, heard_ns, ..ownership });
+        }
+    }
+
+    /// Two members that owned a partition at the same time.
+    pub fn overlaps(mut self) -> Vec<(u32, Ownership, Ownership)> {
+        for ((partition, _), ownership) in std::mem::take(&mut self.present) {
+            self.ended.entry(partition).or_default().push(ownership);
+        }
+        let mut found = Vec::new();
+        for (partition, mut list) in self.ended {
+            // A member that hears of a partition only after its session never owned it for certain.
+            list.retain(|ownership| ownership.from_ns <= ownership.until_ns);
+            list.sort_by_key(|ownership| ownership.from_ns);
+            let mut longest: Option<Ownership> = None;
+            for ownership in list {
+                let before =
+                    longest.filter(|before| before.owner != ownership.owner && ownership.from_ns < before.until_ns);
+                found.extend(before.map(|before| (partition, before, ownership)));
+                if longest.is_none_or(|longest| ownership.until_ns >= longest.until_ns) {
+                    longest = Some(ownership);
+                }
+            }
+        }
+        found
+    }
+}

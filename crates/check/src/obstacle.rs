@@ -1,0 +1,16 @@
+//! Why a group or a transaction could not go on in the end of a run.
+
+use history::{Run, StuckClass};
+use protocol::TopicPartition;
+
+/// The excuse for something that has not ended, and that `needs` some partitions to take records.
+pub fn obstacle(run: &Run<'_>, needs: impl Fn(&TopicPartition) -> bool) -> Option<&'static str> {
+    let stuck = || run.stuck.iter().filter(|stuck| !stuck.in_core);
+    if stuck().filter_map(|stuck| stuck.partition.as_ref()).chain(&run.halted).any(needs) {
+        Some("a partition that it needs had not recovered")
+    } else if stuck().any(|stuck| stuck.partition.is_none() || stuck.class == StuckClass::NoQuorum) {
+        Some("the controllers had not recovered")
+    } else {
+        run.overloaded.then_some("links were full before the first fault")
+    }
+}

@@ -1,0 +1,87 @@
+//! Bugs of groups and transactions that act only where a check has an excuse. They show that the excuse hides no more
+//! than its event explains.
+
+use crate::plants::row::Plant;
+
+pub(super) const PLANTS: &[Plant] = &[
+    Plant {
+        name: "static_return_rewinds_offsets",
+        source: "the excuse for a member that was killed",
+        about: "the offsets of a group go back by one when a static member returns",
+    },
+    Plant {
+        name: "shared_epoch_abort_commits",
+        source: "the excuse for version 1 of transactions",
+        about: "an abort commits a transaction that has the epoch of a committed one",
+    },
+    Plant {
+        name: "empty_group_restarts_generations",
+        source: "the excuse for a group that has expired",
+        about: "a classic group begins its generations again as soon as it is empty",
+    },
+    Plant {
+        name: "retention_counts_from_commit",
+        source: "the excuse for an offset that has expired",
+        about: "the offsets of an empty classic group expire by the time of their commit",
+    },
+    Plant {
+        name: "memberless_offsets_never_expire",
+        source: "the excuse for an offset that has expired",
+        about: "offsets of a group that never had members do not expire",
+    },
+    Plant {
+        name: "memberless_offsets_dropped",
+        source: "the excuse for an offset that has expired",
+        about: "a transaction commits no offset for a group that never had members",
+    },
+    Plant {
+        name: "id_expires_from_start",
+        source: "the excuse for a transactional id that has expired",
+        about: "the lifetime of a transactional id counts from the start of its last transaction",
+    },
+    Plant {
+        name: "markers_wait_for_all_brokers",
+        source: "the excuse for a damaged node",
+        about: "no marker is sent while any broker is fenced",
+    },
+    Plant {
+        name: "unclean_leader_forgets_groups",
+        source: "the excuse for lost records of groups",
+        about: "a coordinator of groups that was elected outside the ISR does not read its log",
+    },
+    Plant {
+        name: "unclean_leader_forgets_transactions",
+        source: "the excuse for lost records of transactions",
+        about: "a coordinator of transactions that was elected outside the ISR does not read its log",
+    },
+    Plant {
+        name: "offsets_ahead_after_deletion",
+        source: "the excuse for a topic that was created again",
+        about: "once a topic was deleted, OffsetFetch returns offsets that are too high",
+    },
+    Plant {
+        name: "sessions_end_early",
+        source: "the excuse for a fast clock",
+        about: "a classic member is removed after three fifths of its session",
+    },
+    Plant {
+        name: "full_heartbeat_releases",
+        source: "the excuse for a late heartbeat",
+        about: "a heartbeat with every field releases the partitions that its member is giving up",
+    },
+    Plant {
+        name: "successor_hears_anybody",
+        source: "the excuse for a former coordinator",
+        about: "a coordinator that has taken over answers the heartbeats of removed members with success",
+    },
+    Plant {
+        name: "rebalance_waits_for_the_silent",
+        source: "the excuse for a fault during a rebalance",
+        about: "a join phase has no end while a member is silent",
+    },
+    Plant {
+        name: "short_expiry_takes_any_marker",
+        source: "the excuse for a producer that has expired",
+        about: "a log takes markers of any epoch if producers expire within a minute",
+    },
+];
