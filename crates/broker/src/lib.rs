@@ -26,7 +26,7 @@
 //! 9. `quorum`: the metadata log and its elections
 //! 10. `authorizer`: what clients may do
 //! 11. `file_budget`: the shares of the limit of open files
-//! 12. `throttle`: warnings that are logged once a minute
+//! 12. `throttle`, `variant`: warnings that are logged once a minute; the names of events in spans
 
 #![doc(hidden)]
 
@@ -42,6 +42,7 @@ mod service;
 pub mod shard;
 mod start;
 mod throttle;
+mod variant;
 pub mod vitals;
 
 pub use ::config::release::{self, Release};

@@ -4,7 +4,7 @@
 use std::io;
 use std::path::Path;
 
-use report::{command_options, shell_word, story_time, words_of, wrap};
+use report::{command_options, shell_word, words_of, wrap};
 use scenario::{Plan, Scenario};
 
 use crate::arguments::{ExplainArguments, ReplayArguments, SubjectArguments};
@@ -66,8 +66,7 @@ fn of_run(arguments: &ExplainArguments, terminal: &mut Terminal) -> io::Result<u
         return Ok(terminal.refuse("--out writes the plan of a scenario; that of a run is its scenario.resolved.toml"));
     }
     if around.is_some() {
-        let window =
-            ReplayArguments { subject, from: None, until: None, around: *around, trace: node.clone(), force: false };
+        let window = ReplayArguments { subject, around: *around, trace: node.clone(), ..ReplayArguments::default() };
         // The verdict of the run is not that of this command.
         return replay::replay(&window, terminal).map(|code| if matches!(code, 1 | 3 | 4) { 0 } else { code });
     }
@@ -86,11 +85,7 @@ fn of_run(arguments: &ExplainArguments, terminal: &mut Terminal) -> io::Result<u
     let text = match explained {
         Err(why) => return Ok(terminal.refuse(&why)),
         Ok((None, summary)) => format!("{summary}next   simctl why {run}"),
-        Ok((Some(diagnosis), _)) => {
-            let window =
-                diagnosis.failure.at_ns.map_or(String::new(), |at| format!(" --around {} --trace net", story_time(at)));
-            format!("{}next   simctl shrink {run}\n       simctl replay {run}{window}", diagnosis.text(style))
-        }
+        Ok((Some(diagnosis), _)) => diagnosis.text(style) + &diagnosis.next(&run),
     };
     terminal.print(&text).map(|()| 0)
 }

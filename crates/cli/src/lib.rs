@@ -18,6 +18,7 @@ mod estimate;
 mod exit;
 mod explain;
 mod figures;
+mod focus;
 mod folder;
 mod hunt;
 mod init;

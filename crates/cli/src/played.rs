@@ -5,9 +5,12 @@ use std::ops::Range;
 use audit::event::Stamped;
 use scenario::Scenario;
 use sim::{Detail, Evidence, Options, Outcome, run_with_evidence};
+use transcript::Transcript;
 
 /// What a run with a report keeps of its traffic. That is all of most runs, and some megabytes.
 pub const USUAL: Detail = Detail { most: 1 << 16, until_ns: u64::MAX };
+/// What a run with a transcript keeps.
+pub const WHOLE: Detail = Detail { most: 1 << 18, until_ns: u64::MAX };
 /// The time before and after an instant that is shown with it, in ns.
 pub const AROUND: u64 = 250_000_000;
 
@@ -19,6 +22,8 @@ pub struct Played {
     pub evidence: Evidence,
     /// What the black-box checks have read, if it was asked for.
     pub history: Option<history::Run<'static>>,
+    /// What its messages, records and log lines said. It is empty until [`Self::transcribe`] makes it.
+    pub transcript: Transcript,
     options: Options,
     detail: Detail,
 }
@@ -45,8 +50,41 @@ impl Played {
         let seed = options.seed;
         let sim::Finished { outcome, evidence, history, .. } =
             sim::carry_out(scenario, &options, detail, keeps_history, progress)
-                .map_err(|why| format!("the run of {} with seed {seed} did not end: {why}", scenario.name))?;
-        Ok(Self { plan: scenario.derive(seed), outcome, evidence, history, options, detail })
+                .map_err(|why| did_not_end(scenario, &options, &why))?;
+        Ok(Self {
+            plan: scenario.derive(seed),
+            outcome,
+            evidence,
+            history,
+            transcript: Transcript::default(),
+            options,
+            detail,
+        })
+    }
+
+    /// Runs a plan, and makes its transcript at once.
+    pub fn transcribed(plan: &Scenario, options: Options, detail: Detail) -> Result<Self, String> {
+        let (sim::Finished { outcome, evidence, .. }, transcript) =
+            sim::transcribe(plan, &options, detail).map_err(|why| did_not_end(plan, &options, &why))?;
+        Ok(Self { plan: plan.clone(), outcome, evidence, history: None, transcript, options, detail })
+    }
+
+    /// Runs it once more for its transcript, unless it has that. Of a long run it keeps what led up to `until_ns`.
+    pub fn transcribe(&mut self, until_ns: u64) {
+        let is_short = self.outcome.result.requests < WHOLE.most as u64 / 4;
+        let detail = if is_short { WHOLE } else { Detail { until_ns, ..WHOLE } };
+        if self.detail == detail {
+            return;
+        }
+        if let Ok(again) = Self::transcribed(&self.plan, self.untraced(), detail)
+            && again.outcome.result.trace_hash == self.outcome.result.trace_hash
+        {
+            (self.evidence, self.transcript, self.detail) = (again.evidence, again.transcript, detail);
+        }
+    }
+
+    fn untraced(&self) -> Options {
+        Options { trace: None, record: None, ..self.options.clone() }
     }
 
     /// The time from which on the evidence has all traffic.
@@ -68,8 +106,7 @@ impl Played {
             return;
         }
         let detail = Detail { most, until_ns: time.end };
-        let options = Options { trace: None, record: None, ..self.options.clone() };
-        if let Ok((outcome, evidence)) = run_with_evidence(&self.plan, &options, detail, &mut |_| {})
+        if let Ok((outcome, evidence)) = run_with_evidence(&self.plan, &self.untraced(), detail, &mut |_| {})
             && outcome.result.trace_hash == self.outcome.result.trace_hash
         {
             self.evidence = evidence;
@@ -109,4 +146,8 @@ pub struct Message<'a> {
     pub from: &'a str,
     pub to: &'a str,
     pub frame: runtime::Frame,
+}
+
+fn did_not_end(scenario: &Scenario, options: &Options, why: &sim::RunError) -> String {
+    format!("the run of {} with seed {} did not end: {why}", scenario.name, options.seed)
 }

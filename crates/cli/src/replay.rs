@@ -1,13 +1,19 @@
-//! `simctl replay`: makes a run again, and prints the events and messages of some hosts in a window of time.
+//! `simctl replay`: makes a run again, and prints its events, messages and log lines: those of a window of time, of some
+//! hosts, or of a partition, a group or a transactional id.
 
+use std::collections::BTreeSet;
 use std::io;
+use std::ops::RangeInclusive;
 
 use audit::event::{describe, is_milestone};
 use report::{Verdict, story_time};
+use runtime::Observation;
 use sim::{Detail, TraceOf, check_trace};
+use transcript::Moment;
 
 use crate::arguments::ReplayArguments;
 use crate::diagnosis::Diagnosis;
+use crate::focus::{Focus, GROUP, TRANSACTION, log_of, names, parse_partition};
 use crate::played::{AROUND, Played, USUAL};
 use crate::subject::Subject;
 use crate::terminal::Terminal;
@@ -15,6 +21,10 @@ use crate::times::exact_time;
 
 /// Stands among the hosts for their requests and responses.
 const NET: &str = "net";
+/// Stands among the hosts for the lines of their logs.
+const LOG: &str = "log";
+/// The most names that a message lists.
+const NAMES_MAX: usize = 12;
 /// The most events of a window. `simctl run --trace` writes any number to a file.
 const MOST: usize = 1 << 20;
 
@@ -26,25 +36,31 @@ pub fn replay(arguments: &ReplayArguments, terminal: &mut Terminal) -> io::Resul
     };
     let from = arguments.around.map(|at| at.saturating_sub(AROUND)).or(arguments.from);
     let until = arguments.around.map(|at| at.saturating_add(AROUND)).or(arguments.until);
-    let is_asked = from.or(until).is_some() || !arguments.trace.is_empty();
-    let view = View {
-        from: from.unwrap_or(0),
-        until: until.unwrap_or(u64::MAX),
-        hosts: arguments.trace.iter().filter(|host| *host != NET).cloned().collect(),
-        messages: arguments.trace.iter().any(|host| host == NET),
-        traffic: is_asked,
-    };
-    if view.from > view.until {
+    let has_focus = arguments.partition.is_some() || arguments.group.is_some() || arguments.transaction.is_some();
+    let is_asked = from.or(until).is_some() || !arguments.trace.is_empty() || has_focus;
+    let (words, hosts): (Vec<_>, Vec<_>) = arguments.trace.iter().cloned().partition(|it| it == NET || it == LOG);
+    let has = |word: &str| words.iter().any(|it| it == word) || (has_focus && words.is_empty());
+    let time = from.unwrap_or(0)..=until.unwrap_or(u64::MAX);
+    if time.is_empty() {
         return Ok(terminal.refuse("--from is later than --until"));
     }
-    if let Err(why) = check_trace(&subject.plan, &TraceOf::Hosts(view.hosts.clone())) {
-        return Ok(terminal.refuse(&format!("--trace: {why}; `{NET}` adds their messages")));
+    if let Err(why) = check_trace(&subject.plan, &TraceOf::Hosts(hosts.clone())) {
+        return Ok(terminal.refuse(&format!("--trace: {why}; `{NET}` adds their messages, `{LOG}` their log")));
     }
-    let mut played = subject.play(if is_asked { Detail { most: MOST, until_ns: view.until } } else { USUAL })?;
-    if is_asked && played.complete_from() > view.from {
+    let mut played = if is_asked {
+        subject.transcribe(Detail { most: MOST, until_ns: *time.end() })?
+    } else {
+        subject.play(USUAL)?
+    };
+    if is_asked && played.complete_from() > *time.start() {
         let from = story_time(played.complete_from());
         terminal.error(&format!("note: the window is too long; before {from} only rare events are shown"));
     }
+    let focuses = match focuses(arguments, &played) {
+        Ok(focuses) => focuses,
+        Err(why) => return Ok(terminal.refuse(&why)),
+    };
+    let view = View { time, hosts, focuses, messages: has(NET), log: has(LOG), traffic: is_asked };
     terminal.print(&view.text(&played))?;
     if let Some(diagnosis) = Diagnosis::of(&mut played) {
         terminal.print(&format!("\n{}", diagnosis.text(terminal.style(false))))?;
@@ -61,43 +77,103 @@ pub fn replay(arguments: &ReplayArguments, terminal: &mut Terminal) -> io::Resul
     Ok(result.verdict.exit_code())
 }
 
+/// The partition, the group and the transactional id of the arguments. `Err` says which of them the run does not have.
+fn focuses(arguments: &ReplayArguments, played: &Played) -> Result<Vec<Focus>, String> {
+    let known = |what: &str, name: &str, all: BTreeSet<&str>| {
+        if all.contains(name) {
+            return Ok(());
+        }
+        let shown: Vec<&str> = all.iter().copied().take(NAMES_MAX).collect();
+        let more = if all.len() > NAMES_MAX { format!(" and {} more", all.len() - NAMES_MAX) } else { String::new() };
+        let list = if all.is_empty() { "none".to_owned() } else { shown.join(", ") + &more };
+        Err(format!("--{what}: there is no {what} `{name}` in this run; it has {list}"))
+    };
+    let mut focuses = Vec::new();
+    if let Some(name) = &arguments.partition {
+        let all: BTreeSet<_> = played.evidence.milestones.iter().filter_map(|it| log_of(&it.what)).collect();
+        let all: Vec<String> = all.iter().map(ToString::to_string).collect();
+        let partition = parse_partition(name);
+        let name = partition.as_ref().map_or_else(|| name.clone(), ToString::to_string);
+        known("partition", &name, all.iter().map(String::as_str).collect())?;
+        focuses.extend(partition.map(Focus::partition));
+    }
+    for (label, name) in [(GROUP, &arguments.group), (TRANSACTION, &arguments.transaction)] {
+        let Some(name) = name else { continue };
+        known(label, name, names(&played.transcript, label))?;
+        focuses.push(Focus::named(label, name, &played.transcript));
+    }
+    Ok(focuses)
+}
+
 /// What is shown of a run.
 struct View {
-    from: u64,
-    until: u64,
+    time: RangeInclusive<u64>,
     /// Empty for all hosts.
     hosts: Vec<String>,
+    /// Empty for everything.
+    focuses: Vec<Focus>,
     messages: bool,
+    log: bool,
     /// Whether all events are shown, and not only the rare ones.
     traffic: bool,
 }
 
 impl View {
-    fn text(&self, played: &Played) -> String {
-        let is_shown = |host: &str| self.hosts.is_empty() || self.hosts.iter().any(|known| known == host);
-        let mut lines: Vec<(u64, &str, String)> = Vec::new();
+    fn concerns(&self, has: impl Fn(&Focus) -> bool) -> bool {
+        self.focuses.is_empty() || self.focuses.iter().any(has)
+    }
+
+    fn shows(&self, at: Moment, host: &str) -> bool {
+        self.time.contains(&at.at_ns) && (self.hosts.is_empty() || self.hosts.iter().any(|known| known == host))
+    }
+
+    fn lines<'a>(&self, played: &'a Played) -> Vec<(Moment, &'a str, String)> {
+        let transcript = &played.transcript;
+        let mut lines: Vec<(Moment, &str, String)> = Vec::new();
         for event in played.events() {
-            let is_wanted = is_shown(&event.host) && (self.traffic || is_milestone(&event.what));
-            if is_wanted && (self.from..=self.until).contains(&event.at_ns) {
-                lines.push((event.at_ns, &event.host, describe(&event.what)));
+            let at = Moment::of_event(event.at_ns, event.id);
+            let is_general = || is_milestone(&event.what) && log_of(&event.what).is_none();
+            if self.shows(at, &event.host)
+                && (self.traffic || is_milestone(&event.what))
+                && (self.concerns(|it| it.has_event(event)) || is_general())
+                && !matches!(event.what, Observation::LogCleaned { .. })
+            {
+                lines.push((at, &event.host, describe(&event.what)));
             }
         }
-        for it in played.messages(self.from..self.until.saturating_add(1)) {
-            if self.messages && (is_shown(it.from) || is_shown(it.to)) {
-                let kind = if it.frame.is_answer { "response" } else { "request" };
-                lines.push((it.at_ns, it.from, format!("-> {}  {} {kind}, {} B", it.to, it.frame.api, it.frame.bytes)));
+        for it in transcript.written.iter().filter(|it| self.traffic && self.shows(it.at, &it.host)) {
+            lines.extend(self.concerns(|focus| focus.has_written(it)).then(|| (it.at, &*it.host, it.text())));
+        }
+        for it in transcript.cleanings.iter().filter(|it| self.traffic && self.shows(it.at, &it.host)) {
+            let is_own = self.concerns(|focus| focus.logs.contains(&it.partition));
+            lines.extend(is_own.then(|| (it.at, &*it.host, it.text(&it.removed))));
+        }
+        for it in transcript.log.iter().filter(|it| self.log && self.shows(it.at, &it.host)) {
+            lines.extend(self.concerns(|focus| focus.has_log(it)).then(|| (it.at, &*it.host, it.text.clone())));
+        }
+        let only = if let [focus] = &self.focuses[..] { focus.only() } else { &[] };
+        for it in transcript.messages().filter(|_| self.messages) {
+            let at = it.message.sent;
+            if (self.shows(at, it.from) || self.shows(at, it.to))
+                && self.concerns(|focus| focus.has_exchange(it.exchange))
+            {
+                let fate = if it.message.read.is_none() { " (never read)" } else { "" };
+                lines.push((at, it.from, format!("-> {}  {}{fate}", it.to, it.text(only))));
             }
         }
+        lines.sort_by_key(|(at, ..)| *at);
+        lines
+    }
+
+    fn text(&self, played: &Played) -> String {
+        let lines = self.lines(played);
         if lines.is_empty() {
             return format!(
                 "no events in this window; the run ends at {}",
                 story_time(played.outcome.result.virtual_ns)
             );
         }
-        lines.sort_by_key(|(at_ns, ..)| *at_ns);
         let width = lines.iter().map(|(_, host, _)| host.len()).max().unwrap_or(0);
-        let line =
-            |(at_ns, host, text): &(u64, &str, String)| format!("{:>12}  {host:<width$}  {text}\n", exact_time(*at_ns));
-        lines.iter().map(line).collect()
+        lines.iter().map(|(at, host, text)| format!("{:>12}  {host:<width$}  {text}\n", exact_time(at.at_ns))).collect()
     }
 }

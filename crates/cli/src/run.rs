@@ -175,8 +175,8 @@ fn one(arguments: &RunArguments, reading: &Reading, file: &Path, seed: u64, term
     }
     let report = match run_report::write(arguments, &played, diagnosis.as_ref(), &cost) {
         Ok(folder) => {
-            if diagnosis.is_some() {
-                terminal.print_result(&format!("next   simctl shrink {}", shell_word(&folder.display().to_string())));
+            if let Some(diagnosis) = &diagnosis {
+                terminal.print_result(&diagnosis.next(&shell_word(&folder.display().to_string())));
             }
             terminal.print_result(&format!("page   {}", folder.join("report.html").display()));
             Some(folder.join("summary.txt").display().to_string())

@@ -123,10 +123,17 @@ impl Subject {
 
     /// Makes the run in this process.
     pub fn play(&self, detail: Detail) -> io::Result<Played> {
-        let path = self.path.clone();
-        let sets = self.sets.clone();
-        let options = Options { path, sets, seed: self.seed, trace: None, build: build(), record: None };
-        Played::run(&self.plan, options, detail, &mut |_| {}).map_err(io::Error::other)
+        Played::run(&self.plan, self.options(), detail, &mut |_| {}).map_err(io::Error::other)
+    }
+
+    /// The same, with a transcript.
+    pub fn transcribe(&self, detail: Detail) -> io::Result<Played> {
+        Played::transcribed(&self.plan, self.options(), detail).map_err(io::Error::other)
+    }
+
+    fn options(&self) -> Options {
+        let (path, sets) = (self.path.clone(), self.sets.clone());
+        Options { path, sets, seed: self.seed, trace: None, build: build(), record: None }
     }
 
     /// A sentence if this is not the run that was made before.

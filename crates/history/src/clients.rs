@@ -44,9 +44,9 @@ impl fmt::Display for SendOutcome {
             Self::Ok(Offset::NONE) => f.write_str("sent without a response"),
             Self::Ok(offset) => write!(f, "acknowledged at offset {}", grouped(offset.0)),
             Self::Failed(-1) => f.write_str("refused"),
-            Self::Failed(code) => write!(f, "refused with error {code}"),
+            Self::Failed(code) => write!(f, "refused with {}", ErrorCode::from_code(code)),
             Self::Unknown(-1) => f.write_str("given up"),
-            Self::Unknown(code) => write!(f, "given up with error {code}"),
+            Self::Unknown(code) => write!(f, "given up with {}", ErrorCode::from_code(code)),
             Self::Unresolved => f.write_str("left without an outcome"),
         }
     }

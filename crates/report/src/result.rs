@@ -102,7 +102,7 @@ pub struct ViolationRow {
     pub first_wrong: Option<u64>,
     /// Whether the scenario allows the violation.
     pub allowed: bool,
-    /// At most eight lines.
+    /// In order of time.
     pub story: Vec<StoryRow>,
     /// The place of the check's rule in the sources.
     pub site: String,

@@ -6,7 +6,8 @@
 
 use std::sync::Arc;
 
-use protocol::{Now, TopicPartition};
+use protocol::batch::Batch;
+use protocol::{LeaderEpoch, Now, Offset, TopicPartition};
 
 use crate::coordinator::CoordinatorStep;
 use crate::wire::WireMessage;
@@ -21,6 +22,8 @@ pub enum Fact {
     MessageRead(Arc<WireMessage>),
     /// Reported by the world: the fault with this label holds this message back, until it is released or its time is up.
     MessageHeld { label: String, message: Arc<WireMessage> },
+    /// A leader has handed a marker, or a batch of a coordinator's records, to its log, where it begins at `base`.
+    BatchWritten { partition: TopicPartition, leader_epoch: LeaderEpoch, base: Offset, batch: Batch },
 
     /// The coordinator of a partition of `__consumer_offsets` or `__transaction_state` took a step, while the clocks of
     /// its host showed `now`. An offset, a group or a transactional id expires with a tombstone that it writes.
@@ -34,7 +37,7 @@ impl Fact {
     /// The replica that it is about, to rename it.
     pub const fn partition_mut(&mut self) -> Option<&mut TopicPartition> {
         match self {
-            Self::ProducerExpired { partition, .. } => Some(partition),
+            Self::BatchWritten { partition, .. } | Self::ProducerExpired { partition, .. } => Some(partition),
             _ => None,
         }
     }

@@ -5,7 +5,9 @@ use std::sync::Arc;
 
 use audit::event::Stamped;
 use history::History;
-use world::SentFrame;
+use history::hosts::{DEVICE, partition_of_file};
+use transcript::{Moment, Recorder};
+use world::{SentFrame, World};
 
 /// How much of its traffic a run keeps: the last `most` events and the last `most` messages up to `until_ns`. The
 /// default keeps none.
@@ -27,4 +29,23 @@ pub struct Evidence {
     /// The name and the node id of each host, by the number that it has in `messages`.
     pub hosts: BTreeMap<u32, (Arc<str>, protocol::NodeId)>,
     pub history: History,
+}
+
+/// Gives the events, the backtraces and the log lines of a world to a recorder, the lines until the result is dropped.
+pub(super) fn transcribe(world: &World, recorder: &Recorder) -> impl Drop {
+    world.keep_backtraces();
+    world.on_event(Box::new({
+        let (world, recorder) = (world.clone(), recorder.clone());
+        move |event| {
+            let Some(host) = event.host else { return };
+            recorder.event(
+                (Moment::of_event(event.at.0, event.id), world.name(host)),
+                &event.what,
+                |partition| world.files_where(host, DEVICE, |path| partition_of_file(path).as_ref() == Some(partition)),
+                || world.take_backtrace(),
+            );
+        }
+    }));
+    let world = world.clone();
+    recorder.listen(move || Some((world.now().0, world.name(world.running_host()?))))
 }

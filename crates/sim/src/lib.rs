@@ -32,6 +32,7 @@ mod verdict;
 mod watch;
 
 use scenario::{Scenario, hardware};
+use transcript::{Recorder, Transcript};
 use world::World;
 
 pub use evidence::{Detail, Evidence};
@@ -87,11 +88,29 @@ pub fn carry_out(
     keeps_history: bool,
     progress: &mut dyn FnMut(u64),
 ) -> Result<Finished, RunError> {
+    play(scenario, options, detail, keeps_history, None, progress)
+}
+
+/// Like [`run_with_evidence`], and also returns what messages, records and log lines said. That takes longer.
+pub fn transcribe(scenario: &Scenario, options: &Options, detail: Detail) -> Result<(Finished, Transcript), RunError> {
+    let recorder = Recorder::new(detail.most, detail.until_ns);
+    let finished = play(scenario, options, detail, false, Some(&recorder), &mut |_| {})?;
+    Ok((finished, recorder.finish()))
+}
+
+fn play(
+    scenario: &Scenario,
+    options: &Options,
+    detail: Detail,
+    keeps_history: bool,
+    transcript: Option<&Recorder>,
+    progress: &mut dyn FnMut(u64),
+) -> Result<Finished, RunError> {
     let scenario = &scenario.derive(options.seed);
     let config = hardware::world_config(scenario);
     let _scaled = probe::Scaled::new(|scale| scenario::node::scaled(scenario, scale));
     let collected = World::run_with(options.seed, config, |world| {
-        stages::carry_out(world, scenario, options, detail, keeps_history, progress)
+        stages::carry_out(world, scenario, options, detail, keeps_history, transcript, progress)
     });
     let mut collected = collected.map_err(RunError::Stalled)?.map_err(RunError::Configuration)?;
     let history = collected.history.take();

@@ -28,7 +28,7 @@ use world::{Tape, Time, TraceHash, World};
 use crate::brokers::{self, Brokers};
 use crate::budget::{self, Budget};
 use crate::cluster::{EchoServers, Program, SimulatedCluster};
-use crate::evidence::{Detail, Evidence};
+use crate::evidence::{self, Detail, Evidence};
 use crate::fail_fast::FailFast;
 use crate::outcome::{Options, Recorded};
 use crate::overload::{self, Busy};
@@ -87,11 +87,14 @@ pub(super) async fn carry_out(
     options: &Options,
     detail: Detail,
     keeps_history: bool,
+    transcript: Option<&transcript::Recorder>,
     progress: &mut dyn FnMut(u64),
 ) -> Result<Collected, String> {
     let mut stage = Stage::build(&world, scenario, options, progress)?;
     world.record_frames(Tape::new(detail.most, detail.until_ns));
     lock(&stage.watch).traffic = Tape::new(detail.most, detail.until_ns);
+    lock(&stage.watch).transcript = transcript.cloned();
+    let _log = transcript.map(|recorder| evidence::transcribe(&world, recorder));
     let formed = stage.form().await;
     let played = stage.play(formed).await;
     let fail_fast = stage.fail_fast.clone();

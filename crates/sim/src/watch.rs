@@ -90,6 +90,8 @@ pub struct Watch {
     pub milestones: Vec<Stamped>,
     /// The last of the other events.
     pub traffic: world::Tape<Stamped>,
+    /// Gets the facts of a run that is played again.
+    pub transcript: Option<transcript::Recorder>,
     /// Processes that ended by themselves.
     pub crashes: Vec<Crash>,
     /// Processes that stopped because their disk failed, as they should.
@@ -145,6 +147,7 @@ impl Watch {
             triggers: Triggers::default(),
             milestones: Vec::new(),
             traffic: world::Tape::default(),
+            transcript: None,
             crashes: Vec::new(),
             stops: Vec::new(),
             given_up_by_disk: BTreeSet::new(),
@@ -315,6 +318,7 @@ impl Watch {
     pub fn fact(&mut self, fact: world::FactEvent) {
         self.triggers.fact(&fact.what, fact.at.0);
         let Some((host, node)) = self.hosts.get(&fact.host.0).cloned() else { return };
+        self.transcript.iter().for_each(|recorder| recorder.fact(fact.at.0, &host, &fact.what));
         let node = self.twins.node_on(&host, node);
         let mut stamped = StampedFact::new(fact.after, fact.at.0, host, node, fact.what);
         if stamped.what.message().is_some() {

@@ -6,6 +6,7 @@
 //! run. If tasks are polled again and again while time does not move, one of them panics with "livelock".
 
 use std::any::Any;
+use std::backtrace::Backtrace;
 use std::cell::{Cell, RefCell};
 use std::collections::BTreeMap;
 use std::future::Future;
@@ -20,6 +21,7 @@ use rand_chacha::ChaCha8Rng;
 use runtime::cause::{self, Cause};
 use runtime::{TaskHandle, lock};
 
+use crate::ids::HostId;
 use crate::strays;
 use crate::streams::below;
 
@@ -32,6 +34,9 @@ const POLLS_MAX: u64 = 1_000_000;
 pub(crate) trait OnPanic: Send + Sync {
     /// Ends the task's process.
     fn panicked(&self, task: &'static str, message: String);
+
+    /// The host of the process.
+    fn host(&self) -> HostId;
 }
 
 /// Runs tasks. Clones share them.
@@ -52,6 +57,7 @@ impl Executor {
     /// Runs `main`, and calls `idle` whenever no task is ready. Then drops the tasks of every node that was killed.
     pub fn block_on<F: Future>(&self, mut choice: ChaCha8Rng, mut idle: impl FnMut(), main: F) -> F::Output {
         install_panic_hook();
+        KEEPS_BACKTRACES.set(false);
         strays::within(choice.next_u64(), || {
             let mut main = pin!(main);
             Arc::new(Turn::new(&self.0, None)).wake();
@@ -208,12 +214,14 @@ impl Turn {
         let polls = self.ready.polls.load(Relaxed);
         self.ready.polls.store(polls + 1, Relaxed);
         let spins = polls >= POLLS_MAX;
+        RUNNING.set(Some(task.on_panic.host()));
         let result = self.take(|cx| {
             quietly(|| {
                 assert!(!spins, "livelock: {POLLS_MAX} polls within one instant");
                 lock(&task.future).as_mut().map_or(Poll::Pending, |future| future.as_mut().poll(cx))
             })
         });
+        RUNNING.set(None);
         match result {
             Ok(Poll::Pending) => {}
             Ok(Poll::Ready(())) => self.end(task),
@@ -239,6 +247,10 @@ impl Turn {
 thread_local! {
     static QUIET: Cell<bool> = const { Cell::new(false) };
     static LAST_PANIC: RefCell<Option<String>> = const { RefCell::new(None) };
+    /// The host of the task that is being polled.
+    pub(crate) static RUNNING: Cell<Option<HostId>> = const { Cell::new(None) };
+    pub(crate) static KEEPS_BACKTRACES: Cell<bool> = const { Cell::new(false) };
+    pub(crate) static LAST_BACKTRACE: RefCell<Option<Backtrace>> = const { RefCell::new(None) };
 }
 
 /// Calls `f`, and returns its panic as message and place instead of printing it.
@@ -259,6 +271,7 @@ fn install_panic_hook() {
             if QUIET.get() {
                 let place = info.location().map(|place| format!(" at {}:{}", place.file(), place.line()));
                 LAST_PANIC.set(Some(message(info.payload()) + &place.unwrap_or_default()));
+                LAST_BACKTRACE.set(KEEPS_BACKTRACES.get().then(Backtrace::force_capture));
             } else {
                 previous(info);
             }

@@ -1,5 +1,6 @@
 //! Reads the state of a world from outside, and sets the speed of links and disks.
 
+use std::backtrace::Backtrace;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
@@ -7,6 +8,7 @@ use protocol::Chunks;
 
 use crate::disk::device::{Damage, Device};
 use crate::disk::profile::DiskProfile;
+use crate::executor::{KEEPS_BACKTRACES, LAST_BACKTRACE, RUNNING};
 use crate::ids::HostId;
 use crate::inner::Counters;
 use crate::kernel::Kernel;
@@ -34,6 +36,21 @@ impl World {
     /// The recorded events so far.
     pub fn recorded(&self) -> Vec<Recorded> {
         self.with(|inner| inner.trace.recorded.clone())
+    }
+
+    /// The host whose task is running now.
+    pub fn running_host(&self) -> Option<HostId> {
+        RUNNING.get()
+    }
+
+    /// From now on each panic of a process leaves its backtrace. The trace hash does not depend on that.
+    pub fn keep_backtraces(&self) {
+        KEEPS_BACKTRACES.set(true);
+    }
+
+    /// Takes the backtrace of the last panic.
+    pub fn take_backtrace(&self) -> Option<Backtrace> {
+        LAST_BACKTRACE.take()
     }
 
     /// Puts the frames that processes write on this tape.

@@ -115,6 +115,10 @@ impl OnPanic for Crash {
             }
         });
     }
+
+    fn host(&self) -> HostId {
+        self.host
+    }
 }
 
 impl Host for Process {

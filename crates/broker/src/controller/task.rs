@@ -12,6 +12,7 @@ use runtime::{Env, Inbox, Observation, Post, effect, inbox};
 use tokio::sync::oneshot;
 
 use crate::quorum::{self, HostCallback, HostEvent, decode_record};
+use crate::variant::Variant;
 
 /// The interface to this node's controller. Clones are cheap.
 #[derive(Clone, Debug)]
@@ -210,6 +211,7 @@ impl Driver {
     }
 
     fn step(&mut self, event: Event) {
+        let _span = tracing::trace_span!("controller", event = %Variant(&event)).entered();
         self.machine.step(self.env.now(), event, &mut self.effects);
         if self.effects.is_empty() {
             return;

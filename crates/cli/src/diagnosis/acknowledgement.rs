@@ -1,9 +1,7 @@
 //! Finds the acknowledgement that a wrong step made untrue, and says which replicas had its records at that time.
 
 use audit::event::{Stamped, describe, nodes, partition_of};
-use history::{CommitOutcome, GroupAct, History, grouped};
-use protocol::{NodeId, Offset, TopicPartition};
-use report::StoryRow;
+use protocol::{NodeId, Offset};
 use runtime::Observation;
 
 /// The acknowledgement of the first record that `step` lost or committed, with a text for the story.
@@ -23,24 +21,6 @@ pub fn broken_by<'a>(events: &[&'a Stamped], step: &Stamped) -> Option<(&'a Stam
     let ack = *if follows { acks.find(|it| it.id > step.id) } else { acks.rfind(|it| it.id < step.id) }?;
     let before = &events[..events.partition_point(|event| event.id < ack.id)];
     Some((ack, describe(&ack.what) + &copies(before, ack.node, offset)))
-}
-
-/// The last commit of a partition's offset that a coordinator acknowledged before a time.
-pub fn last_commit(history: &History, partition: &TopicPartition, before_ns: u64) -> Option<StoryRow> {
-    history.groups.iter().rev().filter(|step| step.at_ns <= before_ns).find_map(|step| {
-        let GroupAct::Committed { offsets, outcome: CommitOutcome::Done, .. } = &step.what else { return None };
-        let (_, offset) = offsets.iter().find(|(index, _)| history.partitions[*index as usize] == *partition)?;
-        let member = history.member(step.load, step.client);
-        let text = format!("the commit of {partition} offset {} is acknowledged to {member}", grouped(offset.0));
-        Some(StoryRow {
-            at_ns: step.at_ns,
-            host: "client".to_owned(),
-            text,
-            first_wrong: false,
-            id: 0,
-            by_check: false,
-        })
-    })
 }
 
 /// Which replicas have the record at `offset` after these events of its partition.

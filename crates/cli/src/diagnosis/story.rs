@@ -1,18 +1,21 @@
-//! Chooses the lines of a story: the wrong step, and what had happened to its host, its partition and its records.
+//! Chooses the frame of a story: the wrong step, the faults before it, and what had happened to its replicas.
 //!
 //! The choice follows rules and proves no cause. The story of a shrunk scenario has only faults that the failure needs.
 
 use audit::event::{Stamped, describe, is_milestone, partition_of};
-use history::hosts::{node_id, partition_of_file};
+use history::hosts::partition_of_file;
+use history::topics::named;
 use protocol::TopicPartition;
+use protocol::topics::METADATA_TOPIC;
 use report::measure::FaultSpan;
 use report::{CoreRow, StoryRow, ViolationRow, duration};
 use runtime::Observation;
 use runtime::observation::{ProcessEnd, QuorumRole, ReplicaRole};
+use transcript::words;
 
 use super::acknowledgement;
-use crate::played::Played;
-use crate::symptom::PROGRESS;
+use super::clues::Clues;
+use super::scene::Scene;
 
 /// The fewest lines of a story, if so much has happened.
 const FEWEST: usize = 5;
@@ -20,31 +23,29 @@ const MOST: usize = 8;
 /// For so many ns a message that was struck, or a fault that has ended, may explain a step.
 const RECENT: u64 = 10_000_000_000;
 
-/// The story of `root`, the earliest failure, which `check` found at `at_ns`. `shown` is the failure that heads the
-/// report; it may be the same.
+/// The story of `root`, the earliest failure, which happened at `at_ns`. `shown` is the failure that heads the report;
+/// it may be the same. The lines are in no order.
 pub fn select(
-    played: &Played,
-    check: &str,
+    scene: &Scene<'_>,
     root: &ViolationRow,
     shown: &ViolationRow,
     at_ns: Option<u64>,
+    clues: &Clues,
 ) -> Vec<StoryRow> {
-    let result = &played.outcome.result;
-    let events = played.events();
+    let Scene { result, events, .. } = scene;
     let event = |id: Option<u64>| events.iter().copied().find(|event| Some(event.id) == id);
     let recent_ns = at_ns.map_or(0, |at_ns| at_ns.saturating_sub(RECENT));
     let at_ns = at_ns.unwrap_or(result.virtual_ns);
     let before = |it: &&Stamped| root.first_wrong.map_or(it.at_ns <= at_ns, |id| it.id < id);
     let past = &events[..events.partition_point(before)];
-    let hosts = hosts(root);
     let faults = result.measured.faults.iter().map(|row| &row.span);
     let mut story = Story {
         past,
         ends: past.iter().copied().filter(|event| matches!(event.what, Observation::ProcessEnded { .. })).collect(),
         at_ns,
         recent_ns,
-        partition: partition(root, past, &hosts, at_ns),
-        hosts,
+        partition: clues.partition.clone(),
+        hosts: clues.hosts.iter().map(String::as_str).collect(),
         faults: faults.filter(|fault| fault.start_ns <= at_ns && fault.hits > 0).collect(),
         lines: Vec::new(),
     };
@@ -54,65 +55,29 @@ pub fn select(
         story.add(StoryRow { first_wrong: false, ..line.clone() });
     }
     root.story.iter().rev().filter(|line| line.by_check).take(3).for_each(|line| story.add(line.clone()));
-    let id = result.checks.iter().find(|row| row.slug == check).map_or("", |row| &row.id);
     let mut steps = [root.first_wrong, shown.first_wrong].into_iter().filter_map(event);
-    if let Some((ack, text)) = steps.find_map(|step| acknowledgement::broken_by(&events, step)) {
+    if let Some((ack, text)) = steps.find_map(|step| acknowledgement::broken_by(events, step)) {
         story.add(StoryRow { text, ..row(ack) });
-    }
-    if id == "C-GRP-OFF"
-        && let Some(partition) = &story.partition
-    {
-        acknowledgement::last_commit(&played.evidence.history, partition, at_ns)
-            .into_iter()
-            .for_each(|line| story.add(line));
-    }
-    if check != PROGRESS && root.story.iter().all(|line| !line.first_wrong) {
-        story.after_acknowledgement(&events[past.len()..]);
     }
     story.last_failures();
     if let Some(core) = result.core.as_ref().filter(|core| !core.rest.is_empty()) {
         story.freeze(core, result.windows.last().map_or(0, |last| last.end_ns));
     }
     story.fault();
-    if id.starts_with("C-RAFT") || id == "C-META" {
-        story.quorum();
-    } else {
-        if id.starts_with("C-GRP") {
-            story.group();
-        }
-        story.replicas();
+    match &clues.partition {
+        _ if clues.has_life() => {}
+        Some(partition) if partition.topic == METADATA_TOPIC => story.quorum(),
+        _ => story.replicas(),
     }
     if let Some(step) = event(root.first_wrong) {
         story.after_truncation(step, &events[past.len()..]);
     }
     story.fault();
-    story.fault();
-    story.fill();
-    story.lines.sort_by_key(|line| (line.at_ns, line.first_wrong && line.id == 0, line.id));
-    story.lines
-}
-
-fn words(text: &str) -> impl Iterator<Item = &str> {
-    text.split(|letter: char| !letter.is_alphanumeric() && letter != '-')
-}
-
-/// The hosts that a failure is about; that of the wrong step is the first.
-fn hosts(failure: &ViolationRow) -> Vec<&str> {
-    let lines =
-        failure.story.iter().filter(|line| line.first_wrong).chain(failure.story.iter().filter(|it| it.by_check));
-    let is_client = |word: &str| word.rsplit_once('-').is_some_and(|(_, number)| number.parse::<u16>().is_ok());
-    let named = failure.evidence.iter().flat_map(|(_, text)| words(text));
-    let named = named.filter(|word| !node_id(word).is_none() || is_client(word));
-    lines.map(|line| line.host.as_str()).chain(named).collect()
-}
-
-/// The partition of a failure. That of a crash is the one on which its process worked at that instant.
-fn partition(failure: &ViolationRow, past: &[&Stamped], hosts: &[&str], at_ns: u64) -> Option<TopicPartition> {
-    if let Some((topic, number)) = failure.partition.as_ref().and_then(|name| name.rsplit_once('/')) {
-        return Some(TopicPartition::new(topic, number.parse().ok()?));
+    if !clues.has_life() {
+        story.fault();
+        story.fill();
     }
-    let instant = past.iter().rev().take_while(|event| event.at_ns == at_ns && failure.first_wrong.is_none());
-    instant.filter(|event| hosts.first() == Some(&&*event.host)).find_map(|event| partition_of(&event.what).cloned())
+    story.lines
 }
 
 fn row(event: &Stamped) -> StoryRow {
@@ -165,7 +130,11 @@ impl<'a> Story<'a> {
 
     /// Whether an event is of the failure's partition, if both have one.
     fn is_of_partition(&self, event: &Stamped) -> bool {
-        self.partition.as_ref().zip(partition_of(&event.what)).is_none_or(|(own, other)| own == other)
+        self.partition
+            .as_ref()
+            .filter(|own| own.topic != METADATA_TOPIC)
+            .zip(partition_of(&event.what))
+            .is_none_or(|(own, other)| *own == named(other))
     }
 
     /// Whether a log is opened by a process that is not the first of its host.
@@ -177,14 +146,13 @@ impl<'a> Story<'a> {
     fn last_failures(&mut self) {
         let disk = self.last(&|story, event| match &event.what {
             Observation::DiskFault { path, .. } if story.is_involved(&event.host) => {
-                let own = story.partition.as_ref().map(history::topics::named);
-                own.zip(partition_of_file(path)).is_none_or(|(own, other)| own == other)
+                story.partition.as_ref().zip(partition_of_file(path)).is_none_or(|(own, other)| *own == named(&other))
             }
             _ => false,
         });
         if let Some(event @ Stamped { what: Observation::DiskFault { fault, path, .. }, .. }) = disk {
             let text = match fault.as_str() {
-                "fsync_error" => format!("a sync of {path} fails (fsync_error)"),
+                "fsync_error" => format!("an fsync of {path} fails (fsync_error)"),
                 "write_error" => format!("a write to {path} fails (write_error)"),
                 _ => describe(&event.what),
             };
@@ -222,7 +190,7 @@ impl<'a> Story<'a> {
         let distance = |span: &FaultSpan| {
             let age = self.at_ns - span.start_ns + 2 * self.at_ns.saturating_sub(span.end_ns);
             let factor = match &self.partition {
-                Some(own) if span.hosts.is_empty() && !span.what.ends_with(history::topics::name_of(&own.topic)) => 30,
+                Some(own) if span.hosts.is_empty() && !span.what.ends_with(own.topic.as_str()) => 30,
                 _ if span.hosts.iter().any(|host| self.is_involved(host)) => 1,
                 _ => 3,
             };
@@ -265,18 +233,6 @@ impl<'a> Story<'a> {
         [&later[leads]].into_iter().chain(end).for_each(|event| self.add(row(event)));
     }
 
-    /// If a check knows only when a record was still there: the acknowledgement of that time, and the next changes of
-    /// the partition's logs.
-    fn after_acknowledgement(&mut self, later: &[&Stamped]) {
-        use Observation::{Acknowledged, LogCleaned, LogOpened, LogStart, Truncated};
-        let Some(own) = self.partition.clone().filter(|_| !later.is_empty()) else { return };
-        self.add_last(&|story, event| matches!(event.what, Acknowledged { .. }) && story.is_of_partition(event));
-        let changes = later
-            .iter()
-            .filter(|it| matches!(it.what, LogCleaned { .. } | LogOpened { .. } | LogStart { .. } | Truncated { .. }));
-        changes.filter(|event| partition_of(&event.what) == Some(&own)).take(2).for_each(|event| self.add(row(event)));
-    }
-
     fn quorum(&mut self) {
         self.add_last(&|_, event| matches!(event.what, Observation::QuorumState { role: QuorumRole::Leader, .. }));
         self.add_last(&|story, event| {
@@ -290,16 +246,6 @@ impl<'a> Story<'a> {
         self.add_last(&|story, event| {
             matches!(event.what, Observation::QuorumFlushed { .. }) && story.is_involved(&event.host)
         });
-    }
-
-    /// The last states of a group. The story goes on with the partition of its coordinator.
-    fn group(&mut self) {
-        let is_state = |event: &&Stamped| matches!(event.what, Observation::GroupState { .. });
-        for event in self.past.iter().copied().rev().filter(is_state).take(2) {
-            self.partition = partition_of(&event.what).cloned();
-            self.hosts.push(&event.host);
-            self.add(row(event));
-        }
     }
 
     /// The last change of an involved log other than an append, the election of the leader, and the last ISR.
@@ -332,8 +278,8 @@ impl<'a> Story<'a> {
     /// milestones.
     fn fill(&mut self) {
         let is_own = |event: &&&Stamped| match &self.partition {
-            Some(own) => partition_of(&event.what) == Some(own),
-            None => self.hosts.contains(&&*event.host),
+            Some(own) if own.topic != METADATA_TOPIC => partition_of(&event.what).is_some_and(|it| named(it) == *own),
+            _ => self.hosts.contains(&&*event.host),
         };
         let own = self.past.iter().rev().filter(is_own);
         let events = own.chain(self.past.iter().rev().filter(|event| is_milestone(&event.what)));

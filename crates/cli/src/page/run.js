@@ -158,7 +158,8 @@ function runPage() {
   if (!failure) section("Objectives", expectations(result));
   section("Capacity", plots(), result.measured.ramps.map(steps));
   section("Timeline", parts);
-  show(0, Math.max(windows[windows.length - 1].end_ns, (failure?.at_ns ?? 0) + 1e9));
+  if (failure?.at_ns) show(...aroundFailure(failure));
+  else show(0, windows[windows.length - 1].end_ns);
   if (data.timeline.around) {
     const [rows, draw] = sequence(failure);
     section("Messages", rows);
@@ -169,7 +170,7 @@ function runPage() {
   if (failure) section("Objectives", expectations(result));
   section("Look closer",
     ["safety", "slo"].includes(result.verdict) && command(`simctl shrink ${data.token}`),
-    command(`simctl replay ${data.token}${failure?.at_ns ? ` --around ${instant(failure.at_ns)} --trace net` : ""}`),
+    command(`simctl replay ${data.token}${data.failure?.replay ?? ""}`),
     conditions.timers && command(`simctl why ${data.token} --slowest produce`),
     folded("The scenario as it was run", html("pre", {}, data.resolved)),
     note("Every number of this page is in the JSON and CSV files beside it."));

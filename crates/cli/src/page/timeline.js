@@ -185,6 +185,9 @@ class Drawing {
   }
 }
 
+/** The ten seconds before a failure, and the rest of its story. @type {(failure: Row) => [number, number]} */
+const aroundFailure = (failure) => [failure.at_ns - 1e10, Math.max(failure.at_ns, failure.story.at(-1)?.at_ns ?? 0) + 1e9];
+
 /** The timeline, and a function that shows a window of it. @returns {[Child[], (from: number, to: number) => void]} */
 function timeline() {
   /** @type {Record<string, Row[]>} */
@@ -196,7 +199,7 @@ function timeline() {
   const faults = faultRows.map((it) => ({ from: it.start_ns, to: it.end_ns, tone: it.hits > 0 ? "warn" : "idle", text: it.what, hosts: it.hosts }));
   const effective = faults.filter((span) => span.tone === "warn");
   const partitions = [...new Set(lanes.filter((lane) => lane.section === "partitions").map((lane) => lane.name))];
-  let hidden = partitions.slice(4);
+  let hidden = partitions.slice(4).filter((name) => name !== failure?.partition);
   const [holder, tip] = [html("div"), html("div", { class: "tip", hidden: "" })];
   let [shownFrom, shownTo] = [0, end];
 
@@ -231,7 +234,7 @@ function timeline() {
   const tools = html("div", { class: "tools" },
     button("Whole run", () => show(0, end)),
     button("Phases", () => show(0, loadsEnd)),
-    failure?.at_ns && button("Failure", () => show(failure.at_ns - 2e9, failure.at_ns + 5e8)),
+    failure?.at_ns && button("Failure", () => show(...aroundFailure(failure))),
     button("Zoom out", () => show(2 * shownFrom - shownTo, 2 * shownTo - shownFrom)),
     hidden.length > 0 && more,
     toned("Drag to zoom, point for values. ◆ truncation or disk error. Underlined: a fault of this host. Grey fault: no effect.", "dim"));
@@ -298,8 +301,9 @@ function sequence(failure) {
       if (row.api) {
         const [from, to] = [x(row.from), x(row.to) + (row.from === row.to ? 24 : 0)];
         const back = from < to ? -6 : 6;
+        const text = `${row.api}${row.is_answer ? " response" : ""}${row.text && `: ${row.text}`}`;
         return [time, stroke(`M${from} ${y + 4}H${to}`, "c0", { "stroke-dasharray": row.is_answer ? "4 3" : "none" }), stroke(`M${to + back} ${y + 1}l${-back} 3l${back} 3`, "c0"),
-          label((from + to) / 2, y, `${row.api}${row.is_answer ? " response" : ""}, ${count(row.bytes)} B`, { ...MIDDLE, class: "dim halo" })];
+          label(Math.min(from, to) + 8, y, [fitted(text, width - Math.min(from, to) - 8), svg("title", {}, `${text} (${count(row.bytes)} B)`)], { class: "dim halo" })];
       }
       const [at, isRight] = [x(row.host), x(row.host) > width * 0.55];
       return [time, svg("circle", { cx: at, cy: y, r: 3.5, fill: "var(--text)" }),

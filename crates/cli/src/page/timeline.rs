@@ -84,10 +84,19 @@ fn around(played: &Played, at_ns: u64) -> Value {
     let events = near(&events, at_ns, |event| event.at_ns).iter();
     let events =
         events.map(|it| json!({ "at_ns": it.at_ns, "id": it.id, "host": *it.host, "text": describe(&it.what) }));
-    let messages: Vec<_> = played.messages(time).collect();
-    let messages = near(&messages, at_ns, |message| message.at_ns).iter().map(|it| {
-        let runtime::Frame { api, is_answer, bytes, .. } = it.frame;
-        json!({ "at_ns": it.at_ns, "from": it.from, "to": it.to, "api": api.to_string(), "is_answer": is_answer, "bytes": bytes })
+    let mut messages: Vec<_> =
+        played.transcript.messages().filter(|it| time.contains(&it.message.sent.at_ns)).collect();
+    messages.sort_by_key(|it| it.message.sent);
+    let messages = near(&messages, at_ns, |it| it.message.sent.at_ns).iter().map(|it| {
+        json!({
+            "at_ns": it.message.sent.at_ns,
+            "from": it.from,
+            "to": it.to,
+            "api": it.exchange.api.name(),
+            "is_answer": it.is_response,
+            "bytes": it.message.bytes,
+            "text": it.message.content.text(&[]),
+        })
     });
     json!({ "events": events.collect::<Value>(), "messages": messages.collect::<Value>() })
 }

@@ -194,7 +194,7 @@ impl Totals {
             format!("{} inconclusive", self.count(SweepVerdict::Inconclusive)),
             format!("{} nondeterministic", self.count(SweepVerdict::Nondeterministic)),
             format!("{} hung", self.count(SweepVerdict::Hung)),
-            format!("{} bugs", self.count(SweepVerdict::Bug)),
+            format!("{} errors of simctl", self.count(SweepVerdict::Bug)),
         ];
         if self.compared > 0 {
             words[4].push_str(&format!(" ({} run twice)", self.compared));

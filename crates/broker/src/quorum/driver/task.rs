@@ -10,6 +10,7 @@ use storage::LogEvent;
 use super::state::Driver;
 use crate::quorum::handle::Ended;
 use crate::quorum::message::Message;
+use crate::variant::Variant;
 
 impl Driver {
     /// Runs until the process stops the quorum, or the quorum cannot continue. `effects` are those from the creation of
@@ -105,10 +106,11 @@ impl Driver {
 
     pub async fn step(&mut self, event: Event) {
         let mut effects = Vec::new();
-        self.machine.step(self.env.now(), event, &mut effects);
+        let span = tracing::trace_span!("quorum", event = %Variant(&event));
+        span.in_scope(|| self.machine.step(self.env.now(), event, &mut effects));
         self.carry_out(effects).await;
         if self.ended.is_none() && self.env.observed() {
-            self.machine.check_invariants();
+            span.in_scope(|| self.machine.check_invariants());
         }
     }
 

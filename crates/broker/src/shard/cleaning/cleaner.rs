@@ -147,7 +147,8 @@ impl Cleaner {
         let Ok(job) = response.await else { return false };
         let begun = self.env.mono();
         let alive = Arc::clone(&job.alive);
-        let result = self.carry_out(chosen, *job, secret).await;
+        let span = tracing::trace_span!("cleaner", partition = %chosen.name);
+        let result = tracing::Instrument::instrument(self.carry_out(chosen, *job, secret), span).await;
         let took = self.env.mono().since(begun);
         let end = match &result {
             Ok(Some(summary)) => {

@@ -48,6 +48,7 @@ impl Shard {
             _ => None,
         });
         let candidate = |hosted: &HostedPartition| {
+            let _span = tracing::trace_span!("cleaner", partition = %hosted.name).entered();
             let rules = rules::cleaning(image, &self.ctx.config, &hosted.name.topic);
             let dirty = hosted.log.dirty(hosted.cleaning.cleaned, hosted.cleanable_end(), now, &rules);
             let log = (hosted.id, hosted.opening);
@@ -59,6 +60,7 @@ impl Shard {
     fn begin_cleaning(&mut self, log: LogId) -> Option<CleaningJob> {
         let image = self.image.clone().filter(|_| self.stopping.is_none())?;
         let hosted = hosted(&mut self.slots, log).filter(|hosted| hosted.can_be_cleaned())?;
+        let _span = tracing::trace_span!("cleaner", partition = %hosted.name).entered();
         let rules = rules::cleaning(&image, &self.ctx.config, &hosted.name.topic);
         let dirty = hosted.log.dirty(hosted.cleaning.cleaned, hosted.cleanable_end(), self.ctx.now.wall, &rules);
         let mut plan = hosted.log.plan_cleaning(&dirty);

@@ -21,6 +21,7 @@ use crate::shard::context::Context;
 use crate::shard::partition::state::HostedPartition;
 use crate::shard::partition::waiting::{Incoming, Purpose};
 use crate::shard::requests::moves::Move;
+use crate::variant::Variant;
 
 /// The part of a coordinator that works with its partition.
 pub trait Hostable: Machine {
@@ -59,6 +60,7 @@ impl HostedPartition {
         if self.view.role != Role::Leader || !self.view.serving || self.closed {
             return;
         }
+        let _span = tracing::trace_span!("coordinator", partition = %self.name).entered();
         if M::of(self).is_none() {
             let machine = M::new(ctx, image, self);
             self.report_step(ctx, || {
@@ -150,6 +152,7 @@ impl HostedPartition {
     }
 
     fn loaded_by<M: Hostable>(&mut self, ctx: &mut Context, read: Result<ReadData, String>) {
+        let _span = tracing::trace_span!("coordinator", partition = %self.name, event = %"Load").entered();
         let end = self.view.next_offset;
         let Some(hosted) = M::of(self) else { return };
         hosted.reading = false;
@@ -212,6 +215,7 @@ impl HostedPartition {
 
     /// Gives an event to the coordinator and carries out its effects.
     pub fn apply_own<M: Hostable>(&mut self, ctx: &mut Context, event: M::Event) {
+        let _span = tracing::trace_span!("coordinator", partition = %self.name, event = %Variant(&event)).entered();
         let Some(hosted) = M::of(self) else { return };
         if let Err(error) = hosted.machine.step(ctx.now, event, &mut hosted.effects) {
             unreachable!("only a load can fail: {error}");

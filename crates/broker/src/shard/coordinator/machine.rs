@@ -16,7 +16,7 @@ use crate::shard::context::Context;
 pub trait Machine: Sized + Send + 'static {
     type Request: Send;
     type Response: Send;
-    type Event;
+    type Event: std::fmt::Debug;
     type Effect;
 
     /// What it coordinates, for messages.

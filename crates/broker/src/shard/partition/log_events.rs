@@ -9,6 +9,7 @@ use storage::{LogError, LogEvent, Ticket, remove_files};
 use super::state::HostedPartition;
 use super::waiting::Purpose;
 use crate::shard::context::Context;
+use crate::variant::Variant;
 
 /// Whether a batch belongs to a transaction or ends one.
 fn is_transactional(span: &BatchSpan) -> bool {
@@ -17,6 +18,7 @@ fn is_transactional(span: &BatchSpan) -> bool {
 
 impl HostedPartition {
     pub fn log_event(&mut self, ctx: &mut Context, event: LogEvent) {
+        let _span = tracing::trace_span!("log", partition = %self.name, event = %Variant(&event)).entered();
         match event {
             LogEvent::Appended { ticket, end, batches, .. } => {
                 self.tickets.remove(&ticket);

@@ -6,7 +6,7 @@
 
 use protocol::{ErrorCode, NodeId, Offset};
 use replication::{AlterPartition, Effect, Event, Role};
-use runtime::{EffectPoint, Observation, Work, effect};
+use runtime::{EffectPoint, Fact, Observation, Work, effect};
 use storage::AppendError;
 
 use super::state::HostedPartition;
@@ -14,6 +14,7 @@ use super::waiting::{Incoming, Purpose};
 use crate::controller_link::IsrChange;
 use crate::shard::context::Context;
 use crate::shard::message::ShardMessage;
+use crate::variant::Variant;
 
 impl HostedPartition {
     /// Gives an event to the machine, and then all events that result from it.
@@ -59,6 +60,7 @@ impl HostedPartition {
 
     /// `incoming` are the records of the append that the event leads to, if it does.
     fn step(&mut self, ctx: &mut Context, event: Event, incoming: &mut Option<Incoming>) {
+        let _span = tracing::trace_span!("replica", partition = %self.name, event = %Variant(&event)).entered();
         let mut effects = std::mem::take(&mut ctx.effects);
         if matches!(event, Event::Appended { .. }) {
             self.recall_fetches(ctx, &mut effects);
@@ -125,6 +127,10 @@ impl HostedPartition {
                 let assigned = match (incoming.take(), stamp) {
                     (Some(Incoming::Produced(batch)), Some(epoch)) => {
                         ctx.env.charge_for(Work::Append, records, batch.bytes.len());
+                        if ctx.env.observed() && (self.coordinates.is_some() || batch.header.is_control()) {
+                            let (partition, batch) = (self.name.clone(), batch.clone());
+                            ctx.env.report(Fact::BatchWritten { partition, leader_epoch: epoch, base, batch });
+                        }
                         self.log.append_produced(epoch, &[batch], ctx.now.wall)
                     }
                     (Some(Incoming::Copied(bytes)), None) => {

@@ -6,6 +6,7 @@ mod engines;
 mod judge;
 mod limits;
 mod secrets;
+mod stories;
 mod study;
 mod support;
 mod sweeps;

@@ -12,7 +12,7 @@ fn a_failed_run_has_a_story_a_page_and_a_token() {
     for words in ["ack orders/0", "power_off b", "<- first wrong step"] {
         assert!(printed.contains(words), "no `{words}` in\n{printed}");
     }
-    assert!((5..=8).contains(&desk.json("latest/failure.json")["failure"]["story"].as_array().unwrap().len()));
+    assert!((5..=13).contains(&desk.json("latest/failure.json")["failure"]["story"].as_array().unwrap().len()));
 
     let page = desk.read("latest/report.html");
     assert!(!page.contains("<b>") && !page.contains("src="));
@@ -67,7 +67,7 @@ fn a_story_names_the_failed_sync_and_the_lost_answer() {
     desk.write("own.toml", &desk.run("list --show canary", 0, "").replace("{ at = \"3.5s\",", faults));
     let set = "cluster.config.'replica.high.watermark.checkpoint.interval.ms'=3000";
     let printed = desk.run(&format!("run own.toml --seed 1 --plant {PLANT} --set {set}"), 1, "-> writers-1 is lost");
-    assert!(printed.contains("a sync of "), "{printed}");
+    assert!(printed.contains("an fsync of "), "{printed}");
 }
 
 #[test]

@@ -1,0 +1,63 @@
+//! The evidence of a crash: its message, what the process was working on, and the backtrace of a panic.
+
+use report::{Crash, StoryRow, ViolationRow};
+use transcript::{Content, Moment, Sent};
+
+use super::scene::Scene;
+use crate::symptom::Symptom;
+
+/// The most frames of a backtrace.
+const FRAMES_MAX: usize = 10;
+const NO_SYMBOLS: &str =
+    "this program has no symbols; `cargo simctl replay` or a build with `--profile dist` shows the backtrace";
+
+/// A crash that came before any broken promise.
+pub fn failure(crash: &Crash, symptom: &Symptom) -> ViolationRow {
+    let Crash { at_ns, host, message } = crash.clone();
+    let text = ["panicked", "gave up"].into_iter().find(|how| message.starts_with(how)).unwrap_or("did not form");
+    ViolationRow {
+        claim: format!("{host} {text}"),
+        evidence: vec![("message".to_owned(), message.split_whitespace().collect::<Vec<_>>().join(" "))],
+        count: 1,
+        first_wrong: None,
+        allowed: false,
+        story: vec![StoryRow { at_ns, host, text: text.to_owned(), first_wrong: true, id: 0, by_check: true }],
+        site: symptom.site.clone(),
+        partition: None,
+        at_ns: Some(at_ns),
+    }
+}
+
+/// What is known of a crash beside its message.
+#[derive(Default)]
+pub struct Circumstances<'a> {
+    pub at: Option<Moment>,
+    /// The machines that were at work, with their partitions and events.
+    pub work: Vec<(String, String)>,
+    /// The message that the process had just read, and the frames of the backtrace.
+    pub more: Vec<(String, String)>,
+    /// That message, if it is a request.
+    pub request: Option<&'a Content>,
+}
+
+impl<'a> Circumstances<'a> {
+    pub fn of(scene: &Scene<'a>, crash: &Crash) -> Self {
+        let panic = scene.transcript.panics.iter().find(|it| it.at.at_ns == crash.at_ns && *it.host == crash.host);
+        let is_just_read =
+            |it: &Sent<'_>| it.to == crash.host && it.message.read.is_some_and(|at| at.at_ns == crash.at_ns);
+        let read = scene.transcript.messages().filter(is_just_read).max_by_key(|it| it.message.read);
+        let mut found = Self { at: panic.map(|it| it.at), ..Self::default() };
+        if let Some(it) = read {
+            found.more.push(("read".to_owned(), format!("at that instant, from {}: {}", it.from, it.text(&[]))));
+            found.request = Some(&it.exchange.request.content).filter(|_| !it.is_response);
+        }
+        let Some(panic) = panic else { return found };
+        found.work.extend((!panic.work.is_empty()).then(|| ("work".to_owned(), panic.work.join(", within "))));
+        let mut frames = panic.frames();
+        frames.truncate(FRAMES_MAX);
+        frames.extend(frames.is_empty().then(|| NO_SYMBOLS.to_owned()));
+        let labels = ["stack"].into_iter().chain(std::iter::repeat(""));
+        found.more.extend(labels.map(str::to_owned).zip(frames));
+        found
+    }
+}

@@ -1,0 +1,126 @@
+//! Everything that is known of a failed run, with the questions that several parts of a story ask.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use audit::event::Stamped;
+use history::History;
+use history::topics::name_of;
+use protocol::TopicPartition;
+use report::RunResult;
+use runtime::Observation;
+use runtime::observation::ReplicaRole;
+use transcript::{Cleaning, Moment, Transcript, Written};
+
+use crate::focus::{Focus, log_of};
+use crate::played::Played;
+
+pub const SECOND: u64 = 1_000_000_000;
+/// Behind everything.
+pub const END: Moment = Moment::end_of(u64::MAX);
+
+pub struct Scene<'a> {
+    pub result: &'a RunResult,
+    pub history: &'a History,
+    pub transcript: &'a Transcript,
+    pub events: Vec<&'a Stamped>,
+    /// The events of each partition.
+    logs: BTreeMap<TopicPartition, Vec<&'a Stamped>>,
+    /// The elections of each partition's leaders, with rising epochs.
+    leaders: BTreeMap<TopicPartition, Vec<&'a Stamped>>,
+    /// The markers of each producer in each partition.
+    markers: BTreeMap<(i64, &'a TopicPartition), Vec<&'a Written>>,
+    /// The names of the topics that were deleted.
+    deleted: Vec<&'a str>,
+}
+
+pub const fn moment(event: &Stamped) -> Moment {
+    Moment::of_event(event.at_ns, event.id)
+}
+
+impl<'a> Scene<'a> {
+    pub fn of(played: &'a Played) -> Self {
+        let mut scene = Self {
+            result: &played.outcome.result,
+            history: &played.evidence.history,
+            transcript: &played.transcript,
+            events: played.events(),
+            logs: BTreeMap::new(),
+            leaders: BTreeMap::new(),
+            markers: BTreeMap::new(),
+            deleted: Vec::new(),
+        };
+        // Each controller reports what is committed, and a restarted one all of its past.
+        let mut known = BTreeSet::new();
+        scene.events.retain(|event| match &event.what {
+            Observation::PartitionCommitted { partition, offset, .. } => known.insert((offset, Some(partition))),
+            Observation::BrokerCommitted { offset, .. } | Observation::TopicDeleted { offset, .. } => {
+                known.insert((offset, None))
+            }
+            _ => true,
+        });
+        let epoch = |event: &Stamped| match event.what {
+            Observation::ReplicaRole { role: ReplicaRole::Leader, leader_epoch, .. } => Some(leader_epoch),
+            _ => None,
+        };
+        for event in &scene.events {
+            if let Observation::TopicDeleted { topic, .. } = &event.what {
+                scene.deleted.push(name_of(topic));
+            }
+            let Some(partition) = log_of(&event.what) else { continue };
+            if epoch(event).is_some() {
+                let leaders = scene.leaders.entry(partition.clone()).or_default();
+                leaders.extend((leaders.last().and_then(|it| epoch(it)) < epoch(event)).then_some(event));
+            }
+            scene.logs.entry(partition).or_default().push(event);
+        }
+        for record in &played.transcript.written {
+            if let (Some(_), Some((producer, _))) = (record.marker, record.producer) {
+                scene.markers.entry((producer, &record.partition)).or_default().push(record);
+            }
+        }
+        scene
+    }
+
+    pub fn events_of(&self, partition: &TopicPartition) -> &[&'a Stamped] {
+        self.logs.get(partition).map_or(&[], Vec::as_slice)
+    }
+
+    /// Whether a host is the newest leader of a partition at a moment.
+    pub fn leads(&self, host: &str, partition: &TopicPartition, at: Moment) -> bool {
+        let leaders = self.leaders.get(partition).into_iter().flatten();
+        leaders.rev().find(|event| moment(event) <= at).is_some_and(|event| *event.host == *host)
+    }
+
+    /// Whether the offsets of a partition may belong to several topics.
+    pub fn is_deleted(&self, partition: &TopicPartition) -> bool {
+        self.deleted.contains(&partition.topic.as_str())
+    }
+
+    pub fn markers<'b>(&'b self, producer: i64, partition: &'b TopicPartition) -> &'b [&'b Written] {
+        let markers: &BTreeMap<(i64, &TopicPartition), Vec<&Written>> = &self.markers;
+        markers.get(&(producer, partition)).map_or(&[], Vec::as_slice)
+    }
+
+    /// The marker that decides about a record of a producer, as of a moment.
+    pub fn marker<'b>(
+        &'b self,
+        producer: i64,
+        (partition, offset): (&'b TopicPartition, i64),
+        at: Moment,
+    ) -> Option<&'b Written> {
+        self.markers(producer, partition).iter().copied().find(|it| it.offset > offset && it.exists_at(at))
+    }
+
+    pub fn written(&self, focus: &Focus) -> Vec<&'a Written> {
+        self.transcript.written.iter().filter(|record| focus.has_written(record)).collect()
+    }
+
+    pub fn cleanings(&self, partition: &TopicPartition) -> impl DoubleEndedIterator<Item = &'a Cleaning> {
+        self.transcript.cleanings.iter().filter(move |it| it.partition == *partition)
+    }
+}
+
+/// The records that exist at a moment, the newest first.
+pub fn newest_first<'a>(records: &[&'a Written], at: Moment) -> impl Iterator<Item = &'a Written> {
+    records[..records.partition_point(|it| it.at < at)].iter().rev().copied().filter(move |it| it.exists_at(at))
+}

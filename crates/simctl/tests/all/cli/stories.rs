@@ -1,0 +1,71 @@
+//! A story follows the thing that broke and names the wrong step; `replay` shows more of that thing.
+
+use crate::cli::support::Desk;
+
+/// Runs a scenario with a planted bug, whose report must have all these phrases. Lines may break anywhere.
+#[track_caller]
+fn tells(desk: &Desk, run: &str, phrases: &[&str]) {
+    let printed = desk.run(&format!("run {run} --out ."), 1, "");
+    for text in [printed, desk.read("latest/summary.txt")] {
+        let joined = text.split_whitespace().collect::<Vec<_>>().join(" ");
+        for phrase in phrases {
+            assert!(joined.contains(phrase), "no `{phrase}` in\n{text}");
+        }
+    }
+}
+
+#[test]
+fn a_lost_commit_leads_to_its_early_acknowledgement() {
+    let phrases =
+        ["acknowledges a commit before the high watermark", "writes __consumer_offsets/", "<- first wrong step"];
+    tells(&Desk::new(), "coordinator-failover --seed 1 --plant commit_before_replication", &phrases);
+}
+
+#[test]
+fn a_hanging_transaction_leads_to_its_late_batch() {
+    let phrases = ["about transaction ", "appends a batch", "TransactionLog (", "marker of producer"];
+    tells(&Desk::new(), "hanging-transaction --seed 1 --plant late_produce_hangs_txn", &phrases);
+}
+
+#[test]
+fn a_lost_key_leads_to_the_cleaning_that_removed_it() {
+    let phrases = ["has written a value of key", "although no later record of its key is committed"];
+    tells(&Desk::new(), "compaction-under-crashes --seed 1 --plant short_key_hash", &phrases);
+}
+
+#[test]
+fn a_panic_has_its_stack_and_its_group_and_is_told_alike_twice() {
+    let desk = Desk::new();
+    let run = "coordinator-failover --seed 1 --plant no_session_after_load";
+    tells(&desk, run, &["work coordinator partition=__consumer_offsets/", "stack coordinator::", "groups loaded"]);
+    let first = desk.read("latest/report.html");
+    tells(&desk, run, &["about group "]);
+    assert_eq!(first, desk.read("latest/report.html"));
+}
+
+#[test]
+fn a_stuck_follower_has_its_state_and_its_last_fetch() {
+    let stuck = "canary --seed 1 --plant idle_follower_leaves_isr --set timeline.faults=[]";
+    tells(&Desk::new(), stuck, &["moved last at", "follows orders/0", "it still fetches from", "flaps"]);
+}
+
+#[test]
+fn replay_shows_the_messages_and_the_log_of_one_thing() {
+    let desk = Desk::new();
+    let replay = |options: &str, code, words| {
+        desk.run(
+            &format!("replay canary --seed 1 --set load.members={{consume='orders',group='g'}} {options}"),
+            code,
+            words,
+        )
+    };
+    let partition = replay("--partition orders/0 --until 3s", 0, "orders/0 leader epoch 0, offset 0");
+    assert!(!partition.contains("BrokerHeartbeat") && !partition.contains("JoinGroup"), "{partition}");
+    let group = replay("--group g", 0, "INFO groups loaded");
+    assert!(
+        group.contains("JoinGroup request") && group.contains("GroupMetadata (group g") && !group.contains("Produce")
+    );
+    assert!(!replay("--trace b1,log", 0, "INFO unfenced").contains(" request, "));
+    replay("--group h", 2, "there is no group `h` in this run; it has g");
+    replay("--partition orders", 2, "orders/0");
+}
