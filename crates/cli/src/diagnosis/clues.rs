@@ -1,5 +1,8 @@
 //! Finds what a failure is about: the names of the run that its claim and its evidence contain, and what these lead to.
 
+use std::collections::BTreeMap;
+use std::ops::Range;
+
 use history::hosts::{host_of, node_id, original_of};
 use history::{SendOutcome, Transaction};
 use protocol::topics::{OFFSETS_TOPIC, TRANSACTIONS_TOPIC};
@@ -106,7 +109,7 @@ impl Clues {
         self.hosts.iter().all(|it| node_id(it).is_none()) || self.hosts.iter().any(|it| it == host)
     }
 
-    /// Takes hosts, partitions, offsets and times from a text.
+    /// Takes hosts, partitions, times and offsets from a text: `offset 7`, or those of a gap, `orders/0: 9 after 5`.
     fn read(&mut self, scene: &Scene<'_>, words: &[&str]) {
         let mut partition = self.partition.clone();
         for (index, word) in words.iter().enumerate() {
@@ -118,6 +121,11 @@ impl Clues {
                 self.hosts.push((*word).to_owned());
             } else if let Some(named) = named.filter(|it| !scene.events_of(it).is_empty()) {
                 self.partition.get_or_insert_with(|| named.clone());
+                let after = words[index..].iter().take(6).position(|word| *word == "after");
+                let gap = after
+                    .and_then(|after| Some(number(&words[index + after + 1..])? + 1..number(&words[index + 1..])?));
+                self.places
+                    .extend(gap.and_then(|gap| missed(scene, &named, gap)).map(|offset| (named.clone(), offset)));
                 partition = Some(named);
             } else if *word == "node" {
                 self.hosts.extend(words.get(index + 1).and_then(|id| Some(host_of(NodeId(id.parse().ok()?)))));
@@ -231,6 +239,18 @@ impl Clues {
         let mut own = instant.filter(|it| self.hosts.first().is_some_and(|host| **host == *it.host));
         self.partition = self.partition.take().or_else(|| own.find_map(|it| log_of(&it.what)));
     }
+}
+
+/// The record of a gap whose key was written again last or never, so that compaction is least likely to explain it.
+fn missed(scene: &Scene<'_>, partition: &TopicPartition, gap: Range<i64>) -> Option<i64> {
+    let mut next_of_key = BTreeMap::new();
+    let sends = scene.history.sends.iter().rev().filter(|send| send.partition == *partition);
+    let records = sends.filter_map(|send| {
+        let SendOutcome::Ok(Offset(offset)) = send.outcome else { return None };
+        let next = send.key.and_then(|key| next_of_key.insert(key, offset)).unwrap_or(i64::MAX);
+        gap.contains(&offset).then_some(((!send.is_tombstone, next), offset))
+    });
+    records.max_by_key(|(order, _)| *order).map(|(_, offset)| offset)
 }
 
 /// The partition that these words name by the id of its topic: `ID partition 3`.

@@ -64,7 +64,7 @@ impl Diagnosis {
             let text = first.claim.clone();
             root.story.push(StoryRow { at_ns, host, text, first_wrong: true, id: 0, by_check: true });
         }
-        if first.check != check && root.first_wrong != failure.first_wrong {
+        if first.check != check && (root.first_wrong.is_none() || root.first_wrong != failure.first_wrong) {
             let when = first.at_ns.map_or(String::new(), |at| format!(" at {}", story_time(at)));
             failure.evidence.push(("cause".to_owned(), format!("{} broke{when}: {}", first.check, first.claim)));
             failure

@@ -97,7 +97,9 @@ impl<'a> Transactions<'a> {
         let before = self.state_at(record.at).filter(|_| record.lost.is_none())?;
         let (from, to) = (state(before), state(record));
         let mut partitions = before.content.partitions().filter(|it| !self.scene.is_deleted(it));
-        let why = if from == "Ongoing" {
+        let why = if to == "PrepareAbort" && self.is_unfenced(before, record) {
+            "aborts a transaction by itself, and leaves its producer's epoch valid".to_owned()
+        } else if from == "Ongoing" {
             format!("writes {to} without {}, which was in the transaction", partitions.find(|it| !has(record, it))?)
         } else if !from.starts_with("Prepare") {
             return None;
@@ -114,6 +116,18 @@ impl<'a> Transactions<'a> {
             format!("writes {to}, although {} has no committed marker", partitions.find(|it| !is_marked(it))?)
         };
         Some(Wrong::new(Line::of_written(record, Class::Pinned), why, Some(before)))
+    }
+
+    /// Whether an abort has the epoch of the state before it, although its producer has not asked for it.
+    fn is_unfenced(&self, before: &Written, abort: &Written) -> bool {
+        let is_request =
+            |it: &Exchange| it.request.content.name("outcome") == Some("abort") && self.focus.has_exchange(it);
+        let mut meanwhile = self.scene.transcript.exchanges.iter().filter(|it| {
+            it.api == ApiKey::EndTxn
+                && it.request.read.is_some_and(|read| read < abort.at)
+                && it.response.as_ref().is_none_or(|it| it.sent > abort.at)
+        });
+        before.content.number("epoch") == abort.content.number("epoch") && !meanwhile.any(is_request)
     }
 
     /// A leader appends only what belongs to an open transaction.
