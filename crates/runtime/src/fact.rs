@@ -20,7 +20,7 @@ pub enum Fact {
     MessageWritten(Arc<WireMessage>),
     /// Reported by the world: the process has read the last byte of this message.
     MessageRead(Arc<WireMessage>),
-    /// Reported by the world: the fault with this label holds this message back, until it is released or its time is up.
+    /// Reported by the world: the fault with this label holds this message until it is released or its time is up.
     MessageHeld { label: String, message: Arc<WireMessage> },
     /// A leader has handed a marker, or a batch of a coordinator's records, to its log, where it begins at `base`.
     BatchWritten { partition: TopicPartition, leader_epoch: LeaderEpoch, base: Offset, batch: Batch },

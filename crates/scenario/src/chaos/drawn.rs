@@ -43,8 +43,12 @@ pub(super) fn returning(action: ProcessAction, restart_after: u64) -> DrawnFault
 /// Messages are held until a state.
 pub(super) fn held(exchange: Exchange, state: Awaited, nth: Option<u64>, lasts: u64, dice: &mut Dice) -> DrawnFault {
     let Exchange { of, mut details, .. } = exchange;
-    // Nodes learn of a state some time after it is committed.
-    let delay = if dice.one_in(5) { 0 } else { dice.log(MS, S) };
+    // At once, while nodes learn of the state, or when they have acted on it.
+    let delay = match dice.below(5) {
+        0 => 0,
+        1 | 2 => dice.log(MS, 200 * MS),
+        _ => dice.log(200 * MS, 3 * S),
+    };
     details.until = Some(placeless(Until { state, delay }));
     DrawnFault { details, ..lasting(NetworkAction::LateMessage { of, nth, by: dice.log(6 * S, 15 * S) }, lasts) }
 }

@@ -142,8 +142,8 @@ impl Exchange {
 }
 
 impl Targets {
-    /// Messages that are responses once in `answers_one_in` times. One time in three they are of transactions, if a load
-    /// has any. `None` if there are no hosts for them.
+    /// Messages that are responses once in `answers_one_in` times. One time in three they are of transactions, if a
+    /// load has any. `None` if there are no hosts for them.
     pub fn exchange(&self, answers_one_in: u64, dice: &mut Dice) -> Option<Exchange> {
         let talks = if self.transacts() && dice.one_in(3) { OF_TRANSACTIONS } else { TALKS };
         self.exchange_of(talks, answers_one_in, dice)

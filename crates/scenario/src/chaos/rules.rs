@@ -124,6 +124,8 @@ impl ChaosWord {
             Self::LateMessage | Self::LostMessage => {
                 let exchange = targets.exchange(2, dice)?;
                 let (nth, lasts) = which_messages(dice);
+                // Few messages have a given content.
+                let nth = nth.map(|nth| if exchange.details.with.is_some() { 1 } else { nth });
                 let Exchange { of, details, .. } = match self {
                     Self::LateMessage if dice.one_in(3) => {
                         let state = exchange.awaited(dice);

@@ -4,8 +4,8 @@
 //! longer than the bound: a cluster that only waits for the end of a fault misses it. Each takes one node out in a way
 //! that Kafka notices. Faults that make a node slow, or leave a leader its session and no clients, have no bound.
 //!
-//! In half of these seeds a partial cut, or a little slowness, comes first and stays. The cluster has adapted to it when
-//! the other faults come on top.
+//! In half of these seeds a partial cut, or a little slowness, comes first and stays. The cluster has adapted to it
+//! when the other faults come on top.
 
 use history::Keep;
 use protocol::ApiKey;

@@ -13,7 +13,7 @@ pub type Chooser = Box<dyn Fn(&WireMessage) -> bool + Send>;
 pub struct Refinement {
     /// Of `late_message` and `lost_message`: only these messages are struck and counted.
     pub chooses: Option<Chooser>,
-    /// Of `late_message`: [`World::release_message`](crate::World::release_message) lets a message arrive before its time is up.
+    /// Of `late_message`: a message can be [released](crate::World::release_message) before its time is up.
     pub holds: bool,
     /// Of faults that slow operations of a disk or make them fail: only those on these files.
     pub files: Option<Glob>,

@@ -32,8 +32,8 @@ fn outdate(chain: &mut Chain<'_>, mut exchange: Exchange) -> Option<()> {
         exchange.ask_only(role.clone());
     }
     let is_response = exchange.of.answers;
-    let wait = if provoke(chain, &mut exchange, &requester)? { WAIT } else { WAIT / 2 };
-    let nth = chain.pick(&[1, 1, 1, 2, 3]);
+    let is_rare = provoke(chain, &mut exchange, &requester)?;
+    let (wait, nth) = if is_rare { (WAIT, 1) } else { (WAIT / 2, chain.pick(&[1, 1, 2, 3])) };
     let fault = held(exchange, state.clone(), Some(nth), wait, chain.dice);
     chain.push(None, fault);
     let delay = delay(chain.dice);

@@ -1,5 +1,5 @@
-//! Chains around a role, which is that of a leader, a coordinator or the controller: it moves twice, or the clock of its
-//! node is wrong.
+//! Chains around a role, which is that of a leader, a coordinator or the controller: it moves twice, or the clock of
+//! its node is wrong.
 
 use protocol::ApiKey;
 use protocol::topics::OFFSETS_TOPIC;

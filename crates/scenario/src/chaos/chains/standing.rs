@@ -12,7 +12,7 @@ use crate::model::chaos::ChaosWord;
 use crate::reach::ReachKind;
 use crate::term::{LinkTerm, NodeTerm};
 
-/// Some hosts cannot reach each other, or only slowly, while all others can. When the cluster has adapted, a role moves.
+/// Some hosts cannot reach each other, or only slowly, while all others can. Later a role moves.
 pub fn partial_cut(chain: &mut Chain<'_>) -> Option<()> {
     let coordinator = chain.targets.coordinator(chain.dice).filter(|_| chain.dice.one_in(3));
     let role = coordinator.unwrap_or_else(|| chain.leader());
