@@ -1,7 +1,7 @@
 //! The trait of a check that follows a simulated run.
 
 use check::{Check, Excused, Judgement, Violation};
-use history::Run;
+use history::{LogFacts, Run};
 
 use crate::event::{Stamped, StampedFact};
 use crate::run_end::{HostDisk, RunEnd};
@@ -30,6 +30,11 @@ pub trait Checker: Send {
     /// A node is about to delete the beginning of its metadata log, or has a new snapshot, which lets it delete older
     /// ones. `disk` is what its disk holds of that log at this moment.
     fn before_trim(&mut self, disk: &HostDisk) {
+        let _ = disk;
+    }
+
+    /// The last event has moved the start of a log. `disk` has that log's segments up to the new start.
+    fn before_deletion(&mut self, disk: &HostDisk) {
         let _ = disk;
     }
 
@@ -63,6 +68,12 @@ pub trait Checker: Send {
     /// that needs the end of the run has none.
     fn breach(&self) -> Option<Violation> {
         None
+    }
+
+    /// Adds what the checker has seen of logs and clocks to the facts that all checks get. This is called once, before
+    /// any checker finishes.
+    fn add_facts(&mut self, run: &RunEnd, facts: &mut LogFacts) {
+        let _ = (run, facts);
     }
 
     /// Judges the whole run. This is called once.

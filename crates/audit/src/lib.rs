@@ -7,6 +7,7 @@
 #![doc(hidden)]
 
 mod checker;
+mod clocks;
 mod compaction;
 mod crashes;
 pub mod disk;
@@ -24,11 +25,14 @@ mod renamed;
 mod replication;
 mod run_end;
 mod shadow;
+mod takeovers;
 pub mod topics;
 mod transactions;
 
+use std::collections::BTreeSet;
+
 use check::{Finding, Judgement};
-use history::{Run, Setup};
+use history::{LogFacts, Run, Setup};
 
 pub use checker::Checker;
 pub use crashes::Crashes;
@@ -44,11 +48,16 @@ mod tests;
 
 /// Every checker, in the order of the report.
 pub fn all(setup: &Setup) -> Vec<Box<dyn Checker>> {
+    all_with(setup, BTreeSet::new())
+}
+
+/// The same for a cluster in which these topics allow unclean elections.
+pub fn all_with(setup: &Setup, unclean: BTreeSet<String>) -> Vec<Box<dyn Checker>> {
     let mut checkers: Vec<Box<dyn Checker>> = vec![Box::<Acknowledged>::default()];
     checkers.extend(["C-OFF", "C-CONT", "C-PHANTOM", "C-ORD"].map(OfClients::boxed));
     checkers.push(Box::<producer_id::ProducerIdUnique>::default());
     checkers.push(OfClients::boxed("C-TIME"));
-    checkers.extend(replication::checkers(setup));
+    checkers.extend(replication::checkers(setup, unclean));
     checkers.extend(metadata::checkers());
     let recovery_sound = disk::RecoverySound::new(setup);
     let epochs = recovery_sound.epochs();
@@ -61,6 +70,14 @@ pub fn all(setup: &Setup) -> Vec<Box<dyn Checker>> {
     checkers.extend(groups::all(setup, &witness));
     checkers.extend(transactions::checkers(&witness));
     checkers
+}
+
+/// Gives the end of a run the facts that the checkers have seen, so that only these excuse anything.
+pub fn gather_facts(checkers: &mut [Box<dyn Checker>], run: &mut RunEnd) {
+    let mut facts = LogFacts::default();
+    facts.are_complete = true;
+    checkers.iter_mut().for_each(|checker| checker.add_facts(run, &mut facts));
+    run.crashes.log_facts = facts;
 }
 
 pub fn judge(checkers: &mut [Box<dyn Checker>], run: &RunEnd) -> Vec<Finding> {

@@ -39,6 +39,7 @@ impl Checker for OfClients {
 #[derive(Default)]
 pub(crate) struct Acknowledged {
     truncations: Vec<Stamped>,
+    excused: Excused,
 }
 
 impl Checker for Acknowledged {
@@ -53,9 +54,17 @@ impl Checker for Acknowledged {
     }
 
     fn finish(&mut self, end: &RunEnd) -> Judgement {
-        check::acknowledged::judge_and_explain(&end.black_box(), |violation, send, offset| {
-            self.explain(violation, send, offset)
-        })
+        let mut tally = Tally::default();
+        let judgement =
+            check::acknowledged::judge_and_explain(&end.black_box(), &mut tally, |violation, send, offset| {
+                self.explain(violation, send, offset)
+            });
+        self.excused = tally.excused;
+        judgement
+    }
+
+    fn excused(&self) -> Excused {
+        self.excused.clone()
     }
 }
 

@@ -3,7 +3,7 @@
 
 use std::collections::BTreeMap;
 
-use check::Judgement;
+use check::{Excused, Judgement, Tally};
 use history::Seconds;
 use protocol::{NodeId, TopicPartition};
 use runtime::Observation;
@@ -39,6 +39,7 @@ pub struct Progress {
     /// The partition epoch of the last state. Every controller reports its own commits, so an older state may arrive
     /// late.
     epochs: BTreeMap<TopicPartition, i32>,
+    tally: Tally,
 }
 
 impl Checker for Progress {
@@ -63,7 +64,18 @@ impl Checker for Progress {
     }
 
     fn finish(&mut self, run: &RunEnd) -> Judgement {
-        check::progress::judge_with(&run.black_box(), |partition| self.problem(run, partition))
+        let mut tally = Tally::default();
+        let judgement =
+            check::progress::judge_with(&run.black_box(), &mut tally, |partition| self.problem(run, partition));
+        let states = run.setup.partitions().filter_map(|partition| self.states.get(&partition)?.last());
+        let without = states.filter(|state| state.is_well(&run.spoilt) && !state.is_well(&[]));
+        without.for_each(|_| tally.excuse_judged("a replica outside the ISR cannot start from its damaged disk"));
+        self.tally = tally;
+        judgement
+    }
+
+    fn excused(&self) -> Excused {
+        self.tally.excused.clone()
     }
 }
 

@@ -73,7 +73,8 @@ impl RunEnd {
         run.read_back = Cow::Borrowed(&self.read_back);
         run.groups.clone_from(&self.groups);
         run.losses.clone_from(&self.losses);
-        run.crashes.clone_from(&self.crashes.0);
+        run.crashes.clone_from(&self.crashes.last);
+        run.log_facts = Cow::Borrowed(&self.crashes.log_facts);
         run.unbootable.clone_from(&self.spoilt);
         run.recovery = Some(Recovery::new(self.healed_ns, self.progress_bound_ns, self.service_bound_ns));
         run.core.clone_from(&self.core);

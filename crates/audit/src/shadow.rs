@@ -5,8 +5,10 @@
 //! role and the high watermark. A batch may be on a disk when a process dies although its completion was never
 //! reported. It is [`Held::Unseen`] and contradicts nothing. This module never looks into a broker.
 
-use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::collections::{BTreeMap, VecDeque};
 
+use history::Forgetting;
+use history::hosts::{partition_of, partition_of_file};
 use protocol::{LeaderEpoch, NodeId, Offset, TopicPartition};
 use runtime::Observation;
 use runtime::observation::{ProcessEnd, ProducerBatch, ReplicaRole};
@@ -21,6 +23,8 @@ pub struct HeldBatch {
     /// The epoch in which it was written.
     pub epoch: LeaderEpoch,
     pub crc: u32,
+    /// The id of its producer, if that is idempotent.
+    pub producer: Option<i64>,
 }
 
 /// What a replica holds at an offset.
@@ -31,6 +35,23 @@ pub enum Held {
     /// Something that was there when the log was opened; its append was not reported.
     Unseen,
     Nothing,
+}
+
+/// What has happened to a log's bytes.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
+pub enum Harm {
+    /// The power failed, or the disk was replaced.
+    Crash,
+    /// A fault has changed or dropped bytes that had been written.
+    Damage,
+}
+
+/// The end of a log that harm took.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub struct LostEnd {
+    /// Where the log ended before.
+    pub to: Offset,
+    pub harm: Harm,
 }
 
 #[derive(Clone, Debug)]
@@ -44,6 +65,13 @@ pub struct Replica {
     writers: BTreeMap<i64, VecDeque<(ProducerBatch, Offset)>>,
     /// Everything below may have been compacted or deleted.
     cleaned: Offset,
+    /// The producers that it has let expire, each with the end of its log then.
+    expired: BTreeMap<i64, Offset>,
+    start: Offset,
+    /// Its start when it last derived its producers from the log. It need not know the batches below.
+    pub known_from: Offset,
+    /// Whether the log is about to begin anew.
+    is_anew: bool,
     /// The end of the log.
     pub end: Offset,
     /// [`Offset::NONE`] while the process is down.
@@ -54,10 +82,12 @@ pub struct Replica {
     pub role: ReplicaRole,
     /// The epoch of the role.
     pub leader_epoch: LeaderEpoch,
-    /// The node has lost power and has not taken a role in a new epoch since.
-    pub unreconciled: bool,
-    /// The epoch at the power failure. A role in a later epoch reconciles the log.
-    epoch_at_loss: LeaderEpoch,
+    /// The worst harm since the log was last opened.
+    harm: Option<Harm>,
+    /// The worst harm before that, since the opening before.
+    pub opened_after: Option<Harm>,
+    /// Until the log has grown to that end again.
+    pub lost: Option<LostEnd>,
 }
 
 impl Default for Replica {
@@ -72,15 +102,20 @@ impl Default for Replica {
             peak: Offset::NONE,
             role: ReplicaRole::Offline,
             leader_epoch: LeaderEpoch::NONE,
-            unreconciled: false,
-            epoch_at_loss: LeaderEpoch::NONE,
+            expired: BTreeMap::new(),
+            start: Offset::ZERO,
+            known_from: Offset::ZERO,
+            is_anew: false,
+            harm: None,
+            opened_after: None,
+            lost: None,
         }
     }
 }
 
 impl Replica {
     /// The batches that begin in `from..to`.
-    pub fn batches(&self, from: Offset, to: Offset) -> impl Iterator<Item = (Offset, HeldBatch)> + '_ {
+    pub fn batches(&self, from: Offset, to: Offset) -> impl DoubleEndedIterator<Item = (Offset, HeldBatch)> + '_ {
         let first = self.before(from);
         let behind = self.before(to.max(from));
         self.batches[first..behind].iter().copied()
@@ -111,6 +146,51 @@ impl Replica {
         self.writers.get(&batch.id)?.iter().find(|(known, _)| *known == batch).map(|(_, at)| *at)
     }
 
+    /// The offset of a producer's last batch with records, if it is among its last five.
+    pub fn last_records_of(&self, id: i64) -> Option<Offset> {
+        self.writers.get(&id)?.iter().rfind(|(batch, _)| batch.base_sequence >= 0).map(|(_, at)| *at)
+    }
+
+    /// Below which offset it need not know the batches of a producer, and why.
+    pub fn forgotten(&self, id: i64) -> Option<(Offset, Forgetting)> {
+        let expired = self.expired.get(&id).filter(|below| **below >= self.known_from);
+        let started = (self.known_from > Offset::ZERO).then_some((self.known_from, Forgetting::LogStart));
+        expired.map(|below| (*below, Forgetting::Expiry)).or(started)
+    }
+
+    /// The epoch of the last batch whose append was reported.
+    pub fn last_epoch(&self) -> LeaderEpoch {
+        self.batches.last().map_or(LeaderEpoch::NONE, |(_, batch)| batch.epoch)
+    }
+
+    /// Whether its process runs on files that a fault has damaged.
+    pub fn is_damaged(&self) -> bool {
+        self.harm.max(self.opened_after) == Some(Harm::Damage)
+    }
+
+    /// Whether it had the offsets below `end` until harm took some.
+    pub fn has_lost(&self, end: Offset) -> bool {
+        self.lost.is_some_and(|lost| end <= lost.to)
+    }
+
+    /// The log is found to end here.
+    fn found(&mut self, end: Offset) {
+        if end < self.end {
+            let lost = self.harm.map(|harm| LostEnd { to: self.end, harm });
+            let both = |one: LostEnd, two: LostEnd| LostEnd { to: one.to.max(two.to), harm: one.harm.max(two.harm) };
+            self.lost = self.lost.into_iter().chain(lost).reduce(both);
+            self.cut(end);
+        }
+        self.extend_unseen(end);
+    }
+
+    fn extend_unseen(&mut self, end: Offset) {
+        if self.end < end {
+            self.unseen.push((self.end, end));
+            self.end = end;
+        }
+    }
+
     fn written(&mut self, batch: ProducerBatch, base: Offset) {
         let writer = self.writers.entry(batch.id).or_default();
         if writer.len() == 5 {
@@ -131,11 +211,10 @@ impl Replica {
         if base < self.end {
             self.cut(base);
         }
-        if self.end < base {
-            self.unseen.push((self.end, base));
-        }
+        self.extend_unseen(base);
         self.batches.push((base, mark));
         self.end = mark.last.plus(1);
+        self.lost = self.lost.filter(|lost| self.end < lost.to);
     }
 
     fn cut(&mut self, to: Offset) {
@@ -147,24 +226,14 @@ impl Replica {
         });
         // A batch that the cut divides is gone, too. Where it matters, cuts lie between batches.
         self.writers.values_mut().for_each(|writer| writer.retain(|(_, base)| *base < to));
+        self.expired.values_mut().for_each(|below| *below = to.min(*below));
         self.end = self.end.min(to);
     }
-}
-
-/// The part of a log that a power failure took: the log ended at `to` before and at `from` after it.
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub struct LostRange {
-    /// The first lost offset.
-    pub from: Offset,
-    /// The end before the failure.
-    pub to: Offset,
 }
 
 #[derive(Default, Debug)]
 pub struct Shadow {
     replicas: BTreeMap<TopicPartition, BTreeMap<NodeId, Replica>>,
-    /// Nodes that lost power or whose disk misbehaved, with the logs that were opened since.
-    dark: BTreeMap<NodeId, BTreeSet<TopicPartition>>,
 }
 
 impl Shadow {
@@ -177,51 +246,58 @@ impl Shadow {
         known::of(&mut self.replicas, partition).entry(node).or_default()
     }
 
-    /// Takes an event. Returns what a power failure took once the opening of the log shows it.
-    pub fn fold(&mut self, event: &Stamped) -> Option<(TopicPartition, LostRange)> {
+    fn of_node(&mut self, node: NodeId) -> impl Iterator<Item = (&TopicPartition, &mut Replica)> {
+        self.replicas.iter_mut().filter_map(move |(partition, nodes)| Some((partition, nodes.get_mut(&node)?)))
+    }
+
+    /// A fault has damaged this file or directory. One that belongs to no log, like a checkpoint, concerns all.
+    pub fn damaged(&mut self, node: NodeId, path: &str) {
+        let of = partition_of_file(path).or_else(|| partition_of(path));
+        for (_, replica) in self.of_node(node).filter(|(partition, _)| of.as_ref().is_none_or(|of| of == *partition)) {
+            replica.harm = Some(Harm::Damage);
+        }
+    }
+
+    /// A replica has let a producer expire when its log ended at `next`.
+    pub fn expired(&mut self, partition: &TopicPartition, node: NodeId, id: i64, next: Offset) {
+        self.at(partition, node).expired.insert(id, next);
+    }
+
+    /// Takes an event.
+    pub fn fold(&mut self, event: &Stamped) {
         let node = event.node;
+        if matches!(
+            event.what,
+            Observation::DiskReplaced | Observation::ProcessEnded { how: ProcessEnd::PowerLost, .. }
+        ) {
+            self.of_node(node).for_each(|(_, replica)| replica.harm = replica.harm.max(Some(Harm::Crash)));
+        }
         match &event.what {
-            Observation::ProcessEnded { how, .. } => {
-                if matches!(how, ProcessEnd::PowerLost) {
-                    self.dark.insert(node, BTreeSet::new());
-                }
-                for replica in self.replicas.values_mut().filter_map(|nodes| nodes.get_mut(&node)) {
+            Observation::ProcessEnded { .. } => {
+                for (_, replica) in self.of_node(node) {
                     replica.role = ReplicaRole::Offline;
                     replica.high_watermark = Offset::NONE;
                     replica.peak = Offset::NONE;
+                    replica.is_anew = false;
                 }
             }
-            Observation::DiskReplaced => {
-                self.dark.insert(node, BTreeSet::new());
+            Observation::DiskFault { fault, path, error } if !*error || fault == "fsync_error" => {
+                self.damaged(node, path)
             }
-            Observation::ProcessStarted => {}
-            // The disk does not hold what was written, as after a power failure.
-            Observation::DiskFault { fault, error, .. } if !*error || fault == "fsync_error" => {
-                self.dark.insert(node, BTreeSet::new());
-            }
-            Observation::LogOpened { partition, end, .. } => {
-                let dark = self.dark.get_mut(&node).is_some_and(|opened| opened.insert(partition.clone()));
+            Observation::LogOpened { partition, start, end, .. } => {
                 let replica = self.at(partition, node);
-                let before = replica.end;
-                if *end < before {
-                    replica.cut(*end);
-                }
+                replica.found(*end);
                 replica.forget_cleaned();
-                if before < *end {
-                    replica.unseen.push((before, *end));
-                    replica.end = *end;
-                }
-                if dark {
-                    replica.unreconciled = true;
-                    replica.epoch_at_loss = replica.leader_epoch;
-                }
-                if *end < before {
-                    return Some((partition.clone(), LostRange { from: *end, to: before }));
-                }
+                replica.opened_after = replica.harm.take();
+                replica.start = *start;
+                replica.known_from = *start;
             }
             Observation::LogRemoved { partition } => {
-                if let Some(nodes) = self.replicas.get_mut(partition) {
-                    nodes.remove(&node);
+                let Some(nodes) = self.replicas.get_mut(partition) else { return };
+                // A log that is set aside because of harm is lost.
+                if let Some(mut removed) = nodes.remove(&node).filter(|replica| replica.harm.is_some()) {
+                    removed.found(Offset::ZERO);
+                    nodes.insert(node, Replica { harm: removed.harm, lost: removed.lost, ..Replica::default() });
                 }
             }
             Observation::ReplicaRole { partition, role, leader_epoch, high_watermark, .. } => {
@@ -230,18 +306,13 @@ impl Shadow {
                 replica.leader_epoch = *leader_epoch;
                 replica.high_watermark = *high_watermark;
                 replica.peak = replica.peak.max(*high_watermark);
-                if *leader_epoch > replica.epoch_at_loss && *role == ReplicaRole::Leader {
-                    replica.unreconciled = false;
-                }
             }
             Observation::Appended { partition, base, last, leader_epoch, crc, producer } => {
                 let replica = self.at(partition, node);
-                replica.append(*base, HeldBatch { last: *last, epoch: *leader_epoch, crc: *crc });
+                let id = producer.map(|batch| batch.id);
+                replica.append(*base, HeldBatch { last: *last, epoch: *leader_epoch, crc: *crc, producer: id });
                 if let Some(batch) = producer {
                     replica.written(*batch, *base);
-                }
-                if *leader_epoch > replica.epoch_at_loss {
-                    replica.unreconciled = false;
                 }
             }
             // The log begins anew at another offset. From the request on, nothing of the old log need be there.
@@ -249,20 +320,22 @@ impl Shadow {
                 let replica = self.at(partition, node);
                 replica.batches.clear();
                 replica.writers.clear();
+                replica.is_anew = true;
                 replica.unseen = vec![(Offset::ZERO, Offset(i64::MAX))];
             }
             Observation::Truncated { partition, to, .. } => {
                 let replica = self.at(partition, node);
                 replica.cut(*to);
                 replica.forget_cleaned();
-                if replica.end < *to {
-                    replica.unseen.push((replica.end, *to));
-                    replica.end = *to;
-                }
+                replica.extend_unseen(*to);
+                replica.known_from = if std::mem::take(&mut replica.is_anew) { *to } else { replica.start.min(*to) };
             }
             Observation::LogCleaned { partition, end } | Observation::LogStart { partition, to: end, .. } => {
                 let replica = self.at(partition, node);
                 replica.cleaned = replica.cleaned.max(*end);
+                if matches!(event.what, Observation::LogStart { .. }) {
+                    replica.start = *end;
+                }
             }
             Observation::HighWatermark { partition, to, .. } => {
                 let replica = self.at(partition, node);
@@ -271,7 +344,6 @@ impl Shadow {
             }
             _ => {}
         }
-        None
     }
 }
 
@@ -280,7 +352,7 @@ mod tests {
     use super::*;
 
     fn mark(last: i64) -> HeldBatch {
-        HeldBatch { last: Offset(last), epoch: LeaderEpoch(1), crc: 7 }
+        HeldBatch { last: Offset(last), epoch: LeaderEpoch(1), crc: 7, producer: None }
     }
 
     #[test]

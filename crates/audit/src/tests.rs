@@ -32,9 +32,14 @@ impl StreamFixture {
     }
 
     fn with(setup: Setup) -> Self {
+        Self::allowing(setup, false)
+    }
+
+    /// A run whose topic allows unclean elections, or not.
+    pub(super) fn allowing(setup: Setup, is_unclean: bool) -> Self {
         let setup = Setup { topics: vec![sample::topic()], ..setup };
         let run = RunEnd { setup: setup.clone(), history: sample::history(), ended_ns: 100, ..RunEnd::default() };
-        Self { checkers: all(&setup), run, next: 1 }
+        Self { checkers: all_with(&setup, is_unclean.then(|| "orders".to_owned()).into_iter().collect()), run, next: 1 }
     }
 
     pub(super) fn emit(&mut self, node: i32, what: Observation) {
@@ -187,7 +192,10 @@ pub(super) fn violated(judgement: &Judgement) -> bool {
 
 /// A leader and two followers, with one batch that is everywhere and committed.
 pub(super) fn committed(keep: Keep) -> StreamFixture {
-    let mut fixture = StreamFixture::new(keep);
+    with_a_commit(StreamFixture::new(keep))
+}
+
+pub(super) fn with_a_commit(mut fixture: StreamFixture) -> StreamFixture {
     fixture.role(1, ReplicaRole::Leader, 1, 0);
     fixture.role(2, ReplicaRole::Follower, 1, 0);
     fixture.role(3, ReplicaRole::Follower, 1, 0);

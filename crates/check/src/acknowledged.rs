@@ -1,73 +1,39 @@
-//! C-ACK: a record that was acknowledged with acks=all is there at the end, at the offset that the client was given.
-//!
-//! A record below the log's start must have been deletable: by age or size (`Setup::kept`), or
-//! by a request (`History::deletions`). In a compacted topic a record may be gone if a later one may have its key;
-//! C-CMP-KEY judges whether that one is there.
+//! C-ACK: a record that was acknowledged with acks=all is at the offset that the client was given: at the end, or until
+//! it was due to be deleted. [`fate`](crate::fate) finds out what became of it.
 
-use std::cell::OnceCell;
-use std::collections::BTreeMap;
-
-use history::topics::{name_of, named};
+use history::topics::name_of;
 use history::{Run, Seconds, Send, SendOutcome, Value, grouped};
-use protocol::{Offset, TopicPartition};
+use protocol::Offset;
 
+use crate::fate::{Fate, Fates};
 use crate::judgement::{Judgement, Violation};
-use crate::keyed::Keyed;
-use crate::lost::legally_lost;
 use crate::tally::Tally;
 
-pub fn judge(run: &Run<'_>, _: &mut Tally) -> Judgement {
-    judge_and_explain(run, |violation, _, _| violation)
+pub fn judge(run: &Run<'_>, tally: &mut Tally) -> Judgement {
+    judge_and_explain(run, tally, |violation, _, _| violation)
 }
 
 /// `explain` may add to the violation how the first lost record came to be lost.
-pub fn judge_and_explain(run: &Run<'_>, explain: impl FnOnce(Violation, &Send, Offset) -> Violation) -> Judgement {
-    let keyed = Keyed::new(run);
-    let sizes = OnceCell::new();
-    let mut judged = 0;
-    let mut early: Vec<(&Send, Offset)> = Vec::new();
-    let mut broken: Vec<(&Send, Offset, Option<Value>)> = Vec::new();
-    let mut sends: BTreeMap<&TopicPartition, Vec<&Send>> = BTreeMap::new();
+pub fn judge_and_explain(
+    run: &Run<'_>,
+    tally: &mut Tally,
+    explain: impl Fn(Violation, &Send, Offset) -> Violation,
+) -> Judgement {
+    let fates = Fates::new(run);
     for send in run.history.sends.iter().filter(|send| send.acks == -1) {
-        sends.entry(&send.partition).or_default().push(send);
-    }
-    for (partition, read) in &run.read_back.partitions {
-        // If the reading stopped early, nothing is known about later offsets.
-        let known_end = match &read.incomplete {
-            None => Offset(i64::MAX),
-            Some(_) => read.records.last().map_or(read.start, |(offset, _)| offset.plus(1)),
-        };
-        for send in sends.remove(partition).unwrap_or_default() {
-            let SendOutcome::Ok(offset) = send.outcome else { continue };
-            if offset >= known_end || legally_lost(run, partition, offset, send.sent_ns) {
-                continue;
-            }
-            judged += 1;
-            if offset < read.start {
-                if !may_have_expired(run, &sizes, send, offset) {
-                    early.push((send, offset));
-                }
-                continue;
-            }
-            let found = read.at(offset);
-            let is_compacted = found.is_none() && keyed.may_be_gone(send, offset, run.ended_ns);
-            if found != Some(Value::Of(send.id)) && !is_compacted {
-                broken.push((send, offset, found));
-            }
+        let SendOutcome::Ok(offset) = send.outcome else { continue };
+        tally.judged += 1;
+        match fates.of(send, offset) {
+            Fate::There => {}
+            Fate::Excused(why) => tally.excuse_judged(why),
+            Fate::DeletedEarly(at_ns) => tally.breach(|| deleted_early(run, send, offset, at_ns)),
+            Fate::Gone(found) => tally.breach(|| explain(gone(run, send, offset, found), send, offset)),
         }
     }
-    if let Some((send, offset)) = early.first() {
-        return Judgement::Violated(Box::new(deleted_early(run, send, *offset, early.len())));
-    }
-    match broken.first() {
-        None => Judgement::held(judged, "no record was acknowledged with acks=all and read back"),
-        Some((send, offset, found)) => {
-            Judgement::Violated(Box::new(explain(gone(run, send, *offset, *found, broken.len()), send, *offset)))
-        }
-    }
+    tally.verdict("no record was acknowledged with acks=all and read back")
 }
 
-fn gone(run: &Run<'_>, send: &Send, offset: Offset, found: Option<Value>, count: usize) -> Violation {
+fn gone(run: &Run<'_>, send: &Send, offset: Offset, found: Option<Value>) -> Violation {
     let read = &run.read_back.partitions[&send.partition];
     let mut violation = Violation::new("an acknowledged record is gone")
         .with(
@@ -87,99 +53,21 @@ fn gone(run: &Run<'_>, send: &Send, offset: Offset, found: Option<Value>, count:
                 Some(other) => format!("its offset holds {}", run.show(other)),
             },
         );
-    violation.count = count as u64;
     violation.partition = Some(send.partition.clone());
     violation.at_ns = Some(send.done_ns);
     violation
 }
 
-/// The most bytes that a record takes besides its value: those of its batch and its key.
-const AROUND: u64 = 200;
-
-/// Whether retention or a request to delete records may have removed this record before the end of the run.
-fn may_have_expired<'a>(run: &'a Run<'_>, sizes: &OnceCell<Sizes<'a>>, send: &Send, offset: Offset) -> bool {
-    let named_so = named(&send.partition);
-    if run.history.deletions.iter().any(|deletion| deletion.partition == named_so && offset < deletion.below) {
-        return true;
-    }
-    let kept = run.setup.kept.get(name_of(&send.partition.topic)).copied().unwrap_or_default();
-    let age_ms = run.ended_ns.saturating_sub(send.sent_ns) / 1_000_000;
-    if kept.ms.is_some_and(|ms| run.setup.clocks_lie || age_ms >= ms) {
-        return true;
-    }
-    kept.bytes.is_some_and(|bytes| sizes.get_or_init(|| Sizes::of(run)).behind(run, &send.partition, offset) >= bytes)
-}
-
-/// The bytes that sends may have put into the partitions.
-#[derive(Default)]
-struct Sizes<'a> {
-    /// The offsets of acknowledged records in order, each with the bytes from there on.
-    placed: BTreeMap<&'a TopicPartition, Vec<(Offset, u64)>>,
-    /// The number and the bytes of records with acks=0.
-    unplaced: BTreeMap<&'a TopicPartition, (i64, u64)>,
-    /// The same for sends with an unknown outcome, by the name that clients use.
-    unknown: BTreeMap<TopicPartition, (i64, u64)>,
-    largest: u64,
-}
-
-impl<'a> Sizes<'a> {
-    fn of(run: &'a Run<'_>) -> Self {
-        let mut sizes = Self::default();
-        for send in &run.history.sends {
-            let bytes = u64::from(send.size) + AROUND;
-            sizes.largest = sizes.largest.max(bytes);
-            let (count, sum) = match send.outcome {
-                SendOutcome::Failed(_) => continue,
-                SendOutcome::Ok(Offset::NONE) => sizes.unplaced.entry(&send.partition).or_default(),
-                SendOutcome::Ok(offset) => {
-                    sizes.placed.entry(&send.partition).or_default().push((offset, bytes));
-                    continue;
-                }
-                SendOutcome::Unknown(_) | SendOutcome::Unresolved => {
-                    sizes.unknown.entry(named(&send.partition)).or_default()
-                }
-            };
-            *count += 1;
-            *sum += bytes;
-        }
-        for placed in sizes.placed.values_mut() {
-            placed.sort_unstable();
-            for index in (1..placed.len()).rev() {
-                placed[index - 1].1 += placed[index].1;
-            }
-        }
-        sizes
-    }
-
-    /// The most bytes that may lie behind an offset.
-    fn behind(&self, run: &Run<'_>, partition: &TopicPartition, offset: Offset) -> u64 {
-        let placed = self.placed.get(partition).map_or(&[][..], Vec::as_slice);
-        let later = &placed[placed.partition_point(|(at, _)| *at <= offset)..];
-        let mut count = later.len() as i64;
-        let mut sum = later.first().map_or(0, |(_, bytes)| *bytes);
-        for (sends, bytes) in self.unplaced.get(partition).into_iter().chain(self.unknown.get(&named(partition))) {
-            count += sends;
-            sum += bytes;
-        }
-        // The other offsets have markers, or copies of records whose producer is not idempotent.
-        let end = run.read_back.partitions.get(partition).map_or(offset, |read| read.end);
-        let others = (end.0 - offset.0 - 1 - count).max(0).cast_unsigned();
-        sum.saturating_add(others.saturating_mul(self.largest))
-    }
-}
-
-fn deleted_early(run: &Run<'_>, send: &Send, offset: Offset, count: usize) -> Violation {
-    let read = &run.read_back.partitions[&send.partition];
+fn deleted_early(run: &Run<'_>, send: &Send, offset: Offset, at_ns: u64) -> Violation {
     let kept = run.setup.kept.get(name_of(&send.partition.topic)).copied().unwrap_or_default();
     let limits = [("retention.ms", kept.ms), ("retention.bytes", kept.bytes)].into_iter();
     let limits: Vec<String> = limits.filter_map(|(name, limit)| Some(format!("{name}={}", limit?))).collect();
     let mut violation = Violation::new("an acknowledged record was deleted within the retention of its topic")
         .with("record", format!("{} offset {}, sent at {}", send.partition, grouped(offset.0), Seconds(send.sent_ns)))
-        .with("log start", format!("{} at the end, {}", grouped(read.start.0), Seconds(run.ended_ns)))
+        .with("deleted", format!("by {}", Seconds(at_ns)))
         .with("kept", if limits.is_empty() { "for the whole run".to_owned() } else { limits.join(", ") });
-    violation.count = count as u64;
     violation.partition = Some(send.partition.clone());
-    violation.at_ns = Some(send.done_ns);
+    violation.at_ns = Some(at_ns);
     violation
 }
 
@@ -187,6 +75,7 @@ fn deleted_early(run: &Run<'_>, send: &Send, offset: Offset, count: usize) -> Vi
 mod tests {
     use history::sample::orders;
     use history::{Deletion, Keep, PartitionRead, Retention};
+    use protocol::TopicPartition;
 
     use super::*;
     use crate::tests::{Fixture, violated};

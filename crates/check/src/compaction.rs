@@ -8,15 +8,17 @@
 
 use std::collections::BTreeMap;
 
-use history::{Keep, Run, Seconds, Send, Value, grouped};
+use history::{Run, Seconds, Send, Value, grouped};
 use protocol::{Offset, TopicPartition};
 
+use crate::age::{Due, WRONG_CLOCK};
 use crate::judgement::{Judgement, Violation};
 use crate::keyed::Keyed;
 use crate::tally::Tally;
 
 pub const NO_KEY: &str = "no record with a key was acknowledged in a compacted topic";
 pub const NO_TOMBSTONE: &str = "no tombstone was acknowledged as the last record of its key";
+const MISSED: &str = "a replica fetched the offset only after the tombstone's time";
 
 pub(crate) fn keeps_last(run: &Run<'_>, tally: &mut Tally) -> Judgement {
     Judge::new(run, tally, &mut Tally::default(), &|_, _| true).read_back();
@@ -80,9 +82,6 @@ impl<'a> Judge<'a> {
         let run = self.run;
         let keyed = &self.keyed;
         let partition = view.partition;
-        if run.setup.keep == Keep::Nothing && run.losses.iter().any(|loss| loss.partition == *partition) {
-            return;
-        }
         let key_of = |send: u64| run.history.send_of(Value::Of(send))?.key;
         let newest: BTreeMap<u64, (Offset, u64)> =
             view.records.iter().filter_map(|(offset, send)| Some((key_of(*send)?, (*offset, *send)))).collect();
@@ -96,18 +95,21 @@ impl<'a> Judge<'a> {
             if there.is_some_and(|(at, _)| at >= offset) {
                 continue;
             }
-            let claim = match there {
-                _ if !keyed.may_be_deleted(send, offset, run.ended_ns) && send.is_tombstone => {
-                    "a tombstone is gone before its time"
+            let lost = keyed.lost(send, offset);
+            let (claim, excuse) = match keyed.deleted(send, offset, run.ended_ns) {
+                None if send.is_tombstone => ("a tombstone is gone before its time", lost),
+                None => ("the last record of a key is gone", lost),
+                Some(_) if there.is_some() && send.is_tombstone => {
+                    let missed = (self.may_have_missed)(send, offset).then_some(MISSED);
+                    ("a deleted key has its old value again", lost.or(missed))
                 }
-                _ if !keyed.may_be_deleted(send, offset, run.ended_ns) => "the last record of a key is gone",
-                Some(_) if send.is_tombstone && !(self.may_have_missed)(send, offset) => {
-                    "a deleted key has its old value again"
+                Some(Due::ByAge) => continue,
+                Some(Due::ByWrongClock) => {
+                    tally.excuse_judged(WRONG_CLOCK);
+                    continue;
                 }
-                _ => continue,
             };
-            let tally = if send.is_tombstone { &mut *self.tombstones } else { &mut *self.keeps_last };
-            tally.breach(|| {
+            tally.breach_unless(excuse, || {
                 let age = Seconds(run.ended_ns.saturating_sub(send.sent_ns));
                 let older = there.map_or_else(
                     || "no record of the key".to_owned(),

@@ -1,58 +1,61 @@
 //! C-DUP: a record of an idempotent producer is in the log at most once, whatever its client was told (KIP-98). The
 //! same holds for records sent with acks=0, which are never sent again.
 //!
-//! It compares the places of each value in the final read-back and in what consumers read before. (C-ACK
-//! judges whether an acknowledged record is there at all.) Topics that had one name after each other are judged
-//! separately, and only topics that still exist, since losses of a deleted topic are not known.
+//! It compares the places of each value in the final read-back, among the deleted records, and in what consumers read.
+//! (C-ACK judges whether an acknowledged record is there at all.) Topics that had one name after each other are judged
+//! separately.
 //!
-//! Two places are legal where a leader may have forgotten the producer: after a loss that the budget allows, after
-//! `producer.id.expiration.ms`, and if one of the places is below the present start of the log, since a replica that
-//! was copied from there does not know earlier producers.
+//! Two places are legal if an election took one of them, or a leader had [forgotten](crate::forgotten) the producer
+//! between them.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use history::{Run, Seconds, Send, Value, grouped};
 use protocol::{Offset, TopicPartition};
 
+use crate::forgotten::Forgotten;
 use crate::judgement::{Judgement, Violation};
-use crate::lost::legally_lost;
+use crate::lost::taken;
 use crate::tally::Tally;
 
 pub fn judge(run: &Run<'_>, tally: &mut Tally) -> Judgement {
     let once = |send: &&Send| {
         send.acks == 0 || run.history.loads.get(usize::from(send.load)).is_some_and(|load| load.idempotent)
     };
-    let mut places: BTreeMap<&TopicPartition, BTreeMap<u64, Offset>> =
-        run.read_back.partitions.keys().map(|partition| (partition, BTreeMap::new())).collect();
-    let mut see = |partition: &TopicPartition, offset: Offset, value: Value| {
+    let forgotten = Forgotten::new(run);
+    let excuse = |send: &Send, partition: &TopicPartition, first: Offset, second: Offset| {
+        let read = run.read_back.partitions.get(partition);
+        let is_gone = |offset: &Offset| read.and_then(|read| read.at(*offset)) != Some(Value::Of(send.id));
+        let lost =
+            [first, second].into_iter().filter(is_gone).find_map(|at| taken(run, partition, at..=at, send.sent_ns));
+        lost.or_else(|| forgotten.between(send, partition, first, second).filter(|_| send.acks != 0))
+    };
+    let mut places: BTreeMap<&TopicPartition, BTreeMap<u64, Offset>> = BTreeMap::new();
+    let mut further = BTreeSet::new();
+    let mut see = |partition, offset: Offset, value: Value| {
         let Some(send) = run.history.send_of(value).filter(once) else { return };
-        let Some(places) = places.get_mut(partition) else { return };
-        let Some(known) = places.get(&send.id).copied() else {
+        let known = *places.entry(partition).or_default().entry(send.id).or_insert_with(|| {
             tally.judged += 1;
-            places.insert(send.id, offset);
-            return;
-        };
-        let forgotten = |offset| may_be_forgotten(run, send, partition, offset);
-        if known != offset && !forgotten(known) && !forgotten(offset) {
+            offset
+        });
+        if known != offset && further.insert((send.id, partition, offset)) {
             let first = known.min(offset);
             let second = known.max(offset);
-            tally.breach(|| twice(run, send, partition, first, second));
+            tally.judged += 1;
+            tally.breach_unless(excuse(send, partition, first, second), || twice(run, send, partition, first, second));
         }
     };
-    for (partition, read) in &run.read_back.partitions {
-        read.records.iter().for_each(|(offset, value)| see(partition, *offset, *value));
+    for (partition, records) in run.logs() {
+        records.iter().for_each(|(offset, value)| see(partition, *offset, *value));
     }
     for read in &run.history.reads {
-        see(run.history.partition_of(read), read.offset, read.value);
+        let partition = run.history.partition_of(read);
+        // A history without all facts does not show where the log of a deleted topic began.
+        if run.log_facts.are_complete || run.read_back.partitions.contains_key(partition) {
+            see(partition, read.offset, read.value);
+        }
     }
     tally.verdict("no record was read that may be there only once")
-}
-
-/// Whether a leader may have forgotten that it has a record at this offset.
-fn may_be_forgotten(run: &Run<'_>, send: &Send, partition: &TopicPartition, offset: Offset) -> bool {
-    let start = run.read_back.partitions.get(partition).map_or(Offset::ZERO, |read| read.start);
-
-    offset < start || run.may_have_expired(send) || legally_lost(run, partition, offset, send.sent_ns)
 }
 
 fn twice(run: &Run<'_>, send: &Send, partition: &TopicPartition, first: Offset, second: Offset) -> Violation {
@@ -145,9 +148,11 @@ mod tests {
             let node = NodeId(1);
             let partition = orders();
             fixture.run.losses.push(Loss { node, partition, from: Offset(0), to: Offset(1), at_ns: 5 });
+            fixture.read(0, 0);
         };
-        assert_eq!(judge(Keep::Nothing, &[0, 1, 0], lost), None);
-        assert_eq!(judge(Keep::Committed, &[0, 1, 0], lost).as_deref(), BROKEN);
+        assert_eq!(judge(Keep::Nothing, &[1, 0], lost), None);
+        assert_eq!(judge(Keep::Nothing, &[0, 1, 0], lost).as_deref(), BROKEN, "one log has both");
+        assert_eq!(judge(Keep::Committed, &[1, 0], lost).as_deref(), BROKEN);
         assert_eq!(judge(Keep::Committed, &[0, 1, 0], |fixture| fixture.run.setup.producers_expire_ms = Some(0)), None);
     }
 }

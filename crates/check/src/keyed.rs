@@ -6,6 +6,11 @@ use history::topics::named;
 use history::{Run, Send, SendOutcome, Transaction, Value};
 use protocol::{Offset, TopicPartition};
 
+use crate::age::{Due, is_due};
+use crate::lost::taken;
+
+pub(crate) const COMPACTED: &str = "compaction passed it after a later record had its key";
+
 pub struct Keyed<'a> {
     run: &'a Run<'a>,
     by_key: BTreeMap<(TopicPartition, u64), Vec<&'a Send>>,
@@ -66,9 +71,39 @@ impl<'a> Keyed<'a> {
 
     /// Whether compaction may have removed the record of `send` at this offset by a time.
     pub fn may_be_gone(&self, send: &Send, offset: Offset, by_ns: u64) -> bool {
-        self.may_be_deleted(send, offset, by_ns)
-            || self.may_be_aborted(send) && self.run.setup.compacted(&send.partition).is_some()
-            || self.of_key(send).any(|other| other.sent_ns < by_ns && self.may_follow(other, &send.partition, offset))
+        self.cleaned_ns(&send.partition, offset, by_ns).is_some_and(|at_ns| {
+            self.may_be_aborted(send)
+                || self
+                    .of_key(send)
+                    .any(|other| other.sent_ns < at_ns && self.may_follow(other, &send.partition, offset))
+                || self.deleted(send, offset, by_ns).is_some()
+        })
+    }
+
+    /// The last time up to `by_ns` at which a compaction may have passed this offset.
+    pub(crate) fn cleaned_ns(&self, partition: &TopicPartition, offset: Offset, by_ns: u64) -> Option<u64> {
+        self.run.setup.compacted(partition)?;
+        if !self.run.log_facts.are_complete {
+            return Some(by_ns);
+        }
+        let cleanings = &self.run.log_facts.of(&named(partition)).cleanings;
+        let (at_ns, end) = cleanings[..cleanings.partition_point(|(at_ns, _)| *at_ns <= by_ns)].last()?;
+        (offset < *end).then_some(*at_ns)
+    }
+
+    /// Why this record may have been lost, or a later one of its key after compaction had removed this one for it.
+    pub(crate) fn lost(&self, send: &Send, offset: Offset) -> Option<&'static str> {
+        let partition = &send.partition;
+        taken(self.run, partition, offset..=offset, send.sent_ns).or_else(|| {
+            self.cleaned_ns(partition, offset, self.run.ended_ns)?;
+            self.of_key(send).filter(|other| self.may_follow(other, partition, offset)).find_map(|other| {
+                let offsets = match other.outcome {
+                    SendOutcome::Ok(at) if at > offset => at..=at,
+                    _ => offset..=Offset(i64::MAX),
+                };
+                taken(self.run, partition, offsets, other.sent_ns)
+            })
+        })
     }
 
     /// Whether a record of the final read-back may have been gone from the replica that a consumer read before.
@@ -76,15 +111,13 @@ impl<'a> Keyed<'a> {
         self.run.history.send_of(value).is_some_and(|send| self.may_be_gone(send, offset, self.run.ended_ns))
     }
 
-    /// Whether a tombstone at this offset or behind it may have been removed, too, so that nothing is left of the key.
-    pub(crate) fn may_be_deleted(&self, send: &Send, offset: Offset, by_ns: u64) -> bool {
-        let Some(kept_ms) = self.run.setup.compacted(&send.partition) else { return false };
-        let is_over = |tombstone: &Send| {
-            let age_ms = by_ns.saturating_sub(tombstone.sent_ns) / 1_000_000;
-            tombstone.is_tombstone && (self.run.setup.clocks_lie || age_ms >= kept_ms)
-        };
-        let follows = |other: &Send| other.id == send.id || self.may_follow(other, &send.partition, offset);
-        self.of_key(send).any(|other| is_over(other) && follows(other))
+    /// Why a tombstone at this offset or behind it may have been removed, too, so that nothing is left of the key.
+    pub(crate) fn deleted(&self, send: &Send, offset: Offset, by_ns: u64) -> Option<Due> {
+        let kept_ms = self.run.setup.compacted(&send.partition)?;
+        let at_ns = self.cleaned_ns(&send.partition, offset, by_ns)?;
+        let follows = |other: &&Send| other.id == send.id || self.may_follow(other, &send.partition, offset);
+        let tombstones = self.of_key(send).filter(|other| other.is_tombstone && other.sent_ns <= at_ns).filter(follows);
+        tombstones.filter_map(|tombstone| is_due(self.run, None, tombstone.sent_ns..=at_ns, at_ns, kept_ms)).min()
     }
 
     /// Whether a record of `other` may lie behind an offset. A producer that is not idempotent may write it again
@@ -102,10 +135,13 @@ impl<'a> Keyed<'a> {
 
     /// Whether a consumer may have found no record between two others.
     pub(crate) fn may_skip(&self, partition: &TopicPartition, before: Offset, next: Offset, by_ns: u64) -> bool {
-        if self.run.setup.compacted(partition).is_none() || next <= before {
+        if next <= before || self.cleaned_ns(partition, next.plus(-1), by_ns).is_none() {
             return false;
         }
         let between = self.acknowledged.get(partition).map(|known| known.range(before.plus(1)..next));
-        between.into_iter().flatten().all(|(offset, send)| self.may_be_gone(send, *offset, by_ns))
+        between.into_iter().flatten().all(|(offset, send)| {
+            self.may_be_gone(send, *offset, by_ns)
+                || taken(self.run, partition, *offset..=*offset, send.sent_ns).is_some()
+        })
     }
 }

@@ -3,14 +3,16 @@
 //! A response to ListOffsets(latest) is not lower than any earlier response of the same or an older leader epoch. A
 //! deposed leader that does not know its successor may return less, which Kafka cannot prevent; therefore responses of
 //! an older epoch are not compared with newer ones. The high watermark *field* of a Fetch response may go back after a
-//! failover.
+//! failover. After an election that lost records, the end may go back as far as the first of them.
 
 use std::collections::BTreeMap;
+use std::ops::Range;
 
-use history::{Keep, Loss, Run, Seconds, grouped};
-use protocol::TopicPartition;
+use history::{Run, Seconds, grouped};
+use protocol::{LeaderEpoch, Offset, TopicPartition};
 
 use crate::judgement::{Judgement, Violation};
+use crate::lost::{copies, elections, reason};
 use crate::shown::Shown;
 use crate::tally::Tally;
 
@@ -29,17 +31,23 @@ pub fn judge_with<'a>(
         let partition = &run.history.partitions[response.partition as usize];
         tally.judged += 1;
         let returned = responses.entry(response.partition).or_default();
-        let shown = [Some(&*returned), also(partition)];
-        let highest = shown.into_iter().flatten().filter_map(|it| it.highest(response.leader_epoch, response.asked_ns));
-        let highest = highest.max_by_key(|(_, _, end)| *end);
-        returned.note(response.leader_epoch, response.at_ns, response.offset);
-        let Some((epoch, at_ns, end)) = highest.filter(|(_, _, end)| response.offset < *end) else { continue };
-        // A power failure takes records from the end of the log, too.
-        let lost = |loss: &Loss| loss.partition == *partition && loss.from < end;
-        if run.setup.keep == Keep::Nothing && run.losses.iter().any(lost) {
-            continue;
-        }
-        tally.breach(|| {
+        let now = response.leader_epoch;
+        let above = |since: LeaderEpoch| {
+            let shown = [Some(&*returned), also(partition)].into_iter().flatten();
+            let highest = shown.filter_map(|it| it.highest(since.min(now)..=now, response.asked_ns));
+            highest.max_by_key(|(.., end)| *end).filter(|(.., end)| response.offset < *end)
+        };
+        let higher = above(LeaderEpoch(i32::MIN));
+        let excuse = higher.and_then(|(_, at_ns, end)| {
+            // The last election that took the offset of the response excuses the ends of the epochs before it.
+            let took = |lost: &Range<Offset>| lost.start <= response.offset && response.offset < lost.end.min(end);
+            let election = elections(run, partition).filter(|it| it.leader_epoch <= now && took(&it.offsets)).last();
+            let copy = || copies(run, partition, 0).find(|(lost, lost_ns, _)| lost.start < end && at_ns <= *lost_ns);
+            election.filter(|it| above(it.leader_epoch).is_none()).map(reason).or_else(|| Some(copy()?.2))
+        });
+        returned.note(now, response.at_ns, response.offset);
+        let Some((epoch, at_ns, end)) = higher else { continue };
+        tally.breach_unless(excuse, || {
             let mut violation = Violation::new("the end of a partition went back for clients")
                 .with("shown", format!("{} at {} in epoch {epoch}", grouped(end.0), Seconds(at_ns)))
                 .with(

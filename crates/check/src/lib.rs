@@ -9,8 +9,11 @@
 #![doc(hidden)]
 
 pub mod acknowledged;
+pub mod age;
 pub mod compaction;
 pub mod duplicates;
+pub mod fate;
+pub mod forgotten;
 pub mod groups;
 mod judge;
 mod judgement;
@@ -22,6 +25,7 @@ pub mod obstacle;
 mod order;
 pub mod progress;
 pub mod shown;
+mod sizes;
 mod table;
 mod tally;
 mod timestamps;
@@ -33,5 +37,7 @@ pub use judgement::{Event, Finding, Judgement, StoryLine, Violation};
 pub use table::{CHECKS, Check, Input, NAMES};
 pub use tally::{Excused, Tally};
 
+#[cfg(test)]
+mod excuse_tests;
 #[cfg(test)]
 mod tests;

@@ -1,27 +1,68 @@
-//! Which records a power failure may take if the budget allows losses (`keep = "nothing"`).
+//! Which committed records a cluster may have lost.
 //!
-//! With eligible leader replicas (KIP-966) one promise remains even then: a committed record survives as long as
-//! fewer than `min.insync.replicas` of its replicas have crashed since it was sent.
+//! Records are lost when a leader is elected that lacks them: in an unclean election, or after it has lost them from
+//! its disk, which needs the budget `keep = "nothing"`. A history that does not name all such elections may name the
+//! losses of copies instead. With eligible leader replicas (KIP-966) one promise remains even then: a committed record
+//! survives as long as fewer than `min.insync.replicas` of its replicas have crashed since it was sent.
 
-use std::ops::RangeInclusive;
+use std::ops::{Range, RangeInclusive};
 
-use history::{Keep, Run};
+use history::{Keep, Loss, LossyElection, Run};
 use protocol::{Offset, TopicPartition};
 
-/// Whether a recorded power failure may have taken the record at this offset, which was sent at `sent_ns`.
-pub fn legally_lost(run: &Run<'_>, partition: &TopicPartition, offset: Offset, sent_ns: u64) -> bool {
-    legally_lost_within(run, partition, offset..=offset, sent_ns)
+pub const UNCLEAN: &str = "an unclean election took the offset";
+pub const FROM_DISK: &str = "a replica that had lost the offset from its disk was elected";
+const COPY: &str = "a power failure took a copy of the offset";
+
+/// What reports say of the items that an election excuses.
+pub const fn reason(election: &LossyElection) -> &'static str {
+    if election.is_unclean { UNCLEAN } else { FROM_DISK }
 }
 
-/// The same for any of these offsets.
-pub(crate) fn legally_lost_within(
+/// Why a record that was sent at `sent_ns` may have been lost from one of these offsets.
+pub fn taken(
     run: &Run<'_>,
     partition: &TopicPartition,
     offsets: RangeInclusive<Offset>,
     sent_ns: u64,
-) -> bool {
-    let mut losses = run.losses.iter().filter(|loss| loss.partition == *partition);
-    run.setup.keep == Keep::Nothing
-        && losses.any(|loss| loss.from.max(*offsets.start()) < loss.to && loss.from <= *offsets.end())
-        && run.setup.may_vanish(partition, run.crashed_since(sent_ns))
+) -> Option<&'static str> {
+    let mut losses = losses(run, partition, sent_ns);
+    losses.find(|(lost, at_ns, _)| sent_ns <= *at_ns && meets(lost, &offsets)).map(|(.., why)| why)
+}
+
+/// Whether this offset may have had two records, of which one was sent at `sent_ns`.
+pub fn legally_lost(run: &Run<'_>, partition: &TopicPartition, offset: Offset, sent_ns: u64) -> bool {
+    losses(run, partition, sent_ns).any(|(lost, ..)| lost.contains(&offset))
+}
+
+/// The elections that may lose records in this run.
+pub(crate) fn elections<'a>(run: &'a Run<'_>, partition: &TopicPartition) -> impl Iterator<Item = &'a LossyElection> {
+    run.log_facts.of(partition).elections.iter().filter(|it| it.is_unclean || run.setup.keep == Keep::Nothing)
+}
+
+/// The losses of copies that stand for elections, for a record that was sent at `sent_ns`.
+pub(crate) fn copies<'a>(
+    run: &'a Run<'_>,
+    partition: &'a TopicPartition,
+    sent_ns: u64,
+) -> impl Iterator<Item = (Range<Offset>, u64, &'static str)> {
+    let counts =
+        move |loss: &&Loss| loss.partition == *partition && run.setup.may_vanish(partition, run.crashed_since(sent_ns));
+    let losses = run.losses.iter().filter(|_| !run.log_facts.are_complete && run.setup.keep == Keep::Nothing);
+    losses.filter(counts).map(|loss| (loss.from..loss.to, loss.at_ns, COPY))
+}
+
+/// The offsets, the time and the reason of each loss.
+fn losses<'a>(
+    run: &'a Run<'_>,
+    partition: &'a TopicPartition,
+    sent_ns: u64,
+) -> impl Iterator<Item = (Range<Offset>, u64, &'static str)> {
+    elections(run, partition)
+        .map(|it| (it.offsets.clone(), it.at_ns, reason(it)))
+        .chain(copies(run, partition, sent_ns))
+}
+
+fn meets(lost: &Range<Offset>, offsets: &RangeInclusive<Offset>) -> bool {
+    lost.start.max(*offsets.start()) < lost.end && lost.start <= *offsets.end()
 }

@@ -7,8 +7,8 @@ use history::{ClientId, PartitionIndex, PartitionRead, Run, Seconds, SendOutcome
 use protocol::{Offset, TopicPartition};
 
 use crate::judgement::{Judgement, Violation};
-use crate::keyed::Keyed;
-use crate::lost::{legally_lost, legally_lost_within};
+use crate::keyed::{COMPACTED, Keyed};
+use crate::lost::taken;
 use crate::tally::Tally;
 
 /// Where a value was seen at an offset.
@@ -24,9 +24,14 @@ impl Sighting {
         match self {
             Self::Acknowledged => "an acknowledgement".to_owned(),
             Self::Read { at_ns } => format!("a read at {}", Seconds(at_ns)),
-            Self::ReadBack => "the final read-back".to_owned(),
+            Self::ReadBack => "a reading of the log".to_owned(),
         }
     }
+}
+
+/// The records that were found in the logs, also with `read_committed`.
+fn logs<'a>(run: &'a Run<'_>) -> impl Iterator<Item = (&'a TopicPartition, &'a [(Offset, Value)])> {
+    run.logs().chain(run.read_back.committed.iter().map(|(partition, read)| (partition, &read.records[..])))
 }
 
 /// C-OFF: each offset of a partition has one value for ever, whichever client reads it. An acknowledgement with
@@ -34,13 +39,16 @@ impl Sighting {
 pub fn one_value_per_offset(run: &Run<'_>, tally: &mut Tally) -> Judgement {
     let mut seen: BTreeMap<&TopicPartition, BTreeMap<Offset, (Value, Sighting)>> = BTreeMap::new();
     let mut look = |partition, offset: Offset, value: Value, source: Sighting| {
-        if legally_lost(run, partition, offset, run.history.sent_ns(value)) {
-            return;
-        }
         tally.judged += 1;
-        let (known, where_from) = *seen.entry(partition).or_default().entry(offset).or_insert((value, source));
+        let first = seen.entry(partition).or_default().entry(offset).or_insert((value, source));
+        let (known, where_from) = *first;
         if known != value {
-            tally.breach(|| {
+            let lost = |value| taken(run, partition, offset..=offset, run.history.sent_ns(value));
+            // Later sightings are compared with the record that cannot have been lost.
+            if lost(value).is_none() && lost(known).is_some() {
+                *first = (value, source);
+            }
+            tally.breach_unless(lost(known).or_else(|| lost(value)), || {
                 let mut violation = Violation::new("two different records were seen at one offset")
                     .with("offset", format!("{partition} offset {}", grouped(offset.0)))
                     .with("first", format!("{} by {}", run.show(known), where_from.shown()))
@@ -61,8 +69,8 @@ pub fn one_value_per_offset(run: &Run<'_>, tally: &mut Tally) -> Judgement {
     for read in &run.history.reads {
         look(run.history.partition_of(read), read.offset, read.value, Sighting::Read { at_ns: read.at_ns });
     }
-    for (partition, read) in run.read_back.all() {
-        for (offset, value) in &read.records {
+    for (partition, records) in logs(run) {
+        for (offset, value) in records {
             look(partition, *offset, *value, Sighting::ReadBack);
         }
     }
@@ -90,19 +98,16 @@ pub fn no_gap_no_step_back(run: &Run<'_>, tally: &mut Tally) -> Judgement {
             continue;
         }
         let partition = run.history.partition_of(read);
-        // A truncation that the budget allows may move a reader back to the cut, or past it.
-        let low = before.min(read.offset);
-        let high = before.max(read.offset);
-        let sent_ns = run.history.sent_ns(value);
-        if legally_lost_within(run, partition, low..=high.plus(1), sent_ns) {
-            continue;
-        }
         // C-TXN-ISO judges the gaps between transactions.
-        let is_transacted = before < read.offset && run.setup.is_transacted(partition);
-        if is_transacted || keyed.may_skip(partition, before, read.offset, read.at_ns) {
+        if before < read.offset && run.setup.is_transacted(partition) {
+            tally.judged -= 1;
             continue;
         }
-        tally.breach(|| {
+        // An election that lost records may move a reader back to the cut, or past it.
+        let around = before.min(read.offset)..=before.max(read.offset).plus(1);
+        let compacted = keyed.may_skip(partition, before, read.offset, read.at_ns).then_some(COMPACTED);
+        let excuse = compacted.or_else(|| taken(run, partition, around, run.history.sent_ns(value)));
+        tally.breach_unless(excuse, || {
             let step = if read.offset <= before { "stepped back" } else { "left a gap" };
             let mut violation = Violation::new(format!("a consumer {step}"))
                 .with("reader", run.history.client(read.load, read.client))
@@ -169,8 +174,8 @@ pub fn no_phantom(run: &Run<'_>, tally: &mut Tally) -> Judgement {
     for read in &run.history.reads {
         look(run.history.partition_of(read), read.offset, read.value, Some(read.at_ns));
     }
-    for (partition, read) in run.read_back.all() {
-        for (offset, value) in &read.records {
+    for (partition, records) in logs(run) {
+        for (offset, value) in records {
             look(partition, *offset, *value, None);
         }
     }

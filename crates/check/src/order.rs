@@ -4,30 +4,24 @@
 //!
 //! Without idempotence only acknowledged offsets are judged: a request that was stuck on an abandoned connection may
 //! be appended once more, later, and records with unknown outcomes may lie anywhere. With idempotence every record
-//! that is there lies in its order, whatever its client was told. Two exceptions hold: expiry, or a loss that the
-//! budget allows, may have made leaders forget earlier records, and the leader of a topic that was created again does
-//! not know the producer, so it accepts whichever of several requests arrives first.
+//! that is there lies in its order, whatever its client was told. The exception is a leader that had
+//! [forgotten](crate::forgotten) the producer: it accepts whichever of several requests arrives first.
 //!
 //! With acks=0 no request is repeated, so records that went over one connection lie in their order.
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use history::topics::name_of;
-use history::{ClientId, Keep, LoadInfo, Run, Seconds, Send, SendOutcome, Value, grouped};
+use history::{ClientId, LoadInfo, Run, Seconds, Send, SendOutcome, Value, grouped};
 use protocol::{Offset, TopicPartition};
 
+use crate::forgotten::Forgotten;
 use crate::judgement::{Judgement, Violation};
-use crate::lost::legally_lost;
+use crate::lost::taken;
 use crate::tally::Tally;
 
 /// Whether the producers of a load are promised an order.
 fn ordered(load: &LoadInfo) -> bool {
     load.produces && (load.in_flight == 1 || load.idempotent && load.in_flight <= 5)
-}
-
-/// Whether the promise of an order covers this topic.
-fn ordered_in(load: &LoadInfo, partition: &TopicPartition) -> bool {
-    ordered(load) && (load.in_flight == 1 || name_of(&partition.topic) == &*partition.topic)
 }
 
 type Session<'a> = (ClientId, &'a TopicPartition);
@@ -37,14 +31,10 @@ fn session(send: &Send) -> Session<'_> {
 }
 
 pub fn judge(run: &Run<'_>, tally: &mut Tally) -> Judgement {
+    let forgotten = Forgotten::new(run);
+    let load_of = |send: &Send| run.history.loads.get(usize::from(send.load)).filter(|load| ordered(load));
     let sends = || {
-        let load = |send: &Send| run.history.loads.get(usize::from(send.load));
-        let of = move |send: &&Send| {
-            load(send).is_some_and(|load| {
-                ordered_in(load, &send.partition) && (load.in_flight == 1 || !run.may_have_expired(send))
-            })
-        };
-        run.history.sends.iter().filter(of).filter_map(|send| match send.outcome {
+        run.history.sends.iter().filter(|send| load_of(send).is_some()).filter_map(|send| match send.outcome {
             SendOutcome::Ok(offset) if offset >= Offset::ZERO => Some((send, offset)),
             _ => None,
         })
@@ -65,7 +55,7 @@ pub fn judge(run: &Run<'_>, tally: &mut Tally) -> Judgement {
         .filter(|read| read.incomplete.is_none())
     {
         Some(read) if offset >= read.start => read.at(offset) == Some(Value::Of(send.id)),
-        _ => send.acks == -1 && !legally_lost(run, &send.partition, offset, send.sent_ns),
+        _ => send.acks == -1 && taken(run, &send.partition, offset..=offset, send.sent_ns).is_none(),
     };
     let mut last: BTreeMap<Session<'_>, (&Send, Offset)> = BTreeMap::new();
     if !suspects.is_empty() {
@@ -76,30 +66,26 @@ pub fn judge(run: &Run<'_>, tally: &mut Tally) -> Judgement {
             if let Some((first, before)) = last.insert(session(send), (send, offset))
                 && before >= offset
             {
-                tally.breach(|| out_of_order(run, (first, before), (send, offset)));
+                // With one request in flight, acknowledged records are in order whatever the leader knows.
+                let is_pipelined = load_of(send).is_some_and(|load| load.in_flight > 1);
+                let excuse = forgotten.before(first, &send.partition, before).filter(|_| is_pipelined);
+                tally.breach_unless(excuse, || out_of_order(run, (first, before), (send, offset)));
             }
         }
     }
-    for (partition, read) in &run.read_back.partitions {
-        if run.setup.keep == Keep::Nothing
-            && run.losses.iter().any(|loss| loss.partition == *partition)
-            && run.setup.may_vanish(partition, run.crashed_since(0))
-        {
-            continue;
-        }
+    for (partition, records) in run.logs() {
         let mut last = BTreeMap::new();
-        for (offset, value) in &read.records {
+        for (offset, value) in records {
             let Some(send) = run.history.send_of(*value) else { continue };
-            let load = run.history.loads.get(usize::from(send.load));
-            let Some(load) = load.filter(|load| ordered_in(load, partition)) else { continue };
-            if (!load.idempotent || run.may_have_expired(send)) && send.connection.is_none() {
+            if !load_of(send).is_some_and(|load| load.idempotent || send.connection.is_some()) {
                 continue;
             }
-            tally.judged += u64::from(send.connection.is_some());
+            tally.judged += u64::from(send.outcome != SendOutcome::Ok(*offset));
             if let Some(first) = last.insert((send.client_id(), send.connection), (send, *offset))
                 && first.0.id > send.id
             {
-                tally.breach(|| out_of_order(run, (send, *offset), first));
+                let excuse = forgotten.before(send, partition, *offset).filter(|_| send.connection.is_none());
+                tally.breach_unless(excuse, || out_of_order(run, (send, *offset), first));
             }
         }
     }
@@ -122,8 +108,8 @@ fn out_of_order(run: &Run<'_>, first: (&Send, Offset), then: (&Send, Offset)) ->
 
 #[cfg(test)]
 mod tests {
-    use history::PartitionRead;
     use history::sample::orders;
+    use history::{Keep, PartitionRead};
     use protocol::NodeId;
 
     use super::*;

@@ -5,36 +5,33 @@
 //! If the budget keeps the service up ([`Keep::Service`]), the cluster must make progress during the faults, too:
 //! every send with acks=all is acknowledged within the bound.
 
-use history::{CoreEnd, Keep, Recovery, Run, Seconds, Send, SendOutcome, Stuck};
+use std::collections::BTreeSet;
+
+use history::{CoreEnd, Keep, Recovery, Run, Seconds, Send, SendOutcome, Stuck, StuckClass};
 use protocol::TopicPartition;
 
 use crate::judgement::{Judgement, Violation};
 use crate::tally::Tally;
 
-pub fn judge(run: &Run<'_>, _: &mut Tally) -> Judgement {
-    judge_with(run, |_| None)
+const OVERLOAD: &str = "its records met links or machines that were full before any fault";
+
+pub fn judge(run: &Run<'_>, tally: &mut Tally) -> Judgement {
+    judge_with(run, tally, |_| None)
 }
 
 /// `problem` says what else is known against the recovery of a partition.
-pub fn judge_with(run: &Run<'_>, problem: impl Fn(&TopicPartition) -> Option<String>) -> Judgement {
+pub fn judge_with(run: &Run<'_>, tally: &mut Tally, problem: impl Fn(&TopicPartition) -> Option<String>) -> Judgement {
     let Some(recovery) = run.recovery else {
         return Judgement::NothingToJudge { why: "no time for the recovery was stated".to_owned() };
     };
-    match recovered(run, recovery, &problem) {
-        Judgement::Violated(_) if run.overloaded => Judgement::NothingToJudge {
-            why: "links were full before any fault, so the time that requests wait has no bound".to_owned(),
-        },
-        judgement => judgement,
-    }
-}
-
-fn recovered(run: &Run<'_>, recovery: Recovery, problem: &dyn Fn(&TopicPartition) -> Option<String>) -> Judgement {
-    let (served, interrupted) = service(run, recovery.service_bound_ns);
-    if let Some(violation) = interrupted {
-        return Judgement::Violated(Box::new(violation));
-    }
+    // The time that requests wait has no bound where records have piled up.
+    let loaded: BTreeSet<_> = run.history.sends.iter().filter(|_| run.overloaded).map(|send| &send.partition).collect();
+    let overload = |partition: &TopicPartition| loaded.contains(partition).then_some(OVERLOAD);
+    let class = |partition: &TopicPartition| run.stuck.iter().find(|it| it.partition.as_ref() == Some(partition));
+    service(run, tally, recovery.service_bound_ns, &overload);
+    run.core.iter().for_each(|core| judge_core(core, tally, &overload));
     let due = recovery.healed_ns + recovery.bound_ns;
-    if run.ended_ns < due {
+    if run.ended_ns < due && tally.first().is_none() {
         return Judgement::NothingToJudge {
             why: format!(
                 "the run ended {:.1} after all was healed; the cluster may take {:.1}",
@@ -43,60 +40,63 @@ fn recovered(run: &Run<'_>, recovery: Recovery, problem: &dyn Fn(&TopicPartition
             ),
         };
     }
-    let mut judged = served;
-    let mut problems: Vec<(TopicPartition, String)> = Vec::new();
-    if let Some(core) = &run.core {
-        judged += 1;
-        if let Some(violation) = stuck_core(core) {
-            return Judgement::Violated(Box::new(violation));
-        }
-    }
-    // Partitions that may be stuck because of their class are judged by the report only.
-    let class = |partition: &TopicPartition| run.stuck.iter().find(|it| it.partition.as_ref() == Some(partition));
-    let excused = |partition: &TopicPartition| class(partition).is_some_and(|stuck| stuck.allowed);
-    for partition in run.setup.partitions().filter(|partition| !excused(partition)) {
-        judged += 1;
+    let mut judge = |partition: &TopicPartition, problem: Option<String>| {
+        tally.judged += 1;
+        let Some(problem) = problem else { return };
+        let excuse = class(partition).and_then(excuse).or_else(|| overload(partition));
+        tally.breach_unless(excuse, || not_recovered(run, recovery, partition, &problem, class(partition)));
+    };
+    for partition in run.setup.partitions() {
         let problem = problem(&partition).or_else(|| match run.read_back.partitions.get(&partition) {
             None => Some("could not be read at the end".to_owned()),
             Some(read) => read.incomplete.as_ref().map(|why| format!("could not be read to its end: {why}")),
         });
-        problems.extend(problem.map(|problem| (partition, problem)));
+        judge(&partition, problem);
     }
-    for send in run.history.sends.iter().filter(|send| !excused(&send.partition)) {
-        judged += 1;
+    for send in &run.history.sends {
         let age = run.ended_ns.saturating_sub(send.sent_ns.max(recovery.healed_ns));
-        if send.outcome == SendOutcome::Unresolved && age > recovery.bound_ns {
-            let problem = format!("a send of {} has no outcome", Seconds(send.sent_ns));
-            problems.push((send.partition.clone(), problem));
-        }
+        let is_late = send.outcome == SendOutcome::Unresolved && age > recovery.bound_ns;
+        judge(&send.partition, is_late.then(|| format!("a send of {} has no outcome", Seconds(send.sent_ns))));
     }
-    match problems.first() {
-        None => Judgement::held(judged, "there was no topic and no send"),
-        Some((partition, problem)) => {
-            let mut violation = Violation::new("the cluster did not recover after the faults")
-                .with("stuck", format!("{partition} {problem}"))
-                .with(
-                    "bound",
-                    format!(
-                        "healed at {}, bound {:.1}, run ended at {}",
-                        Seconds(recovery.healed_ns),
-                        Seconds(recovery.bound_ns),
-                        Seconds(run.ended_ns)
-                    ),
-                );
-            if let Some(stuck) = class(partition) {
-                violation = violation.with("class", format!("{}: {}", stuck.class, stuck.why));
-            }
-            violation.count = problems.len() as u64;
-            violation.partition = Some(partition.clone());
-            Judgement::Violated(Box::new(violation))
-        }
-    }
+    tally.verdict("there was no topic and no send")
 }
 
-/// The number of sends that had to be acknowledged in time because the service was to stay up, and the violation if
-/// some were not.
-fn service(run: &Run<'_>, bound_ns: u64) -> (u64, Option<Violation>) {
+/// Why a partition need not have recovered, if its class is allowed.
+fn excuse(stuck: &Stuck) -> Option<&'static str> {
+    stuck.allowed.then_some(match stuck.class {
+        StuckClass::NoQuorum => "no majority of the controllers could act",
+        StuckClass::NoEligibleLeader => "no replica that may be elected could act",
+        StuckClass::RottenData => "a replica that it needs has a damaged disk",
+        StuckClass::Overload => OVERLOAD,
+        StuckClass::Bug => "the history allows it to be stuck",
+    })
+}
+
+fn not_recovered(
+    run: &Run<'_>,
+    recovery: Recovery,
+    partition: &TopicPartition,
+    problem: &str,
+    stuck: Option<&Stuck>,
+) -> Violation {
+    let healed = Seconds(recovery.healed_ns);
+    let bound = Seconds(recovery.bound_ns);
+    let mut violation = Violation::new("the cluster did not recover after the faults")
+        .with("stuck", format!("{partition} {problem}"))
+        .with("bound", format!("healed at {healed}, bound {bound:.1}, run ended at {}", Seconds(run.ended_ns)));
+    violation.evidence.extend(stuck.map(|stuck| ("class", format!("{}: {}", stuck.class, stuck.why))));
+    violation.partition = Some(partition.clone());
+    violation
+}
+
+/// Why a partition is excused by an overload.
+type Overload<'a> = &'a dyn Fn(&TopicPartition) -> Option<&'static str>;
+
+/// Judges the sends that had to be acknowledged in time because the service was to stay up.
+fn service(run: &Run<'_>, tally: &mut Tally, bound_ns: u64, overload: Overload<'_>) {
+    if run.setup.keep != Keep::Service {
+        return;
+    }
     let due = |send: &Send| send.intended_ns + bound_ns;
     // A record of a transaction also fails with its transaction, or because no transaction could take it.
     let transactions = run.history.transaction_of_sends();
@@ -104,38 +104,42 @@ fn service(run: &Run<'_>, bound_ns: u64) -> (u64, Option<Violation>) {
         transactions.get(send.id as usize).is_none_or(Option::is_none) && send.outcome != SendOutcome::NOT_TAKEN
     };
     let owed = |send: &&Send| send.acks == -1 && is_plain(send) && due(send) <= run.loads_ended_ns;
-    if run.setup.keep != Keep::Service {
-        return (0, None);
+    for send in run.history.sends.iter().filter(owed) {
+        tally.judged += 1;
+        if matches!(send.outcome, SendOutcome::Ok(_)) && send.done_ns <= due(send) {
+            continue;
+        }
+        tally.breach_unless(overload(&send.partition), || {
+            let became = match send.outcome {
+                SendOutcome::Ok(_) => format!("acknowledged at {}", Seconds(send.done_ns)),
+                outcome => outcome.to_string(),
+            };
+            let mut violation =
+                Violation::new("a record was not acknowledged in time although enough replicas were reachable")
+                    .with(
+                        "record",
+                        format!("{}, to be sent at {}: {became}", send.partition, Seconds(send.intended_ns)),
+                    )
+                    .with("bound", format!("{:.1}", Seconds(bound_ns)));
+            violation.partition = Some(send.partition.clone());
+            violation.at_ns = Some(due(send));
+            violation
+        });
     }
-    let late = |send: &&Send| !matches!(send.outcome, SendOutcome::Ok(_)) || send.done_ns > due(send);
-    let sends = || run.history.sends.iter().filter(owed);
-    let violation = sends().find(late).map(|send| {
-        let became = match send.outcome {
-            SendOutcome::Ok(_) => format!("acknowledged at {}", Seconds(send.done_ns)),
-            outcome => outcome.to_string(),
-        };
-        let mut violation =
-            Violation::new("a record was not acknowledged in time although enough replicas were reachable")
-                .with("record", format!("{}, to be sent at {}: {became}", send.partition, Seconds(send.intended_ns)))
-                .with("bound", format!("{:.1}", Seconds(bound_ns)));
-        violation.count = sends().filter(late).count() as u64;
-        violation.partition = Some(send.partition.clone());
-        violation.at_ns = Some(due(send));
-        violation
-    });
-    (sends().count() as u64, violation)
 }
 
-/// The violation if a sufficient core was healed and did not recover, for no allowed reason.
-fn stuck_core(core: &CoreEnd) -> Option<Violation> {
-    let wrong: Vec<&Stuck> = core.stuck.iter().filter(|stuck| !stuck.allowed).collect();
-    let first = wrong.first()?;
-    let mut violation = Violation::new("a sufficient core did not recover while the other nodes were frozen")
-        .with("stuck", first.partition.as_ref().map_or("the cluster".to_owned(), ToString::to_string))
-        .with("class", format!("{}: {}", first.class, first.why))
-        .with("bound", format!("healed at {}, bound {:.1}", Seconds(core.healed_ns), Seconds(core.bound_ns)));
-    violation.count = wrong.len() as u64;
-    violation.partition = first.partition.clone();
-    violation.at_ns = Some(core.healed_ns + core.bound_ns);
-    Some(violation)
+/// Judges the recovery of a sufficient core.
+fn judge_core(core: &CoreEnd, tally: &mut Tally, overload: Overload<'_>) {
+    tally.judged += core.stuck.len().max(1) as u64;
+    for stuck in &core.stuck {
+        tally.breach_unless(excuse(stuck).or_else(|| overload(stuck.partition.as_ref()?)), || {
+            let mut violation = Violation::new("a sufficient core did not recover while the other nodes were frozen")
+                .with("stuck", stuck.partition.as_ref().map_or("the cluster".to_owned(), ToString::to_string))
+                .with("class", format!("{}: {}", stuck.class, stuck.why))
+                .with("bound", format!("healed at {}, bound {:.1}", Seconds(core.healed_ns), Seconds(core.bound_ns)));
+            violation.partition.clone_from(&stuck.partition);
+            violation.at_ns = Some(core.healed_ns + core.bound_ns);
+            violation
+        });
+    }
 }

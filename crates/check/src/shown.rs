@@ -1,6 +1,7 @@
 //! Records what clients were told to be committed.
 
 use std::collections::BTreeMap;
+use std::ops::RangeBounds;
 
 use protocol::{LeaderEpoch, Offset};
 
@@ -17,9 +18,9 @@ impl Shown {
         }
     }
 
-    /// The highest end that leaders of epochs up to `epoch` had returned by `at_ns`.
-    pub fn highest(&self, epoch: LeaderEpoch, at_ns: u64) -> Option<(LeaderEpoch, u64, Offset)> {
-        let shown = self.0.range(..=epoch).filter_map(|(epoch, ends)| {
+    /// The highest end that leaders of these epochs had returned by `at_ns`.
+    pub fn highest(&self, epochs: impl RangeBounds<LeaderEpoch>, at_ns: u64) -> Option<(LeaderEpoch, u64, Offset)> {
+        let shown = self.0.range(epochs).filter_map(|(epoch, ends)| {
             let count = ends.partition_point(|(at, _)| *at <= at_ns);
             ends[..count].last().map(|(at, end)| (*epoch, *at, *end))
         });

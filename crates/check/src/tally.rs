@@ -42,6 +42,20 @@ impl Tally {
         }
     }
 
+    /// Moves an item that was counted as judged to the excused ones.
+    pub fn excuse_judged(&mut self, why: &'static str) {
+        self.judged = self.judged.saturating_sub(1);
+        self.excuse(1, why);
+    }
+
+    /// An item that was counted as judged breaks the promise, unless it has an excuse.
+    pub fn breach_unless(&mut self, excuse: Option<&'static str>, violation: impl FnOnce() -> Violation) {
+        match excuse {
+            Some(why) => self.excuse_judged(why),
+            None => self.breach(violation),
+        }
+    }
+
     /// The first breach so far.
     pub fn first(&self) -> Option<Violation> {
         self.first.clone().map(|first| Violation { count: self.broken, ..first })

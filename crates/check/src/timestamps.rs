@@ -4,6 +4,7 @@
 //! It compares the responses of the leaders ([`Lookup`]) with the final read-back,
 //! right after which they were asked.
 
+use history::topics::named;
 use history::{Lookup, PartitionRead, Run, Send, SendOutcome, grouped};
 use protocol::{Offset, Timestamp, TopicPartition};
 
@@ -36,26 +37,50 @@ pub fn judge(run: &Run<'_>, tally: &mut Tally) -> Judgement {
                 });
             }
         }
-        // A log may be compacted between the reading and the lookup. A lookup may find a marker.
-        let is_known = read.incomplete.is_none()
-            && run.setup.compacted(partition).is_none()
-            && !run.setup.is_transacted(partition);
-        for lookup in read.lookups.iter().filter(|lookup| is_known && !is_too_new(run, partition, lookup)) {
+        for lookup in read.lookups.iter().filter(|_| read.incomplete.is_none()) {
             tally.judged += 1;
             let right = right_lookup(read, lookup.asked);
             if (lookup.offset, lookup.timestamp) != right {
-                tally.breach(|| wrong_lookup(partition, lookup, right));
+                let excuse = excuse(run, partition, read, lookup, right);
+                tally.breach_unless(excuse, || wrong_lookup(partition, lookup, right));
             }
         }
     }
     tally.verdict("nothing was read back with its timestamp")
 }
 
-/// Whether the newest record of a log may be an uncommitted one. Then the leader names no record at all.
-fn is_too_new(run: &Run<'_>, partition: &TopicPartition, lookup: &Lookup) -> bool {
-    let open = |send: &Send| matches!(send.outcome, SendOutcome::Unknown(_) | SendOutcome::Unresolved);
-    let asked_for_newest = lookup.asked.is_none() && lookup.offset.is_none();
-    asked_for_newest && run.history.sends.iter().any(|send| send.partition == *partition && open(send))
+/// Why a lookup may differ from the `right` one among the records that were read.
+fn excuse(
+    run: &Run<'_>,
+    partition: &TopicPartition,
+    read: &PartitionRead,
+    lookup: &Lookup,
+    (offset, time): (Offset, Timestamp),
+) -> Option<&'static str> {
+    // If the newest record of a log is not committed, the leader names none at all.
+    let is_newer = |send: &Send| {
+        let is_open = matches!(send.outcome, SendOutcome::Unknown(_) | SendOutcome::Unresolved);
+        send.partition == *partition && is_open && (send.timestamp == Timestamp::NONE || send.timestamp > time)
+    };
+    if lookup.asked.is_none() && lookup.offset.is_none() && run.history.sends.iter().any(is_newer) {
+        return Some("a newer record may not have been committed");
+    }
+    let is_better = match lookup.asked {
+        Some(asked) => lookup.timestamp >= asked && (offset.is_none() || lookup.offset < offset),
+        None => lookup.timestamp >= time,
+    };
+    if run.setup.is_transacted(partition)
+        && lookup.offset >= read.start
+        && read.at(lookup.offset).is_none()
+        && is_better
+    {
+        return Some("it found the offset of a transaction's marker");
+    }
+    let facts = &run.log_facts;
+    let cleaning = facts.of(&named(partition)).cleanings.last();
+    let is_cleaned = cleaning.is_some_and(|(at_ns, end)| Some(*at_ns) >= run.read_back.began_ns && offset < *end);
+    (run.setup.compacted(partition).is_some() && (is_cleaned || !facts.are_complete))
+        .then_some("the log was compacted after it was read")
 }
 
 /// The first record that is new enough, or the first of the newest ones.

@@ -2,26 +2,37 @@
 
 use history::{Run, Seconds, grouped};
 
+use crate::fate::{TOPIC_DELETED, UNREAD, UNSEEN, is_beyond};
 use crate::judgement::{Judgement, Violation};
-use crate::lost::legally_lost;
+use crate::keyed::{COMPACTED, Keyed};
+use crate::lost::taken;
 use crate::tally::Tally;
 
-/// Checks that every record that a consumer has read is in the log at the end, unless the log starts behind it or is
-/// compacted. Reads during the read-back do not count: a request that was given up may still arrive behind it. (C-OFF
-/// judges whether it is the same record.)
+/// Checks that every record that a consumer has read is in the log at the end, or was there when the log's start passed
+/// it. Reads during the read-back do not count: a request that was given up may still arrive behind it. (C-OFF judges
+/// whether it is the same record.)
 pub fn judge(run: &Run<'_>, tally: &mut Tally) -> Judgement {
     let history = &run.history;
-    let finals = history.partitions.iter().map(|partition| run.read_back.partitions.get(partition));
-    let finals: Vec<_> = finals.map(|read| read.filter(|read| read.incomplete.is_none())).collect();
+    let keyed = Keyed::new(run);
+    let finals: Vec<_> = history.partitions.iter().map(|partition| run.read_back.partitions.get(partition)).collect();
     let read_back_ns = run.read_back.began_ns.unwrap_or(u64::MAX);
     for read in history.reads.iter().filter(|read| read.at_ns <= read_back_ns) {
-        let Some(last) = finals[read.partition as usize] else { continue };
+        let index = read.partition as usize;
+        let Some(last) = finals[index].filter(|last| !is_beyond(last, read.offset)) else {
+            let is_deleted = finals[index].is_none() && history.gone.get(index) == Some(&true);
+            tally.excuse(1, if is_deleted { TOPIC_DELETED } else { UNREAD });
+            continue;
+        };
         let end = last.end;
         tally.judged += 1;
         let partition = history.partition_of(read);
-        let is_gone = read.offset >= end || last.lacks(read.offset) && run.setup.compacted(partition).is_none();
-        if is_gone && !legally_lost(run, partition, read.offset, history.sent_ns(read.value)) {
-            tally.breach(|| {
+        if last.at(read.offset).or_else(|| run.log_facts.of(partition).deleted_at(read.offset)).is_none() {
+            let excuse = taken(run, partition, read.offset..=read.offset, history.sent_ns(read.value))
+                .or_else(|| {
+                    (read.offset < end && keyed.may_be_gone_elsewhere(read.value, read.offset)).then_some(COMPACTED)
+                })
+                .or((read.offset < last.start).then_some(UNSEEN));
+            tally.breach_unless(excuse, || {
                 let client = history.client(read.load, read.client);
                 let mut violation = Violation::new("a record that a consumer has read is gone")
                     .with("record", format!("{partition} offset {}", grouped(read.offset.0)))

@@ -24,6 +24,7 @@ mod hunt;
 mod init;
 mod interrupt;
 mod judge;
+mod judged;
 mod line;
 mod list;
 mod load;

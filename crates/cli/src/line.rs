@@ -11,6 +11,7 @@ use sim::{Outcome, Recorded};
 
 use crate::diagnosis::Diagnosis;
 use crate::figures::{self, Figures};
+use crate::judged::JudgedItems;
 use crate::symptom::{CRASH, Symptom, symptoms};
 
 /// A fault that began.
@@ -67,6 +68,8 @@ pub struct Line {
     pub stuck: Option<String>,
     #[serde(default)]
     pub figures: Figures,
+    #[serde(default)]
+    pub checks: JudgedItems,
     /// The partitions that served no writes when the loads ended.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub unserved: Vec<String>,
@@ -121,6 +124,7 @@ impl Line {
             reached: (0..result.sometimes.len()).filter(|index| result.sometimes[*index].1 > 0).collect(),
             stuck: result.stuck.first().map(|row| row.class.clone()),
             figures: figures::of(measured, Some(&result.usage)),
+            checks: JudgedItems::of(result),
             unserved: measured.unserved.clone(),
             cpu_s: cost.cpu_s,
             peak_bytes: cost.peak_bytes,

@@ -13,6 +13,7 @@ mod ending;
 pub mod file;
 pub mod hosts;
 mod ids;
+mod log_facts;
 mod read_back;
 mod run;
 pub mod sample;
@@ -27,6 +28,7 @@ pub use clients::{
 pub use coordinators::{GroupFacts, Rollback, Upset, UpsetBy};
 pub use ending::{CoreEnd, GroupAnswer, GroupEnd, Loss, Stuck, StuckClass};
 pub use ids::{ClientId, PartitionIndex};
+pub use log_facts::{Forgetting, ForgottenProducer, LogFacts, LogStart, LossyElection, PartitionFacts, WrongClock};
 pub use protocol::CommitOutcome;
 pub use read_back::{Lookup, PartitionRead, ReadBack};
 pub use run::{Recovery, Run, ValueName, crashed_since};

@@ -4,11 +4,12 @@ use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 
-use protocol::{NodeId, TopicPartition};
+use protocol::{NodeId, Offset, TopicPartition};
 
-use crate::clients::{History, Send, Value};
+use crate::clients::{History, Value};
 use crate::coordinators::{GroupFacts, Upset, UpsetBy};
 use crate::ending::{CoreEnd, GroupEnd, Loss, Stuck};
+use crate::log_facts::LogFacts;
 use crate::read_back::ReadBack;
 use crate::setup::Setup;
 
@@ -39,6 +40,8 @@ pub struct Run<'a> {
     pub upsets: Vec<Upset>,
     /// Partitions of groups and transactions that took no records in the end, because their replicas were damaged.
     pub halted: Vec<TopicPartition>,
+    /// What was seen of logs and clocks.
+    pub log_facts: Cow<'a, LogFacts>,
     /// Losses in power failures. They are legal only if the budget is `Keep::Nothing`.
     pub losses: Vec<Loss>,
     /// Each crash as node and time. The time is `u64::MAX` for a node whose disk failed: it stays crashed.
@@ -102,6 +105,7 @@ impl Run<'_> {
         Run {
             history: Cow::Owned(self.history.into_owned()),
             read_back: Cow::Owned(self.read_back.into_owned()),
+            log_facts: Cow::Owned(self.log_facts.into_owned()),
             setup: self.setup,
             seeks: self.seeks,
             value_names: self.value_names,
@@ -139,6 +143,12 @@ impl Run<'_> {
         causes
     }
 
+    /// What was found in the logs themselves: the records that were deleted, and then the final read-back.
+    pub fn logs(&self) -> impl Iterator<Item = (&TopicPartition, &[(Offset, Value)])> {
+        let deleted = self.log_facts.partitions.iter().map(|(partition, facts)| (partition, &facts.deleted[..]));
+        deleted.chain(self.read_back.partitions.iter().map(|(partition, read)| (partition, &read.records[..])))
+    }
+
     /// A value in a message.
     pub fn show(&self, value: Value) -> String {
         match value {
@@ -158,11 +168,6 @@ impl Run<'_> {
     /// The number of nodes that have crashed since this time.
     pub fn crashed_since(&self, at_ns: u64) -> usize {
         crashed_since(&self.crashes, at_ns)
-    }
-
-    /// Whether a leader may have forgotten the producer of this send before the last request with it arrived.
-    pub fn may_have_expired(&self, send: &Send) -> bool {
-        self.setup.may_forget_producer(send.intended_ns, self.ended_ns)
     }
 
     /// Whether the cluster had not recovered in the end, so that its groups need not have either.

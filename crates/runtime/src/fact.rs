@@ -29,8 +29,12 @@ pub enum Fact {
     /// its host showed `now`. An offset, a group or a transactional id expires with a tombstone that it writes.
     Coordinator { partition: TopicPartition, now: Now, step: CoordinatorStep },
 
-    /// A replica has forgotten a producer, because `producer.id.expiration.ms` has passed since its last batch.
-    ProducerExpired { partition: TopicPartition, id: i64 },
+    /// A replica has forgotten a producer, because `producer.id.expiration.ms` has passed since its last batch. That
+    /// batch ends with the offset `last`, if the replica knew one. The next batch of the log will begin at `next`.
+    ProducerExpired { partition: TopicPartition, id: i64, last: Offset, next: Offset },
+    /// Reported by the world: the host's clocks were set. The wall clock was `before_ns` ahead of true time, and is
+    /// `after_ns` ahead now. Between two such facts its error changes at a steady rate.
+    ClockSet { before_ns: i64, after_ns: i64 },
 }
 
 impl Fact {

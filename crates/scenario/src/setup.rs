@@ -1,6 +1,6 @@
 //! Derives what checkers know about a cluster from the scenario.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use history::hosts::{is_broker, node_id};
 use history::{NodeInfo, Retention, Setup, TopicInfo};
@@ -44,6 +44,19 @@ pub fn setup(scenario: &Scenario) -> Setup {
         rebalance_ns: timers::rebalance(scenario),
         producers_expire_ms,
     }
+}
+
+/// The topics that allow unclean elections at some time.
+pub fn unclean_topics(scenario: &Scenario) -> BTreeSet<String> {
+    const KEY: &str = "unclean.leader.election.enable";
+    if !scenario.needs_cluster() {
+        return BTreeSet::new();
+    }
+    let effective = Effective::of(scenario);
+    let own = scenario.topics.iter().map(|topic| (topic.name.value.as_str(), effective.values(topic, KEY)));
+    let all = own.chain([(OFFSETS_TOPIC, effective.at_first(None, KEY))]);
+    let allows = |values: &BTreeSet<String>| values.iter().any(|value| value.eq_ignore_ascii_case("true"));
+    all.filter(|(_, values)| allows(values)).map(|(name, _)| name.to_owned()).collect()
 }
 
 fn is_of_clocks(word: &str) -> bool {

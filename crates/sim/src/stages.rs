@@ -165,7 +165,7 @@ impl<'a> Stage<'a> {
         }
         let setup = setup::setup(scenario);
         let watch = Arc::new(Mutex::new(Watch::new(
-            audit::all(&setup),
+            audit::all_with(&setup, setup::unclean_topics(scenario)),
             budget(scenario, &setup),
             &scenario.expect.reach,
             options.trace.clone(),
@@ -187,6 +187,12 @@ impl<'a> Stage<'a> {
                     watch.before_trim(host.0, files, world.damage(host, DEVICE));
                 }
                 watch.event(event);
+                if let (Observation::LogStart { partition, to, .. }, Some(host)) = (&event.what, event.host) {
+                    let dir = format!("{}-{}/", partition.topic, partition.partition);
+                    let behind = format!("{dir}{:020}", to.0);
+                    let is_passed = |path: &str| path.starts_with(&dir) && path < &*behind && path.contains(".log");
+                    watch.before_deletion(host.0, world.files_where(host, DEVICE, is_passed));
+                }
                 fail_fast.examine(&watch);
             }
         }));
@@ -356,7 +362,7 @@ impl<'a> Stage<'a> {
         driver.timeline.misses.extend(refusals::find(&history));
         let overload = overload::find(world, scenario, &history, (&busy.0, &busy.1), struck);
         if let Some(overload) = overload.as_ref().filter(|overload| overload.is_certain()) {
-            stuck::for_overload(&mut stuck, &overload.sentence());
+            stuck::for_overload(&mut stuck, &history, &overload.sentence());
         }
         let mut end = RunEnd {
             setup: self.setup.clone(),
@@ -380,6 +386,7 @@ impl<'a> Stage<'a> {
         };
         watch.topics().rename_run_end(&mut end);
         let mut checkers = watch.take_checkers();
+        audit::gather_facts(&mut checkers, &mut end);
         let mut findings = match &mut checkers {
             // Without a cluster there is nothing to judge.
             _ if self.setup.nodes.is_empty() => Vec::new(),
@@ -387,6 +394,7 @@ impl<'a> Stage<'a> {
             checkers => audit::judge(checkers, &end),
         };
         driver.usage.excused = audit::excused(&checkers);
+        driver.usage.excused.retain(|(slug, ..)| report::is_wanted(&scenario.expect.safety, slug));
         // Without groups their checks have nothing to judge. The report leaves them out unless the scenario names them.
         let asked = |slug: &str| self.scenario.expect.safety.iter().any(|wanted| wanted == slug);
         findings.retain(|it| {

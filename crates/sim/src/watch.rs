@@ -10,9 +10,10 @@ use std::sync::Arc;
 use audit::event::{Stamped, StampedFact, is_milestone, is_of_records};
 use audit::topics::{PresentEvent, Topics};
 use audit::{Checker, Crashes, HostDisk};
-use history::hosts::twin_of;
+use history::hosts::{partition_of_file, twin_of};
 use history::{Loss, Setup};
 use player::{Placement, Roles};
+use protocol::topics::METADATA_TOPIC;
 use protocol::{Chunks, LeaderEpoch, NodeId, Offset, Str, TopicPartition};
 use report::controllers::ActiveControllers;
 use report::removals::Removals;
@@ -102,8 +103,9 @@ pub struct Watch {
     pub ends_when_full: bool,
     /// By node.
     lives: BTreeMap<NodeId, ProcessLife>,
-    /// Nodes whose disk has or had damaged data, or has lost data that had been fsynced.
-    damaged: BTreeSet<NodeId>,
+    /// Nodes whose disk has or had damaged data, or has lost data that had been fsynced, with the logs of the damaged
+    /// files.
+    damaged: BTreeMap<NodeId, BTreeSet<Option<TopicPartition>>>,
     /// Losses in power failures.
     pub losses: Vec<Loss>,
     /// Nodes that did not stop cleanly.
@@ -153,7 +155,7 @@ impl Watch {
             given_up_by_disk: BTreeSet::new(),
             ends_when_full: false,
             lives: BTreeMap::new(),
-            damaged: BTreeSet::new(),
+            damaged: BTreeMap::new(),
             losses: Vec::new(),
             fallen: Crashes::default(),
             ends: BTreeMap::new(),
@@ -187,6 +189,19 @@ impl Watch {
         let Some((host, node)) = self.hosts.get(&number).cloned() else { return };
         let disk = HostDisk { host, node, files, damage };
         self.checkers.iter_mut().for_each(|checker| checker.before_trim(&disk));
+    }
+
+    /// The host with this number has moved the start of a log, of which `files` are the segments below.
+    pub(crate) fn before_deletion(&mut self, number: u32, files: BTreeMap<String, Chunks>) {
+        let Some((host, node)) = self.hosts.get(&number).cloned() else { return };
+        let disk = HostDisk { host, node, files, damage: Vec::new() };
+        self.checkers.iter_mut().for_each(|checker| checker.before_deletion(&disk));
+    }
+
+    /// Whether a fault has damaged a file of this partition on a node's present disk, or one that all logs need.
+    pub(crate) fn is_damaged(&self, node: NodeId, partition: &TopicPartition) -> bool {
+        let mut logs = self.damaged.get(&node).into_iter().flatten();
+        logs.any(|log| log.as_ref().is_none_or(|log| log == partition || log.topic == METADATA_TOPIC))
     }
 
     pub fn checkers(&self) -> &[Box<dyn Checker>] {
@@ -456,7 +471,7 @@ impl Watch {
                 let opened = self.lost_power.get_mut(&event.node);
                 let first = opened.is_some_and(|opened| opened.insert(partition.clone()));
                 if let Some(before) = before
-                    && (first || self.damaged.contains(&event.node))
+                    && (first || self.damaged.contains_key(&event.node))
                     && *end < before
                 {
                     let from = *end;
@@ -473,11 +488,12 @@ impl Watch {
     }
 
     /// Follows the starts and ends of processes, and the faults that strike them.
-    fn follow_processes(&mut self, event: &Stamped) {
+    pub(crate) fn follow_processes(&mut self, event: &Stamped) {
         let at_ns = event.at_ns;
         match &event.what {
             Observation::QuorumOpened { .. } => self.life(event.node).started = true,
             Observation::DiskReplaced => {
+                self.damaged.remove(&event.node);
                 self.lost_power.insert(event.node, BTreeSet::new());
             }
             Observation::ProcessEnded { how, why } => match how {
@@ -495,7 +511,7 @@ impl Watch {
                 self.lives.remove(&event.node);
                 self.given_up_by_disk.remove(&event.node);
             }
-            Observation::DiskFault { fault, error, .. } => {
+            Observation::DiskFault { fault, error, path } => {
                 match (*error, fault.as_str()) {
                     (true, "disk_full") => self.life(event.node).full = true,
                     (true, _) => self.life(event.node).failing = true,
@@ -503,7 +519,7 @@ impl Watch {
                 }
                 // A failed fsync loses the data that it covered, like a power failure.
                 if !*error || fault == "fsync_error" {
-                    self.damaged.insert(event.node);
+                    self.damaged.entry(event.node).or_default().insert(partition_of_file(path));
                 }
             }
             // One of two processes with the same id should give up.
@@ -523,7 +539,7 @@ impl Watch {
         let lacks_room = life.full && (ends_when_full || !life.started);
         if std::mem::replace(&mut life.given_up, true) {
             // The process itself and the process's end both report this.
-        } else if failing || self.damaged.contains(&event.node) || lacks_room {
+        } else if failing || self.damaged.contains_key(&event.node) || lacks_room {
             // What the world did to the disk counts, not what the process reports. Only at a start may space
             // be missing, unless the conduct is Kafka's.
             self.given_up_by_disk.insert(event.node);

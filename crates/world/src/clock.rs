@@ -82,16 +82,18 @@ impl HostClock {
     pub fn now(&self, now: u64) -> Now {
         self.count(&self.wall_reads);
         let mono = self.mono(now);
-        let frozen = self.frozen.load(Relaxed);
-        let wall = if frozen == NOT_FROZEN { self.wall_ns(mono) } else { frozen };
-        Now { mono: Monotonic(mono), wall: Timestamp(EPOCH_MS + wall.div_euclid(1_000_000)) }
+        Now { mono: Monotonic(mono), wall: Timestamp(EPOCH_MS + self.wall_ns(mono).div_euclid(1_000_000)) }
+    }
+
+    /// How far the wall clock is ahead of true time.
+    pub fn error_ns(&self, now: u64) -> i64 {
+        self.wall_ns(self.mono(now)).saturating_sub_unsigned(now)
     }
 
     /// Applies `setting` from `now` on. A wall clock that stands still remains so, moved by the change of the offset.
     pub fn set(&self, now: u64, setting: ClockSetting) {
         let mono = self.mono(now);
-        let stood = self.frozen.load(Relaxed);
-        let shown = if stood == NOT_FROZEN { self.wall_ns(mono) } else { stood };
+        let shown = self.wall_ns(mono);
         let moved = setting.offset.saturating_sub(self.offset.load(Relaxed));
         let stands = shown.saturating_add(moved);
         self.true_base.store(now, Relaxed);
@@ -130,7 +132,10 @@ impl HostClock {
     }
 
     fn wall_ns(&self, mono: u64) -> i64 {
-        (mono as i64).saturating_add(self.offset.load(Relaxed))
+        match self.frozen.load(Relaxed) {
+            NOT_FROZEN => (mono as i64).saturating_add(self.offset.load(Relaxed)),
+            frozen => frozen,
+        }
     }
 }
 
@@ -177,6 +182,7 @@ mod tests {
         let clock = HostClock::new();
         clock.set(5_000_000, ClockSetting { frozen: true, ..ClockSetting::default() });
         assert_eq!(clock.now(9_000_000_000).wall, Timestamp(EPOCH_MS + 5));
+        assert_eq!(clock.error_ns(9_000_000_000), -8_995_000_000);
         assert_eq!(clock.now(9_000_000_000).mono, Monotonic(9_000_000_000));
     }
 }

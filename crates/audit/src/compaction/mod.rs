@@ -11,24 +11,24 @@
 //! start and at the end, by the first link: [`leftovers`] finds older records of a key in the clean part of a log.
 //!
 //! Kafka breaks the last promise for a replica that fetches the offset of a tombstone only after its time: it may keep
-//! the old value. Such replicas excuse their partition.
+//! the old value. Such a fetch excuses that key.
 
 mod leftovers;
-mod records;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex};
 
+use check::age::is_due;
 use check::compaction::{Judge, NO_KEY, NO_TOMBSTONE, View};
-use check::{Judgement, Tally, Violation};
+use check::{Excused, Judgement, Tally, Violation};
 use history::topics::named;
-use history::{Send, Setup, grouped};
-use protocol::{Bytes, NodeId, Offset, TopicPartition};
+use history::{Run, Send, Setup, grouped};
+use protocol::{NodeId, Offset, TopicPartition};
 use runtime::{Observation, lock};
 
 use crate::checker::Checker;
 use crate::disk::reader::checkpointed;
-use crate::disk::sound_logs;
+use crate::disk::{records, sound_logs};
 use crate::event::{self, Stamped};
 use crate::groups::log::batch_records;
 use crate::known::{self, Offset0};
@@ -130,14 +130,15 @@ impl Memory {
         let down = std::mem::take(&mut self.down);
         let disks = || run.disks.iter().filter(|disk| !down.contains(&disk.node));
         let black_box = run.black_box();
-        let may_have_missed = |tombstone: &Send, offset| may_have_missed(&self.got, run, tombstone, offset);
+        let may_have_missed = |tombstone: &Send, offset| may_have_missed(&self.got, &black_box, tombstone, offset);
         let mut judge = Judge::new(&black_box, &mut self.keeps_last, &mut self.tombstones, &may_have_missed);
         judge.read_back();
         for disk in disks() {
             for log in sound_logs(&compacted(disk, &run.setup), &run.setup) {
-                let Some(read) = run.read_back.partitions.get(&log.partition) else { continue };
                 // A replica that lags may not have the later record of a key yet.
-                let Some(records) = records::sends(&log, &disk.files).filter(|_| log.end >= read.end) else { continue };
+                let read = run.read_back.partitions.get(&log.partition).filter(|read| log.end >= read.end);
+                let Some(read) = read else { continue };
+                let records = records::sends(&log, &disk.files);
                 let partition = &log.partition;
                 let whose = format!("the disk of {}", disk.host);
                 let start = read.start.max(log.first);
@@ -157,8 +158,7 @@ impl Memory {
             let Some(end) = cleaned.get(&named(&log.partition)) else { continue };
             let mut records = Vec::new();
             for (_, bytes) in log.contents(&disk.files) {
-                // A compressed batch adds none. The others are judged among themselves.
-                batch_records(&Bytes::from(bytes.to_vec()), &mut records);
+                batch_records(&records::uncompressed(&bytes), &mut records);
             }
             self.keeps_last.judged += 1;
             let start = known::of(&mut self.starts, &log.partition).0;
@@ -181,11 +181,11 @@ impl Memory {
 }
 
 /// Whether a replica may have got no tombstone at this offset, because its time was over.
-fn may_have_missed(got: &Got, run: &RunEnd, tombstone: &Send, offset: Offset) -> bool {
-    let kept_ns = run.setup.compacted(&tombstone.partition).unwrap_or(0).saturating_mul(1_000_000);
-    let over_ns = tombstone.sent_ns.saturating_add(kept_ns);
-    let got = got.get(&tombstone.partition).into_iter().flatten();
-    run.setup.clocks_lie || got.into_iter().any(|(from, to, at)| (*from..*to).contains(&offset) && *at >= over_ns)
+fn may_have_missed(got: &Got, run: &Run<'_>, tombstone: &Send, offset: Offset) -> bool {
+    let kept_ms = run.setup.compacted(&tombstone.partition).unwrap_or(0);
+    let is_over = |at_ns: u64| is_due(run, None, tombstone.sent_ns..=at_ns, at_ns, kept_ms).is_some();
+    let mut got = got.get(&tombstone.partition).into_iter().flatten();
+    got.any(|(from, to, at_ns)| (*from..*to).contains(&offset) && is_over(*at_ns))
 }
 
 /// The disk with the logs of compacted topics only.
@@ -220,6 +220,10 @@ impl Checker for KeepsLast {
         lock(&self.0).keeps_last.first()
     }
 
+    fn excused(&self) -> Excused {
+        lock(&self.0).keeps_last.excused.clone()
+    }
+
     fn finish(&mut self, run: &RunEnd) -> Judgement {
         let mut memory = lock(&self.0);
         memory.judge(run);
@@ -234,6 +238,10 @@ impl Checker for Tombstones {
 
     fn breach(&self) -> Option<Violation> {
         lock(&self.0).tombstones.first()
+    }
+
+    fn excused(&self) -> Excused {
+        lock(&self.0).tombstones.excused.clone()
     }
 
     fn finish(&mut self, _run: &RunEnd) -> Judgement {

@@ -17,26 +17,30 @@
 pub mod epochs;
 pub mod producers;
 pub mod reader;
+pub(crate) mod records;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex};
 
-use check::{Judgement, Tally, Violation};
+use check::forgotten::reason;
+use check::{Excused, Judgement, Tally, Violation};
 use history::topics::named;
-use history::{Setup, grouped, hosts};
-use producers::Producers;
+use history::{Forgetting, Setup, grouped, hosts};
+use producers::{Expiries, Producers};
 use protocol::topics::OFFSETS_TOPIC;
 use protocol::{NodeId, Offset, TopicPartition};
 use reader::ReplicaLog;
 use runtime::observation::ProducerEnd;
-use runtime::{Damage, Observation, lock};
+use runtime::{Damage, Fact, Observation, lock};
 
 use crate::checker::Checker;
-use crate::event::Stamped;
+use crate::event::{Stamped, StampedFact};
 use crate::run_end::{HostDisk, RunEnd};
 
 #[cfg(test)]
 mod tests;
+
+const DAMAGED: &str = "a fault had damaged the log's files";
 
 /// What is known about one partition's log on one node.
 #[derive(Debug, Default)]
@@ -53,6 +57,8 @@ struct KnownLog {
     durable: Option<Offset>,
     /// Where a cut that is under way will end the log. A flush that began before it may still report more.
     cutting: Option<Offset>,
+    /// Where the last cut ended the log.
+    cut: Option<Offset>,
     /// Whether a fault has damaged the log. `found` ends before the damage.
     damaged: bool,
     /// In a compacted log: where the last batch of each producer ends.
@@ -74,6 +80,7 @@ pub struct RecoverySound {
     down: BTreeSet<NodeId>,
     /// Everything below may have been compacted by a replica.
     cleaned: BTreeMap<TopicPartition, Offset>,
+    expiries: BTreeMap<TopicPartition, Arc<Expiries>>,
     setup: Setup,
     tally: Tally,
     /// Gets what the disks hold, so that they are read only once.
@@ -90,6 +97,12 @@ impl RecoverySound {
         epochs::EpochSound(Arc::clone(&self.epochs))
     }
 
+    fn logs(&self, disk: &HostDisk) -> Vec<ReplicaLog> {
+        reader::logs_with(&disk.files, &self.setup, |partition, producers| {
+            producers.after(self.expiries.get(partition).cloned().unwrap_or_default())
+        })
+    }
+
     fn known(&mut self, node: NodeId, partition: &TopicPartition) -> &mut KnownLog {
         self.known.entry((node, partition.clone())).or_default()
     }
@@ -98,11 +111,14 @@ impl RecoverySound {
         let known = self.known(event.node, partition);
         let durable = known.durable.take();
         let damaged = known.damaged;
+        let cut = known.cut;
         let checkpointed = known.start.take();
         let stray = known.stray.take();
         known.cutting = None;
-        let Some((first, found)) = known.found.take() else { return };
-        self.tally.judged += 1;
+        let found = known.found.take();
+        self.tally.excuse(usize::from(damaged), DAMAGED);
+        let Some((first, found)) = found else { return };
+        self.tally.judged += u64::from(!damaged);
         // A broker drops a log that ends before it begins, and begins a new one at the log start.
         let expected = start.filter(|start| found < *start && first < *start).unwrap_or(found);
         // A log begins with its first segment, or at the checkpointed log start if that is higher.
@@ -128,7 +144,10 @@ impl RecoverySound {
             });
         }
         if let Some(durable) = durable.filter(|durable| end < *durable && !damaged) {
-            self.tally.breach(|| {
+            // No file says where a log ends that was cut behind its last batch.
+            let is_in_gap =
+                cut == Some(durable) && self.cleaned.get(partition).is_some_and(|cleaned| durable <= *cleaned);
+            self.tally.breach_unless(is_in_gap.then_some("the log was cut where compaction had left a gap"), || {
                 Violation::new("a recovered log lacks bytes that were fsynced")
                     .with("log", format!("{partition} on {}", event.host))
                     .with("durable", format!("below {}", grouped(durable.0)))
@@ -157,7 +176,7 @@ impl RecoverySound {
     /// on.
     fn mark_damaged(&mut self, node: NodeId, path: &str) {
         let partition = hosts::partition_of_file(path);
-        if partition.is_none() && path.contains('/') {
+        if partition.is_none() && !concerns_all_logs(path) {
             return;
         }
         for (_, known) in
@@ -172,8 +191,11 @@ impl RecoverySound {
         self.tally.judged += 1;
         let host = &disk.host;
         let written = self.known.get(&(disk.node, log.partition.clone())).map(|known| &known.written);
-        let gone = written.into_iter().flatten().find(|(id, at)| **at >= log.first && !log.producers.ends(**id, **at));
-        if let Some((id, at)) = gone.filter(|_| self.setup.producers_expire_ms.is_none()) {
+        let gone =
+            written.into_iter().flatten().filter(|(id, at)| **at >= log.first && !log.producers.ends(**id, **at));
+        let (expired, gone): (Vec<_>, Vec<_>) = gone.partition(|(id, at)| log.producers.has_expired(**id, **at));
+        self.tally.excuse(expired.len() + log.producers.excused, "the producer had expired on a replica");
+        if let Some((id, at)) = gone.first() {
             self.tally.breach(|| {
                 Violation::new("a compacted log lacks the last batch of a producer")
                     .with("log", format!("{} on {host}", log.partition))
@@ -188,10 +210,9 @@ impl RecoverySound {
             });
         }
         // The coordinator of groups numbers each batch from 0.
-        if let Some(wrong) = log.producers.wrong.as_ref().filter(|_| log.partition.topic != OFFSETS_TOPIC)
-            && log.producers.wrong_after.is_none_or(|after| after >= log_start(run, &log.partition))
-        {
-            self.tally.breach(|| {
+        if let Some(wrong) = log.producers.wrong.as_ref().filter(|_| log.partition.topic != OFFSETS_TOPIC) {
+            let is_deleted = log.producers.wrong_after.is_some_and(|after| after < log_start(run, &log.partition));
+            self.tally.breach_unless(is_deleted.then_some(reason(Forgetting::LogStart)), || {
                 Violation::new("a log holds a batch of a producer that does not follow the one before")
                     .with("log", format!("{} on {host}", log.partition))
                     .with("batch", wrong.clone())
@@ -231,6 +252,12 @@ fn log_start(run: &RunEnd, partition: &TopicPartition) -> Offset {
     run.read_back.partitions.get(partition).map_or(Offset::ZERO, |read| read.start)
 }
 
+/// Whether this is a file beside the logs that has a say in how they are recovered.
+fn concerns_all_logs(path: &str) -> bool {
+    let others = ["replication-offset-checkpoint", "cleaner-offset-checkpoint", "meta.properties"];
+    !path.contains('/') && !others.iter().any(|other| path.starts_with(other))
+}
+
 /// The partitions with a damaged file. What a failed fsync dropped does not count: the broker knew of the error and
 /// must not have reported the data as durable.
 fn damaged_partitions(disk: &HostDisk) -> BTreeSet<TopicPartition> {
@@ -244,9 +271,13 @@ fn unreported(disk: &HostDisk) -> impl Iterator<Item = &Damage> {
 
 /// The logs that no fault has damaged.
 pub fn sound_logs(disk: &HostDisk, setup: &Setup) -> Vec<ReplicaLog> {
+    sound(disk, reader::logs(&disk.files, setup))
+}
+
+fn sound(disk: &HostDisk, mut logs: Vec<ReplicaLog>) -> Vec<ReplicaLog> {
     let damaged = damaged_partitions(disk);
-    let logs = reader::logs(&disk.files, setup);
-    logs.into_iter().filter(|log| !damaged.contains(&log.partition)).collect()
+    logs.retain(|log| !damaged.contains(&log.partition));
+    logs
 }
 
 impl Checker for RecoverySound {
@@ -261,15 +292,16 @@ impl Checker for RecoverySound {
             known.found = None;
         }
         let starts = reader::checkpointed(&disk.files, "log-start-offset-checkpoint");
-        for log in reader::logs(&disk.files, &self.setup) {
+        let mut logs = self.logs(disk);
+        for log in &mut logs {
             let damage = unreported(disk).map(|damage| log.end_before(&damage.path, damage.from));
             let end = damage.fold(log.end, Offset::min);
             let start = starts.get(&named(&log.partition)).copied();
             let known = self.known(disk.node, &log.partition);
             known.found = Some((log.first, end));
             known.start = start;
-            known.producers = log.producers;
-            known.stray = log.stray;
+            known.producers = std::mem::take(&mut log.producers);
+            known.stray = log.stray.take();
         }
         for damage in unreported(disk) {
             let Some(partition) = hosts::partition_of_file(&damage.path) else { continue };
@@ -282,7 +314,7 @@ impl Checker for RecoverySound {
             }
         }
         // Checkpoints say where a log begins and which part is not read again.
-        if disk.damage.iter().any(|damage| !damage.path.contains('/')) {
+        if disk.damage.iter().any(|damage| concerns_all_logs(&damage.path)) {
             for (key, known) in &mut self.known {
                 if key.0 == disk.node {
                     known.mark_damaged();
@@ -290,7 +322,7 @@ impl Checker for RecoverySound {
                 }
             }
         }
-        lock(&self.epochs).before_start(disk, &sound_logs(disk, &self.setup));
+        lock(&self.epochs).before_start(disk, &sound(disk, logs));
     }
 
     fn follows_records(&self) -> bool {
@@ -327,6 +359,7 @@ impl Checker for RecoverySound {
                 let known = self.known(event.node, partition);
                 known.durable = known.durable.map(|durable| durable.min(*to));
                 known.written.retain(|_, last| *last < *to);
+                known.cut = Some(*to);
                 known.cutting = matches!(event.what, Observation::Truncating { .. }).then_some(*to);
             }
             Observation::DiskFault { path, error: false, .. } => self.mark_damaged(event.node, path),
@@ -344,15 +377,27 @@ impl Checker for RecoverySound {
         }
     }
 
+    fn observe_fact(&mut self, fact: &StampedFact) {
+        if let Fact::ProducerExpired { partition, id, last, next } = &fact.what {
+            let expiries = Arc::make_mut(self.expiries.entry(partition.clone()).or_default());
+            expiries.entry(*id).or_default().push((*last, *next));
+        }
+    }
+
+    fn excused(&self) -> Excused {
+        self.tally.excused.clone()
+    }
+
     fn breach(&self) -> Option<Violation> {
         self.tally.first()
     }
 
     fn finish(&mut self, run: &RunEnd) -> Judgement {
         let up = run.disks.iter().filter(|disk| !self.down.contains(&disk.node));
-        let logs: Vec<(&HostDisk, Vec<ReplicaLog>)> = up.map(|disk| (disk, sound_logs(disk, &self.setup))).collect();
+        let logs: Vec<(&HostDisk, Vec<ReplicaLog>)> = up.map(|disk| (disk, sound(disk, self.logs(disk)))).collect();
         let mut replicas: BTreeMap<&TopicPartition, Vec<(&str, &ReplicaLog)>> = BTreeMap::new();
         for (disk, logs) in &logs {
+            self.tally.excuse(damaged_partitions(disk).len(), DAMAGED);
             for log in logs {
                 self.whole(disk, log, run);
                 replicas.entry(&log.partition).or_default().push((&disk.host, log));

@@ -4,9 +4,12 @@
 //! no leader can have appended.
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 
 use protocol::{Chunks, Offset};
 use runtime::observation::ProducerEnd;
+
+use crate::known::Offset0;
 
 /// What a batch header says about the producer.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -37,14 +40,26 @@ const fn is_ahead(from: i32, to: i32) -> bool {
     to.wrapping_sub(from) & i32::MAX < 1 << 30
 }
 
+/// For each producer that a replica of a partition has let expire: the last offset of its last batch then, and the end
+/// of that replica's log.
+pub(crate) type Expiries = BTreeMap<i64, Vec<(Offset, Offset)>>;
+
 /// How far each producer has written.
 #[derive(Clone, PartialEq, Eq, Default, Debug)]
 pub struct Producers {
     last: BTreeMap<i64, Last>,
     /// Whether batches may be missing. The last one of each producer is there, unless it was cut.
     compacted: bool,
-    /// Whether a broker may forget producers (`producer.id.expiration.ms`). Such a producer may go on with any number.
+    /// Whether any producer may have expired at any time. A producer that has expired may go on with any number.
     expire: bool,
+    /// The expiries that were seen.
+    expiries: Arc<Expiries>,
+    /// The offset of each producer's last marker.
+    markers: BTreeMap<i64, Offset>,
+    /// The end of the last batch.
+    end: Offset0,
+    /// How many batches an expiry has excused.
+    pub(crate) excused: usize,
     /// The first batch that does not follow its producer's batch before.
     pub wrong: Option<String>,
     /// Where the batch before that one ends.
@@ -62,13 +77,30 @@ impl Producers {
         Self { expire, ..self }
     }
 
+    /// The same, for brokers on which exactly these producers have expired.
+    pub(crate) fn after(self, expiries: Arc<Expiries>) -> Self {
+        Self { expiries, ..self }
+    }
+
+    /// Whether a producer has expired behind its batch that ends with `offset`, and before the next batch of the log.
+    pub(crate) fn has_expired(&self, id: i64, offset: Offset) -> bool {
+        let mut expiries = self.expiries.get(&id).into_iter().flatten();
+        self.expire || expiries.any(|(last, next)| offset < *next && *last < self.end.0)
+    }
+
     /// Takes the next batch. An unknown producer may begin with any number.
     pub fn take(&mut self, batch: Numbered, base: Offset, last: Offset) {
-        let Numbered { id, epoch, first } = batch;
+        self.end = Offset0(base);
+        self.follow(batch, base, last);
+        self.end = Offset0(last.plus(1));
+    }
+
+    fn follow(&mut self, Numbered { id, epoch, first }: Numbered, base: Offset, last: Offset) {
         if id < 0 {
             return;
         }
         if first < 0 {
+            self.markers.insert(id, last);
             // A marker with a new epoch leaves no sequence number.
             if self.last.get(&id).is_none_or(|known| known.epoch < epoch) {
                 self.last.insert(id, Last { epoch, sequence: -1, offset: Offset::NONE });
@@ -83,7 +115,12 @@ impl Producers {
         // A log that begins with a marker does not show the numbers before it.
         let follows =
             first == due || before.sequence < 0 || self.compacted && (epoch > before.epoch || is_ahead(due, first));
-        if self.wrong.is_none() && !self.expire && (epoch < before.epoch || !follows) {
+        if epoch >= before.epoch && follows {
+            return;
+        }
+        if self.has_expired(id, before.offset) {
+            self.excused += 1;
+        } else if self.wrong.is_none() {
             self.wrong_after = Some(before.offset).filter(|offset| *offset != Offset::NONE);
             self.wrong = Some(format!(
                 "at offset {base} number {first} in epoch {epoch} of producer {id}, after {} in epoch {}",
@@ -94,14 +131,14 @@ impl Producers {
 
     /// Whether expiry explains what a broker knows of a producer: nothing, or a marker without a `sequence` before it.
     /// In a compacted log the batches of a producer that was forgotten are in no order.
-    fn may_be_forgotten(&self, sequence: Option<i32>) -> bool {
-        self.expire && (self.compacted || sequence.is_none_or(|sequence| sequence < 0))
+    fn may_be_forgotten(&self, id: i64, last: &Last, sequence: Option<i32>) -> bool {
+        self.has_expired(id, last.offset) && (self.compacted || sequence.is_none_or(|sequence| sequence < 0))
     }
 
-    /// Whether the last batch of a producer ends at this offset or later. A process may end before it reports an
-    /// append.
+    /// Whether the last batch or marker of a producer ends at this offset or later. A process may end before it
+    /// reports an append.
     pub fn ends(&self, id: i64, at: Offset) -> bool {
-        self.last.get(&id).is_some_and(|last| last.offset >= at || last.sequence < 0)
+        self.last.get(&id).is_some_and(|last| last.offset >= at) || self.markers.get(&id) >= Some(&at)
     }
 
     /// Compares what a broker knows after opening this log with the batches. If the log is `whole`, nothing of it has
@@ -112,7 +149,7 @@ impl Producers {
                 Some(known) if (known.epoch, known.last_sequence) == (last.epoch, last.sequence) => {}
                 Some(known) if last.sequence < 0 && known.epoch == last.epoch => {}
                 Some(known) if self.compacted && last.is_before(known.epoch, known.last_sequence) => {}
-                known if self.may_be_forgotten(known.map(|known| known.last_sequence)) => {}
+                known if self.may_be_forgotten(*id, last, known.map(|known| known.last_sequence)) => {}
                 known => return Some(format!("producer {id}: {last:?} by its batches, {known:?} known")),
             }
         }
@@ -147,8 +184,10 @@ impl Producers {
                 || last.sequence < 0 && entry.epoch == last.epoch
         };
         let is_right = |entry: &Last, last: &Last| entry == last || is_newer(entry, last);
-        let remembered =
-            self.last.iter().filter(|(id, _)| !self.may_be_forgotten(entries.get(id).map(|entry| entry.sequence)));
+        let remembered = self
+            .last
+            .iter()
+            .filter(|(id, last)| !self.may_be_forgotten(**id, last, entries.get(id).map(|entry| entry.sequence)));
         let wrong =
             remembered.into_iter().find(|(id, last)| !entries.get(id).is_some_and(|entry| is_right(entry, last)));
         wrong.map(|(id, last)| format!("producer {id}: {last:?} by its batches, {:?} in the snapshot", entries.get(id)))
@@ -176,6 +215,26 @@ mod tests {
         for wrong in [[(0, 0, 2), (0, 0, 2)], [(0, 0, 2), (0, 3, 1)], [(0, 0, 2), (1, 2, 1)], [(1, 0, 2), (0, 0, 1)]] {
             assert!(fold(&wrong).wrong.is_some(), "{wrong:?}");
         }
+    }
+
+    #[test]
+    fn only_an_expiry_between_two_batches_excuses_their_numbers() {
+        let twice = |id, last, next| {
+            let mut producers = Producers::default().after(Arc::new([(id, vec![(Offset(last), Offset(next))])].into()));
+            let batch = Numbered { id: 7, epoch: 0, first: 0 };
+            producers.take(batch, Offset(3), Offset(3));
+            let is_owed = producers.differ(&[], true).is_some();
+            producers.take(batch, Offset(6), Offset(6));
+            (producers.wrong.is_some(), is_owed, producers.excused)
+        };
+        assert_eq!(twice(7, 3, 5), (false, false, 1));
+        assert_eq!([twice(8, 3, 5), twice(7, 1, 3), twice(7, 6, 9)], [(true, true, 0); 3]);
+    }
+
+    #[test]
+    fn a_marker_stands_only_for_the_batches_before_it() {
+        let producers = fold(&[(0, 0, 3), (1, -1, 1)]);
+        assert!(producers.ends(7, Offset(2)) && !producers.ends(7, Offset(4)));
     }
 
     #[test]

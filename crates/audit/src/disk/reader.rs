@@ -143,6 +143,15 @@ impl Segments<'_> {
 
 /// All logs among `files`, by path. Directories that are marked for deletion and stray directories are left out.
 pub fn logs(files: &BTreeMap<String, Chunks>, setup: &Setup) -> Vec<ReplicaLog> {
+    logs_with(files, setup, |_, producers| producers.expiring(setup.producers_expire_ms.is_some()))
+}
+
+/// The same, where `expiry` tells the producers of each partition which of them may have expired.
+pub(crate) fn logs_with(
+    files: &BTreeMap<String, Chunks>,
+    setup: &Setup,
+    expiry: impl Fn(&TopicPartition, Producers) -> Producers,
+) -> Vec<ReplicaLog> {
     let mut dirs: BTreeMap<&str, Segments<'_>> = BTreeMap::new();
     for (path, content) in files {
         if let Some((dir, name)) = path.rsplit_once('/')
@@ -165,7 +174,7 @@ pub fn logs(files: &BTreeMap<String, Chunks>, setup: &Setup) -> Vec<ReplicaLog> 
             let compacted = setup.compacted(&partition).is_some();
             let segments: Vec<_> = segments.plain.into_iter().collect();
             let first = Offset(segments.first()?.0);
-            let producers = Producers::of(compacted).expiring(setup.producers_expire_ms.is_some());
+            let producers = expiry(&partition, Producers::of(compacted));
             let log = ReplicaLog {
                 partition,
                 dir: dir.to_owned(),

@@ -62,6 +62,8 @@ fn claim_when_opened(mut checker: RecoverySound, end: i64) -> Option<String> {
     claim(checker.finish(&RunEnd::default()))
 }
 
+const EXCUSED: Option<&str> = Some("every item was excused");
+
 fn claim(judgement: Judgement) -> Option<String> {
     match judgement {
         Judgement::Violated(violation) => Some(violation.claim),
@@ -81,6 +83,22 @@ fn a_recovered_log_must_match_its_disk() {
     assert_eq!(restart(torn.clone(), 3, None, 3), None);
     assert_eq!(restart(torn.clone(), 5, None, 3).as_deref(), Some("a recovered log lacks bytes that were fsynced"));
     assert_eq!(restart(torn, 5, Some(3), 3), None, "it may have been cut");
+}
+
+#[test]
+fn only_a_cut_in_a_compacted_gap_may_be_forgotten() {
+    let story = |cleaned: i64, cut: i64| {
+        let mut checker = RecoverySound::default();
+        emit(&mut checker, Observation::LogFlushed { partition: t(), end: Offset(6) });
+        emit(&mut checker, Observation::LogCleaned { partition: t(), end: Offset(cleaned) });
+        emit(&mut checker, Observation::Truncating { partition: t(), to: Offset(cut) });
+        checker.before_start(&disk(1, &[(SEGMENT, batch(0, 3, 1, 7))]));
+        claim_when_opened(checker, 3)
+    };
+    assert_eq!(story(6, 5).as_deref(), EXCUSED);
+    for (cleaned, cut) in [(4, 5), (6, 7)] {
+        assert_eq!(story(cleaned, cut).as_deref(), Some("a recovered log lacks bytes that were fsynced"));
+    }
 }
 
 /// A log with a batch of three records, one of two and one of one. Bytes `from..` have rotted, so that the disk holds
@@ -105,13 +123,17 @@ fn a_damaged_log_must_keep_what_precedes_the_damage() {
     let read = reader::logs(&disk(1, &[(SEGMENT, corrupt.clone())]).files, &Setup::default());
     assert_eq!(read[0].end, Offset(6));
     for end in [3, 6, 261] {
-        assert_eq!(damaged(corrupt.clone(), second + 6, end), None, "{end}: it is not said what is read again");
+        assert_eq!(
+            damaged(corrupt.clone(), second + 6, end).as_deref(),
+            EXCUSED,
+            "{end}: it is not said what is read again"
+        );
     }
     assert_eq!(damaged(corrupt, second + 6, 2).as_deref(), Some(claim), "what lies before it is owed");
     // The byte belongs to a record.
     let mut corrupt = parts.concat();
     corrupt[parts[0].len() + 61] ^= 1;
-    assert_eq!(damaged(corrupt.clone(), second + 61, 3), None);
+    assert_eq!(damaged(corrupt.clone(), second + 61, 3).as_deref(), EXCUSED);
     assert_eq!(damaged(corrupt, second + 61, 0).as_deref(), Some(claim));
 }
 
@@ -138,8 +160,8 @@ fn a_log_without_a_topic_id_may_begin_anew() {
         checker.before_start(&disk);
         claim_when_opened(checker, end)
     };
-    assert_eq!(story("partition.metadata", 0).as_deref(), Some("no disk was read"));
-    assert_eq!(story("leader-epoch-checkpoint", 3), None);
+    assert_eq!(story("partition.metadata", 0).as_deref(), EXCUSED);
+    assert_eq!(story("leader-epoch-checkpoint", 3).as_deref(), EXCUSED);
     let claim = "a recovered log is not the longest valid prefix of what its disk held";
     assert_eq!(story("leader-epoch-checkpoint", 0).as_deref(), Some(claim), "it is made anew from the batches");
 }
@@ -154,10 +176,11 @@ fn a_log_damaged_during_its_opening_is_not_judged() {
         emit(&mut checker, Observation::DiskFault { fault, path, error: false });
         claim_when_opened(checker, 3)
     };
-    assert_eq!(story("t-0/00000000000000000000.log").as_deref(), Some("no disk was read"));
-    assert_eq!(story("recovery-point-offset-checkpoint").as_deref(), Some("no disk was read"));
+    assert_eq!(story("t-0/00000000000000000000.log").as_deref(), EXCUSED);
+    assert_eq!(story("recovery-point-offset-checkpoint").as_deref(), EXCUSED);
     let claim = "a recovered log is not the longest valid prefix of what its disk held";
     assert_eq!(story("t-1/00000000000000000000.log").as_deref(), Some(claim), "of another log");
+    assert_eq!(story("replication-offset-checkpoint").as_deref(), Some(claim), "it has no say in recovery");
 }
 
 fn end(disks: Vec<HostDisk>) -> Option<String> {

@@ -9,6 +9,8 @@ use runtime::lock;
 use crate::metadata::log::{self, Batch, Snapshot};
 use crate::run_end::{HostDisk, RunEnd};
 
+pub(super) const BEYOND: &str = "no disk has the committed metadata log that far";
+
 /// The committed batches of the metadata log, and whether these are all. `Err` says why they cannot be read.
 pub(super) type CommittedLog = Result<(Vec<Batch>, bool), String>;
 

@@ -16,7 +16,7 @@
 
 use std::collections::BTreeMap;
 
-use check::{Judgement, Tally, Violation};
+use check::{Excused, Judgement, Tally, Violation};
 use history::{Seconds, grouped};
 use protocol::{BrokerEpoch, LeaderEpoch, NodeId, Offset, PartitionEpoch, TopicPartition};
 use runtime::Observation;
@@ -25,9 +25,9 @@ use runtime::observation::ReplicaRole;
 use crate::checker::Checker;
 use crate::event::Stamped;
 use crate::known::{self, Offset0};
-use crate::metadata::committed::Committed;
-use crate::metadata::moves;
+use crate::metadata::committed::{BEYOND, Committed};
 use crate::metadata::replay::{self, MetadataState};
+use crate::metadata::{moves, unclean};
 use crate::run_end::{HostDisk, RunEnd};
 use crate::topics::Topics;
 
@@ -269,6 +269,10 @@ impl Checker for IsrSound {
         }
     }
 
+    fn excused(&self) -> Excused {
+        self.tally.excused.clone()
+    }
+
     fn breach(&self) -> Option<Violation> {
         self.tally.first()
     }
@@ -290,6 +294,11 @@ impl Checker for IsrSound {
                 }
                 if !state.in_transaction() {
                     self.sound(&state, batch.last);
+                    for violation in unclean::needless(&state, &run.topics, &history) {
+                        let commit = self.commits.iter().find(|(at, _)| *at == batch.last);
+                        self.tally
+                            .breach(|| commit.iter().fold(violation, |violation, (_, event)| violation.at(event)));
+                    }
                 }
             }
             self.stale(&history);
@@ -297,9 +306,7 @@ impl Checker for IsrSound {
                 let early = states.windows(2).filter_map(|pair| moves::ended_early(partition, &pair[0], &pair[1]));
                 early.for_each(|violation| self.tally.breach(|| violation));
             }
-            if *all {
-                self.prefixes(&history);
-            }
+            self.prefixes(&history, *all);
         }
         self.tally.verdict(NOTHING)
     }
@@ -402,8 +409,8 @@ impl IsrSound {
         }
     }
 
-    /// Checks that brokers applied only what was committed.
-    fn prefixes(&mut self, history: &BTreeMap<TopicPartition, Vec<replay::MetadataPartition>>) {
+    /// Checks that brokers applied only what was committed. `is_all`: whether the whole log could be read.
+    fn prefixes(&mut self, history: &BTreeMap<TopicPartition, Vec<replay::MetadataPartition>>, is_all: bool) {
         for (partition, list) in &self.applied {
             let Some(states) = history.get(partition) else { continue };
             for applied in list {
@@ -417,7 +424,8 @@ impl IsrSound {
                         })
                 };
                 if states.iter().find(same).is_none() {
-                    self.tally.breach(|| {
+                    let is_later = states.last().is_some_and(|last| last.leader_epoch <= applied.leader_epoch.0);
+                    self.tally.breach_unless((is_later && !is_all).then_some(BEYOND), || {
                         Violation::new("a broker applied a state of a partition that the controller never committed")
                             .with("replica", format!("{partition} on {}", applied.event.host))
                             .at(&applied.event)

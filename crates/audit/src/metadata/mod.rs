@@ -12,6 +12,7 @@ mod log;
 mod moves;
 mod replay;
 mod same;
+mod unclean;
 
 use crate::checker::Checker;
 use committed::Committed;

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use check::{Judgement, Tally, Violation};
+use check::{Excused, Judgement, Tally, Violation};
 use history::grouped;
 use history::topics::name_of;
 use protocol::{Offset, Uuid};
@@ -12,7 +12,7 @@ use runtime::Observation;
 use crate::checker::Checker;
 use crate::event::Stamped;
 use crate::known::Offset0;
-use crate::metadata::committed::Committed;
+use crate::metadata::committed::{BEYOND, Committed};
 use crate::metadata::log::{self, Batch, Snapshot};
 use crate::metadata::replay::{self, MetadataState};
 use crate::run_end::{HostDisk, RunEnd};
@@ -34,6 +34,7 @@ pub struct SameMetadata {
     claims: Vec<Claim>,
     /// For the end of each snapshot, the event in which it became durable.
     written: Vec<(Offset, Stamped)>,
+    excused: Excused,
 }
 
 impl SameMetadata {
@@ -130,8 +131,9 @@ impl Checker for SameMetadata {
             }
         }
         let end = batches.last().map_or(Offset::NONE, |batch| batch.last);
-        for claim in claims.into_values().flatten().filter(|claim| claim.offset <= end) {
-            tally.breach(|| {
+        for claim in claims.into_values().flatten() {
+            tally.judged += 1;
+            tally.breach_unless((claim.offset > end).then_some(BEYOND), || {
                 Violation::new("a node's metadata end inside a batch")
                     .with(
                         "node",
@@ -140,7 +142,12 @@ impl Checker for SameMetadata {
                     .at(&claim.event)
             });
         }
+        self.excused.clone_from(&tally.excused);
         tally.verdict(nothing)
+    }
+
+    fn excused(&self) -> Excused {
+        self.excused.clone()
     }
 }
 

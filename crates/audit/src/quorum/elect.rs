@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use check::{Judgement, StoryLine, Tally, Violation};
+use check::{Excused, Judgement, StoryLine, Tally, Violation};
 use protocol::{LeaderEpoch, NodeId};
 use runtime::Observation;
 use runtime::observation::QuorumRole;
@@ -72,7 +72,8 @@ impl OneLeader {
     }
 
     fn forgets(&mut self, node: NodeId) {
-        self.nodes.remove(&node);
+        let had_state = self.nodes.remove(&node).is_some();
+        self.tally.excuse(usize::from(had_state), "the file with a node's epoch and vote was damaged or replaced");
         self.votes.retain(|(voter, _), _| *voter != node);
     }
 
@@ -139,6 +140,10 @@ impl Checker for OneLeader {
             Observation::DiskReplaced => self.forgets(event.node),
             _ => {}
         }
+    }
+
+    fn excused(&self) -> Excused {
+        self.tally.excused.clone()
     }
 
     fn breach(&self) -> Option<Violation> {

@@ -3,7 +3,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use check::{Judgement, Tally, Violation};
+use check::{Excused, Judgement, Tally, Violation};
 use history::grouped;
 use protocol::{NodeId, Offset};
 use runtime::Observation;
@@ -12,15 +12,17 @@ use runtime::observation::QuorumRole;
 use crate::checker::Checker;
 use crate::event::Stamped;
 use crate::quorum::disk;
-use crate::run_end::{HostDisk, RunEnd};
+use crate::run_end::{HostDisk, RunEnd, is_metadata_dir};
+use crate::takeovers::Takeovers;
 
 #[derive(Debug, Default)]
 pub struct SnapshotAtStart {
     /// The ends of the snapshots of each node.
     snapshots: BTreeMap<NodeId, BTreeSet<Offset>>,
     leads: BTreeSet<NodeId>,
-    /// Nodes whose disk was replaced. A process that takes over from its twin may have written snapshots unseen.
-    replaced: BTreeSet<NodeId>,
+    takeovers: Takeovers,
+    /// A process that has taken over from its twin may have written snapshots unseen: below the first that is seen.
+    unseen: BTreeMap<NodeId, Option<Offset>>,
     tally: Tally,
 }
 
@@ -35,10 +37,14 @@ impl SnapshotAtStart {
         let known = self.snapshots.entry(event.node).or_default();
         let is_known = if exactly { known.contains(&start) } else { known.last().is_some_and(|last| *last >= start) };
         if !is_known {
+            let is_unseen = self.unseen.get(&event.node).is_some_and(|seen| seen.is_none_or(|seen| start < seen));
+            let is_trimmed = matches!(event.what, Observation::QuorumTrimmed { .. });
+            let excuse =
+                (is_unseen && is_trimmed).then_some("the process wrote snapshots before it took over from its twin");
             let violation = Violation::new("no snapshot stands for what a metadata log has not")
                 .with("log", format!("that of {} begins at {}", event.host, grouped(start.0)))
                 .with("snapshots", format!("end at {known:?}"));
-            self.tally.breach(|| violation.at(event));
+            self.tally.breach_unless(excuse, || violation.at(event));
         }
     }
 }
@@ -51,18 +57,22 @@ impl Checker for SnapshotAtStart {
     fn before_start(&mut self, disk: &HostDisk) {
         self.snapshots.insert(disk.node, disk::snapshots(disk).map(|(end, _)| end).collect());
         self.leads.remove(&disk.node);
+        self.unseen.remove(&disk.node);
     }
 
     fn observe(&mut self, event: &Stamped) {
+        if self.takeovers.observe(event) {
+            self.unseen.insert(event.node, None);
+        }
         match event.what {
             Observation::QuorumState { role: QuorumRole::Leader, .. } => drop(self.leads.insert(event.node)),
             Observation::QuorumState { .. } => drop(self.leads.remove(&event.node)),
             Observation::QuorumSnapshot { end, .. } => {
                 self.snapshots.entry(event.node).or_default().insert(end);
+                self.unseen.entry(event.node).and_modify(|seen| *seen = seen.or(Some(end)));
             }
             Observation::QuorumOpened { start, .. } => self.begins(event, start, false),
-            Observation::DiskReplaced => drop(self.replaced.insert(event.node)),
-            Observation::QuorumTrimmed { start } => self.begins(event, start, !self.replaced.contains(&event.node)),
+            Observation::QuorumTrimmed { start } => self.begins(event, start, true),
             Observation::QuorumReset { start } => {
                 self.begins(event, start, true);
                 if self.leads.contains(&event.node) {
@@ -75,16 +85,22 @@ impl Checker for SnapshotAtStart {
         }
     }
 
+    fn excused(&self) -> Excused {
+        self.tally.excused.clone()
+    }
+
     fn breach(&self) -> Option<Violation> {
         self.tally.first()
     }
 
     fn finish(&mut self, run: &RunEnd) -> Judgement {
-        for disk in run.disks.iter().filter(|disk| disk.damage.is_empty()) {
+        for disk in &run.disks {
             let Some(first) = disk::first_segment(disk).filter(|first| *first > Offset::ZERO) else { continue };
             self.tally.judged += 1;
             if disk::snapshots(disk).all(|(end, _)| end < first) {
-                self.tally.breach(|| {
+                let mut dirs = disk.damage.iter().filter_map(|damage| Some(damage.path.rsplit_once('/')?.0));
+                let excuse = dirs.any(is_metadata_dir).then_some("a fault had damaged the metadata log's files");
+                self.tally.breach_unless(excuse, || {
                     Violation::new("no snapshot stands for what a metadata log has not at the end")
                         .with("log", format!("that of {} begins at {}", disk.host, grouped(first.0)))
                 });

@@ -1,12 +1,11 @@
 //! C-ACK1: a record that was acknowledged with acks=1 is in its leader's log, and is lost only with that leader.
 //!
-//! Before the record is replicated, it may be lost in a change of leaders or with the leader's process. The probe
+//! Before the record is committed, it is lost if a leader is elected that does not have it. The probe
 //! `acks_one_lost` counts such records. C-DUP and C-ORD judge what is promised with acks=0.
 
 use check::Violation;
-use check::keyed::Keyed;
-use check::lost::legally_lost;
-use history::{Run, Seconds, Send, SendOutcome, Value, grouped};
+use check::fate::{Fate, Fates};
+use history::{Run, Seconds, Send, SendOutcome, grouped};
 use protocol::{LeaderEpoch, Offset, TopicPartition};
 
 use crate::event::Stamped;
@@ -41,24 +40,21 @@ impl Memory {
 
     /// Checks that lost records had a reason to be lost.
     pub(super) fn judge_acks_one(&mut self, run: &Run<'_>) {
-        let keyed = Keyed::new(run);
+        let fates = Fates::new(run);
         for send in run.history.sends.iter().filter(|send| send.acks == 1) {
             let SendOutcome::Ok(offset) = send.outcome else { continue };
-            let Some(read) = run.read_back.partitions.get(&send.partition) else { continue };
-            if read.incomplete.is_some() || offset < read.start {
-                continue;
-            }
             self.acks_one.judged += 1;
-            let found = read.at(offset);
-            if found == Some(Value::Of(send.id)) || legally_lost(run, &send.partition, offset, send.sent_ns) {
-                continue;
-            }
-            if found.is_none() && keyed.may_be_gone(send, offset, run.ended_ns) {
-                continue;
-            }
-            let Some((acked, why)) = self.illegally_lost(send, offset) else {
-                hooks::sometimes!("acks_one_lost");
-                continue;
+            let lost = match fates.of(send, offset) {
+                Fate::There => continue,
+                Fate::Excused(why) => Err(why),
+                Fate::DeletedEarly(_) | Fate::Gone(_) => self.illegally_lost(send, offset),
+            };
+            let (acked, why) = match lost {
+                Ok(wrong) => wrong,
+                Err(excuse) => {
+                    self.acks_one.excuse_judged(excuse);
+                    continue;
+                }
             };
             self.acks_one.breach(|| {
                 let mut violation = Violation::new("a record acknowledged with acks=1 is gone without a reason")
@@ -75,17 +71,21 @@ impl Memory {
         }
     }
 
-    /// The acknowledgement of a record that should be there, and why it should.
-    fn illegally_lost(&self, send: &Send, offset: Offset) -> Option<(Acked, &'static str)> {
-        let known = self.partitions.get(&send.partition)?;
-        let (_, batches) = known.acks_one.range(..=offset).next_back()?;
-        let acked = *batches.iter().rev().find(|acked| acked.last >= offset && acked.at_ns <= send.done_ns)?;
+    /// The acknowledgement of a record that is gone, and why it should be there. `Err` is its excuse.
+    fn illegally_lost(&self, send: &Send, offset: Offset) -> Result<(Acked, &'static str), &'static str> {
+        let unseen = "no leader was seen to acknowledge it";
+        let known = self.partitions.get(&send.partition).ok_or(unseen)?;
+        let batches = known.acks_one.range(..=offset).rev().flat_map(|(_, batches)| batches.iter().rev());
+        let mut timely = batches.filter(|acked| (send.sent_ns..=send.done_ns).contains(&acked.at_ns));
+        let acked = *timely.find(|acked| acked.last >= offset).ok_or(unseen)?;
         if known.led.get(&acked.epoch).is_some_and(|(_, high_watermark)| *high_watermark > offset) {
-            return Some((acked, "its leader's high watermark had passed it"));
+            return Ok((acked, "its leader's high watermark had passed it"));
         }
-        let deposed = known.led.keys().any(|epoch| *epoch > acked.epoch);
-        // The process may also end after the append but before the response arrives.
-        let died = self.ended.iter().any(|(node, at)| *node == acked.node && *at >= send.sent_ns);
-        (!deposed && !died).then_some((acked, "its leader has led ever since"))
+        let mut later = known.began.iter().filter(|(epoch, _)| **epoch > acked.epoch);
+        if later.any(|(_, began)| *began <= (acked.epoch, offset)) {
+            hooks::sometimes!("acks_one_lost");
+            return Err("a leader was elected before it had copied the record");
+        }
+        Ok((acked, "every leader since has had it"))
     }
 }

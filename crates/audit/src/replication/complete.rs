@@ -32,6 +32,7 @@ impl Memory {
         } else {
             all
         };
+        let owed = known.losses_after(epoch).fold(owed, |owed, election| owed.min(election.offsets.start));
         if owed == Offset::ZERO {
             return;
         }

@@ -1,15 +1,63 @@
 //! What C-DUP reads in the events: a leader that has one of a producer's last five batches must not refuse it for its
-//! sequence number. Kafka's clients would then send it again with another number.
+//! sequence number, since Kafka's clients would then send it again with another number. And a replica lets a producer
+//! expire only when that is due by its clock.
+//!
+//! It also notes when a leader stores or refuses a batch of a producer that it has forgotten. Only that excuses a
+//! duplicate, or records out of order.
+
+use std::collections::BTreeMap;
 
 use check::Violation;
-use history::grouped;
-use protocol::{Offset, TopicPartition};
+use check::age::is_due;
+use check::forgotten::reason;
+use check::lost::taken;
+use history::hosts::host_of;
+use history::topics::is_first_of_its_name;
+use history::{ClientId, Forgetting, ForgottenProducer, Run, Seconds, SendOutcome, grouped};
+use protocol::{LeaderEpoch, Offset, TopicPartition};
 use runtime::observation::ProducerBatch;
 
-use crate::event::Stamped;
-use crate::replication::memory::Memory;
+use crate::event::{Stamped, StampedFact};
+use crate::known;
+use crate::replication::memory::{Expiry, Memory, PartitionMemory};
+use crate::shadow::Held;
+
+/// The default of `producer.id.expiration.ms`.
+const EXPIRATION_MS: u64 = 86_400_000;
+
+impl PartitionMemory {
+    fn note_forgotten(&mut self, event: &Stamped, id: i64, (below, cause): (Offset, Forgetting), from: Offset) {
+        self.facts.forgotten.push(ForgottenProducer::new(ClientId::new(0, 0), below, from, event.at_ns, cause));
+        self.forgotten.push(id);
+    }
+}
 
 impl Memory {
+    /// A replica has appended a batch, which the shadow does not have yet.
+    pub(super) fn stored(
+        &mut self,
+        event: &Stamped,
+        partition: &TopicPartition,
+        epoch: LeaderEpoch,
+        batch: ProducerBatch,
+        base: Offset,
+    ) {
+        let known = known::of(&mut self.partitions, partition);
+        let leads = known.led.get(&epoch).is_some_and(|(leader, _)| *leader == event.node);
+        let replica = self.shadow.replica(partition, event.node).filter(|_| leads && batch.base_sequence >= 0);
+        let Some(replica) = replica else { return };
+        let last = replica.last_records_of(batch.id);
+        let forgotten = replica.forgotten(batch.id).filter(|(below, _)| *below <= base && last < Some(*below));
+        let cause = match last {
+            None if !known.facts.elections.is_empty() => Some(Forgetting::Loss),
+            None if !is_first_of_its_name(&partition.topic) => Some(Forgetting::NewTopic),
+            _ => None,
+        };
+        if let Some(forgotten) = forgotten.or(cause.map(|cause| (base, cause))) {
+            known.note_forgotten(event, batch.id, forgotten, base);
+        }
+    }
+
     pub(super) fn refused_for_its_number(
         &mut self,
         event: &Stamped,
@@ -17,25 +65,81 @@ impl Memory {
         batch: ProducerBatch,
         next: Offset,
     ) {
-        if self.setup.producers_expire_ms.is_some() {
-            return;
+        let known = known::of(&mut self.partitions, partition);
+        let Some(replica) = self.shadow.replica(partition, event.node) else { return };
+        let forgotten = replica.forgotten(batch.id);
+        if let Some(forgotten) = forgotten {
+            known.note_forgotten(event, batch.id, forgotten, next);
+        }
+        // A replica that still has what the leader lacks may be elected later, and hold the first copy.
+        let lost = known.facts.elections.iter().map(|election| election.offsets.start).min();
+        if let Some((from, ((highest, _), (_, last, ..)))) = lost.zip(known.first_seen.last_key_value()) {
+            let below = (*highest).max(*last).plus(1);
+            known.note_forgotten(event, batch.id, (below, Forgetting::Loss), from);
         }
         // A batch on its way into the log already counts among the last five.
-        let replica = self.shadow.replica(partition, event.node).filter(|replica| replica.end == next);
-        let Some(at) = replica.and_then(|replica| replica.recent(batch)) else { return };
-        self.no_duplicate.breach(|| {
+        let Some(at) = replica.recent(batch).filter(|_| replica.end == next) else { return };
+        self.no_duplicate.judged += 1;
+        let excuse = forgotten.filter(|(below, _)| at < *below).map(|(_, cause)| reason(cause));
+        self.no_duplicate.breach_unless(excuse, || {
             Violation::new("a leader refused a repeat of a batch that it had to know")
                 .with("batch", format!("{batch:?}"))
                 .with("there", format!("at {partition} offset {}, among the last five of its producer", grouped(at.0)))
                 .at(event)
         });
     }
+
+    pub(super) fn expired(&mut self, fact: &StampedFact, partition: &TopicPartition, id: i64, next: Offset) {
+        self.shadow.expired(partition, fact.node, id, next);
+        let Some(replica) = self.shadow.replica(partition, fact.node).filter(|it| !it.is_damaged()) else { return };
+        if let Some(base) = replica.last_records_of(id)
+            && let Held::Batch(batch) = replica.held(base)
+        {
+            self.partition(partition).expiries.push(Expiry { node: fact.node, at_ns: fact.at_ns, last: (base, batch) });
+        }
+    }
+
+    /// Checks that each producer expired no sooner than the first record of its last batch was old enough.
+    pub(super) fn judge_expiries(&mut self, run: &Run<'_>) {
+        let mut by_batch: BTreeMap<(&TopicPartition, Offset), Vec<&Expiry>> = BTreeMap::new();
+        for (partition, known) in &self.partitions {
+            for expiry in &known.expiries {
+                let (base, batch) = expiry.last;
+                if known.lineage.epoch_at(base) == Some(batch.epoch)
+                    && known.lineage.producer_at(base) == batch.producer
+                {
+                    by_batch.entry((partition, base)).or_default().push(expiry);
+                }
+            }
+        }
+        let limit_ms = run.setup.producers_expire_ms.unwrap_or(EXPIRATION_MS);
+        for send in run.history.sends.iter().filter(|send| send.acks == -1) {
+            let SendOutcome::Ok(offset) = send.outcome else { continue };
+            for Expiry { node, at_ns, .. } in by_batch.get(&(&send.partition, offset)).into_iter().flatten() {
+                // A marker behind the batch may have been stamped at any time since.
+                if is_due(run, Some(*node), send.intended_ns..=*at_ns, *at_ns, limit_ms).is_some()
+                    || taken(run, &send.partition, offset..=offset, send.sent_ns).is_some()
+                {
+                    continue;
+                }
+                self.no_duplicate.breach(|| Violation {
+                    at_ns: Some(*at_ns),
+                    ..Violation::new("a replica forgot a producer before its time")
+                        .with_place("batch", (&send.partition, offset))
+                        .with("sent", format!("at {}", Seconds(send.intended_ns)))
+                        .with(
+                            "expired",
+                            format!("on {} at {}, not after {limit_ms} ms", host_of(*node), Seconds(*at_ns)),
+                        )
+                });
+            }
+        }
+    }
 }
 
 #[cfg(test)]
 mod tests {
     use history::Keep;
-    use protocol::LeaderEpoch;
     use runtime::Observation;
 
     use super::*;

@@ -6,7 +6,7 @@ use history::grouped;
 use protocol::{Offset, TopicPartition};
 
 use crate::event::Stamped;
-use crate::replication::memory::{Memory, shown};
+use crate::replication::memory::{DAMAGED, Memory, shown};
 use crate::shadow::{Held, HeldBatch};
 
 impl Memory {
@@ -43,9 +43,6 @@ impl Memory {
         else {
             return;
         };
-        if replica.unreconciled {
-            return;
-        }
         let to = to.min(known.committed_end.0);
         let mut wrong = None;
         for (base, mark) in known.committed.range(from.min(to)..to) {
@@ -63,7 +60,8 @@ impl Memory {
             }
         }
         if let Some((base, mark, held)) = wrong {
-            self.matching.breach(|| {
+            let excuse = known.replaced(replica.leader_epoch, base).or(replica.is_damaged().then_some(DAMAGED));
+            self.matching.breach_unless(excuse, || {
                 Violation::new("two replicas differ below the high watermark of both")
                     .with("batch", format!("{partition} offset {}", grouped(base.0)))
                     .with(

@@ -1,19 +1,22 @@
 //! What the checkers of replication remember about partitions and replicas.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::ops::RangeBounds;
+use std::ops::{Range, RangeBounds};
 
 use check::{Tally, shown};
-use history::{Keep, Setup, grouped};
+use history::{LossyElection, PartitionFacts, Setup, grouped};
 use protocol::{LeaderEpoch, NodeId, Offset, Str, TopicPartition};
 use runtime::Observation;
 use runtime::observation::{ProcessEnd, ReplicaRole};
 
+use crate::clocks::Clocks;
 use crate::crashes::Crashes;
 use crate::event::Stamped;
 use crate::known::{self, Offset0};
+use crate::replication::lineage::Lineage;
 use crate::replication::starts;
-use crate::shadow::{Held, HeldBatch, LostRange, Replica, Shadow};
+use crate::shadow::{Held, HeldBatch, Replica, Shadow};
+use crate::takeovers::Takeovers;
 
 /// A batch that a leader acknowledged.
 #[derive(Clone, Copy, Debug)]
@@ -22,6 +25,14 @@ pub(super) struct Acked {
     pub(super) epoch: LeaderEpoch,
     pub(super) node: NodeId,
     pub(super) at_ns: u64,
+}
+
+/// A replica let a producer expire.
+pub(super) struct Expiry {
+    pub(super) node: NodeId,
+    pub(super) at_ns: u64,
+    /// The last batch with records that it had of the producer.
+    pub(super) last: (Offset, HeldBatch),
 }
 
 /// What is known about one partition besides its replicas.
@@ -55,9 +66,47 @@ pub(super) struct PartitionMemory {
     pub(super) acks_one: BTreeMap<Offset, Vec<Acked>>,
     /// What clients were told to be committed.
     pub(super) shown: shown::Shown,
+    pub(super) lineage: Lineage,
+    /// The epoch of the last batch and the end of the log with which the leader of each epoch began.
+    pub(super) began: BTreeMap<LeaderEpoch, (LeaderEpoch, Offset)>,
+    /// The replicas that could be elected at the end of each leader epoch.
+    pub(super) electable: BTreeMap<LeaderEpoch, Vec<NodeId>>,
+    /// The epochs in which the controller elected another replica.
+    pub(super) unclean: BTreeSet<LeaderEpoch>,
+    /// The facts so far. Each forgotten producer still lacks its client.
+    pub(super) facts: PartitionFacts,
+    /// The id of each of those producers.
+    pub(super) forgotten: Vec<i64>,
+    pub(super) expiries: Vec<Expiry>,
 }
 
 impl PartitionMemory {
+    /// The elections after this epoch that have, or may have, lost records.
+    pub(super) fn losses_after(&self, epoch: LeaderEpoch) -> impl Iterator<Item = &LossyElection> {
+        self.facts.elections.iter().filter(move |election| election.leader_epoch > epoch)
+    }
+
+    /// Why a replica that has seen no later epoch may have another record at this offset than the committed one.
+    pub(super) fn replaced(&self, epoch: LeaderEpoch, offset: Offset) -> Option<&'static str> {
+        self.losses_after(epoch).find(|election| election.offsets.start <= offset).map(check::lost::reason)
+    }
+
+    /// A leader of this epoch commits all below `end`. Returns how much of that its successors have kept.
+    fn surviving(&mut self, epoch: LeaderEpoch, end: Offset, at_ns: u64) -> Offset {
+        let mut kept = end;
+        for election in self.facts.elections.iter_mut().filter(|it| it.leader_epoch > epoch && it.offsets.start < end) {
+            election.offsets.end = election.offsets.end.max(end);
+            election.at_ns = at_ns;
+            kept = kept.min(election.offsets.start);
+        }
+        kept
+    }
+
+    /// Whether a node was neither in sync nor eligible before this epoch.
+    pub(super) fn is_outsider(&self, node: NodeId, epoch: LeaderEpoch) -> bool {
+        self.electable.range(..epoch).next_back().is_some_and(|(_, electable)| !electable.contains(&node))
+    }
+
     /// The first committed batch in these offsets that the replica does not hold as it was committed.
     pub(super) fn contradicts(
         &self,
@@ -72,6 +121,8 @@ impl PartitionMemory {
     }
 }
 
+pub(super) const DAMAGED: &str = "the replica ran on damaged files";
+
 pub(super) struct Memory {
     pub(super) setup: Setup,
     pub(super) shadow: Shadow,
@@ -79,11 +130,15 @@ pub(super) struct Memory {
     /// Deleted topics. Their replicas remove their logs at different times.
     pub(super) deleted: BTreeSet<Str>,
     pub(super) starts: starts::Starts,
-    /// When processes ended.
-    pub(super) ended: Vec<(NodeId, u64)>,
+    /// The topics that allow unclean elections.
+    pub(super) unclean: BTreeSet<String>,
     pub(super) crashes: Crashes,
-    /// What power failures took from replicas, until [`Self::forget`] has dealt with it.
-    pub(super) lost: Vec<(TopicPartition, LostRange)>,
+    pub(super) clocks: Clocks,
+    takeovers: Takeovers,
+    /// The time of the last event.
+    pub(super) now_ns: u64,
+    /// The partition and the offsets that the last event has deleted, until they are read.
+    pub(super) deleting: Option<(TopicPartition, Range<Offset>)>,
     pub(super) safe: Tally,
     pub(super) matching: Tally,
     pub(super) complete: Tally,
@@ -95,16 +150,19 @@ pub(super) struct Memory {
 }
 
 impl Memory {
-    pub(super) fn new(setup: Setup) -> Self {
+    pub(super) fn new(setup: Setup, unclean: BTreeSet<String>) -> Self {
         Self {
             setup,
             shadow: Shadow::default(),
             partitions: BTreeMap::new(),
             deleted: BTreeSet::new(),
             starts: starts::Starts::default(),
-            ended: Vec::new(),
+            unclean,
             crashes: Crashes::default(),
-            lost: Vec::new(),
+            clocks: Clocks::default(),
+            takeovers: Takeovers::default(),
+            now_ns: 0,
+            deleting: None,
             safe: Tally::default(),
             matching: Tally::default(),
             complete: Tally::default(),
@@ -121,13 +179,14 @@ impl Memory {
     }
 
     pub(super) fn observe(&mut self, event: &Stamped) {
+        self.now_ns = event.at_ns;
         self.start_went_back(event.at_ns);
         match &event.what {
             Observation::HighWatermark { partition, role: ReplicaRole::Leader, leader_epoch, from, to, .. } => {
                 self.leader_never_back(event, partition, *leader_epoch, *from, *to);
             }
-            Observation::LogOpened { partition, start, clean, .. } => {
-                self.start_opened(event, partition, *start, *clean)
+            Observation::Appended { partition, base, leader_epoch, producer: Some(batch), .. } => {
+                self.stored(event, partition, *leader_epoch, *batch, *base);
             }
             Observation::Truncated { partition, to, .. } => self.cut_keeps_committed(event, partition, *to),
             // The controller may add a replica as soon as the present leader has asked for it.
@@ -140,30 +199,32 @@ impl Memory {
             {
                 self.joiners_have_all(event, partition, *leader_epoch, maximal, committed);
             }
-            Observation::DiskReplaced => {
-                self.starts.forget(event.node);
-                for known in self.partitions.values_mut() {
-                    let led = known.led.last_key_value().filter(|(_, (leader, _))| *leader == event.node);
-                    known.unwatched = led.map(|(epoch, _)| *epoch).or(known.unwatched);
-                }
-            }
+            Observation::DiskReplaced => self.starts.forget(event.node, event.at_ns, |_| true),
             Observation::TopicDeleted { topic, .. } => drop(self.deleted.insert(topic.clone())),
-            Observation::LogRemoved { partition } => self.starts.removed(event.node, partition),
-            Observation::ProcessEnded { how, .. } => {
-                self.ended.push((event.node, event.at_ns));
-                self.starts.ended(event.node, *how == ProcessEnd::Exited, event.at_ns);
-            }
+            Observation::LogRemoved { partition } => self.starts.forget(event.node, event.at_ns, |it| it == partition),
+            Observation::ProcessEnded { how, .. } => self.starts.ended(event.node, *how == ProcessEnd::Exited),
             _ => {}
         }
-        let crashed = self.crashes.observe(event);
-        let lost = self.shadow.fold(event);
-        if self.setup.keep == Keep::Nothing && (crashed || lost.is_some()) {
-            self.lost.extend(lost);
-            self.forget();
+        if self.takeovers.observe(event) {
+            for known in self.partitions.values_mut() {
+                let led = known.led.last_key_value().filter(|(_, (leader, _))| *leader == event.node);
+                known.unwatched = led.map(|(epoch, _)| *epoch).or(known.unwatched);
+            }
         }
+        self.crashes.observe(event);
+        self.shadow.fold(event);
+        self.judge(event);
+    }
+
+    /// Judges an event that the shadow has taken.
+    fn judge(&mut self, event: &Stamped) {
         match &event.what {
+            Observation::LogOpened { partition, start, clean, .. } => {
+                self.start_opened(event, partition, *start, *clean)
+            }
             Observation::Appended { partition, base, last, leader_epoch, crc, .. } => {
-                self.first_seen(event, partition, *base, HeldBatch { last: *last, epoch: *leader_epoch, crc: *crc });
+                let mark = HeldBatch { last: *last, epoch: *leader_epoch, crc: *crc, producer: None };
+                self.first_seen(event, partition, *base, mark);
             }
             Observation::HighWatermark { partition, role, leader_epoch, from, to, maximal_isr, min_isr, .. } => {
                 if *role == ReplicaRole::Leader {
@@ -176,13 +237,15 @@ impl Memory {
                 }
             }
             Observation::ReplicaRole { partition, role: ReplicaRole::Leader, leader_epoch, log_end_offset, .. } => {
+                self.elected(event, partition, *leader_epoch, *log_end_offset);
                 self.leader_is_complete(event, partition, *leader_epoch, *log_end_offset);
                 self.partition(partition).led.insert(*leader_epoch, (event.node, Offset::NONE));
             }
             Observation::Acknowledged { partition, base, last, acks, leader_epoch } => match acks {
                 -1 => {
                     let known = self.partition(partition);
-                    known.acknowledged_end = known.acknowledged_end.max(Offset0(last.plus(1)));
+                    let end = known.surviving(*leader_epoch, last.plus(1), event.at_ns);
+                    known.acknowledged_end = known.acknowledged_end.max(Offset0(end));
                     known.shown.note(*leader_epoch, event.at_ns, last.plus(1));
                 }
                 1 => self.acknowledged_by_one(event, partition, *base, *last, *leader_epoch),
@@ -190,11 +253,8 @@ impl Memory {
             },
             Observation::Served { partition, from, to, high_watermark, leader_epoch } => {
                 self.served(event, partition, *from..*to, *high_watermark);
-                let known = self.partition(partition);
-                known.shown.note(*leader_epoch, event.at_ns, *to);
-                if known.controller_isr.as_ref().is_some_and(|(.., isr)| !isr.contains(&event.node)) {
-                    self.starts.served_outside_isr.push((partition.clone(), *from..*to));
-                }
+                self.partition(partition).shown.note(*leader_epoch, event.at_ns, *to);
+                self.starts.served(event, partition, *from..*to);
             }
             Observation::Isr { partition, partition_epoch, .. } => {
                 let known = self.partition(partition);
@@ -206,10 +266,12 @@ impl Memory {
             Observation::LogCleaned { partition, end } => {
                 let known = self.partition(partition);
                 known.cleaned = known.cleaned.max(Offset0(*end));
+                known.facts.cleanings.push((event.at_ns, *end));
                 known.committed = known.committed.split_off(&known.cleaned.0);
             }
             Observation::LogStart { partition, from, to } => {
                 self.start_moved(event, partition, *from, *to);
+                self.start_passed(event, partition, *from..*to);
                 // A leader has no epochs below its start, so it cannot tell a follower that it differs there.
                 let known = self.partition(partition);
                 known.cleaned = known.cleaned.max(Offset0(*to));
@@ -218,10 +280,14 @@ impl Memory {
             Observation::Truncating { partition, to } | Observation::Truncated { partition, to, .. } => {
                 self.starts.cut(event, partition, *to);
             }
-            Observation::PartitionCommitted { partition, leader_epoch, partition_epoch, isr, .. } => {
+            Observation::PartitionCommitted { partition, leader, leader_epoch, partition_epoch, isr, elr, .. } => {
                 let known = self.partition(partition);
                 // A restarted leader of the quorum reports the past again.
                 if known.controller_isr.as_ref().is_none_or(|(_, epoch, _)| *epoch < partition_epoch.0) {
+                    if !leader.is_none() && known.is_outsider(*leader, *leader_epoch) {
+                        known.unclean.insert(*leader_epoch);
+                    }
+                    known.electable.insert(*leader_epoch, [&isr[..], elr].concat());
                     if known.isrs.last().is_none_or(|(_, last)| last != isr) {
                         known.isrs.push((event.at_ns, isr.clone()));
                     }
@@ -235,33 +301,19 @@ impl Memory {
         }
     }
 
-    /// Drops the promises about offsets that power failures took and that may be lost by now. The newest such record
-    /// decides: a replica that has it also has those before it.
-    pub(super) fn forget(&mut self) {
-        for (partition, lost) in std::mem::take(&mut self.lost) {
-            let known = known::of(&mut self.partitions, &partition);
-            let newest = known.committed.range(lost.from..lost.to.max(lost.from)).next_back();
-            let seen = newest.and_then(|(base, mark)| known.first_seen.get(&(*base, mark.epoch)));
-            let since = seen.map_or(0, |(.., at_ns)| *at_ns);
-            if !self.setup.may_vanish(&partition, self.crashes.since(since)) {
-                self.lost.push((partition, lost));
-                continue;
-            }
-            known.committed.retain(|base, mark| mark.last < lost.from || *base >= lost.to);
-            known.committed_end = known.committed_end.min(Offset0(lost.from));
-            known.acknowledged_end = known.acknowledged_end.min(Offset0(lost.from));
-        }
-    }
-
     /// Takes the leader's batches below its high watermark as committed.
     pub(super) fn commit(&mut self, event: &Stamped, partition: &TopicPartition, epoch: LeaderEpoch, to: Offset) {
         let known = known::of(&mut self.partitions, partition);
         let Some(replica) = self.shadow.replica(partition, event.node) else { return };
-        for (base, mark) in replica.batches(known.committed_end.max(known.cleaned).0, to) {
-            known.committed.insert(base, mark);
+        let end = known.surviving(epoch, to, event.at_ns);
+        for (base, mark) in replica.batches(known.committed_end.0, end) {
+            known.lineage.add(base, mark);
+            if base >= known.cleaned.0 {
+                known.committed.insert(base, mark);
+            }
         }
-        known.committed_end = known.committed_end.max(Offset0(to));
-        known.acknowledged_end = known.acknowledged_end.max(Offset0(to));
+        known.committed_end = known.committed_end.max(Offset0(end));
+        known.acknowledged_end = known.acknowledged_end.max(Offset0(end));
         known.readable_end = known.readable_end.max(Offset0(to));
         let led = known.led.entry(epoch).or_insert((event.node, to));
         led.1 = led.1.max(to);

@@ -2,13 +2,16 @@
 //!
 //! They share one [`Memory`], which holds a [`Shadow`](super::shadow::Shadow) of all logs. [`checkers`] returns one
 //! [`Checker`] for each promise; the first one feeds the memory. *Committed* means: a leader's high watermark has
-//! passed the offset, or it was acknowledged with acks=all. If the budget is [`Keep::Nothing`](history::Keep::Nothing),
-//! the memory forgets offsets that a power failure took.
+//! passed the offset, or it was acknowledged with acks=all. The memory forgets the offsets that one of the
+//! [`elections`] took.
 
 mod acks_one;
 mod complete;
 mod duplicate;
+mod elections;
+mod facts;
 mod latest;
+mod lineage;
 mod matching;
 mod memory;
 mod readable;
@@ -16,24 +19,27 @@ mod safe;
 mod start;
 mod starts;
 
+use std::collections::BTreeSet;
 use std::sync::{Arc, Mutex};
 
-use check::{Judgement, Tally, Violation};
-use history::Setup;
+use check::{Excused, Judgement, Tally, Violation};
+use history::{LogFacts, Setup};
 use protocol::TopicPartition;
-use runtime::lock;
+use runtime::{Fact, lock};
 
 use crate::checker::Checker;
-use crate::event::Stamped;
+use crate::event::{Stamped, StampedFact};
 use crate::run_end::{HostDisk, RunEnd};
 use memory::Memory;
 
 #[cfg(test)]
+mod excuse_tests;
+#[cfg(test)]
 mod tests;
 
 /// The checkers. They share one memory: the first checker must see every event before the others judge.
-pub fn checkers(setup: &Setup) -> Vec<Box<dyn Checker>> {
-    let memory = Arc::new(Mutex::new(Memory::new(setup.clone())));
+pub fn checkers(setup: &Setup, unclean: BTreeSet<String>) -> Vec<Box<dyn Checker>> {
+    let memory = Arc::new(Mutex::new(Memory::new(setup.clone(), unclean)));
     let part = |promise| Box::new(PromiseChecker { promise, memory: Arc::clone(&memory) }) as Box<dyn Checker>;
     PROMISES.into_iter().map(part).collect()
 }
@@ -111,6 +117,12 @@ impl Checker for PromiseChecker {
         }
     }
 
+    fn before_deletion(&mut self, disk: &HostDisk) {
+        if self.feeds() {
+            self.memory().read_deleted(disk);
+        }
+    }
+
     fn follows_records(&self) -> bool {
         self.feeds()
     }
@@ -119,6 +131,27 @@ impl Checker for PromiseChecker {
         if self.feeds() {
             self.memory().observe(event);
         }
+    }
+
+    fn observe_fact(&mut self, fact: &StampedFact) {
+        match &fact.what {
+            _ if !self.feeds() => {}
+            Fact::ProducerExpired { partition, id, next, .. } => self.memory().expired(fact, partition, *id, *next),
+            Fact::ClockSet { before_ns, after_ns } => {
+                self.memory().clocks.set(&fact.host, fact.at_ns, *before_ns, *after_ns)
+            }
+            _ => {}
+        }
+    }
+
+    fn add_facts(&mut self, run: &RunEnd, facts: &mut LogFacts) {
+        if self.feeds() {
+            self.memory().add_facts(run, facts);
+        }
+    }
+
+    fn excused(&self) -> Excused {
+        self.promise.tally(&self.memory()).excused.clone()
     }
 
     fn breach(&self) -> Option<Violation> {
@@ -141,7 +174,11 @@ impl Checker for PromiseChecker {
                 memory.log_start.verdict("no log was opened")
             }
             Promise::Readable => check::vanished::judge(&run.black_box(), &mut memory.readable),
-            Promise::NoDuplicate => check::duplicates::judge(&run.black_box(), &mut memory.no_duplicate),
+            Promise::NoDuplicate => {
+                let run = run.black_box();
+                memory.judge_expiries(&run);
+                check::duplicates::judge(&run, &mut memory.no_duplicate)
+            }
             Promise::Latest => {
                 // No end is lower than what clients had been given or had seen committed when they sent their request.
                 let shown = |partition: &TopicPartition| memory.partitions.get(partition).map(|known| &known.shown);

@@ -10,7 +10,7 @@ use history::grouped;
 use protocol::{Offset, TopicPartition};
 
 use crate::event::Stamped;
-use crate::replication::memory::{Memory, committed, shown};
+use crate::replication::memory::{DAMAGED, Memory, committed, shown};
 
 impl Memory {
     /// Judges a fetch: a consumer got the batches with these offsets while the high watermark was this one.
@@ -35,11 +35,11 @@ impl Memory {
                     .at(event)
             });
         }
-        // What the replica found on its disk when it started is not judged.
-        let unwatched = known.and_then(|known| known.unwatched);
-        let is_watched = || replica.batches(readable_end, to).all(|(_, batch)| Some(batch.epoch) != unwatched);
-        if to > readable_end && !replica.unreconciled && is_watched() {
-            return self.readable.breach(|| {
+        if to > readable_end {
+            let unwatched = known.and_then(|known| known.unwatched);
+            let is_unwatched = replica.batches(readable_end, to).any(|(_, batch)| Some(batch.epoch) == unwatched);
+            let excuse = is_unwatched.then_some("a leader may have committed it after its twin had taken over");
+            return self.readable.breach_unless(excuse.or(replica.is_damaged().then_some(DAMAGED)), || {
                 Violation::new("a consumer got records that no leader has committed")
                     .with("fetch", fetch())
                     .with("committed", format!("below {}", grouped(readable_end.0)))
@@ -48,7 +48,7 @@ impl Memory {
         }
         let Some(known) = known else { return };
         if let Some((base, mark, held)) = known.contradicts(replica, from..to) {
-            self.readable.breach(|| {
+            self.readable.breach_unless(known.replaced(replica.last_epoch(), base), || {
                 Violation::new("a consumer got other records than those that were committed")
                     .with("fetch", fetch())
                     .with("committed", committed(base, mark))

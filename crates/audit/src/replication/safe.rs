@@ -1,12 +1,14 @@
 //! C-HWSAFE: a batch that a leader calls committed is on every replica that may be elected.
 
 use check::Violation;
-use history::{Keep, grouped};
+use history::grouped;
 use protocol::{LeaderEpoch, NodeId, Offset, TopicPartition};
 use runtime::observation::ReplicaRole;
 
 use crate::event::Stamped;
-use crate::replication::memory::Memory;
+use crate::replication::memory::{DAMAGED, Memory};
+
+const LOST: &str = "the member had the offsets until its disk lost them";
 
 impl Memory {
     /// Checks that every member of the maximal ISR has what the high watermark passes, and that there are enough
@@ -28,18 +30,22 @@ impl Memory {
         let present = controller.filter(|(of_leader, of_partition, _)| *of_leader == epoch && *of_partition >= heard);
         let others = present.iter().flat_map(|(.., isr)| isr).filter(|node| !claimed.contains(node));
         let members = claimed.iter().chain(others);
-        let behind = members.clone().find_map(|node| {
+        let behind = members.clone().filter_map(|node| {
             let replica = self.shadow.replica(partition, *node);
             let end = replica.map_or(Offset::ZERO, |replica| replica.end);
             // A replica that was removed, or learns earlier that the topic is deleted, may have removed a log that
             // the leader has counted.
-            let has_left = replica.is_none()
-                && (self.deleted.contains(&partition.topic) || controller.is_some_and(|(.., isr)| !isr.contains(node)));
-            let excused = has_left || replica.is_some_and(|replica| replica.unreconciled);
-            (end < to && !excused).then_some((*node, end))
+            let has_left = || {
+                let is_removed = controller.is_some_and(|(.., isr)| !isr.contains(node));
+                replica.is_none() && (is_removed || self.deleted.contains(&partition.topic))
+            };
+            (end < to).then(|| {
+                let lost = replica.is_some_and(|replica| replica.has_lost(to)).then_some(LOST);
+                (lost.or(has_left().then_some("the member's replica was removed")), *node, end)
+            })
         });
-        if let Some((node, end)) = behind {
-            self.safe.breach(|| {
+        if let Some((excuse, node, end)) = behind.min() {
+            self.safe.breach_unless(excuse, || {
                 Violation::new("the high watermark passed what a member of the maximal ISR does not have")
                     .with(
                         "advance",
@@ -48,7 +54,8 @@ impl Memory {
                     .with("member", format!("node {node}, whose log ends at {}", grouped(end.0)))
                     .at(event)
             });
-        } else if members.clone().count() < min_isr as usize {
+        }
+        if members.clone().count() < min_isr as usize {
             let members: Vec<NodeId> = members.copied().collect();
             self.safe.breach(|| {
                 Violation::new("the high watermark advanced with fewer in-sync replicas than min.insync.replicas")
@@ -69,15 +76,13 @@ impl Memory {
         let is_member = |(epoch, _, isr): &(LeaderEpoch, i32, Vec<NodeId>)| {
             *epoch == replica.leader_epoch && isr.contains(&event.node)
         };
-        if self.setup.keep == Keep::Nothing
-            || replica.unreconciled
-            || !known.controller_isr.as_ref().is_some_and(is_member)
-        {
+        if !known.controller_isr.as_ref().is_some_and(is_member) {
             return;
         }
         let committed = known.committed_end.0;
         if to < committed.min(replica.end) {
-            self.safe.breach(|| {
+            self.safe.judged += 1;
+            self.safe.breach_unless(replica.is_damaged().then_some(DAMAGED), || {
                 Violation::new("a member of the ISR cut committed records")
                     .with("member", format!("{partition}: node {} in epoch {}", event.node, replica.leader_epoch))
                     .with("log", format!("cut to {}, committed is all below {}", grouped(to.0), grouped(committed.0)))
@@ -100,14 +105,14 @@ impl Memory {
         let committed = known.committed_end.0;
         for node in isr.iter().filter(|node| !before.contains(node)) {
             let Some(replica) = self.shadow.replica(partition, *node) else { continue };
-            // A replica whose process has ended since, or lost power, is not the one that the controller added.
-            if replica.unreconciled || replica.role != ReplicaRole::Follower || replica.leader_epoch != epoch {
+            // A replica whose process has ended since is not the one that the controller added.
+            if replica.role != ReplicaRole::Follower || replica.leader_epoch != epoch {
                 continue;
             }
             self.safe.judged += 1;
             let end = replica.end;
             if end < committed {
-                self.safe.breach(|| {
+                self.safe.breach_unless(replica.has_lost(committed).then_some(LOST), || {
                     Violation::new("a replica came into the ISR without all that is committed")
                         .with("member", format!("{partition}: node {node} in epoch {epoch}"))
                         .with(

@@ -2,47 +2,70 @@
 //! successful deletion get no deleted records.
 //!
 //! Exceptions for the log start: a log that begins anew, because its leader's log begins elsewhere, may begin
-//! anywhere. So may a log whose process did not stop cleanly, since the start is written only once a minute, and a
-//! log whose disk was emptied. A log that is cut below its start takes the start along (other checkers judge whether
-//! the cut was allowed). If all in-sync replicas have stopped uncleanly, deleted records may come back.
+//! anywhere. So may a log whose process did not stop cleanly, since Kafka writes the start only once a minute, and a
+//! log whose files were damaged or replaced. A log that is cut below its start takes the start along (other checkers
+//! judge whether the cut was allowed).
+//!
+//! Deleted records may come back only from a replica that was not in sync when they were deleted, or whose start has
+//! gone back since. The leader that confirmed the deletion does not forget it in a crash.
 
 use std::collections::BTreeMap;
 
 use check::Violation;
+use history::hosts::host_of;
 use history::{ClientId, Deletion, PartitionIndex, Seconds, grouped};
 use protocol::{NodeId, Offset, TopicPartition};
+use runtime::observation::ReplicaRole;
 
 use crate::event::Stamped;
-use crate::replication::memory::Memory;
+use crate::known::{self, Offset0};
+use crate::replication::memory::{DAMAGED, Memory};
+use crate::replication::starts::Fall;
 use crate::run_end::{HostDisk, RunEnd};
+use crate::shadow::Replica;
+
+const UNCLEAN_STOP: &str = "the replica had forgotten its log start in an unclean stop";
+
+/// A deletion that was confirmed.
+struct Confirmed<'a> {
+    deletion: &'a Deletion,
+    answered_ns: u64,
+    /// The last leader that raised its start for it before, and when.
+    leader: Option<NodeId>,
+    raised_ns: u64,
+}
+
+impl Confirmed<'_> {
+    fn about(&self, mut violation: Violation) -> Violation {
+        let Deletion { partition, below, .. } = self.deletion;
+        violation.partition = Some(partition.clone());
+        violation.with(
+            "deleted",
+            format!("{partition} below {}, answered at {}", grouped(below.0), Seconds(self.answered_ns)),
+        )
+    }
+}
 
 impl Memory {
-    /// Forgets the starts of logs that are not on the disk any more, or that are damaged.
+    /// Notes which logs are damaged, and forgets the starts of those that are not on the disk any more.
     pub(super) fn before_start(&mut self, disk: &HostDisk) {
-        if !disk.damage.is_empty() {
-            self.starts.forget(disk.node);
-        }
-        if let Some(starts) = self.starts.known.get_mut(&disk.node) {
-            starts.retain(|partition, _| {
-                let dir = format!("{}-{}/", partition.topic, partition.partition);
-                disk.files.keys().any(|path| path.starts_with(&dir) || path.contains(&format!("/{dir}")))
-            });
-        }
+        disk.damage.iter().for_each(|damage| self.shadow.damaged(disk.node, &damage.path));
+        self.starts.forget(disk.node, self.now_ns, |partition| {
+            let dir = format!("{}-{}/", partition.topic, partition.partition);
+            !disk.files.keys().any(|path| path.starts_with(&dir) || path.contains(&format!("/{dir}")))
+        });
     }
 
     /// A process starts and opens a log that begins at `start`.
     pub(super) fn start_opened(&mut self, event: &Stamped, partition: &TopicPartition, start: Offset, clean: bool) {
         self.log_start.judged += 1;
-        if !clean {
-            // The process exited, but its disk had no space for the marker of a clean shutdown or for the log starts.
-            self.starts.unclean.push((event.node, event.at_ns));
-        }
         let before = self.starts.known.entry(event.node).or_default().insert(partition.clone(), start);
-        if let Some(before) = before.filter(|before| start < *before)
-            && clean
-            && self.starts.clean.contains(&event.node)
-        {
-            self.log_start.breach(|| {
+        if let Some(before) = before.filter(|before| start < *before) {
+            let is_damaged = self.shadow.replica(partition, event.node).is_some_and(Replica::is_damaged);
+            self.starts.fell(event.node, partition, Fall { at_ns: event.at_ns, to: start, is_forgotten: !is_damaged });
+            // A process that exits may have had no space for the marker of a clean shutdown or for the log starts.
+            let is_clean = clean && self.starts.clean.contains(&event.node);
+            self.log_start.breach_unless(is_damaged.then_some(DAMAGED).or((!is_clean).then_some(UNCLEAN_STOP)), || {
                 Violation::new("a log start went back over a clean stop")
                     .with("log", format!("{partition} on {}", event.host))
                     .with("start", format!("{} -> {}", grouped(before.0), grouped(start.0)))
@@ -53,8 +76,13 @@ impl Memory {
 
     pub(super) fn start_moved(&mut self, event: &Stamped, partition: &TopicPartition, from: Offset, to: Offset) {
         self.log_start.judged += 1;
-        let high_watermark =
-            self.shadow.replica(partition, event.node).map_or(Offset::NONE, |replica| replica.high_watermark);
+        let replica = self.shadow.replica(partition, event.node);
+        let moves = known::of(&mut self.starts.moves, partition);
+        moves.highest = moves.highest.max(Offset0(to));
+        if replica.is_some_and(|replica| replica.role == ReplicaRole::Leader) {
+            moves.raises.push((event.at_ns, event.node, to));
+        }
+        let high_watermark = replica.map_or(Offset::NONE, |replica| replica.high_watermark);
         if to > high_watermark {
             self.log_start.breach(|| {
                 Violation::new("a log start lies above the replica's high watermark")
@@ -74,40 +102,31 @@ impl Memory {
 
     /// Judges what clients got, and where the logs begin at the end, after successful deletions.
     pub(super) fn judge_deletions(&mut self, run: &RunEnd) {
-        let mut deletions: BTreeMap<&TopicPartition, Vec<(&Deletion, u64)>> = BTreeMap::new();
+        let mut deletions: BTreeMap<&TopicPartition, Vec<Confirmed<'_>>> = BTreeMap::new();
         for deletion in &run.history.deletions {
-            if let Some(answered) = deletion.answered_ns {
-                deletions.entry(&deletion.partition).or_default().push((deletion, answered));
-            }
+            let Some(answered_ns) = deletion.answered_ns else { continue };
+            let mut raises = self.starts.moves.get(&deletion.partition).into_iter().flat_map(|moves| &moves.raises);
+            let raise = raises.rfind(|(at_ns, _, to)| *at_ns <= answered_ns && *to == deletion.below);
+            let raised_ns = raise.map_or(0, |(at_ns, ..)| *at_ns);
+            let confirmed = Confirmed { deletion, answered_ns, leader: raise.map(|(_, node, _)| *node), raised_ns };
+            self.leader_remembers(&confirmed);
+            deletions.entry(&deletion.partition).or_default().push(confirmed);
         }
-        if deletions.is_empty() {
-            return;
-        }
-        let outside = std::mem::take(&mut self.starts.served_outside_isr);
+        let mut tally = std::mem::take(&mut self.log_start);
         let mut look = |partition: &TopicPartition, offset: Offset, asked_ns: u64, at_ns: u64, what: &str| {
             let Some(deletions) = deletions.get(partition) else { return };
-            self.log_start.judged += 1;
-            let back = deletions.iter().find(|(deletion, answered)| {
-                *answered < asked_ns
-                    && offset < deletion.below
-                    && !self.may_forget(partition, *answered, at_ns)
-                    && !self.has_led_unaware(deletion, *answered)
+            tally.judged += 1;
+            let broken = deletions.iter().filter(|it| it.answered_ns < asked_ns && offset < it.deletion.below);
+            let excused = broken.map(|it| {
+                let mut sources = self.sources(partition, offset, at_ns, at_ns == run.ended_ns);
+                (sources.find_map(|node| self.unaware(node, it, at_ns)), it)
             });
-            if let Some((deletion, answered)) = back {
-                self.log_start.breach(|| {
-                    let mut violation = Violation::new("records that were deleted are there again")
-                        .with(
-                            "deleted",
-                            format!(
-                                "{partition} below {}, answered at {}",
-                                grouped(deletion.below.0),
-                                Seconds(*answered)
-                            ),
-                        )
-                        .with("then", format!("{what} {} at {}", grouped(offset.0), Seconds(at_ns)));
-                    violation.partition = Some(partition.clone());
-                    violation.at_ns = Some(at_ns);
-                    violation
+            if let Some((excuse, confirmed)) = excused.min_by_key(|(excuse, _)| *excuse) {
+                tally.breach_unless(excuse, || Violation {
+                    at_ns: Some(at_ns),
+                    ..confirmed
+                        .about(Violation::new("records that were deleted are there again"))
+                        .with("then", format!("{what} {} at {}", grouped(offset.0), Seconds(at_ns)))
                 });
             }
         };
@@ -120,41 +139,67 @@ impl Memory {
                 *before = *last;
                 *last = read.at_ns;
             }
-            let partition = run.history.partition_of(read);
-            if !outside.iter().any(|(of, offsets)| offsets.contains(&read.offset) && of == partition) {
-                look(partition, read.offset, *before, read.at_ns, "a consumer was given offset");
-            }
+            look(run.history.partition_of(read), read.offset, *before, read.at_ns, "a consumer was given offset");
         }
         for (partition, read) in &run.read_back.partitions {
             look(partition, read.start, run.ended_ns, run.ended_ns, "the log begins at");
         }
+        self.log_start = tally;
     }
 
-    /// Whether at some moment between these times all in-sync replicas had stopped uncleanly since the first of them,
-    /// or the leader came from outside the ISR: DeleteRecords does not wait for an eligible replica that is fenced.
-    fn may_forget(&self, partition: &TopicPartition, since_ns: u64, until_ns: u64) -> bool {
-        let Some(known) = self.partitions.get(partition) else { return false };
-        let ends = known.isrs.iter().skip(1).map(|(at_ns, _)| *at_ns).chain([u64::MAX]);
-        let mut before: Option<&[NodeId]> = None;
-        known.isrs.iter().zip(ends).any(|((from, isr), to)| {
-            let is_new = before.replace(isr).is_some_and(|before| !isr.iter().any(|id| before.contains(id)));
-            let within = since_ns..=to.min(until_ns);
-            let stopped = |id: &NodeId| self.starts.unclean.iter().any(|(node, at)| node == id && within.contains(at));
-            since_ns <= to && *from <= until_ns && (is_new || isr.iter().all(stopped))
-        })
+    /// The nodes that served this offset, after another had deleted it, up to a time. At the end of the run the last
+    /// leader is among them.
+    fn sources(
+        &self,
+        partition: &TopicPartition,
+        offset: Offset,
+        until_ns: u64,
+        is_end: bool,
+    ) -> impl Iterator<Item = NodeId> {
+        let served = self.starts.moves.get(partition).into_iter().flat_map(|moves| &moves.served);
+        let served = served.filter(move |(at_ns, _, offsets)| *at_ns <= until_ns && offsets.contains(&offset));
+        let leader = self.partitions.get(partition).filter(|_| is_end).and_then(|known| known.led.last_key_value());
+        served.map(|(_, node, _)| *node).chain(leader.map(|(_, (leader, _))| *leader))
     }
 
-    /// Whether a replica that was outside the ISR during a deletion has led later, and has never heard of it. Its first
-    /// fetch brings it into the ISR, and only the response has the log start.
-    fn has_led_unaware(&self, deletion: &Deletion, answered_ns: u64) -> bool {
-        let Some(known) = self.partitions.get(&deletion.partition) else { return false };
-        let (before, after) = known.isrs.split_at(known.isrs.partition_point(|(at_ns, _)| *at_ns <= answered_ns));
-        let start = |node: &NodeId| self.starts.known.get(node).and_then(|starts| starts.get(&deletion.partition));
-        known.led.values().any(|(node, _)| {
-            before.last().is_some_and(|(_, isr)| !isr.contains(node))
-                && after.iter().any(|(_, isr)| isr.contains(node))
-                && start(node).is_none_or(|start| *start < deletion.below)
-        })
+    /// Whether a node was outside the ISR at some moment of a deletion, which then does not wait for it.
+    fn was_outside(&self, node: NodeId, confirmed: &Confirmed<'_>) -> bool {
+        let Some(known) = self.partitions.get(&confirmed.deletion.partition) else { return false };
+        let from_ns = if confirmed.leader.is_some() { confirmed.raised_ns } else { confirmed.answered_ns };
+        let count = |until_ns| known.isrs.partition_point(|(at_ns, _)| *at_ns <= until_ns);
+        known.isrs[count(from_ns).saturating_sub(1)..count(confirmed.answered_ns)]
+            .iter()
+            .any(|(_, isr)| !isr.contains(&node))
+    }
+
+    /// The first time that the start of a node's log went back behind a deletion.
+    fn fall(&self, node: NodeId, confirmed: &Confirmed<'_>) -> Option<&Fall> {
+        let mut falls = self.starts.moves.get(&confirmed.deletion.partition)?.falls.get(&node)?.iter();
+        falls.find(|fall| fall.at_ns >= confirmed.raised_ns && fall.to < confirmed.deletion.below)
+    }
+
+    /// Why a node need not know of a deletion at this time.
+    fn unaware(&self, node: NodeId, confirmed: &Confirmed<'_>, at_ns: u64) -> Option<&'static str> {
+        if self.was_outside(node, confirmed) {
+            return Some("the replica was not in sync when the records were deleted");
+        }
+        let fall = self.fall(node, confirmed).filter(|fall| fall.at_ns <= at_ns)?;
+        Some(if fall.is_forgotten { UNCLEAN_STOP } else { "the replica's log was damaged, replaced or cut since" })
+    }
+
+    /// Checks that the leader which confirmed a deletion has not forgotten it in a crash.
+    fn leader_remembers(&mut self, confirmed: &Confirmed<'_>) {
+        let Some(leader) = confirmed.leader.filter(|leader| !self.was_outside(*leader, confirmed)) else { return };
+        let fall = self.fall(leader, confirmed).filter(|fall| fall.is_forgotten && fall.at_ns > confirmed.answered_ns);
+        if let Some(&Fall { at_ns, to, .. }) = fall {
+            self.log_start.breach(|| Violation {
+                at_ns: Some(at_ns),
+                ..confirmed.about(Violation::new("a leader forgot a deletion that it had confirmed")).with(
+                    "then",
+                    format!("{} opens the log from {} at {}", host_of(leader), grouped(to.0), Seconds(at_ns)),
+                )
+            });
+        }
     }
 
     /// The time is now `now_ns`: a start that went back earlier did not belong to a log that begins anew.

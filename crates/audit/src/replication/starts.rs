@@ -1,46 +1,73 @@
 //! The log start of every replica.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::ops::Range;
 
 use protocol::{NodeId, Offset, TopicPartition};
 
 use crate::event::{self, Stamped};
+use crate::known::{self, Offset0};
+
+/// A replica's log begins lower than it did.
+#[derive(Debug)]
+pub(super) struct Fall {
+    pub(super) at_ns: u64,
+    pub(super) to: Offset,
+    /// Whether nothing but an unclean stop explains it. Otherwise the log was damaged, replaced, or cut.
+    pub(super) is_forgotten: bool,
+}
+
+/// What happened to the starts of one partition's replicas.
+#[derive(Default, Debug)]
+pub(super) struct Moves {
+    /// The highest start of any replica.
+    pub(super) highest: Offset0,
+    /// When leaders raised their starts: time, node and offset.
+    pub(super) raises: Vec<(u64, NodeId, Offset)>,
+    pub(super) falls: BTreeMap<NodeId, Vec<Fall>>,
+    /// What consumers got from below the highest start: time, node and offsets.
+    pub(super) served: Vec<(u64, NodeId, Range<Offset>)>,
+}
 
 #[derive(Default, Debug)]
 pub(super) struct Starts {
     pub(super) known: BTreeMap<NodeId, BTreeMap<TopicPartition, Offset>>,
     /// Nodes whose last process stopped cleanly.
     pub(super) clean: BTreeSet<NodeId>,
-    /// When processes ended otherwise.
-    pub(super) unclean: Vec<(NodeId, u64)>,
     /// A start that went back at this instant, and the old start. This is legal if the log is cut below it at the
     /// same instant.
     pub(super) back: Option<(Offset, Stamped)>,
     /// The last log that was cut to nothing, or below its start: node, partition and time.
     pub(super) anew: Option<(NodeId, TopicPartition, u64)>,
-    /// What consumers got from replicas outside the ISR. DeleteRecords does not wait for those of fenced brokers.
-    pub(super) served_outside_isr: Vec<(TopicPartition, std::ops::Range<Offset>)>,
+    pub(super) moves: BTreeMap<TopicPartition, Moves>,
 }
 
 impl Starts {
-    pub(super) fn ended(&mut self, node: NodeId, clean: bool, at_ns: u64) {
+    pub(super) fn ended(&mut self, node: NodeId, clean: bool) {
         if clean {
             self.clean.insert(node);
         } else {
-            self.unclean.push((node, at_ns));
             self.clean.remove(&node);
-            self.known.remove(&node);
         }
     }
 
-    /// The disk of the node has another content.
-    pub(super) fn forget(&mut self, node: NodeId) {
-        self.known.remove(&node);
+    pub(super) fn fell(&mut self, node: NodeId, partition: &TopicPartition, fall: Fall) {
+        known::of(&mut self.moves, partition).falls.entry(node).or_default().push(fall);
     }
 
-    /// The node has removed its log of the partition.
-    pub(super) fn removed(&mut self, node: NodeId, partition: &TopicPartition) {
-        self.known.entry(node).or_default().remove(partition);
+    /// The node no longer has its logs of the partitions that are `gone`.
+    pub(super) fn forget(&mut self, node: NodeId, at_ns: u64, gone: impl Fn(&TopicPartition) -> bool) {
+        let starts = self.known.entry(node).or_default();
+        let (gone, kept): (BTreeMap<_, _>, _) = std::mem::take(starts).into_iter().partition(|(it, _)| gone(it));
+        *starts = kept;
+        gone.keys().for_each(|it| self.fell(node, it, Fall { at_ns, to: Offset::ZERO, is_forgotten: false }));
+    }
+
+    /// A consumer got the batches with these offsets.
+    pub(super) fn served(&mut self, event: &Stamped, partition: &TopicPartition, offsets: Range<Offset>) {
+        if let Some(moves) = self.moves.get_mut(partition).filter(|moves| offsets.start < moves.highest.0) {
+            moves.served.push((event.at_ns, event.node, offsets));
+        }
     }
 
     /// The log is about to be cut, to 0 if it begins anew; or it was cut, at the beginning of the batch that contains
@@ -56,6 +83,7 @@ impl Starts {
                 self.back = None;
             }
             self.anew = Some((event.node, partition.clone(), event.at_ns));
+            self.fell(event.node, partition, Fall { at_ns: event.at_ns, to, is_forgotten: false });
         }
     }
 }

@@ -223,8 +223,12 @@ fn a_record_with_acks_one_is_lost_only_with_its_leader() {
     assert_eq!(lost_after(|_| {}).as_deref(), Some(gone));
     assert_eq!(lost_after(|fixture| fixture.role(2, ReplicaRole::Leader, 2, 1)), None);
     let killed = Observation::ProcessEnded { how: ProcessEnd::Killed, why: String::new() };
-    assert_eq!(lost_after(|fixture| fixture.emit(1, killed.clone())), None);
-    assert_eq!(lost_after(|fixture| fixture.emit(2, killed)).as_deref(), Some(gone), "another process died");
+    assert_eq!(lost_after(|fixture| fixture.emit(1, killed)).as_deref(), Some(gone), "no leader lacked it");
+    let copied = |fixture: &mut StreamFixture| {
+        fixture.append(2, 1, 1, 0xbb);
+        fixture.role(2, ReplicaRole::Leader, 2, 2);
+    };
+    assert_eq!(lost_after(copied).as_deref(), Some(gone), "the next leader had it");
     let replicated = |fixture: &mut StreamFixture| {
         fixture.append(2, 1, 1, 0xbb);
         fixture.high_watermark(1, ReplicaRole::Leader, 1, 2, &[1, 2]);
@@ -346,20 +350,33 @@ fn deleted_records_are_not_served_later() {
 }
 
 #[test]
-fn unclean_stops_of_the_whole_isr_may_forget_a_deletion() {
-    let stopped = |nodes: &[i32], how: ProcessEnd| {
+fn only_a_replica_that_missed_or_forgot_a_deletion_may_undo_it() {
+    // Nodes 1 and 2 delete. Then one node is killed and opens its log from offset 0, and one leads.
+    let back = |killed: Option<i32>, leader: i32| {
         deleted(|fixture| {
-            fixture.next = 60;
-            for node in nodes {
-                fixture.emit(*node, Observation::ProcessEnded { how, why: String::new() });
+            let partition = orders();
+            for node in [1, 2] {
+                fixture.append(node, 1, 1, 0xbb);
             }
-            fixture.run.read_back.partitions.get_mut(&orders()).expect("read back").start = Offset(1);
+            for (node, role) in [(1, ReplicaRole::Leader), (2, ReplicaRole::Follower)] {
+                fixture.high_watermark(node, role, 1, 2, &[1, 2]);
+                fixture.emit(node, Observation::LogStart { partition: orders(), from: Offset(0), to: Offset(2) });
+            }
+            fixture.next = 60;
+            if let Some(node) = killed {
+                fixture.emit(node, Observation::ProcessEnded { how: ProcessEnd::Killed, why: String::new() });
+                let (start, end) = (Offset(0), Offset(2));
+                fixture
+                    .emit(node, Observation::LogOpened { partition, start, end, clean: false, producers: Vec::new() });
+            }
+            fixture.role(leader, ReplicaRole::Leader, 2, 2);
+            fixture.run.read_back.partitions.get_mut(&orders()).expect("read back").start = Offset(0);
         })
     };
-    assert_eq!(stopped(&[1, 2], ProcessEnd::Killed), None);
-    assert!(stopped(&[1], ProcessEnd::Killed).is_some());
-    assert!(stopped(&[1, 3], ProcessEnd::Killed).is_some(), "node 3 was not in sync");
-    assert!(stopped(&[1, 2], ProcessEnd::Exited).is_some());
+    assert_eq!(back(Some(2), 2), None);
+    assert_eq!(back(None, 3), None, "it was not in sync");
+    assert_eq!(back(Some(3), 2).as_deref(), Some("records that were deleted are there again"));
+    assert_eq!(back(Some(1), 2).as_deref(), Some("a leader forgot a deletion that it had confirmed"));
 }
 
 // C-LEADERCOMP

@@ -14,6 +14,7 @@
 //! | `backlog` | the rest of requests that are too large to be served at once |
 //! | `tails` | the memory that the newest batches of all logs take |
 //! | `upkeep` | what is due from time to time: retention, checkpoints |
+//! | `conditions` | when some planted bugs act |
 //! | `copying/` | what is copied from other brokers |
 //! | `partition/` | one partition: its machine, its log, and the requests that wait for them |
 //! | `cleaning/` | the compaction of logs |
@@ -30,6 +31,7 @@ mod assignment;
 mod backlog;
 mod checkpoint;
 mod cleaning;
+mod conditions;
 mod context;
 mod coordinator;
 mod copying;

@@ -70,10 +70,15 @@ impl Opening {
         let opening = self.opening;
         let completions = move |token, result| post.post(ShardMessage::Disk { partition, opening, token, result });
         let disk = storage.dir.disk().clone();
-        let (log, recovery) = Log::open(disk, &dir, self.config.clone(), how, completions).await?;
+        let (mut log, recovery) = Log::open(disk, &dir, self.config.clone(), how, completions).await?;
         for warning in recovery.warnings() {
             tracing::warn!(partition = %self.name, "{warning}");
         }
+        if hooks::planted!(producers_expire_at_start) {
+            log.expire_producers(env.now().wall, Duration::from_secs(3));
+        }
+        let is_trusted = hooks::planted!(unclean_start_commits_all) && !how.clean;
+        let high_watermark = if is_trusted { log.log_end_offset() } else { high_watermark };
         let topic_id = self.partition.topic_id;
         env.observe(Observation::ReplicaAssigned { partition: self.name.clone(), topic_id });
         env.observe(Observation::LogOpened {

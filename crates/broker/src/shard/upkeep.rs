@@ -24,7 +24,7 @@ impl Shard {
         let age = rules::producer_expiration(image, &self.ctx.config);
         for slot in self.slots.values_mut() {
             if let Slot::Open(hosted, _) = slot {
-                hosted.log.expire_producers(now.wall, age);
+                hosted.expire_producers(&self.ctx, age);
             }
         }
     }

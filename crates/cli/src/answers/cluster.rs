@@ -17,24 +17,6 @@ timeline.phases = [{ name = "steady", for = "10s" }]
 expect = {}
 "#;
 
-/// The promises that rest on committed records. With unclean elections their loss is a figure, and no failure.
-const WAIVED_BY_UNCLEAN: &[&str] = &[
-    "acked-durable",
-    "acks-one",
-    "one-value-per-offset",
-    "no-gap-no-step-back",
-    "high-watermark-safe",
-    "log-matching",
-    "leader-complete",
-    "reads-below-high-watermark",
-    "latest-never-back",
-    "commit-durable",
-    "at-least-once",
-    "compaction-keeps-last",
-    "txn-atomic",
-    "exactly-once",
-];
-
 /// Reads a scenario that this program has made. Nobody wrote its lines, so no problem points at one.
 fn made(name: &str, text: &str, sets: &[String], are_users: bool) -> Result<Reading, CommandError> {
     let unplace = |problems: &mut Problems, source: &Source| {
@@ -146,10 +128,7 @@ pub fn staged(
         };
         load.habits.shape.rate = RateSource::Steps(step.into_iter().collect());
     }
-    let waived = WAIVED_BY_UNCLEAN.iter().filter(|_| elects_uncleanly(scenario));
-    let allowed =
-        waived.map(|check| (*check, "unclean elections are enabled")).chain([("quorum-loss", "the command tests it")]);
-    plain.expect.allow.extend(allowed.map(|(what, why)| Allow { what: what.to_owned(), why: why.to_owned() }));
+    plain.expect.allow.push(Allow { what: "quorum-loss".to_owned(), why: "the command tests it".to_owned() });
     let warmup = if plain.groups().next().is_some() { 8 } else { 2 };
     let own = [
         format!(
@@ -159,13 +138,6 @@ pub fn staged(
         r#"expect={ slo = [], reach = [], keep = "committed" }"#.to_owned(),
     ];
     Ok(made(&plain.name, &plain.resolved(), &[&own, more].concat(), false)?.scenario)
-}
-
-fn elects_uncleanly(scenario: &Scenario) -> bool {
-    let effective = Effective::of(scenario);
-    let topics = scenario.topics.iter().map(Some).chain([None]);
-    let mut values = topics.flat_map(|topic| effective.at_first(topic, "unclean.leader.election.enable"));
-    values.any(|value| value.eq_ignore_ascii_case("true"))
 }
 
 #[cfg(test)]

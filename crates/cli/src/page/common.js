@@ -131,3 +131,8 @@ const account = (failure, time) => {
   const more = failure.count > 1 && `${count(failure.count)} in all, this is the first`;
   return [facts([...failure.evidence, ["count", more]]), html("div", { class: "scroll" }, html("table", { class: "story" }, failure.story.map(row)))];
 };
+
+/** A line for each reason for which a check has excused items. @param {Row[]} reasons @returns {Child} */
+function excuses(reasons) {
+  return html("div", {}, reasons.map(({ items, why }) => html("div", {}, `${count(items)}, as ${why}`)));
+}

@@ -102,13 +102,17 @@ function expectations(result) {
 /** @param {Record<string, Row[]>} result @returns {Child[]} */
 function checks(result) {
   const order = ["violated", "held", "nothing-to-judge", "not-judged"];
+  /** @type {[string, number, string][]} */
+  const excused = data.result.usage.excused ?? [];
   return [
-    table("", order.flatMap((outcome) => result.checks.filter((row) => row.outcome === outcome)), 3, [
+    table("", order.flatMap((outcome) => result.checks.filter((row) => row.outcome === outcome)), 4, [
       ["check", "One promise of Kafka's, with its id in the manual", (row) => html("span", {}, row.slug, toned(` ${row.id}`, "dim"))],
       ["verdict", "A check that had nothing to judge does not pass", (row) => row.outcome === "held" ? toned("✓ held", "good")
         : row.claim ? toned(row.allowed ? "broken, allowed" : "✗ broken", "bad") : toned(row.outcome.replaceAll("-", " "), "dim")],
       ["of", "What it judged, or its first counterexample", (row) =>
         row.claim ? folded(row.claim, facts(row.evidence)) : row.why ? toned(row.why, "dim") : `${count(row.judged)} ${row.unit}`],
+      ["excused", "The items that an observed event excuses, by reason. They are not among the judged ones", (row) =>
+        excuses(excused.filter(([slug]) => slug === row.slug).map(([, items, why]) => ({ items, why })))],
     ]),
     table("Processes that ended by themselves", [...result.crashes, ...result.stops], 3, [
       ["host", "Where the process ran", (row) => row.host],

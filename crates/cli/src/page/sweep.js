@@ -109,6 +109,11 @@ function sweepPage() {
     total("bug", "simctl itself failed"),
     ["run twice", "Seeds whose two traces were compared", (row) => count(row.run_twice)],
   ]), scenarios.flatMap((it) => (scenarios.length === 1 ? distributions(it, failed) : folded(`Seeds and figures of ${it.name} ${it.options}`, ...distributions(it, failed)))));
+  section("Checks", table("", data.checks, 2, [
+    ["check", "One promise of Kafka's", (row) => row.slug],
+    ["excused", "The items that an observed event excuses, by reason", (row) => excuses(row.excused)],
+    ["judged", "The other items of the runs in which it held", (row) => (row.judged > 0 ? count(row.judged) : toned("none", "warn"))],
+  ]));
   section("Coverage",
     html("div", { class: "columns" }, curve("Branches reached after so many runs", data.coverage.discovery, [count, count])),
     faultPairs(data.coverage.faults, data.coverage.fault_pairs),

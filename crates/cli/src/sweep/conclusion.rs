@@ -67,7 +67,8 @@ impl Conclusion<'_> {
         let code =
             if is_void && totals.worst() == 0 && ending.code != INTERRUPTED { 4 } else { ending.exit_code(&totals) };
         let shown = if totals.worst() == 0 { code } else { totals.worst() };
-        let data = overview.json(verdict_word(shown), if parts.len() == 1 { "../" } else { "" });
+        let mut data = overview.json(verdict_word(shown), if parts.len() == 1 { "../" } else { "" });
+        data["checks"] = totals.checks.json();
         let page = self.write_page(parts, &overview, &data).map_err(|error| errors.push(error)).ok();
         errors.iter().for_each(|error| terminal.error(&format!("error: {error}")));
 

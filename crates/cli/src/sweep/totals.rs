@@ -12,6 +12,7 @@ use super::table::fault_words;
 use super::verdict::SweepVerdict;
 use crate::columns;
 use crate::exit::{INTERRUPTED, OUT_OF_TIME};
+use crate::judged::JudgedItems;
 use crate::times::{self, clock};
 
 /// The exit codes from the worst to the best.
@@ -103,6 +104,7 @@ pub struct Totals {
     /// For each of `probe::PROBES` whether a run reached it.
     reached: Vec<bool>,
     stuck: BTreeMap<String, usize>,
+    pub checks: JudgedItems,
 }
 
 impl Totals {
@@ -142,6 +144,7 @@ impl Totals {
             *mattered += usize::from(*hits > 0);
         }
         line.reached.iter().for_each(|index| self.reached[*index] = true);
+        self.checks.add(&line.checks);
         if let Some(class) = &line.stuck {
             *self.stuck.entry(class.clone()).or_insert(0) += 1;
         }
@@ -172,6 +175,7 @@ impl Totals {
         self.figures(&mut lines);
         self.faults(&mut lines, never);
         self.stuck(&mut lines);
+        lines.extend(self.checks.lines(never, WIDTH));
         self.branches(&mut lines, never);
         lines
     }

@@ -2,6 +2,7 @@
 
 use crate::coordinators::UpsetBy;
 use crate::ending::StuckClass;
+use crate::log_facts::Forgetting;
 use crate::setup::Keep;
 
 pub const VERSION: u64 = 1;
@@ -25,3 +26,10 @@ pub const CLASSES: [(&str, StuckClass); 5] = [
 pub fn word_of<T: PartialEq>(words: &[(&'static str, T)], value: T) -> &'static str {
     words.iter().find(|(_, known)| *known == value).expect("every value has a word").0
 }
+
+pub const FORGETTINGS: [(&str, Forgetting); 4] = [
+    ("expiry", Forgetting::Expiry),
+    ("log_start", Forgetting::LogStart),
+    ("loss", Forgetting::Loss),
+    ("new_topic", Forgetting::NewTopic),
+];

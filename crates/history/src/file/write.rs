@@ -7,7 +7,7 @@ use protocol::topics::OFFSETS_TOPIC;
 use protocol::{CommitOutcome, Offset, Timestamp, TopicPartition};
 use serde::Serialize;
 
-use super::words::{CLASSES, KEEPS, PROTOCOLS, UPSETS, VERSION, word_of};
+use super::words::{CLASSES, FORGETTINGS, KEEPS, PROTOCOLS, UPSETS, VERSION, word_of};
 use crate::clients::{GroupAct, GroupStep, Send, SendOutcome, Transaction, Value};
 use crate::coordinators::GroupFacts;
 use crate::ids::ClientId;
@@ -31,6 +31,7 @@ pub fn write(run: &Run<'_>, mut out: impl Write) -> io::Result<()> {
     writer.groups()?;
     writer.transactions()?;
     writer.read_back()?;
+    writer.log_facts()?;
     writer.coordinators()?;
     writer.facts()?;
     writer.end()?;
@@ -109,6 +110,7 @@ impl Writer<'_> {
     fn declarations(&mut self) -> io::Result<()> {
         let Run { setup, history, .. } = self.run;
         self.begin("history").field("version", VERSION).field("keep", word_of(&KEEPS, setup.keep));
+        self.flag("all_facts", self.run.log_facts.are_complete);
         self.flag("elr", setup.elr).flag("wrong_clocks", setup.clocks_lie);
         self.maybe("producer_expiration_ms", setup.producers_expire_ms);
         self.maybe("offsets_retention_ms", setup.kept.get(OFFSETS_TOPIC).and_then(|kept| kept.ms)).done()?;
@@ -282,6 +284,38 @@ impl Writer<'_> {
                     self.field("offset", lookup.offset.0).field("timestamp", lookup.timestamp.0).done()?;
                 }
             }
+        }
+        Ok(())
+    }
+
+    fn log_facts(&mut self) -> io::Result<()> {
+        let all = &self.run.log_facts;
+        for (partition, facts) in &all.partitions {
+            for it in &facts.elections {
+                self.begin("election").partition(partition).field("leader_epoch", it.leader_epoch.0);
+                self.field("from", it.offsets.start.0).field("to", it.offsets.end.0).field("at_ns", it.at_ns);
+                self.flag("unclean", it.is_unclean).done()?;
+            }
+            for it in &facts.forgotten {
+                self.begin("forgotten_producer").client(it.client).partition(partition).field("below", it.below.0);
+                self.field("from", it.from.0).field("at_ns", it.at_ns);
+                self.field("cause", word_of(&FORGETTINGS, it.cause)).done()?;
+            }
+            for start in &facts.starts {
+                self.begin("log_start").field("node", start.node.0).partition(partition);
+                self.field("offset", start.offset.0).field("at_ns", start.at_ns).done()?;
+            }
+            for (at_ns, below) in &facts.cleanings {
+                self.begin("compaction").partition(partition).field("below", below.0).field("at_ns", *at_ns).done()?;
+            }
+            for (offset, value) in &facts.deleted {
+                self.begin("deleted_record").partition(partition).field("offset", offset.0).value(*value).done()?;
+            }
+        }
+        for clock in &all.clocks {
+            self.begin("wrong_clock").maybe("node", (!clock.node.is_none()).then_some(clock.node.0));
+            self.field("ahead_ns", clock.ahead_ns).field("at_ns", *clock.during.start());
+            self.maybe("until_ns", finite(*clock.during.end())).done()?;
         }
         Ok(())
     }

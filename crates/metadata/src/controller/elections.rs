@@ -74,8 +74,9 @@ impl PartitionChange<'_> {
         if valid(self.partition.leader) {
             return (self.partition.leader, false);
         }
-        if let Some(leader) = replicas.clone().find(|id| valid(*id)) {
-            return (leader, false);
+        let is_hasty = hooks::planted!(unclean_before_isr) && self.election == Election::Unclean;
+        if let Some(leader) = replicas.clone().find(|id| valid(*id) || is_hasty && (self.acceptable)(*id)) {
+            return (leader, is_hasty && !valid(leader));
         }
         if self.min_isr.is_some()
             && candidates.is_empty()

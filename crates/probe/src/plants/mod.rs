@@ -3,6 +3,7 @@
 
 mod controllers;
 mod excused_groups;
+mod excused_records;
 mod groups;
 mod logs;
 mod nondeterminism;
@@ -21,6 +22,7 @@ const PARTS: &[&[Plant]] = &[
     groups::PLANTS,
     transactions::PLANTS,
     excused_groups::PLANTS,
+    excused_records::PLANTS,
     nondeterminism::PLANTS,
 ];
 

@@ -9,7 +9,8 @@
 use std::collections::BTreeSet;
 
 use history::hosts::{self, host_of};
-use history::{Keep, NodeInfo, ReadBack, Setup, Stuck, StuckClass};
+use history::topics::named;
+use history::{History, Keep, NodeInfo, ReadBack, Setup, Stuck, StuckClass};
 use protocol::{NodeId, TopicPartition};
 use scenario::Scenario;
 
@@ -139,6 +140,7 @@ impl StuckFacts<'_> {
                 .replicas
                 .iter()
                 .filter(|id| (**id == leader || !isr.contains(id) || !self.acts(**id)) && self.is_corrupt(**id))
+                .filter(|id| !self.acts(**id) || self.watch.is_damaged(**id, partition))
                 .map(|id| host_of(*id))
                 .collect();
             return (!corrupt.is_empty()).then(|| {
@@ -164,9 +166,11 @@ impl StuckFacts<'_> {
     }
 }
 
-/// Where links were full, an unexplained wait is no bug, since it has no bound.
-pub(super) fn for_overload(stuck: &mut [Stuck], why: &str) {
-    for stuck in stuck.iter_mut().filter(|stuck| stuck.class == StuckClass::Bug) {
+/// Where links were full, an unexplained wait of a partition that got records is no bug, since it has no bound.
+pub(super) fn for_overload(stuck: &mut [Stuck], history: &History, why: &str) {
+    let loaded: BTreeSet<_> = history.sends.iter().map(|send| named(&send.partition)).collect();
+    let is_loaded = |stuck: &Stuck| stuck.partition.as_ref().is_some_and(|partition| loaded.contains(partition));
+    for stuck in stuck.iter_mut().filter(|stuck| stuck.class == StuckClass::Bug && is_loaded(stuck)) {
         stuck.class = StuckClass::Overload;
         stuck.allowed = true;
         why.clone_into(&mut stuck.why);

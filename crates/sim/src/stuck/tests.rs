@@ -102,6 +102,20 @@ impl Facts {
         self
     }
 
+    /// A bit of this file rots.
+    fn rotten(mut self, node: i32, path: &str) -> Self {
+        let what = Observation::DiskFault { fault: "bit_rot".to_owned(), path: path.to_owned(), error: false };
+        self.watch.follow_processes(&Stamped {
+            id: 2,
+            at_ns: 2,
+            host: "b1".into(),
+            node: NodeId(node),
+            cause: 0,
+            what,
+        });
+        self.harmed(&[node], Harm::Rot)
+    }
+
     fn counted_in(mut self, nodes: &[i32]) -> Self {
         self.watch.unfenced.extend(nodes.iter().map(|node| (NodeId(*node), true)));
         self
@@ -177,7 +191,9 @@ fn a_running_isr_member_can_be_elected() {
 #[test]
 fn a_replica_stopped_by_rot_is_rotten_data() {
     let facts =
-        |corrupt: i32, isr: &[i32]| Facts::new(scenario(1, "nothing", ""), 1, isr).harmed(&[corrupt], Harm::Rot);
+        |corrupt: i32, isr: &[i32]| Facts::new(scenario(1, "nothing", ""), 1, isr).rotten(corrupt, "orders-0/0.log");
+    let elsewhere = Facts::new(scenario(1, "nothing", ""), 1, &[1, 2, 3]).rotten(1, "orders-1/0.log");
+    is(&elsewhere.partition(), StuckClass::Bug, false, "are there");
     is(&facts(1, &[1, 2, 3]).partition(), StuckClass::RottenData, true, "the leader b1");
     is(&facts(3, &[1, 2]).partition(), StuckClass::RottenData, true, "of its replicas b3");
     is(&facts(3, &[1, 2, 3]).partition(), StuckClass::Bug, false, "are there");

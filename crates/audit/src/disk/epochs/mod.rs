@@ -17,7 +17,7 @@
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};
 
-use check::{Judgement, Tally, Violation};
+use check::{Excused, Judgement, Tally, Violation};
 use history::grouped;
 use history::topics::named;
 use protocol::{Chunks, LeaderEpoch, NodeId, Offset, TopicPartition};
@@ -32,6 +32,8 @@ use crate::run_end::{HostDisk, RunEnd};
 
 #[cfg(test)]
 mod tests;
+
+const POINTS: &str = "recovery-point-offset-checkpoint";
 
 /// Epochs and their first offsets, both rising.
 type Entries = Vec<(LeaderEpoch, Offset)>;
@@ -281,10 +283,10 @@ impl Epochs {
 
     fn files(&mut self, disk: &HostDisk, logs: &[ReplicaLog], whole: bool) {
         // A fault may have changed the recovery points, which say which part of a log is not read again.
-        if disk.damage.iter().any(|damage| !damage.path.contains('/')) {
-            return;
+        if disk.damage.iter().any(|damage| damage.path.starts_with(POINTS)) {
+            return self.tally.excuse(logs.len(), "a fault had damaged the recovery points");
         }
-        let points = checkpointed(&disk.files, "recovery-point-offset-checkpoint");
+        let points = checkpointed(&disk.files, POINTS);
         for log in logs {
             let point = points.get(&named(&log.partition)).copied().unwrap_or(Offset::ZERO);
             self.file(disk, log, point, whole);
@@ -427,6 +429,10 @@ impl Checker for EpochSound {
 
     fn observe(&mut self, event: &Stamped) {
         lock(&self.0).observe(event);
+    }
+
+    fn excused(&self) -> Excused {
+        lock(&self.0).tally.excused.clone()
     }
 
     fn breach(&self) -> Option<Violation> {

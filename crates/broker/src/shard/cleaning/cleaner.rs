@@ -16,6 +16,7 @@ use tokio::sync::{Notify, oneshot};
 
 use super::request::{Candidate, CleaningEnd, CleaningJob, CleaningRequest};
 use super::settings::Settings;
+use crate::shard::conditions::is_stepped;
 use crate::shard::message::{ShardMessage, owner};
 use crate::shard::vitals::CleanerVitals;
 
@@ -181,7 +182,10 @@ impl Cleaner {
     ) -> Result<Option<CleaningSummary>, DiskError> {
         let CleaningJob { plan, delete_retention_ms, alive } = job;
         let Settings { slice_bytes, memory_bytes, load, .. } = lock(&self.shared).settings;
-        let now = self.env.now().wall;
+        let now = self.env.now();
+        let is_hasty = hooks::planted!(tombstones_early_after_clock_step) && is_stepped(now);
+        let delete_retention_ms = if is_hasty { 0 } else { delete_retention_ms };
+        let now = now.wall;
         let how = CleaningHow { now, delete_retention_ms, slice_bytes, memory_bytes, load, secret };
         let mut cleaning = Cleaning::new(self.disk.clone(), plan, how);
         // The caller and this function hold `alive`, and the log as long as nothing disturbs the cleaning.

@@ -13,6 +13,10 @@ impl HostedPartition {
         let start = self.log.log_start_offset();
         if start != self.start.requested {
             self.start.requested = start;
+            if hooks::planted!(log_start_not_stored) {
+                self.start.stored = start;
+                return;
+            }
             ctx.starts.push(LogStart { of: (self.id, self.opening), name: self.name.clone(), start });
         }
     }

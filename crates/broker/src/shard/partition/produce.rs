@@ -8,6 +8,7 @@ use runtime::{Observation, Post};
 
 use super::state::HostedPartition;
 use super::waiting::{Incoming, ProduceWait, Waiter};
+use crate::shard::conditions::is_expiration_short;
 use crate::shard::context::Context;
 use crate::shard::requests::produce::{ProducePart, ProduceReply};
 
@@ -58,7 +59,8 @@ impl HostedPartition {
         let records =
             u32::try_from(batch.header.last_offset_delta).expect("a validated batch ends behind its base") + 1;
         let verdict = BatchProducer::of(&batch.header).map(|producer| self.log.producers().check(producer, records));
-        let (base, end, repeated) = match verdict {
+        let is_unchecked = hooks::planted!(repeats_stored_with_short_expiry) && is_expiration_short(&ctx.config);
+        let (base, end, repeated) = match verdict.filter(|it| !(is_unchecked && matches!(it, Verdict::Repeats(_)))) {
             Some(Verdict::Refused(error)) => {
                 if error == ErrorCode::OutOfOrderSequenceNumber {
                     hooks::sometimes!("produce_out_of_order");
@@ -81,6 +83,9 @@ impl HostedPartition {
                 (base, base.plus(i64::from(records)), None)
             }
         };
+        let is_short = (0..3_600_000).contains(&self.log.config().retention.ms);
+        let is_shifted = hooks::planted!(wrong_offset_with_short_retention) && is_short && repeated.is_some();
+        let base = base.plus(-i64::from(is_shifted && base > Offset::ZERO));
         self.traffic.messages_in += u64::from(records);
         self.traffic.bytes_in += batch.bytes.len() as u64;
         let wait = ProduceWait { part: part.part, acks, base, end, leader_epoch, repeated, reply: reply.clone() };

@@ -1,9 +1,13 @@
-//! Removes expired records, and flushes appended ones after `flush.ms`.
+//! Removes expired records and producers, and flushes appended records after `flush.ms`.
 
-use protocol::Monotonic;
+use std::time::Duration;
+
+use protocol::{Monotonic, Offset};
 use replication::{Event, Role};
+use runtime::Fact;
 
 use super::state::HostedPartition;
+use crate::shard::conditions::is_stepped;
 use crate::shard::context::Context;
 
 impl HostedPartition {
@@ -13,7 +17,12 @@ impl HostedPartition {
         if self.closed || self.view.role == Role::Offline || self.is_cutting() || self.cleaning.is_running {
             return;
         }
-        if let Some((offset, why)) = self.log.expired(self.view.high_watermark, ctx.now.wall) {
+        let mut now = ctx.now.wall;
+        if hooks::planted!(retention_early) || hooks::planted!(retention_early_after_clock_step) && is_stepped(ctx.now)
+        {
+            now.0 += 1_500;
+        }
+        if let Some((offset, why)) = self.log.expired(self.view.high_watermark, now) {
             hooks::sometimes!("log_expired");
             tracing::info!(partition = %self.name, start = %offset, ?why, "records expired");
             self.log.raise_log_start(offset);
@@ -22,6 +31,25 @@ impl HostedPartition {
         }
         self.log.trim(ctx.now.wall);
         self.settle(ctx);
+    }
+
+    /// Forgets the producers that have written nothing for `age`.
+    pub fn expire_producers(&mut self, ctx: &Context, age: Duration) {
+        let age = if hooks::planted!(producer_expires_early) { age / 4 } else { age };
+        let mut known = Vec::new();
+        if ctx.env.observed() {
+            let producers = self.log.producers().iter();
+            known.extend(producers.map(|(id, state)| (id, state.window().last().map_or(Offset::NONE, |it| it.end))));
+        }
+        self.log.expire_producers(ctx.now.wall, age);
+        for (id, last) in known.into_iter().filter(|(id, _)| self.log.producers().get(*id).is_none()) {
+            ctx.env.report(Fact::ProducerExpired {
+                partition: self.name.clone(),
+                id,
+                last,
+                next: self.log.next_offset(),
+            });
+        }
     }
 
     /// Starts the time of `flush.ms` for appended records, unless it is already running.

@@ -24,6 +24,7 @@ pub fn header(reader: &mut Reader, fields: &Fields<'_>) -> Read<()> {
         return Err(version.error(format!("this build reads version {VERSION} of the format only")));
     }
     reader.has_begun = true;
+    reader.run.log_facts.to_mut().are_complete = fields.flag("all_facts")?;
     let setup = &mut reader.run.setup;
     setup.keep = fields.maybe("keep", |field| field.word(&KEEPS))?.unwrap_or_default();
     setup.elr = fields.flag("elr")?;

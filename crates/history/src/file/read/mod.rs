@@ -3,6 +3,7 @@
 mod cluster;
 mod coordinators;
 mod groups;
+mod logs;
 mod order;
 mod records;
 mod state;
@@ -55,6 +56,12 @@ pub(super) const TYPES: &[(&str, Line)] = &[
     ("rollback", coordinators::rollback),
     ("upset", coordinators::upset),
     ("halted", coordinators::halted),
+    ("election", logs::election),
+    ("forgotten_producer", logs::forgotten),
+    ("log_start", logs::start),
+    ("compaction", logs::compaction),
+    ("deleted_record", logs::deleted),
+    ("wrong_clock", logs::wrong_clock),
     ("loss", cluster::loss),
     ("crash", cluster::crash),
     ("unbootable", cluster::unbootable),

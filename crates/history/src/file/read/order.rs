@@ -4,6 +4,7 @@ use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::groups::AS_BEFORE;
+use super::logs;
 use super::state::Reader;
 use crate::clients::{GroupAct, History, Value};
 use crate::file::error::ReadError;
@@ -55,6 +56,9 @@ pub fn finish(mut reader: Reader) -> Read<Run<'static>> {
     }
 
     history.reads.iter_mut().for_each(|read| renumber(&mut read.value));
+    let facts = run.log_facts.to_mut();
+    facts.partitions.values_mut().flat_map(|facts| &mut facts.deleted).for_each(|(_, value)| renumber(value));
+    logs::order(facts);
     history.latest.sort_by_key(|latest| latest.at_ns);
     history.takeovers.sort_by_key(|takeover| takeover.at_ns);
     order_steps(&mut history);

@@ -2,6 +2,8 @@
 
 use std::sync::Arc;
 
+use runtime::Fact;
+
 use crate::clock::ClockSetting;
 use crate::fault::clock::{ClockFault, WrongClock};
 use crate::fault::registry::Fault;
@@ -67,7 +69,9 @@ impl Inner {
         }
         let clock = Arc::clone(&self.host(host).clock);
         clock.count_reads(self.faults.wrong_clocks.iter().any(|wrong| wrong.host == host));
+        let before_ns = clock.error_ns(self.now);
         clock.set(self.now, ClockSetting { offset, drift_ppm, frozen });
+        self.report(host, Fact::ClockSet { before_ns, after_ns: clock.error_ns(self.now) });
         self.heap.move_timers(host, |mono| clock.true_time(mono).max(self.now));
     }
 }

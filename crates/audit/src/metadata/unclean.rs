@@ -1,0 +1,38 @@
+//! A part of C-ISR: an unclean election is the last resort. It excuses the loss of records, so it must not happen while
+//! a replica that is in sync or eligible could lead.
+
+use std::collections::BTreeMap;
+
+use check::Violation;
+use protocol::TopicPartition;
+
+use crate::metadata::replay::{MetadataPartition, MetadataState};
+use crate::topics::Topics;
+
+/// The violations of the last batch. `history` has every state of every partition so far.
+pub(super) fn needless(
+    state: &MetadataState,
+    topics: &Topics,
+    history: &BTreeMap<TopicPartition, Vec<MetadataPartition>>,
+) -> Vec<Violation> {
+    let of_partition = |(id, number): &(_, i32)| {
+        let partition =
+            TopicPartition::new(topics.checker_name(&state.topics.get(id)?.name.as_str().into(), *id), *number);
+        let [before, after] = history.get(&partition)?.last_chunk()?;
+        let can_lead = |id: i32| state.brokers.get(&id).is_some_and(|broker| !broker.fenced && !broker.leaving);
+        let passed = passed_over(before, after, can_lead)?;
+        let mut violation = Violation::new("an unclean leader was elected although a complete replica could lead")
+            .with("election", format!("{partition}: node {} leads epoch {}", after.leader, after.leader_epoch))
+            .with("but", format!("node {passed} was in sync or eligible, and is not fenced"));
+        violation.partition = Some(partition);
+        Some(violation)
+    };
+    state.touched.iter().filter_map(of_partition).collect()
+}
+
+/// A replica that should lead instead of an unclean leader.
+fn passed_over(before: &MetadataPartition, after: &MetadataPartition, can_lead: impl Fn(i32) -> bool) -> Option<i32> {
+    let complete = [before.members(), before.elr.clone()].concat();
+    let is_unclean = after.leader != -1 && !complete.contains(&after.leader) && after.members() == [after.leader];
+    complete.into_iter().find(|id| is_unclean && after.replicas.contains(id) && can_lead(*id))
+}

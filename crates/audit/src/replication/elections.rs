@@ -1,0 +1,80 @@
+//! Finds the elections that may lose committed records, and the offsets that each takes.
+//!
+//! There are two kinds. The leader was neither in sync nor eligible, and its topic allows unclean elections. Or it had
+//! all that was committed and has lost some from its disk, which the budget must allow; with eligible leader replicas
+//! a crash does that only if `min.insync.replicas` replicas have crashed since the newest of these records was written.
+
+use check::lost::reason;
+use history::topics::name_of;
+use history::{Keep, LogStart, LossyElection};
+use protocol::{LeaderEpoch, Offset, TopicPartition};
+
+use crate::event::Stamped;
+use crate::known::{self, Offset0};
+use crate::replication::memory::{Memory, PartitionMemory};
+use crate::shadow::{Harm, Replica};
+
+impl Memory {
+    /// A node begins to lead with a log that ends at `end`. What it may lack no longer counts as committed.
+    pub(super) fn elected(&mut self, event: &Stamped, partition: &TopicPartition, epoch: LeaderEpoch, end: Offset) {
+        let known = known::of(&mut self.partitions, partition);
+        let Some(replica) = self.shadow.replica(partition, event.node) else { return };
+        known.began.insert(epoch, (replica.last_epoch(), end));
+        let owed = known.committed_end.max(known.acknowledged_end).0;
+        let is_unclean = self.unclean.contains(name_of(&partition.topic)) && known.is_unclean(event, epoch);
+        let may_vanish = || {
+            let newest = known.lineage.epoch_at(owed.plus(-1)).and_then(|epoch| {
+                known.first_seen.range(..(owed, LeaderEpoch::NONE)).rfind(|((_, of), _)| *of == epoch)
+            });
+            let since_ns = newest.map_or(0, |(_, (.., at_ns))| *at_ns);
+            let crashes = self.crashes.last.iter().filter(|(_, at_ns)| *at_ns >= since_ns);
+            let crashed = crashes.filter(|(node, _)| known.isrs.iter().any(|(_, isr)| isr.contains(node)));
+            self.setup.may_vanish(partition, crashed.count())
+        };
+        let has_lost = self.setup.keep == Keep::Nothing
+            && end < owed
+            && replica.lost.is_some_and(|lost| owed <= lost.to && (lost.harm == Harm::Damage || may_vanish()));
+        if !is_unclean && !has_lost {
+            return;
+        }
+        let from = known.shared_end(replica, owed.min(end));
+        if known.led.keys().any(|later| *later > epoch) {
+            // It reports late that it leads. Whatever it commits is lost in a later election.
+            let later = known.facts.elections.iter_mut().filter(|election| election.leader_epoch > epoch);
+            later.for_each(|election| election.offsets.start = election.offsets.start.min(from));
+        } else {
+            let election = LossyElection::new(epoch, from..owed, event.at_ns, is_unclean);
+            self.complete.excuse(usize::from(from < owed), reason(&election));
+            known.facts.elections.push(election);
+            known.forget_from(from);
+        }
+    }
+}
+
+impl PartitionMemory {
+    /// Whether the node of this event is the first to lead after an unclean election. It may miss epochs, and the
+    /// controller may be stopped before it reports one.
+    fn is_unclean(&self, event: &Stamped, epoch: LeaderEpoch) -> bool {
+        let before = self.led.range(..epoch).next_back().map(|(before, _)| before);
+        self.is_outsider(event.node, epoch) || self.unclean.range(..=epoch).next_back() > before
+    }
+
+    /// Up to where a replica has the committed batches, at most to `end`.
+    fn shared_end(&self, replica: &Replica, end: Offset) -> Offset {
+        let mut batches = replica.batches(Offset::ZERO, end);
+        let shared = batches.rfind(|(base, batch)| self.lineage.epoch_at(*base) == Some(batch.epoch));
+        shared.map_or(replica.known_from, |(_, batch)| batch.last.plus(1)).min(end)
+    }
+
+    fn forget_from(&mut self, from: Offset) {
+        self.committed.split_off(&from);
+        self.lineage.cut(from);
+        self.committed_end = self.committed_end.min(Offset0(from));
+        self.acknowledged_end = self.acknowledged_end.min(Offset0(from));
+        let facts = &mut self.facts;
+        facts.deleted.truncate(facts.deleted.partition_point(|(offset, _)| *offset < from));
+        let passed = facts.deletion_of(from.plus(-1));
+        facts.starts.retain(|start| start.offset < from);
+        facts.starts.extend(passed.map(|start| LogStart::new(start.node, from, start.at_ns)));
+    }
+}

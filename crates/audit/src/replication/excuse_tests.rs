@@ -1,0 +1,169 @@
+//! The events that excuse a record are found, and nothing beside them is excused.
+
+use std::sync::Arc;
+
+use check::Judgement;
+use check::lost::{FROM_DISK, UNCLEAN};
+use history::{Keep, Setup};
+use protocol::{LeaderEpoch, NodeId, Offset};
+use runtime::observation::{ProcessEnd, ProducerBatch, ReplicaRole};
+use runtime::{Fact, Observation};
+
+use crate::event::{Stamped, StampedFact};
+use crate::tests::{StreamFixture, committed, orders, with_a_commit};
+
+const S: u64 = 1_000_000_000;
+
+/// The reasons of the items that a check has excused. `None` if its promise is broken.
+fn excuses(mut fixture: StreamFixture, id: &str) -> Option<Vec<&'static str>> {
+    crate::gather_facts(&mut fixture.checkers, &mut fixture.run);
+    let checker = fixture.checkers.iter_mut().find(|checker| checker.id() == id).expect("a checker");
+    let is_broken = matches!(checker.finish(&fixture.run), Judgement::Violated(_));
+    (!is_broken).then(|| checker.excused().into_keys().collect())
+}
+
+fn reopen(fixture: &mut StreamFixture, node: i32, how: ProcessEnd, end: i64) {
+    fixture.emit(node, Observation::ProcessEnded { how, why: String::new() });
+    let (start, end) = (Offset::ZERO, Offset(end));
+    fixture.emit(node, Observation::LogOpened { partition: orders(), start, end, clean: false, producers: Vec::new() });
+}
+
+/// Offset 0 is on all three nodes, and offset 1 is committed with nodes 1 and 2. Both are acknowledged.
+fn two_records(setup: Setup, is_unclean: bool) -> StreamFixture {
+    let mut fixture = with_a_commit(StreamFixture::allowing(setup, is_unclean));
+    fixture.commit(1, 1, &[1, 2]);
+    for node in [1, 2] {
+        fixture.append(node, 1, 1, 0xbb);
+    }
+    fixture.high_watermark(1, ReplicaRole::Leader, 1, 2, &[1, 2]);
+    (0..2).for_each(|id| fixture.acknowledged(id, id.cast_signed()));
+    fixture
+}
+
+#[test]
+fn an_unclean_election_takes_only_what_its_leader_lacks() {
+    let elect = |id: &str, is_allowed, leader, left: &[u64]| {
+        let mut fixture = two_records(Setup::default(), is_allowed);
+        if leader == 2 {
+            reopen(&mut fixture, 2, ProcessEnd::Killed, 1);
+        }
+        fixture.commit(leader, 2, &[leader]);
+        fixture.role(leader, ReplicaRole::Leader, leader, 1);
+        fixture.read_back(left);
+        excuses(fixture, id)
+    };
+    for id in ["C-ACK", "C-LEADERCOMP"] {
+        assert_eq!(elect(id, true, 3, &[0]), Some(vec![UNCLEAN]));
+        assert_eq!(elect(id, false, 3, &[0]), None, "the topic forbids it");
+        assert_eq!(elect(id, true, 2, &[0]), None, "the leader was in sync");
+    }
+    assert_eq!(elect("C-ACK", true, 3, &[]), None, "the leader had offset 0");
+}
+
+#[test]
+fn a_loss_from_a_disk_needs_harm_and_the_election_of_that_replica() {
+    let lose = |elr, crashed: &[i32], how, leader| {
+        let mut fixture = two_records(Setup { keep: Keep::Nothing, elr, ..Setup::default() }, false);
+        crashed.iter().for_each(|node| reopen(&mut fixture, *node, how, 1));
+        fixture.role(leader, ReplicaRole::Leader, 2, if crashed.contains(&leader) { 1 } else { 2 });
+        fixture.read_back(&[0]);
+        excuses(fixture, "C-ACK")
+    };
+    assert_eq!(lose(false, &[2], ProcessEnd::PowerLost, 2), Some(vec![FROM_DISK]));
+    assert_eq!(lose(false, &[2], ProcessEnd::PowerLost, 1), None, "the leader has lost nothing");
+    assert_eq!(lose(false, &[2], ProcessEnd::Killed, 2), None, "the page cache stays");
+    assert_eq!(lose(true, &[1, 2], ProcessEnd::PowerLost, 2), Some(vec![FROM_DISK]));
+    assert_eq!(lose(true, &[2, 3], ProcessEnd::PowerLost, 2), None, "node 1 is still eligible");
+}
+
+#[test]
+fn a_member_may_lack_only_what_it_has_lost() {
+    let advance = |to: i64| {
+        let mut fixture = committed(Keep::Committed);
+        for (node, offset) in [(1, 1), (2, 1), (1, 2)] {
+            fixture.append(node, offset, 1, 0xbb);
+        }
+        reopen(&mut fixture, 2, ProcessEnd::PowerLost, 1);
+        fixture.high_watermark(1, ReplicaRole::Leader, 1, to, &[1, 2]);
+        excuses(fixture, "C-HWSAFE")
+    };
+    assert_eq!(advance(2), Some(vec!["the member had the offsets until its disk lost them"]));
+    assert_eq!(advance(3), None);
+}
+
+/// Node 2 serves a record that no leader was seen to commit, after this has happened.
+fn uncommitted(then: impl FnOnce(&mut StreamFixture)) -> Option<Vec<&'static str>> {
+    let mut fixture = committed(Keep::Committed);
+    fixture.emit(1, Observation::ProcessStarted);
+    then(&mut fixture);
+    fixture.append(2, 1, 1, 0xbb);
+    fixture.high_watermark(2, ReplicaRole::Follower, 1, 2, &[]);
+    fixture.served(2, 0, 2, 1);
+    excuses(fixture, "C-READ-HW")
+}
+
+#[test]
+fn only_a_twin_hides_commits() {
+    let replaced = |host: &str| {
+        uncommitted(|fixture| {
+            for what in [Observation::DiskReplaced, Observation::ProcessStarted] {
+                let event = Stamped { id: 9, at_ns: 9, host: Arc::from(host), node: NodeId(1), cause: 0, what };
+                fixture.checkers.iter_mut().for_each(|checker| checker.observe(&event));
+            }
+        })
+    };
+    assert_eq!(replaced("b1-twin"), Some(vec!["a leader may have committed it after its twin had taken over"]));
+    assert_eq!(replaced("b1"), None, "it was wiped");
+}
+
+#[test]
+fn damage_excuses_only_its_own_log() {
+    let rot = |path: &str| {
+        let what = Observation::DiskFault { fault: "bit_rot".to_owned(), path: path.to_owned(), error: false };
+        uncommitted(|fixture| fixture.emit(2, what))
+    };
+    assert_eq!(rot("orders-0/00000000000000000000.log"), Some(vec!["the replica ran on damaged files"]));
+    assert_eq!(rot("orders-1/00000000000000000000.log"), None);
+    assert_eq!(uncommitted(|fixture| reopen(fixture, 2, ProcessEnd::PowerLost, 1)), None);
+}
+
+#[test]
+fn a_repeat_is_stored_only_after_a_due_expiry_on_the_leader() {
+    let repeat = |node: i32, at_ns: u64, ahead_ns: i64| {
+        let mut fixture =
+            StreamFixture::allowing(Setup { producers_expire_ms: Some(3_000), ..Setup::default() }, false);
+        fixture.run.history.loads[0].idempotent = true;
+        fixture.role(1, ReplicaRole::Leader, 1, 0);
+        let batch = ProducerBatch { id: 7, epoch: 0, base_sequence: 0 };
+        [1, 2].into_iter().for_each(|node| fixture.append_of(node, 0, batch));
+        fixture.high_watermark(1, ReplicaRole::Leader, 1, 1, &[1, 2]);
+        fixture.acknowledged(0, 0);
+        let expired = Fact::ProducerExpired { partition: orders(), id: 7, last: Offset(0), next: Offset(1) };
+        for what in [Fact::ClockSet { before_ns: 0, after_ns: ahead_ns }, expired] {
+            let fact = StampedFact::new(0, at_ns, Arc::from(format!("b{node}")), NodeId(node), what);
+            fixture.checkers.iter_mut().for_each(|checker| checker.observe_fact(&fact));
+        }
+        fixture.next = at_ns;
+        fixture.append_of(1, 1, batch);
+        fixture.read_back(&[0, 0]);
+        excuses(fixture, "C-DUP")
+    };
+    let expired = Some(vec!["the producer had expired on the leader"]);
+    assert_eq!(repeat(1, 3 * S, 0), expired);
+    assert_eq!(repeat(1, 2 * S, 1_000_000_000), expired, "its clock was ahead");
+    assert_eq!(repeat(1, 2 * S, 0), None, "it was not due");
+    assert_eq!(repeat(2, 3 * S, 0), None, "a follower forgot it");
+}
+
+#[test]
+fn a_former_leader_commits_nothing_that_an_unclean_one_owes() {
+    let mut fixture = two_records(Setup::default(), true);
+    fixture.commit(3, 2, &[3]);
+    fixture.role(3, ReplicaRole::Leader, 3, 1);
+    [1, 2].into_iter().for_each(|node| fixture.append(node, 2, 1, 0xcc));
+    fixture.high_watermark(1, ReplicaRole::Leader, 1, 3, &[1, 2]);
+    crate::gather_facts(&mut fixture.checkers, &mut fixture.run);
+    let elections = &fixture.run.crashes.log_facts.of(&orders()).elections;
+    let taken: Vec<_> = elections.iter().map(|it| (it.leader_epoch, it.offsets.clone())).collect();
+    assert_eq!(taken, [(LeaderEpoch(3), Offset(1)..Offset(3))]);
+}

@@ -1,0 +1,101 @@
+//! Gathers the facts about logs that the black-box checks need.
+//!
+//! Records that retention or DeleteRecords removes are read from the disk of the first replica whose log start passes
+//! them. That changes nothing in the run, and no record is removed too soon to be read.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::ops::Range;
+
+use history::topics::{name_of, named};
+use history::{ClientId, LogFacts, LogStart, SendOutcome, Value};
+use protocol::{Offset, TopicPartition};
+
+use crate::disk::{reader, records};
+use crate::event::Stamped;
+use crate::known;
+use crate::replication::memory::Memory;
+use crate::run_end::{HostDisk, RunEnd};
+
+impl Memory {
+    /// A replica's log start has passed these offsets.
+    pub(super) fn start_passed(&mut self, event: &Stamped, partition: &TopicPartition, offsets: Range<Offset>) {
+        let known = known::of(&mut self.partitions, partition);
+        let Some(replica) = self.shadow.replica(partition, event.node) else { return };
+        let is_written = self.setup.topics.iter().any(|topic| topic.name == name_of(&partition.topic));
+        if !is_written || offsets.is_empty() || known.replaced(replica.last_epoch(), offsets.end.plus(-1)).is_some() {
+            return;
+        }
+        if known.facts.starts.last().is_none_or(|last| last.offset < offsets.end) {
+            known.facts.starts.push(LogStart::new(event.node, offsets.end, event.at_ns));
+        }
+        let unread = known.facts.deleted.last().map_or(Offset::ZERO, |(last, _)| last.plus(1));
+        let offsets = offsets.start.max(unread)..offsets.end.min(known.committed_end.0);
+        self.deleting = (!offsets.is_empty() && !replica.is_damaged()).then(|| (partition.clone(), offsets));
+    }
+
+    /// Reads the committed records that the last event has deleted.
+    pub(super) fn read_deleted(&mut self, disk: &HostDisk) {
+        let Some((partition, offsets)) = self.deleting.take() else { return };
+        let known = known::of(&mut self.partitions, &partition);
+        for log in reader::logs(&disk.files, &self.setup) {
+            for (batch, bytes) in log.contents(&disk.files) {
+                let is_passed = batch.last >= offsets.start && batch.base < offsets.end;
+                if is_passed && known.lineage.epoch_at(batch.base) == Some(batch.epoch) {
+                    let sends = records::of_batch(batch.base, &bytes).filter(|(offset, _)| offsets.contains(offset));
+                    known.facts.deleted.extend(sends.map(|(offset, send)| (offset, Value::Of(send))));
+                }
+            }
+        }
+    }
+
+    pub(super) fn add_facts(&mut self, run: &RunEnd, all: &mut LogFacts) {
+        all.clocks = self.clocks.wrong();
+        let clients = self.clients(run);
+        let mut cleanings: BTreeMap<TopicPartition, Vec<(u64, Offset)>> = BTreeMap::new();
+        for (partition, known) in &mut self.partitions {
+            let mut facts = std::mem::take(&mut known.facts);
+            facts.elections.retain(|election| !election.offsets.is_empty());
+            facts.deleted.retain(|(_, value)| run.history.send_of(*value).is_some());
+            cleanings.entry(named(partition)).or_default().append(&mut facts.cleanings);
+            for (mut forgotten, id) in std::mem::take(&mut facts.forgotten).into_iter().zip(&known.forgotten) {
+                for client in clients.get(id).into_iter().flatten() {
+                    forgotten.client = *client;
+                    facts.forgotten.push(forgotten.clone());
+                }
+            }
+            *all.of_mut(partition) = facts;
+        }
+        for (partition, mut cleanings) in cleanings {
+            cleanings.sort_unstable();
+            (1..cleanings.len()).for_each(|index| cleanings[index].1 = cleanings[index].1.max(cleanings[index - 1].1));
+            all.of_mut(&partition).cleanings = cleanings;
+        }
+    }
+
+    /// The clients whose records were seen in the batches of each producer, in partitions with forgotten producers.
+    fn clients(&self, run: &RunEnd) -> BTreeMap<i64, BTreeSet<ClientId>> {
+        let mut clients: BTreeMap<i64, BTreeSet<ClientId>> = BTreeMap::new();
+        let history = &run.history;
+        let mut see = |partition: &TopicPartition, offset: Offset, value: Value| {
+            let known = self.partitions.get(partition).filter(|known| !known.forgotten.is_empty());
+            if let Some((id, send)) =
+                known.and_then(|known| known.lineage.producer_at(offset).zip(history.send_of(value)))
+            {
+                clients.entry(id).or_default().insert(send.client_id());
+            }
+        };
+        for send in &history.sends {
+            if let SendOutcome::Ok(offset) = send.outcome {
+                see(&send.partition, offset, Value::Of(send.id));
+            }
+        }
+        history.reads.iter().for_each(|read| see(history.partition_of(read), read.offset, read.value));
+        let deleted = self.partitions.iter().map(|(partition, known)| (partition, &known.facts.deleted));
+        for (partition, records) in
+            deleted.chain(run.read_back.all().map(|(partition, read)| (partition, &read.records)))
+        {
+            records.iter().for_each(|(offset, value)| see(partition, *offset, *value));
+        }
+        clients
+    }
+}

@@ -1,0 +1,14 @@
+//! The conditions under which some planted bugs act. No correct code asks for them.
+
+use config::Config;
+use protocol::Now;
+
+/// Whether `producer.id.expiration.ms` is below an hour.
+pub fn is_expiration_short(config: &Config) -> bool {
+    config.numbers.producer_id_expiration_ms < 3_600_000
+}
+
+/// Whether the wall clock was moved against the monotonic one. In a world both begin at a whole minute.
+pub fn is_stepped(now: Now) -> bool {
+    (now.wall.0 - (now.mono.0 / 1_000_000).cast_signed()) % 60_000 != 0
+}

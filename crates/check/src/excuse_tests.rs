@@ -1,0 +1,254 @@
+//! Each excuse holds and is counted inside its event, and fails just outside it.
+
+use history::sample::orders;
+use history::{
+    ClientId, Forgetting, ForgottenProducer, Keep, Latest, LogStart, Lookup, Loss, LossyElection, PartitionFacts,
+    PartitionRead, Recovery, Retention, SendOutcome, Value, WrongClock,
+};
+use protocol::{LeaderEpoch, NodeId, Offset, Timestamp};
+
+use crate::age::WRONG_CLOCK;
+use crate::fate::UNSEEN;
+use crate::judge::judge_of;
+use crate::judgement::Judgement;
+use crate::keyed::COMPACTED;
+use crate::lost::{FROM_DISK, UNCLEAN};
+use crate::tally::Tally;
+use crate::tests::Fixture;
+
+const S: u64 = 1_000_000_000;
+
+/// The number of judged items, and the reasons of the others. `None` if the promise is broken.
+type Outcome = Option<(u64, Vec<&'static str>)>;
+
+impl Fixture {
+    /// A history with all facts, in which these values were acknowledged from offset 0 on.
+    fn watched(keep: Keep, acknowledged: u64) -> Self {
+        let mut fixture = Self::new(keep);
+        fixture.run.log_facts.to_mut().are_complete = true;
+        fixture.run.history.to_mut().loads[0].idempotent = true;
+        fixture.run.ended_ns = 60 * S;
+        (0..acknowledged).for_each(|id| fixture.acknowledged(id, id.cast_signed()));
+        fixture
+    }
+
+    fn facts(&mut self) -> &mut PartitionFacts {
+        self.run.log_facts.to_mut().of_mut(&orders())
+    }
+
+    fn elect(&mut self, from: i64, to: i64, at_ns: u64, is_unclean: bool) {
+        self.facts().elections.push(LossyElection::new(LeaderEpoch(2), Offset(from)..Offset(to), at_ns, is_unclean));
+    }
+
+    fn left(&mut self, start: i64, end: i64, records: &[(i64, u64)]) {
+        let records = records.iter().map(|(offset, id)| (Offset(*offset), Value::Of(*id))).collect();
+        let read = PartitionRead { records, ..PartitionRead::new(Offset(start), Offset(end)) };
+        self.run.read_back.to_mut().partitions.insert(orders(), read);
+    }
+
+    fn outcome(&self, id: &str) -> Outcome {
+        let mut tally = Tally::default();
+        let judged = match judge_of(id).expect("a check")(&self.run, &mut tally) {
+            Judgement::Violated(_) => return None,
+            Judgement::Held { judged } => judged,
+            Judgement::NothingToJudge { .. } => 0,
+        };
+        Some((judged, tally.excused.into_keys().collect()))
+    }
+}
+
+#[expect(clippy::unnecessary_wraps, reason = "it is compared with outcomes")]
+fn excused(judged: u64, why: &'static str) -> Outcome {
+    Some((judged, vec![why]))
+}
+
+#[test]
+fn an_election_excuses_the_offsets_that_it_took_from_records_sent_before() {
+    let lost = |id: &str, keep, from, at_ns, is_unclean| {
+        let mut fixture = Fixture::watched(keep, 2);
+        fixture.read(1, 1);
+        fixture.read_back(&[0]);
+        fixture.elect(from, 3, at_ns, is_unclean);
+        fixture.outcome(id)
+    };
+    for (id, judged) in [("C-ACK", 1), ("C-READ-HW", 0)] {
+        assert_eq!(lost(id, Keep::Committed, 1, 5, true), excused(judged, UNCLEAN));
+        assert_eq!(lost(id, Keep::Nothing, 1, 5, false), excused(judged, FROM_DISK));
+        assert_eq!(lost(id, Keep::Committed, 1, 5, false), None, "the budget allows no loss from disks");
+        assert_eq!(lost(id, Keep::Nothing, 2, 5, true), None, "the leader had this offset");
+        assert_eq!(lost(id, Keep::Nothing, 1, 0, true), None, "the record was sent later");
+    }
+}
+
+#[test]
+fn the_loss_of_a_copy_excuses_only_where_elections_are_unknown() {
+    let mut fixture = Fixture::watched(Keep::Nothing, 1);
+    fixture.read_back(&[]);
+    fixture.run.losses.push(Loss { node: NodeId(1), partition: orders(), from: Offset(0), to: Offset(1), at_ns: 5 });
+    assert_eq!(fixture.outcome("C-ACK"), None);
+    fixture.run.log_facts.to_mut().are_complete = false;
+    assert_eq!(fixture.judge("C-ACK"), Judgement::NothingToJudge { why: "every item was excused".to_owned() });
+}
+
+#[test]
+fn a_lost_offset_has_one_record_afterwards() {
+    let seen = |ids: &[u64]| {
+        let mut fixture = Fixture::watched(Keep::Committed, 3);
+        fixture.run.history.to_mut().sends[1..].iter_mut().for_each(|send| send.sent_ns = 7);
+        fixture.elect(0, 1, 5, true);
+        ids.iter().for_each(|id| fixture.read(0, *id));
+        (fixture.outcome("C-OFF"), fixture.outcome("C-CONT").is_some())
+    };
+    assert_eq!(seen(&[0, 1]), (excused(4, UNCLEAN), true));
+    assert_eq!(seen(&[1, 2]), (None, false));
+}
+
+#[test]
+fn an_end_goes_back_only_to_what_an_election_took() {
+    let ends = |ends: &[(i32, i64)]| {
+        let mut fixture = Fixture::watched(Keep::Committed, 0);
+        fixture.elect(5, 9, 1, true);
+        for (at_ns, (epoch, end)) in (0..).zip(ends) {
+            let leader_epoch = LeaderEpoch(*epoch);
+            let latest = Latest { partition: 0, offset: Offset(*end), leader_epoch, asked_ns: at_ns, at_ns };
+            fixture.run.history.to_mut().latest.push(latest);
+        }
+        fixture.outcome("C-HWMONO")
+    };
+    assert_eq!(ends(&[(1, 9), (2, 5)]), excused(1, UNCLEAN));
+    assert_eq!(ends(&[(1, 9), (2, 4)]), None);
+    assert_eq!(ends(&[(1, 9), (2, 7), (3, 6)]), None);
+    assert_eq!(ends(&[(1, 9), (1, 5)]), None);
+}
+
+#[test]
+fn a_duplicate_needs_a_leader_that_forgot_its_producer_between_the_copies() {
+    let twice = |id: &str, client, below, from, at_ns| {
+        let mut fixture = Fixture::watched(Keep::Committed, 3);
+        fixture.run.setup.producers_expire_ms = Some(3_000);
+        fixture.read_back(&[0, 1, 2, 1]);
+        let client = ClientId::new(0, client);
+        let fact = ForgottenProducer::new(client, Offset(below), Offset(from), at_ns, Forgetting::Expiry);
+        fixture.facts().forgotten.push(fact);
+        fixture.outcome(id)
+    };
+    for id in ["C-DUP", "C-ORD"] {
+        assert_eq!(twice(id, 0, 2, 3, 5), excused(3, "the producer had expired on the leader"));
+        assert_eq!(twice(id, 1, 2, 3, 5), None, "it forgot another producer");
+        assert_eq!(twice(id, 0, 2, 4, 5), None, "it forgot it later");
+        assert_eq!(twice(id, 0, 2, 3, 0), None, "the record did not exist yet");
+    }
+    assert_eq!(twice("C-DUP", 0, 1, 1, 5), None, "it forgot it before the first copy");
+}
+
+#[test]
+fn without_facts_a_producer_expires_only_before_the_second_copy_is_seen() {
+    let twice = |read_ns| {
+        let mut fixture = Fixture::watched(Keep::Committed, 1);
+        fixture.run.log_facts.to_mut().are_complete = false;
+        fixture.run.setup.producers_expire_ms = Some(3_000);
+        fixture.read_back(&[0, 0]);
+        fixture.read(1, 0);
+        fixture.run.history.to_mut().reads[0].at_ns = read_ns;
+        fixture.outcome("C-DUP").is_some()
+    };
+    assert!(twice(3 * S) && !twice(2 * S));
+}
+
+/// Node 1 deletes the only record at this time. The topic keeps records for 4 s.
+fn deleted(at_ns: u64, found: Option<u64>, clock: Option<(i32, u64, i64)>) -> Outcome {
+    let mut fixture = Fixture::watched(Keep::Committed, 1);
+    fixture.run.setup.kept.insert("orders".to_owned(), Retention { ms: Some(4_000), bytes: None });
+    fixture.run.setup.clocks_lie = true;
+    fixture.left(1, 1, &[]);
+    fixture.facts().starts.push(LogStart::new(NodeId(1), Offset(1), at_ns));
+    fixture.facts().deleted.extend(found.map(|id| (Offset(0), Value::Of(id))));
+    let clock =
+        clock.map(|(node, until_ns, ahead)| WrongClock::new(NodeId(node), 0..=until_ns, ahead * S.cast_signed()));
+    fixture.run.log_facts.to_mut().clocks.extend(clock);
+    fixture.outcome("C-ACK")
+}
+
+#[test]
+fn a_deleted_record_is_judged_by_what_its_log_held_and_when() {
+    assert_eq!(deleted(4 * S, Some(0), None), Some((1, Vec::new())));
+    assert_eq!(deleted(4 * S, None, None), excused(0, UNSEEN));
+    assert_eq!(deleted(4 * S, Some(7), None), None, "another record was there");
+    assert_eq!(deleted(3 * S, Some(0), None), None, "it was due only at the end of the run");
+}
+
+#[test]
+fn a_wrong_clock_excuses_no_more_than_its_error() {
+    let early = |clock| deleted(2 * S, Some(0), Some(clock));
+    assert_eq!(early((1, 2 * S, 2)), excused(0, WRONG_CLOCK));
+    assert_eq!(early((2, S, -2)), excused(0, WRONG_CLOCK), "it may have stamped the record");
+    assert_eq!(early((1, 2 * S, 1)), None);
+    assert_eq!(early((2, 2 * S, 2)), None, "another node deleted it");
+    assert_eq!(early((1, S, 2)), None, "it was right again");
+}
+
+/// Two records of one key in a topic that keeps tombstones for 10 s, with one compaction.
+fn compacted(is_tombstone: bool, at_ns: u64, end: i64, left: &[(i64, u64)]) -> Fixture {
+    let mut fixture = Fixture::watched(Keep::Committed, 2);
+    fixture.run.setup.compacted.insert("orders".to_owned(), 10_000);
+    fixture.run.history.to_mut().sends.iter_mut().for_each(|send| send.key = Some(1));
+    fixture.run.history.to_mut().sends[1].is_tombstone = is_tombstone;
+    fixture.facts().cleanings.push((at_ns, Offset(end)));
+    fixture.left(0, 2, left);
+    fixture
+}
+
+#[test]
+fn only_a_compaction_removes_a_record() {
+    assert_eq!(compacted(false, S, 1, &[(1, 1)]).outcome("C-ACK"), excused(1, COMPACTED));
+    assert_eq!(compacted(false, S, 0, &[(1, 1)]).outcome("C-ACK"), None);
+    assert_eq!(compacted(false, 0, 1, &[(1, 1)]).outcome("C-ACK"), None, "the later record was not sent yet");
+}
+
+#[test]
+fn a_tombstone_must_be_due_at_a_compaction() {
+    assert_eq!(compacted(true, 10 * S, 2, &[]).outcome("C-CMP-TOMB"), Some((1, Vec::new())));
+    let mut early = compacted(true, 8 * S, 2, &[]);
+    assert_eq!(early.outcome("C-CMP-TOMB"), None);
+    early.run.log_facts.to_mut().clocks.push(WrongClock::new(NodeId(1), S..=S, 2_000_000_000));
+    assert_eq!(early.outcome("C-CMP-TOMB"), excused(0, WRONG_CLOCK));
+}
+
+#[test]
+fn an_election_excuses_only_the_keys_of_the_records_that_it_took() {
+    let lost = |from| {
+        let mut fixture = compacted(false, S, 2, &[]);
+        fixture.elect(from, 3, 5, true);
+        fixture.outcome("C-CMP-KEY")
+    };
+    assert_eq!(lost(1), excused(0, UNCLEAN));
+    assert_eq!(lost(2), None);
+}
+
+#[test]
+fn a_lookup_may_find_only_a_marker_that_is_new_enough() {
+    let found = |offset, time| {
+        let mut fixture = Fixture::watched(Keep::Committed, 0);
+        fixture.run.setup.transacted.push("orders".to_owned());
+        fixture.left(0, 4, &[(0, 0), (2, 1)]);
+        let read = fixture.run.read_back.to_mut().partitions.get_mut(&orders()).expect("read back");
+        read.times = vec![Timestamp(1), Timestamp(9)];
+        read.lookups.push(Lookup { asked: Some(Timestamp(5)), offset: Offset(offset), timestamp: Timestamp(time) });
+        fixture.outcome("C-TIME")
+    };
+    assert_eq!(found(1, 6), excused(0, "it found the offset of a transaction's marker"));
+    assert_eq!([found(1, 4), found(3, 9), found(0, 6)], [None, None, None]);
+}
+
+#[test]
+fn an_overload_excuses_only_partitions_that_got_records() {
+    let unread = |sends: u64| {
+        let mut fixture = Fixture::watched(Keep::Committed, 0);
+        fixture.run.recovery = Some(Recovery::new(0, S, 0));
+        fixture.run.overloaded = true;
+        (0..sends).for_each(|id| fixture.sent(id, -1, SendOutcome::Unresolved));
+        fixture.outcome("C-LIVE")
+    };
+    assert_eq!(unread(1), excused(0, "its records met links or machines that were full before any fault"));
+    assert_eq!(unread(0), None);
+}

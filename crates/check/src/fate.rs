@@ -1,0 +1,109 @@
+//! What became of an acknowledged record.
+//!
+//! A record below the log's start must have been due when the start passed it: by age or size (`Setup::kept`), or by a
+//! request (`History::deletions`). It counts as found if it was seen at its offset before. In a compacted topic a
+//! record may be gone if a later one may have its key; C-CMP-KEY judges whether that one is there.
+
+use std::cell::OnceCell;
+
+use history::topics::{name_of, named};
+use history::{PartitionRead, Run, Send, SendOutcome, Value};
+use protocol::Offset;
+
+use crate::age::{Due, WRONG_CLOCK, is_due};
+use crate::keyed::{COMPACTED, Keyed};
+use crate::lost::taken;
+use crate::sizes::Sizes;
+
+pub(crate) const TOPIC_DELETED: &str = "its topic was deleted";
+pub(crate) const UNREAD: &str = "its partition could not be read back that far";
+pub(crate) const UNSEEN: &str = "it was deleted when it was due, and nobody saw it then";
+
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub enum Fate {
+    /// It is at its offset, or was there until it was due.
+    There,
+    Excused(&'static str),
+    /// It was deleted by this time, before it was due.
+    DeletedEarly(u64),
+    /// Its offset has this other record, or none.
+    Gone(Option<Value>),
+}
+
+pub struct Fates<'a> {
+    run: &'a Run<'a>,
+    keyed: Keyed<'a>,
+    sizes: OnceCell<Sizes<'a>>,
+    /// By send: whether a consumer got it at the offset of its acknowledgement.
+    consumed: OnceCell<Vec<bool>>,
+}
+
+impl<'a> Fates<'a> {
+    pub fn new(run: &'a Run<'a>) -> Self {
+        Self { run, keyed: Keyed::new(run), sizes: OnceCell::new(), consumed: OnceCell::new() }
+    }
+
+    /// The fate of a record that was acknowledged at this offset.
+    pub fn of(&self, send: &Send, offset: Offset) -> Fate {
+        let run = self.run;
+        let Some(read) = run.read_back.partitions.get(&send.partition) else {
+            let exists = run.setup.topics.iter().any(|topic| send.partition.topic == *topic.name);
+            return Fate::Excused(if exists { UNREAD } else { TOPIC_DELETED });
+        };
+        if is_beyond(read, offset) {
+            return Fate::Excused(UNREAD);
+        }
+        let is_deleted = offset < read.start;
+        let found = if is_deleted { run.log_facts.of(&send.partition).deleted_at(offset) } else { read.at(offset) };
+        if found != Some(Value::Of(send.id)) {
+            if let Some(why) = taken(run, &send.partition, offset..=offset, send.sent_ns) {
+                return Fate::Excused(why);
+            }
+            if found.is_none() && self.keyed.may_be_gone(send, offset, run.ended_ns) {
+                return Fate::Excused(COMPACTED);
+            }
+            if found.is_some() || !is_deleted {
+                return Fate::Gone(found);
+            }
+        }
+        if is_deleted { self.of_deleted(send, offset, found.is_some()) } else { Fate::There }
+    }
+
+    fn of_deleted(&self, send: &Send, offset: Offset, is_seen: bool) -> Fate {
+        let run = self.run;
+        let start = run.log_facts.of(&send.partition).deletion_of(offset).filter(|start| start.at_ns >= send.sent_ns);
+        let at_ns = start.map_or(run.ended_ns, |start| start.at_ns);
+        let kept = run.setup.kept.get(name_of(&send.partition.topic)).copied().unwrap_or_default();
+        let node = start.map(|start| start.node);
+        let due = kept.ms.and_then(|ms| is_due(run, node, send.intended_ns..=send.done_ns, at_ns, ms));
+        let is_wanted = || {
+            let named_so = named(&send.partition);
+            run.history.deletions.iter().any(|deletion| deletion.partition == named_so && offset < deletion.below)
+        };
+        let is_full = |bytes| self.sizes.get_or_init(|| Sizes::of(run)).behind(run, &send.partition, offset) >= bytes;
+        if due == Some(Due::ByAge) || is_wanted() || kept.bytes.is_some_and(is_full) {
+            if is_seen || self.was_consumed(send) { Fate::There } else { Fate::Excused(UNSEEN) }
+        } else {
+            due.map_or(Fate::DeletedEarly(at_ns), |_| Fate::Excused(WRONG_CLOCK))
+        }
+    }
+
+    fn was_consumed(&self, send: &Send) -> bool {
+        let history = &self.run.history;
+        let consumed = self.consumed.get_or_init(|| {
+            let mut consumed = vec![false; history.sends.len()];
+            for read in &history.reads {
+                if let Some(index) = history.index_of(read.value) {
+                    consumed[index] |= history.sends[index].outcome == SendOutcome::Ok(read.offset);
+                }
+            }
+            consumed
+        });
+        history.index_of(Value::Of(send.id)).is_some_and(|index| consumed[index])
+    }
+}
+
+/// Whether the reading stopped before this offset.
+pub(crate) fn is_beyond(read: &PartitionRead, offset: Offset) -> bool {
+    read.incomplete.is_some() && offset >= read.records.last().map_or(read.start, |(last, _)| last.plus(1))
+}

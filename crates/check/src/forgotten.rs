@@ -1,0 +1,110 @@
+//! Whether a leader had forgotten an idempotent producer, so that it could store a record again or out of order.
+
+use std::cell::OnceCell;
+use std::collections::BTreeMap;
+
+use history::topics::is_first_of_its_name;
+use history::{Forgetting, ForgottenProducer, Run, Send, SendOutcome};
+use protocol::{Offset, TopicPartition};
+
+use crate::age::is_due;
+use crate::lost::{copies, taken};
+
+/// What reports say of the items that are excused for this cause.
+pub const fn reason(cause: Forgetting) -> &'static str {
+    match cause {
+        Forgetting::Expiry => "the producer had expired on the leader",
+        Forgetting::LogStart => "the producer's batches were below the start of the leader's log",
+        Forgetting::NewTopic => "the producer's batches were in an earlier topic of the name",
+        _ => "the producer's batches were lost in an election",
+    }
+}
+
+pub(crate) struct Forgotten<'a> {
+    run: &'a Run<'a>,
+    /// Offsets in order, each with the first time at which a client was given it or a higher one.
+    given: OnceCell<BTreeMap<&'a TopicPartition, Vec<(Offset, u64)>>>,
+}
+
+impl<'a> Forgotten<'a> {
+    pub(crate) const fn new(run: &'a Run<'a>) -> Self {
+        Self { run, given: OnceCell::new() }
+    }
+
+    /// Why a record at `first` may be at `second`, too.
+    pub(crate) fn between(
+        &self,
+        send: &Send,
+        partition: &TopicPartition,
+        first: Offset,
+        second: Offset,
+    ) -> Option<&'static str> {
+        let seen = self.seen(send, partition, second).find(|it| first < it.below).map(|it| it.cause);
+        let is_deleted = self.run.read_back.partitions.get(partition).is_some_and(|read| first < read.start);
+        seen.or_else(|| self.possible(send, partition, second, is_deleted.then_some(Forgetting::LogStart))).map(reason)
+    }
+
+    /// Why a record at `offset` may lie behind one that its producer sent later.
+    pub(crate) fn before(&self, send: &Send, partition: &TopicPartition, offset: Offset) -> Option<&'static str> {
+        let seen = self.seen(send, partition, offset).next().map(|it| it.cause);
+        let is_lost = copies(self.run, partition, 0).any(|(lost, ..)| lost.start <= offset);
+        let is_new = !is_first_of_its_name(&partition.topic);
+        let other = is_lost.then_some(Forgetting::Loss).or(is_new.then_some(Forgetting::NewTopic));
+        seen.or_else(|| self.possible(send, partition, offset, other)).map(reason)
+    }
+
+    /// When leaders did not know the producer, after the record was handed to it and before it was stored at `offset`.
+    fn seen(
+        &self,
+        send: &Send,
+        partition: &TopicPartition,
+        offset: Offset,
+    ) -> impl Iterator<Item = &ForgottenProducer> {
+        let all = self.run.log_facts.of(partition).forgotten.iter();
+        all.filter(move |it| it.client == send.client_id() && send.intended_ns <= it.at_ns && it.from <= offset)
+    }
+
+    /// What a history without all facts leaves possible: `other`, or an expiry before the record was at `offset`.
+    fn possible(
+        &self,
+        send: &Send,
+        partition: &TopicPartition,
+        offset: Offset,
+        other: Option<Forgetting>,
+    ) -> Option<Forgetting> {
+        let run = self.run;
+        if run.log_facts.are_complete {
+            return None;
+        }
+        other.or_else(|| {
+            let limit_ms = run.setup.producers_expire_ms?;
+            let stored_ns = self.stored_by(partition, offset);
+            is_due(run, None, send.intended_ns..=stored_ns, stored_ns, limit_ms).map(|_| Forgetting::Expiry)
+        })
+    }
+
+    /// The time by which a partition certainly had a record at this offset.
+    fn stored_by(&self, partition: &TopicPartition, offset: Offset) -> u64 {
+        let history = &self.run.history;
+        let given = self.given.get_or_init(|| {
+            let mut given: BTreeMap<_, Vec<_>> = BTreeMap::new();
+            for send in history.sends.iter().filter(|send| send.acks == -1) {
+                if let SendOutcome::Ok(offset) = send.outcome {
+                    given.entry(&send.partition).or_default().push((offset, send.done_ns));
+                }
+            }
+            for read in &history.reads {
+                given.entry(history.partition_of(read)).or_default().push((read.offset, read.at_ns));
+            }
+            for list in given.values_mut() {
+                list.sort_unstable();
+                (1..list.len()).rev().for_each(|index| list[index - 1].1 = list[index - 1].1.min(list[index].1));
+            }
+            given
+        });
+        // After a loss the offset may have been given before, for another record.
+        let list = given.get(partition).filter(|_| taken(self.run, partition, offset..=offset, 0).is_none());
+        let first = list.and_then(|list| list.get(list.partition_point(|(at, _)| *at < offset)));
+        first.map_or(self.run.ended_ns, |(_, at_ns)| *at_ns)
+    }
+}

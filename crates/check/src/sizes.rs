@@ -1,0 +1,68 @@
+//! How many bytes a log may hold behind a record, for `retention.bytes`.
+
+use std::collections::BTreeMap;
+
+use history::topics::named;
+use history::{Run, SendOutcome};
+use protocol::{Offset, TopicPartition};
+
+/// The most bytes that a record takes besides its value: those of its batch and its key.
+const AROUND: u64 = 200;
+
+/// The bytes that sends may have put into the partitions.
+#[derive(Default)]
+pub(crate) struct Sizes<'a> {
+    /// The offsets of acknowledged records in order, each with the bytes from there on.
+    placed: BTreeMap<&'a TopicPartition, Vec<(Offset, u64)>>,
+    /// The number and the bytes of records with acks=0.
+    unplaced: BTreeMap<&'a TopicPartition, (i64, u64)>,
+    /// The same for sends with an unknown outcome, by the name that clients use.
+    unknown: BTreeMap<TopicPartition, (i64, u64)>,
+    largest: u64,
+}
+
+impl<'a> Sizes<'a> {
+    pub(crate) fn of(run: &'a Run<'_>) -> Self {
+        let mut sizes = Self::default();
+        for send in &run.history.sends {
+            let bytes = u64::from(send.size) + AROUND;
+            sizes.largest = sizes.largest.max(bytes);
+            let (count, sum) = match send.outcome {
+                SendOutcome::Failed(_) => continue,
+                SendOutcome::Ok(Offset::NONE) => sizes.unplaced.entry(&send.partition).or_default(),
+                SendOutcome::Ok(offset) => {
+                    sizes.placed.entry(&send.partition).or_default().push((offset, bytes));
+                    continue;
+                }
+                SendOutcome::Unknown(_) | SendOutcome::Unresolved => {
+                    sizes.unknown.entry(named(&send.partition)).or_default()
+                }
+            };
+            *count += 1;
+            *sum += bytes;
+        }
+        for placed in sizes.placed.values_mut() {
+            placed.sort_unstable();
+            for index in (1..placed.len()).rev() {
+                placed[index - 1].1 += placed[index].1;
+            }
+        }
+        sizes
+    }
+
+    /// The most bytes that may lie behind an offset.
+    pub(crate) fn behind(&self, run: &Run<'_>, partition: &TopicPartition, offset: Offset) -> u64 {
+        let placed = self.placed.get(partition).map_or(&[][..], Vec::as_slice);
+        let later = &placed[placed.partition_point(|(at, _)| *at <= offset)..];
+        let mut count = later.len() as i64;
+        let mut sum = later.first().map_or(0, |(_, bytes)| *bytes);
+        for (sends, bytes) in self.unplaced.get(partition).into_iter().chain(self.unknown.get(&named(partition))) {
+            count += sends;
+            sum += bytes;
+        }
+        // The other offsets have markers, or copies of records whose producer is not idempotent.
+        let end = run.read_back.partitions.get(partition).map_or(offset, |read| read.end);
+        let others = (end.0 - offset.0 - 1 - count).max(0).cast_unsigned();
+        sum.saturating_add(others.saturating_mul(self.largest))
+    }
+}

@@ -1,0 +1,92 @@
+//! The lines about logs and clocks.
+
+use protocol::{LeaderEpoch, NodeId};
+
+use super::state::{Reader, any_partition};
+use crate::file::fields::{Field, Fields, Read};
+use crate::file::words::FORGETTINGS;
+use crate::log_facts::{ForgottenProducer, LogFacts, LogStart, LossyElection, PartitionFacts, WrongClock};
+
+/// The facts of the line's partition.
+fn facts<'r>(reader: &'r mut Reader, fields: &Fields<'_>) -> Read<&'r mut PartitionFacts> {
+    let partition = any_partition(fields.need("topic")?, fields.need("partition")?)?;
+    Ok(reader.run.log_facts.to_mut().of_mut(&partition))
+}
+
+pub fn election(reader: &mut Reader, fields: &Fields<'_>) -> Read<()> {
+    let election = LossyElection {
+        leader_epoch: LeaderEpoch(fields.need("leader_epoch")?.int()?),
+        offsets: fields.need("from")?.offset()?..fields.need("to")?.offset()?,
+        at_ns: reader.time(fields.need("at_ns")?)?,
+        is_unclean: fields.flag("unclean")?,
+    };
+    facts(reader, fields)?.elections.push(election);
+    Ok(())
+}
+
+pub fn forgotten(reader: &mut Reader, fields: &Fields<'_>) -> Read<()> {
+    let forgotten = ForgottenProducer {
+        client: reader.client(fields)?,
+        below: fields.need("below")?.offset()?,
+        from: fields.need("from")?.offset()?,
+        at_ns: reader.time(fields.need("at_ns")?)?,
+        cause: fields.need("cause")?.word(&FORGETTINGS)?,
+    };
+    facts(reader, fields)?.forgotten.push(forgotten);
+    Ok(())
+}
+
+pub fn start(reader: &mut Reader, fields: &Fields<'_>) -> Read<()> {
+    let start = LogStart {
+        node: NodeId(fields.need("node")?.int()?),
+        offset: fields.need("offset")?.offset()?,
+        at_ns: reader.time(fields.need("at_ns")?)?,
+    };
+    facts(reader, fields)?.starts.push(start);
+    Ok(())
+}
+
+pub fn compaction(reader: &mut Reader, fields: &Fields<'_>) -> Read<()> {
+    let cleaning = (reader.time(fields.need("at_ns")?)?, fields.need("below")?.offset()?);
+    facts(reader, fields)?.cleanings.push(cleaning);
+    Ok(())
+}
+
+pub fn deleted(reader: &mut Reader, fields: &Fields<'_>) -> Read<()> {
+    let record = (fields.need("offset")?.offset()?, reader.value(fields)?);
+    facts(reader, fields)?.deleted.push(record);
+    Ok(())
+}
+
+pub fn wrong_clock(reader: &mut Reader, fields: &Fields<'_>) -> Read<()> {
+    let at_ns = reader.time(fields.need("at_ns")?)?;
+    let until_ns = fields.maybe("until_ns", |field| reader.time_after(field, "at_ns", at_ns))?;
+    let clock = WrongClock {
+        node: fields.maybe("node", Field::int)?.map_or(NodeId::NONE, NodeId),
+        during: at_ns..=until_ns.unwrap_or(u64::MAX),
+        ahead_ns: fields.need("ahead_ns")?.int()?,
+    };
+    reader.run.log_facts.to_mut().clocks.push(clock);
+    Ok(())
+}
+
+/// Gives the lists the orders that checks rely on.
+pub fn order(facts: &mut LogFacts) {
+    for facts in facts.partitions.values_mut() {
+        facts.elections.sort_by_key(|election| election.leader_epoch);
+        facts.starts.sort_by_key(|start| (start.offset, start.at_ns));
+        for index in (1..facts.starts.len()).rev() {
+            // Another replica may have passed this offset earlier.
+            let later = facts.starts[index];
+            let start = &mut facts.starts[index - 1];
+            if later.at_ns < start.at_ns {
+                *start = LogStart { offset: start.offset, ..later };
+            }
+        }
+        facts.cleanings.sort_unstable();
+        for index in 1..facts.cleanings.len() {
+            facts.cleanings[index].1 = facts.cleanings[index].1.max(facts.cleanings[index - 1].1);
+        }
+        facts.deleted.sort_unstable();
+    }
+}

@@ -1,0 +1,154 @@
+//! What was seen of logs and clocks apart from the clients: the events that excuse a record.
+
+use std::collections::BTreeMap;
+use std::ops::{Range, RangeInclusive};
+
+use protocol::{LeaderEpoch, NodeId, Offset, TopicPartition};
+
+use crate::clients::Value;
+use crate::ids::ClientId;
+
+/// The facts of a run.
+#[derive(Clone, PartialEq, Eq, Debug, Default)]
+#[non_exhaustive]
+pub struct LogFacts {
+    /// Whether every such event is here. Then nothing is excused by a setting, or by the loss of one copy.
+    pub are_complete: bool,
+    pub partitions: BTreeMap<TopicPartition, PartitionFacts>,
+    pub clocks: Vec<WrongClock>,
+}
+
+/// The facts of one partition.
+#[derive(Clone, PartialEq, Eq, Debug, Default)]
+#[non_exhaustive]
+pub struct PartitionFacts {
+    /// In order of their epochs.
+    pub elections: Vec<LossyElection>,
+    pub forgotten: Vec<ForgottenProducer>,
+    /// The first time that a replica's log began at each offset, in order of the offsets.
+    pub starts: Vec<LogStart>,
+    /// When replicas compacted their logs, each with the highest end of a compaction so far. In order of time. Topics
+    /// that had one name after each other share the list of the first.
+    pub cleanings: Vec<(u64, Offset)>,
+    /// The records that a log held when its start passed them, in order.
+    pub deleted: Vec<(Offset, Value)>,
+}
+
+/// A leader was elected that lacked committed records.
+#[derive(Clone, PartialEq, Eq, Debug)]
+#[non_exhaustive]
+pub struct LossyElection {
+    pub leader_epoch: LeaderEpoch,
+    /// The offsets that it lacked, and those that former leaders committed afterwards.
+    pub offsets: Range<Offset>,
+    /// When it began to lead, or when a former leader last committed a record if that was later.
+    pub at_ns: u64,
+    /// Whether the leader was not in sync. Otherwise it had lost the records from its disk.
+    pub is_unclean: bool,
+}
+
+impl LossyElection {
+    pub const fn new(leader_epoch: LeaderEpoch, offsets: Range<Offset>, at_ns: u64, is_unclean: bool) -> Self {
+        Self { leader_epoch, offsets, at_ns, is_unclean }
+    }
+}
+
+/// A leader stored or refused a batch of a producer whose earlier batches it did not know.
+#[derive(Clone, PartialEq, Eq, Debug)]
+#[non_exhaustive]
+pub struct ForgottenProducer {
+    pub client: ClientId,
+    /// The leader did not know the producer's batches below this offset.
+    pub below: Offset,
+    /// Where its log ended then.
+    pub from: Offset,
+    pub at_ns: u64,
+    pub cause: Forgetting,
+}
+
+impl ForgottenProducer {
+    pub const fn new(client: ClientId, below: Offset, from: Offset, at_ns: u64, cause: Forgetting) -> Self {
+        Self { client, below, from, at_ns, cause }
+    }
+}
+
+/// Why a leader did not know a producer's batches.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+#[non_exhaustive]
+pub enum Forgetting {
+    /// `producer.id.expiration.ms` had passed.
+    Expiry,
+    /// They were below the start of its log when it opened, cut or began that log.
+    LogStart,
+    /// An election had lost them.
+    Loss,
+    /// They were in an earlier topic of the same name.
+    NewTopic,
+}
+
+/// A replica raised the start of its log.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+#[non_exhaustive]
+pub struct LogStart {
+    pub node: NodeId,
+    pub offset: Offset,
+    pub at_ns: u64,
+}
+
+impl LogStart {
+    pub const fn new(node: NodeId, offset: Offset, at_ns: u64) -> Self {
+        Self { node, offset, at_ns }
+    }
+}
+
+/// A wall clock was wrong for some time.
+#[derive(Clone, PartialEq, Eq, Debug)]
+#[non_exhaustive]
+pub struct WrongClock {
+    /// [`NodeId::NONE`] for the host of a client.
+    pub node: NodeId,
+    pub during: RangeInclusive<u64>,
+    /// The most by which it was ahead. Negative if it was behind.
+    pub ahead_ns: i64,
+}
+
+impl WrongClock {
+    pub const fn new(node: NodeId, during: RangeInclusive<u64>, ahead_ns: i64) -> Self {
+        Self { node, during, ahead_ns }
+    }
+}
+
+impl LogFacts {
+    pub fn of(&self, partition: &TopicPartition) -> &PartitionFacts {
+        static NONE: PartitionFacts = PartitionFacts {
+            elections: Vec::new(),
+            forgotten: Vec::new(),
+            starts: Vec::new(),
+            cleanings: Vec::new(),
+            deleted: Vec::new(),
+        };
+        self.partitions.get(partition).unwrap_or(&NONE)
+    }
+
+    /// The facts of a partition, to add to them.
+    pub fn of_mut(&mut self, partition: &TopicPartition) -> &mut PartitionFacts {
+        self.partitions.entry(partition.clone()).or_default()
+    }
+
+    /// The clocks that were wrong at some moment of this time.
+    pub fn wrong_clocks(&self, during: RangeInclusive<u64>) -> impl Iterator<Item = &WrongClock> {
+        self.clocks.iter().filter(move |it| it.during.start() <= during.end() && during.start() <= it.during.end())
+    }
+}
+
+impl PartitionFacts {
+    /// The record that a log held at this offset when its start passed it.
+    pub fn deleted_at(&self, offset: Offset) -> Option<Value> {
+        self.deleted.binary_search_by_key(&offset, |(at, _)| *at).ok().map(|index| self.deleted[index].1)
+    }
+
+    /// When the start of a log first passed this offset.
+    pub fn deletion_of(&self, offset: Offset) -> Option<LogStart> {
+        self.starts.get(self.starts.partition_point(|start| start.offset <= offset)).copied()
+    }
+}

@@ -1,0 +1,61 @@
+//! Bugs that act only where the checks of records and logs excuse something. Each shows that an excuse is not too wide.
+
+use crate::plants::row::Plant;
+
+pub(super) const PLANTS: &[Plant] = &[
+    Plant {
+        name: "repeats_stored_with_short_expiry",
+        source: "the excuse for producers that expire",
+        about: "a leader stores a repeated batch again if producer.id.expiration.ms is short",
+    },
+    Plant {
+        name: "producer_expires_early",
+        source: "the excuse for producers that expire",
+        about: "a replica forgets a producer after a quarter of producer.id.expiration.ms",
+    },
+    Plant {
+        name: "producers_expire_at_start",
+        source: "the excuse for producers that expire",
+        about: "a start forgets the producers that have been silent for three seconds",
+    },
+    Plant {
+        name: "retention_early",
+        source: "the excuse for records that expire",
+        about: "retention removes records 1.5 s before their time",
+    },
+    Plant {
+        name: "wrong_offset_with_short_retention",
+        source: "the excuse for records that expire",
+        about: "a repeated batch is acknowledged one offset too low if retention.ms is short",
+    },
+    Plant {
+        name: "retention_early_after_clock_step",
+        source: "the excuse for wrong clocks",
+        about: "a broker whose wall clock was moved removes records 1.5 s before their time by that clock",
+    },
+    Plant {
+        name: "tombstones_early_after_clock_step",
+        source: "the excuse for wrong clocks",
+        about: "a broker whose wall clock was moved keeps tombstones only until the next cleaning",
+    },
+    Plant {
+        name: "unclean_before_isr",
+        source: "the excuse for unclean elections",
+        about: "where unclean elections are allowed, the first live replica is elected although another is in sync",
+    },
+    Plant {
+        name: "lost_record_kept",
+        source: "the excuse for elections that lose records",
+        about: "a follower that has to cut its log below its high watermark keeps one record too many",
+    },
+    Plant {
+        name: "unclean_start_commits_all",
+        source: "the excuse for power failures",
+        about: "after an unclean stop a replica takes the end of its log for the high watermark",
+    },
+    Plant {
+        name: "log_start_not_stored",
+        source: "the excuse for forgotten log starts",
+        about: "a replica confirms DeleteRecords before its new log start is in the checkpoint",
+    },
+];
