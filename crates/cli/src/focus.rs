@@ -80,6 +80,10 @@ impl Focus {
         focus
     }
 
+    pub fn is_group(&self) -> bool {
+        matches!(self.name, Some((GROUP, _)))
+    }
+
     /// The partitions to which lines are limited; none stands for all.
     pub fn only(&self) -> &[TopicPartition] {
         if self.name.is_none() { &self.logs } else { &[] }
@@ -111,7 +115,7 @@ impl Focus {
     /// Of a coordinator's partition only the rare events count.
     pub fn has_event(&self, event: &Stamped) -> bool {
         match (&event.what, &self.name) {
-            (Observation::GroupState { group, .. }, Some((label, name))) => *label == GROUP && group == name.as_str(),
+            (Observation::GroupState { group, .. }, Some((_, name))) => self.is_group() && group == name.as_str(),
             (Observation::TopicDeleted { topic, .. }, _) => self.logs.iter().any(|it| it.topic == name_of(topic)),
             (what, name) => {
                 (name.is_none() || is_milestone(what)) && log_of(what).is_some_and(|it| self.logs.contains(&it))

@@ -33,7 +33,10 @@ pub fn record(topic: &str, record: &Record, topics: &Topics) -> (&'static str, C
         reader.message(layout, 0, key)?;
         match &record.value {
             Some(value) => reader.versioned(layout::find(table, number, true)?, value.clone()),
-            None => Some(reader.push("tombstone", Value::Flag)),
+            None => {
+                reader.push("tombstone", Value::Flag);
+                Some(())
+            }
         }
     };
     let read = read();

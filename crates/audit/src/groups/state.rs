@@ -11,6 +11,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use check::groups::steps::NO_GROUP;
 use check::{Excused, Judgement, Tally, Violation};
 use history::{GroupAnswer, GroupEnd, GroupFacts};
+use protocol::hash::fnv1a;
 use protocol::messages::consumer_group_describe_response::{
     DescribedGroup as ConsumerGroup, TopicPartitions as DescribedPartitions,
 };
@@ -60,8 +61,10 @@ fn offsets_differ(table: &Table, end: &GroupEnd, facts: Option<&GroupFacts>) -> 
         !own.contains_key(partition) && last.is_some_and(|(at_ns, _)| *at_ns >= end.asked_ns)
     };
     let have_expired = described.iter().filter(|(partition, _)| !has_expired(partition)).eq(&own);
-    let difference = || format!("the log has the offsets {own:?}, the coordinator answered {described:?}");
-    (own != *described).then(|| (difference(), have_expired))
+    let shown = |(partition, (offset, epoch)): (&TopicPartition, &(Offset, LeaderEpoch))| {
+        format!("{partition} at {offset} in leader epoch {epoch}")
+    };
+    Some((difference(own.iter().map(shown), described.iter().map(shown))?, have_expired))
 }
 
 fn classic_differs(table: &Table, group: &Str, described: &ClassicGroup) -> Option<String> {
@@ -70,12 +73,14 @@ fn classic_differs(table: &Table, group: &Str, described: &ClassicGroup) -> Opti
         return None;
     }
     let own: GroupMetadataValue = table.get(&Key::new(group, Item::Classic)).unwrap_or_default();
-    let own: BTreeSet<_> =
-        own.members.iter().map(|it| (&it.member_id, &it.group_instance_id, &it.assignment)).collect();
-    let described = described.members.iter();
-    let described: BTreeSet<_> =
-        described.map(|it| (&it.member_id, &it.group_instance_id, &it.member_assignment)).collect();
-    (own != described).then(|| format!("the log has the members {own:?}, the coordinator {described:?}"))
+    let shown = |id: &Str, instance: &Option<Str>, assignment: &Bytes| {
+        let instance = instance.as_ref().map_or(String::new(), |instance| format!(" of instance {instance}"));
+        format!("member {id}{instance} with the assignment {:08x}", fnv1a(assignment.iter().copied()))
+    };
+    difference(
+        own.members.iter().map(|it| shown(&it.member_id, &it.group_instance_id, &it.assignment)),
+        described.members.iter().map(|it| shown(&it.member_id, &it.group_instance_id, &it.member_assignment)),
+    )
 }
 
 fn consumers_differ(table: &Table, group: &Str, described: &ConsumerGroup) -> Option<String> {
@@ -84,7 +89,8 @@ fn consumers_differ(table: &Table, group: &Str, described: &ConsumerGroup) -> Op
     let epochs = (epoch, target.map(|it| it.assignment_epoch));
     let reported = (described.group_epoch, described.assignment_epoch);
     if epochs.0.is_some_and(|epoch| epoch != reported.0) || epochs.1.is_some_and(|epoch| epoch != reported.1) {
-        return Some(format!("the log has the epochs {epochs:?}, the coordinator answered {reported:?}"));
+        let shown = |(group, target)| [format!("group epoch {group} and assignment epoch {target}")];
+        return difference(shown((epochs.0.unwrap_or(reported.0), epochs.1.unwrap_or(reported.1))), shown(reported));
     }
     // Epoch and partitions of each member, with those that it is giving up, and its target.
     let own = table.of(group).filter_map(|(item, bytes)| {
@@ -99,15 +105,31 @@ fn consumers_differ(table: &Table, group: &Str, described: &ConsumerGroup) -> Op
             (read.member_epoch, listed(all.map(|topic| (topic.topic_id, &topic.partitions))), target),
         ))
     });
-    let own: BTreeMap<_, _> = own.collect();
     let of = |list: &[DescribedPartitions]| listed(list.iter().map(|topic| (topic.topic_id, &topic.partitions)));
     let described = described.members.iter().map(|it| {
         let own = &it.assignment.topic_partitions;
         let target = &it.target_assignment.topic_partitions;
         (it.member_id.clone(), (it.member_epoch, of(own), of(target)))
     });
-    let described: BTreeMap<_, _> = described.collect();
-    (own != described).then(|| format!("the log has the members {own:?}, the coordinator {described:?}"))
+    let shown = |(id, (epoch, own, target)): (Str, (i32, Partitions, Partitions))| {
+        let list =
+            |all: Partitions| all.iter().map(|(topic, index)| format!("{topic}/{index}")).collect::<Vec<_>>().join(",");
+        format!("member {id} in epoch {epoch} with {{{}}} and the target {{{}}}", list(own), list(target))
+    };
+    difference(own.map(shown), described.map(shown))
+}
+
+/// What only the log or only the coordinator's response has; `None` if they have the same.
+fn difference(log: impl IntoIterator<Item = String>, response: impl IntoIterator<Item = String>) -> Option<String> {
+    let (log, response): (BTreeSet<String>, BTreeSet<String>) =
+        (log.into_iter().collect(), response.into_iter().collect());
+    let only = |one: &BTreeSet<String>, other| {
+        let items: Vec<&str> = one.difference(other).map(String::as_str).collect();
+        if items.is_empty() { "nothing".to_owned() } else { items.join(", ") }
+    };
+    (log != response).then(|| {
+        format!("only the log has {}; only the coordinator has {}", only(&log, &response), only(&response, &log))
+    })
 }
 
 fn listed<'a>(topics: impl Iterator<Item = (Uuid, &'a Vec<i32>)>) -> Partitions {

@@ -67,7 +67,7 @@ impl<'a> Life<'a> {
     /// The requests and records of a group or a transactional id, and what happened to the log of its coordinator.
     fn coordinated(&mut self, focus: &Focus) {
         let Self { scene, clues, .. } = *self;
-        let is_group = focus.producers.is_empty();
+        let is_group = focus.is_group();
         let own = clues.partition.clone().filter(|it| is_group && !focus.logs.contains(it));
         let only = own.as_slice();
         let is_of_others = |partitions: &mut dyn Iterator<Item = &TopicPartition>| {

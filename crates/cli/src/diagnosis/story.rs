@@ -29,13 +29,12 @@ pub fn select(
     scene: &Scene<'_>,
     root: &ViolationRow,
     shown: &ViolationRow,
-    at_ns: Option<u64>,
+    at_ns: u64,
     clues: &Clues,
 ) -> Vec<StoryRow> {
     let Scene { result, events, .. } = scene;
     let event = |id: Option<u64>| events.iter().copied().find(|event| Some(event.id) == id);
-    let recent_ns = at_ns.map_or(0, |at_ns| at_ns.saturating_sub(RECENT));
-    let at_ns = at_ns.unwrap_or(result.virtual_ns);
+    let recent_ns = at_ns.saturating_sub(RECENT);
     let before = |it: &&Stamped| root.first_wrong.map_or(it.at_ns <= at_ns, |id| it.id < id);
     let past = &events[..events.partition_point(before)];
     let faults = result.measured.faults.iter().map(|row| &row.span);
@@ -96,7 +95,7 @@ struct Story<'a> {
     /// The ends of processes among them.
     ends: Vec<&'a Stamped>,
     at_ns: u64,
-    /// What is older hardly explains the wrong step; 0 if the time of that is not known.
+    /// What is older hardly explains the wrong step.
     recent_ns: u64,
     partition: Option<TopicPartition>,
     hosts: Vec<&'a str>,

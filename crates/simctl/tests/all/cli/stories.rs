@@ -44,9 +44,14 @@ fn a_panic_has_its_stack_and_its_group_and_is_told_alike_twice() {
 }
 
 #[test]
-fn a_stuck_follower_has_its_state_and_its_last_fetch() {
-    let stuck = "canary --seed 1 --plant idle_follower_leaves_isr --set timeline.faults=[]";
-    tells(&Desk::new(), stuck, &["moved last at", "follows orders/0", "it still fetches from", "flaps"]);
+fn a_stuck_partition_has_its_replicas_its_waits_and_the_brokers_error() {
+    let faults = "timeline.faults=[{at='1s',kill='b2',restart_after='4s'},{at='3s',recreate_topic='orders'}]";
+    let phrases = [
+        "b2 has not opened orders/0 since its start",
+        "writers-1 gets NOT_ENOUGH_REPLICAS for Produce",
+        "b2 log: ERROR offline",
+    ];
+    tells(&Desk::new(), &format!("canary --seed 1 --plant stray_log_adopted --set {faults}"), &phrases);
 }
 
 #[test]
