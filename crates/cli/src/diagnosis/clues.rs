@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::ops::Range;
 
+use audit::event::Stamped;
 use history::hosts::{host_of, node_id, original_of};
 use history::{SendOutcome, Transaction};
 use protocol::topics::{OFFSETS_TOPIC, TRANSACTIONS_TOPIC};
@@ -127,7 +128,7 @@ impl Clues {
                 self.places
                     .extend(gap.and_then(|gap| missed(scene, &named, gap)).map(|offset| (named.clone(), offset)));
                 partition = Some(named);
-            } else if *word == "node" {
+            } else if ["node", "broker"].contains(word) {
                 self.hosts.extend(words.get(index + 1).and_then(|id| Some(host_of(NodeId(id.parse().ok()?)))));
             } else if *word == "offset" {
                 let place = partition.clone().zip(number(&words[index + 1..]));
@@ -231,6 +232,14 @@ impl Clues {
             acknowledged.filter(|(_, it)| it.key == own.key && it.partition == own.partition).collect();
         records.sort_by_key(|(offset, _)| *offset);
         records
+    }
+
+    /// The commit of the partition's state at the metadata offset of the first place, unless the wrong step is known.
+    pub fn metadata_record<'a>(&self, scene: &Scene<'a>) -> Option<&'a Stamped> {
+        let (partition, own) = self.places.first().filter(|_| self.kind == Kind::Result)?;
+        let is_it =
+            |event: &&Stamped| matches!(event.what, Observation::PartitionCommitted { offset, .. } if offset.0 <= *own);
+        scene.events_of(partition).iter().copied().rfind(is_it)
     }
 
     /// If nothing names a partition: the one of which a host reported last at an instant.

@@ -24,11 +24,13 @@ use crate::symptom::{CRASH, LOSS, PROGRESS, symptoms};
 use clues::{Clues, Kind};
 use crash::Circumstances;
 use inquiry::{Findings, Inquiry};
-use line::Line;
+use line::{Class, Line};
 use scene::{SECOND, Scene};
 
 /// The checks, beside that of progress, which find that something has not happened.
 const OF_WAITING: &[&str] = &["all-owned", "rebalance-ends", "lso-advances"];
+/// The checks whose offsets are those of the metadata log.
+const OF_METADATA: &[&str] = &["isr-sound", "metadata-same"];
 
 /// The explanation of a broken promise or a crash, with the fields of `failure.json`.
 #[derive(Clone, Debug, Serialize, Deserialize)]
@@ -85,7 +87,16 @@ impl Diagnosis {
         let crash = scene.result.crashes.first().filter(|_| check == CRASH);
         let circumstances = crash.map(|crash| Circumstances::of(scene, crash)).unwrap_or_default();
         root.evidence.extend(circumstances.work.clone());
-        let clues = clues_of(scene, check, &root, &circumstances);
+        let mut clues = clues_of(scene, check, &root, &circumstances);
+        if let Some(event) = clues.metadata_record(scene).filter(|_| OF_METADATA.contains(&check)) {
+            root.story.push(StoryRow {
+                first_wrong: true,
+                by_check: true,
+                ..Line::of_event(event, Class::Pinned).row()
+            });
+            root.first_wrong = Some(event.id);
+            clues.kind = Kind::Step;
+        }
         let step = root.story.iter().find(|line| line.first_wrong).map(moment_of);
         let due = (check == PROGRESS).then(|| Moment::end_of(root.at_ns.unwrap_or(scene.result.virtual_ns)));
         let shown = circumstances.at.or(step).or(due);

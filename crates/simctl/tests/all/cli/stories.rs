@@ -15,10 +15,9 @@ fn tells(desk: &Desk, run: &str, phrases: &[&str]) {
 }
 
 #[test]
-fn a_lost_commit_leads_to_its_early_acknowledgement() {
-    let phrases =
-        ["acknowledges a commit before the high watermark", "writes __consumer_offsets/", "<- first wrong step"];
-    tells(&Desk::new(), "coordinator-failover --seed 1 --plant commit_before_replication", &phrases);
+fn a_commit_of_a_former_member_leads_to_its_response_and_the_groups_record() {
+    let phrases = ["accepts generation", "OffsetCommit of", "GroupMetadata (generation", "<- first wrong step"];
+    tells(&Desk::new(), "zombie-consumer --seed 1 --plant zombie_commit", &phrases);
 }
 
 #[test]
