@@ -1,5 +1,5 @@
-//! `simctl replay`: makes a run again, and prints its events, messages and log lines: those of a window of time, of some
-//! hosts, or of a partition, a group or a transactional id.
+//! `simctl replay`: makes a run again, and prints its events, messages and log lines: those of a window of time, of
+//! some hosts, or of a partition, a group or a transactional id.
 
 use std::collections::BTreeSet;
 use std::io;

@@ -192,6 +192,6 @@ mod tests {
     #[test]
     fn the_lines_before_an_anchor_win() {
         let lines = (1..=20).map(|second| line(second, &second.to_string())).collect();
-        assert_eq!(texts(lines, 10, 3), ["8", "9", "10"]);
+        assert_eq!(texts(lines, 10, 5), ["7", "8", "9", "10", "11"]);
     }
 }

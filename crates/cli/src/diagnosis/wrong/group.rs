@@ -7,7 +7,7 @@ use protocol::{ApiKey, TopicPartition};
 use runtime::Observation;
 use transcript::{Exchange, Moment, Written};
 
-use super::Wrong;
+use super::step::Wrong;
 use crate::diagnosis::clues::{Clues, Kind};
 use crate::diagnosis::line::{Class, Line};
 use crate::diagnosis::scene::{END, Scene, moment, newest_first};

@@ -6,7 +6,7 @@ use std::ops::RangeInclusive;
 use history::Seconds;
 use transcript::{Cleaning, Moment, Written};
 
-use super::Wrong;
+use super::step::Wrong;
 use crate::diagnosis::clues::Clues;
 use crate::diagnosis::line::{Class, Line};
 use crate::diagnosis::scene::{END, Scene};

@@ -5,29 +5,16 @@
 
 mod group;
 mod key;
+mod step;
 mod transaction;
 
-use transcript::{Moment, Written};
+use transcript::Moment;
 
 use super::clues::Clues;
-use super::line::{Class, Line};
 use super::scene::Scene;
 use crate::focus::Focus;
 
-/// A step that contradicts what came before it.
-pub struct Wrong {
-    pub line: Line,
-    /// A part of a sentence that begins with the host.
-    pub why: String,
-    /// What it contradicts.
-    pub against: Option<Line>,
-}
-
-impl Wrong {
-    pub fn new(line: Line, why: impl Into<String>, against: Option<&Written>) -> Self {
-        Self { line, why: why.into(), against: against.map(|record| Line::of_written(record, Class::Pinned)) }
-    }
-}
+pub use step::Wrong;
 
 /// The first contradiction since the earliest time that the failure names, or else the last one before it.
 pub fn first(

@@ -7,8 +7,8 @@ use protocol::{ApiKey, TopicPartition};
 use runtime::Observation;
 use transcript::{Exchange, Moment, Written};
 
-use super::Wrong;
 use super::key::orphans;
+use super::step::Wrong;
 use crate::diagnosis::line::{Class, Line};
 use crate::diagnosis::scene::{END, Scene, newest_first};
 use crate::focus::{Focus, TRANSACTION};
