@@ -4,6 +4,7 @@
 //! no leader can have appended.
 
 use std::collections::BTreeMap;
+use std::fmt;
 use std::sync::Arc;
 
 use protocol::{Chunks, Offset};
@@ -27,6 +28,12 @@ struct Last {
     epoch: i16,
     sequence: i32,
     offset: Offset,
+}
+
+impl fmt::Display for Last {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "epoch {}, sequence {} at offset {}", self.epoch, self.sequence, self.offset)
+    }
 }
 
 impl Last {
@@ -150,12 +157,18 @@ impl Producers {
                 Some(known) if last.sequence < 0 && known.epoch == last.epoch => {}
                 Some(known) if self.compacted && last.is_before(known.epoch, known.last_sequence) => {}
                 known if self.may_be_forgotten(*id, last, known.map(|known| known.last_sequence)) => {}
-                known => return Some(format!("producer {id}: {last:?} by its batches, {known:?} known")),
+                known => {
+                    let known = known.map_or("nothing".to_owned(), |it| {
+                        format!("epoch {}, sequence {}", it.epoch, it.last_sequence)
+                    });
+                    return Some(format!("producer {id} has {last} by its batches, and the broker knows {known}"));
+                }
             }
         }
         let whole = whole && !self.compacted;
         let stranger = known.iter().find(|known| whole && !self.last.contains_key(&known.id));
-        stranger.map(|stranger| format!("{stranger:?} is known and has no batch"))
+        stranger
+            .map(|stranger| format!("producer {} is known in epoch {} and has no batch", stranger.id, stranger.epoch))
     }
 
     /// What is wrong with a snapshot of the log up to here. A snapshot that is not whole does not count.
@@ -190,7 +203,10 @@ impl Producers {
             .filter(|(id, last)| !self.may_be_forgotten(**id, last, entries.get(id).map(|entry| entry.sequence)));
         let wrong =
             remembered.into_iter().find(|(id, last)| !entries.get(id).is_some_and(|entry| is_right(entry, last)));
-        wrong.map(|(id, last)| format!("producer {id}: {last:?} by its batches, {:?} in the snapshot", entries.get(id)))
+        wrong.map(|(id, last)| {
+            let entry = entries.get(id).map_or("nothing".to_owned(), ToString::to_string);
+            format!("producer {id} has {last} by its batches, and {entry} in the snapshot")
+        })
     }
 }
 

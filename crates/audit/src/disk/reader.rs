@@ -31,6 +31,13 @@ pub struct DiskBatch {
     pub size: usize,
 }
 
+impl std::fmt::Display for DiskBatch {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        let Self { base, last, epoch, crc, size, .. } = self;
+        write!(f, "the batch from offset {base} to {last} of epoch {epoch} ({size} B, CRC {crc:08x})")
+    }
+}
+
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct ReplicaLog {
     /// As the directory's name says.
@@ -389,8 +396,8 @@ pub fn difference(a: &ReplicaLog, b: &ReplicaLog, from: Offset) -> Option<String
     for batch in a.batches[..=shared].iter().filter(|batch| batch.base >= first) {
         match held.get(&(batch.base, batch.epoch)) {
             Some(other) if *other == batch => {}
-            Some(other) => return Some(format!("{batch:?} against {other:?}")),
-            None => return Some(format!("only one holds {batch:?}")),
+            Some(other) => return Some(format!("{batch} against {other}")),
+            None => return Some(format!("only one holds {batch}")),
         }
     }
     let end = a.batches[shared].base;

@@ -83,7 +83,10 @@ impl Memory {
         let excuse = forgotten.filter(|(below, _)| at < *below).map(|(_, cause)| reason(cause));
         self.no_duplicate.breach_unless(excuse, || {
             Violation::new("a leader refused a repeat of a batch that it had to know")
-                .with("batch", format!("{batch:?}"))
+                .with(
+                    "batch",
+                    format!("of producer {} epoch {}, sequence {}", batch.id, batch.epoch, batch.base_sequence),
+                )
                 .with("there", format!("at {partition} offset {}, among the last five of its producer", grouped(at.0)))
                 .at(event)
         });
