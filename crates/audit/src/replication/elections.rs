@@ -1,12 +1,14 @@
 //! Finds the elections that may lose committed records, and the offsets that each takes.
 //!
-//! There are two kinds. The leader was neither in sync nor eligible, and its topic allows unclean elections. Or it had
-//! all that was committed and has lost some from its disk, which the budget must allow; with eligible leader replicas
-//! a crash does that only if `min.insync.replicas` replicas have crashed since the newest of these records was written.
+//! There are two kinds. The leader was neither in sync nor eligible, and its topic allows unclean elections or a client
+//! has asked for one. Or it had all that was committed and has lost some from its disk, which the budget must allow;
+//! with eligible leader replicas a crash does that only if `min.insync.replicas` replicas have crashed since the newest
+//! of these records was written.
 
 use check::lost::reason;
-use history::topics::name_of;
+use history::topics::{name_of, named};
 use history::{Keep, LogStart, LossyElection};
+use protocol::messages::ElectLeadersRequest;
 use protocol::{LeaderEpoch, Offset, TopicPartition};
 
 use crate::event::Stamped;
@@ -14,14 +16,31 @@ use crate::known::{self, Offset0};
 use crate::replication::memory::{Memory, PartitionMemory};
 use crate::shadow::{Harm, Replica};
 
+/// The `election_type` of ElectLeaders that asks for unclean elections.
+const UNCLEAN: i8 = 1;
+
 impl Memory {
+    /// A client has asked for elections. Each request allows one unclean election in each of its partitions.
+    pub(super) fn asked_for_elections(&mut self, request: &ElectLeadersRequest) {
+        for (partition, known) in self.partitions.iter_mut().filter(|_| request.election_type == UNCLEAN) {
+            let TopicPartition { topic, partition } = named(partition);
+            let is_named = request
+                .topic_partitions
+                .as_ref()
+                .is_none_or(|topics| topics.iter().any(|it| it.topic == topic && it.partitions.contains(&partition)));
+            known.unclean_asked += u32::from(is_named);
+        }
+    }
+
     /// A node begins to lead with a log that ends at `end`. What it may lack no longer counts as committed.
     pub(super) fn elected(&mut self, event: &Stamped, partition: &TopicPartition, epoch: LeaderEpoch, end: Offset) {
         let known = known::of(&mut self.partitions, partition);
         let Some(replica) = self.shadow.replica(partition, event.node) else { return };
         known.began.insert(epoch, (replica.last_epoch(), end));
         let owed = known.committed_end.max(known.acknowledged_end).0;
-        let is_unclean = self.unclean.contains(name_of(&partition.topic)) && known.is_unclean(event, epoch);
+        let is_allowed = self.unclean.contains(name_of(&partition.topic)) || known.unclean_asked > 0;
+        let is_unclean = is_allowed && known.is_unclean(event, epoch);
+        known.unclean_asked = known.unclean_asked.saturating_sub(is_unclean.into());
         let may_vanish = || {
             let newest = known.lineage.epoch_at(owed.plus(-1)).and_then(|epoch| {
                 known.first_seen.range(..(owed, LeaderEpoch::NONE)).rfind(|((_, of), _)| *of == epoch)

@@ -5,11 +5,14 @@ use std::sync::Arc;
 use check::Judgement;
 use check::lost::{FROM_DISK, UNCLEAN};
 use history::{Keep, Setup};
+use protocol::messages::ElectLeadersRequest;
+use protocol::messages::elect_leaders_request::TopicPartitions;
 use protocol::{LeaderEpoch, NodeId, Offset};
 use runtime::observation::{ProcessEnd, ProducerBatch, ReplicaRole};
 use runtime::{Fact, Observation};
 
 use crate::event::{Stamped, StampedFact};
+use crate::replication::memory::Memory;
 use crate::tests::{StreamFixture, committed, orders, with_a_commit};
 
 const S: u64 = 1_000_000_000;
@@ -58,6 +61,19 @@ fn an_unclean_election_takes_only_what_its_leader_lacks() {
         assert_eq!(elect(id, true, 2, &[0]), None, "the leader was in sync");
     }
     assert_eq!(elect("C-ACK", true, 3, &[]), None, "the leader had offset 0");
+}
+
+#[test]
+fn a_client_may_ask_for_an_unclean_election() {
+    let elect = |election_type, partition| {
+        let topic = TopicPartitions { topic: orders().topic, partitions: vec![partition], ..Default::default() };
+        let request = ElectLeadersRequest { election_type, topic_partitions: Some(vec![topic]), ..Default::default() };
+        let mut memory = Memory::new(Setup::default(), [].into());
+        memory.partition(&orders());
+        memory.asked_for_elections(&request);
+        memory.partition(&orders()).unclean_asked
+    };
+    assert_eq!([elect(1, 0), elect(0, 0), elect(1, 1)], [1, 0, 0]);
 }
 
 #[test]

@@ -73,6 +73,8 @@ pub(super) struct PartitionMemory {
     pub(super) electable: BTreeMap<LeaderEpoch, Vec<NodeId>>,
     /// The epochs in which the controller elected another replica.
     pub(super) unclean: BTreeSet<LeaderEpoch>,
+    /// The requests for an unclean election that none has followed yet.
+    pub(super) unclean_asked: u32,
     /// The facts so far. Each forgotten producer still lacks its client.
     pub(super) facts: PartitionFacts,
     /// The id of each of those producers.

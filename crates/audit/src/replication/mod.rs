@@ -24,7 +24,7 @@ use std::sync::{Arc, Mutex};
 
 use check::{Excused, Judgement, Tally, Violation};
 use history::{LogFacts, Setup};
-use protocol::TopicPartition;
+use protocol::{ApiKey, TopicPartition};
 use runtime::{Fact, lock};
 
 use crate::checker::Checker;
@@ -133,9 +133,16 @@ impl Checker for PromiseChecker {
         }
     }
 
+    fn follows_messages(&self) -> bool {
+        self.feeds()
+    }
+
     fn observe_fact(&mut self, fact: &StampedFact) {
         match &fact.what {
             _ if !self.feeds() => {}
+            Fact::MessageWritten(message) if message.frame.api == ApiKey::ElectLeaders && !message.frame.is_answer => {
+                message.decode().into_iter().for_each(|request| self.memory().asked_for_elections(request));
+            }
             Fact::ProducerExpired { partition, id, next, .. } => self.memory().expired(fact, partition, *id, *next),
             Fact::ClockSet { before_ns, after_ns } => {
                 self.memory().clocks.set(&fact.host, fact.at_ns, *before_ns, *after_ns)

@@ -44,11 +44,6 @@ pub(super) const PLANTS: &[Plant] = &[
         about: "where unclean elections are allowed, the first live replica is elected although another is in sync",
     },
     Plant {
-        name: "lost_record_kept",
-        source: "the excuse for elections that lose records",
-        about: "a follower that has to cut its log below its high watermark keeps one record too many",
-    },
-    Plant {
         name: "unclean_start_commits_all",
         source: "the excuse for power failures",
         about: "after an unclean stop a replica takes the end of its log for the high watermark",

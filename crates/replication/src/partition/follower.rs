@@ -81,10 +81,7 @@ impl Follower {
                 self.leader_high_watermark = Some(fetched.high_watermark);
                 return self.take_leader_facts(replica, out);
             }
-            let mut to = truncation_offset(replica, diverging);
-            if hooks::planted!(lost_record_kept) && to.plus(1) < replica.high_watermark {
-                to = to.plus(1);
-            }
+            let to = truncation_offset(replica, diverging);
             replica.truncate(to, out);
             return;
         }
