@@ -1,4 +1,4 @@
-//! What the requests on the wire show of groups and transactions: those that arrive late, and those that delete or join.
+//! What the wire shows of groups and transactions: requests that arrive late, and those that delete or join.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

@@ -132,6 +132,36 @@ fn a_late_end_of_a_transaction_is_a_bug_in_version_2_and_the_protocols_hole_in_v
 }
 
 #[test]
+fn the_excuses_of_groups_and_transactions_hide_no_bug() {
+    for (plant, scenario, check) in [
+        ("static_return_rewinds_offsets", "rolling-restart-static-members", "commit-durable"),
+        ("shared_epoch_abort_commits", "delayed-endtxn-v1", "txn-atomic"),
+        ("sessions_end_early", "zombie-consumer", "one-owner"),
+        ("markers_wait_for_all_brokers", "damaged-broker", "lso-advances"),
+        ("offsets_expire_in_rebalance", "expiry", "offsets-expire"),
+        ("retention_counts_from_commit", "expiry", "offsets-expire"),
+        ("memberless_offsets_never_expire", "expiry", "offsets-expire"),
+        ("memberless_offsets_dropped", "expiry", "txn-atomic"),
+        ("empty_group_restarts_generations", "expiry", "zombie-commit-rejected"),
+        ("id_expires_from_start", "expiry", "ids-expire"),
+        ("short_expiry_takes_any_marker", "expiry", "markers"),
+        ("successor_hears_anybody", "silent-members", "one-owner"),
+        ("full_heartbeat_releases", "silent-members", "one-owner"),
+        ("rebalance_waits_for_the_silent", "silent-members", "rebalance-ends"),
+        ("offsets_ahead_after_deletion", "silent-members", "at-least-once"),
+        ("unclean_leader_forgets_groups", "unclean-coordinators", "commit-durable"),
+        ("unclean_leader_forgets_transactions", "unclean-coordinators", "lso-advances"),
+    ] {
+        breaks(plant, scenario, "1", check);
+    }
+    for scenario in
+        ["rolling-restart-static-members", "damaged-broker", "expiry", "silent-members", "unclean-coordinators"]
+    {
+        holds(scenario, "1");
+    }
+}
+
+#[test]
 fn a_hanging_transaction_is_found() {
     breaks("late_produce_hangs_txn", "hanging-transaction", "1", "lso-advances");
 }
