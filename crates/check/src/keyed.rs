@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use history::topics::named;
-use history::{Run, Send, SendOutcome, Transaction, Value};
+use history::{Run, Send, SendOutcome, Transaction, UpsetBy, Value};
 use protocol::{Offset, TopicPartition};
 
 use crate::age::{Due, is_due};
@@ -18,6 +18,8 @@ pub struct Keyed<'a> {
     acknowledged: BTreeMap<&'a TopicPartition, BTreeMap<Offset, &'a Send>>,
     /// By send: the index of its transaction.
     transactions: Vec<Option<usize>>,
+    /// By transaction. One that was upset may have either outcome in the logs.
+    upsets: Vec<Option<UpsetBy>>,
 }
 
 impl<'a> Keyed<'a> {
@@ -27,13 +29,14 @@ impl<'a> Keyed<'a> {
             by_key: BTreeMap::new(),
             acknowledged: BTreeMap::new(),
             transactions: run.history.transaction_of_sends(),
+            upsets: run.upset_transactions(),
         };
         if run.setup.compacted.is_empty() {
             return keyed;
         }
         for send in run.history.sends.iter().filter(|send| run.setup.compacted(&send.partition).is_some()) {
             // An aborted record replaces no other.
-            if keyed.transaction(send).is_some_and(|it| it.asked_ns.is_none() && !it.shares_epoch) {
+            if keyed.transaction(send).is_some_and(|(it, is_upset)| it.asked_ns.is_none() && !is_upset) {
                 continue;
             }
             if let Some(key) = send.key {
@@ -49,13 +52,15 @@ impl<'a> Keyed<'a> {
         keyed
     }
 
-    fn transaction(&self, send: &Send) -> Option<&'a Transaction> {
-        self.run.history.transactions.get((*self.transactions.get(send.id as usize)?)?)
+    /// The transaction of a send, and whether it was upset.
+    fn transaction(&self, send: &Send) -> Option<(&'a Transaction, bool)> {
+        let index = (*self.transactions.get(send.id as usize)?)?;
+        Some((&self.run.history.transactions[index], self.upsets[index].is_some()))
     }
 
     /// Whether the logs may count a record as aborted. The checks of transactions judge whether they are right.
     fn may_be_aborted(&self, send: &Send) -> bool {
-        self.transaction(send).is_some_and(|it| it.committed_ns.is_none() || it.shares_epoch)
+        self.transaction(send).is_some_and(|(it, is_upset)| it.committed_ns.is_none() || is_upset)
     }
 
     /// The last acknowledged record of each key.

@@ -34,12 +34,8 @@ impl Tally {
 
     /// Counts an item that breaks the promise: as excused if it has an `excuse`, else as judged and as a breach.
     pub fn count_breach(&mut self, excuse: Option<&'static str>, violation: impl FnOnce() -> Violation) {
-        if let Some(why) = excuse {
-            self.excuse(1, why);
-        } else {
-            self.judged += 1;
-            self.breach(violation);
-        }
+        self.judged += 1;
+        self.breach_unless(excuse, violation);
     }
 
     /// Moves an item that was counted as judged to the excused ones.

@@ -6,6 +6,7 @@ use std::ops::{Range, RangeInclusive};
 use protocol::{LeaderEpoch, NodeId, Offset, TopicPartition};
 
 use crate::clients::Value;
+use crate::coordinators::Upset;
 use crate::ids::ClientId;
 
 /// The facts of a run.
@@ -16,6 +17,8 @@ pub struct LogFacts {
     pub are_complete: bool,
     pub partitions: BTreeMap<TopicPartition, PartitionFacts>,
     pub clocks: Vec<WrongClock>,
+    /// What has upset single transactions.
+    pub upsets: Vec<Upset>,
 }
 
 /// The facts of one partition.

@@ -7,7 +7,7 @@ use std::fmt;
 use protocol::{NodeId, Offset, TopicPartition};
 
 use crate::clients::{History, Value};
-use crate::coordinators::{GroupFacts, Upset, UpsetBy};
+use crate::coordinators::{GroupFacts, UpsetBy};
 use crate::ending::{CoreEnd, GroupEnd, Loss, Stuck};
 use crate::log_facts::LogFacts;
 use crate::read_back::ReadBack;
@@ -36,8 +36,6 @@ pub struct Run<'a> {
     pub groups: Vec<GroupEnd>,
     /// By the name of the group.
     pub group_facts: BTreeMap<String, GroupFacts>,
-    /// What has upset single transactions.
-    pub upsets: Vec<Upset>,
     /// Partitions of groups and transactions that took no records in the end, because their replicas were damaged.
     pub halted: Vec<TopicPartition>,
     /// What was seen of logs and clocks.
@@ -112,7 +110,6 @@ impl Run<'_> {
             key_names: self.key_names,
             groups: self.groups,
             group_facts: self.group_facts,
-            upsets: self.upsets,
             halted: self.halted,
             losses: self.losses,
             crashes: self.crashes,
@@ -132,8 +129,8 @@ impl Run<'_> {
         let transactions = &self.history.transactions;
         let mut causes = vec![None; transactions.len()];
         let begun = transactions.iter().enumerate().map(|(index, it)| ((it.producer, it.began_ns), index));
-        let begun: BTreeMap<_, _> = if self.upsets.is_empty() { BTreeMap::new() } else { begun.collect() };
-        for upset in &self.upsets {
+        let begun: BTreeMap<_, _> = if self.log_facts.upsets.is_empty() { BTreeMap::new() } else { begun.collect() };
+        for upset in &self.log_facts.upsets {
             if let Some((_, &index)) = begun.range((upset.producer, 0)..=(upset.producer, upset.at_ns)).next_back()
                 && (upset.by == UpsetBy::Loss || !transactions[index].has_own_epoch)
             {

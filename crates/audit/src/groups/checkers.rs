@@ -1,7 +1,7 @@
 //! The checkers that need nothing but the witness.
 
 use check::{Excused, Judgement, Tally, Violation};
-use history::Run;
+use history::{LogFacts, Run};
 
 use crate::checker::Checker;
 use crate::event::{Stamped, StampedFact};
@@ -73,9 +73,15 @@ impl Checker for Expiry {
         }
     }
 
+    fn add_facts(&mut self, _: &RunEnd, facts: &mut LogFacts) {
+        if self.is_of_groups {
+            facts.upsets = self.witness.lock().upsets();
+        }
+    }
+
     fn add_to_history(&self, end: &RunEnd, run: &mut Run<'_>) {
         if self.is_of_groups {
-            self.witness.lock().add_facts(end, run);
+            self.witness.lock().add_to_history(end, run);
         }
     }
 

@@ -203,7 +203,8 @@ fn a_request_is_late_only_if_the_producer_has_gone_on() {
         let mut scene = Scene::new(TRANSACTIONS_TOPIC);
         [(10, 1), (20, 4), (30, 1)].into_iter().for_each(|(at_ms, status)| scene.transaction(at_ms, status));
         act(&mut scene);
-        scene.history().upsets
+        crate::gather_facts(&mut scene.checkers, &mut scene.end);
+        scene.history().log_facts.upsets.clone()
     };
     let late = |at_ms| [Upset::new((7, 0), at_ms * MS, UpsetBy::LateRequest)];
     let markers = vec![WritableTxnMarker { producer_id: 7, ..Default::default() }];

@@ -32,10 +32,10 @@ impl Shared {
         lock(&self.0)
     }
 
-    /// What the black-box checks read, with the facts about groups and transactions.
+    /// What the black-box checks read, with the facts about groups.
     pub fn run<'a>(&self, end: &'a RunEnd) -> Run<'a> {
         let mut run = end.black_box();
-        self.lock().add_facts(end, &mut run);
+        self.lock().add_to_history(end, &mut run);
         run
     }
 }
@@ -176,7 +176,7 @@ impl Witness {
         &mut self.groups.entry(group.clone()).or_insert_with(|| (partition.clone(), GroupFacts::default())).1
     }
 
-    pub fn add_facts(&self, end: &RunEnd, run: &mut Run<'_>) {
+    pub fn add_to_history(&self, end: &RunEnd, run: &mut Run<'_>) {
         let history = &end.history;
         let members: BTreeSet<_> = history.groups.iter().map(history::GroupStep::client_id).collect();
         for (name, (partition, own)) in &self.groups {
@@ -192,23 +192,14 @@ impl Witness {
             facts.expired.clone_from(&own.expired);
             run.group_facts.insert(name.to_string(), facts);
         }
-        run.upsets.clone_from(&self.requests.upsets);
-        self.add_losses(run);
-        run.upsets.sort_unstable();
-        run.upsets.dedup();
+        self.add_rollbacks(run);
         run.halted = self.successions.iter().filter(|(_, it)| it.is_halted(end)).map(|(it, _)| it.clone()).collect();
     }
 
-    /// Each lost batch takes its groups back, and upsets the transactions of its producers.
-    fn add_losses(&self, run: &mut Run<'_>) {
+    /// Each lost batch takes its groups back.
+    fn add_rollbacks(&self, run: &mut Run<'_>) {
         for lost in &self.lost.batches {
-            let appended = self.lost.appended(&lost.partition, lost.id);
-            run.upsets.extend(appended.and_then(|(id, at_ns)| self.begun.upset(id, at_ns, UpsetBy::Loss)));
             let Some(written) = self.written.get(&(lost.partition.clone(), lost.id)) else { continue };
-            for producer in &written.producers {
-                run.upsets.push(Upset::new(*producer, written.at_ns, UpsetBy::Loss));
-                run.upsets.extend(self.begun.upset(producer.0, written.at_ns, UpsetBy::Loss));
-            }
             for group in &written.groups {
                 let rollbacks = &mut run.group_facts.entry(group.to_string()).or_default().rollbacks;
                 if let Some(same) = rollbacks.last_mut().filter(|last| last.lost_ns == lost.lost_ns) {
@@ -220,5 +211,20 @@ impl Witness {
                 }
             }
         }
+    }
+
+    /// Late requests upset a transaction, and so does each lost batch of its producer or about it.
+    pub fn upsets(&self) -> Vec<Upset> {
+        let mut upsets: BTreeSet<Upset> = self.requests.upsets.iter().copied().collect();
+        for lost in &self.lost.batches {
+            let appended = self.lost.appended(&lost.partition, lost.id);
+            upsets.extend(appended.and_then(|(id, at_ns)| self.begun.upset(id, at_ns, UpsetBy::Loss)));
+            let Some(written) = self.written.get(&(lost.partition.clone(), lost.id)) else { continue };
+            for producer in &written.producers {
+                upsets.insert(Upset::new(*producer, written.at_ns, UpsetBy::Loss));
+                upsets.extend(self.begun.upset(producer.0, written.at_ns, UpsetBy::Loss));
+            }
+        }
+        upsets.into_iter().collect()
     }
 }

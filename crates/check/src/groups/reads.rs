@@ -8,14 +8,12 @@ use protocol::{Offset, TopicPartition};
 
 use crate::groups::steps::{NO_GROUP, by_group};
 use crate::judgement::{Judgement, Violation};
-use crate::keyed::Keyed;
+use crate::keyed::{COMPACTED, Keyed};
 use crate::lost::legally_lost;
 use crate::tally::Tally;
 
 /// The reason for a record that has taken the place of a lost one.
 pub(crate) const REPLACED: &str = "the log had lost the records at this offset";
-/// The reason for a record that a reader may not have found.
-pub(crate) const COMPACTED: &str = "a later record had its key";
 
 /// The commits that succeeded, for each partition: when it was sent, the partition, and the offset.
 fn commits<'a>(steps: &'a [&GroupStep]) -> impl Iterator<Item = (u64, u32, Offset)> + 'a {

@@ -159,7 +159,7 @@ fn the_commit_of_an_upset_transaction_may_not_count() {
         let mut fixture = two_commits(returned);
         let transactions = [10, 30].map(|began_ns| Transaction { producer: (4, 0), began_ns, ..Default::default() });
         fixture.run.history.to_mut().transactions = transactions.into();
-        fixture.run.upsets.push(Upset::new((4, 0), upset_ns, UpsetBy::Loss));
+        fixture.run.log_facts.to_mut().upsets.push(Upset::new((4, 0), upset_ns, UpsetBy::Loss));
         fixture.excused("C-GRP-OFF")
     };
     assert_eq!((judge(30, Some(7)), judge(30, None), judge(29, None)), (Some(1), None, None));

@@ -19,7 +19,7 @@ pub fn judge(facts: &Facts<'_>, tallies: &mut Tallies) {
     }
     // By producer: the highest epoch of which a log has lost something. It may be given again.
     let mut forgotten: BTreeMap<i64, i16> = BTreeMap::new();
-    for (id, epoch) in facts.run.upsets.iter().filter(|it| it.by == UpsetBy::Loss).map(|it| it.producer) {
+    for (id, epoch) in facts.run.log_facts.upsets.iter().filter(|it| it.by == UpsetBy::Loss).map(|it| it.producer) {
         forgotten.insert(id, forgotten.get(&id).map_or(epoch, |known| epoch.max(*known)));
     }
     for (index, transaction) in history.transactions.iter().enumerate() {

@@ -10,9 +10,10 @@ use protocol::{Offset, TopicPartition};
 
 use super::facts::{Check, Facts, Tallies};
 use crate::groups::expiry::{EXPIRED, has_expired};
-use crate::groups::reads::{COMPACTED, REPLACED};
+use crate::groups::reads::REPLACED;
 use crate::groups::steps::{ROLLED_BACK, facts_of};
 use crate::judgement::Violation;
+use crate::keyed::COMPACTED;
 use crate::lost::legally_lost;
 
 /// The offsets of a partition that may have been copied, each with the last transaction that certainly did so.

@@ -185,7 +185,7 @@ fn a_torn_transaction_needs_its_own_late_request_or_loss() {
         let mut fixture = fixture(&[0, 1, 2]);
         let second = &mut fixture.run.history.to_mut().transactions[1];
         *second = Transaction { producer: (7, 0), shares_epoch: true, has_own_epoch, began_ns: 50, ..second.clone() };
-        fixture.run.upsets.push(Upset::new((7, 0), at_ns, by));
+        fixture.run.log_facts.to_mut().upsets.push(Upset::new((7, 0), at_ns, by));
         fixture.run.setup.keep = Keep::Nothing;
         let elsewhere = TopicPartition::new("audit", 0);
         fixture.run.losses.push(Loss { node: NodeId(1), partition: elsewhere, from: Offset(0), to: Offset(9), at_ns });
@@ -205,7 +205,7 @@ fn a_transaction_hangs_only_for_its_own_loss_or_partitions() {
         fixture.run.read_back.to_mut().committed.get_mut(&orders()).unwrap().end = Offset(2);
         fixture.run.unbootable.push(NodeId(1));
         fixture.run.halted.push(TopicPartition::new(halted, 0));
-        fixture.run.upsets.push(Upset::new((7, upset), 0, UpsetBy::Loss));
+        fixture.run.log_facts.to_mut().upsets.push(Upset::new((7, upset), 0, UpsetBy::Loss));
         fixture.excused("C-TXN-LSO")
     };
     assert_eq!((judge(TRANSACTIONS_TOPIC, 0), judge("audit", 1), judge("audit", 0)), (Some(1), Some(1), None));
@@ -218,7 +218,7 @@ fn a_replaced_producer_commits_only_if_the_next_epoch_was_lost() {
         let history = fixture.run.history.to_mut();
         history.takeovers.push(Takeover { producer: (7, 3), at_ns: 50 });
         history.transactions[1].asked_ns = Some(51);
-        fixture.run.upsets.push(Upset::new((7, lost), 49, UpsetBy::Loss));
+        fixture.run.log_facts.to_mut().upsets.push(Upset::new((7, lost), 49, UpsetBy::Loss));
         fixture.excused("C-TXN-FENCE")
     };
     assert_eq!((judge(3), judge(2)), (Some(1), None));

@@ -325,7 +325,7 @@ impl Writer<'_> {
         for (group, facts) in &run.group_facts {
             self.group_facts(group, facts)?;
         }
-        for upset in &run.upsets {
+        for upset in &run.log_facts.upsets {
             self.begin("upset").field("producer", upset.producer).field("by", word_of(&UPSETS, upset.by));
             self.field("at_ns", upset.at_ns).done()?;
         }

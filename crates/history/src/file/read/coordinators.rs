@@ -89,7 +89,11 @@ pub fn rollback(reader: &mut Reader, fields: &Fields<'_>) -> Read<()> {
 
 pub fn upset(reader: &mut Reader, fields: &Fields<'_>) -> Read<()> {
     let at_ns = reader.time(fields.need("at_ns")?)?;
-    reader.run.upsets.push(Upset::new(producer(fields.need("producer")?)?, at_ns, fields.need("by")?.word(&UPSETS)?));
+    reader.run.log_facts.to_mut().upsets.push(Upset::new(
+        producer(fields.need("producer")?)?,
+        at_ns,
+        fields.need("by")?.word(&UPSETS)?,
+    ));
     Ok(())
 }
 
