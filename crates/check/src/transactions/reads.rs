@@ -10,8 +10,10 @@ use history::{ClientId, PartitionIndex, Read, Seconds, Value};
 use protocol::Offset;
 
 use super::facts::{Check, Facts, Tallies};
+use crate::groups::reads::REPLACED;
 use crate::judgement::Violation;
 use crate::keyed::COMPACTED;
+use crate::lost::legally_lost;
 
 pub fn judge(facts: &Facts<'_>, tallies: &mut Tallies) {
     let history = &facts.run.history;
@@ -92,7 +94,8 @@ fn skipped(facts: &Facts<'_>, before: Offset, read: &Read) -> Option<(Blame, Vio
         let is_owed = writer.is_none_or(|index| facts.is_committed(index) == Some(true));
         is_owed.then(|| {
             let excuse = (facts.keyed.may_be_gone(send, *offset, read.at_ns).then_some(COMPACTED))
-                .or_else(|| facts.keyed.lost(send, *offset));
+                .or_else(|| facts.keyed.lost(send, *offset))
+                .or_else(|| legally_lost(facts.run, partition, *offset, send.sent_ns).then_some(REPLACED));
             (*offset, writer.filter(|_| excuse.is_none()).map_or(Blame::Log(excuse), Blame::Transaction))
         })
     });
