@@ -73,7 +73,7 @@ impl Orders {
         let last = self.last(response);
         let Some(offset) = response.offset else { return last.is_none() };
         let list = self.of_offset.get(&offset).map_or(&[][..], Vec::as_slice);
-        let before = &list[..list.partition_point(|(sent_ns, _)| *sent_ns <= response.at_ns)];
+        let before = &list[..list.partition_point(|(sent_ns, _)| *sent_ns < response.at_ns)];
         before.last().is_some_and(|(_, done_ns)| last.is_none_or(|last| *done_ns >= last.sent_ns))
     }
 }

@@ -69,6 +69,8 @@ fn a_committed_offset_that_is_gone_is_found() {
     assert!(!holds("C-GRP-OFF", group(steps(Some(5)))));
     assert!(!holds("C-GRP-OFF", group(steps(None))));
     assert!(!holds("C-GRP-OFF", group(vec![(1, 0, assigned(Some(3), 1))])), "nothing was committed");
+    let again = [steps(Some(5)), vec![(60, 1, committed(5, 50))]].concat();
+    assert!(!holds("C-GRP-OFF", group(again)), "the member commits at once what it has got");
 }
 
 #[test]
