@@ -1,21 +1,46 @@
 //! Plans of `swarm` that reach a rare order of events. Each scenario in this folder is what
 //! `simctl explain swarm --seed N` printed, and is named after its seed. Unlike the seed alone, it keeps its meaning
 //! when the swarm draws other plans.
+//!
+//! The plans in `open/` raise an alarm that nobody has explained. Each begins with `# open: SLUG: what is known`.
 
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::process::Command;
+
+fn plans(folder: &str) -> impl Iterator<Item = PathBuf> {
+    let files = Path::new(env!("CARGO_MANIFEST_DIR")).join(folder).read_dir().into_iter().flatten();
+    files.map(|entry| entry.expect("a file").path()).filter(|path| path.extension().is_some_and(|it| it == "toml"))
+}
+
+/// The exit code and the report.
+fn run(plan: &Path) -> (Option<i32>, String) {
+    let out = tempfile::tempdir().expect("a folder");
+    let mut command = Command::new(env!("CARGO_BIN_EXE_simctl"));
+    command.arg("run").arg(plan).arg("--seed").arg(plan.file_stem().expect("a seed")).arg("--out").arg(out.path());
+    let output = command.output().expect("the program was built");
+    (output.status.code(), String::from_utf8_lossy(&output.stdout).into_owned())
+}
 
 #[test]
 fn every_kept_plan_passes() {
-    let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/plans");
-    let files = folder.read_dir().expect("a folder").map(|entry| entry.expect("a file").path());
-    let plans: Vec<_> = files.filter(|path| path.extension().is_some_and(|it| it == "toml")).collect();
-    assert!(!plans.is_empty());
-    for plan in plans {
-        let out = tempfile::tempdir().expect("a folder");
-        let mut command = Command::new(env!("CARGO_BIN_EXE_simctl"));
-        command.arg("run").arg(&plan).arg("--seed").arg(plan.file_stem().expect("a seed")).arg("--out").arg(out.path());
-        let output = command.output().expect("the program was built");
-        assert_eq!(output.status.code(), Some(0), "{}: {}", plan.display(), String::from_utf8_lossy(&output.stdout));
+    assert!(plans("tests/plans").next().is_some());
+    for plan in plans("tests/plans") {
+        let (code, report) = run(&plan);
+        assert_eq!(code, Some(0), "{}: {report}", plan.display());
+    }
+}
+
+#[test]
+#[expect(clippy::disallowed_methods, reason = "a test reads its files")]
+fn every_open_plan_still_raises_its_alarm() {
+    for plan in plans("tests/plans/open") {
+        let text = std::fs::read_to_string(&plan).expect("a text");
+        let (slug, _) = text.strip_prefix("# open: ").and_then(|rest| rest.split_once(':')).expect("its first line");
+        let (code, report) = run(&plan);
+        assert!(
+            code == Some(1) && report.contains(&format!("FAIL  {slug}")),
+            "{}: if its cause is mended, move it to the kept plans; else find another seed for it\n{report}",
+            plan.display()
+        );
     }
 }
