@@ -34,7 +34,11 @@ pub fn totals(tallies: &[Tally]) -> String {
     medians.sort_unstable();
     let middle = medians.get(tallies.len().saturating_sub(1) / 2);
     let middle = middle.map_or(String::new(), |seeds| format!("; median seeds to find: {seeds}"));
-    format!("found  {all} of {} bugs, {black_box} by black-box checks alone{middle}", tallies.len())
+    let crashes = match tallies.iter().filter(|tally| tally.is_found_by_crashes()).count() {
+        0 => String::new(),
+        bugs => format!("\n       {bugs} of them first by the broker's own assertions, not by a check"),
+    };
+    format!("found  {all} of {} bugs, {black_box} by black-box checks alone{middle}{crashes}", tallies.len())
 }
 
 pub fn csv(scenario: &str, tallies: &[Tally]) -> String {

@@ -6,7 +6,7 @@ use check::{CHECKS, Input};
 use probe::Plant;
 
 use crate::odds;
-use crate::symptom::OBJECTIVE;
+use crate::symptom::{CRASH, OBJECTIVE};
 
 /// One run with the bug.
 pub struct Trial {
@@ -70,6 +70,11 @@ impl Tally {
         let of_clients = || CHECKS.iter().filter(|check| check.inputs == [Input::Clients]);
         let is_black_box = |slug: &String| slug == OBJECTIVE || of_clients().any(|check| check.slug == slug);
         Rate { finds: self.finds.iter().filter(|(_, checks)| checks.iter().any(is_black_box)).count(), ..self.all() }
+    }
+
+    /// Whether the bug was found, and each time an assertion or another crash came before any check.
+    pub fn is_found_by_crashes(&self) -> bool {
+        self.checks() == [CRASH]
     }
 
     /// The checks that were the first to break in some run, in order of the seeds.
