@@ -23,21 +23,24 @@ mod quorum;
 mod released;
 mod renamed;
 mod replication;
+mod rules;
 mod run_end;
 mod shadow;
 mod takeovers;
 pub mod topics;
 mod transactions;
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use check::{Finding, Judgement};
 use history::{LogFacts, Run, Setup};
+use protocol::NodeId;
 
 pub use checker::Checker;
 pub use crashes::Crashes;
 #[doc(hidden)]
 pub use released::Today;
+pub use rules::Limits;
 pub use run_end::{HostDisk, RunEnd};
 
 use crate::groups::witness::Shared;
@@ -48,11 +51,12 @@ mod tests;
 
 /// Every checker, in the order of the report.
 pub fn all(setup: &Setup) -> Vec<Box<dyn Checker>> {
-    all_with(setup, BTreeSet::new())
+    all_with(setup, BTreeSet::new(), BTreeMap::new())
 }
 
-/// The same for a cluster in which these topics allow unclean elections.
-pub fn all_with(setup: &Setup, unclean: BTreeSet<String>) -> Vec<Box<dyn Checker>> {
+/// The same for a cluster in which these topics allow unclean elections. Rules that need the limits of a node are
+/// judged for the nodes that have some.
+pub fn all_with(setup: &Setup, unclean: BTreeSet<String>, limits: BTreeMap<NodeId, Limits>) -> Vec<Box<dyn Checker>> {
     let mut checkers: Vec<Box<dyn Checker>> = vec![Box::<Acknowledged>::default()];
     checkers.extend(["C-OFF", "C-CONT", "C-PHANTOM", "C-ORD"].map(OfClients::boxed));
     checkers.push(Box::<producer_id::ProducerIdUnique>::default());
@@ -69,6 +73,7 @@ pub fn all_with(setup: &Setup, unclean: BTreeSet<String>) -> Vec<Box<dyn Checker
     let witness = Shared::new(setup);
     checkers.extend(groups::all(setup, &witness));
     checkers.extend(transactions::checkers(&witness));
+    checkers.extend(rules::checkers(setup, limits));
     checkers
 }
 

@@ -1,6 +1,6 @@
 //! The table of all checks, also of those that read events and disks.
 
-use Input::{Clients, Disks, Events, MetadataLog};
+use Input::{Clients, Disks, Events, Messages, MetadataLog};
 
 /// A row of [`CHECKS`].
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -26,6 +26,8 @@ pub enum Input {
     Events,
     MetadataLog,
     Disks,
+    /// The requests and responses of all hosts.
+    Messages,
 }
 
 impl Input {
@@ -35,6 +37,7 @@ impl Input {
             Events => "events",
             MetadataLog => "metadata log",
             Disks => "disks",
+            Messages => "messages",
         }
     }
 }
@@ -90,6 +93,13 @@ pub const CHECKS: &[Check] = &[
     check("C-TXN-EXP", "ids-expire", "states of transactional ids", &[Events]),
     check("C-EOS", "exactly-once", "records of pipelines", &[Clients, Events]),
     check("C-CMP-TXN", "compaction-keeps-view", "batches of compacted logs", &[Clients, Events, Disks]),
+    check("C-FENCE", "stale-refused", "conditions of accepted requests", &[Messages, Events]),
+    check("C-VALID", "valid-accepted", "error codes and removals", &[Messages, Events]),
+    check("C-EARLY", "committed-first", "messages, records and checkpoints", &[Messages, Events]),
+    check("C-STEP", "epoch-steps", "changes of epochs and states", &[Messages, Events]),
+    check("C-PROMPT", "answered-in-time", "deadlines", &[Messages, Events]),
+    check("C-SESSION", "fetch-sessions", "requests and partitions of fetch sessions", &[Messages, Events]),
+    check("C-STATE", "responses-match-state", "fields of responses", &[Messages, Events]),
 ];
 
 /// Ids and slugs of the checks that scenarios may name.

@@ -4,10 +4,11 @@
 
 #![expect(missing_docs, reason = "the comment on each variant names its fields")]
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use protocol::batch::Batch;
-use protocol::{LeaderEpoch, Now, Offset, TopicPartition};
+use protocol::{LeaderEpoch, NodeId, Now, Offset, TopicPartition};
 
 use crate::coordinator::CoordinatorStep;
 use crate::wire::WireMessage;
@@ -20,9 +21,18 @@ pub enum Fact {
     MessageWritten(Arc<WireMessage>),
     /// Reported by the world: the process has read the last byte of this message.
     MessageRead(Arc<WireMessage>),
+    /// Reported by the world: a fault that hinders the host in this way begins or ends.
+    Hindered { by: Hindrance, begins: bool },
+    /// Reported by the world: a task or a disk operation of the host takes unusually long, until this true time.
+    Busy { until_ns: u64 },
+
+    /// A leader has decided to ask the controller for this ISR, or to ask again.
+    IsrProposed { partition: TopicPartition, isr: Vec<NodeId> },
+    /// A broker begins to write these offsets to a checkpoint file. The partitions have the names that clients use.
+    CheckpointWritten { file: &'static str, offsets: BTreeMap<TopicPartition, Offset> },
     /// Reported by the world: the fault with this label holds this message until it is released or its time is up.
     MessageHeld { label: String, message: Arc<WireMessage> },
-    /// A leader has handed a marker, or a batch of a coordinator's records, to its log, where it begins at `base`.
+    /// A leader has handed a batch to its log, where it begins at `base`.
     BatchWritten { partition: TopicPartition, leader_epoch: LeaderEpoch, base: Offset, batch: Batch },
 
     /// The coordinator of a partition of `__consumer_offsets` or `__transaction_state` took a step, while the clocks of
@@ -37,11 +47,28 @@ pub enum Fact {
     ClockSet { before_ns: i64, after_ns: i64 },
 }
 
+/// How a fault keeps a host from acting on time.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+#[non_exhaustive]
+pub enum Hindrance {
+    /// Its process or its disk stands still.
+    Standstill,
+    /// Its disk is full.
+    FullDisk,
+    /// Its timers run fast or slow. The wall clock stays wrong afterwards.
+    Drift,
+    /// Its wall clock is wrong.
+    WallClock,
+    /// Its wall clock is set to a wrong time for good.
+    ClockJump,
+}
+
 impl Fact {
     /// The replica that it is about, to rename it.
     pub const fn partition_mut(&mut self) -> Option<&mut TopicPartition> {
         match self {
             Self::BatchWritten { partition, .. } | Self::ProducerExpired { partition, .. } => Some(partition),
+            Self::IsrProposed { partition, .. } => Some(partition),
             _ => None,
         }
     }

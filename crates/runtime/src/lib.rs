@@ -40,7 +40,7 @@ pub use damage::Damage;
 pub use disk::{Completion, DirEntry, Disk, DiskOp, DiskOutput, DiskResult, DiskSpace, OpenFile, OpenMode, RawDisk};
 pub use effect::{EffectPoint, Side};
 pub use env::Env;
-pub use fact::Fact;
+pub use fact::{Fact, Hindrance};
 pub use host::{Host, TimerId};
 pub use inbox::{Closed, Full, Inbox, Post, inbox};
 pub use net::{Address, Connection, Listener, RawListener, RawReader, RawWriter, ReadHalf, WriteHalf};

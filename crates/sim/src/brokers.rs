@@ -7,9 +7,12 @@ use std::sync::atomic::Ordering::Relaxed;
 use std::sync::atomic::{AtomicBool, AtomicU64};
 use std::time::Duration;
 
+use audit::Limits;
 use broker::{Broker, Config, Release};
 use futures_util::future::{Either, select};
+use history::Setup;
 use history::hosts::original_of;
+use protocol::NodeId;
 use runtime::{Address, Env, Observation};
 use scenario::Scenario;
 use scenario::node::{self, PORT};
@@ -63,6 +66,17 @@ impl Brokers {
 /// The bootstrap addresses of clients.
 pub fn bootstrap(scenario: &Scenario) -> Vec<Address> {
     scenario.cluster.broker_hosts().into_iter().map(|host| Address::new(host, PORT)).collect()
+}
+
+/// The limits that the checks hold each node to.
+pub fn limits(scenario: &Scenario, setup: &Setup) -> BTreeMap<NodeId, Limits> {
+    let of = |host: &str| {
+        let properties = node::properties(scenario, host);
+        let verification = properties.get("transaction.partition.verification.enable");
+        let verifies = verification.is_none_or(|value| !value.trim().eq_ignore_ascii_case("false"));
+        Limits::new(|name| node::number(&properties, name), verifies)
+    };
+    setup.nodes.iter().map(|node| (node.id, of(&node.host))).collect()
 }
 
 impl Program for Brokers {

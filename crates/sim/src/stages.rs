@@ -165,7 +165,7 @@ impl<'a> Stage<'a> {
         }
         let setup = setup::setup(scenario);
         let watch = Arc::new(Mutex::new(Watch::new(
-            audit::all_with(&setup, setup::unclean_topics(scenario)),
+            audit::all_with(&setup, setup::unclean_topics(scenario), brokers::limits(scenario, &setup)),
             budget(scenario, &setup),
             &scenario.expect.reach,
             options.trace.clone(),

@@ -34,7 +34,8 @@ pub enum Checkpoint {
 }
 
 impl Checkpoint {
-    const fn file(self) -> &'static str {
+    /// The name of its file in the log directory.
+    pub const fn file(self) -> &'static str {
         match self {
             Self::RecoveryPoint => "recovery-point-offset-checkpoint",
             Self::Replication => "replication-offset-checkpoint",

@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, VecDeque};
 use std::sync::{Arc, Mutex};
 
 use protocol::batch::Batch;
+use protocol::topics::{OFFSETS_TOPIC, TRANSACTIONS_TOPIC};
 use protocol::{ApiKey, Chunks, LeaderEpoch, Offset, TopicPartition};
 use runtime::observation::{ProcessEnd, ReplicaRole};
 use runtime::{Fact, Observation, WireMessage, lock};
@@ -115,7 +116,11 @@ impl Recorder {
         match fact {
             Fact::MessageWritten(message) => state.sent(at, message),
             Fact::MessageRead(message) => state.read(at, message),
-            Fact::BatchWritten { partition, leader_epoch, base, batch } if at_ns <= state.until_ns => {
+            Fact::BatchWritten { partition, leader_epoch, base, batch }
+                if at_ns <= state.until_ns
+                    && (batch.header.is_control()
+                        || [OFFSETS_TOPIC, TRANSACTIONS_TOPIC].contains(&&*partition.topic)) =>
+            {
                 state.written(at, host, partition, &batch.assign(*base, *leader_epoch));
             }
             _ => {}

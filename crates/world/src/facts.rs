@@ -2,13 +2,20 @@
 
 use std::sync::Arc;
 
-use runtime::{Fact, Outgoing, Route, WireMessage};
+use runtime::{Fact, Hindrance, Outgoing, Route, WireMessage};
 
 use crate::event::FactEvent;
+use crate::fault::clock::ClockFault;
+use crate::fault::disk::DiskFault;
+use crate::fault::process::ProcessFault;
+use crate::fault::registry::Fault;
 use crate::ids::HostId;
 use crate::inner::Inner;
 use crate::net::ids::PipeId;
 use crate::time::Time;
+
+/// A task or a disk operation that takes so many ns makes its host [`Fact::Busy`].
+const BUSY: u64 = 10_000_000;
 
 impl Inner {
     /// The subscriber sees the fact after the lock is released.
@@ -17,6 +24,27 @@ impl Inner {
             let at = Time(self.now);
             self.out.facts.push(FactEvent { after: self.trace.events, at, host, what });
         }
+    }
+
+    /// Work of a host that was due at `from` ends at `until`.
+    pub fn report_if_busy(&mut self, host: HostId, from: u64, until: u64) {
+        if until - from >= BUSY {
+            self.report(host, Fact::Busy { until_ns: until });
+        }
+    }
+
+    /// A fault begins or ends.
+    pub fn report_hindrance(&mut self, fault: &Fault, begins: bool) {
+        let (host, by) = match fault {
+            Fault::Process(ProcessFault::Pause(host)) => (*host, Hindrance::Standstill),
+            Fault::Disk(DiskFault::Stall { disk }) => (disk.host, Hindrance::Standstill),
+            Fault::Disk(DiskFault::Full { disk, .. }) => (disk.host, Hindrance::FullDisk),
+            Fault::Clock(ClockFault::Drift { host, .. }) => (*host, Hindrance::Drift),
+            Fault::Clock(ClockFault::Jump { host, .. }) => (*host, Hindrance::ClockJump),
+            Fault::Clock(ClockFault::Offset { host, .. } | ClockFault::Freeze(host)) => (*host, Hindrance::WallClock),
+            _ => return,
+        };
+        self.report(host, Fact::Hindered { by, begins });
     }
 
     /// A process will write this message, which ends behind `end` bytes of the stream. Returns it, unless neither a

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use log::OffsetCheckpoint;
 use protocol::{Offset, TopicIdPartition, TopicPartition};
-use runtime::{Env, Inbox, Post, inbox};
+use runtime::{Env, Fact, Inbox, Post, inbox};
 use storage::{Checkpoint, DiskError};
 use tokio::sync::oneshot;
 
@@ -53,6 +53,7 @@ pub fn start(env: &Env, storage: &Storage, fatal: FatalCallback) -> Post<Report>
     let (post, inbox) = inbox(usize::MAX);
     let startup = Arc::clone(&storage.startup);
     let writer = Writer {
+        env: env.clone(),
         storage: storage.clone(),
         high_watermarks: startup.high_watermarks.offsets.clone(),
         recovery_points: startup.recovery_points.offsets.clone(),
@@ -67,6 +68,7 @@ pub fn start(env: &Env, storage: &Storage, fatal: FatalCallback) -> Post<Report>
 }
 
 struct Writer {
+    env: Env,
     storage: Storage,
     /// Logs that are not open yet keep the offsets that the previous process wrote.
     high_watermarks: BTreeMap<TopicPartition, Offset>,
@@ -167,6 +169,9 @@ impl Writer {
                 if which == Checkpoint::Cleaner && !self.is_claimed {
                     self.storage.dir.claim_cleaner().await?;
                     self.is_claimed = true;
+                }
+                if self.env.observed() {
+                    self.env.report(Fact::CheckpointWritten { file: which.file(), offsets: map.clone() });
                 }
                 let content = OffsetCheckpoint { offsets: map.clone() };
                 self.storage.dir.write_checkpoint(which, &content).await?;

@@ -230,6 +230,7 @@ impl Inner {
             let path = file.as_ref().map_or_else(|| Arc::from("the directory"), |(open, _)| Arc::clone(&open.path));
             self.report_hits(disk, &path, result.as_ref().err());
         }
+        self.report_if_busy(disk.host, now, at);
         let host = disk.host;
         let start = disk.start;
         let device = Arc::clone(&disk.device);

@@ -127,6 +127,7 @@ impl Inner {
             let waited = self.now - ready_since;
             lane.account.begin(waited);
             self.cpu(host).0.account.begin(waited);
+            self.report_if_busy(host, ready_since, self.now);
             return true;
         }
         false
@@ -152,6 +153,7 @@ impl Inner {
         let spent = self.hardware.polling.take_if(|polling| polling.lane == id).map_or(0, |polling| polling.spent);
         lane.account.busy_ns += spent;
         self.cpu(host).0.account.busy_ns += spent;
+        self.report_if_busy(host, self.now, self.now + spent);
         self.heap.push(self.now + spent, Scheduled::Thread(Step { host, since, lane: Some(id) }));
     }
 

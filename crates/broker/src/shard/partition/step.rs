@@ -127,7 +127,7 @@ impl HostedPartition {
                 let assigned = match (incoming.take(), stamp) {
                     (Some(Incoming::Produced(batch)), Some(epoch)) => {
                         ctx.env.charge_for(Work::Append, records, batch.bytes.len());
-                        if ctx.env.observed() && (self.coordinates.is_some() || batch.header.is_control()) {
+                        if ctx.env.observed() {
                             let (partition, batch) = (self.name.clone(), batch.clone());
                             ctx.env.report(Fact::BatchWritten { partition, leader_epoch: epoch, base, batch });
                         }
@@ -185,6 +185,8 @@ impl HostedPartition {
     }
 
     pub fn alter_partition(&self, ctx: &Context, change: AlterPartition) {
+        let isr = change.isr.iter().map(|(member, _)| *member).collect();
+        ctx.env.report(Fact::IsrProposed { partition: self.name.clone(), isr });
         let partition = self.id;
         let post = ctx.post.clone();
         let leader_epoch = change.leader_epoch;

@@ -75,6 +75,7 @@ impl Inner {
         let cause = Cause(self.begin(None, Kind::Fault, kind as u64));
         let what = self.describe(&fault);
         self.observe(None, cause, Observation::FaultBegan { label: label.clone(), what });
+        self.report_hindrance(&fault, true);
         let began = Time(self.now);
         let report = FaultReport { id, label, fault: fault.clone(), began, ended: None, hits: 0, losses: Vec::new() };
         self.faults.all.push(report);
@@ -98,6 +99,7 @@ impl Inner {
         let label = report.label.clone();
         let cause = Cause(self.begin(None, Kind::Healed, u64::from(id.0)));
         self.observe(None, cause, Observation::FaultEnded { label });
+        self.report_hindrance(&fault, false);
         match fault {
             Fault::Network(fault) => self.heal_network(id, fault),
             Fault::Process(fault) => self.heal_process(id, fault),

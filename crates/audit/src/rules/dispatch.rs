@@ -1,0 +1,300 @@
+//! Gives each event and each fact to the model, and then to the rules that it concerns.
+
+use std::sync::Arc;
+
+use check::Event;
+use protocol::batch::Batch;
+use protocol::messages::{FetchRequest, FetchSnapshotRequest};
+use protocol::topics::{OFFSETS_TOPIC, TRANSACTIONS_TOPIC};
+use protocol::{ApiKey, LeaderEpoch, NodeId, Offset, TopicPartition};
+use runtime::{Fact, Observation, WireMessage};
+
+use crate::event::{Stamped, StampedFact};
+use crate::known;
+use crate::rules::connections::Connections;
+use crate::rules::exchange::Exchange;
+use crate::rules::groups::classic::Classic;
+use crate::rules::groups::offsets as group_offsets;
+use crate::rules::groups::state::{Group, Groups};
+use crate::rules::judge::{Judge, Overdue, Tallies};
+use crate::rules::model::cluster::Cluster;
+use crate::rules::model::limits::SECOND;
+use crate::rules::model::log::{self, Written};
+use crate::rules::partitions::isr::{self, Leaders};
+use crate::rules::partitions::roles::Roles;
+use crate::rules::partitions::sessions::{Reader, Sessions};
+use crate::rules::partitions::{checkpoints, fetch, offsets, produce};
+use crate::rules::quorum::controller::Controller;
+use crate::rules::quorum::raft::{self, Contacts};
+use crate::rules::quorum::sessions::BrokerSessions;
+use crate::rules::transactions::markers::{self, Markers};
+use crate::rules::transactions::state::Transactions;
+use crate::rules::write::Write;
+
+/// How often the rules look for what is overdue.
+const TICK: u64 = SECOND / 4;
+
+#[derive(Default)]
+pub struct Dispatcher {
+    pub cluster: Cluster,
+    pub tallies: Tallies,
+    rules: Rules,
+    connections: Connections,
+    next_tick_ns: u64,
+}
+
+/// What the rules remember.
+#[derive(Default)]
+struct Rules {
+    roles: Roles,
+    sessions: Sessions,
+    leaders: Leaders,
+    contacts: Contacts,
+    controller: Controller,
+    brokers: BrokerSessions,
+    groups: Groups,
+    classic: Classic,
+    transactions: Transactions,
+    markers: Markers,
+}
+
+/// The judge of a node's step; `None` for a client, and for a twin that is not the node.
+fn judge<'a>(of: (&'a Cluster, &'a Tallies), node: NodeId, at_ns: u64, step: &'a dyn Event) -> Option<Judge<'a>> {
+    let (cluster, tallies) = of;
+    Some(Judge::new(cluster, cluster.nodes.get(&node)?, at_ns, tallies, step))
+}
+
+impl Dispatcher {
+    pub fn observe(&mut self, event: &Stamped) {
+        if matches!(event.what, Observation::Acknowledged { .. } | Observation::Served { .. }) {
+            return;
+        }
+        self.cluster.observe(event);
+        if let Some(judge) = judge((&self.cluster, &self.tallies), event.node, event.at_ns, event) {
+            self.rules.observe(&judge, event);
+        }
+        self.tick(event.id, event.at_ns);
+    }
+
+    fn tick(&mut self, after: u64, at_ns: u64) {
+        if at_ns < self.next_tick_ns {
+            return;
+        }
+        self.next_tick_ns = at_ns + TICK;
+        for node in self.cluster.nodes.values() {
+            let step = Overdue { after, at_ns, host: &node.host };
+            self.rules.tick(&Judge::new(&self.cluster, node, at_ns, &self.tallies, &step));
+        }
+    }
+
+    pub fn observe_fact(&mut self, fact: &StampedFact) {
+        match &fact.what {
+            Fact::MessageWritten(message) if message.frame.is_answer => drop(self.answered(fact, message)),
+            Fact::MessageRead(message) if message.frame.is_answer => self.connections.read(message, fact.at_ns),
+            Fact::MessageRead(request) => {
+                self.cluster.nodes.entry(fact.node).and_modify(|node| node.waiting.read(request));
+            }
+            Fact::BatchWritten { partition, base, leader_epoch, batch } => {
+                self.cluster.observe_fact(fact);
+                self.submitted(fact, partition, (*leader_epoch, *base), batch);
+            }
+            _ => self.cluster.observe_fact(fact),
+        }
+        if let Some(judge) = judge((&self.cluster, &self.tallies), fact.node, fact.at_ns, fact) {
+            self.rules.observe_fact(&judge, &fact.what);
+        }
+    }
+
+    fn answered(&mut self, fact: &StampedFact, response: &Arc<WireMessage>) -> Option<()> {
+        let free_ns = self.connections.written(response);
+        let request = response.request.as_ref()?;
+        self.cluster.nodes.get_mut(&fact.node)?.waiting.answered(request);
+        let judge = judge((&self.cluster, &self.tallies), fact.node, fact.at_ns, fact)?.answering(request);
+        // A twin may have read the request before it became the node.
+        let read_ns = request.read_ns.get().copied().filter(|read_ns| *read_ns >= judge.node.started_ns)?;
+        self.rules.answered(&Exchange { judge, request, response, read_ns, free_ns: free_ns.max(read_ns) })
+    }
+
+    fn submitted(
+        &mut self,
+        fact: &StampedFact,
+        partition: &TopicPartition,
+        (epoch, base): (LeaderEpoch, Offset),
+        batch: &Batch,
+    ) -> Option<()> {
+        let header = &batch.header;
+        let next = base.plus(i64::from(header.last_offset_delta) + 1);
+        let stamp = known::of(&mut self.cluster.logs, partition).lineage.submit(epoch, base, next, fact.at_ns);
+        let log = &self.cluster.logs[partition];
+        let view = log.lineage.view(epoch)?;
+        let is_sound = self.cluster.replica(fact.node, partition).is_some_and(|replica| !replica.is_damaged);
+        let judge = judge((&self.cluster, &self.tallies), fact.node, fact.at_ns, fact);
+        let judge = judge.filter(|_| is_sound).map(|judge| judge.on(partition));
+        let written = Written::of(batch);
+        if let Some((judge, written)) = judge.zip(written) {
+            produce::submitted(&judge, partition, (log, view), header, written);
+            if written.is_open() {
+                self.rules.markers.submitted(&judge, partition, (log, view), (header.producer_id, written.epoch));
+            }
+        }
+        if partition.topic == OFFSETS_TOPIC || partition.topic == TRANSACTIONS_TOPIC {
+            let records = log::records(batch)?;
+            let has_kind = |kind: u8| records.iter().any(|record| record.key.starts_with(&[0, kind]));
+            let converts = has_kind(2) && has_kind(3);
+            for record in &records {
+                let stamp = stamp.plus(record.offset);
+                let write = Write { judge, host: &fact.host, home: partition, view, stamp, record };
+                let Rules { groups, classic, transactions, markers, .. } = &mut self.rules;
+                if partition.topic == OFFSETS_TOPIC {
+                    groups.write(&write, converts, classic);
+                } else {
+                    transactions.write(&write, markers);
+                }
+            }
+        }
+        self.cluster.logs.get_mut(partition)?.add(stamp, header.producer_id, written?);
+        Some(())
+    }
+}
+
+impl Rules {
+    fn observe(&mut self, judge: &Judge<'_>, event: &Stamped) {
+        self.roles.observe(judge, event);
+        self.leaders.observe(judge, event);
+        self.controller.observe(event);
+        match &event.what {
+            Observation::ProcessEnded { .. } => self.sessions.process_ended(event.node),
+            Observation::OutOfOrder { partition, batch, next } => {
+                produce::out_of_order(judge, partition, *batch, *next);
+            }
+            Observation::BrokerCommitted { broker, epoch, fenced: true, offset } => {
+                self.brokers.fenced(judge, &self.controller, (*broker, epoch.0), *offset);
+            }
+            Observation::GroupState { partition, group: name, state, generation, .. } => {
+                let group = self.groups.0.entry(name.clone()).or_insert_with(|| Group::new(partition.clone()));
+                self.classic.entered(judge, name, group, state, *generation);
+            }
+            _ => {}
+        }
+    }
+
+    fn tick(&mut self, judge: &Judge<'_>) {
+        self.leaders.tick(judge);
+        self.contacts.tick(judge);
+        self.brokers.tick(judge, &self.controller);
+        self.transactions.tick(judge);
+        for (name, group) in &self.groups.0 {
+            let judge = judge.on(&group.home).about("group", name);
+            group.judge_consumers(&judge);
+            self.classic.tick(&judge, name, group);
+        }
+    }
+
+    fn observe_fact(&mut self, judge: &Judge<'_>, fact: &Fact) -> Option<()> {
+        match fact {
+            Fact::MessageWritten(message) if !message.frame.is_answer => self.request_written(judge, message),
+            Fact::MessageRead(message) if !message.frame.is_answer => self.request_read(judge, message),
+            Fact::MessageRead(response) => self.response_read(judge, response),
+            Fact::IsrProposed { partition, isr } => self.leaders.proposed(judge, partition, isr),
+            Fact::CheckpointWritten { file, offsets } => Some(checkpoints::written(judge, file, offsets)),
+            _ => None,
+        }
+    }
+
+    fn request_written(&self, judge: &Judge<'_>, request: &WireMessage) -> Option<()> {
+        match request.frame.api {
+            ApiKey::Fetch if !raft::is_of_quorum(request.decode()?) => isr::fetch_written(judge, request.decode()?),
+            ApiKey::Fetch | ApiKey::Vote | ApiKey::BeginQuorumEpoch => raft::written(judge, request)?,
+            ApiKey::WriteTxnMarkers => markers::written(judge, &self.transactions, request.decode()?),
+            _ => {}
+        }
+        Some(())
+    }
+
+    fn request_read(&mut self, judge: &Judge<'_>, request: &WireMessage) -> Option<()> {
+        match request.frame.api {
+            ApiKey::Fetch => {
+                let fetch: &FetchRequest = request.decode()?;
+                let replica = Reader::of(fetch, request.version).replica;
+                if raft::is_of_quorum(fetch) {
+                    self.contacts.fetched(judge.node.id, replica, judge.now_ns);
+                } else {
+                    self.sessions.read(judge.node.id, fetch);
+                    self.leaders.fetch_read(judge, Some(replica).filter(|replica| !replica.is_none())?, fetch);
+                }
+            }
+            ApiKey::FetchSnapshot => {
+                let replica = NodeId(request.decode::<FetchSnapshotRequest>()?.replica_id);
+                self.contacts.fetched(judge.node.id, replica, judge.now_ns);
+            }
+            ApiKey::BrokerHeartbeat => self.brokers.read(judge, request.decode()?)?,
+            ApiKey::ConsumerGroupHeartbeat => drop(self.groups.heard(judge, request.decode()?)),
+            api if is_of_classic_member(api) => self.classic.heard(judge, &self.groups, request)?,
+            _ => {}
+        }
+        Some(())
+    }
+
+    fn response_read(&mut self, judge: &Judge<'_>, response: &WireMessage) -> Option<()> {
+        match response.frame.api {
+            ApiKey::AlterPartition => self.leaders.altered(judge, response.decode()?),
+            ApiKey::WriteTxnMarkers => self.markers.marked(judge, response.decode()?),
+            ApiKey::AddPartitionsToTxn => self.markers.verified(judge, response)?,
+            _ => {}
+        }
+        Some(())
+    }
+
+    fn answered(&mut self, x: &Exchange<'_>) -> Option<()> {
+        let api = x.request.frame.api;
+        if is_of_classic_member(api) {
+            self.classic.heard(x, &self.groups, x.request);
+        }
+        match api {
+            ApiKey::Fetch if !raft::is_of_quorum(x.request.decode()?) => self.fetched(x),
+            ApiKey::Produce => produce::judge(x, &mut self.roles),
+            ApiKey::ListOffsets => offsets::list_offsets(x, &mut self.roles),
+            ApiKey::OffsetForLeaderEpoch => offsets::offset_for_leader_epoch(x, &mut self.roles),
+            ApiKey::DeleteRecords => offsets::delete_records(x, &mut self.roles),
+            ApiKey::Metadata => offsets::metadata(x),
+            ApiKey::Fetch
+            | ApiKey::FetchSnapshot
+            | ApiKey::Vote
+            | ApiKey::BeginQuorumEpoch
+            | ApiKey::EndQuorumEpoch => raft::answered(x),
+            ApiKey::BrokerRegistration => self.controller.registration(x),
+            ApiKey::BrokerHeartbeat => self.brokers.answered(x, &self.controller),
+            ApiKey::AlterPartition => self.controller.alter_partition(x),
+            ApiKey::AllocateProducerIds => self.controller.allocate_producer_ids(x),
+            ApiKey::JoinGroup => self.classic.join(x, &self.groups),
+            ApiKey::SyncGroup => self.classic.sync(x, &self.groups),
+            ApiKey::Heartbeat => self.classic.heartbeat(x, &self.groups),
+            ApiKey::LeaveGroup => self.classic.leave(x, &self.groups),
+            ApiKey::ConsumerGroupHeartbeat => self.groups.heartbeat(x),
+            ApiKey::OffsetCommit => group_offsets::commit(x, &self.groups, &mut self.classic),
+            ApiKey::TxnOffsetCommit => group_offsets::commit_in_transaction(x, &self.groups, &mut self.classic),
+            ApiKey::OffsetFetch => group_offsets::fetch(x, &self.groups),
+            ApiKey::InitProducerId => self.transactions.init_producer_id(x),
+            ApiKey::AddPartitionsToTxn => self.transactions.add_partitions(x),
+            ApiKey::AddOffsetsToTxn => self.transactions.add_offsets(x),
+            ApiKey::EndTxn => self.transactions.end(x),
+            ApiKey::WriteTxnMarkers => markers::answered(x, &mut self.roles),
+            _ => None,
+        }
+    }
+
+    fn fetched(&mut self, x: &Exchange<'_>) -> Option<()> {
+        let (request, response) = x.decode::<FetchRequest>()?;
+        let fetched = self.sessions.answered(x, request, response)?;
+        fetch::judge(x, &mut self.roles, &self.leaders, request, &fetched);
+        let replica = Reader::of(request, x.request.version).replica;
+        if !replica.is_none() {
+            self.leaders.fetch_answered(x, replica, &fetched);
+        }
+        Some(())
+    }
+}
+
+const fn is_of_classic_member(api: ApiKey) -> bool {
+    matches!(api, ApiKey::JoinGroup | ApiKey::SyncGroup | ApiKey::Heartbeat | ApiKey::LeaveGroup | ApiKey::OffsetCommit)
+}

@@ -1,0 +1,159 @@
+//! A request with its response, and the rules that hold for every API.
+
+use std::collections::BTreeMap;
+use std::ops::Deref;
+
+use protocol::{ErrorCode, Offset, Request, TopicPartition};
+use runtime::WireMessage;
+
+use crate::rules::judge::{Judge, Promise};
+use crate::rules::model::lineage::View;
+use crate::rules::model::log::Log;
+use crate::rules::model::replica::{Replica, Role};
+use crate::rules::model::versions::{States, Versions};
+use crate::rules::parts::{Key, Partitioned};
+
+/// A node has just written a response. The *window* of the exchange begins at `read_ns` and ends now.
+#[derive(Clone, Copy)]
+pub struct Exchange<'a> {
+    pub judge: Judge<'a>,
+    pub request: &'a WireMessage,
+    pub response: &'a WireMessage,
+    pub read_ns: u64,
+    /// From when on no earlier response of the connection can have held this one up.
+    pub free_ns: u64,
+}
+
+impl<'a> Deref for Exchange<'a> {
+    type Target = Judge<'a>;
+
+    fn deref(&self) -> &Judge<'a> {
+        &self.judge
+    }
+}
+
+/// Errors that only the leaders of partitions give, and only to those who name the partition.
+const OF_PARTITIONS: &[ErrorCode] = &[
+    ErrorCode::NotLeaderOrFollower,
+    ErrorCode::NotEnoughReplicas,
+    ErrorCode::NotEnoughReplicasAfterAppend,
+    ErrorCode::KafkaStorageError,
+    ErrorCode::OffsetOutOfRange,
+    ErrorCode::FencedLeaderEpoch,
+    ErrorCode::UnknownLeaderEpoch,
+    ErrorCode::MessageTooLarge,
+    ErrorCode::RecordListTooLarge,
+    ErrorCode::NetworkException,
+];
+
+/// Errors that only coordinators give, and only to those who look for one.
+const OF_COORDINATORS: &[ErrorCode] =
+    &[ErrorCode::NotCoordinator, ErrorCode::CoordinatorNotAvailable, ErrorCode::CoordinatorLoadInProgress];
+
+impl<'a> Exchange<'a> {
+    pub fn decode<R: Request>(&self) -> Option<(&'a R, &'a R::Response)> {
+        Some((self.request.decode()?, self.response.decode()?))
+    }
+
+    pub const fn on(self, partition: &'a TopicPartition) -> Self {
+        Self { judge: self.judge.on(partition), ..self }
+    }
+
+    pub fn about(self, label: &'static str, name: &'a str) -> Self {
+        Self { judge: self.judge.about(label, name), ..self }
+    }
+
+    /// Reads and judges an error code of a partition's replica.
+    pub fn partition_error(&self, code: i16) -> ErrorCode {
+        self.error(code, OF_COORDINATORS)
+    }
+
+    /// Reads and judges an error code of a coordinator.
+    pub fn coordinator_error(&self, code: i16) -> ErrorCode {
+        self.error(code, OF_PARTITIONS)
+    }
+
+    fn error(&self, code: i16, foreign: &[ErrorCode]) -> ErrorCode {
+        let error = ErrorCode::from_code(code);
+        if !error.is_ok() {
+            self.require(
+                Promise::Valid,
+                error != ErrorCode::UnknownServerError && !foreign.contains(&error),
+                "a response has an error that clients of its API cannot handle",
+                format_args!("{error}"),
+            );
+        }
+        error
+    }
+
+    /// Judges that the response names the partitions of its request, and returns what both say of each. A partition
+    /// that the request names twice is left out.
+    pub fn paired<A: Partitioned, B: Partitioned>(
+        &self,
+        request: &'a A,
+        response: &'a B,
+    ) -> Vec<(Key, &'a A::Part, &'a B::Part)> {
+        let mut asked = BTreeMap::new();
+        for (key, part) in request.parts() {
+            asked.entry(key).and_modify(|(once, _)| *once = None).or_insert((Some(part), false));
+        }
+        let mut pairs = Vec::with_capacity(asked.len());
+        let mut wrong = None;
+        for (key, result) in response.parts() {
+            match asked.get_mut(&key) {
+                None | Some((Some(_), true)) => wrong = Some(key),
+                Some((part, is_answered)) => {
+                    *is_answered = true;
+                    pairs.extend(part.map(|part| (key, part, result)));
+                }
+            }
+        }
+        let wrong = wrong.or_else(|| asked.into_iter().find(|(_, (_, is_answered))| !is_answered).map(|(key, _)| key));
+        self.require(
+            Promise::Valid,
+            wrong.is_none(),
+            "a response does not name each partition of its request once",
+            format_args!("{:?}", wrong.as_slice()),
+        );
+        pairs
+    }
+
+    /// The log of a replica in the last epoch that it led within the window.
+    pub fn led(&self, replica: &'a Replica) -> Option<Led<'a>> {
+        let role = replica.role.during(self.read_ns).find(|role| role.leads())?;
+        let is_sound = !replica.is_damaged && role.topic == replica.partition.topic;
+        let log = self.cluster.logs.get(&replica.partition).filter(|_| is_sound)?;
+        let from = replica.high_watermark.at(self.read_ns).copied().unwrap_or(Offset::ZERO);
+        Some(Led { replica, log, view: log.lineage.view(role.epoch)?, from: from.min(*replica.high_watermark.now()) })
+    }
+
+    /// Judges that only the leader of a coordinator's partition accepts a request, and returns its log.
+    pub fn coordinator(&self, home: &TopicPartition, is_accepted: bool) -> Option<Led<'a>> {
+        let replica = self.node.replicas.get(home);
+        if is_accepted {
+            self.require(
+                Promise::Fence,
+                replica.is_some_and(|replica| replica.role.ever(self.read_ns, Role::leads)),
+                "a broker that is not the coordinator accepted a request",
+                format_args!("it does not lead {home}"),
+            );
+        }
+        self.led(replica?)
+    }
+}
+
+/// The log that a node has led in the window of an exchange.
+#[derive(Clone, Copy)]
+pub struct Led<'a> {
+    pub replica: &'a Replica,
+    pub log: &'a Log,
+    pub view: View<'a>,
+    /// The high watermark when the window began.
+    pub from: Offset,
+}
+
+impl Led<'_> {
+    pub fn states<'v, T>(&self, versions: &'v Versions<T>) -> Option<States<'v, T>> {
+        versions.since(self.view, self.from)
+    }
+}

@@ -1,0 +1,350 @@
+//! Classic groups: generations, who may be a member, and what JoinGroup, SyncGroup and Heartbeat answer.
+
+use std::collections::BTreeMap;
+
+use history::Seconds;
+use protocol::messages::{
+    GroupMetadataValue, HeartbeatRequest, JoinGroupRequest, LeaveGroupRequest, OffsetCommitRequest, SyncGroupRequest,
+};
+use protocol::{ApiKey, ErrorCode, NodeId, Str};
+use runtime::WireMessage;
+
+use crate::rules::exchange::{Exchange, Led};
+use crate::rules::groups::generation::{Generation, Member, Phase};
+use crate::rules::groups::state::{Group, Groups};
+use crate::rules::judge::{Judge, Promise};
+use crate::rules::model::limits::nanos;
+use crate::rules::model::lineage::View;
+
+/// A request that claims to come from a member of a generation, and its result.
+pub struct Claim<'a> {
+    pub group: &'a Str,
+    pub member: &'a Str,
+    pub instance: Option<&'a Str>,
+    pub generation: i32,
+    pub error: ErrorCode,
+}
+
+/// By coordinator, and by the name of the group.
+#[derive(Default)]
+pub struct Classic(BTreeMap<(NodeId, Str), Generation>);
+
+impl Classic {
+    /// The group at a node that is its coordinator.
+    fn at(&mut self, judge: &Judge<'_>, name: &Str, group: &Group) -> Option<&mut Generation> {
+        let replica = judge.node.replicas.get(&group.home)?;
+        let since_ns = replica.leads_since()?;
+        let (_, view) = judge.cluster.log_of(replica)?;
+        let key = (judge.node.id, name.clone());
+        if self.0.get(&key).is_none_or(|known| known.leads_since_ns != since_ns) {
+            // Whatever this coordinator has written came after its own changes, which were not followed.
+            let record = group.classic.newest(view).filter(|it| it.is_none_or(|(stamp, _)| stamp.at_ns < since_ns));
+            let loaded = Generation::loaded(since_ns, record.map(|record| record.map(|(_, record)| record)));
+            self.0.insert((judge.node.id, name.detached()), loaded);
+        }
+        let known = self.0.get_mut(&key)?;
+        // A coordinator whose append has failed begins again with what the log has.
+        let may_have_failed = judge.delays().failing_until() > std::mem::replace(&mut known.used_ns, judge.now_ns);
+        if may_have_failed || !matches!(group.epoch.newest(view), Some(None)) {
+            known.forget(judge.now_ns);
+        }
+        Some(known)
+    }
+
+    /// The group has entered a state at this node.
+    pub fn entered(
+        &mut self,
+        judge: &Judge<'_>,
+        name: &Str,
+        group: &Group,
+        state: &str,
+        generation: i32,
+    ) -> Option<()> {
+        let known = self.at(judge, name, group)?;
+        let before = *known.phase.now();
+        let phase = match (before.map(|(phase, _)| phase), state) {
+            (_, "PreparingRebalance") => Phase::Preparing,
+            (_, "CompletingRebalance") => Phase::Completing,
+            // Consumer groups have these two states as well.
+            (Some(Phase::Completing), "Stable") => Phase::Stable,
+            (Some(Phase::Preparing), "Empty") => Phase::Empty,
+            _ => return Some(known.forget(judge.now_ns)),
+        };
+        let judge = judge.on(&group.home).about("group", name);
+        if let Some((before, old)) = before {
+            let step = i32::from(matches!(phase, Phase::Completing | Phase::Empty));
+            let claim = "a generation did not rise by one at the end of a join phase, or changed at another time";
+            judge.require(Promise::Step, generation == old + step, claim, format_args!("it was {before:?} in {old}"));
+        }
+        if before.is_some_and(|(phase, _)| phase == Phase::Stable) && !known.members.is_empty() {
+            let waiting = &judge.node.waiting;
+            let is_asked = waiting.about::<JoinGroupRequest>(name).next().is_some()
+                || waiting.about::<LeaveGroupRequest>(name).next().is_some();
+            judge.require_unless(
+                Promise::Valid,
+                is_asked || known.members.values().any(|member| member.may_be_removed(judge.now_ns)),
+                judge.why_early(known.began_ns),
+                "a group rebalances although no member has joined, left or timed out",
+                format_args!("its members are {:?}", known.members.keys()),
+            );
+        }
+        known.phase.set(judge.now_ns, Some((phase, generation)));
+        match phase {
+            Phase::Completing => known.began_ns = judge.now_ns,
+            Phase::Preparing => {
+                let members = known.members.values_mut();
+                for member in members.filter(|it| it.awaited_until_ns.is_none_or(|end_ns| end_ns > judge.now_ns)) {
+                    member.awaited_until_ns = Some(judge.now_ns + member.rebalance_ns);
+                }
+            }
+            Phase::Empty => known.heard.clear(),
+            Phase::Stable => {}
+        }
+        Some(())
+    }
+
+    /// The node writes the record of the group. `new` is `None` if the group ends or changes its protocol.
+    pub fn written(
+        &mut self,
+        judge: &Judge<'_>,
+        name: &Str,
+        group: &Group,
+        view: View<'_>,
+        new: Option<&GroupMetadataValue>,
+    ) -> Option<()> {
+        let known = self.at(judge, name, group)?;
+        let Some(new) = new else { return Some(known.forget(judge.now_ns)) };
+        if *known.phase.now() == Some((Phase::Stable, new.generation)) {
+            known.take_members(new);
+        }
+        let old = group.classic.value(view)?.generation;
+        let detail = format_args!("generation {} after {old}", new.generation);
+        judge.require(Promise::Step, new.generation >= old, "the generation in a group's record went back", detail);
+        let is_sent = |request: &SyncGroupRequest| {
+            let sent: BTreeMap<_, _> =
+                request.assignments.iter().map(|it| (&it.member_id, &it.assignment[..])).collect();
+            request.generation_id == new.generation
+                && Some(&request.member_id) == new.leader.as_ref()
+                && new.members.iter().all(|it| it.assignment == sent.get(&it.member_id).copied().unwrap_or_default())
+        };
+        if new.generation > old && !new.members.is_empty() {
+            let is_sent = judge.node.waiting.about::<SyncGroupRequest>(name).any(is_sent);
+            judge.require(Promise::State, is_sent, "a group's assignment is not the one that its leader sent", detail);
+        }
+        Some(())
+    }
+
+    /// A node reads or answers a request.
+    pub fn heard(&mut self, judge: &Judge<'_>, groups: &Groups, request: &WireMessage) -> Option<()> {
+        let (name, member) = match request.frame.api {
+            ApiKey::Heartbeat => request.decode().map(|it: &HeartbeatRequest| (&it.group_id, &it.member_id))?,
+            ApiKey::SyncGroup => request.decode().map(|it: &SyncGroupRequest| (&it.group_id, &it.member_id))?,
+            ApiKey::OffsetCommit => request.decode().map(|it: &OffsetCommitRequest| (&it.group_id, &it.member_id))?,
+            ApiKey::JoinGroup => {
+                let join: &JoinGroupRequest = request.decode()?;
+                if join.member_id.is_empty() && join.group_instance_id.is_some() {
+                    let known = self.at(judge, &join.group_id, groups.0.get(&join.group_id)?)?;
+                    known.members.values_mut().for_each(|it| it.is_leaving |= it.instance == join.group_instance_id);
+                    known.announced = None;
+                }
+                (&join.group_id, &join.member_id)
+            }
+            _ => {
+                let leave: &LeaveGroupRequest = request.decode()?;
+                for (id, member) in &mut self.at(judge, &leave.group_id, groups.0.get(&leave.group_id)?)?.members {
+                    let is_static = |instance: &Option<Str>| instance.is_some() && *instance == member.instance;
+                    let is_named =
+                        leave.members.iter().any(|it| it.member_id == *id || is_static(&it.group_instance_id));
+                    member.is_leaving |= is_named || leave.member_id == *id;
+                }
+                return Some(());
+            }
+        };
+        let heard = &mut self.at(judge, name, groups.0.get(name)?)?.heard;
+        match heard.get_mut(member) {
+            Some(at_ns) => *at_ns = judge.now_ns,
+            None => drop(heard.insert(member.detached(), judge.now_ns)),
+        }
+        Some(())
+    }
+
+    /// Judges that only a member of the present generation is accepted, and that it is. `renews` says that the request
+    /// renews the member's session.
+    pub fn judge_claim(
+        &mut self,
+        x: &Exchange<'_>,
+        (group, led): (&Group, &Led<'_>),
+        claim: &Claim<'_>,
+        renews: bool,
+    ) -> Option<&mut Generation> {
+        let Claim { member: id, generation, error, .. } = *claim;
+        let known = self.at(x, claim.group, group).filter(|known| known.leads_since_ns < x.read_ns)?;
+        let is_stable = known.always(x.read_ns, |phase, _| phase == Phase::Stable);
+        let state = *known.phase.now();
+        let detail = format_args!("{error} for generation {generation}, while the group is {state:?}");
+        match error {
+            ErrorCode::None | ErrorCode::RebalanceInProgress => {
+                let is_other = known.always(x.read_ns, |_, present| present != generation);
+                x.require(Promise::Fence, !is_other, "a coordinator accepted a request of another generation", detail);
+                let is_listed = |record: &GroupMetadataValue| record.members.iter().any(|it| it.member_id == *id);
+                let is_stranger = known.left.get(id).is_some_and(|at_ns| *at_ns < x.read_ns)
+                    || is_stable && led.states(&group.classic).is_some_and(|records| !records.ever(is_listed));
+                x.require(Promise::Fence, !is_stranger, "a coordinator accepted a request of no member", detail);
+                let claim = "a coordinator told a member of a stable group to join again";
+                x.require(Promise::Valid, error.is_ok() || !is_stable, claim, detail);
+                if let Some(member) = known.members.get_mut(id).filter(|_| renews) {
+                    member.renewed_ns = member.renewed_ns.max(x.read_ns);
+                }
+            }
+            ErrorCode::IllegalGeneration => {
+                let is_present =
+                    known.always(x.read_ns, |phase, present| phase != Phase::Empty && present == generation);
+                x.require(Promise::Valid, !is_present, "a coordinator refused the present generation", detail);
+            }
+            // A SyncGroup request also gets this when its member has sent a later one.
+            ErrorCode::UnknownMemberId | ErrorCode::FencedInstanceId if x.request.frame.api != ApiKey::SyncGroup => {
+                let member = known.members.get(id);
+                let member = member.filter(|it| claim.instance.is_none() || claim.instance == it.instance.as_ref())?;
+                // The member may have been admitted after this request had been handled.
+                x.require_unless(
+                    Promise::Valid,
+                    member.may_be_removed(x.now_ns) || known.began_ns >= x.read_ns,
+                    x.why_early(known.began_ns.min(member.renewed_ns)),
+                    "a coordinator removed a member of a classic group before its timeout",
+                    format_args!("{detail}; its session was renewed at {}", Seconds(member.renewed_ns)),
+                );
+            }
+            _ => {}
+        }
+        Some(known)
+    }
+
+    pub fn heartbeat(&mut self, x: &Exchange<'_>, groups: &Groups) -> Option<()> {
+        let (request, response) = x.decode::<HeartbeatRequest>()?;
+        let error = x.coordinator_error(response.error_code);
+        // A broker that loads its groups answers every heartbeat without an error.
+        let (x, group, led) = groups.find(x, (&request.group_id, &request.member_id), false)?;
+        led.replica.first_write_ns.filter(|loaded_ns| *loaded_ns < x.read_ns)?;
+        let instance = request.group_instance_id.as_ref();
+        let generation = request.generation_id;
+        let claim = Claim { group: &request.group_id, member: &request.member_id, instance, generation, error };
+        let known = self.judge_claim(&x, (group, &led), &claim, true)?;
+        x.require(
+            Promise::State,
+            !error.is_ok() || !known.always(x.read_ns, |phase, _| phase == Phase::Preparing),
+            "a heartbeat did not tell a member that its group rebalances",
+            format_args!("the group has waited for its members since {}", Seconds(known.phase.since())),
+        );
+        Some(())
+    }
+
+    pub fn sync(&mut self, x: &Exchange<'_>, groups: &Groups) -> Option<()> {
+        let (request, response) = x.decode::<SyncGroupRequest>()?;
+        let error = x.coordinator_error(response.error_code);
+        let id = &request.member_id;
+        let (x, group, led) = groups.find(x, (&request.group_id, id), error.is_ok())?;
+        let generation = request.generation_id;
+        if error.is_ok() && group.is_consumer_group(&led) == Some(false) {
+            let has_it = |record: &GroupMetadataValue| {
+                let mut members = record.members.iter();
+                record.generation == generation
+                    && members.any(|it| it.member_id == *id && it.assignment == response.assignment)
+            };
+            let claim = "a member got an assignment that is not committed for its generation";
+            let is_committed = led.states(&group.classic)?.committed(has_it);
+            x.require(Promise::Early, is_committed, claim, format_args!("generation {generation}"));
+        }
+        let instance = request.group_instance_id.as_ref();
+        let claim = Claim { group: &request.group_id, member: id, instance, generation, error };
+        let known = self.judge_claim(&x, (group, &led), &claim, false)?;
+        if error.is_ok() && *known.phase.now() == Some((Phase::Stable, generation)) {
+            known.members.get_mut(id)?.awaited_until_ns = None;
+        }
+        Some(())
+    }
+
+    pub fn join(&mut self, x: &Exchange<'_>, groups: &Groups) -> Option<()> {
+        let (request, response) = x.decode::<JoinGroupRequest>()?;
+        // As in Kafka, a static member that has the id of a dynamic one gets UNKNOWN_SERVER_ERROR.
+        if response.error_code != 0 {
+            if request.group_instance_id.is_none() {
+                x.coordinator_error(response.error_code);
+            }
+            return None;
+        }
+        let id = &response.member_id;
+        let generation = response.generation_id;
+        let (x, group, led) = groups.find(x, (&request.group_id, id), true)?;
+        let known = self.at(&x, &request.group_id, group).filter(|known| known.phase.now().is_some())?;
+        let state = *known.phase.now();
+        let announced = (generation, response.protocol_name.as_ref().map(Str::detached), response.leader.detached());
+        let detail = format_args!("generation, protocol and leader are {announced:?}, while the group is {state:?}");
+        let is_returning = request.member_id.is_empty() && request.group_instance_id.is_some();
+        let others = known.announced.take().filter(|others| others.0 == generation && !is_returning);
+        let is_offered = request.protocols.iter().any(|it| Some(&it.name) == response.protocol_name.as_ref());
+        let has_list = response.members.iter().any(|member| member.member_id == *id);
+        x.require(
+            Promise::State,
+            !known.always(x.read_ns, |_, present| present != generation)
+                && others.is_none_or(|others| others == announced)
+                && is_offered
+                && has_list == (response.leader == *id),
+            "a JoinGroup response does not agree with its generation, or with the other responses",
+            detail,
+        );
+        if request.member_id.is_empty() {
+            let is_late = known.always(x.read_ns, |phase, _| phase == Phase::Completing);
+            x.require(Promise::State, !is_late, "a member entered a generation whose leader does not know it", detail);
+            if known.always(x.read_ns, |phase, _| phase == Phase::Stable) {
+                let has_it = |record: &GroupMetadataValue| record.members.iter().any(|it| it.member_id == *id);
+                let claim = "a static member got its new id before that was committed";
+                x.require(Promise::Early, led.states(&group.classic)?.committed(has_it), claim, detail);
+            }
+        }
+        if state == Some((Phase::Completing, generation)) {
+            let instance = request.group_instance_id.as_ref();
+            let mut member =
+                Member::new(instance, request.session_timeout_ms, request.rebalance_timeout_ms, known.began_ns);
+            member.is_leaving = known.members.get(id).is_some_and(|before| before.is_leaving);
+            known.members.insert(id.detached(), member);
+        }
+        known.announced = Some(announced).filter(|_| !is_returning);
+        Some(())
+    }
+
+    pub fn leave(&mut self, x: &Exchange<'_>, groups: &Groups) -> Option<()> {
+        let (request, response) = x.decode::<LeaveGroupRequest>()?;
+        x.coordinator_error(response.error_code).is_ok().then_some(())?;
+        let listed = response.members.iter().filter(|member| member.error_code == 0).map(|member| &member.member_id);
+        for id in listed.chain([&request.member_id]).filter(|id| !id.is_empty()) {
+            let (x, group, _) = groups.find(x, (&request.group_id, id), true)?;
+            let known = self.at(&x, &request.group_id, group).filter(|known| known.phase.now().is_some())?;
+            if known.members.contains_key(id) {
+                let stays = known.always(x.read_ns, |phase, _| phase == Phase::Stable);
+                let detail = format_args!("it is {:?}", known.phase.now());
+                x.require(Promise::State, !stays, "a group did not rebalance when a member left", detail);
+                known.left.insert(id.detached(), x.now_ns);
+            }
+        }
+        Some(())
+    }
+
+    /// Judges that the node removes the members of a stable group whose sessions have ended.
+    pub fn tick(&mut self, judge: &Judge<'_>, name: &Str, group: &Group) -> Option<()> {
+        let replica = judge.node.replicas.get(&group.home)?;
+        let loaded_ns = replica.first_write_ns?;
+        let (stamp, record) = group.classic.newest(judge.cluster.log_of(replica)?.1)??;
+        let known =
+            self.at(judge, name, group).filter(|it| *it.phase.now() == Some((Phase::Stable, record.generation)))?;
+        for member in &record.members {
+            let heard_ns = known.heard.get(&member.member_id).copied().unwrap_or(0).max(loaded_ns).max(stamp.at_ns);
+            judge.about("member", &member.member_id).within(
+                heard_ns,
+                nanos(member.session_timeout),
+                "a coordinator keeps a member of a classic group whose session has ended",
+                format_args!("it was last heard at {}", Seconds(heard_ns)),
+            );
+        }
+        Some(())
+    }
+}

@@ -1,0 +1,107 @@
+//! The heartbeats of consumer groups (KIP-848), and the end of members that send none.
+
+use std::collections::BTreeSet;
+
+use history::Seconds;
+use protocol::messages::ConsumerGroupHeartbeatRequest;
+use protocol::{ErrorCode, Str};
+
+use crate::rules::exchange::Exchange;
+use crate::rules::groups::state::{Assignment, Contact, Group, Groups, Partition};
+use crate::rules::judge::{Judge, Promise};
+use crate::rules::model::limits::nanos;
+
+/// The errors after which a member gives up its partitions.
+const FATAL: &[ErrorCode] = &[ErrorCode::FencedMemberEpoch, ErrorCode::UnknownMemberId, ErrorCode::GroupIdNotFound];
+
+/// What the member says that it owns, if it says so.
+pub fn reported(request: &ConsumerGroupHeartbeatRequest) -> Option<BTreeSet<Partition>> {
+    let topics = request.topic_partitions.as_ref()?.iter();
+    Some(topics.flat_map(|topic| topic.partitions.iter().map(|number| (topic.topic_id, *number))).collect())
+}
+
+impl Groups {
+    /// A coordinator reads or answers a heartbeat.
+    pub fn heard(&mut self, judge: &Judge<'_>, request: &ConsumerGroupHeartbeatRequest) -> Option<&mut Contact> {
+        let member = self.0.get_mut(&request.group_id)?.members.get_mut(&request.member_id)?;
+        let contact = member.contacts.entry(judge.node.id).or_default();
+        contact.heard_ns = judge.now_ns;
+        Some(contact)
+    }
+
+    pub fn heartbeat(&mut self, x: &Exchange<'_>) -> Option<()> {
+        let (request, response) = x.decode::<ConsumerGroupHeartbeatRequest>()?;
+        let error = x.about("group", &request.group_id).coordinator_error(response.error_code);
+        let epoch = request.member_epoch;
+        if let Some(contact) = self.heard(x, request).filter(|_| error.is_ok() && epoch >= 0) {
+            contact.renewed_ns = contact.renewed_ns.max(x.read_ns);
+        }
+        let id = response.member_id.as_ref().filter(|_| error.is_ok()).unwrap_or(&request.member_id);
+        let (x, group, led) = self.find(x, (&request.group_id, id), error.is_ok())?;
+        let member = group.members.get(id).filter(|_| epoch >= 0)?;
+        let states = led.states(&member.assignment)?;
+        // A member has the epoch before if a response was lost. Then it owns no more than it was assigned.
+        let fits = |state: &Assignment| {
+            let owns_no_more =
+                || reported(request).is_some_and(|it| it.iter().all(|it| state.assigned.contains_key(it)));
+            epoch == state.epoch || epoch == state.previous_epoch && epoch < state.epoch && owns_no_more()
+        };
+        let detail = format_args!(
+            "{error} and epoch {} for epoch {epoch}; the member has {:?}",
+            response.member_epoch,
+            states.newest()
+        );
+        if error.is_ok() {
+            let claim = "a coordinator accepted a heartbeat with a wrong member epoch";
+            x.require(Promise::Fence, epoch == 0 || states.ever(fits), claim, detail);
+            let given: Option<BTreeSet<Partition>> = response.assignment.as_ref().map(|assignment| {
+                let topics = assignment.topic_partitions.iter();
+                topics.flat_map(|it| it.partitions.iter().map(|number| (it.topic_id, *number))).collect()
+            });
+            let is_committed = states.committed(|state| {
+                state.epoch == response.member_epoch
+                    && given.as_ref().is_none_or(|it| it.iter().eq(state.assigned.keys()))
+            });
+            x.require(
+                Promise::Early,
+                is_committed,
+                "a member got an epoch or an assignment that is not committed",
+                detail,
+            );
+        } else if FATAL.contains(&error) {
+            let is_same_instance = |instance: &Str| {
+                member.subscription.value(led.view).is_some_and(|it| it.instance_id.as_ref() == Some(instance))
+            };
+            let is_valid = states.always(fits) && request.instance_id.as_ref().is_none_or(is_same_instance);
+            x.require(Promise::Valid, !is_valid, "a coordinator fenced a member that has the right epoch", detail);
+        }
+        Some(())
+    }
+}
+
+impl Group {
+    /// Judges that the node removes the members whose time is over.
+    pub fn judge_consumers(&self, judge: &Judge<'_>) -> Option<()> {
+        let replica = judge.node.replicas.get(&self.home)?;
+        // A coordinator gives all members new timeouts when it has loaded its log, and after a failed append.
+        let loaded_ns = replica.first_write_ns?.max(judge.delays().failing_until());
+        let (_, view) = judge.cluster.log_of(replica)?;
+        for (id, member) in &self.members {
+            let Some(Some((stamp, assignment))) = member.assignment.newest(view) else { continue };
+            let subscription = member.subscription.value(view);
+            let Some(subscription) = subscription.filter(|it| it.classic_member_metadata.is_none()) else { continue };
+            let judge = judge.about("member", id);
+            let written_ns = loaded_ns.max(stamp.at_ns);
+            let heard_ns = member.contacts.get(&judge.node.id).map_or(0, |it| it.heard_ns).max(written_ns);
+            let claim = "a coordinator keeps a member of a consumer group whose session has ended";
+            let session = judge.node.limits?.consumer_session;
+            judge.within(heard_ns, session, claim, format_args!("it was last heard at {}", Seconds(heard_ns)));
+            if !assignment.revoking.is_empty() {
+                let claim = "a coordinator keeps a member that does not give up its partitions in time";
+                let timeout = nanos(subscription.rebalance_timeout_ms);
+                judge.within(written_ns, timeout, claim, format_args!("{assignment:?}"));
+            }
+        }
+        Some(())
+    }
+}

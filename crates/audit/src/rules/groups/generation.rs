@@ -1,0 +1,108 @@
+//! What a coordinator has of a classic group beside its record: the phase of a rebalance, and the timers of members.
+
+use std::collections::BTreeMap;
+
+use protocol::Str;
+use protocol::messages::GroupMetadataValue;
+
+use crate::rules::model::limits::{MILLISECOND, nanos};
+use crate::rules::model::track::Track;
+
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub enum Phase {
+    Empty,
+    Preparing,
+    Completing,
+    Stable,
+}
+
+/// A member, with the earliest times at which its coordinator may remove it.
+pub struct Member {
+    pub instance: Option<Str>,
+    pub session_ns: u64,
+    pub rebalance_ns: u64,
+    /// Its session was renewed at this time, or later.
+    pub renewed_ns: u64,
+    /// When the rebalance has stopped waiting for its JoinGroup or SyncGroup.
+    pub awaited_until_ns: Option<u64>,
+    /// Whether a request has asked to remove or to replace it.
+    pub is_leaving: bool,
+}
+
+impl Member {
+    /// A member of a generation that began at this time. The timeouts are in ms.
+    pub fn new(instance: Option<&Str>, session: i32, rebalance: i32, began_ns: u64) -> Self {
+        let rebalance_ns = nanos(if rebalance < 0 { session } else { rebalance });
+        Self {
+            instance: instance.map(Str::detached),
+            session_ns: nanos(session),
+            rebalance_ns,
+            renewed_ns: began_ns,
+            awaited_until_ns: Some(began_ns + rebalance_ns),
+            is_leaving: false,
+        }
+    }
+
+    pub fn may_be_removed(&self, now_ns: u64) -> bool {
+        let end_ns = (self.renewed_ns + self.session_ns).min(self.awaited_until_ns.unwrap_or(u64::MAX));
+        self.is_leaving || now_ns + MILLISECOND >= end_ns
+    }
+}
+
+/// A classic group at one coordinator.
+#[derive(Default)]
+pub struct Generation {
+    /// Since when the node leads the group's partition.
+    pub leads_since_ns: u64,
+    /// When the model was last looked at.
+    pub used_ns: u64,
+    /// The phase and the generation; `None` while they are not known.
+    pub phase: Track<Option<(Phase, i32)>>,
+    /// When the generation began, or was loaded.
+    pub began_ns: u64,
+    pub members: BTreeMap<Str, Member>,
+    /// When each member id was last in a request or a response.
+    pub heard: BTreeMap<Str, u64>,
+    /// When members were confirmed to have left.
+    pub left: BTreeMap<Str, u64>,
+    /// The generation, protocol and leader in the last JoinGroup response.
+    pub announced: Option<(i32, Option<Str>, Str)>,
+}
+
+impl Generation {
+    /// The group as a new coordinator loads it. `record` is `None` if it is not known what the log has.
+    pub fn loaded(leads_since_ns: u64, record: Option<Option<&GroupMetadataValue>>) -> Self {
+        let phase = record.map(|record| match record {
+            Some(record) if !record.members.is_empty() => (Phase::Stable, record.generation),
+            _ => (Phase::Empty, record.map_or(0, |record| record.generation)),
+        });
+        let mut loaded = Self { leads_since_ns, began_ns: leads_since_ns, phase: Track::new(phase), ..Self::default() };
+        loaded.used_ns = leads_since_ns;
+        record.flatten().into_iter().for_each(|record| loaded.take_members(record));
+        loaded.members.values_mut().for_each(|member| member.awaited_until_ns = None);
+        loaded
+    }
+
+    /// The group has exactly the members of this record.
+    pub fn take_members(&mut self, record: &GroupMetadataValue) {
+        let mut before = std::mem::take(&mut self.members);
+        for it in &record.members {
+            let instance = it.group_instance_id.as_ref();
+            let new = || Member::new(instance, it.session_timeout, it.rebalance_timeout, self.began_ns);
+            self.members.insert(it.member_id.clone(), before.remove(&it.member_id).unwrap_or_else(new));
+        }
+    }
+
+    /// The coordinator may have changed the group in a way that no event shows.
+    pub fn forget(&mut self, now_ns: u64) {
+        self.phase.set(now_ns, None);
+        self.members.clear();
+        self.left.clear();
+        self.announced = None;
+    }
+
+    /// Whether the phase and the generation were known from this time on, and the condition has held for them.
+    pub fn always(&self, from_ns: u64, holds: impl Fn(Phase, i32) -> bool) -> bool {
+        self.phase.always(from_ns, |state| state.is_some_and(|(phase, generation)| holds(phase, generation)))
+    }
+}

@@ -1,0 +1,8 @@
+//! The rules of groups, judged against the records that coordinators write to `__consumer_offsets`.
+
+pub mod classic;
+pub mod consumer;
+pub mod generation;
+pub mod offsets;
+pub mod records;
+pub mod state;

@@ -1,0 +1,242 @@
+//! OffsetCommit, TxnOffsetCommit and OffsetFetch.
+
+use protocol::messages::{OffsetCommitRequest, OffsetFetchRequest, TxnOffsetCommitRequest};
+use protocol::{ErrorCode, Offset, Str, TopicPartition, Uuid};
+
+use crate::groups::log::NO_PRODUCER;
+use crate::rules::exchange::{Exchange, Led};
+use crate::rules::groups::classic::{Claim, Classic};
+use crate::rules::groups::state::{Assignment, Commit, Group, Groups};
+use crate::rules::judge::Promise;
+use crate::rules::model::cluster::client_topic;
+use crate::rules::model::lineage::Stamp;
+use crate::rules::model::log::Kind;
+use crate::rules::parts::Key;
+
+/// The errors that tell a member of a consumer group that its epoch is over.
+const STALE: &[ErrorCode] = &[ErrorCode::StaleMemberEpoch, ErrorCode::IllegalGeneration, ErrorCode::UnknownMemberId];
+
+pub fn commit(x: &Exchange<'_>, groups: &Groups, classic: &mut Classic) -> Option<()> {
+    let (request, response) = x.decode::<OffsetCommitRequest>()?;
+    let pairs = x.paired(request, response).into_iter();
+    let parts: Vec<_> = pairs.map(|(key, asked, result)| (key, asked.committed_offset, result.error_code)).collect();
+    let claim = Claim {
+        group: &request.group_id,
+        member: &request.member_id,
+        instance: request.group_instance_id.as_ref(),
+        generation: request.generation_id_or_member_epoch,
+        error: ErrorCode::None,
+    };
+    judge_commit(x, groups, classic, claim, NO_PRODUCER, &parts)
+}
+
+pub fn commit_in_transaction(x: &Exchange<'_>, groups: &Groups, classic: &mut Classic) -> Option<()> {
+    let (request, response) = x.decode::<TxnOffsetCommitRequest>()?;
+    let pairs = x.paired(request, response).into_iter();
+    let parts: Vec<_> = pairs.map(|(key, asked, result)| (key, asked.committed_offset, result.error_code)).collect();
+    let claim = Claim {
+        group: &request.group_id,
+        member: &request.member_id,
+        instance: request.group_instance_id.as_ref(),
+        generation: request.generation_id,
+        error: ErrorCode::None,
+    };
+    judge_commit(x, groups, classic, claim, request.producer_id, &parts)
+}
+
+/// `parts` has each partition with its offset and its error code.
+fn judge_commit(
+    x: &Exchange<'_>,
+    groups: &Groups,
+    classic: &mut Classic,
+    mut claim: Claim<'_>,
+    producer: i64,
+    parts: &[(Key, i64, i16)],
+) -> Option<()> {
+    // What the group says holds for every partition that has no error of its own.
+    let errors = parts.iter().map(|(.., code)| x.about("group", claim.group).coordinator_error(*code));
+    let is_own = |error: &ErrorCode| {
+        matches!(
+            error,
+            ErrorCode::UnknownTopicOrPartition | ErrorCode::UnknownTopicId | ErrorCode::OffsetMetadataTooLarge
+        )
+    };
+    claim.error = errors.filter(|error| !is_own(error)).last()?;
+    let (x, group, led) = groups.find(x, (claim.group, claim.member), claim.error.is_ok())?;
+    for (key, offset, _) in parts.iter().filter(|(.., code)| *code == 0) {
+        let Some(partition) = key.resolve(x.cluster) else { continue };
+        let is_it = |commit: &Commit| commit.offset == *offset && commit.producer == producer;
+        let states = group.offsets.get(&partition).map(|versions| led.states(versions));
+        x.require(
+            Promise::Early,
+            states.is_some_and(|states| states.is_none_or(|states| states.committed(is_it))),
+            "a commit of an offset was confirmed before its record was committed",
+            format_args!("offset {offset} of {partition}; the high watermark is {}", led.view.epoch.committed),
+        );
+    }
+    if claim.generation < 0 {
+        return None;
+    }
+    if group.is_consumer_group(&led)? {
+        return judge_member_epoch(&x, group, &led, &claim, parts);
+    }
+    let renews = producer == NO_PRODUCER && claim.error.is_ok();
+    classic.judge_claim(&x, (group, &led), &claim, renews).map(drop)
+}
+
+/// KIP-1251: an older epoch is good for the partitions that the member has had since then.
+fn judge_member_epoch(
+    x: &Exchange<'_>,
+    group: &Group,
+    led: &Led<'_>,
+    claim: &Claim<'_>,
+    parts: &[(Key, i64, i16)],
+) -> Option<()> {
+    let epoch = claim.generation;
+    let states = match group.members.get(claim.member) {
+        Some(member) => Some(led.states(&member.assignment)?),
+        None => None,
+    };
+    let has_had = |state: &Assignment, key: &Key| {
+        let is_named = |id: &Uuid| x.cluster.topics.get(id).is_some_and(|topic| client_topic(topic) == key.name);
+        let mut owned =
+            state.owned().filter(|((id, number), _)| *number == key.partition && (*id == key.id || is_named(id)));
+        owned.any(|(_, since)| *since <= epoch)
+    };
+    let judged = || parts.iter().filter(|(.., code)| *code == claim.error.code()).map(|(key, ..)| key);
+    let fits =
+        |state: &Assignment| epoch == state.epoch || epoch < state.epoch && judged().all(|key| has_had(state, key));
+    let newest = states.as_ref().and_then(|states| states.newest());
+    let detail = format_args!("{} for epoch {epoch}; the member has {newest:?}", claim.error);
+    if claim.error.is_ok() {
+        let is_owner = states.as_ref().is_some_and(|states| states.ever(fits));
+        x.require(Promise::Fence, is_owner, "a coordinator accepted a commit with a stale member epoch", detail);
+    } else if STALE.contains(&claim.error) {
+        x.require_unless(
+            Promise::Valid,
+            !states.as_ref()?.always(fits),
+            judged().any(|key| x.cluster.deleted.contains(&key.name)).then_some("the topic was deleted"),
+            "a coordinator refused a commit of the member that owns its partitions",
+            detail,
+        );
+    }
+    Some(())
+}
+
+pub fn fetch(x: &Exchange<'_>, groups: &Groups) -> Option<()> {
+    let (request, response) = x.decode::<OffsetFetchRequest>()?;
+    let judge =
+        |name: &Str, member: (Option<&Str>, i32), code: i16, parts: &mut dyn Iterator<Item = (Key, i64, i16)>| {
+            let error = x.about("group", name).coordinator_error(code);
+            let (x, group, led) = groups.find(x, (name, member.0.map_or("", Str::as_str)), error.is_ok())?;
+            if let Some(states) = member.0.and_then(|id| led.states(&group.members.get(id)?.assignment))
+                && group.is_consumer_group(&led) == Some(true)
+            {
+                let is_current = |state: &Assignment| state.epoch == member.1;
+                let detail = format_args!("{error} for epoch {}; the member has {:?}", member.1, states.newest());
+                if error.is_ok() {
+                    let claim = "a coordinator answered an OffsetFetch with a stale member epoch";
+                    x.require(Promise::Fence, states.ever(is_current), claim, detail);
+                } else if STALE.contains(&error) {
+                    let claim = "a coordinator refused an OffsetFetch with the right member epoch";
+                    x.require(Promise::Valid, !states.always(is_current), claim, detail);
+                }
+            }
+            for (key, offset, code) in parts.filter(|_| error.is_ok()) {
+                let Some(partition) = key.resolve(x.cluster) else { continue };
+                let Some(possible) = Possible::of(&led, group, &partition) else { continue };
+                possible.judge(&x, &partition, (offset, ErrorCode::from_code(code)), request.require_stable);
+            }
+            Some(())
+        };
+    if x.request.version < 8 {
+        let mut parts = response.topics.iter().flat_map(|topic| {
+            let key = |number| Key::new(&topic.name, Uuid::ZERO, number);
+            topic.partitions.iter().map(move |it| (key(it.partition_index), it.committed_offset, it.error_code))
+        });
+        // Version 1 has the group's error in each partition.
+        return (x.request.version > 1)
+            .then(|| judge(&request.group_id, (None, -1), response.error_code, &mut parts))?;
+    }
+    for (asked, result) in request.groups.iter().zip(&response.groups).filter(|(a, b)| a.group_id == b.group_id) {
+        let mut parts = result.topics.iter().flat_map(|topic| {
+            let key = |number| Key::new(&topic.name, topic.topic_id, number);
+            topic.partitions.iter().map(move |it| (key(it.partition_index), it.committed_offset, it.error_code))
+        });
+        judge(&asked.group_id, (asked.member_id.as_ref(), asked.member_epoch), result.error_code, &mut parts);
+    }
+    Some(())
+}
+
+/// What a group's offset of one partition may have been in a window.
+#[derive(Default, Debug)]
+struct Possible {
+    /// The committed offsets; -1 if there was none.
+    offsets: Vec<i64>,
+    /// Whether a transaction had an offset at some moment, and whether one had all the time.
+    was_pending: bool,
+    is_pending: bool,
+}
+
+impl Possible {
+    fn of(led: &Led<'_>, group: &Group, partition: &TopicPartition) -> Option<Self> {
+        let mut possible = Self::default();
+        // Whether a later record removes the offset, and whether one has certainly replaced it.
+        let mut is_removed = false;
+        let mut is_replaced = false;
+        for version in group.offsets.get(partition)?.held(led.view) {
+            let end = version.and_then(|(stamp, commit)| match commit {
+                Some(commit) if commit.producer != NO_PRODUCER => outcome(led, commit.producer, *stamp),
+                _ => Some(Some((stamp.offset, true))),
+            });
+            let Some(((stamp, commit), end)) = version.zip(end) else {
+                // An unknown transaction may be pending behind the offset that counts.
+                possible.was_pending = true;
+                return is_replaced.then_some(possible);
+            };
+            let is_transactional = commit.is_some_and(|commit| commit.producer != NO_PRODUCER);
+            possible.was_pending |= is_transactional && end.is_none_or(|(offset, _)| offset >= led.from);
+            possible.is_pending |= end.is_none() && stamp.offset < led.from && !is_removed;
+            is_removed |= commit.is_none();
+            if let Some((offset, true)) = end.filter(|_| !is_replaced) {
+                if offset < led.view.epoch.committed {
+                    possible.offsets.push(commit.map_or(-1, |commit| commit.offset));
+                }
+                is_replaced = offset < led.from;
+            }
+        }
+        possible.offsets.extend((!is_replaced).then_some(-1));
+        Some(possible)
+    }
+
+    fn judge(&self, x: &Exchange<'_>, partition: &TopicPartition, (offset, error): (i64, ErrorCode), stable: bool) {
+        let detail = format_args!("{error} and offset {offset} for {partition}; the log has {self:?}");
+        if error.is_ok() {
+            // The offsets of a former topic are not those of the present one.
+            let is_other_topic = offset == -1 && x.cluster.deleted.contains(&partition.topic);
+            let excuse = is_other_topic.then_some("the topic was deleted");
+            let claim = "OffsetFetch returned an offset that is not the committed one";
+            x.require_unless(Promise::State, self.offsets.contains(&offset), excuse, claim, detail);
+            let claim = "OffsetFetch returned an offset that an open transaction may replace";
+            x.require_unless(Promise::Early, !(stable && self.is_pending), excuse, claim, detail);
+        } else if error == ErrorCode::UnstableOffsetCommit {
+            let claim = "OffsetFetch waits for a transaction although none has an offset";
+            x.require(Promise::Valid, self.was_pending, claim, detail);
+        }
+    }
+}
+
+/// The offset of the marker that ends the transaction of a record, and whether it commits. `Some(None)` if it is open.
+fn outcome(led: &Led<'_>, producer: i64, record: Stamp) -> Option<Option<(Offset, bool)>> {
+    let mut first = None;
+    for version in led.log.producers.get(&producer)?.held(led.view) {
+        let (stamp, written) = version?;
+        if stamp.offset <= record.offset {
+            break;
+        }
+        if let Kind::Marker { commits, .. } = written.as_ref()?.kind {
+            first = Some((stamp.offset, commits));
+        }
+    }
+    Some(first)
+}

@@ -1,0 +1,188 @@
+//! Takes the records of groups, and judges what a coordinator may write for a consumer group (KIP-848).
+
+use std::collections::BTreeSet;
+
+use bytes::Buf;
+use history::Seconds;
+use protocol::messages::{
+    ConsumerGroupCurrentMemberAssignmentValue, ConsumerGroupHeartbeatRequest, ConsumerGroupMetadataValue,
+    ConsumerGroupTargetAssignmentMemberValue, ConsumerGroupTargetAssignmentMetadataValue, GroupMetadataValue,
+    LeaveGroupRequest, OffsetCommitValue,
+};
+use protocol::{Str, TopicPartition};
+
+use crate::rules::groups::classic::Classic;
+use crate::rules::groups::consumer::reported;
+use crate::rules::groups::state::{Assignment, Commit, Group, Groups, Member};
+use crate::rules::judge::{Judge, Promise};
+use crate::rules::model::cluster::client_topic;
+use crate::rules::model::limits::{MILLISECOND, nanos};
+use crate::rules::model::lineage::View;
+use crate::rules::write::{Write, text};
+
+impl Groups {
+    /// `converts` says that the batch of the record changes the protocol of a group.
+    pub fn write(&mut self, write: &Write<'_>, converts: bool, classic: &mut Classic) -> Option<()> {
+        let (kind, name, mut key) = write.key()?;
+        let group = self.0.entry(name.clone()).or_insert_with(|| Group::new(write.home.clone()));
+        let judge = write.judge.map(|judge| judge.about("group", &name));
+        let Write { view, stamp, .. } = *write;
+        match kind {
+            0 | 1 => {
+                let partition = TopicPartition::new(text(&mut key)?, key.try_get_i32().ok()?);
+                let producer = write.record.producer;
+                let commit = write.value().map(|value: OffsetCommitValue| Commit { offset: value.offset, producer });
+                group.offsets.entry(partition).or_default().push(stamp, commit);
+            }
+            2 => {
+                let new: Option<GroupMetadataValue> = write.value();
+                if let Some(judge) = judge {
+                    classic.written(&judge, &name, group, view, new.as_ref().filter(|_| !converts));
+                }
+                group.classic.push(stamp, new);
+            }
+            3 => {
+                let new = write.value().map(|value: ConsumerGroupMetadataValue| value.epoch);
+                if let (Some(judge), Some(old), Some(new)) = (judge, group.epoch.value(view), new) {
+                    let claim = "the epoch of a consumer group did not rise by one";
+                    judge.require(Promise::Step, new == old + 1, claim, format_args!("{new} after {old}"));
+                }
+                group.epoch.push(stamp, new);
+            }
+            6 => {
+                let new = write.value().map(|value: ConsumerGroupTargetAssignmentMetadataValue| value.assignment_epoch);
+                if let Some(judge) = judge.filter(|_| new.is_some() && !converts) {
+                    group.judge_target(&judge, view);
+                }
+                group.target_epoch.push(stamp, new);
+            }
+            5 | 7 | 8 => {
+                let id = text(&mut key)?;
+                let judge = judge.filter(|_| !converts).map(|judge| judge.about("member", &id));
+                group.write_member(&Write { judge, ..*write }, kind, (&name, &id));
+            }
+            _ => {}
+        }
+        Some(())
+    }
+}
+
+impl Group {
+    fn write_member(&mut self, write: &Write<'_>, kind: i16, (name, id): (&Str, &Str)) {
+        let Write { view, stamp, .. } = *write;
+        let member = self.members.entry(id.clone()).or_default();
+        if kind == 5 {
+            return member.subscription.push(stamp, write.value());
+        }
+        if kind == 7 {
+            let target = write.value().map(|value: ConsumerGroupTargetAssignmentMemberValue| {
+                let topics = value.topic_partitions.iter();
+                topics.flat_map(|it| it.partitions.iter().map(|number| (it.topic_id, *number))).collect()
+            });
+            return member.target.push(stamp, target);
+        }
+        let new = write.value().map(|value: ConsumerGroupCurrentMemberAssignmentValue| Assignment::of(&value));
+        match (write.judge, &new) {
+            (Some(judge), Some(new)) => drop(self.judge_assignment(&judge, view, (name, id), new)),
+            (Some(judge), None) => drop(self.judge_removal(&judge, view, (name, id))),
+            (None, _) => {}
+        }
+        for (partition, _) in new.iter().flat_map(Assignment::owned) {
+            let owners = self.owners.entry(*partition).or_default();
+            if owners.value(view) != Some(id) {
+                owners.push(stamp, Some(id.clone()));
+            }
+        }
+        self.members.entry(id.clone()).or_default().assignment.push(stamp, new);
+    }
+
+    /// Judges the target assignment that the records so far make.
+    fn judge_target(&self, judge: &Judge<'_>, view: View<'_>) -> Option<()> {
+        let mut all = BTreeSet::new();
+        let mut shares = Vec::new();
+        for (id, member) in &self.members {
+            let Some((_, subscription)) = member.subscription.newest(view)? else { continue };
+            let target = member.target.newest(view)?.map(|(_, target)| target);
+            let twice = target.into_iter().flatten().find(|partition| !all.insert(**partition));
+            let claim = "a target assignment gives a partition to two members";
+            judge.about("member", id).require(Promise::State, twice.is_none(), claim, format_args!("{twice:?}"));
+            let topics = (&subscription.subscribed_topic_names, &subscription.subscribed_topic_regex);
+            shares.push((topics, target.map_or(0, BTreeSet::len)));
+        }
+        // The assignor `range` may give the same members one more partition of each topic.
+        let topics = all.iter().map(|(topic, _)| topic).collect::<BTreeSet<_>>().len();
+        let sizes = || shares.iter().map(|(_, size)| *size);
+        let (least, most) = sizes().min().zip(sizes().max())?;
+        judge.require(
+            Promise::State,
+            most - least <= topics || shares.iter().any(|(subscription, _)| *subscription != shares[0].0),
+            "a target assignment is not balanced among members with one subscription",
+            format_args!("they get between {least} and {most} partitions of {topics} topics"),
+        );
+        Some(())
+    }
+
+    fn judge_assignment(&self, judge: &Judge<'_>, view: View<'_>, ids: (&Str, &Str), new: &Assignment) -> Option<()> {
+        let (name, id) = ids;
+        let member = &self.members[id];
+        let old = member.assignment.newest(view)?.map(|(_, old)| old);
+        let subscription = member.subscription.value(view)?;
+        let detail = format_args!("{new:?} after {old:?}");
+        // A group begins in the epoch 1, which has no record.
+        let target_epoch = self.target_epoch.newest(view)?.map_or(1, |(_, epoch)| *epoch);
+        let rises = new.epoch <= 0 || old.is_none_or(|old| old.epoch <= new.epoch);
+        let claim = "the epoch of a member went back, or passed that of the target assignment";
+        judge.require(Promise::Step, rises && new.epoch <= target_epoch, claim, detail);
+        let has_regex = subscription.subscribed_topic_regex.as_ref().is_some_and(|regex| !regex.is_empty());
+        for partition in new.assigned.keys().filter(|partition| old.is_none_or(|old| !old.owns(partition))) {
+            let owner = self.owners.get(partition).and_then(|owners| owners.value(view)).filter(|owner| *owner != id);
+            let owns = |owner: &&Str| self.members[*owner].assignment.value(view).is_some_and(|it| it.owns(partition));
+            let owner = owner.filter(owns);
+            let claim = "a member got a partition that another one still owns";
+            judge.require(Promise::Early, owner.is_none(), claim, format_args!("{partition:?} of {owner:?}"));
+            // A static member that returns takes over what it had, in the epoch 0.
+            let topic = judge.cluster.topics.get(&partition.0).filter(|_| !has_regex && new.epoch > 0);
+            let is_wanted =
+                topic.is_none_or(|topic| subscription.subscribed_topic_names.contains(&client_topic(topic)));
+            judge.require(Promise::State, is_wanted, "a member got a topic to which it is not subscribed", detail);
+        }
+        if new.epoch >= 0 && subscription.classic_member_metadata.is_none() {
+            for (partition, _) in old?.owned().filter(|(partition, _)| !new.owns(partition)) {
+                let mut requests = judge.node.waiting.about::<ConsumerGroupHeartbeatRequest>(name);
+                let is_released = requests.any(|request| {
+                    request.member_id == *id && reported(request).is_some_and(|owned| !owned.contains(partition))
+                });
+                let claim = "a coordinator took a partition from a member that has not given it up";
+                judge.require(Promise::Early, is_released, claim, detail);
+            }
+        }
+        Some(())
+    }
+
+    fn judge_removal(&self, judge: &Judge<'_>, view: View<'_>, (name, id): (&Str, &Str)) -> Option<()> {
+        let Member { subscription, assignment, contacts, .. } = &self.members[id];
+        let subscription = subscription.value(view).filter(|it| it.classic_member_metadata.is_none())?;
+        let (stamp, old) = assignment.newest(view)??;
+        let waiting = &judge.node.waiting;
+        let has_asked =
+            waiting.about::<ConsumerGroupHeartbeatRequest>(name).any(|request| match request.member_epoch {
+                0 => request.instance_id.is_some() && request.instance_id == subscription.instance_id,
+                epoch => epoch < 0 && request.member_id == *id,
+            });
+        if has_asked || waiting.about::<LeaveGroupRequest>(name).next().is_some() {
+            return None;
+        }
+        let renewed_ns = contacts.get(&judge.node.id).map_or(0, |contact| contact.renewed_ns);
+        let renewed_ns = renewed_ns.max(judge.node.replicas.get(&self.home)?.leads_since()?);
+        let has_passed = |since_ns: u64, timeout_ns: u64| judge.now_ns + MILLISECOND >= since_ns + timeout_ns;
+        let is_too_slow = !old.revoking.is_empty() && has_passed(stamp.at_ns, nanos(subscription.rebalance_timeout_ms));
+        judge.require_unless(
+            Promise::Valid,
+            is_too_slow || has_passed(renewed_ns, judge.node.limits?.consumer_session),
+            judge.why_early(renewed_ns.min(stamp.at_ns)),
+            "a coordinator removed a member of a consumer group before its timeout",
+            format_args!("its session was renewed at {}", Seconds(renewed_ns)),
+        );
+        Some(())
+    }
+}

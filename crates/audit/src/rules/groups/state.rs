@@ -1,0 +1,130 @@
+//! The records that coordinators have written for each group.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use protocol::messages::consumer_group_current_member_assignment_value::TopicPartitions;
+use protocol::messages::{
+    ConsumerGroupCurrentMemberAssignmentValue, ConsumerGroupMemberMetadataValue, GroupMetadataValue,
+};
+use protocol::{NodeId, Str, TopicPartition, Uuid};
+
+use crate::rules::exchange::{Exchange, Led};
+use crate::rules::model::versions::Versions;
+
+/// A partition by the id of its topic.
+pub type Partition = (Uuid, i32);
+
+/// What a member of a consumer group owns (KIP-848). Each partition has the epoch in which the member got it.
+#[derive(Debug)]
+pub struct Assignment {
+    pub epoch: i32,
+    pub previous_epoch: i32,
+    pub assigned: BTreeMap<Partition, i32>,
+    pub revoking: BTreeMap<Partition, i32>,
+}
+
+impl Assignment {
+    pub fn of(value: &ConsumerGroupCurrentMemberAssignmentValue) -> Self {
+        let read = |topics: &[TopicPartitions]| {
+            let mut partitions = BTreeMap::new();
+            for topic in topics {
+                for (place, number) in topic.partitions.iter().enumerate() {
+                    let since = topic.assignment_epochs.as_ref().and_then(|epochs| epochs.get(place));
+                    partitions.insert((topic.topic_id, *number), since.copied().unwrap_or(value.member_epoch));
+                }
+            }
+            partitions
+        };
+        Self {
+            epoch: value.member_epoch,
+            previous_epoch: value.previous_member_epoch,
+            assigned: read(&value.assigned_partitions),
+            revoking: read(&value.partitions_pending_revocation),
+        }
+    }
+
+    pub fn owned(&self) -> impl Iterator<Item = (&Partition, &i32)> {
+        self.assigned.iter().chain(&self.revoking)
+    }
+
+    pub fn owns(&self, partition: &Partition) -> bool {
+        self.assigned.contains_key(partition) || self.revoking.contains_key(partition)
+    }
+}
+
+/// What one coordinator has heard from a member.
+#[derive(Clone, Copy, Default)]
+pub struct Contact {
+    /// Its session was renewed at this time, or later.
+    pub renewed_ns: u64,
+    /// Its session was not renewed after this time.
+    pub heard_ns: u64,
+}
+
+/// A member of a consumer group.
+#[derive(Default)]
+pub struct Member {
+    pub subscription: Versions<ConsumerGroupMemberMetadataValue>,
+    pub target: Versions<BTreeSet<Partition>>,
+    pub assignment: Versions<Assignment>,
+    pub contacts: BTreeMap<NodeId, Contact>,
+}
+
+#[derive(Clone, Copy, Debug)]
+pub struct Commit {
+    pub offset: i64,
+    /// The producer of its transaction; negative if it has none.
+    pub producer: i64,
+}
+
+pub struct Group {
+    /// Its partition of `__consumer_offsets`.
+    pub home: TopicPartition,
+    pub classic: Versions<GroupMetadataValue>,
+    /// Only a consumer group has epochs.
+    pub epoch: Versions<i32>,
+    pub target_epoch: Versions<i32>,
+    pub members: BTreeMap<Str, Member>,
+    /// The member that got each partition last.
+    pub owners: BTreeMap<Partition, Versions<Str>>,
+    pub offsets: BTreeMap<TopicPartition, Versions<Commit>>,
+}
+
+impl Group {
+    pub fn new(home: TopicPartition) -> Self {
+        Self {
+            home,
+            classic: Versions::default(),
+            epoch: Versions::default(),
+            target_epoch: Versions::default(),
+            members: BTreeMap::new(),
+            owners: BTreeMap::new(),
+            offsets: BTreeMap::new(),
+        }
+    }
+
+    /// Whether it was a consumer group throughout a window, or never in it; `None` if neither is certain.
+    pub fn is_consumer_group(&self, led: &Led<'_>) -> Option<bool> {
+        let epochs = led.states(&self.epoch)?;
+        let always = epochs.always(|_| true);
+        (always || !epochs.ever(|_| true)).then_some(always)
+    }
+}
+
+#[derive(Default)]
+pub struct Groups(pub BTreeMap<Str, Group>);
+
+impl Groups {
+    /// Judges the coordinator's role in an exchange about a group. Returns the exchange with the group's names, the
+    /// group, and its log.
+    pub fn find<'a>(
+        &'a self,
+        x: &Exchange<'a>,
+        (name, member): (&'a Str, &'a str),
+        is_accepted: bool,
+    ) -> Option<(Exchange<'a>, &'a Group, Led<'a>)> {
+        let group = self.0.get(name)?;
+        let x = x.on(&group.home).about("group", name).about("member", member);
+        Some((x, group, x.coordinator(&group.home, is_accepted)?))
+    }
+}

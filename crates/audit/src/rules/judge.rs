@@ -1,0 +1,192 @@
+//! Counts what the rules judge, and describes the first breach of each check.
+
+use std::cell::RefCell;
+use std::fmt::Arguments;
+use std::sync::Arc;
+
+use check::{Event, StoryLine, Tally, Violation};
+use history::Seconds;
+use protocol::TopicPartition;
+use runtime::{Fact, WireMessage};
+
+use crate::event::{StampedFact, nodes};
+use crate::rules::model::cluster::{Cluster, Node};
+use crate::rules::model::delays::Delays;
+use crate::rules::model::limits::MILLISECOND;
+
+/// How long a process that nothing hinders may take to act: a few operations of its disk, and turns of its tasks.
+pub const SLACK: u64 = 50 * MILLISECOND;
+
+/// The checks of this folder.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub enum Promise {
+    Fence,
+    Valid,
+    Early,
+    Step,
+    Prompt,
+    Session,
+    State,
+}
+
+/// By [`Promise`].
+pub type Tallies = RefCell<[Tally; 7]>;
+
+/// Judges one step of one node. It knows what the step is about, so a rule gives only its claim and its figures.
+#[derive(Clone, Copy)]
+pub struct Judge<'a> {
+    pub cluster: &'a Cluster,
+    pub node: &'a Node,
+    pub now_ns: u64,
+    tallies: &'a Tallies,
+    step: &'a dyn Event,
+    /// The request, if the step is a response.
+    request: Option<&'a WireMessage>,
+    partition: Option<&'a TopicPartition>,
+    names: [Option<(&'static str, &'a str)>; 2],
+}
+
+impl<'a> Judge<'a> {
+    pub fn new(cluster: &'a Cluster, node: &'a Node, now_ns: u64, tallies: &'a Tallies, step: &'a dyn Event) -> Self {
+        Self { cluster, node, now_ns, tallies, step, request: None, partition: None, names: [None; 2] }
+    }
+
+    pub const fn answering(self, request: &'a WireMessage) -> Self {
+        Self { request: Some(request), ..self }
+    }
+
+    pub const fn on(self, partition: &'a TopicPartition) -> Self {
+        Self { partition: Some(partition), ..self }
+    }
+
+    /// Adds a name to the evidence: first that of a group or a transactional id, then that of a member.
+    pub fn about(mut self, label: &'static str, name: &'a str) -> Self {
+        self.names[usize::from(self.names[0].is_some())] = Some((label, name));
+        self
+    }
+
+    pub fn delays(&self) -> &'a Delays {
+        self.cluster.delays(&self.node.host)
+    }
+
+    /// Judges one rule. `detail` has the figures that show a breach.
+    #[track_caller]
+    pub fn require(&self, promise: Promise, holds: bool, claim: &str, detail: Arguments<'_>) {
+        self.require_unless(promise, holds, None, claim, detail);
+    }
+
+    /// Like [`Self::require`]. `excuse` names an observed event that allows a breach.
+    #[track_caller]
+    pub fn require_unless(
+        &self,
+        promise: Promise,
+        holds: bool,
+        excuse: Option<&'static str>,
+        claim: &str,
+        detail: Arguments<'_>,
+    ) {
+        match excuse {
+            _ if holds => self.tallies.borrow_mut()[promise as usize].judged += 1,
+            Some(why) => self.tallies.borrow_mut()[promise as usize].excuse(1, why),
+            None => self.breach(promise, self.violation(claim, detail)),
+        }
+    }
+
+    /// Judges that no more than `bound_ns` have passed since a time. The bound begins anew when the node's timers run
+    /// at the right speed again, and does not end while the node is hindered.
+    #[track_caller]
+    pub fn within(&self, since_ns: u64, bound_ns: u64, claim: &str, detail: Arguments<'_>) {
+        let due_ns = since_ns + bound_ns;
+        let is_by = |at_ns: u64| self.now_ns <= at_ns + SLACK;
+        let excuse = if is_by(due_ns) {
+            None
+        } else if is_by(self.delays().slow_until()) {
+            Some("the host was paused or busy, or its disk failed")
+        } else {
+            (bound_ns > 0 && is_by(self.delays().drift_until() + bound_ns)).then_some(DRIFT)
+        };
+        let detail = format_args!("{detail}; due at {}", Seconds(due_ns));
+        self.require_unless(Promise::Prompt, is_by(due_ns), excuse, claim, detail);
+    }
+
+    /// Why a timer that was set at this time may have ended early.
+    pub fn why_early(&self, since_ns: u64) -> Option<&'static str> {
+        (self.delays().drift_until() > since_ns).then_some(DRIFT)
+    }
+
+    /// Like [`Self::why_early`], for a timer that the node may have set long before or after this time.
+    pub fn why_untimely(&self, since_ns: u64) -> Option<&'static str> {
+        let was_slow = self.delays().slow_until() > since_ns.saturating_sub(SLACK);
+        self.why_early(since_ns).or(was_slow.then_some("the host was paused or busy, or its disk failed"))
+    }
+
+    /// Describes a breach. Only a later step may prove it: see [`Self::breach`].
+    #[track_caller]
+    pub fn violation(&self, claim: &str, detail: Arguments<'_>) -> Violation {
+        let mut violation = Violation::new(claim);
+        violation.partition = self.partition.cloned();
+        violation.evidence.extend(self.partition.map(|partition| ("partition", partition.to_string())));
+        violation.evidence.extend(self.names.iter().flatten().map(|(label, name)| (*label, (*name).to_owned())));
+        if let Some(request) = self.request {
+            let at_ns = request.read_ns.get().copied().unwrap_or(request.written_ns);
+            let text = format!("reads {}", described(request, "from", &request.route.from));
+            violation.story.push(StoryLine { id: 0, at_ns, host: Arc::clone(&self.node.host), text });
+        }
+        let mut violation = violation.with("wrong", detail.to_string()).at(&self.step);
+        if let Some(line) = violation.story.last_mut() {
+            line.text = format!("{}: {detail}", line.text);
+        }
+        violation.with("when", format!("{} on {}", Seconds(self.now_ns), self.node.host))
+    }
+
+    pub fn breach(&self, promise: Promise, violation: Violation) {
+        let tally = &mut self.tallies.borrow_mut()[promise as usize];
+        tally.judged += 1;
+        tally.breach(|| violation);
+    }
+}
+
+const DRIFT: &str = "the host's timers drifted";
+
+fn described(message: &WireMessage, way: &str, peer: &str) -> String {
+    let kind = if message.frame.is_answer { "response" } else { "request" };
+    format!("{} v{} {kind} {way} {peer}", message.frame.api, message.version)
+}
+
+impl Event for StampedFact {
+    fn story_line(&self) -> StoryLine {
+        let text = match &self.what {
+            Fact::MessageWritten(message) => format!("writes {}", described(message, "to", &message.route.to)),
+            Fact::MessageRead(message) => format!("reads {}", described(message, "from", &message.route.from)),
+            Fact::BatchWritten { partition, base, leader_epoch, .. } => {
+                format!("writes {partition} offset {base} in epoch {leader_epoch}")
+            }
+            Fact::IsrProposed { partition, isr } => format!("asks for isr {partition} {}", nodes(isr)),
+            Fact::CheckpointWritten { file, .. } => format!("writes {file}"),
+            other => format!("{other:?}"),
+        };
+        StoryLine { id: self.after, at_ns: self.at_ns, host: Arc::clone(&self.host), text }
+    }
+
+    fn partition(&self) -> Option<TopicPartition> {
+        self.what.clone().partition_mut().map(|partition| partition.clone())
+    }
+}
+
+/// The step of a node that should have acted by now.
+pub struct Overdue<'a> {
+    /// The number of the last event.
+    pub after: u64,
+    pub at_ns: u64,
+    pub host: &'a Arc<str>,
+}
+
+impl Event for Overdue<'_> {
+    fn story_line(&self) -> StoryLine {
+        StoryLine { id: self.after, at_ns: self.at_ns, host: Arc::clone(self.host), text: "has not acted".to_owned() }
+    }
+
+    fn partition(&self) -> Option<TopicPartition> {
+        None
+    }
+}

@@ -1,0 +1,116 @@
+//! The rules of Kafka's protocols (docs/rules.md), judged at the step that breaks them, before any harm follows.
+//!
+//! | module | has |
+//! |---|---|
+//! | `dispatch` | which rule gets which event, fact or message |
+//! | `partitions`, `quorum`, `groups`, `transactions` | the rules |
+//! | `exchange`, `write`, `parts`, `connections` | a request with its response; a record of a coordinator |
+//! | `judge` | the counts, and the description of a breach |
+//! | `model` | what is known of nodes and logs |
+//!
+//! A function of a rule that returns `Option<()>` ends with `None` where there is nothing to judge.
+
+mod connections;
+mod dispatch;
+mod exchange;
+mod groups;
+mod judge;
+mod model;
+mod partitions;
+mod parts;
+mod quorum;
+mod transactions;
+mod write;
+
+use std::collections::BTreeMap;
+use std::sync::{Arc, Mutex};
+
+use check::{Excused, Judgement, Tally, Violation};
+use history::Setup;
+use protocol::NodeId;
+use runtime::lock;
+
+use crate::checker::Checker;
+use crate::event::{Stamped, StampedFact};
+use crate::run_end::RunEnd;
+use dispatch::Dispatcher;
+use judge::Promise;
+pub use model::limits::Limits;
+
+/// Each check with its id, and with why it may have nothing to judge.
+const CHECKS: [(Promise, &str, &str); 7] = [
+    (Promise::Fence, "C-FENCE", "no node accepted a request"),
+    (Promise::Valid, "C-VALID", "no node answered a request"),
+    (Promise::Early, "C-EARLY", "no node confirmed anything"),
+    (Promise::Step, "C-STEP", "no epoch was changed or named"),
+    (Promise::Prompt, "C-PROMPT", "nothing waited"),
+    (Promise::Session, "C-SESSION", "no broker began a fetch session"),
+    (Promise::State, "C-STATE", "no replica or coordinator answered a request"),
+];
+
+/// The checkers. They share one dispatcher, which the first of them feeds.
+pub fn checkers(setup: &Setup, limits: BTreeMap<NodeId, Limits>) -> Vec<Box<dyn Checker>> {
+    let mut dispatcher = Dispatcher::default();
+    dispatcher.cluster.limits = limits;
+    dispatcher.cluster.voters = setup.nodes.iter().filter(|node| node.controller).map(|node| node.id).collect();
+    let dispatcher = Arc::new(Mutex::new(dispatcher));
+    let checker = |(promise, id, nothing)| {
+        Box::new(RuleChecker { promise, id, nothing, dispatcher: Arc::clone(&dispatcher) }) as Box<dyn Checker>
+    };
+    CHECKS.map(checker).into()
+}
+
+struct RuleChecker {
+    promise: Promise,
+    id: &'static str,
+    nothing: &'static str,
+    dispatcher: Arc<Mutex<Dispatcher>>,
+}
+
+impl RuleChecker {
+    fn feeds(&self) -> bool {
+        self.promise == CHECKS[0].0
+    }
+
+    fn tally<T>(&self, read: impl FnOnce(&mut Tally) -> T) -> T {
+        read(&mut lock(&self.dispatcher).tallies.get_mut()[self.promise as usize])
+    }
+}
+
+impl Checker for RuleChecker {
+    fn id(&self) -> &'static str {
+        self.id
+    }
+
+    fn follows_records(&self) -> bool {
+        self.feeds()
+    }
+
+    fn observe(&mut self, event: &Stamped) {
+        if self.feeds() {
+            lock(&self.dispatcher).observe(event);
+        }
+    }
+
+    fn follows_messages(&self) -> bool {
+        self.feeds()
+    }
+
+    fn observe_fact(&mut self, fact: &StampedFact) {
+        if self.feeds() {
+            lock(&self.dispatcher).observe_fact(fact);
+        }
+    }
+
+    fn breach(&self) -> Option<Violation> {
+        self.tally(|tally| tally.first())
+    }
+
+    fn finish(&mut self, _run: &RunEnd) -> Judgement {
+        self.tally(|tally| tally.verdict(self.nothing))
+    }
+
+    fn excused(&self) -> Excused {
+        self.tally(|tally| tally.excused.clone())
+    }
+}

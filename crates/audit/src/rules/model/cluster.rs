@@ -1,0 +1,149 @@
+//! The nodes with their replicas, the logs of all partitions, and the names of topics.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+use history::hosts::partition_of_file;
+use history::topics::{AGAIN, name_of};
+use protocol::{NodeId, Str, TopicPartition, Uuid};
+use runtime::{Fact, Observation};
+
+use crate::event::{Stamped, StampedFact, partition_of};
+use crate::known;
+use crate::rules::model::delays::Delays;
+use crate::rules::model::limits::Limits;
+use crate::rules::model::lineage::View;
+use crate::rules::model::log::Log;
+use crate::rules::model::replica::Replica;
+use crate::rules::model::voter::Voter;
+use crate::rules::model::waiting::Waiting;
+
+pub struct Node {
+    pub id: NodeId,
+    /// The host of the process that is the node.
+    pub host: Arc<str>,
+    /// When that process became the node.
+    pub started_ns: u64,
+    pub limits: Option<Limits>,
+    /// By the names that clients use.
+    pub replicas: BTreeMap<TopicPartition, Replica>,
+    pub voter: Voter,
+    pub waiting: Waiting,
+    /// Whether a fault has changed bytes of a checkpoint file.
+    pub has_damaged_checkpoint: bool,
+}
+
+#[derive(Default)]
+pub struct Cluster {
+    pub limits: BTreeMap<NodeId, Limits>,
+    pub voters: Vec<NodeId>,
+    pub nodes: BTreeMap<NodeId, Node>,
+    /// By the names that checkers use.
+    pub logs: BTreeMap<TopicPartition, Log>,
+    /// The name that checkers use for each topic.
+    pub topics: BTreeMap<Uuid, Str>,
+    /// The names, as clients use them, that a deleted topic had.
+    pub deleted: BTreeSet<Str>,
+    /// By host.
+    delays: BTreeMap<Arc<str>, Delays>,
+    no_delays: Delays,
+}
+
+/// The name that clients use for a topic.
+pub fn client_topic(topic: &Str) -> Str {
+    if topic.contains(AGAIN) { name_of(topic).into() } else { topic.clone() }
+}
+
+/// The name that clients use for a partition.
+pub fn client_name(partition: &TopicPartition) -> TopicPartition {
+    TopicPartition::new(client_topic(&partition.topic), partition.partition)
+}
+
+impl Cluster {
+    pub fn delays(&self, host: &str) -> &Delays {
+        self.delays.get(host).unwrap_or(&self.no_delays)
+    }
+
+    pub fn replica(&self, node: NodeId, partition: &TopicPartition) -> Option<&Replica> {
+        self.nodes.get(&node)?.replicas.get(&client_name(partition))
+    }
+
+    /// The log of a replica as it is now, unless a fault has damaged it.
+    pub fn log_of(&self, replica: &Replica) -> Option<(&Log, View<'_>)> {
+        let log = self.logs.get(&replica.partition).filter(|_| !replica.is_damaged)?;
+        Some((log, log.lineage.view(replica.last_epoch?)?))
+    }
+
+    pub fn observe(&mut self, event: &Stamped) {
+        match &event.what {
+            Observation::PartitionCommitted { partition, topic_id, .. }
+            | Observation::ReplicaAssigned { partition, topic_id } => {
+                self.topics.insert(*topic_id, partition.topic.clone());
+            }
+            Observation::TopicDeleted { topic, .. } => drop(self.deleted.insert(client_topic(topic))),
+            _ if event.node.is_none() => {}
+            _ => self.observe_node(event),
+        }
+    }
+
+    fn observe_node(&mut self, event: &Stamped) {
+        let node = self.nodes.entry(event.node).or_insert_with(|| Node {
+            id: event.node,
+            host: Arc::clone(&event.host),
+            started_ns: 0,
+            limits: self.limits.get(&event.node).copied(),
+            replicas: BTreeMap::new(),
+            voter: Voter::default(),
+            waiting: Waiting::default(),
+            has_damaged_checkpoint: false,
+        });
+        if let Some(partition) = partition_of(&event.what) {
+            let replica = node.replicas.entry(client_name(partition));
+            let replica = replica.or_insert_with(|| Replica::new(partition.clone()));
+            if replica.partition != *partition {
+                replica.partition = partition.clone();
+                replica.lose_log();
+            }
+            return replica.observe(event, known::of(&mut self.logs, partition));
+        }
+        match &event.what {
+            Observation::ProcessStarted => {
+                node.host = Arc::clone(&event.host);
+                node.started_ns = event.at_ns;
+            }
+            Observation::ProcessEnded { .. } => {
+                node.replicas.values_mut().for_each(|replica| replica.go_offline(event.at_ns));
+                node.voter = Voter::default();
+                node.waiting = Waiting::default();
+            }
+            Observation::DiskReplaced => node.replicas.values_mut().for_each(Replica::lose_log),
+            Observation::DiskFault { error: true, .. } => {
+                known::of(&mut self.delays, &event.host).disk_failed(event.at_ns);
+            }
+            Observation::DiskFault { path, .. } => match partition_of_file(path) {
+                Some(partition) => {
+                    node.replicas.entry(client_name(&partition)).and_modify(|replica| replica.is_damaged = true);
+                }
+                None => node.has_damaged_checkpoint = true,
+            },
+            _ => node.voter.observe(event),
+        }
+    }
+
+    pub fn observe_fact(&mut self, fact: &StampedFact) {
+        match &fact.what {
+            Fact::Hindered { by, begins } => known::of(&mut self.delays, &fact.host).hindered(*by, *begins, fact.at_ns),
+            Fact::Busy { until_ns } => known::of(&mut self.delays, &fact.host).busy(*until_ns),
+            Fact::ProducerExpired { partition, id, .. } => {
+                known::of(&mut self.logs, partition).expired.insert(*id, fact.at_ns);
+            }
+            Fact::BatchWritten { partition, .. } => {
+                let node = self.nodes.get_mut(&fact.node);
+                if let Some(replica) = node.and_then(|node| node.replicas.get_mut(&client_name(partition))) {
+                    replica.first_write_ns.get_or_insert(fact.at_ns);
+                }
+            }
+            _ => {}
+        }
+    }
+}

@@ -1,0 +1,85 @@
+//! What the world has done to a host that may make it late, or early.
+
+use runtime::Hindrance;
+
+use crate::rules::model::limits::SECOND;
+
+/// How long a process may wait before it repeats what its disk has refused.
+const DISK_RETRY: u64 = SECOND;
+
+/// Periods that may overlap.
+#[derive(Default)]
+struct Periods {
+    open: u32,
+    /// The end of the last one that is not open.
+    until_ns: u64,
+}
+
+impl Periods {
+    fn change(&mut self, begins: bool, until_ns: u64) {
+        self.open = if begins { self.open + 1 } else { self.open.saturating_sub(1) };
+        self.extend(until_ns);
+    }
+
+    fn extend(&mut self, until_ns: u64) {
+        self.until_ns = self.until_ns.max(until_ns);
+    }
+
+    const fn end(&self) -> u64 {
+        if self.open > 0 { Delays::NO_END } else { self.until_ns }
+    }
+}
+
+/// Each method returns the end of the last such period: 0 if there was none, and a time beyond every run while it
+/// lasts.
+#[derive(Default)]
+pub struct Delays {
+    slow: Periods,
+    failing: Periods,
+    drift: Periods,
+    wall_clock: Periods,
+}
+
+impl Delays {
+    const NO_END: u64 = u64::MAX / 4;
+
+    pub fn hindered(&mut self, by: Hindrance, begins: bool, now_ns: u64) {
+        match by {
+            Hindrance::FullDisk => self.failing.change(begins, now_ns + DISK_RETRY),
+            Hindrance::Drift => self.drift.change(begins, now_ns),
+            Hindrance::WallClock => self.wall_clock.change(begins, now_ns),
+            Hindrance::ClockJump => {}
+            _ => self.slow.change(begins, now_ns),
+        }
+        if matches!(by, Hindrance::Drift | Hindrance::ClockJump) {
+            self.wall_clock.extend(Self::NO_END);
+        }
+    }
+
+    pub fn busy(&mut self, until_ns: u64) {
+        self.slow.extend(until_ns);
+    }
+
+    pub fn disk_failed(&mut self, now_ns: u64) {
+        self.failing.extend(now_ns + DISK_RETRY);
+    }
+
+    /// The process or its disk stood still, was busy, or failed.
+    pub fn slow_until(&self) -> u64 {
+        self.slow.end().max(self.failing.end())
+    }
+
+    /// The disk refused operations.
+    pub const fn failing_until(&self) -> u64 {
+        self.failing.end()
+    }
+
+    /// Timers ran at a wrong speed.
+    pub const fn drift_until(&self) -> u64 {
+        self.drift.end()
+    }
+
+    pub const fn wall_clock_wrong_until(&self) -> u64 {
+        self.wall_clock.end()
+    }
+}

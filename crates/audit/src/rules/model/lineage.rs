@@ -1,0 +1,123 @@
+//! The tree of a partition's leader epochs.
+//!
+//! The log of an epoch is the log that its leader had when it was elected, and then its own batches. So the epoch of a
+//! replica's last batch tells which of all batches ever written the replica holds, whatever was truncated on the way.
+
+use std::collections::BTreeMap;
+
+use protocol::{LeaderEpoch, NodeId, Offset};
+
+/// Where and when a leader wrote something.
+#[derive(Clone, Copy, Debug)]
+pub struct Stamp {
+    pub offset: Offset,
+    pub epoch: LeaderEpoch,
+    pub at_ns: u64,
+    /// The number of its batch among all of the partition.
+    serial: u64,
+}
+
+impl Stamp {
+    /// The stamp of a later record of the same batch.
+    pub const fn plus(self, records: i64) -> Self {
+        Self { offset: self.offset.plus(records), ..self }
+    }
+}
+
+pub struct Epoch {
+    pub leader: NodeId,
+    pub start: Offset,
+    /// The highest high watermark of its leader.
+    pub committed: Offset,
+    /// The epoch of the log before `start`, if it is known.
+    parent: Option<LeaderEpoch>,
+    /// Whether the epochs of all offsets are known.
+    is_whole: bool,
+    /// The end of the last batch that was submitted.
+    next: Offset,
+}
+
+#[derive(Default)]
+pub struct Lineage {
+    epochs: BTreeMap<LeaderEpoch, Epoch>,
+    /// Where a leader wrote again after an append had failed, with the serial of the new batch.
+    rewritten: BTreeMap<(LeaderEpoch, Offset), u64>,
+    serial: u64,
+}
+
+impl Lineage {
+    /// `parent` is the last epoch of the leader's log, which ends at `start`.
+    pub fn elected(&mut self, epoch: LeaderEpoch, leader: NodeId, start: Offset, parent: Option<LeaderEpoch>) {
+        let parent = parent.and_then(|last| self.view(last)?.epoch_at(start.plus(-1))).filter(|last| *last < epoch);
+        let is_whole = start == Offset::ZERO || parent.is_some_and(|parent| self.epochs[&parent].is_whole);
+        let new = Epoch { leader, start, committed: Offset::ZERO, parent, is_whole, next: start };
+        self.epochs.entry(epoch).or_insert(new);
+    }
+
+    pub fn commit(&mut self, epoch: LeaderEpoch, high_watermark: Offset) {
+        if let Some(known) = self.epochs.get_mut(&epoch) {
+            known.committed = known.committed.max(high_watermark);
+        }
+    }
+
+    /// A leader writes the offsets `base..next`.
+    pub fn submit(&mut self, epoch: LeaderEpoch, base: Offset, next: Offset, at_ns: u64) -> Stamp {
+        self.serial += 1;
+        if self.epochs.get_mut(&epoch).is_some_and(|known| base < std::mem::replace(&mut known.next, next)) {
+            self.rewritten.insert((epoch, base), self.serial);
+        }
+        Stamp { offset: base, epoch, at_ns, serial: self.serial }
+    }
+
+    /// The log that ends in this epoch.
+    pub fn view(&self, last: LeaderEpoch) -> Option<View<'_>> {
+        Some(View { lineage: self, last, epoch: self.epochs.get(&last)? })
+    }
+}
+
+/// The log of one epoch.
+#[derive(Clone, Copy)]
+pub struct View<'a> {
+    lineage: &'a Lineage,
+    pub last: LeaderEpoch,
+    pub epoch: &'a Epoch,
+}
+
+impl View<'_> {
+    /// Its epochs with their starts, the newest first.
+    fn epochs(self) -> impl Iterator<Item = (LeaderEpoch, Offset)> {
+        let views = std::iter::successors(Some(self), |view| view.lineage.view(view.epoch.parent?));
+        views.map(|view| (view.last, view.epoch.start))
+    }
+
+    pub fn epoch_at(self, offset: Offset) -> Option<LeaderEpoch> {
+        self.epochs().find(|(_, start)| *start <= offset).map(|(epoch, _)| epoch)
+    }
+
+    /// The largest epoch that is at most `asked`, with its end unless it is the last one.
+    pub fn end_of(self, asked: LeaderEpoch) -> Option<(LeaderEpoch, Option<Offset>)> {
+        let mut end = None;
+        for (epoch, start) in self.epochs() {
+            if epoch <= asked {
+                return Some((epoch, end));
+            }
+            end = Some(start);
+        }
+        None
+    }
+
+    /// Whether the log has what was written there; `None` if that is not known.
+    pub fn holds(self, stamp: Stamp) -> Option<bool> {
+        if stamp.epoch > self.last {
+            return Some(false);
+        }
+        let mut rewritten = self.lineage.rewritten.range((stamp.epoch, Offset::ZERO)..=(stamp.epoch, stamp.offset));
+        let has_failed = rewritten.next_back().is_some_and(|(_, serial)| *serial > stamp.serial);
+        Some(self.epoch_at(stamp.offset)? == stamp.epoch && !has_failed)
+    }
+
+    /// Whether everything in the log was seen when it was written.
+    pub const fn is_whole(self) -> bool {
+        self.epoch.is_whole
+    }
+}

@@ -1,0 +1,129 @@
+//! What the leaders of a partition have written: its epochs, the batches of each producer, and open transactions.
+
+use std::collections::BTreeMap;
+
+use protocol::batch::Batch;
+use protocol::{Bytes, Offset};
+
+use crate::groups::log::{LogRecord, batch_records};
+use crate::rules::model::lineage::{Lineage, Stamp, View};
+use crate::rules::model::versions::Versions;
+
+/// A batch of a producer with an id.
+#[derive(Clone, Copy, Debug)]
+pub struct Written {
+    pub epoch: i16,
+    pub kind: Kind,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub enum Kind {
+    /// With the sequence number of the producer's next batch.
+    Records {
+        next_sequence: i32,
+        is_transactional: bool,
+    },
+    Marker {
+        commits: bool,
+        coordinator_epoch: i32,
+    },
+}
+
+impl Written {
+    pub fn of(batch: &Batch) -> Option<Self> {
+        let header = &batch.header;
+        if !header.has_producer() {
+            return None;
+        }
+        let kind = if header.is_control() {
+            let record = records(batch)?.pop()?;
+            let coordinator_epoch = i32::from_be_bytes(*record.value?.get(2..)?.first_chunk()?);
+            Kind::Marker { commits: record.key.ends_with(&[0, 1]), coordinator_epoch }
+        } else {
+            let next_sequence = header.last_sequence().checked_add(1).unwrap_or(0);
+            Kind::Records { next_sequence, is_transactional: header.is_transactional() }
+        };
+        Some(Self { epoch: header.producer_epoch, kind })
+    }
+
+    /// Whether the producer's transaction is open behind this batch.
+    pub const fn is_open(self) -> bool {
+        matches!(self.kind, Kind::Records { is_transactional: true, .. })
+    }
+
+    /// Whether records of this epoch and sequence number may come next; `None` if the marker does not tell.
+    pub fn is_followed_by(self, epoch: i16, sequence: i32) -> Option<bool> {
+        match self.kind {
+            _ if epoch != self.epoch => Some(epoch > self.epoch && sequence == 0),
+            Kind::Records { next_sequence, .. } => Some(sequence == next_sequence),
+            Kind::Marker { .. } => None,
+        }
+    }
+}
+
+/// The records of a batch that a broker has made, with their places in the batch as offsets.
+pub fn records(batch: &Batch) -> Option<Vec<LogRecord>> {
+    let mut records = Vec::new();
+    batch_records(&Bytes::from(batch.bytes.to_vec()), &mut records)?;
+    records.iter_mut().for_each(|record| record.offset -= batch.header.base_offset.0);
+    Some(records)
+}
+
+#[derive(Default)]
+pub struct Log {
+    pub lineage: Lineage,
+    pub producers: BTreeMap<i64, Versions<Written>>,
+    /// The open transactions, each with its producer and first offset, the oldest first. A tombstone: not known.
+    open: Versions<Vec<(i64, Offset)>>,
+    /// Below this offset some replica has compacted or deleted batches.
+    pub removed_below: Option<Offset>,
+    /// When a replica last forgot each producer for its age.
+    pub expired: BTreeMap<i64, u64>,
+}
+
+impl Log {
+    pub fn add(&mut self, stamp: Stamp, producer: i64, written: Written) {
+        self.producers.entry(producer).or_default().push(stamp, Some(written));
+        if matches!(written.kind, Kind::Records { is_transactional: false, .. }) {
+            return;
+        }
+        let before = self.lineage.view(stamp.epoch).and_then(|view| self.open_below(view, stamp.offset));
+        if before.is_some_and(|open| open.iter().any(|(id, _)| *id == producer) == written.is_open()) {
+            return;
+        }
+        let after = before.map(|open| {
+            let others = open.iter().copied().filter(|(id, _)| *id != producer);
+            others.chain(written.is_open().then_some((producer, stamp.offset))).collect()
+        });
+        self.open.push(stamp, after);
+    }
+
+    fn open_below(&self, view: View<'_>, end: Offset) -> Option<&[(i64, Offset)]> {
+        match self.open.held(view).find(|version| version.is_none_or(|(stamp, _)| stamp.offset < end)) {
+            Some(version) => version?.1.as_deref(),
+            None => Some(&[]),
+        }
+    }
+
+    /// The last stable offset of the part of a log below `end`.
+    pub fn last_stable(&self, view: View<'_>, end: Offset) -> Option<Offset> {
+        Some(self.open_below(view, end)?.first().map_or(end, |(_, first)| *first))
+    }
+
+    /// The last batch of a producer below `end`.
+    pub fn last_of(&self, view: View<'_>, producer: i64, end: Offset) -> Option<(Stamp, Written)> {
+        self.producers.get(&producer)?.below(view, end)?.map(|(stamp, written)| (stamp, *written))
+    }
+
+    /// Why a leader may not know this batch of a producer any more.
+    pub fn why_forgotten(&self, producer: i64, stamp: Stamp) -> Option<&'static str> {
+        if self.expired.get(&producer).is_some_and(|at_ns| *at_ns >= stamp.at_ns) {
+            return Some("the producer had expired");
+        }
+        self.is_removed(stamp.offset).then_some("the producer's last batch was compacted or deleted")
+    }
+
+    pub fn is_removed(&self, offset: Offset) -> bool {
+        Some(offset) < self.removed_below
+    }
+}

@@ -1,0 +1,175 @@
+//! The replica that a node has under one name, through its processes and through the topics of that name.
+
+use protocol::{LeaderEpoch, NodeId, Offset, Str, TopicPartition};
+use runtime::Observation;
+use runtime::observation::ReplicaRole;
+
+use crate::event::Stamped;
+use crate::rules::model::log::Log;
+use crate::rules::model::track::Track;
+
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub struct Role {
+    pub kind: ReplicaRole,
+    pub epoch: LeaderEpoch,
+    /// The name that checkers use for the replica's topic.
+    pub topic: Str,
+}
+
+impl Role {
+    const OFFLINE: Self = Self { kind: ReplicaRole::Offline, epoch: LeaderEpoch::NONE, topic: Str::EMPTY };
+
+    pub fn leads(&self) -> bool {
+        self.kind == ReplicaRole::Leader
+    }
+}
+
+/// The highest values that a replica has ever had.
+#[derive(Default)]
+pub struct Peaks {
+    pub high_watermark: i64,
+    pub durable: i64,
+    pub start: i64,
+}
+
+pub struct Replica {
+    /// With the name that checkers use.
+    pub partition: TopicPartition,
+    pub role: Track<Role>,
+    pub start: Track<Offset>,
+    /// The end of the completed appends.
+    pub end: Track<Offset>,
+    pub high_watermark: Track<Offset>,
+    /// The committed ISR, while it leads.
+    pub isr: Track<Vec<NodeId>>,
+    /// The least size of the ISR at which it commits, once it has committed.
+    pub min_isr: Option<u32>,
+    pub peaks: Peaks,
+    /// The epoch in which its log ends, if that is known.
+    pub last_epoch: Option<LeaderEpoch>,
+    /// When its last truncation ended; `u64::MAX` during one.
+    pub cut_ns: u64,
+    /// Whether a fault has changed bytes of its files.
+    pub is_damaged: bool,
+    /// When it first wrote since it became the leader. A coordinator has loaded its log by then.
+    pub first_write_ns: Option<u64>,
+    /// The epoch of its last role.
+    role_epoch: LeaderEpoch,
+}
+
+impl Replica {
+    pub fn new(partition: TopicPartition) -> Self {
+        Self {
+            partition,
+            role: Track::new(Role::OFFLINE),
+            start: Track::new(Offset::ZERO),
+            end: Track::new(Offset::ZERO),
+            high_watermark: Track::new(Offset::ZERO),
+            isr: Track::default(),
+            min_isr: None,
+            peaks: Peaks::default(),
+            last_epoch: None,
+            cut_ns: 0,
+            is_damaged: false,
+            first_write_ns: None,
+            role_epoch: LeaderEpoch::NONE,
+        }
+    }
+
+    /// Since when it has led without a break, in whichever epochs.
+    pub fn leads_since(&self) -> Option<u64> {
+        self.role.holds_since(0, Role::leads)
+    }
+
+    pub fn go_offline(&mut self, at_ns: u64) {
+        self.role.set(at_ns, Role::OFFLINE);
+        self.first_write_ns = None;
+    }
+
+    /// It has another log from now on.
+    pub const fn lose_log(&mut self) {
+        self.last_epoch = None;
+        self.role_epoch = LeaderEpoch::NONE;
+        self.is_damaged = false;
+    }
+
+    /// Takes an event about this replica. `log` is that of its partition.
+    pub fn observe(&mut self, event: &Stamped, log: &mut Log) {
+        let at_ns = event.at_ns;
+        match event.what {
+            Observation::LogOpened { start, end, .. } => {
+                // Appends that were never reported may be of any epoch up to that of the last role.
+                if end > *self.end.now() && self.last_epoch != Some(self.role_epoch) {
+                    self.last_epoch = None;
+                }
+                self.cut(at_ns, end, log);
+                self.durable(end);
+                self.begins(at_ns, start);
+            }
+            Observation::LogRemoved { .. } => {
+                self.go_offline(at_ns);
+                self.lose_log();
+            }
+            Observation::ReplicaRole { role, leader_epoch, high_watermark, epoch_start, .. } => {
+                self.role.set(at_ns, Role { kind: role, epoch: leader_epoch, topic: self.partition.topic.clone() });
+                self.role_epoch = leader_epoch;
+                self.commits(at_ns, high_watermark);
+                if role == ReplicaRole::Leader {
+                    let parent = self.last_epoch.replace(leader_epoch).filter(|_| !self.is_damaged);
+                    log.lineage.elected(leader_epoch, event.node, epoch_start, parent);
+                    log.lineage.commit(leader_epoch, high_watermark);
+                } else {
+                    self.first_write_ns = None;
+                }
+            }
+            Observation::Appended { last, leader_epoch, .. } => {
+                self.end.set(at_ns, last.plus(1));
+                self.last_epoch = Some(leader_epoch);
+            }
+            Observation::HighWatermark { role, leader_epoch, to, min_isr, .. } => {
+                self.commits(at_ns, to);
+                self.min_isr = Some(min_isr);
+                if role == ReplicaRole::Leader {
+                    log.lineage.commit(leader_epoch, to);
+                }
+            }
+            Observation::Truncating { to, .. } => {
+                self.cut(at_ns, to, log);
+                self.cut_ns = u64::MAX;
+            }
+            Observation::Truncated { to, .. } => self.cut(at_ns, to, log),
+            Observation::LogFlushed { end, .. } => self.durable(end),
+            Observation::LogStart { to, .. } => {
+                self.begins(at_ns, to);
+                log.removed_below = log.removed_below.max(Some(to));
+            }
+            Observation::LogCleaned { end, .. } => log.removed_below = log.removed_below.max(Some(end)),
+            Observation::Isr { ref committed, .. } => self.isr.set(at_ns, committed.clone()),
+            _ => {}
+        }
+    }
+
+    fn cut(&mut self, at_ns: u64, to: Offset, log: &Log) {
+        if !self.role.now().leads() {
+            self.last_epoch = self.last_epoch.and_then(|last| log.lineage.view(last)?.epoch_at(to.plus(-1)));
+        }
+        self.end.set(at_ns, to);
+        self.cut_ns = at_ns;
+    }
+
+    fn commits(&mut self, at_ns: u64, high_watermark: Offset) {
+        self.high_watermark.set(at_ns, high_watermark);
+        self.peaks.high_watermark = self.peaks.high_watermark.max(high_watermark.0);
+    }
+
+    fn begins(&mut self, at_ns: u64, start: Offset) {
+        self.start.set(at_ns, start);
+        self.end.set(at_ns, start.max(*self.end.now()));
+        self.peaks.start = self.peaks.start.max(start.0);
+        self.durable(start);
+    }
+
+    fn durable(&mut self, end: Offset) {
+        self.peaks.durable = self.peaks.durable.max(end.0);
+    }
+}

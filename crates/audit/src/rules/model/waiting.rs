@@ -1,0 +1,49 @@
+//! The requests to coordinators that a process has read and not answered. They are the causes of what it writes.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use protocol::messages::{
+    ConsumerGroupHeartbeatRequest, EndTxnRequest, InitProducerIdRequest, JoinGroupRequest, LeaveGroupRequest,
+    SyncGroupRequest,
+};
+use protocol::{ApiKey, Request, Str};
+use runtime::WireMessage;
+
+/// A request whose connection was closed stays, because the process may still handle it.
+#[derive(Default)]
+pub struct Waiting(BTreeMap<Str, Vec<Arc<WireMessage>>>);
+
+impl Waiting {
+    pub fn read(&mut self, request: &Arc<WireMessage>) {
+        let Some(name) = subject(request) else { return };
+        match self.0.get_mut(name) {
+            Some(requests) => requests.push(Arc::clone(request)),
+            None => drop(self.0.insert(name.detached(), vec![Arc::clone(request)])),
+        }
+    }
+
+    pub fn answered(&mut self, request: &Arc<WireMessage>) {
+        if let Some(requests) = subject(request).and_then(|name| self.0.get_mut(name)) {
+            requests.retain(|other| !Arc::ptr_eq(other, request));
+        }
+    }
+
+    /// The requests of one API about a group or a transactional id.
+    pub fn about<R: Request>(&self, name: &str) -> impl Iterator<Item = &R> {
+        let requests = self.0.get(name).into_iter().flatten();
+        requests.filter(|request| request.frame.api == R::KEY).filter_map(|request| request.decode())
+    }
+}
+
+fn subject(request: &WireMessage) -> Option<&Str> {
+    match request.frame.api {
+        ApiKey::JoinGroup => Some(&request.decode::<JoinGroupRequest>()?.group_id),
+        ApiKey::SyncGroup => Some(&request.decode::<SyncGroupRequest>()?.group_id),
+        ApiKey::LeaveGroup => Some(&request.decode::<LeaveGroupRequest>()?.group_id),
+        ApiKey::ConsumerGroupHeartbeat => Some(&request.decode::<ConsumerGroupHeartbeatRequest>()?.group_id),
+        ApiKey::InitProducerId => request.decode::<InitProducerIdRequest>()?.transactional_id.as_ref(),
+        ApiKey::EndTxn => Some(&request.decode::<EndTxnRequest>()?.transactional_id),
+        _ => None,
+    }
+}

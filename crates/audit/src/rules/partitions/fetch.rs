@@ -1,0 +1,208 @@
+//! Fetch: a response says what the replica had, and leaves when there is something to read or the time is over.
+
+use history::Seconds;
+use protocol::batch::Batches;
+use protocol::messages::FetchRequest;
+use protocol::messages::fetch_response::PartitionData;
+use protocol::{ErrorCode, LeaderEpoch, NodeId, Offset};
+
+use crate::rules::exchange::Exchange;
+use crate::rules::judge::Promise;
+use crate::rules::model::limits::{MILLISECOND, nanos};
+use crate::rules::model::replica::Replica;
+use crate::rules::partitions::isr::Leaders;
+use crate::rules::partitions::offsets::{epoch_end, judge_epoch_end, judge_last_stable};
+use crate::rules::partitions::roles::Roles;
+use crate::rules::partitions::sessions::{Asked, Fetched, Reader, is_plain, size};
+
+/// A broker that is short of memory lets no Fetch wait longer.
+const SCARCE_WAIT: u64 = 100 * MILLISECOND;
+
+pub fn judge(x: &Exchange<'_>, roles: &mut Roles, leaders: &Leaders, request: &FetchRequest, fetched: &Fetched<'_>) {
+    let reader = Reader::of(request, x.request.version);
+    let mut room = usize::try_from(request.max_bytes).unwrap_or(0);
+    let mut is_first = true;
+    for (key, asked, data) in &fetched.answered {
+        // As in Kafka, a negative size gets UNKNOWN_SERVER_ERROR.
+        if asked.max_bytes < 0 || request.max_bytes < 0 {
+            continue;
+        }
+        let error = x.partition_error(data.error_code);
+        let Some(replica) = roles.judge(x, key, error, reader.demand(asked)) else { continue };
+        let part = Part { x: x.on(&replica.partition), reader, replica, asked, data };
+        part.judge_range(error);
+        if error.is_ok() {
+            part.judge_offsets();
+            part.judge_divergence();
+            part.judge_records(room, is_first, fetched);
+            // A leader wakes only the last Fetch of each follower.
+            if !leaders.has_later_fetch(x, replica, reader.replica) {
+                part.judge_wait(request);
+            }
+        }
+        room = room.saturating_sub(size(data));
+        is_first &= size(data) == 0;
+    }
+    let max_wait = nanos(request.max_wait_ms);
+    x.within(x.free_ns, max_wait, "a Fetch waited longer than it allows", format_args!("{}", Seconds(max_wait)));
+    if request.min_bytes > 0 && is_idle(x, fetched) {
+        x.require_unless(
+            Promise::Prompt,
+            x.now_ns + MILLISECOND >= x.read_ns + max_wait.min(SCARCE_WAIT),
+            x.why_early(x.read_ns),
+            "a Fetch was answered with nothing before its wait was over",
+            format_args!("it allows {}", Seconds(max_wait)),
+        );
+    }
+}
+
+/// Whether the response has no reason to leave but the time.
+fn is_idle(x: &Exchange<'_>, fetched: &Fetched<'_>) -> bool {
+    let has_stood_still = |replica: &Replica| {
+        let changes = [replica.role.since(), replica.start.since(), replica.end.since(), replica.cut_ns];
+        changes.into_iter().chain([replica.high_watermark.since()]).all(|at_ns| at_ns < x.read_ns)
+    };
+    let keys = fetched.answered.iter().map(|(key, ..)| key).chain(fetched.omitted.iter().map(|(key, _)| key));
+    // A partition that the session has forgotten may still wake it.
+    let mut replicas =
+        keys.chain(&fetched.forgotten).map(|key| x.node.replicas.get(&key.resolve(x.cluster)?)).peekable();
+    fetched.is_complete
+        && fetched.answered.iter().all(|(.., data)| is_plain(data) && size(data) == 0)
+        && replicas.peek().is_some()
+        && replicas.all(|replica| replica.is_some_and(has_stood_still))
+}
+
+/// One partition of a Fetch.
+struct Part<'a> {
+    x: Exchange<'a>,
+    reader: Reader,
+    replica: &'a Replica,
+    asked: &'a Asked,
+    data: &'a PartitionData,
+}
+
+impl Part<'_> {
+    fn judge_range(&self, error: ErrorCode) {
+        let Self { x, replica, asked, .. } = self;
+        let offset = asked.offset;
+        let detail = format_args!("{error} for offset {offset} of {}..{}", replica.start.now(), replica.end.now());
+        let above_start = |start: &Offset| *start <= offset;
+        let below_end = |end: &Offset| offset <= *end;
+        if is_plain(self.data) {
+            let is_inside = replica.start.ever(x.read_ns, above_start) && replica.end.ever(x.read_ns, below_end);
+            x.require(Promise::State, is_inside, "a replica served an offset outside its log", detail);
+        } else if error == ErrorCode::OffsetOutOfRange {
+            let knows_epoch = asked.last_epoch < 0
+                || replica.role.always(x.read_ns, |role| role.leads() && asked.last_epoch <= role.epoch.0);
+            let is_inside = replica.start.always(x.read_ns, above_start) && replica.end.always(x.read_ns, below_end);
+            x.require(Promise::Valid, !is_inside || !knows_epoch, "an offset inside the log was out of range", detail);
+        }
+    }
+
+    fn judge_offsets(&self) {
+        let Self { x, replica, data, .. } = self;
+        x.require(
+            Promise::State,
+            replica.high_watermark.ever(x.read_ns, |it| it.0 == data.high_watermark),
+            "a Fetch response has a high watermark that the replica did not have",
+            format_args!("{} instead of {}", data.high_watermark, replica.high_watermark.now()),
+        );
+        x.require(
+            Promise::State,
+            x.request.version < 5 || replica.start.ever(x.read_ns, |it| it.0 == data.log_start_offset),
+            "a Fetch response has a log start that the replica did not have",
+            format_args!("{} instead of {}", data.log_start_offset, replica.start.now()),
+        );
+        let high_watermark = Offset(data.high_watermark);
+        judge_last_stable(x, replica, Offset(data.last_stable_offset), high_watermark..=high_watermark);
+        if data.preferred_read_replica >= 0 {
+            x.require(
+                Promise::State,
+                replica.isr.ever(x.read_ns, |isr| isr.contains(&NodeId(data.preferred_read_replica))),
+                "a consumer was sent to a replica outside the ISR",
+                format_args!("to node {}; the ISR is {:?}", data.preferred_read_replica, replica.isr.now()),
+            );
+        }
+    }
+
+    fn judge_divergence(&self) {
+        let Self { x, replica, asked, data, .. } = self;
+        let last_epoch = LeaderEpoch(asked.last_epoch);
+        let Some((epoch, end)) = epoch_end(x, replica, last_epoch) else { return };
+        let is_beyond = |end: &Offset| *end < asked.offset;
+        let said = &data.diverging_epoch;
+        let detail = format_args!(
+            "the fetcher ends at {} in epoch {last_epoch}; the leader's epoch {epoch} ends at {}",
+            asked.offset,
+            end.unwrap_or(*replica.end.now())
+        );
+        if said.epoch < 0 {
+            let diverges = epoch < last_epoch || end.as_ref().is_some_and(is_beyond);
+            return x.require(Promise::State, !diverges, "a leader served a fetcher whose log diverges", detail);
+        }
+        let diverges = epoch < last_epoch || end.as_ref().map_or(replica.end.ever(x.read_ns, is_beyond), is_beyond);
+        x.require(Promise::State, diverges, "a leader said that a matching log diverges", detail);
+        judge_epoch_end(x, replica, last_epoch, (LeaderEpoch(said.epoch), Offset(said.end_offset)));
+    }
+
+    /// `room` is what the partitions before have left of the response's size. `is_first`: they had no records.
+    fn judge_records(&self, room: usize, is_first: bool, fetched: &Fetched<'_>) {
+        let Self { x, reader, replica, asked, data } = self;
+        let offset = asked.offset;
+        let Some(records) = data.records.as_ref().filter(|records| !records.is_empty()) else {
+            let end = if reader.reads_committed { data.last_stable_offset } else { data.high_watermark };
+            let has_records =
+                end > offset.0 || !reader.replica.is_none() && replica.end.always(x.read_ns, |it| *it > offset);
+            let is_crowded_out = || fetched.answered.iter().any(|(.., other)| size(other) > 0);
+            return x.require_unless(
+                Promise::State,
+                !has_records || !is_plain(data) || is_crowded_out(),
+                replica.is_damaged.then_some(DAMAGED),
+                "a Fetch got no batch although there were records to read",
+                format_args!("at offset {offset}, with high watermark {}", data.high_watermark),
+            );
+        };
+        let mut batches = Batches::new(records.clone()).map_while(Result::ok).map(|batch| batch.header);
+        let first = batches.next();
+        let excuse = replica.is_damaged.then_some(DAMAGED);
+        x.require_unless(
+            Promise::State,
+            first.map_or(!is_first, |first| first.last_offset() >= offset),
+            excuse,
+            "a Fetch response does not begin with a whole batch at its offset",
+            format_args!("offset {offset}; the first batch ends at {:?}", first.map(|first| first.last_offset())),
+        );
+        let limit = room.min(usize::try_from(asked.max_bytes).unwrap_or(0));
+        x.require_unless(
+            Promise::State,
+            records.len() <= limit || is_first && first.is_some_and(|first| first.total_size() == records.len()),
+            excuse,
+            "a Fetch response has more records than its request allows",
+            format_args!("{} bytes instead of {limit}", records.len()),
+        );
+        if reader.reads_committed
+            && let Some(last) = batches.last().or(first)
+        {
+            x.require_unless(
+                Promise::State,
+                last.base_offset.0 < data.last_stable_offset,
+                excuse,
+                "a consumer with read_committed got records beyond the last stable offset",
+                format_args!("offset {}; the last stable one is {}", last.base_offset, data.last_stable_offset),
+            );
+        }
+    }
+
+    fn judge_wait(&self, request: &FetchRequest) {
+        let Self { x, reader, replica, asked, data } = self;
+        if request.min_bytes <= 1
+            && size(data) > 0
+            && let Some(since_ns) = reader.has_records_since(replica, x.free_ns, asked.offset, data.last_stable_offset)
+        {
+            let claim = "a waiting Fetch was not answered when its records came";
+            x.within(since_ns, 0, claim, format_args!("at offset {}", asked.offset));
+        }
+    }
+}
+
+const DAMAGED: &str = "a fault had damaged the log";

@@ -1,0 +1,188 @@
+//! What followers say of their logs, and when their leader removes them from the ISR.
+
+use std::collections::BTreeMap;
+
+use history::Seconds;
+use protocol::messages::{AlterPartitionResponse, FetchRequest};
+use protocol::{ErrorCode, NodeId, Offset, PartitionEpoch, TopicPartition};
+use runtime::Observation;
+
+use crate::event::Stamped;
+use crate::rules::exchange::Exchange;
+use crate::rules::judge::{Judge, Promise, SLACK};
+use crate::rules::model::cluster::client_name;
+use crate::rules::model::replica::Replica;
+use crate::rules::partitions::sessions::{Fetched, is_plain};
+use crate::rules::parts::Partitioned;
+
+/// What a leader certainly knows of a follower, and what it may know.
+#[derive(Default)]
+struct Follower {
+    /// The offset of its last Fetch that was read, and the highest one.
+    asked: Option<(Offset, Offset)>,
+    /// Of the last Fetch that was served: when it was read, its offset, and the leader's end at the response.
+    served: Option<(u64, Offset, Offset)>,
+    /// When the leader last read or served a Fetch of it.
+    heard_ns: u64,
+    /// The leader has seen it caught up at this time, or later.
+    caught_up_ns: Option<u64>,
+}
+
+/// A leader in one epoch.
+#[derive(Default)]
+struct Leader {
+    followers: BTreeMap<NodeId, Follower>,
+    /// The partition epoch and the maximal ISR.
+    state: Option<(PartitionEpoch, Vec<NodeId>)>,
+    /// Whether it has asked for a change of the present state.
+    has_proposed: bool,
+    /// Whether the controller has said that a change was not made.
+    was_refused: bool,
+}
+
+/// By node, and by the names that clients use.
+#[derive(Default)]
+pub struct Leaders(BTreeMap<(NodeId, TopicPartition), Leader>);
+
+impl Leaders {
+    fn of(&mut self, node: NodeId, partition: TopicPartition) -> Option<&mut Leader> {
+        self.0.get_mut(&(node, partition))
+    }
+
+    pub fn observe(&mut self, judge: &Judge<'_>, event: &Stamped) {
+        match &event.what {
+            Observation::ReplicaRole { partition, .. } => drop(self.0.remove(&(event.node, client_name(partition)))),
+            Observation::Isr { partition, partition_epoch, committed, maximal, .. } => {
+                let leader = self.0.entry((event.node, client_name(partition))).or_default();
+                let Some((epoch, before)) = leader.state.replace((*partition_epoch, maximal.clone())) else {
+                    for member in committed {
+                        leader.followers.entry(*member).or_default().caught_up_ns = Some(event.at_ns);
+                    }
+                    return;
+                };
+                let judge = judge.on(partition);
+                let detail = format_args!("{before:?} in partition epoch {epoch}, {maximal:?} in {partition_epoch}");
+                judge.require(Promise::Step, *partition_epoch >= epoch, "a leader's partition epoch went back", detail);
+                let keeps_all = before.iter().all(|member| maximal.contains(member));
+                judge.require(
+                    Promise::Early,
+                    keeps_all || *partition_epoch != epoch || leader.was_refused,
+                    "a leader stopped waiting for a replica that the controller may still add",
+                    detail,
+                );
+                leader.has_proposed = false;
+                leader.was_refused = false;
+            }
+            _ => {}
+        }
+    }
+
+    pub fn altered(&mut self, judge: &Judge<'_>, response: &AlterPartitionResponse) {
+        for (key, result) in response.parts() {
+            let error = ErrorCode::from_code(result.error_code);
+            if let Some(leader) = key.resolve(judge.cluster).and_then(|name| self.of(judge.node.id, name)) {
+                leader.was_refused |= matches!(error, ErrorCode::IneligibleReplica | ErrorCode::OperationNotAttempted);
+            }
+        }
+    }
+
+    pub fn fetch_read(&mut self, judge: &Judge<'_>, replica: NodeId, request: &FetchRequest) {
+        for (key, part) in request.parts() {
+            let Some(leader) = key.resolve(judge.cluster).and_then(|name| self.of(judge.node.id, name)) else {
+                continue;
+            };
+            let Follower { asked, heard_ns, .. } = leader.followers.entry(replica).or_default();
+            *heard_ns = judge.now_ns;
+            let offset = Offset(part.fetch_offset);
+            *asked = Some((offset, asked.map_or(offset, |(_, highest)| highest.max(offset))));
+        }
+    }
+
+    /// Whether the leader has had another Fetch of a follower since it read this one.
+    pub fn has_later_fetch(&self, x: &Exchange<'_>, replica: &Replica, from: NodeId) -> bool {
+        let leader = self.0.get(&(x.node.id, client_name(&replica.partition)));
+        leader.and_then(|leader| leader.followers.get(&from)).is_some_and(|follower| follower.heard_ns > x.read_ns)
+    }
+
+    pub fn fetch_answered(&mut self, x: &Exchange<'_>, from: NodeId, fetched: &Fetched<'_>) {
+        let plain = fetched.answered.iter().filter(|(.., data)| is_plain(data)).map(|(key, asked, _)| (key, asked));
+        for (key, asked) in plain.chain(fetched.omitted.iter().map(|(key, asked)| (key, asked))) {
+            let Some(name) = key.resolve(x.cluster) else { continue };
+            let replica = x.node.replicas.get(&name).filter(|replica| replica.role.since() < x.read_ns);
+            let Some((replica, leader)) = replica.zip(self.of(x.node.id, name)) else { continue };
+            let follower = leader.followers.entry(from).or_default();
+            follower.heard_ns = x.now_ns;
+            let before = follower.served.replace((x.read_ns, asked.offset, *replica.end.now()));
+            let behind_ns = replica.end.holds_since(x.read_ns, |end| *end > asked.offset);
+            let caught_up_ns = if behind_ns.is_none_or(|at_ns| at_ns > x.free_ns + SLACK) {
+                Some(x.read_ns)
+            } else {
+                before.filter(|(.., end)| asked.offset >= *end).map(|(read_ns, ..)| read_ns)
+            };
+            follower.caught_up_ns = follower.caught_up_ns.max(caught_up_ns);
+        }
+    }
+
+    pub fn proposed(&mut self, judge: &Judge<'_>, partition: &TopicPartition, isr: &[NodeId]) -> Option<()> {
+        let replica = judge.cluster.replica(judge.node.id, partition)?;
+        let leader = self.of(judge.node.id, client_name(partition))?;
+        if std::mem::replace(&mut leader.has_proposed, true) {
+            return None;
+        }
+        let lag = judge.node.limits?.replica_lag;
+        let end = *replica.end.now();
+        for id in replica.isr.now().iter().filter(|id| !isr.contains(id)) {
+            let Some(follower) = leader.followers.get(id) else { continue };
+            let has_all = follower.served.is_some_and(|(_, offset, _)| offset == end)
+                && follower.asked.is_some_and(|(offset, _)| offset == end);
+            let caught_up_ns = follower.caught_up_ns.unwrap_or(0);
+            let was_recent = follower.caught_up_ns.is_some() && judge.now_ns + SLACK < caught_up_ns + lag;
+            judge.on(partition).require_unless(
+                Promise::Valid,
+                !has_all && !was_recent,
+                judge.why_untimely(caught_up_ns).filter(|_| !has_all),
+                "a leader removes a follower from the ISR that is caught up",
+                format_args!("node {id} was caught up at {}; the lag may be {}", Seconds(caught_up_ns), Seconds(lag)),
+            );
+        }
+        Some(())
+    }
+
+    /// Judges that the node asks in time to remove the followers that lag.
+    pub fn tick(&self, judge: &Judge<'_>) -> Option<()> {
+        let lag = judge.node.limits?.replica_lag;
+        for (name, replica) in judge.node.replicas.iter().filter(|(_, replica)| replica.role.now().leads()) {
+            let Some(leader) = self.0.get(&(judge.node.id, name.clone())) else { continue };
+            let is_idle = leader.state.as_ref().is_some_and(|(_, maximal)| maximal.len() == replica.isr.now().len());
+            let from_ns = replica.role.since().max(replica.isr.since());
+            for id in replica.isr.now().iter().filter(|id| **id != judge.node.id && is_idle && !leader.has_proposed) {
+                let asked = leader.followers.get(id).and_then(|follower| follower.asked);
+                let has = asked.map(|(_, highest)| highest).or(replica.end.at(from_ns + 1).copied());
+                if let Some(behind_ns) = has.and_then(|has| replica.end.holds_since(from_ns, |end| *end > has)) {
+                    let claim = "a leader keeps a follower in the ISR that lags";
+                    let detail = format_args!("node {id} has been behind since {}", Seconds(behind_ns));
+                    judge.on(&replica.partition).within(behind_ns, lag * 3 / 2, claim, detail);
+                }
+            }
+        }
+        Some(())
+    }
+}
+
+/// Judges a Fetch that a follower writes: the leader will count its offsets as replicated.
+pub fn fetch_written(judge: &Judge<'_>, request: &FetchRequest) {
+    for (key, part) in request.parts() {
+        let replica = key.resolve(judge.cluster).and_then(|name| judge.node.replicas.get(&name));
+        let is_present = |replica: &&Replica| {
+            let role = replica.role.now();
+            role.epoch.0 == part.current_leader_epoch && judge.cluster.topics.get(&key.id) == Some(&role.topic)
+        };
+        let Some(replica) = replica.filter(is_present) else { continue };
+        judge.on(&replica.partition).require(
+            Promise::Early,
+            replica.end.ever(replica.role.since(), |end| end.0 >= part.fetch_offset),
+            "a follower fetched beyond what it has written",
+            format_args!("offset {}; its log ends at {}", part.fetch_offset, replica.end.now()),
+        );
+    }
+}

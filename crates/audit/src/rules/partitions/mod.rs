@@ -1,0 +1,9 @@
+//! The rules of partitions: what their replicas answer, append and write to checkpoints.
+
+pub mod checkpoints;
+pub mod fetch;
+pub mod isr;
+pub mod offsets;
+pub mod produce;
+pub mod roles;
+pub mod sessions;

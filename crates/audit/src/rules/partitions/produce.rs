@@ -1,0 +1,157 @@
+//! Produce: which batches a leader appends, which it refuses, and when it responds.
+
+use history::Seconds;
+use protocol::batch::{BatchHeader, HEADER_SIZE};
+use protocol::messages::ProduceRequest;
+use protocol::messages::produce_request::PartitionProduceData;
+use protocol::topics::OFFSETS_TOPIC;
+use protocol::{ErrorCode, Offset, TopicPartition};
+use runtime::observation::ProducerBatch;
+
+use crate::rules::exchange::Exchange;
+use crate::rules::judge::{Judge, Promise};
+use crate::rules::model::limits::{MILLISECOND, nanos};
+use crate::rules::model::lineage::View;
+use crate::rules::model::log::{Kind, Log, Written};
+use crate::rules::model::replica::Replica;
+use crate::rules::partitions::roles::{Demand, Roles};
+
+const ALL: i16 = -1;
+
+pub fn judge(x: &Exchange<'_>, roles: &mut Roles) -> Option<()> {
+    let (request, response) = x.decode::<ProduceRequest>()?;
+    // When the last partition had its outcome, if that is known of all.
+    let mut due_ns = Some(x.free_ns);
+    let mut last = None;
+    for (key, asked, result) in x.paired(request, response) {
+        let error = x.partition_error(result.error_code);
+        let (Some(replica), Some(batch)) = (roles.judge(x, &key, error, Demand::LEADER), header(asked)) else {
+            due_ns = None;
+            continue;
+        };
+        let x = x.on(&replica.partition);
+        let end = Offset(result.base_offset + i64::from(batch.last_offset_delta) + 1);
+        let is_appended = result.base_offset >= 0;
+        match error {
+            ErrorCode::None => judge_acknowledgement(&x, replica, request.acks, end),
+            ErrorCode::InvalidProducerEpoch if !batch.is_transactional() => judge_fencing(&x, replica, &batch),
+            ErrorCode::RequestTimedOut if is_appended => x.require_unless(
+                Promise::Valid,
+                x.now_ns + MILLISECOND >= x.read_ns + nanos(request.timeout_ms),
+                x.why_early(x.read_ns),
+                "a Produce request timed out before its timeout",
+                format_args!("it allows {}", Seconds(nanos(request.timeout_ms))),
+            ),
+            _ => {}
+        }
+        let awaited = if request.acks == ALL { &replica.high_watermark } else { &replica.end };
+        let decided_ns = match replica.role.holds_since(x.free_ns, |role| !role.leads()) {
+            Some(deposed_ns) => Some(deposed_ns),
+            None => awaited.holds_since(x.free_ns, |reached| *reached >= end),
+        };
+        // A repeated batch of a transaction may first have waited for its coordinator.
+        let is_known = is_appended && (!batch.is_transactional() || decided_ns > Some(x.free_ns));
+        due_ns = due_ns.zip(decided_ns).map(|(others, own)| others.max(own)).filter(|_| is_known);
+        last = Some(x);
+    }
+    let claim = "a waiting Produce request was not answered when its outcome was decided";
+    last?.within(due_ns?, 0, claim, format_args!("acks {}", request.acks));
+    Some(())
+}
+
+fn header(part: &PartitionProduceData) -> Option<BatchHeader> {
+    let mut bytes = [0; HEADER_SIZE];
+    let length = part.records.as_ref()?.copy_to(&mut bytes);
+    BatchHeader::parse(&bytes[..length]).ok()
+}
+
+fn judge_acknowledgement(x: &Exchange<'_>, replica: &Replica, acks: i16, end: Offset) {
+    if acks != ALL {
+        x.require(
+            Promise::Early,
+            replica.end.ever(x.read_ns, |written| *written >= end),
+            "a batch was acknowledged before the leader had written it",
+            format_args!("it ends at {end}, and the log at {}", replica.end.now()),
+        );
+    } else if let Some(led) = x.led(replica) {
+        x.require(
+            Promise::Early,
+            led.view.epoch.committed >= end,
+            "a batch with acks=all was acknowledged before it was committed",
+            format_args!("it ends at {end}, and the leader's high watermark is {}", led.view.epoch.committed),
+        );
+    }
+}
+
+fn judge_fencing(x: &Exchange<'_>, replica: &Replica, batch: &BatchHeader) {
+    let Some(led) = x.led(replica) else { return };
+    if let Some(states) = led.log.producers.get(&batch.producer_id).and_then(|versions| led.states(versions)) {
+        x.require_unless(
+            Promise::Valid,
+            states.ever(|written| written.epoch > batch.producer_epoch),
+            (x.delays().failing_until() > x.read_ns).then_some("an append had failed"),
+            "a leader fenced a producer although it has no later epoch of it",
+            format_args!("producer {} epoch {}", batch.producer_id, batch.producer_epoch),
+        );
+    }
+}
+
+/// A leader has refused a batch for its sequence number. `next` is the end of its log.
+pub fn out_of_order(judge: &Judge<'_>, partition: &TopicPartition, batch: ProducerBatch, next: Offset) -> Option<()> {
+    let (log, view) = judge.cluster.log_of(judge.cluster.replica(judge.node.id, partition)?)?;
+    let (stamp, last) = log.last_of(view, batch.id, next)?;
+    judge.on(partition).require_unless(
+        Promise::Valid,
+        !last.is_followed_by(batch.epoch, batch.base_sequence)?,
+        log.why_forgotten(batch.id, stamp),
+        "a leader refused the next batch of a producer as out of order",
+        format_args!("the producer's last batch is {last:?} at offset {}", stamp.offset),
+    );
+    Some(())
+}
+
+/// A leader begins to append a batch of a producer to this log.
+pub fn submitted(
+    judge: &Judge<'_>,
+    partition: &TopicPartition,
+    log: (&Log, View<'_>),
+    batch: &BatchHeader,
+    new: Written,
+) {
+    let (log, view) = log;
+    let producer = batch.producer_id;
+    let Some((stamp, last)) = log.last_of(view, producer, Offset(i64::MAX)) else { return };
+    let excuse = log.why_forgotten(producer, stamp);
+    let detail = format_args!(
+        "producer {producer}: {new:?} from sequence {} behind {last:?} at offset {}",
+        batch.base_sequence, stamp.offset
+    );
+    if new.epoch < last.epoch {
+        return judge.require_unless(
+            Promise::Fence,
+            false,
+            excuse,
+            "a leader appended an old epoch of a producer",
+            detail,
+        );
+    }
+    if let Kind::Marker { coordinator_epoch, .. } = new.kind {
+        let mut held = log.producers[&producer].held(view).map_while(|version| version);
+        let newer = held.find_map(|(stamp, written)| match written.as_ref()?.kind {
+            Kind::Marker { coordinator_epoch: known, .. } => Some((known > coordinator_epoch).then_some(*stamp)),
+            Kind::Records { .. } => None,
+        });
+        let newer = newer.flatten();
+        let excuse = newer.and_then(|stamp| log.why_forgotten(producer, stamp));
+        judge.require_unless(
+            Promise::Fence,
+            newer.is_none(),
+            excuse,
+            "a leader appended a marker of a former coordinator",
+            detail,
+        );
+    } else if partition.topic != OFFSETS_TOPIC {
+        let follows = last.is_followed_by(new.epoch, batch.base_sequence).unwrap_or(true);
+        judge.require_unless(Promise::Fence, follows, excuse, "a leader appended a batch out of sequence", detail);
+    }
+}

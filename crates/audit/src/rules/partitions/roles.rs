@@ -1,0 +1,106 @@
+//! Which replica may serve a request: the one of the right topic, with the right role, in the right leader epoch.
+
+use std::collections::BTreeMap;
+
+use check::Violation;
+use protocol::{ErrorCode, NodeId, TopicPartition};
+use runtime::Observation;
+use runtime::observation::ReplicaRole;
+
+use crate::event::Stamped;
+use crate::rules::exchange::Exchange;
+use crate::rules::judge::{Judge, Promise};
+use crate::rules::model::limits::SECOND;
+use crate::rules::model::replica::{Replica, Role};
+use crate::rules::parts::Key;
+
+/// What a request demands of a replica.
+#[derive(Clone, Copy)]
+pub struct Demand {
+    /// The leader epoch; negative if any is good.
+    pub epoch: i32,
+    pub needs_leader: bool,
+    /// Whether a leader may refuse for a reason of its own, such as a follower that it does not know.
+    pub may_refuse: bool,
+}
+
+impl Demand {
+    pub const LEADER: Self = Self { epoch: -1, needs_leader: true, may_refuse: false };
+
+    fn allows_role(self, role: &Role) -> bool {
+        role.leads() || role.kind == ReplicaRole::Follower && !self.needs_leader
+    }
+
+    pub fn is_met_by(self, role: &Role) -> bool {
+        self.allows_role(role) && (self.epoch < 0 || role.epoch.0 == self.epoch)
+    }
+}
+
+/// The errors that send a client to another broker.
+const ELSEWHERE: &[ErrorCode] = &[
+    ErrorCode::NotLeaderOrFollower,
+    ErrorCode::FencedLeaderEpoch,
+    ErrorCode::UnknownLeaderEpoch,
+    ErrorCode::UnknownTopicOrPartition,
+    ErrorCode::UnknownTopicId,
+];
+
+/// The first refusal of each leader that seems to have no reason. A broker learns of a new epoch before it reports its
+/// role there, so only a later commit in the same epoch proves the refusal wrong.
+#[derive(Default)]
+pub struct Roles(BTreeMap<(NodeId, TopicPartition), (u64, Violation)>);
+
+impl Roles {
+    /// Judges the error code of a partition, and returns the replica.
+    pub fn judge<'a>(&mut self, x: &Exchange<'a>, key: &Key, error: ErrorCode, demand: Demand) -> Option<&'a Replica> {
+        let partition = key.resolve(x.cluster)?;
+        let replica = x.node.replicas.get(&partition);
+        let judge = x.judge.on(replica.map_or(&partition, |replica| &replica.partition));
+        let topic = x.cluster.topics.get(&key.id).filter(|_| !key.id.is_zero());
+        let is_of_topic = |role: &Role| topic.is_none_or(|topic| *topic == role.topic);
+        let ever = |holds: &dyn Fn(&Role) -> bool| replica.is_some_and(|replica| replica.role.ever(x.read_ns, holds));
+        let role = replica.map(|replica| replica.role.now());
+        let detail = format_args!("{error} for epoch {}, while it is {role:?}", demand.epoch);
+        if !error.is_ok() {
+            let is_right = |role: &Role| role.leads() && demand.is_met_by(role) && is_of_topic(role);
+            if let Some(replica) = replica.filter(|_| ELSEWHERE.contains(&error) && !demand.may_refuse)
+                && replica.role.since() < x.read_ns
+                && is_right(replica.role.now())
+            {
+                let violation = judge.violation("a leader sent a request of its own epoch elsewhere", detail);
+                self.0.entry((x.node.id, replica.partition.clone())).or_insert((x.now_ns, violation));
+            }
+        } else if !ever(&|role| demand.allows_role(role)) {
+            judge.require(Promise::Fence, false, "a broker served a partition without the role for it", detail);
+        } else if !ever(&|role| demand.is_met_by(role)) {
+            judge.require(Promise::Fence, false, "a replica served a request of another leader epoch", detail);
+        } else {
+            judge.require(
+                Promise::Fence,
+                ever(&is_of_topic),
+                "a replica served a request for another topic id",
+                detail,
+            );
+        }
+        replica
+    }
+
+    pub fn observe(&mut self, judge: &Judge<'_>, event: &Stamped) {
+        match &event.what {
+            _ if self.0.is_empty() => {}
+            Observation::ReplicaRole { partition, .. } => drop(self.0.remove(&(event.node, partition.clone()))),
+            Observation::HighWatermark { partition, role: ReplicaRole::Leader, leader_epoch, .. } => {
+                let key = (event.node, partition.clone());
+                let replica = judge.cluster.replica(event.node, partition);
+                let is_proof = |(at_ns, _): &(u64, _)| event.at_ns > judge.delays().slow_until().max(*at_ns) + SECOND;
+                if replica.is_some_and(|replica| replica.role.now().epoch == *leader_epoch)
+                    && self.0.get(&key).is_some_and(is_proof)
+                    && let Some((_, violation)) = self.0.remove(&key)
+                {
+                    judge.breach(Promise::Valid, violation);
+                }
+            }
+            _ => {}
+        }
+    }
+}

@@ -1,0 +1,273 @@
+//! A model of fetch sessions (KIP-227). It tells the other rules of Fetch what an incremental request asks for.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::ops::Bound::{Excluded, Unbounded};
+
+use check::Violation;
+use protocol::messages::fetch_request::FetchPartition;
+use protocol::messages::fetch_response::PartitionData;
+use protocol::messages::{FetchRequest, FetchResponse};
+use protocol::{ErrorCode, NodeId, Offset};
+
+use crate::rules::exchange::Exchange;
+use crate::rules::judge::Promise;
+use crate::rules::model::replica::Replica;
+use crate::rules::partitions::roles::Demand;
+use crate::rules::parts::{Key, Partitioned};
+
+/// How many of the partitions that a response leaves out are examined. They take turns.
+const EXAMINED: usize = 16;
+
+/// Who fetches.
+#[derive(Clone, Copy)]
+pub struct Reader {
+    /// [`NodeId::NONE`] for a consumer.
+    pub replica: NodeId,
+    pub reads_committed: bool,
+    needs_leader: bool,
+}
+
+impl Reader {
+    pub fn of(request: &FetchRequest, version: i16) -> Self {
+        let replica = NodeId(request.replica_id.max(request.replica_state.replica_id).max(-1));
+        let reads_committed = replica.is_none() && request.isolation_level == 1;
+        Self { replica, reads_committed, needs_leader: !replica.is_none() || version <= 10 }
+    }
+
+    pub const fn demand(self, asked: &Asked) -> Demand {
+        Demand { epoch: asked.epoch, needs_leader: self.needs_leader, may_refuse: !self.replica.is_none() }
+    }
+
+    /// Since when, within a window, there have certainly been records for it at an offset. `last_stable` is the last
+    /// stable offset of the response, if it has one.
+    pub fn has_records_since(self, replica: &Replica, from_ns: u64, offset: Offset, last_stable: i64) -> Option<u64> {
+        if !self.replica.is_none() {
+            replica.end.holds_since(from_ns, |end| *end > offset)
+        } else if self.reads_committed {
+            (last_stable > offset.0).then(|| replica.high_watermark.since().max(from_ns))
+        } else {
+            replica.high_watermark.holds_since(from_ns, |end| *end > offset)
+        }
+    }
+}
+
+/// What a Fetch asks of a partition.
+#[derive(Clone, Copy)]
+pub struct Asked {
+    pub offset: Offset,
+    pub epoch: i32,
+    pub last_epoch: i32,
+    pub max_bytes: i32,
+}
+
+impl Asked {
+    const fn of(part: &FetchPartition) -> Self {
+        Self {
+            offset: Offset(part.fetch_offset),
+            epoch: part.current_leader_epoch,
+            last_epoch: part.last_fetched_epoch,
+            max_bytes: part.partition_max_bytes,
+        }
+    }
+}
+
+/// The partitions of one Fetch.
+#[derive(Default)]
+pub struct Fetched<'a> {
+    /// In the order of the response.
+    pub answered: Vec<(Key, Asked, &'a PartitionData)>,
+    pub omitted: Vec<(Key, Asked)>,
+    /// The partitions that its session has had before.
+    pub forgotten: Vec<Key>,
+    /// Whether these lists have all partitions.
+    pub is_complete: bool,
+}
+
+/// Whether the partition was read, and not answered with something else.
+pub const fn is_plain(data: &PartitionData) -> bool {
+    data.error_code == 0 && data.diverging_epoch.epoch < 0 && data.preferred_read_replica < 0
+}
+
+pub fn size(data: &PartitionData) -> usize {
+    data.records.as_ref().map_or(0, protocol::Chunks::len)
+}
+
+struct Entry {
+    asked: Asked,
+    /// The high watermark and the log start that the client knows.
+    known: Option<(Offset, Offset)>,
+    /// The number of the last response that had the partition.
+    answered: u64,
+    /// How many responses in a row had records of others, but none of those that this partition has.
+    passed_over: usize,
+}
+
+#[derive(Default)]
+struct Session {
+    /// The epoch of the next request.
+    epoch: i32,
+    /// The requests that were read and not answered.
+    unanswered: u32,
+    /// Whether the model has lost track, because requests overlapped or one got no response.
+    is_lost: bool,
+    entries: BTreeMap<Key, Entry>,
+    forgotten: BTreeSet<Key>,
+    responses: u64,
+    /// The last partition that had its turn to be examined.
+    examined: Option<Key>,
+    /// A breach in the last response. It counts if the next one shows that the session was not evicted.
+    suspected: Option<Violation>,
+}
+
+/// The sessions that the present processes have begun.
+#[derive(Default)]
+pub struct Sessions(BTreeMap<(NodeId, i32), Session>);
+
+impl Sessions {
+    pub fn process_ended(&mut self, node: NodeId) {
+        self.0.retain(|(at, _), _| *at != node);
+    }
+
+    pub fn read(&mut self, node: NodeId, request: &FetchRequest) {
+        if let Some(session) = self.0.get_mut(&(node, request.session_id)) {
+            session.unanswered += 1;
+            // A full request closes the session that it names.
+            if matches!(request.session_epoch, -1 | 0) {
+                *session = Session { epoch: session.epoch, is_lost: true, ..Session::default() };
+            }
+        }
+    }
+
+    /// Judges a response, and returns its partitions if the model knows what was asked for.
+    pub fn answered<'a>(
+        &mut self,
+        x: &Exchange<'a>,
+        request: &'a FetchRequest,
+        response: &'a FetchResponse,
+    ) -> Option<Fetched<'a>> {
+        let error = ErrorCode::from_code(response.error_code);
+        if matches!(request.session_epoch, -1 | 0) {
+            return error.is_ok().then(|| self.full(x, request, response));
+        }
+        let session = self.0.get_mut(&(x.node.id, request.session_id));
+        let expected = session.as_ref().map(|session| session.epoch);
+        let detail = format_args!(
+            "{error} for session {} epoch {}, while the next epoch is {expected:?}",
+            request.session_id, request.session_epoch
+        );
+        let is_known = session.is_some() || !error.is_ok();
+        x.require(Promise::Fence, is_known, "a broker served a fetch session that it never began", detail);
+        let session = session.filter(|session| !session.is_lost)?;
+        let is_alone = session.unanswered == 1;
+        session.unanswered = session.unanswered.saturating_sub(1);
+        let is_next = request.session_epoch == session.epoch;
+        if !error.is_ok() {
+            let is_wrong = is_alone && is_next && error == ErrorCode::InvalidFetchSessionEpoch;
+            x.require(Promise::Session, !is_wrong, "a broker refused the next epoch of a fetch session", detail);
+            return None;
+        }
+        let may_be_next = is_next || !is_alone && request.session_epoch > session.epoch;
+        x.require(Promise::Fence, may_be_next, "a broker served a wrong epoch of a fetch session", detail);
+        if !is_alone || !is_next {
+            *session = Session { is_lost: true, ..Session::default() };
+            return None;
+        }
+        if let Some(violation) = session.suspected.take() {
+            x.breach(Promise::Session, violation);
+        }
+        Some(session.advance(x, request, response))
+    }
+
+    fn full<'a>(&mut self, x: &Exchange<'a>, request: &'a FetchRequest, response: &'a FetchResponse) -> Fetched<'a> {
+        let pairs = x.paired(request, response);
+        if response.session_id != 0 {
+            let mut session = Session::default();
+            session.advance(x, request, response);
+            self.0.insert((x.node.id, response.session_id), session);
+        }
+        let answered: Vec<_> = pairs.into_iter().map(|(key, part, data)| (key, Asked::of(part), data)).collect();
+        Fetched { is_complete: answered.len() == response.parts().count(), answered, ..Fetched::default() }
+    }
+}
+
+impl Session {
+    /// Applies a request and its response.
+    fn advance<'a>(&mut self, x: &Exchange<'a>, request: &FetchRequest, response: &'a FetchResponse) -> Fetched<'a> {
+        self.epoch = self.epoch.checked_add(1).unwrap_or(1);
+        self.responses += 1;
+        for (key, part) in request.parts() {
+            let asked = Asked::of(part);
+            let entry = self.entries.entry(Key { name: key.name.detached(), ..key });
+            entry.or_insert(Entry { asked, known: None, answered: 0, passed_over: 0 }).asked = asked;
+        }
+        for topic in request.forgotten_topics_data.iter().filter(|_| self.responses > 1) {
+            for partition in &topic.partitions {
+                let key = Key::new(&topic.topic, topic.topic_id, *partition);
+                self.forgotten.extend(self.entries.remove_entry(&key).map(|(key, _)| key));
+            }
+        }
+        let mut fetched = Fetched::default();
+        let has_records = response.parts().any(|(_, data)| size(data) > 0);
+        for (key, data) in response.parts() {
+            let entry = self.entries.get_mut(&key).filter(|entry| entry.answered < self.responses);
+            let claim = "a response has a partition that is not in its fetch session";
+            x.require(Promise::Session, entry.is_some(), claim, format_args!("{key:?}"));
+            let Some(entry) = entry else { continue };
+            entry.answered = self.responses;
+            entry.known =
+                (data.error_code == 0).then_some((Offset(data.high_watermark), Offset(data.log_start_offset)));
+            if size(data) > 0 || data.error_code != 0 {
+                entry.passed_over = 0;
+            }
+            fetched.answered.push((key, entry.asked, data));
+        }
+        self.examine(x, Reader::of(request, x.request.version), has_records, &mut fetched);
+        fetched
+    }
+
+    /// Judges that the partitions which are left out have no news, and that none starves.
+    fn examine(&mut self, x: &Exchange<'_>, reader: Reader, has_records: bool, fetched: &mut Fetched<'_>) {
+        let partitions = self.entries.len();
+        fetched.is_complete = partitions.max(self.forgotten.len()) <= EXAMINED;
+        fetched.forgotten = self.forgotten.iter().take(EXAMINED).cloned().collect();
+        let after = self.examined.take().map_or(Unbounded, Excluded);
+        for (count, (key, entry)) in self.entries.range_mut((after, Unbounded)).take(EXAMINED).enumerate() {
+            if count + 1 == EXAMINED && partitions > EXAMINED {
+                self.examined = Some(key.clone());
+            }
+            let Some(replica) = key.resolve(x.cluster).and_then(|name| x.node.replicas.get(&name)) else { continue };
+            let judge = x.judge.on(&replica.partition);
+            let offset = entry.asked.offset;
+            let waits = reader.has_records_since(replica, x.read_ns - 1, offset, -1) == Some(x.read_ns - 1);
+            entry.passed_over = if waits && has_records { entry.passed_over + 1 } else { 0 };
+            judge.require(
+                Promise::Session,
+                entry.passed_over <= 2 * partitions + 2,
+                "a partition of a fetch session starves while others get records",
+                format_args!("{} responses had nothing of offset {offset}", entry.passed_over),
+            );
+            if entry.answered == self.responses {
+                continue;
+            }
+            fetched.omitted.push((key.clone(), entry.asked));
+            let is_known = entry.known.is_some_and(|(high_watermark, start)| {
+                replica.high_watermark.ever(x.read_ns, |it| *it == high_watermark)
+                    && replica.start.ever(x.read_ns, |it| *it == start)
+            });
+            let is_served = replica.role.ever(x.read_ns, |role| reader.demand(&entry.asked).is_met_by(role));
+            if !is_known || !is_served || waits && !has_records {
+                let detail = format_args!(
+                    "the fetch is at offset {offset} in epoch {} and knows high watermark and start {:?}; the replica \
+                     is {:?} with start {}, high watermark {} and end {}",
+                    entry.asked.epoch,
+                    entry.known,
+                    replica.role.now(),
+                    replica.start.now(),
+                    replica.high_watermark.now(),
+                    replica.end.now()
+                );
+                self.suspected = Some(judge.violation("a fetch session left out a partition that had news", detail));
+            }
+        }
+    }
+}

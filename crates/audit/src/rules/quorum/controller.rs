@@ -1,0 +1,164 @@
+//! What the controller answers brokers: it refuses old epochs, and responds when its records are committed.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use protocol::messages::{AllocateProducerIdsRequest, AlterPartitionRequest, BrokerRegistrationRequest};
+use protocol::{NodeId, Offset, TopicPartition, Uuid};
+use runtime::Observation;
+
+use crate::event::Stamped;
+use crate::rules::exchange::Exchange;
+use crate::rules::judge::Promise;
+
+/// The committed states of one thing, by the offsets of their records.
+pub struct Records<T>(BTreeMap<Offset, T>);
+
+impl<T> Default for Records<T> {
+    fn default() -> Self {
+        Self(BTreeMap::new())
+    }
+}
+
+impl<T> Records<T> {
+    pub fn below(&self, end: Offset) -> Option<&T> {
+        self.0.range(..end).next_back().map(|(_, state)| state)
+    }
+
+    /// The state that the controller of an exchange has certainly known, unless it knows a later one.
+    pub fn known(&self, x: &Exchange<'_>) -> Option<&T> {
+        self.below(*x.node.voter.high_watermark.at(x.read_ns)?)
+    }
+}
+
+#[derive(Clone, Copy, Debug)]
+pub struct Broker {
+    pub epoch: i64,
+    pub is_fenced: bool,
+}
+
+#[derive(Clone, Copy, Debug)]
+struct Partition {
+    leader: NodeId,
+    leader_epoch: i32,
+    partition_epoch: i32,
+}
+
+#[derive(Default)]
+pub struct Controller {
+    pub brokers: BTreeMap<NodeId, Records<Broker>>,
+    partitions: BTreeMap<(Uuid, i32), Records<Partition>>,
+    /// The epochs that brokers were given.
+    given: BTreeSet<(i32, i64)>,
+    /// The end of each block of producer ids that was given, by its start.
+    blocks: BTreeMap<i64, i64>,
+}
+
+impl Controller {
+    pub fn observe(&mut self, event: &Stamped) {
+        match event.what {
+            Observation::BrokerCommitted { broker, epoch, fenced, offset } => {
+                self.given.insert((broker.0, epoch.0));
+                self.brokers.entry(broker).or_default().0.insert(offset, Broker { epoch: epoch.0, is_fenced: fenced });
+            }
+            Observation::PartitionCommitted {
+                ref partition,
+                topic_id,
+                leader,
+                leader_epoch,
+                partition_epoch,
+                offset,
+                ..
+            } => {
+                let state = Partition { leader, leader_epoch: leader_epoch.0, partition_epoch: partition_epoch.0 };
+                self.partitions.entry((topic_id, partition.partition)).or_default().0.insert(offset, state);
+            }
+            _ => {}
+        }
+    }
+
+    /// Judges that the request of a broker was rightly accepted.
+    pub fn accepted(&self, x: &Exchange<'_>, broker: i32, epoch: i64) {
+        let is_active = x.node.voter.leads.ever(x.read_ns, Option::is_some);
+        let claim = "a node that does not lead the quorum acted as the controller";
+        x.require(Promise::Fence, is_active, claim, format_args!("for broker {broker}"));
+        self.judge_epoch(x, broker, epoch);
+    }
+
+    fn judge_epoch(&self, x: &Exchange<'_>, broker: i32, epoch: i64) {
+        let known = self.brokers.get(&NodeId(broker)).and_then(|records| records.known(x));
+        x.require(
+            Promise::Fence,
+            self.given.contains(&(broker, epoch)) && known.is_none_or(|known| known.epoch <= epoch),
+            "the controller accepted a broker epoch that is not the registered one",
+            format_args!("epoch {epoch} of broker {broker}, which is {known:?}"),
+        );
+    }
+
+    pub fn registration(&mut self, x: &Exchange<'_>) -> Option<()> {
+        let (request, response) = x.decode::<BrokerRegistrationRequest>().filter(|(_, it)| it.error_code == 0)?;
+        self.given.insert((request.broker_id, response.broker_epoch));
+        self.accepted(x, request.broker_id, response.broker_epoch);
+        judge_committed(x, Offset(response.broker_epoch));
+        Some(())
+    }
+
+    pub fn allocate_producer_ids(&mut self, x: &Exchange<'_>) -> Option<()> {
+        let (request, response) = x.decode::<AllocateProducerIdsRequest>().filter(|(_, it)| it.error_code == 0)?;
+        self.accepted(x, request.broker_id, request.broker_epoch);
+        let start = response.producer_id_start;
+        let end = start + i64::from(response.producer_id_len);
+        let before = self.blocks.range(..end).next_back();
+        x.require(
+            Promise::Step,
+            before.is_none_or(|(_, end)| *end <= start),
+            "the controller gave a block of producer ids that overlaps another one",
+            format_args!("{start}..{end} after {before:?}"),
+        );
+        self.blocks.insert(start, end);
+        judge_committed(x, *x.node.voter.end.at(x.read_ns)?);
+        Some(())
+    }
+
+    pub fn alter_partition(&self, x: &Exchange<'_>) -> Option<()> {
+        let (request, response) = x.decode::<AlterPartitionRequest>().filter(|(_, it)| it.error_code == 0)?;
+        self.accepted(x, request.broker_id, request.broker_epoch);
+        for (key, asked, result) in x.paired(request, response).into_iter().filter(|(.., it)| it.error_code == 0) {
+            let Some(topic) = x.cluster.topics.get(&key.id) else { continue };
+            let partition = TopicPartition::new(topic.clone(), key.partition);
+            let x = x.on(&partition);
+            let known = self.partitions.get(&(key.id, key.partition)).and_then(|records| records.known(&x));
+            let is_current = |known: &Partition| {
+                known.partition_epoch <= asked.partition_epoch
+                    && (known.leader_epoch < asked.leader_epoch || known.leader.0 == request.broker_id)
+            };
+            let steps = result.partition_epoch - asked.partition_epoch;
+            x.require(
+                Promise::Fence,
+                known.is_none_or(is_current) && result.leader_epoch >= asked.leader_epoch && matches!(steps, 0 | 1),
+                "the controller changed an ISR for a leader with old epochs",
+                format_args!(
+                    "node {} in leader epoch {} and partition epoch {} got partition epoch {}; it was {known:?}",
+                    request.broker_id, asked.leader_epoch, asked.partition_epoch, result.partition_epoch
+                ),
+            );
+            for member in asked.new_isr_with_epochs.iter().filter(|member| member.broker_epoch >= 0) {
+                self.judge_epoch(&x, member.broker_id, member.broker_epoch);
+            }
+            if steps > 0 {
+                judge_committed(&x, *x.node.voter.end.at(x.read_ns)?);
+            }
+        }
+        Some(())
+    }
+}
+
+/// The response rests on a record at this offset, or behind it.
+fn judge_committed(x: &Exchange<'_>, offset: Offset) {
+    let high_watermark = *x.node.voter.high_watermark.now();
+    x.require(
+        Promise::Early,
+        high_watermark > offset,
+        "the controller responded before its record was committed",
+        format_args!("the record is at {offset} or later, and the high watermark is {high_watermark}"),
+    );
+}

@@ -1,0 +1,5 @@
+//! The rules of the metadata quorum, and of the controller that its leader hosts.
+
+pub mod controller;
+pub mod raft;
+pub mod sessions;

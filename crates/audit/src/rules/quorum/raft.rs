@@ -1,0 +1,179 @@
+//! The messages of KRaft: old epochs are refused, and nothing is promised before it is durable.
+
+use std::collections::BTreeMap;
+
+use history::Seconds;
+use protocol::messages::{
+    BeginQuorumEpochRequest, EndQuorumEpochRequest, FetchRequest, FetchSnapshotRequest, VoteRequest,
+};
+use protocol::topics::METADATA_TOPIC;
+use protocol::{ApiKey, ErrorCode, LeaderEpoch, NodeId, Offset, Uuid};
+use runtime::WireMessage;
+
+use crate::rules::exchange::Exchange;
+use crate::rules::judge::{Judge, Promise};
+use crate::rules::model::limits::nanos;
+use crate::rules::model::voter::Election;
+
+/// The first partition of a message, which is the only one in the quorum.
+macro_rules! only {
+    ($topics:expr) => {
+        $topics.first()?.partitions.first()?
+    };
+}
+
+pub fn is_of_quorum(request: &FetchRequest) -> bool {
+    request.topics.first().is_some_and(|topic| topic.topic_id == Uuid::METADATA_TOPIC || topic.topic == METADATA_TOPIC)
+}
+
+/// Judges a response of the quorum.
+pub fn answered(x: &Exchange<'_>) -> Option<()> {
+    match x.request.frame.api {
+        ApiKey::Vote => return vote(x),
+        ApiKey::Fetch => return fetch(x),
+        ApiKey::BeginQuorumEpoch => {
+            let (request, response) = x.decode::<BeginQuorumEpochRequest>()?;
+            judge_epoch(x, only!(request.topics).leader_epoch, only!(response.topics).error_code);
+        }
+        ApiKey::EndQuorumEpoch => {
+            let (request, response) = x.decode::<EndQuorumEpochRequest>()?;
+            judge_epoch(x, only!(request.topics).leader_epoch, only!(response.topics).error_code);
+        }
+        _ => {
+            let (request, response) = x.decode::<FetchSnapshotRequest>()?;
+            judge_leader(x, only!(request.topics).current_leader_epoch, only!(response.topics).error_code);
+        }
+    }
+    Some(())
+}
+
+fn judge_epoch(x: &Exchange<'_>, epoch: i32, code: i16) {
+    let error = ErrorCode::from_code(code);
+    let election = &x.node.voter.election;
+    let is_old = |known: &Option<Election>| known.is_some_and(|known| known.epoch.0 > epoch);
+    let detail = format_args!("{error} for epoch {epoch}, while it has {:?}", election.now());
+    if error.is_ok() {
+        let claim = "a voter accepted a request of an old quorum epoch";
+        x.require(Promise::Fence, !election.always(x.read_ns, is_old), claim, detail);
+    } else if error == ErrorCode::FencedLeaderEpoch {
+        let claim = "a voter fenced a quorum epoch without a later one that is durable";
+        x.require(Promise::Valid, election.ever(x.read_ns, is_old), claim, detail);
+    }
+}
+
+fn judge_leader(x: &Exchange<'_>, epoch: i32, code: i16) {
+    judge_epoch(x, epoch, code);
+    x.require(
+        Promise::Fence,
+        code != 0 || x.node.voter.leads.ever(x.read_ns, |leads| *leads == Some(LeaderEpoch(epoch))),
+        "a node served the metadata log in an epoch that it does not lead",
+        format_args!("epoch {epoch}, while it leads {:?}", x.node.voter.leads.now()),
+    );
+}
+
+fn vote(x: &Exchange<'_>) -> Option<()> {
+    let (request, response) = x.decode::<VoteRequest>()?;
+    let asked = only!(request.topics);
+    let result = only!(response.topics);
+    judge_epoch(x, asked.replica_epoch, result.error_code);
+    if !result.vote_granted {
+        return None;
+    }
+    let voter = &x.node.voter;
+    let candidate = (LeaderEpoch(asked.last_offset_epoch), Offset(asked.last_offset));
+    let vote = Some(Election { epoch: LeaderEpoch(asked.replica_epoch), voted: NodeId(asked.replica_id) });
+    let is_repeated = !asked.pre_vote && voter.election.at(x.read_ns) == Some(&vote);
+    x.require(
+        Promise::Fence,
+        is_repeated || voter.last.ever(x.read_ns, |own| own.is_none_or(|own| own <= candidate)),
+        "a voter granted its vote to an older log",
+        format_args!("last epoch and end are {candidate:?}; its own are {:?}", voter.last.now()),
+    );
+    x.require(
+        Promise::Early,
+        asked.pre_vote || voter.election.ever(x.read_ns, |election| *election == vote),
+        "a voter granted its vote before that was durable",
+        format_args!("{vote:?}, while its disk has {:?}", voter.election.now()),
+    );
+    Some(())
+}
+
+fn fetch(x: &Exchange<'_>) -> Option<()> {
+    let (request, response) = x.decode::<FetchRequest>()?;
+    let asked = only!(request.topics);
+    let data = only!(response.responses);
+    let voter = &x.node.voter;
+    judge_leader(x, asked.current_leader_epoch, data.error_code);
+    x.require(
+        Promise::Early,
+        data.high_watermark <= voter.high_watermark.now().0,
+        "the quorum's leader named a high watermark that it has not reached",
+        format_args!("{} instead of {}", data.high_watermark, voter.high_watermark.now()),
+    );
+    let has_records_ns = voter.end.holds_since(x.free_ns, |end| end.0 > asked.fetch_offset);
+    let (since_ns, bound_ns) = has_records_ns.map_or((x.free_ns, nanos(request.max_wait_ms)), |at_ns| (at_ns, 0));
+    let claim = "a Fetch of the metadata log waited beyond its records or its time";
+    x.within(since_ns, bound_ns, claim, format_args!("at offset {}", asked.fetch_offset));
+    Some(())
+}
+
+/// Judges a request that a node writes.
+pub fn written(judge: &Judge<'_>, request: &WireMessage) -> Option<()> {
+    let voter = &judge.node.voter;
+    let epoch = match request.frame.api {
+        ApiKey::Vote => only!(request.decode::<VoteRequest>()?.topics).replica_epoch,
+        ApiKey::BeginQuorumEpoch => only!(request.decode::<BeginQuorumEpochRequest>()?.topics).leader_epoch,
+        _ => {
+            let asked = only!(request.decode::<FetchRequest>()?.topics);
+            // The request may have waited for its connection while the log was cut.
+            let is_present = voter.election.now().is_some_and(|it| it.epoch.0 == asked.current_leader_epoch);
+            if is_present && judge.cluster.voters.contains(&judge.node.id) {
+                judge.require(
+                    Promise::Early,
+                    voter.durable.ever(voter.election.since(), |end| end.0 >= asked.fetch_offset),
+                    "a voter fetched beyond what it has fsynced",
+                    format_args!("offset {}; its log is durable below {}", asked.fetch_offset, voter.durable.now()),
+                );
+            }
+            return Some(());
+        }
+    };
+    judge.require(
+        Promise::Early,
+        voter.election.now().is_none_or(|election| election.epoch.0 >= epoch),
+        "a voter announced a quorum epoch before that was durable",
+        format_args!("epoch {epoch}, while its disk has {:?}", voter.election.now()),
+    );
+    Some(())
+}
+
+/// When each node last read a fetch of each other one.
+#[derive(Default)]
+pub struct Contacts(BTreeMap<(NodeId, NodeId), u64>);
+
+impl Contacts {
+    pub fn fetched(&mut self, at: NodeId, by: NodeId, now_ns: u64) {
+        self.0.insert((at, by), now_ns);
+    }
+
+    /// Judges that a leader resigns when no majority fetches. Its timer of one and a half fetch timeouts begins anew
+    /// whenever a majority has fetched since the last time, so the last but one may have begun before that.
+    pub fn tick(&self, judge: &Judge<'_>) -> Option<()> {
+        let leads = &judge.node.voter.leads;
+        let epoch = (*leads.now())?;
+        let others = judge.cluster.voters.iter().filter(|voter| **voter != judge.node.id);
+        let last = |voter: &NodeId| self.0.get(&(judge.node.id, *voter)).copied().unwrap_or(0).max(leads.since());
+        let mut fetches: Vec<u64> = others.map(last).collect();
+        fetches.sort_unstable();
+        let needed = judge.cluster.voters.len() / 2;
+        let since_ns = *fetches.get(fetches.len() - needed)?;
+        let timeout = judge.node.limits?.quorum_fetch * 3 / 2;
+        judge.within(
+            since_ns,
+            if needed > 1 { 2 * timeout } else { timeout },
+            "the quorum's leader stays although no majority fetches",
+            format_args!("in epoch {epoch} none has since {}", Seconds(since_ns)),
+        );
+        Some(())
+    }
+}

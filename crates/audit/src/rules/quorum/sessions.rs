@@ -1,0 +1,182 @@
+//! The sessions of brokers: when the controller fences one, and when it lets one shut down.
+
+use std::collections::BTreeMap;
+
+use history::Seconds;
+use protocol::messages::BrokerHeartbeatRequest;
+use protocol::{NodeId, Offset};
+
+use crate::rules::exchange::Exchange;
+use crate::rules::judge::{Judge, Promise, SLACK};
+use crate::rules::model::limits::SECOND;
+use crate::rules::model::track::Track;
+use crate::rules::quorum::controller::{Broker, Controller};
+
+/// What one controller has heard from one registration of a broker.
+#[derive(Default)]
+struct Session {
+    read_ns: u64,
+    /// When the last heartbeat was read that got a response.
+    renewed: Track<u64>,
+    /// The metadata offset in the last heartbeat.
+    offset: Track<Option<i64>>,
+    /// When the last heartbeat was read that asked for fencing or for a shutdown.
+    resigned_ns: Option<u64>,
+    /// The end of the metadata log when it first asked for a shutdown. Its partitions move behind that.
+    moves_from: Option<Offset>,
+    /// When it was first told to wait with its shutdown, and the high watermark then. Its partitions moved below that.
+    moved_below: Option<(u64, Offset)>,
+}
+
+/// One node in one epoch that it leads.
+#[derive(Default)]
+struct Term {
+    since_ns: u64,
+    /// When it first answered a heartbeat, which shows that the sessions have begun.
+    active_ns: Option<u64>,
+    /// By broker and broker epoch.
+    sessions: BTreeMap<(NodeId, i64), Session>,
+}
+
+#[derive(Default)]
+pub struct BrokerSessions(BTreeMap<NodeId, Term>);
+
+impl BrokerSessions {
+    fn term(&mut self, judge: &Judge<'_>) -> Option<&mut Term> {
+        let leads = &judge.node.voter.leads;
+        leads.now().as_ref()?;
+        let term = self.0.entry(judge.node.id).or_default();
+        if term.since_ns != leads.since() {
+            *term = Term { since_ns: leads.since(), ..Term::default() };
+        }
+        Some(term)
+    }
+
+    pub fn read(&mut self, judge: &Judge<'_>, request: &BrokerHeartbeatRequest) -> Option<()> {
+        let session = self.term(judge)?.sessions.entry((NodeId(request.broker_id), request.broker_epoch)).or_default();
+        session.read_ns = judge.now_ns;
+        session.offset.set(judge.now_ns, Some(request.current_metadata_offset));
+        if request.want_fence || request.want_shut_down {
+            session.resigned_ns = Some(judge.now_ns);
+        }
+        if request.want_shut_down {
+            session.moves_from.get_or_insert(*judge.node.voter.end.now());
+        }
+        Some(())
+    }
+
+    pub fn answered(&mut self, x: &Exchange<'_>, controller: &Controller) -> Option<()> {
+        let (request, response) = x.decode::<BrokerHeartbeatRequest>().filter(|(_, it)| it.error_code == 0)?;
+        controller.accepted(x, request.broker_id, request.broker_epoch);
+        let term = self.term(x).filter(|term| term.since_ns < x.read_ns)?;
+        term.active_ns.get_or_insert(x.now_ns);
+        let key = (NodeId(request.broker_id), request.broker_epoch);
+        if request.want_shut_down {
+            term.judge_shutdown(x, controller, key, response.should_shut_down);
+        }
+        let session = term.sessions.get_mut(&key)?;
+        session.renewed.set(x.now_ns, x.read_ns.max(*session.renewed.now()));
+        if request.want_shut_down && !response.should_shut_down {
+            session.moved_below.get_or_insert((x.now_ns, *x.node.voter.high_watermark.now()));
+        }
+        Some(())
+    }
+
+    /// The node reports that a record at this offset has fenced a broker.
+    pub fn fenced(
+        &mut self,
+        judge: &Judge<'_>,
+        controller: &Controller,
+        broker: (NodeId, i64),
+        at: Offset,
+    ) -> Option<()> {
+        controller.brokers.get(&broker.0)?.below(at).filter(|before| !before.is_fenced && before.epoch == broker.1)?;
+        let limits = judge.node.limits?;
+        let term = self.term(judge)?;
+        let written_ns = judge.node.voter.end.holds_since(term.since_ns, |end| *end > at)?;
+        let decided_ns = written_ns.checked_sub(limits.quorum_linger + SLACK).filter(|at| *at > term.since_ns)?;
+        let session = term.sessions.get(&broker);
+        let renewed = session.and_then(|it| it.renewed.during(0).find(|read_ns| **read_ns < decided_ns));
+        let renewed_ns = term.since_ns.max(renewed.copied().unwrap_or(0));
+        let has_asked = session.and_then(|it| it.resigned_ns).is_some_and(|at_ns| at_ns >= renewed_ns);
+        judge.require_unless(
+            Promise::Valid,
+            has_asked || written_ns >= renewed_ns + limits.broker_session,
+            judge.why_untimely(renewed_ns),
+            "the controller fenced a broker before its session had ended",
+            format_args!("renewed at {}, fenced at {}", Seconds(renewed_ns), Seconds(written_ns)),
+        );
+        Some(())
+    }
+
+    /// Judges that the brokers are fenced whose sessions have ended.
+    pub fn tick(&mut self, judge: &Judge<'_>, controller: &Controller) -> Option<()> {
+        let limits = judge.node.limits?;
+        let term = self.term(judge)?;
+        let voter = &judge.node.voter;
+        // Kafka looks at the sessions eight times in each.
+        let bound_ns = limits.broker_session * 9 / 8 + limits.quorum_linger;
+        let committed = *voter.high_watermark.at(judge.now_ns.saturating_sub(SECOND / 2))?;
+        for (id, broker) in unfenced(controller, Offset(i64::MAX)) {
+            let heard_ns = term.sessions.get(&(id, broker.epoch)).map_or(0, |it| it.read_ns).max(term.active_ns?);
+            // A record that is written when the session has ended would be committed by now.
+            let ended_ns = heard_ns.max(judge.delays().slow_until()) + bound_ns + SLACK;
+            if voter.end.at(ended_ns).is_some_and(|end| *end < committed) {
+                let claim = "the controller does not fence a broker whose session has ended";
+                judge.within(
+                    heard_ns,
+                    bound_ns,
+                    claim,
+                    format_args!("node {id} was last heard at {}", Seconds(heard_ns)),
+                );
+            }
+        }
+        Some(())
+    }
+}
+
+impl Term {
+    /// A broker may shut down if, and only if, all others know that its partitions have moved.
+    fn judge_shutdown(&self, x: &Exchange<'_>, controller: &Controller, key: (NodeId, i64), may: bool) -> Option<()> {
+        let own = self.sessions.get(&key)?;
+        let (_, moved_below) = own.moved_below.filter(|(at_ns, _)| *at_ns < x.read_ns)?;
+        let timeout = x.node.limits?.broker_session;
+        let mut others = unfenced(controller, *x.node.voter.high_watermark.at(x.read_ns)?)
+            .filter(|(id, _)| *id != key.0)
+            .map(|(id, broker)| (id, self.sessions.get(&(id, broker.epoch))));
+        if may {
+            let is_alive = |session: &Session| x.now_ns < session.renewed.now() + timeout;
+            let from = own.moves_from.filter(|_| is_alive(own))?;
+            let is_unaware = |session: &Session| {
+                is_alive(session)
+                    && session.resigned_ns.is_none_or(|at_ns| at_ns + timeout < x.read_ns)
+                    && session.offset.always(x.read_ns, |offset| *offset < Some(from.0))
+            };
+            let unaware = others.find(|(_, session)| session.is_some_and(is_unaware)).map(|(id, _)| id);
+            x.require_unless(
+                Promise::Early,
+                unaware.is_none(),
+                x.why_early(x.read_ns.saturating_sub(timeout)),
+                "a broker may shut down before the others know that its partitions have moved",
+                format_args!("node {unaware:?} has not read offset {from}"),
+            );
+        } else {
+            let knows = |session: &Session| session.offset.always(x.read_ns, |it| *it >= Some(moved_below.0 - 1));
+            // A broker may have been unfenced by a record that is not committed yet.
+            let mut heard = self.sessions.iter().filter(|(of, it)| **of != key && x.read_ns < it.read_ns + timeout);
+            x.require(
+                Promise::Prompt,
+                !(others.all(|(_, session)| session.is_some_and(knows)) && heard.all(|(_, session)| knows(session))),
+                "a broker must wait with its shutdown although all others know that its partitions have moved",
+                format_args!("node {} had given them up below offset {moved_below}", key.0),
+            );
+        }
+        Some(())
+    }
+}
+
+/// The brokers that are unfenced in the metadata below an offset.
+fn unfenced(controller: &Controller, end: Offset) -> impl Iterator<Item = (NodeId, Broker)> {
+    let all = controller.brokers.iter().filter_map(move |(id, records)| Some((*id, *records.below(end)?)));
+    all.filter(|(_, broker)| !broker.is_fenced)
+}

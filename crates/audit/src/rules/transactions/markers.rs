@@ -1,0 +1,171 @@
+//! What coordinators and the leaders of partitions tell each other: that a partition has joined a transaction, and how
+//! the transaction ends.
+
+use std::collections::BTreeMap;
+
+use protocol::messages::write_txn_markers_request::WritableTxnMarker;
+use protocol::messages::write_txn_markers_response::WritableTxnMarkerResult;
+use protocol::messages::{
+    AddPartitionsToTxnRequest, AddPartitionsToTxnResponse, WriteTxnMarkersRequest, WriteTxnMarkersResponse,
+};
+use protocol::{ErrorCode, LeaderEpoch, NodeId, Offset, TopicPartition, Uuid};
+use runtime::WireMessage;
+
+use crate::rules::exchange::{Exchange, Led};
+use crate::rules::judge::{Judge, Promise, SLACK};
+use crate::rules::model::cluster::client_name;
+use crate::rules::model::lineage::{Stamp, View};
+use crate::rules::model::log::{Kind, Log, Written};
+use crate::rules::partitions::roles::{Demand, Roles};
+use crate::rules::parts::Key;
+use crate::rules::transactions::requests::added;
+use crate::rules::transactions::state::{Phase, Transaction, Transactions};
+
+/// The keys have the node that read the response, the producer id, and the partition as clients name it.
+#[derive(Default)]
+pub struct Markers {
+    /// When a coordinator last learnt that a marker need not be sent again.
+    done: BTreeMap<(NodeId, i64, TopicPartition), u64>,
+    /// When a leader last learnt that the partition has joined a transaction, by the producer's epoch.
+    joined: BTreeMap<(NodeId, i64, TopicPartition), BTreeMap<i16, u64>>,
+}
+
+fn results(marker: &WritableTxnMarkerResult) -> impl Iterator<Item = (Key, i16)> {
+    marker.topics.iter().flat_map(|topic| {
+        topic.partitions.iter().map(|it| (Key::new(&topic.name, Uuid::ZERO, it.partition_index), it.error_code))
+    })
+}
+
+impl Markers {
+    /// A node has read a response to WriteTxnMarkers.
+    pub fn marked(&mut self, judge: &Judge<'_>, response: &WriteTxnMarkersResponse) {
+        for marker in &response.markers {
+            for (key, code) in results(marker) {
+                if matches!(ErrorCode::from_code(code), ErrorCode::None | ErrorCode::InvalidProducerEpoch) {
+                    let partition = TopicPartition::new(key.name.detached(), key.partition);
+                    self.done.insert((judge.node.id, marker.producer_id, partition), judge.now_ns);
+                }
+            }
+        }
+    }
+
+    /// A node has read a response to AddPartitionsToTxn.
+    pub fn verified(&mut self, judge: &Judge<'_>, response: &WireMessage) -> Option<()> {
+        let asked = &response.request.as_ref()?.decode::<AddPartitionsToTxnRequest>()?.transactions;
+        let results = &response.decode::<AddPartitionsToTxnResponse>()?.results_by_transaction;
+        for (asked, result) in asked.iter().zip(results) {
+            for (partition, _) in added(&result.topic_results).filter(|(_, code)| *code == 0) {
+                let partition = TopicPartition::new(partition.topic.detached(), partition.partition);
+                let epochs = self.joined.entry((judge.node.id, asked.producer_id, partition)).or_default();
+                epochs.retain(|_, at_ns| *at_ns + SLACK >= judge.now_ns);
+                epochs.insert(asked.producer_epoch, judge.now_ns);
+            }
+        }
+        Some(())
+    }
+
+    /// A leader begins to append a batch of a transaction to this log.
+    pub fn submitted(
+        &self,
+        judge: &Judge<'_>,
+        partition: &TopicPartition,
+        log: (&Log, View<'_>),
+        producer: (i64, i16),
+    ) {
+        let (log, view) = log;
+        let last = log.last_of(view, producer.0, Offset(i64::MAX));
+        let is_open = last.map_or(!view.is_whole(), |(_, last)| last.is_open());
+        if is_open || !judge.node.limits.is_some_and(|limits| limits.verifies_transactions) {
+            return;
+        }
+        let epochs = self.joined.get(&(judge.node.id, producer.0, client_name(partition)));
+        let ended_ns = last.map_or(0, |(stamp, _)| stamp.at_ns);
+        judge.require(
+            Promise::Early,
+            epochs.and_then(|epochs| epochs.get(&producer.1)).is_some_and(|at_ns| at_ns + SLACK >= ended_ns),
+            "a leader began a transaction in its log before the coordinator had confirmed it",
+            format_args!("producer and epoch {producer:?}"),
+        );
+    }
+
+    /// A coordinator writes that a transaction is complete, whose outcome it had written at `prepared`.
+    pub fn judge_completion(&self, judge: &Judge<'_>, transaction: &Transaction, prepared: Stamp) {
+        for partition in &transaction.partitions {
+            let done_ns = self.done.get(&(judge.node.id, transaction.producer, partition.clone()));
+            judge.on(partition).require_unless(
+                Promise::Early,
+                done_ns.is_some_and(|at_ns| *at_ns >= prepared.at_ns),
+                judge.cluster.deleted.contains(&partition.topic).then_some("the topic was deleted"),
+                "a transaction is complete although a partition has not confirmed its marker",
+                format_args!("{transaction:?}"),
+            );
+        }
+    }
+}
+
+/// Judges the markers that a coordinator sends.
+pub fn written(judge: &Judge<'_>, transactions: &Transactions, request: &WriteTxnMarkersRequest) {
+    for marker in &request.markers {
+        judge_sent(judge, transactions, marker);
+    }
+}
+
+fn judge_sent(judge: &Judge<'_>, transactions: &Transactions, marker: &WritableTxnMarker) -> Option<()> {
+    let name = transactions.producers.get(&marker.producer_id)?;
+    let id = &transactions.ids[name];
+    let judge = judge.on(&id.home).about("transactional id", name);
+    judge.node.replicas.get(&id.home).filter(|replica| !replica.is_damaged)?;
+    let view = judge.cluster.logs.get(&id.home)?.lineage.view(LeaderEpoch(marker.coordinator_epoch));
+    let view = view.filter(|view| view.epoch.leader == judge.node.id);
+    let producer = (marker.producer_id, marker.producer_epoch);
+    let claim = "a coordinator sent a marker with a coordinator epoch that is not its own";
+    judge.require(Promise::Step, view.is_some(), claim, format_args!("epoch {}", marker.coordinator_epoch));
+    let view = view?;
+    let state = id.states.below(view, view.epoch.committed)?.map(|(_, state)| state);
+    let outcome = Phase::Prepare(marker.transaction_result);
+    judge.require(
+        Promise::Early,
+        state.is_some_and(|state| state.is_of(producer) && state.phase == outcome),
+        "a coordinator sent a marker that is not the committed outcome of its transaction",
+        format_args!("{outcome:?} of producer and epoch {producer:?}; committed is {state:?}"),
+    );
+    Some(())
+}
+
+/// Judges a leader's response to markers.
+pub fn answered(x: &Exchange<'_>, roles: &mut Roles) -> Option<()> {
+    let (request, response) = x.decode::<WriteTxnMarkersRequest>()?;
+    for (marker, result) in request.markers.iter().zip(&response.markers) {
+        for (key, code) in results(result).filter(|_| result.producer_id == marker.producer_id) {
+            let error = x.partition_error(code);
+            let replica = roles.judge(x, &key, error, Demand { may_refuse: true, ..Demand::LEADER });
+            if let Some(led) = replica.and_then(|replica| x.led(replica)) {
+                judge_result(&x.on(&led.replica.partition), &led, marker, error);
+            }
+        }
+    }
+    Some(())
+}
+
+fn judge_result(x: &Exchange<'_>, led: &Led<'_>, marker: &WritableTxnMarker, error: ErrorCode) -> Option<()> {
+    let epoch = marker.producer_epoch;
+    let states = led.states(led.log.producers.get(&marker.producer_id)?)?;
+    let detail = format_args!(
+        "{error} for producer {} epoch {epoch}, whose last batch is {:?}; the high watermark is {}",
+        marker.producer_id,
+        states.newest(),
+        led.view.epoch.committed
+    );
+    if error.is_ok() {
+        let kind = Kind::Marker { commits: marker.transaction_result, coordinator_epoch: marker.coordinator_epoch };
+        let is_committed = states.committed(|written| written.kind == kind && written.epoch == epoch);
+        x.require(Promise::Early, is_committed, "a leader confirmed a marker before it was committed", detail);
+    } else if error == ErrorCode::InvalidProducerEpoch {
+        let is_later = |written: &Written| {
+            written.epoch > epoch || written.epoch == epoch && marker.transaction_version >= 2 && written.is_open()
+        };
+        let claim = "a leader refused a marker although it has no later transaction of the producer";
+        x.require(Promise::Valid, states.ever(is_later), claim, detail);
+    }
+    Some(())
+}

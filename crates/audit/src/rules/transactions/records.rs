@@ -1,0 +1,127 @@
+//! What a coordinator may write for a transactional id, and by when it must.
+
+use std::sync::Arc;
+
+use history::Seconds;
+use protocol::messages::{EndTxnRequest, InitProducerIdRequest};
+use protocol::{Offset, Str};
+
+use crate::rules::judge::{Judge, Promise};
+use crate::rules::model::limits::MILLISECOND;
+use crate::rules::model::versions::Versions;
+use crate::rules::transactions::markers::Markers;
+use crate::rules::transactions::state::{LAST_EPOCH, Phase, Transaction, TransactionalId, Transactions};
+use crate::rules::write::Write;
+
+impl Transactions {
+    pub fn write(&mut self, write: &Write<'_>, markers: &Markers) -> Option<()> {
+        let (_, name, _) = write.key()?;
+        let mut new = write.value().map(|value| Transaction::of(&value, (write.stamp.at_ns, Arc::clone(write.host))));
+        let id = self.ids.entry(name.clone());
+        let id = id.or_insert_with(|| TransactionalId { home: write.home.clone(), states: Versions::default() });
+        if let Some(new) = &mut new {
+            self.producers.entry(new.producer).or_insert_with(|| name.clone());
+            if let Some(Some((stamp, old))) = id.states.newest(write.view) {
+                if old.phase == Phase::Ongoing {
+                    new.began = old.began.clone();
+                }
+                if let Some(judge) = write.judge {
+                    let judge = judge.about("transactional id", &name);
+                    judge_step(&judge, &name, old, new);
+                    match new.phase {
+                        Phase::Prepare(commits) => judge_decision(&judge, &name, old, new, commits),
+                        Phase::Complete(_) => markers.judge_completion(&judge, old, stamp),
+                        Phase::Empty | Phase::Ongoing => {}
+                    }
+                }
+            }
+        }
+        id.states.push(write.stamp, new);
+        Some(())
+    }
+
+    /// Judges that the node aborts the transactions whose timeout is over.
+    pub fn tick(&self, judge: &Judge<'_>) {
+        for (name, id) in &self.ids {
+            judge_timeout(&judge.on(&id.home).about("transactional id", name), id);
+        }
+    }
+}
+
+fn judge_step(judge: &Judge<'_>, name: &Str, old: &Transaction, new: &Transaction) {
+    let detail = format_args!("{new:?} after {old:?}");
+    let is_idle = matches!(old.phase, Phase::Empty | Phase::Complete(_));
+    let may_follow = match new.phase {
+        Phase::Empty => is_idle,
+        Phase::Ongoing | Phase::Prepare(false) => is_idle || old.phase == Phase::Ongoing,
+        Phase::Prepare(true) => old.phase == Phase::Ongoing,
+        Phase::Complete(commits) => old.phase == Phase::Prepare(commits),
+    };
+    judge.require(Promise::Step, may_follow, "a transaction got a state that cannot follow its last one", detail);
+    let stays = new.is_of((old.producer, old.epoch));
+    let rises = new.producer == old.producer && new.follows((old.producer, old.epoch));
+    let is_renewed = new.producer != old.producer && old.epoch >= LAST_EPOCH;
+    // A producer that names the epoch before has not received the response with the present one (KIP-360).
+    let is_repeated = || {
+        let mut requests = judge.node.waiting.about::<InitProducerIdRequest>(name);
+        requests.any(|request| request.producer_id >= 0 && !old.is_of((request.producer_id, request.producer_epoch)))
+    };
+    let is_right = match new.phase {
+        Phase::Empty => rises || is_renewed || stays && is_repeated(),
+        Phase::Ongoing => stays,
+        Phase::Prepare(_) => rises || stays && !new.has_own_epoch,
+        Phase::Complete(_) => stays || is_renewed,
+    };
+    judge.require(Promise::Step, is_right, "a producer's epoch took a step that the protocol does not have", detail);
+    let keeps_all = old.phase != Phase::Ongoing || new.partitions.is_superset(&old.partitions);
+    judge.require(Promise::Step, keeps_all, "an open transaction lost a partition", detail);
+}
+
+fn judge_decision(judge: &Judge<'_>, name: &Str, old: &Transaction, new: &Transaction, commits: bool) {
+    let waiting = &judge.node.waiting;
+    let is_asked = waiting
+        .about::<EndTxnRequest>(name)
+        .any(|request| request.committed == commits && old.is_of((request.producer_id, request.producer_epoch)));
+    let detail = format_args!("{new:?} after {old:?}, which began at {}", Seconds(old.began.0));
+    judge.require(
+        Promise::Fence,
+        is_asked || !commits && new.epoch != old.epoch,
+        "a transaction was ended in its producer's epoch although no request of that epoch asked for it",
+        detail,
+    );
+    if is_asked || commits || waiting.about::<InitProducerIdRequest>(name).next().is_some() {
+        return;
+    }
+    judge.require_unless(
+        Promise::Valid,
+        judge.now_ns + 2 * MILLISECOND >= old.began.0 + old.timeout_ns,
+        why_wrong_age(judge, old),
+        "a coordinator aborted a transaction before its timeout",
+        detail,
+    );
+}
+
+/// Why the coordinator may be wrong about the age of a transaction.
+fn why_wrong_age(judge: &Judge<'_>, open: &Transaction) -> Option<&'static str> {
+    let (began_ns, host) = &open.began;
+    let is_wrong =
+        [judge.delays(), judge.cluster.delays(host)].iter().any(|it| it.wall_clock_wrong_until() > *began_ns);
+    is_wrong.then_some("a coordinator's wall clock was wrong")
+}
+
+fn judge_timeout(judge: &Judge<'_>, id: &TransactionalId) -> Option<()> {
+    let replica = judge.node.replicas.get(&id.home)?;
+    let loaded_ns = replica.first_write_ns?;
+    let (_, view) = judge.cluster.log_of(replica)?;
+    let (stamp, open) = id.states.newest(view)?.filter(|(_, state)| state.phase == Phase::Ongoing)?;
+    let overdue_ns = (open.began.0 + open.timeout_ns).max(loaded_ns).max(replica.role.since()).max(replica.isr.since());
+    let settled_ns = replica.high_watermark.holds_since(overdue_ns, |end: &Offset| *end > stamp.offset)?;
+    // It can write only while enough replicas are in sync, and may have to wait for a new producer id.
+    let is_whole = replica.min_isr.is_some_and(|least| replica.isr.now().len() >= least as usize);
+    let check = judge.node.limits.filter(|_| is_whole && open.epoch < LAST_EPOCH)?.transaction_check;
+    // With a wrong wall clock the timeout counts from the first check that finds the transaction.
+    let bound_ns = why_wrong_age(judge, open).map_or(check, |_| open.timeout_ns + 2 * check);
+    let claim = "a coordinator does not abort a transaction whose timeout is over";
+    judge.within(settled_ns, bound_ns, claim, format_args!("{open:?} began at {}", Seconds(open.began.0)));
+    Some(())
+}

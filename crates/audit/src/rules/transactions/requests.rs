@@ -1,0 +1,136 @@
+//! What a coordinator answers producers: it accepts the present epoch only, and responds when the state is committed.
+
+use protocol::messages::add_partitions_to_txn_response::AddPartitionsToTxnTopicResult;
+use protocol::messages::{AddOffsetsToTxnRequest, AddPartitionsToTxnRequest, EndTxnRequest, InitProducerIdRequest};
+use protocol::topics::OFFSETS_TOPIC;
+use protocol::{ErrorCode, Str, TopicPartition};
+
+use crate::rules::exchange::Exchange;
+use crate::rules::judge::Promise;
+use crate::rules::model::versions::States;
+use crate::rules::transactions::state::{Phase, Transaction, Transactions};
+
+/// The errors that end a producer or its transaction.
+const FATAL: &[ErrorCode] = &[
+    ErrorCode::ProducerFenced,
+    ErrorCode::InvalidProducerEpoch,
+    ErrorCode::InvalidProducerIdMapping,
+    ErrorCode::InvalidTxnState,
+    ErrorCode::TransactionAbortable,
+];
+
+/// The result of one request about one transactional id.
+struct Outcome<'a> {
+    x: Exchange<'a>,
+    producer: (i64, i16),
+    error: ErrorCode,
+    states: States<'a, Transaction>,
+}
+
+impl Outcome<'_> {
+    /// `is_valid`: the request must be accepted in this state. `is_done`: the state has what the request asks for.
+    fn judge(&self, is_valid: impl Fn(&Transaction) -> bool, is_done: impl Fn(&Transaction) -> bool) {
+        let Self { x, producer, error, states } = self;
+        let detail = format_args!("{error} for producer and epoch {producer:?}; the state is {:?}", states.newest());
+        if FATAL.contains(error) {
+            let claim = "a coordinator refused a valid request of the present producer for good";
+            x.require(Promise::Valid, !states.always(is_valid), claim, detail);
+        } else if error.is_ok() && !states.ever(|state| is_valid(state) || is_done(state)) {
+            let claim = "a coordinator accepted a request that does not fit the producer's epoch or transaction";
+            x.require(Promise::Fence, false, claim, detail);
+        } else if error.is_ok() {
+            let claim = "a coordinator responded to a producer before the state of its transaction was committed";
+            x.require(Promise::Early, states.committed(is_done), claim, detail);
+        }
+    }
+
+    /// Judges a request that adds a partition to the transaction, or only asks whether it is there.
+    fn judge_addition(&self, only_verifies: bool, has_it: impl Fn(&Transaction) -> bool) {
+        let is_done =
+            |state: &Transaction| state.is_of(self.producer) && state.phase == Phase::Ongoing && has_it(state);
+        self.judge(|state| if only_verifies { is_done(state) } else { state.is_of(self.producer) }, is_done);
+    }
+}
+
+impl Transactions {
+    fn outcome<'a>(&'a self, x: &Exchange<'a>, name: &'a Str, producer: (i64, i16), code: i16) -> Option<Outcome<'a>> {
+        let x = x.about("transactional id", name);
+        let error = x.coordinator_error(code);
+        let id = self.ids.get(name)?;
+        let x = x.on(&id.home);
+        let states = x.coordinator(&id.home, error.is_ok())?.states(&id.states)?;
+        Some(Outcome { x, producer, error, states })
+    }
+
+    pub fn init_producer_id(&self, x: &Exchange<'_>) -> Option<()> {
+        let (request, response) = x.decode::<InitProducerIdRequest>()?;
+        let producer = (request.producer_id, request.producer_epoch);
+        let outcome = self.outcome(x, request.transactional_id.as_ref()?, producer, response.error_code)?;
+        let given = (response.producer_id, response.producer_epoch);
+        let is_new = producer.0 < 0;
+        // An id that has expired begins anew for whoever asks.
+        let is_given = |state: &Transaction| {
+            state.is_of(given) && (is_new || state.follows(producer) || state.producer != producer.0)
+        };
+        outcome.judge(|state| is_new || state.is_of(producer), |state| state.phase == Phase::Empty && is_given(state));
+        Some(())
+    }
+
+    pub fn add_partitions(&self, x: &Exchange<'_>) -> Option<()> {
+        let (request, response) = x.decode::<AddPartitionsToTxnRequest>()?;
+        let judge = |name, producer, only_verifies, results: &[AddPartitionsToTxnTopicResult]| {
+            for (partition, code) in added(results) {
+                if let Some(outcome) = self.outcome(x, name, producer, code) {
+                    outcome.judge_addition(only_verifies, |state| state.partitions.contains(&partition));
+                }
+            }
+        };
+        let producer = (request.v3_and_below_producer_id, request.v3_and_below_producer_epoch);
+        judge(&request.v3_and_below_transactional_id, producer, false, &response.results_by_topic_v3_and_below);
+        for (asked, result) in request.transactions.iter().zip(&response.results_by_transaction) {
+            let producer = (asked.producer_id, asked.producer_epoch);
+            if asked.transactional_id == result.transactional_id {
+                judge(&asked.transactional_id, producer, asked.verify_only, &result.topic_results);
+            }
+        }
+        Some(())
+    }
+
+    pub fn add_offsets(&self, x: &Exchange<'_>) -> Option<()> {
+        let (request, response) = x.decode::<AddOffsetsToTxnRequest>()?;
+        let producer = (request.producer_id, request.producer_epoch);
+        let outcome = self.outcome(x, &request.transactional_id, producer, response.error_code)?;
+        outcome.judge_addition(false, |state| state.partitions.iter().any(|it| it.topic == OFFSETS_TOPIC));
+        Some(())
+    }
+
+    pub fn end(&self, x: &Exchange<'_>) -> Option<()> {
+        let (request, response) = x.decode::<EndTxnRequest>()?;
+        let producer = (request.producer_id, request.producer_epoch);
+        let outcome = self.outcome(x, &request.transactional_id, producer, response.error_code)?;
+        let bumps = x.request.version >= 5;
+        let is_done = |state: &Transaction| {
+            matches!(state.phase, Phase::Prepare(commits) | Phase::Complete(commits) if commits == request.committed)
+                && if bumps { state.follows(producer) } else { state.is_of(producer) }
+        };
+        outcome.judge(|state| is_done(state) || state.phase == Phase::Ongoing && state.is_of(producer), is_done);
+        if bumps && outcome.error.is_ok() {
+            let given = (response.producer_id, response.producer_epoch);
+            outcome.x.require(
+                Promise::Step,
+                if given.0 == producer.0 { Some(given.1) == producer.1.checked_add(1) } else { given.1 == 0 },
+                "EndTxn did not give the producer its next epoch",
+                format_args!("producer and epoch {given:?} after {producer:?}"),
+            );
+        }
+        Some(())
+    }
+}
+
+/// The partitions in a response to AddPartitionsToTxn, with their error codes.
+pub fn added(results: &[AddPartitionsToTxnTopicResult]) -> impl Iterator<Item = (TopicPartition, i16)> {
+    results.iter().flat_map(|topic| {
+        let name = |number| TopicPartition::new(topic.name.clone(), number);
+        topic.results_by_partition.iter().map(move |it| (name(it.partition_index), it.partition_error_code))
+    })
+}

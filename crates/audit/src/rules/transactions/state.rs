@@ -1,0 +1,94 @@
+//! The states that coordinators have written for each transactional id.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::fmt;
+use std::sync::Arc;
+
+use protocol::messages::TransactionLogValue;
+use protocol::{Str, TopicPartition};
+
+use crate::rules::model::limits::nanos;
+use crate::rules::model::versions::Versions;
+
+/// From this epoch on a producer gets a new id instead of the next epoch.
+pub const LAST_EPOCH: i16 = i16::MAX - 1;
+
+/// The outcome is `true` for a commit.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub enum Phase {
+    Empty,
+    Ongoing,
+    Prepare(bool),
+    Complete(bool),
+}
+
+pub struct Transaction {
+    pub producer: i64,
+    pub epoch: i16,
+    pub previous_producer: i64,
+    pub phase: Phase,
+    pub partitions: BTreeSet<TopicPartition>,
+    pub timeout_ns: u64,
+    /// Whether each transaction has an epoch of its own (KIP-890).
+    pub has_own_epoch: bool,
+    /// When and on which host its last transaction began.
+    pub began: (u64, Arc<str>),
+}
+
+impl fmt::Debug for Transaction {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let Self { producer, epoch, phase, partitions, .. } = self;
+        write!(f, "{phase:?} of producer {producer} epoch {epoch} with {partitions:?}")
+    }
+}
+
+impl Transaction {
+    /// `written` is when and on which host the record was written.
+    pub fn of(value: &TransactionLogValue, written: (u64, Arc<str>)) -> Self {
+        let phase = match value.transaction_status {
+            0 => Phase::Empty,
+            1 => Phase::Ongoing,
+            status @ (2 | 3) => Phase::Prepare(status == 2),
+            status => Phase::Complete(status == 4),
+        };
+        let topics = value.transaction_partitions.iter().flatten();
+        let partitions =
+            topics.flat_map(|it| it.partition_ids.iter().map(|number| TopicPartition::new(it.topic.clone(), *number)));
+        Self {
+            producer: value.producer_id,
+            epoch: value.producer_epoch,
+            previous_producer: value.previous_producer_id,
+            phase,
+            partitions: partitions.collect(),
+            timeout_ns: nanos(value.transaction_timeout_ms),
+            has_own_epoch: value.client_transaction_version >= 2,
+            began: written,
+        }
+    }
+
+    pub const fn is_of(&self, producer: (i64, i16)) -> bool {
+        self.producer == producer.0 && self.epoch == producer.1
+    }
+
+    /// Whether the producer's epoch is the one before this state's.
+    pub fn follows(&self, (producer, epoch): (i64, i16)) -> bool {
+        if self.producer == producer {
+            epoch.checked_add(1) == Some(self.epoch)
+        } else {
+            self.previous_producer == producer && epoch >= LAST_EPOCH
+        }
+    }
+}
+
+pub struct TransactionalId {
+    /// Its partition of `__transaction_state`.
+    pub home: TopicPartition,
+    pub states: Versions<Transaction>,
+}
+
+#[derive(Default)]
+pub struct Transactions {
+    pub ids: BTreeMap<Str, TransactionalId>,
+    /// The transactional id of each producer id.
+    pub producers: BTreeMap<i64, Str>,
+}

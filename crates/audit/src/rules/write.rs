@@ -1,0 +1,42 @@
+//! A record on its way into the log of a coordinator.
+
+use std::sync::Arc;
+
+use bytes::{Buf, Bytes};
+use protocol::{Message, Str, TopicPartition, versioned};
+
+use crate::groups::log::LogRecord;
+use crate::rules::judge::Judge;
+use crate::rules::model::lineage::{Stamp, View};
+
+/// A record that a leader writes to a coordinator's partition.
+#[derive(Clone, Copy)]
+pub struct Write<'a> {
+    /// `None` if the process is a twin that is not the node, or if its log is damaged.
+    pub judge: Option<Judge<'a>>,
+    pub host: &'a Arc<str>,
+    pub home: &'a TopicPartition,
+    pub view: View<'a>,
+    pub stamp: Stamp,
+    pub record: &'a LogRecord,
+}
+
+impl Write<'_> {
+    /// The kind of the record, the name of its group or transactional id, and the rest of its key.
+    pub fn key(&self) -> Option<(i16, Str, Bytes)> {
+        let mut key = self.record.key.clone();
+        let kind = key.try_get_i16().ok().filter(|_| !self.record.is_control)?;
+        Some((kind, text(&mut key)?, key))
+    }
+
+    /// `None` for a tombstone.
+    pub fn value<M: Message>(&self) -> Option<M> {
+        versioned::read(self.record.value.as_ref()?).ok()
+    }
+}
+
+/// Takes a string from a key.
+pub fn text(key: &mut Bytes) -> Option<Str> {
+    let length = usize::from(key.try_get_u16().ok()?);
+    (length <= key.len()).then(|| Str::from_utf8(key.split_to(length)).ok())?
+}
