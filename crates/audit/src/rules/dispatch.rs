@@ -95,7 +95,6 @@ impl Dispatcher {
                 self.cluster.nodes.entry(fact.node).and_modify(|node| node.waiting.read(request));
             }
             Fact::BatchWritten { partition, base, leader_epoch, batch } => {
-                self.cluster.observe_fact(fact);
                 self.submitted(fact, partition, (*leader_epoch, *base), batch);
             }
             _ => self.cluster.observe_fact(fact),

@@ -224,7 +224,7 @@ impl Classic {
         let error = x.coordinator_error(response.error_code);
         // A broker that loads its groups answers every heartbeat without an error.
         let (x, group, led) = groups.find(x, (&request.group_id, &request.member_id), false)?;
-        led.replica.first_write_ns.filter(|loaded_ns| *loaded_ns < x.read_ns)?;
+        led.replica.loaded_ns.filter(|loaded_ns| *loaded_ns < x.read_ns)?;
         let instance = request.group_instance_id.as_ref();
         let generation = request.generation_id;
         let claim = Claim { group: &request.group_id, member: &request.member_id, instance, generation, error };
@@ -332,7 +332,7 @@ impl Classic {
     /// Judges that the node removes the members of a stable group whose sessions have ended.
     pub fn tick(&mut self, judge: &Judge<'_>, name: &Str, group: &Group) -> Option<()> {
         let replica = judge.node.replicas.get(&group.home)?;
-        let loaded_ns = replica.first_write_ns?;
+        let loaded_ns = replica.loaded_ns?;
         let (stamp, record) = group.classic.newest(judge.cluster.log_of(replica)?.1)??;
         let known =
             self.at(judge, name, group).filter(|it| *it.phase.now() == Some((Phase::Stable, record.generation)))?;

@@ -84,7 +84,7 @@ impl Group {
     pub fn judge_consumers(&self, judge: &Judge<'_>) -> Option<()> {
         let replica = judge.node.replicas.get(&self.home)?;
         // A coordinator gives all members new timeouts when it has loaded its log, and after a failed append.
-        let loaded_ns = replica.first_write_ns?.max(judge.delays().failing_until());
+        let loaded_ns = replica.loaded_ns.filter(|_| replica.role.now().leads())?.max(judge.delays().failing_until());
         let (_, view) = judge.cluster.log_of(replica)?;
         for (id, member) in &self.members {
             let Some(Some((stamp, assignment))) = member.assignment.newest(view) else { continue };

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use history::hosts::partition_of_file;
 use history::topics::{AGAIN, name_of};
 use protocol::{NodeId, Str, TopicPartition, Uuid};
-use runtime::{Fact, Observation};
+use runtime::{CoordinatorStep, Fact, Observation};
 
 use crate::event::{Stamped, StampedFact, partition_of};
 use crate::known;
@@ -137,10 +137,12 @@ impl Cluster {
             Fact::ProducerExpired { partition, id, .. } => {
                 known::of(&mut self.logs, partition).expired.insert(*id, fact.at_ns);
             }
-            Fact::BatchWritten { partition, .. } => {
+            Fact::Coordinator {
+                partition, step: step @ (CoordinatorStep::Serves | CoordinatorStep::Ended), ..
+            } => {
                 let node = self.nodes.get_mut(&fact.node);
                 if let Some(replica) = node.and_then(|node| node.replicas.get_mut(&client_name(partition))) {
-                    replica.first_write_ns.get_or_insert(fact.at_ns);
+                    replica.loaded_ns = matches!(step, CoordinatorStep::Serves).then_some(fact.at_ns);
                 }
             }
             _ => {}

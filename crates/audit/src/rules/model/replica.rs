@@ -51,8 +51,8 @@ pub struct Replica {
     pub cut_ns: u64,
     /// Whether a fault has changed bytes of its files.
     pub is_damaged: bool,
-    /// When it first wrote since it became the leader. A coordinator has loaded its log by then.
-    pub first_write_ns: Option<u64>,
+    /// When its coordinator of groups or transactions had loaded the log, while it has one.
+    pub loaded_ns: Option<u64>,
     /// The epoch of its last role.
     role_epoch: LeaderEpoch,
 }
@@ -71,7 +71,7 @@ impl Replica {
             last_epoch: None,
             cut_ns: 0,
             is_damaged: false,
-            first_write_ns: None,
+            loaded_ns: None,
             role_epoch: LeaderEpoch::NONE,
         }
     }
@@ -83,7 +83,7 @@ impl Replica {
 
     pub fn go_offline(&mut self, at_ns: u64) {
         self.role.set(at_ns, Role::OFFLINE);
-        self.first_write_ns = None;
+        self.loaded_ns = None;
     }
 
     /// It has another log from now on.
@@ -118,8 +118,6 @@ impl Replica {
                     let parent = self.last_epoch.replace(leader_epoch).filter(|_| !self.is_damaged);
                     log.lineage.elected(leader_epoch, event.node, epoch_start, parent);
                     log.lineage.commit(leader_epoch, high_watermark);
-                } else {
-                    self.first_write_ns = None;
                 }
             }
             Observation::Appended { last, leader_epoch, .. } => {

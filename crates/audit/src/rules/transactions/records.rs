@@ -111,7 +111,7 @@ fn why_wrong_age(judge: &Judge<'_>, open: &Transaction) -> Option<&'static str> 
 
 fn judge_timeout(judge: &Judge<'_>, id: &TransactionalId) -> Option<()> {
     let replica = judge.node.replicas.get(&id.home)?;
-    let loaded_ns = replica.first_write_ns?;
+    let loaded_ns = replica.loaded_ns.filter(|_| replica.role.now().leads())?;
     let (_, view) = judge.cluster.log_of(replica)?;
     let (stamp, open) = id.states.newest(view)?.filter(|(_, state)| state.phase == Phase::Ongoing)?;
     let overdue_ns = (open.began.0 + open.timeout_ns).max(loaded_ns).max(replica.role.since()).max(replica.isr.since());
