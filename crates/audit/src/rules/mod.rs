@@ -22,6 +22,9 @@ mod quorum;
 mod transactions;
 mod write;
 
+#[cfg(test)]
+mod tests;
+
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};
 

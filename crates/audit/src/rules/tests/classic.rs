@@ -1,0 +1,182 @@
+//! The rules of classic groups. The group `g` has the static member `a`, which leads.
+
+use protocol::ErrorCode;
+use protocol::messages::{JoinGroupRequest, JoinGroupResponse, SyncGroupRequest, SyncGroupResponse};
+use protocol::topics::OFFSETS_TOPIC;
+use runtime::Observation;
+
+use crate::rules::tests::lab::{Lab, key, partition, pick, rule, value};
+
+fn write(lab: &mut Lab, generation: i32, member: &str) {
+    let members = vec![m!(group_metadata_value::MemberMetadata {
+        member_id: member.into(),
+        session_timeout: 500,
+        rebalance_timeout: 5_000,
+        assignment: "x".into(),
+    })];
+    let record = m!(GroupMetadataValue { generation, leader: Some(member.into()), members });
+    lab.record(OFFSETS_TOPIC, key(2, &["g"]), Some(value(&record)));
+}
+
+/// A new coordinator has loaded the group, which is stable in generation 3.
+fn load(lab: &mut Lab) {
+    lab.lead(OFFSETS_TOPIC, 0);
+    write(lab, 3, "a");
+    lab.commit(OFFSETS_TOPIC);
+    lab.event(Observation::ProcessEnded { how: runtime::observation::ProcessEnd::Killed, why: String::new() });
+    lab.coordinate(OFFSETS_TOPIC);
+}
+
+fn enter(lab: &mut Lab, state: &'static str, generation: i32) {
+    lab.event(Observation::GroupState {
+        partition: partition(OFFSETS_TOPIC),
+        group: "g".into(),
+        state,
+        generation,
+        members: 1,
+    });
+}
+
+/// `member` joins, and is told that it is `given` and leads.
+fn join(member: &str, given: &str, generation_id: i32) -> (JoinGroupRequest, JoinGroupResponse) {
+    let protocols = vec![m!(join_group_request::JoinGroupRequestProtocol { name: "range".into() })];
+    let members = vec![m!(join_group_response::JoinGroupResponseMember { member_id: given.into() })];
+    let protocol_name = Some("range".into());
+    (
+        m!(JoinGroupRequest { group_id: "g".into(), member_id: member.into(), session_timeout_ms: 500, protocols }),
+        m!(JoinGroupResponse { generation_id, protocol_name, leader: given.into(), member_id: given.into(), members }),
+    )
+}
+
+fn prepare(lab: &mut Lab) {
+    load(lab);
+    lab.read(&join("a", "a", 4).0);
+    enter(lab, "PreparingRebalance", 3);
+}
+
+fn complete(lab: &mut Lab) {
+    prepare(lab);
+    enter(lab, "CompletingRebalance", 4);
+}
+
+fn beat(lab: &mut Lab, member: &str, generation_id: i32, error: ErrorCode) {
+    let request = m!(HeartbeatRequest { group_id: "g".into(), member_id: member.into(), generation_id });
+    lab.call((request, m!(HeartbeatResponse { error_code: error.code() })));
+}
+
+fn sync(generation_id: i32, assignment: &'static str) -> (SyncGroupRequest, SyncGroupResponse) {
+    let own =
+        m!(sync_group_request::SyncGroupRequestAssignment { member_id: "a".into(), assignment: assignment.into() });
+    (
+        m!(SyncGroupRequest { group_id: "g".into(), member_id: "a".into(), generation_id, assignments: vec![own] }),
+        m!(SyncGroupResponse { assignment: assignment.into() }),
+    )
+}
+
+#[test]
+fn members_of_the_present_generation_are_accepted_and_no_others() {
+    let heartbeat = |lab: &mut Lab, member: &str, generation: i32, error: ErrorCode| {
+        load(lab);
+        beat(lab, member, generation, error);
+    };
+    let claim = "a coordinator accepted a request of another generation";
+    rule(claim, |lab, wrong| heartbeat(lab, "a", pick(wrong, 2, 3), ErrorCode::None));
+    let claim = "a coordinator accepted a request of no member";
+    rule(claim, |lab, wrong| heartbeat(lab, pick(wrong, "b", "a"), 3, ErrorCode::None));
+    let claim = "a coordinator refused the present generation";
+    rule(claim, |lab, wrong| heartbeat(lab, "a", pick(wrong, 3, 2), ErrorCode::IllegalGeneration));
+}
+
+#[test]
+fn heartbeats_tell_of_a_rebalance() {
+    let heartbeat = |lab: &mut Lab, rebalances: bool, error: ErrorCode| {
+        if rebalances {
+            prepare(lab)
+        } else {
+            load(lab)
+        }
+        beat(lab, "a", 3, error);
+    };
+    let claim = "a heartbeat did not tell a member that its group rebalances";
+    rule(claim, |lab, wrong| heartbeat(lab, wrong, ErrorCode::None));
+    let claim = "a coordinator told a member of a stable group to join again";
+    rule(claim, |lab, wrong| heartbeat(lab, !wrong, ErrorCode::RebalanceInProgress));
+}
+
+#[test]
+fn a_member_stays_for_its_session() {
+    let fall_silent = |lab: &mut Lab, ms: u64| {
+        load(lab);
+        lab.wait(300);
+        beat(lab, "a", 3, ErrorCode::None);
+        lab.wait(ms);
+    };
+    rule("a coordinator removed a member of a classic group before its timeout", |lab, wrong| {
+        fall_silent(lab, pick(wrong, 498, 500));
+        beat(lab, "a", 3, ErrorCode::UnknownMemberId);
+    });
+    rule("a group rebalances although no member has joined, left or timed out", |lab, wrong| {
+        fall_silent(lab, pick(wrong, 498, 500));
+        enter(lab, "PreparingRebalance", 3);
+    });
+    let claim = "a coordinator keeps a member of a classic group whose session has ended";
+    rule(claim, |lab, wrong| fall_silent(lab, pick(wrong, 551, 549)));
+    rule("a group did not rebalance when a member left", |lab, wrong| {
+        load(lab);
+        let members = vec![m!(leave_group_request::MemberIdentity { member_id: "a".into() })];
+        let request = m!(LeaveGroupRequest { group_id: "g".into(), members });
+        let members = vec![m!(leave_group_response::MemberResponse { member_id: "a".into() })];
+        let rebalance = |lab: &mut Lab| (!wrong).then(|| enter(lab, "PreparingRebalance", 3)).unwrap_or(());
+        lab.serve(&request, rebalance, &m!(LeaveGroupResponse { members }));
+    });
+}
+
+#[test]
+fn generations_rise_by_one() {
+    rule("a generation did not rise by one at the end of a join phase, or changed at another time", |lab, wrong| {
+        prepare(lab);
+        enter(lab, "CompletingRebalance", pick(wrong, 3, 4));
+    });
+    rule("the generation in a group's record went back", |lab, wrong| {
+        load(lab);
+        write(lab, pick(wrong, 2, 3), "a");
+    });
+}
+
+#[test]
+fn all_members_join_one_generation() {
+    rule("a JoinGroup response does not agree with its generation, or with the other responses", |lab, wrong| {
+        complete(lab);
+        lab.call(join("a", "a", 4));
+        let member = pick(wrong, "b", "a");
+        lab.call(join(member, member, 4));
+    });
+    rule("a member entered a generation whose leader does not know it", |lab, wrong| {
+        complete(lab);
+        lab.call(join(pick(wrong, "", "a"), "a", 4));
+    });
+    rule("a static member got its new id before that was committed", |lab, wrong| {
+        load(lab);
+        let (request, response) = join("", "b", 3);
+        let replace = |lab: &mut Lab| {
+            write(lab, 3, "b");
+            if !wrong {
+                lab.commit(OFFSETS_TOPIC);
+            }
+        };
+        lab.serve(&request, replace, &response);
+    });
+}
+
+#[test]
+fn members_get_what_the_leader_sent_once_it_is_committed() {
+    rule("a group's assignment is not the one that its leader sent", |lab, wrong| {
+        complete(lab);
+        lab.read(&sync(4, pick(wrong, "y", "x")).0);
+        write(lab, 4, "a");
+    });
+    rule("a member got an assignment that is not committed for its generation", |lab, wrong| {
+        load(lab);
+        lab.call(sync(3, pick(wrong, "y", "x")));
+    });
+}

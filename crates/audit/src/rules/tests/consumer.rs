@@ -1,0 +1,227 @@
+//! The rules of consumer groups (KIP-848) and of offsets. The group is `g`.
+
+use protocol::ErrorCode;
+use protocol::batch::{BatchBuilder, Codec};
+use protocol::messages::{ConsumerGroupHeartbeatRequest, ConsumerGroupHeartbeatResponse};
+use protocol::topics::OFFSETS_TOPIC;
+
+use crate::rules::tests::lab::{Lab, ORDERS, ORDERS_ID, TIMEOUT, key, marker, one_record, pick, rule, value};
+
+fn epochs(lab: &mut Lab, epoch: i32) {
+    lab.record(OFFSETS_TOPIC, key(3, &["g"]), Some(value(&m!(ConsumerGroupMetadataValue { epoch }))));
+    let target = m!(ConsumerGroupTargetAssignmentMetadataValue { assignment_epoch: epoch });
+    lab.record(OFFSETS_TOPIC, key(6, &["g"]), Some(value(&target)));
+}
+
+fn subscribe(lab: &mut Lab, member: &str, topic: &str) {
+    let record =
+        m!(ConsumerGroupMemberMetadataValue { subscribed_topic_names: vec![topic.into()], rebalance_timeout_ms: 500 });
+    lab.record(OFFSETS_TOPIC, key(5, &["g", member]), Some(value(&record)));
+}
+
+fn aim(lab: &mut Lab, member: &str, partitions: &[i32]) {
+    subscribe(lab, member, ORDERS);
+    let topic = m!(consumer_group_target_assignment_member_value::TopicPartition {
+        topic_id: ORDERS_ID,
+        partitions: partitions.to_vec()
+    });
+    let record = m!(ConsumerGroupTargetAssignmentMemberValue { topic_partitions: vec![topic] });
+    lab.record(OFFSETS_TOPIC, key(7, &["g", member]), Some(value(&record)));
+}
+
+/// The member has had its partitions since epoch 4.
+fn assign(lab: &mut Lab, member: &str, member_epoch: i32, assigned: &[i32], revoking: &[i32]) {
+    let topics = |partitions: &[i32]| {
+        vec![m!(consumer_group_current_member_assignment_value::TopicPartitions {
+            topic_id: ORDERS_ID,
+            partitions: partitions.to_vec(),
+            assignment_epochs: Some(vec![4; partitions.len()]),
+        })]
+    };
+    let record = m!(ConsumerGroupCurrentMemberAssignmentValue {
+        member_epoch,
+        assigned_partitions: topics(assigned),
+        partitions_pending_revocation: topics(revoking),
+    });
+    lab.record(OFFSETS_TOPIC, key(8, &["g", member]), Some(value(&record)));
+}
+
+/// The group is in epoch 6, and its member `a` has partition 0 in epoch 5.
+fn form(lab: &mut Lab) {
+    lab.coordinate(OFFSETS_TOPIC);
+    subscribe(lab, "a", ORDERS);
+    epochs(lab, 6);
+    assign(lab, "a", 5, &[0], &[]);
+    lab.commit(OFFSETS_TOPIC);
+}
+
+fn beat(epoch: i32, error: ErrorCode, given: i32) -> (ConsumerGroupHeartbeatRequest, ConsumerGroupHeartbeatResponse) {
+    (
+        m!(ConsumerGroupHeartbeatRequest { group_id: "g".into(), member_id: "a".into(), member_epoch: epoch }),
+        m!(ConsumerGroupHeartbeatResponse { error_code: error.code(), member_epoch: given }),
+    )
+}
+
+/// A rule of a group that has formed.
+#[track_caller]
+fn group_rule(claim: &str, play: impl Fn(&mut Lab, bool)) {
+    rule(claim, |lab, wrong| {
+        form(lab);
+        play(lab, wrong);
+    });
+}
+
+#[test]
+fn epochs_rise_and_fence() {
+    group_rule("the epoch of a consumer group did not rise by one", |lab, wrong| epochs(lab, pick(wrong, 6, 7)));
+    group_rule("the epoch of a member went back, or passed that of the target assignment", |lab, wrong| {
+        assign(lab, "a", pick(wrong, 7, 6), &[0], &[]);
+    });
+    group_rule("a coordinator accepted a heartbeat with a wrong member epoch", |lab, wrong| {
+        lab.call(beat(pick(wrong, 4, 5), ErrorCode::None, 5));
+    });
+    group_rule("a coordinator fenced a member that has the right epoch", |lab, wrong| {
+        lab.call(beat(pick(wrong, 5, 4), ErrorCode::FencedMemberEpoch, 0));
+    });
+    group_rule("a member got an epoch or an assignment that is not committed", |lab, wrong| {
+        assign(lab, "a", 6, &[0], &[]);
+        lab.call(beat(5, ErrorCode::None, pick(wrong, 6, 5)));
+    });
+}
+
+#[test]
+fn a_partition_has_one_owner_that_wants_it() {
+    let target = |lab: &mut Lab, of_b: &[i32]| {
+        aim(lab, "a", &[0]);
+        aim(lab, "b", of_b);
+        epochs(lab, 7);
+    };
+    group_rule("a target assignment gives a partition to two members", |lab, wrong| target(lab, &[pick(wrong, 0, 1)]));
+    group_rule("a target assignment is not balanced among members with one subscription", |lab, wrong| {
+        target(lab, pick(wrong, &[1, 2, 3], &[1, 2]));
+    });
+    group_rule("a member got a partition that another one still owns", |lab, wrong| {
+        subscribe(lab, "b", ORDERS);
+        assign(lab, "b", 6, &[pick(wrong, 0, 1)], &[]);
+    });
+    group_rule("a member got a topic to which it is not subscribed", |lab, wrong| {
+        subscribe(lab, "b", pick(wrong, "audit", ORDERS));
+        assign(lab, "b", 6, &[1], &[]);
+    });
+    group_rule("a coordinator took a partition from a member that has not given it up", |lab, wrong| {
+        let topic_partitions = pick(wrong, None, Some(Vec::new()));
+        lab.read(&ConsumerGroupHeartbeatRequest { topic_partitions, ..beat(5, ErrorCode::None, 6).0 });
+        assign(lab, "a", 6, &[], &[]);
+    });
+}
+
+#[test]
+fn a_member_stays_for_its_timeouts() {
+    group_rule("a coordinator removed a member of a consumer group before its timeout", |lab, wrong| {
+        lab.wait(300);
+        lab.call(beat(5, ErrorCode::None, 5));
+        lab.wait(pick(wrong, TIMEOUT - 2, TIMEOUT));
+        lab.record(OFFSETS_TOPIC, key(8, &["g", "a"]), None);
+    });
+    group_rule("a coordinator keeps a member of a consumer group whose session has ended", |lab, wrong| {
+        lab.wait(TIMEOUT + pick(wrong, 51, 49));
+    });
+    group_rule("a coordinator keeps a member that does not give up its partitions in time", |lab, wrong| {
+        assign(lab, "a", 5, &[], &[0]);
+        lab.wait(pick(wrong, 551, 549));
+    });
+}
+
+/// Writes an offset of partition 0, perhaps in a transaction.
+fn store(lab: &mut Lab, offset: i64, in_transaction: bool) {
+    let mut builder = BatchBuilder::new(Codec::None);
+    if in_transaction {
+        lab.confirm(OFFSETS_TOPIC, 0);
+        builder = builder.producer(7, 0, 0).transactional();
+    }
+    let key = [key(1, &["g", ORDERS]), vec![0; 4]].concat();
+    lab.append(OFFSETS_TOPIC, one_record(builder, Some(key.into()), Some(value(&m!(OffsetCommitValue { offset })))));
+    lab.commit(OFFSETS_TOPIC);
+}
+
+/// Member `a` commits the offset 10 of partition 0.
+fn commit(lab: &mut Lab, epoch: i32, error: ErrorCode) {
+    let partitions = vec![m!(offset_commit_request::OffsetCommitRequestPartition { committed_offset: 10 })];
+    let topics = vec![m!(offset_commit_request::OffsetCommitRequestTopic { topic_id: ORDERS_ID, partitions })];
+    let request = m!(OffsetCommitRequest {
+        group_id: "g".into(),
+        member_id: "a".into(),
+        generation_id_or_member_epoch: epoch,
+        topics
+    });
+    let partitions = vec![m!(offset_commit_response::OffsetCommitResponsePartition { error_code: error.code() })];
+    let topics = vec![m!(offset_commit_response::OffsetCommitResponseTopic { topic_id: ORDERS_ID, partitions })];
+    lab.call((request, m!(OffsetCommitResponse { topics })));
+}
+
+#[test]
+fn the_owner_of_a_partition_commits() {
+    group_rule("a commit of an offset was confirmed before its record was committed", |lab, wrong| {
+        store(lab, pick(wrong, 9, 10), false);
+        commit(lab, 5, ErrorCode::None);
+    });
+    group_rule("a coordinator accepted a commit with a stale member epoch", |lab, wrong| {
+        store(lab, 10, false);
+        commit(lab, pick(wrong, 3, 4), ErrorCode::None);
+    });
+    group_rule("a coordinator refused a commit of the member that owns its partitions", |lab, wrong| {
+        commit(lab, pick(wrong, 4, 3), ErrorCode::StaleMemberEpoch);
+    });
+}
+
+/// Member `a` asks for the stable offset of partition 0. `errors` are those of the group and of the partition.
+fn fetch(lab: &mut Lab, member_epoch: i32, committed_offset: i64, errors: [ErrorCode; 2]) {
+    let group = m!(offset_fetch_request::OffsetFetchRequestGroup {
+        group_id: "g".into(),
+        member_id: Some("a".into()),
+        member_epoch
+    });
+    let partitions = vec![m!(offset_fetch_response::OffsetFetchResponsePartitions {
+        committed_offset,
+        error_code: errors[1].code()
+    })];
+    let topics = vec![m!(offset_fetch_response::OffsetFetchResponseTopics { topic_id: ORDERS_ID, partitions })];
+    let result = m!(offset_fetch_response::OffsetFetchResponseGroup {
+        group_id: "g".into(),
+        topics,
+        error_code: errors[0].code()
+    });
+    let request = m!(OffsetFetchRequest { groups: vec![group], require_stable: true });
+    lab.call((request, m!(OffsetFetchResponse { groups: vec![result] })));
+}
+
+#[test]
+fn a_member_fetches_the_offset_that_is_committed_and_stable() {
+    const OK: ErrorCode = ErrorCode::None;
+    let transact = |lab: &mut Lab, has_ended: bool| {
+        store(lab, 10, false);
+        store(lab, 20, true);
+        if has_ended {
+            lab.append(OFFSETS_TOPIC, marker(0, 0));
+            lab.commit(OFFSETS_TOPIC);
+        }
+    };
+    group_rule("a coordinator answered an OffsetFetch with a stale member epoch", |lab, wrong| {
+        fetch(lab, pick(wrong, 4, 5), -1, [OK; 2]);
+    });
+    group_rule("a coordinator refused an OffsetFetch with the right member epoch", |lab, wrong| {
+        fetch(lab, pick(wrong, 5, 4), -1, [ErrorCode::StaleMemberEpoch, OK]);
+    });
+    group_rule("OffsetFetch returned an offset that is not the committed one", |lab, wrong| {
+        transact(lab, true);
+        fetch(lab, 5, pick(wrong, 10, 20), [OK; 2]);
+    });
+    group_rule("OffsetFetch returned an offset that an open transaction may replace", |lab, wrong| {
+        transact(lab, !wrong);
+        fetch(lab, 5, pick(wrong, 10, 20), [OK; 2]);
+    });
+    group_rule("OffsetFetch waits for a transaction although none has an offset", |lab, wrong| {
+        transact(lab, wrong);
+        fetch(lab, 5, -1, [OK, ErrorCode::UnstableOffsetCommit]);
+    });
+}

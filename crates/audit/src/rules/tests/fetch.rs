@@ -1,0 +1,272 @@
+//! The rules of Fetch and of its sessions.
+
+use protocol::messages::fetch_request::FetchPartition;
+use protocol::messages::fetch_response::PartitionData;
+use protocol::messages::{FetchRequest, FetchResponse};
+use protocol::{Chunks, ErrorCode, LeaderEpoch, Offset, Uuid};
+use runtime::observation::ReplicaRole;
+use runtime::{Fact, Hindrance, Observation};
+
+use crate::rules::tests::lab::{Lab, ORDERS, ORDERS_ID, batch, marker, partition, pick, rule};
+
+/// A Fetch of one partition of `orders`. By default the request is at offset 2 of a log that is committed to there.
+pub struct Fetch {
+    pub request: FetchRequest,
+    pub response: FetchResponse,
+}
+
+impl Fetch {
+    pub fn new(edit: impl FnOnce(&mut FetchPartition, &mut PartitionData)) -> Self {
+        let mut asked = m!(fetch_request::FetchPartition { fetch_offset: 2, partition_max_bytes: 1_000 });
+        let mut data =
+            m!(fetch_response::PartitionData { high_watermark: 2, last_stable_offset: 2, log_start_offset: 0 });
+        edit(&mut asked, &mut data);
+        let topics = vec![m!(fetch_request::FetchTopic { topic_id: ORDERS_ID, partitions: vec![asked] })];
+        let responses =
+            vec![m!(fetch_response::FetchableTopicResponse { topic_id: ORDERS_ID, partitions: vec![data] })];
+        Self { request: m!(FetchRequest { topics }), response: m!(FetchResponse { responses }) }
+    }
+
+    pub fn play(self, lab: &mut Lab) {
+        lab.call((self.request, self.response));
+    }
+}
+
+/// The batches at these offsets.
+fn records(offsets: &[i64]) -> Option<Chunks> {
+    let batches = offsets.iter().map(|offset| batch(0, 0, false).assign(Offset(*offset), LeaderEpoch(1)));
+    Some(batches.flat_map(|batch| batch.bytes).collect())
+}
+
+/// A rule of one Fetch from a leader with two committed batches.
+#[track_caller]
+fn fetch_rule(claim: &str, edit: impl Fn(bool, &mut FetchPartition, &mut PartitionData)) {
+    rule(claim, |lab, wrong| {
+        lab.orders(2);
+        lab.isr(ORDERS, 0, &[1, 2], &[1, 2]);
+        Fetch::new(|asked, data| edit(wrong, asked, data)).play(lab);
+    });
+}
+
+#[test]
+fn only_the_right_replica_serves() {
+    rule("a broker served a partition without the role for it", |lab, wrong| {
+        lab.orders(2);
+        lab.role(ORDERS, pick(wrong, ReplicaRole::Offline, ReplicaRole::Follower), 2);
+        Fetch::new(|_, _| {}).play(lab);
+    });
+    fetch_rule("a replica served a request of another leader epoch", |wrong, asked, _| {
+        asked.current_leader_epoch = pick(wrong, 0, 1);
+    });
+    rule("a replica served a request for another topic id", |lab, wrong| {
+        lab.orders(2);
+        lab.node = 2;
+        let topic_id = pick(wrong, ORDERS_ID, Uuid::from_halves(8, 8));
+        lab.event(Observation::ReplicaAssigned { partition: partition("orders~2"), topic_id });
+        lab.node = 1;
+        Fetch::new(|_, _| {}).play(lab);
+    });
+    rule("a leader sent a request of its own epoch elsewhere", |lab, wrong| {
+        lab.orders(2);
+        Fetch::new(|_, data| data.error_code = ErrorCode::NotLeaderOrFollower.code()).play(lab);
+        lab.wait(1_001);
+        if !wrong {
+            lab.lead(ORDERS, 2);
+        }
+        lab.commit(ORDERS);
+    });
+}
+
+#[test]
+fn a_response_fits_its_request() {
+    fetch_rule("a response has an error that clients of its API cannot handle", |wrong, _, data| {
+        data.error_code = pick(wrong, ErrorCode::NotCoordinator, ErrorCode::KafkaStorageError).code();
+    });
+    fetch_rule("a response does not name each partition of its request once", |wrong, _, data| {
+        data.partition_index = wrong.into();
+    });
+    fetch_rule("a replica served an offset outside its log", |wrong, asked, _| asked.fetch_offset = pick(wrong, 3, 2));
+    fetch_rule("an offset inside the log was out of range", |wrong, asked, data| {
+        asked.fetch_offset = pick(wrong, 2, 3);
+        data.error_code = ErrorCode::OffsetOutOfRange.code();
+    });
+    fetch_rule("a Fetch got no batch although there were records to read", |wrong, asked, _| {
+        asked.fetch_offset = pick(wrong, 1, 2);
+    });
+    fetch_rule("a Fetch response does not begin with a whole batch at its offset", |wrong, asked, data| {
+        asked.fetch_offset = 1;
+        data.records = records(&[pick(wrong, 0, 1)]);
+    });
+    fetch_rule("a Fetch response has more records than its request allows", |wrong, asked, data| {
+        asked.fetch_offset = 0;
+        asked.partition_max_bytes = 1;
+        data.records = records(pick(wrong, &[0, 1], &[0]));
+    });
+}
+
+#[test]
+fn a_response_has_the_offsets_of_its_replica() {
+    fetch_rule("a Fetch response has a high watermark that the replica did not have", |wrong, _, data| {
+        data.high_watermark = pick(wrong, 3, 2);
+    });
+    fetch_rule("a Fetch response has a log start that the replica did not have", |wrong, _, data| {
+        data.log_start_offset = wrong.into();
+    });
+    fetch_rule("the last stable offset stays behind although no transaction is open there", |wrong, _, data| {
+        data.last_stable_offset = pick(wrong, 1, 2);
+    });
+    fetch_rule("a consumer was sent to a replica outside the ISR", |wrong, _, data| {
+        data.preferred_read_replica = pick(wrong, 3, 2);
+    });
+}
+
+#[test]
+fn an_open_transaction_holds_readers_back() {
+    let open = |lab: &mut Lab| {
+        lab.orders(1);
+        lab.confirm(ORDERS, 0);
+        lab.append(ORDERS, batch(0, 1, true));
+        lab.commit(ORDERS);
+    };
+    rule("the last stable offset passed an open transaction or the high watermark", |lab, wrong| {
+        open(lab);
+        if !wrong {
+            lab.append(ORDERS, marker(0, 0));
+        }
+        Fetch::new(|_, _| {}).play(lab);
+    });
+    rule("a consumer with read_committed got records beyond the last stable offset", |lab, wrong| {
+        open(lab);
+        let mut fetch = Fetch::new(|asked, data| {
+            asked.fetch_offset = 0;
+            data.last_stable_offset = 1;
+            data.records = records(pick(wrong, &[0, 1], &[0]));
+        });
+        fetch.request.isolation_level = 1;
+        fetch.play(lab);
+    });
+}
+
+#[test]
+fn a_leader_tells_where_logs_diverge() {
+    // Epoch 1 ends at 2, and epoch 3 at 3.
+    let fetch = |lab: &mut Lab, last_epoch: i32, diverging: (i32, i64)| {
+        lab.orders(2);
+        lab.lead(ORDERS, 3);
+        lab.append(ORDERS, batch(0, 2, false));
+        let edit = |asked: &mut FetchPartition, data: &mut PartitionData| {
+            asked.last_fetched_epoch = last_epoch;
+            (data.diverging_epoch.epoch, data.diverging_epoch.end_offset) = diverging;
+        };
+        Fetch::new(edit).play(lab);
+    };
+    rule("a leader served a fetcher whose log diverges", |lab, wrong| fetch(lab, pick(wrong, 2, 1), (-1, -1)));
+    rule("a leader said that a matching log diverges", |lab, wrong| fetch(lab, pick(wrong, 1, 2), (1, 2)));
+    rule("a leader named a wrong end of an epoch", |lab, wrong| fetch(lab, 2, (1, pick(wrong, 3, 2))));
+}
+
+/// A Fetch that may wait for 500 ms.
+fn wait(lab: &mut Lab, mut fetch: Fetch, meanwhile: impl FnOnce(&mut Lab)) {
+    lab.orders(2);
+    fetch.request.max_wait_ms = 500;
+    fetch.request.min_bytes = 1;
+    lab.serve(&fetch.request, meanwhile, &fetch.response);
+}
+
+#[test]
+fn a_fetch_waits_for_its_records_or_its_time() {
+    rule("a Fetch was answered with nothing before its wait was over", |lab, wrong| {
+        wait(lab, Fetch::new(|_, _| {}), |lab| lab.wait(pick(wrong, 98, 100)));
+    });
+    rule("a Fetch waited longer than it allows", |lab, wrong| {
+        wait(lab, Fetch::new(|_, _| {}), |lab| lab.wait(pick(wrong, 551, 549)));
+    });
+    rule("a waiting Fetch was not answered when its records came", |lab, wrong| {
+        let fetch = Fetch::new(|_, data| data.records = records(&[2]));
+        wait(lab, fetch, |lab| {
+            lab.append(ORDERS, batch(0, 2, false));
+            lab.commit(ORDERS);
+            lab.wait(pick(wrong, 51, 49));
+        });
+    });
+}
+
+#[test]
+fn a_hindrance_excuses_lateness_until_it_ends() {
+    for (by, after_ms) in [(Hindrance::Standstill, 50), (Hindrance::FullDisk, 1_050), (Hindrance::Drift, 550)] {
+        rule("a Fetch waited longer than it allows", |lab, wrong| {
+            wait(lab, Fetch::new(|_, _| {}), |lab| {
+                lab.fact(Fact::Hindered { by, begins: true });
+                lab.wait(2_000);
+                lab.fact(Fact::Hindered { by, begins: false });
+                lab.wait(pick(wrong, after_ms + 1, after_ms - 1));
+            });
+        });
+    }
+}
+
+/// Begins session 5 at offset 2.
+fn begin(lab: &mut Lab) {
+    lab.orders(2);
+    let mut full = Fetch::new(|_, _| {});
+    full.request.session_epoch = 0;
+    full.response.session_id = 5;
+    full.play(lab);
+}
+
+/// An incremental Fetch that lists nothing, with an empty response.
+fn next(session_id: i32, session_epoch: i32) -> Fetch {
+    Fetch { request: m!(FetchRequest { session_id, session_epoch }), response: m!(FetchResponse { session_id }) }
+}
+
+#[test]
+fn a_session_takes_its_next_epoch_only() {
+    rule("a broker served a fetch session that it never began", |lab, wrong| {
+        begin(lab);
+        next(pick(wrong, 6, 5), 1).play(lab);
+    });
+    rule("a broker served a wrong epoch of a fetch session", |lab, wrong| {
+        begin(lab);
+        next(5, pick(wrong, 2, 1)).play(lab);
+    });
+    rule("a broker refused the next epoch of a fetch session", |lab, wrong| {
+        begin(lab);
+        let mut fetch = next(5, pick(wrong, 1, 2));
+        fetch.response.error_code = ErrorCode::InvalidFetchSessionEpoch.code();
+        fetch.play(lab);
+    });
+}
+
+#[test]
+fn a_session_reports_the_changes_of_its_partitions() {
+    rule("a response has a partition that is not in its fetch session", |lab, wrong| {
+        begin(lab);
+        let mut request = next(5, 1).request;
+        let partitions = vec![pick(wrong, 0, 1)];
+        request.forgotten_topics_data.push(m!(fetch_request::ForgottenTopic { topic_id: ORDERS_ID, partitions }));
+        Fetch { request, ..Fetch::new(|_, _| {}) }.play(lab);
+    });
+    rule("a fetch session left out a partition that had news", |lab, wrong| {
+        begin(lab);
+        lab.append(ORDERS, batch(0, 2, false));
+        if wrong {
+            lab.commit(ORDERS);
+        }
+        next(5, 1).play(lab);
+        next(5, 2).play(lab);
+    });
+    rule("a partition of a fetch session starves while others get records", |lab, wrong| {
+        begin(lab);
+        for epoch in 1..=pick(wrong, 7, 6) {
+            let mut fetch = Fetch::new(|asked, _| asked.fetch_offset = 0);
+            fetch.request.session_id = 5;
+            fetch.request.session_epoch = epoch;
+            let topic_id = Uuid::from_halves(9, 9);
+            let partitions = vec![Default::default()];
+            fetch.request.topics.push(m!(fetch_request::FetchTopic { topic_id, partitions }));
+            let partitions = vec![m!(fetch_response::PartitionData { records: records(&[0]) })];
+            fetch.response.responses.push(m!(fetch_response::FetchableTopicResponse { topic_id, partitions }));
+            fetch.play(lab);
+        }
+    });
+}

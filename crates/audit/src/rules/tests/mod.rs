@@ -1,0 +1,16 @@
+//! Each rule with a run that breaks it, and with the same run just on the right side.
+
+/// A message, or a part of one, whose other fields have their defaults.
+macro_rules! m {
+    ($($path:ident)::+ { $($field:ident $(: $value:expr)?),* $(,)? }) => {
+        protocol::messages::$($path)::+ { $($field $(: $value)?,)* ..Default::default() }
+    };
+}
+
+mod classic;
+mod consumer;
+mod fetch;
+mod lab;
+mod partitions;
+mod quorum;
+mod transactions;

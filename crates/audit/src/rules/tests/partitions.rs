@@ -1,0 +1,223 @@
+//! The rules of Produce, of requests for offsets and metadata, of the ISR and of checkpoints.
+
+use protocol::messages::{DeleteRecordsRequest, DeleteRecordsResponse, ProduceRequest, ProduceResponse};
+use protocol::{ErrorCode, Offset};
+use runtime::observation::{ProducerBatch, ReplicaRole};
+use runtime::{Fact, Observation};
+
+use crate::rules::tests::fetch::Fetch;
+use crate::rules::tests::lab::{Lab, ORDERS, ORDERS_ID, TIMEOUT, batch, ids, marker, partition, pick, rule};
+
+/// A request for a batch of this producer epoch, which gets offset 0.
+fn produce(acks: i16, epoch: i16, error: ErrorCode) -> (ProduceRequest, ProduceResponse) {
+    let partition_data =
+        vec![m!(produce_request::PartitionProduceData { records: Some(batch(epoch, 0, false).bytes) })];
+    let topic_data = vec![m!(produce_request::TopicProduceData { topic_id: ORDERS_ID, partition_data })];
+    let partition_responses = vec![m!(produce_response::PartitionProduceResponse { error_code: error.code() })];
+    let responses = vec![m!(produce_response::TopicProduceResponse { topic_id: ORDERS_ID, partition_responses })];
+    (m!(ProduceRequest { acks, timeout_ms: 500, topic_data }), m!(ProduceResponse { responses }))
+}
+
+#[test]
+fn a_batch_is_acknowledged_when_it_is_safe() {
+    rule("a batch was acknowledged before the leader had written it", |lab, wrong| {
+        lab.orders(pick(wrong, 0, 1));
+        lab.call(produce(1, 0, ErrorCode::None));
+    });
+    rule("a batch with acks=all was acknowledged before it was committed", |lab, wrong| {
+        lab.orders(0);
+        lab.append(ORDERS, batch(0, 0, false));
+        lab.call(produce(pick(wrong, -1, 1), 0, ErrorCode::None));
+    });
+    rule("a waiting Produce request was not answered when its outcome was decided", |lab, wrong| {
+        let (request, response) = produce(-1, 0, ErrorCode::None);
+        let commit = |lab: &mut Lab| {
+            lab.orders(1);
+            lab.wait(pick(wrong, 51, 49));
+        };
+        lab.serve(&request, commit, &response);
+    });
+    rule("a Produce request timed out before its timeout", |lab, wrong| {
+        lab.orders(0);
+        let (request, response) = produce(-1, 0, ErrorCode::RequestTimedOut);
+        lab.serve(&request, |lab| lab.wait(pick(wrong, 498, 500)), &response);
+    });
+}
+
+#[test]
+fn a_leader_takes_the_next_batch_of_a_producer_and_no_other() {
+    rule("a leader fenced a producer although it has no later epoch of it", |lab, wrong| {
+        lab.orders(0);
+        lab.append(ORDERS, batch(1, 0, false));
+        lab.call(produce(-1, pick(wrong, 1, 0), ErrorCode::InvalidProducerEpoch));
+    });
+    rule("a leader refused the next batch of a producer as out of order", |lab, wrong| {
+        lab.orders(2);
+        let batch = ProducerBatch { id: 7, epoch: 0, base_sequence: pick(wrong, 2, 3) };
+        lab.event(Observation::OutOfOrder { partition: partition(ORDERS), batch, next: Offset(2) });
+    });
+    rule("a leader appended an old epoch of a producer", |lab, wrong| {
+        lab.orders(0);
+        lab.append(ORDERS, batch(1, 0, false));
+        lab.append(ORDERS, batch(pick(wrong, 0, 1), 1, false));
+    });
+    rule("a leader appended a batch out of sequence", |lab, wrong| {
+        lab.orders(2);
+        lab.append(ORDERS, batch(0, pick(wrong, 3, 2), false));
+    });
+    rule("a leader appended a marker of a former coordinator", |lab, wrong| {
+        lab.orders(0);
+        lab.append(ORDERS, marker(0, 5));
+        lab.append(ORDERS, marker(0, pick(wrong, 4, 5)));
+    });
+}
+
+#[test]
+fn a_producer_is_forgotten_with_its_last_batch_only() {
+    rule("a leader appended a batch out of sequence", |lab, wrong| {
+        lab.orders(2);
+        lab.event(Observation::LogStart {
+            partition: partition(ORDERS),
+            from: Offset(0),
+            to: Offset(pick(wrong, 1, 2)),
+        });
+        lab.append(ORDERS, batch(0, 9, false));
+    });
+}
+
+#[test]
+fn batches_that_were_truncated_do_not_count() {
+    rule("a leader appended a batch out of sequence", |lab, wrong| {
+        lab.orders(1);
+        lab.append(ORDERS, batch(0, 1, false));
+        lab.role(ORDERS, ReplicaRole::Follower, 2);
+        lab.event(Observation::Truncating { partition: partition(ORDERS), to: Offset(1) });
+        lab.lead(ORDERS, 3);
+        lab.append(ORDERS, batch(0, pick(wrong, 2, 1), false));
+    });
+}
+
+fn list_latest(lab: &mut Lab, offset: i64, error: ErrorCode) {
+    let partitions = vec![m!(list_offsets_request::ListOffsetsPartition { timestamp: -1 })];
+    let topics = vec![m!(list_offsets_request::ListOffsetsTopic { name: ORDERS.into(), partitions })];
+    let request = m!(ListOffsetsRequest { replica_id: -1, topics });
+    let partitions = vec![m!(list_offsets_response::ListOffsetsPartitionResponse { offset, error_code: error.code() })];
+    let topics = vec![m!(list_offsets_response::ListOffsetsTopicResponse { name: ORDERS.into(), partitions })];
+    lab.call((request, m!(ListOffsetsResponse { topics })));
+}
+
+#[test]
+fn the_latest_offset_is_the_high_watermark_once_that_is_certain() {
+    let elect = |lab: &mut Lab, is_certain: bool| {
+        lab.orders(2);
+        if !is_certain {
+            lab.append(ORDERS, batch(0, 2, false));
+        }
+        lab.lead(ORDERS, 2);
+    };
+    rule("ListOffsets returned a start or an end that the replica did not have", |lab, wrong| {
+        elect(lab, true);
+        list_latest(lab, pick(wrong, 1, 2), ErrorCode::None);
+    });
+    rule("a new leader named the end of its log before it had committed the former epochs", |lab, wrong| {
+        elect(lab, !wrong);
+        list_latest(lab, 2, ErrorCode::None);
+    });
+    rule("a leader withheld the end of its log without a reason", |lab, wrong| {
+        elect(lab, wrong);
+        list_latest(lab, -1, ErrorCode::OffsetNotAvailable);
+    });
+}
+
+fn delete(offset: i64, error: ErrorCode) -> (DeleteRecordsRequest, DeleteRecordsResponse) {
+    let partitions = vec![m!(delete_records_request::DeleteRecordsPartition { offset })];
+    let topics = vec![m!(delete_records_request::DeleteRecordsTopic { name: ORDERS.into(), partitions })];
+    let request = m!(DeleteRecordsRequest { topics });
+    let partitions = vec![m!(delete_records_response::DeleteRecordsPartitionResult { error_code: error.code() })];
+    let topics = vec![m!(delete_records_response::DeleteRecordsTopicResult { name: ORDERS.into(), partitions })];
+    (request, m!(DeleteRecordsResponse { topics }))
+}
+
+#[test]
+fn committed_records_are_deleted_on_all_replicas_in_sync() {
+    rule("DeleteRecords refused an offset that is committed", |lab, wrong| {
+        lab.orders(2);
+        lab.call(delete(pick(wrong, 2, 3), ErrorCode::OffsetOutOfRange));
+    });
+    rule("DeleteRecords was answered before the replicas in sync had deleted", |lab, wrong| {
+        lab.orders(2);
+        lab.isr(ORDERS, 0, &[1, 2], &[1, 2]);
+        for (node, to) in [(2, pick(wrong, 1, 2)), (1, 2)] {
+            lab.node = node;
+            lab.event(Observation::LogStart { partition: partition(ORDERS), from: Offset(0), to: Offset(to) });
+        }
+        lab.call(delete(2, ErrorCode::None));
+    });
+}
+
+#[test]
+fn metadata_names_the_leader_that_the_broker_knows() {
+    let describe = |lab: &mut Lab, leader_id: i32, leader_epoch: i32| {
+        lab.orders(0);
+        let partitions = vec![m!(metadata_response::MetadataResponsePartition { leader_id, leader_epoch })];
+        let topics = vec![m!(metadata_response::MetadataResponseTopic { topic_id: ORDERS_ID, partitions })];
+        lab.call((m!(MetadataRequest {}), m!(MetadataResponse { topics })));
+    };
+    let claim = "Metadata has an older leader epoch than the broker's own replica";
+    rule(claim, |lab, wrong| describe(lab, 1, pick(wrong, 0, 1)));
+    rule("Metadata names a broker that did not lead that epoch", |lab, wrong| describe(lab, pick(wrong, 2, 1), 1));
+}
+
+#[test]
+fn a_checkpoint_follows_its_replica() {
+    for (file, reached) in [
+        ("replication-offset-checkpoint", 2),
+        ("recovery-point-offset-checkpoint", 1),
+        ("log-start-offset-checkpoint", 0),
+    ] {
+        rule("a checkpoint has an offset that its replica has never reached", |lab, wrong| {
+            lab.orders(2);
+            lab.event(Observation::LogFlushed { partition: partition(ORDERS), end: Offset(1) });
+            let offsets = [(partition(ORDERS), Offset(reached + i64::from(wrong)))].into();
+            lab.fact(Fact::CheckpointWritten { file, offsets });
+        });
+    }
+}
+
+#[test]
+fn a_leader_keeps_its_isr_until_the_controller_decides() {
+    rule("a leader's partition epoch went back", |lab, wrong| {
+        lab.orders(0);
+        lab.isr(ORDERS, 5, &[1], &[1]);
+        lab.isr(ORDERS, pick(wrong, 4, 5), &[1], &[1, 2]);
+    });
+    rule("a leader stopped waiting for a replica that the controller may still add", |lab, wrong| {
+        lab.orders(0);
+        lab.isr(ORDERS, 5, &[1], &[1, 2]);
+        lab.isr(ORDERS, pick(wrong, 5, 6), &[1], &[1]);
+    });
+}
+
+#[test]
+fn a_follower_leaves_the_isr_when_it_lags() {
+    let fall_behind = |lab: &mut Lab, ms: u64| {
+        lab.orders(2);
+        lab.isr(ORDERS, 0, &[1, 2], &[1, 2]);
+        lab.wait(2 * TIMEOUT);
+        let mut fetch = Fetch::new(|_, _| {});
+        fetch.request.replica_state.replica_id = 2;
+        fetch.play(lab);
+        lab.append(ORDERS, batch(0, 2, false));
+        lab.wait(ms);
+    };
+    rule("a leader removes a follower from the ISR that is caught up", |lab, wrong| {
+        fall_behind(lab, pick(wrong, TIMEOUT - 51, TIMEOUT));
+        lab.fact(Fact::IsrProposed { partition: partition(ORDERS), isr: ids(&[1]) });
+    });
+    rule("a leader keeps a follower in the ISR that lags", |lab, wrong| fall_behind(lab, pick(wrong, 1_551, 1_549)));
+    rule("a follower fetched beyond what it has written", |lab, wrong| {
+        lab.orders(pick(wrong, 1, 2));
+        lab.role(ORDERS, ReplicaRole::Follower, 2);
+        lab.send(&Fetch::new(|asked, _| asked.current_leader_epoch = 2).request);
+    });
+}

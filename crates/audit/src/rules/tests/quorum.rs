@@ -1,0 +1,220 @@
+//! The rules of the quorum and of the controller.
+
+use protocol::messages::{VoteRequest, VoteResponse};
+use protocol::{BrokerEpoch, ErrorCode, LeaderEpoch, NodeId, Offset, PartitionEpoch, Uuid};
+use runtime::Observation;
+use runtime::observation::QuorumRole;
+
+use crate::rules::tests::fetch::Fetch;
+use crate::rules::tests::lab::{Lab, ORDERS, ORDERS_ID, TIMEOUT, ids, partition, pick, rule};
+
+/// The node is in epoch 3, and has voted for node 2 or for nobody.
+fn enter(lab: &mut Lab, role: QuorumRole, voted: i32) {
+    lab.event(Observation::QuorumState { role, epoch: LeaderEpoch(3), leader: NodeId::NONE, voted: NodeId(voted) });
+}
+
+fn append(lab: &mut Lab, last: i64) {
+    lab.event(Observation::QuorumAppended { base: Offset(last), last: Offset(last), epoch: LeaderEpoch(2), crc: 0 });
+}
+
+fn commit(lab: &mut Lab, last: i64) {
+    append(lab, last);
+    lab.event(Observation::QuorumHighWatermark { offset: Offset(last + 1) });
+}
+
+/// Node 2 asks for a vote with a log of epoch 2 that ends at 5. A response without an error grants it.
+fn vote(replica_epoch: i32, pre_vote: bool, error: ErrorCode) -> (VoteRequest, VoteResponse) {
+    let asked = m!(vote_request::PartitionData {
+        replica_epoch,
+        replica_id: 2,
+        last_offset_epoch: 2,
+        last_offset: 5,
+        pre_vote
+    });
+    let result = m!(vote_response::PartitionData { error_code: error.code(), vote_granted: error.is_ok() });
+    (
+        m!(VoteRequest { topics: vec![m!(vote_request::TopicData { partitions: vec![asked] })] }),
+        m!(VoteResponse { topics: vec![m!(vote_response::TopicData { partitions: vec![result] })] }),
+    )
+}
+
+/// A Fetch of node 2 at offset 2, whose response has the high watermark 2.
+fn fetch(epoch: i32) -> Fetch {
+    let mut fetch = Fetch::new(|asked, _| asked.current_leader_epoch = epoch);
+    fetch.request.topics[0].topic_id = Uuid::METADATA_TOPIC;
+    fetch.request.replica_state.replica_id = 2;
+    fetch
+}
+
+#[test]
+fn a_voter_promises_only_what_is_durable() {
+    rule("a voter accepted a request of an old quorum epoch", |lab, wrong| {
+        enter(lab, QuorumRole::Unattached, -1);
+        lab.call(vote(pick(wrong, 2, 3), true, ErrorCode::None));
+    });
+    rule("a voter fenced a quorum epoch without a later one that is durable", |lab, wrong| {
+        enter(lab, QuorumRole::Unattached, -1);
+        lab.call(vote(pick(wrong, 3, 2), true, ErrorCode::FencedLeaderEpoch));
+    });
+    rule("a voter granted its vote to an older log", |lab, wrong| {
+        append(lab, pick(wrong, 5, 4));
+        lab.call(vote(3, true, ErrorCode::None));
+    });
+    rule("a voter granted its vote before that was durable", |lab, wrong| {
+        enter(lab, QuorumRole::Unattached, pick(wrong, -1, 2));
+        lab.call(vote(3, false, ErrorCode::None));
+    });
+    rule("a voter announced a quorum epoch before that was durable", |lab, wrong| {
+        enter(lab, QuorumRole::Candidate, 1);
+        lab.send(&vote(pick(wrong, 4, 3), false, ErrorCode::None).0);
+    });
+    rule("a voter fetched beyond what it has fsynced", |lab, wrong| {
+        enter(lab, QuorumRole::Follower, -1);
+        lab.event(Observation::QuorumFlushed { end: Offset(pick(wrong, 1, 2)) });
+        lab.send(&fetch(3).request);
+    });
+}
+
+#[test]
+fn the_leader_serves_its_log_while_a_majority_fetches() {
+    rule("a node served the metadata log in an epoch that it does not lead", |lab, wrong| {
+        enter(lab, pick(wrong, QuorumRole::Resigned, QuorumRole::Leader), -1);
+        commit(lab, 1);
+        fetch(3).play(lab);
+    });
+    rule("the quorum's leader named a high watermark that it has not reached", |lab, wrong| {
+        enter(lab, QuorumRole::Leader, -1);
+        commit(lab, pick(wrong, 0, 1));
+        fetch(3).play(lab);
+    });
+    rule("a Fetch of the metadata log waited beyond its records or its time", |lab, wrong| {
+        enter(lab, QuorumRole::Leader, -1);
+        commit(lab, 2);
+        let Fetch { request, response } = fetch(3);
+        lab.serve(&request, |lab| lab.wait(pick(wrong, 51, 49)), &response);
+    });
+    rule("the quorum's leader stays although no majority fetches", |lab, wrong| {
+        enter(lab, QuorumRole::Leader, -1);
+        lab.wait(TIMEOUT);
+        lab.read(&fetch(3).request);
+        lab.wait(pick(wrong, 1_551, 1_549));
+    });
+}
+
+fn broker(lab: &mut Lab, id: i32, epoch: i64, fenced: bool, offset: i64) {
+    commit(lab, offset);
+    lab.event(Observation::BrokerCommitted {
+        broker: NodeId(id),
+        epoch: BrokerEpoch(epoch),
+        fenced,
+        offset: Offset(offset),
+    });
+}
+
+/// The node is the controller. Broker 2 has had the epoch 1, and has the epoch 2 now.
+fn control(lab: &mut Lab) {
+    enter(lab, QuorumRole::Leader, -1);
+    broker(lab, 2, 1, true, 1);
+    broker(lab, 2, 2, false, 2);
+}
+
+fn beat(lab: &mut Lab, (broker_id, broker_epoch): (i32, i64), offset: i64, shut_down: Option<bool>) {
+    lab.read(&fetch(3).request);
+    lab.call((
+        m!(BrokerHeartbeatRequest {
+            broker_id,
+            broker_epoch,
+            current_metadata_offset: offset,
+            want_shut_down: shut_down.is_some()
+        }),
+        m!(BrokerHeartbeatResponse { should_shut_down: shut_down == Some(true) }),
+    ));
+}
+
+#[test]
+fn the_controller_refuses_old_epochs() {
+    rule("a node that does not lead the quorum acted as the controller", |lab, wrong| {
+        control(lab);
+        enter(lab, pick(wrong, QuorumRole::Resigned, QuorumRole::Leader), -1);
+        beat(lab, (2, 2), 2, None);
+    });
+    rule("the controller accepted a broker epoch that is not the registered one", |lab, wrong| {
+        control(lab);
+        beat(lab, (2, pick(wrong, 1, 2)), 2, None);
+    });
+    rule("the controller changed an ISR for a leader with old epochs", |lab, wrong| {
+        control(lab);
+        lab.event(Observation::PartitionCommitted {
+            partition: partition(ORDERS),
+            topic_id: ORDERS_ID,
+            leader: NodeId(2),
+            leader_epoch: LeaderEpoch(0),
+            partition_epoch: PartitionEpoch(5),
+            isr: ids(&[2]),
+            elr: Vec::new(),
+            last_known_elr: Vec::new(),
+            replicas: ids(&[2]),
+            offset: Offset(0),
+        });
+        let partitions = vec![m!(alter_partition_request::PartitionData { partition_epoch: pick(wrong, 4, 5) })];
+        let topics = vec![m!(alter_partition_request::TopicData { topic_id: ORDERS_ID, partitions })];
+        let request = m!(AlterPartitionRequest { broker_id: 2, broker_epoch: 2, topics });
+        let partitions = vec![m!(alter_partition_response::PartitionData { partition_epoch: 5 })];
+        let topics = vec![m!(alter_partition_response::TopicData { topic_id: ORDERS_ID, partitions })];
+        lab.call((request, m!(AlterPartitionResponse { topics })));
+    });
+}
+
+#[test]
+fn a_block_of_producer_ids_is_new_and_committed() {
+    let allocate = |lab: &mut Lab, producer_id_start: i64, meanwhile: &dyn Fn(&mut Lab)| {
+        let request = m!(AllocateProducerIdsRequest { broker_id: 2, broker_epoch: 2 });
+        lab.serve(&request, meanwhile, &m!(AllocateProducerIdsResponse { producer_id_start, producer_id_len: 10 }));
+    };
+    rule("the controller responded before its record was committed", |lab, wrong| {
+        control(lab);
+        allocate(lab, 0, &|lab| if wrong { append(lab, 3) } else { commit(lab, 3) });
+    });
+    rule("the controller gave a block of producer ids that overlaps another one", |lab, wrong| {
+        control(lab);
+        allocate(lab, 0, &|lab| commit(lab, 3));
+        allocate(lab, pick(wrong, 9, 10), &|lab| commit(lab, 4));
+    });
+}
+
+#[test]
+fn a_broker_is_fenced_when_its_session_ends() {
+    let fall_silent = |lab: &mut Lab, ms: u64| {
+        control(lab);
+        lab.wait(500);
+        beat(lab, (2, 2), 2, None);
+        lab.wait(ms);
+        lab.read(&fetch(3).request);
+    };
+    rule("the controller fenced a broker before its session had ended", |lab, wrong| {
+        fall_silent(lab, pick(wrong, TIMEOUT - 1, TIMEOUT));
+        broker(lab, 2, 2, true, 3);
+    });
+    rule("the controller does not fence a broker whose session has ended", |lab, wrong| {
+        fall_silent(lab, pick(wrong, 1_176, 1_174));
+        commit(lab, 3);
+        lab.wait(501);
+    });
+}
+
+#[test]
+fn a_broker_shuts_down_when_the_others_know_the_new_leaders() {
+    // The partitions of broker 2 move with the record at offset 4, and broker 3 has read up to `known`.
+    let shut_down = |lab: &mut Lab, known: i64, may: bool| {
+        control(lab);
+        broker(lab, 3, 3, false, 3);
+        let request = m!(BrokerHeartbeatRequest { broker_id: 2, broker_epoch: 2, want_shut_down: true });
+        lab.serve(&request, |lab| commit(lab, 4), &m!(BrokerHeartbeatResponse {}));
+        beat(lab, (3, 3), known, None);
+        beat(lab, (2, 2), 4, Some(may));
+    };
+    let claim = "a broker may shut down before the others know that its partitions have moved";
+    rule(claim, |lab, wrong| shut_down(lab, pick(wrong, 3, 4), true));
+    let claim = "a broker must wait with its shutdown although all others know that its partitions have moved";
+    rule(claim, |lab, wrong| shut_down(lab, pick(wrong, 4, 3), false));
+}

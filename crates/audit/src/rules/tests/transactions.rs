@@ -1,0 +1,172 @@
+//! The rules of transactions. The id `t` has producer 7.
+
+use protocol::ErrorCode;
+use protocol::messages::{EndTxnRequest, EndTxnResponse, WriteTxnMarkersRequest, WriteTxnMarkersResponse};
+use protocol::topics::TRANSACTIONS_TOPIC;
+use runtime::observation::ReplicaRole;
+use runtime::{Fact, Hindrance};
+
+use crate::rules::tests::lab::{Lab, ORDERS, TIMEOUT, batch, key, marker, pick, rule, value};
+
+const ONGOING: i8 = 1;
+const PREPARE_COMMIT: i8 = 2;
+const PREPARE_ABORT: i8 = 3;
+const COMPLETE_COMMIT: i8 = 4;
+
+/// Writes a state with these partitions of `orders`.
+fn write(lab: &mut Lab, transaction_status: i8, producer_epoch: i16, partitions: &[i32]) {
+    let topic =
+        m!(transaction_log_value::PartitionsSchema { topic: ORDERS.into(), partition_ids: partitions.to_vec() });
+    let state = m!(TransactionLogValue {
+        producer_id: 7,
+        producer_epoch,
+        transaction_status,
+        transaction_timeout_ms: 500,
+        transaction_partitions: Some(vec![topic]),
+    });
+    lab.record(TRANSACTIONS_TOPIC, key(0, &["t"]), Some(value(&state)));
+}
+
+/// A transaction is open in epoch 3.
+fn open(lab: &mut Lab) {
+    lab.coordinate(TRANSACTIONS_TOPIC);
+    write(lab, ONGOING, 3, &[0]);
+    lab.commit(TRANSACTIONS_TOPIC);
+}
+
+fn end(producer_epoch: i16, error: ErrorCode, next_epoch: i16) -> (EndTxnRequest, EndTxnResponse) {
+    (
+        m!(EndTxnRequest { transactional_id: "t".into(), producer_id: 7, producer_epoch, committed: true }),
+        m!(EndTxnResponse { error_code: error.code(), producer_id: 7, producer_epoch: next_epoch }),
+    )
+}
+
+/// The transaction is to be committed, in epoch 4.
+fn prepare(lab: &mut Lab, is_committed: bool) {
+    open(lab);
+    lab.read(&end(3, ErrorCode::None, 4).0);
+    write(lab, PREPARE_COMMIT, 4, &[0]);
+    if is_committed {
+        lab.commit(TRANSACTIONS_TOPIC);
+    }
+}
+
+#[test]
+fn states_follow_each_other() {
+    let step = |lab: &mut Lab, status: i8, epoch: i16, partitions: &[i32]| {
+        open(lab);
+        write(lab, status, epoch, partitions);
+    };
+    let claim = "a transaction got a state that cannot follow its last one";
+    rule(claim, |lab, wrong| step(lab, pick(wrong, COMPLETE_COMMIT, ONGOING), 3, &[0]));
+    let claim = "a producer's epoch took a step that the protocol does not have";
+    rule(claim, |lab, wrong| step(lab, ONGOING, pick(wrong, 4, 3), &[0]));
+    rule("an open transaction lost a partition", |lab, wrong| step(lab, ONGOING, 3, pick(wrong, &[1], &[0, 1])));
+}
+
+#[test]
+fn a_transaction_ends_by_request_or_by_its_timeout() {
+    let claim = "a transaction was ended in its producer's epoch although no request of that epoch asked for it";
+    rule(claim, |lab, wrong| {
+        open(lab);
+        lab.read(&end(pick(wrong, 2, 3), ErrorCode::None, 4).0);
+        write(lab, PREPARE_COMMIT, 4, &[0]);
+    });
+    rule("a coordinator aborted a transaction before its timeout", |lab, wrong| {
+        open(lab);
+        lab.wait(pick(wrong, 497, 500));
+        write(lab, PREPARE_ABORT, 4, &[0]);
+    });
+    rule("a coordinator aborted a transaction before its timeout", |lab, wrong| {
+        lab.fact(Fact::Hindered { by: pick(wrong, Hindrance::WallClock, Hindrance::ClockJump), begins: true });
+        lab.fact(Fact::Hindered { by: Hindrance::WallClock, begins: false });
+        open(lab);
+        write(lab, PREPARE_ABORT, 4, &[0]);
+    });
+    rule("a coordinator does not abort a transaction whose timeout is over", |lab, wrong| {
+        open(lab);
+        lab.wait(500 + TIMEOUT + pick(wrong, 51, 49));
+    });
+}
+
+#[test]
+fn a_producer_gets_what_is_committed() {
+    rule("a broker that is not the coordinator accepted a request", |lab, wrong| {
+        prepare(lab, true);
+        lab.role(TRANSACTIONS_TOPIC, pick(wrong, ReplicaRole::Follower, ReplicaRole::Leader), 2);
+        lab.call(end(3, ErrorCode::None, 4));
+    });
+    rule("a coordinator responded to a producer before the state of its transaction was committed", |lab, wrong| {
+        prepare(lab, !wrong);
+        lab.call(end(3, ErrorCode::None, 4));
+    });
+    rule("a coordinator accepted a request that does not fit the producer's epoch or transaction", |lab, wrong| {
+        prepare(lab, true);
+        lab.call(end(pick(wrong, 2, 3), ErrorCode::None, 4));
+    });
+    rule("a coordinator refused a valid request of the present producer for good", |lab, wrong| {
+        open(lab);
+        lab.call(end(pick(wrong, 3, 2), ErrorCode::ProducerFenced, -1));
+    });
+    rule("EndTxn did not give the producer its next epoch", |lab, wrong| {
+        prepare(lab, true);
+        lab.call(end(3, ErrorCode::None, pick(wrong, 3, 4)));
+    });
+}
+
+/// A marker that commits in epoch 4.
+fn mark(coordinator_epoch: i32, error: ErrorCode) -> (WriteTxnMarkersRequest, WriteTxnMarkersResponse) {
+    let topic =
+        m!(write_txn_markers_request::WritableTxnMarkerTopic { name: ORDERS.into(), partition_indexes: vec![0] });
+    let marker = m!(write_txn_markers_request::WritableTxnMarker {
+        producer_id: 7,
+        producer_epoch: 4,
+        transaction_result: true,
+        topics: vec![topic],
+        coordinator_epoch,
+    });
+    let partitions =
+        vec![m!(write_txn_markers_response::WritableTxnMarkerPartitionResult { error_code: error.code() })];
+    let topics = vec![m!(write_txn_markers_response::WritableTxnMarkerTopicResult { name: ORDERS.into(), partitions })];
+    let result = m!(write_txn_markers_response::WritableTxnMarkerResult { producer_id: 7, topics });
+    (m!(WriteTxnMarkersRequest { markers: vec![marker] }), m!(WriteTxnMarkersResponse { markers: vec![result] }))
+}
+
+#[test]
+fn a_coordinator_sends_the_committed_outcome_until_it_is_confirmed() {
+    rule("a coordinator sent a marker that is not the committed outcome of its transaction", |lab, wrong| {
+        prepare(lab, !wrong);
+        lab.send(&mark(1, ErrorCode::None).0);
+    });
+    rule("a coordinator sent a marker with a coordinator epoch that is not its own", |lab, wrong| {
+        prepare(lab, true);
+        lab.send(&mark(pick(wrong, 0, 1), ErrorCode::None).0);
+    });
+    rule("a transaction is complete although a partition has not confirmed its marker", |lab, wrong| {
+        prepare(lab, true);
+        lab.receive(mark(1, pick(wrong, ErrorCode::RequestTimedOut, ErrorCode::None)));
+        write(lab, COMPLETE_COMMIT, 4, &[]);
+    });
+}
+
+#[test]
+fn a_leader_takes_confirmed_transactions_and_their_markers() {
+    rule("a leader began a transaction in its log before the coordinator had confirmed it", |lab, wrong| {
+        lab.orders(0);
+        lab.confirm(ORDERS, pick(wrong, 2, 3));
+        lab.append(ORDERS, batch(3, 0, true));
+    });
+    rule("a leader confirmed a marker before it was committed", |lab, wrong| {
+        lab.orders(0);
+        lab.append(ORDERS, marker(4, 1));
+        if !wrong {
+            lab.commit(ORDERS);
+        }
+        lab.call(mark(1, ErrorCode::None));
+    });
+    rule("a leader refused a marker although it has no later transaction of the producer", |lab, wrong| {
+        lab.orders(0);
+        lab.append(ORDERS, marker(pick(wrong, 4, 5), 1));
+        lab.call(mark(1, ErrorCode::InvalidProducerEpoch));
+    });
+}
