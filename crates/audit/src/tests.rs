@@ -39,7 +39,11 @@ impl StreamFixture {
     pub(super) fn allowing(setup: Setup, is_unclean: bool) -> Self {
         let setup = Setup { topics: vec![sample::topic()], ..setup };
         let run = RunEnd { setup: setup.clone(), history: sample::history(), ended_ns: 100, ..RunEnd::default() };
-        Self { checkers: all_with(&setup, is_unclean.then(|| "orders".to_owned()).into_iter().collect()), run, next: 1 }
+        Self {
+            checkers: all_with(&setup, is_unclean.then(|| "orders".to_owned()).into_iter().collect(), BTreeMap::new()),
+            run,
+            next: 1,
+        }
     }
 
     pub(super) fn emit(&mut self, node: i32, what: Observation) {

@@ -64,11 +64,10 @@ fn is_idle(x: &Exchange<'_>, fetched: &Fetched<'_>) -> bool {
     };
     let keys = fetched.answered.iter().map(|(key, ..)| key).chain(fetched.omitted.iter().map(|(key, _)| key));
     // A partition that the session has forgotten may still wake it.
-    let mut replicas =
-        keys.chain(&fetched.forgotten).map(|key| x.node.replicas.get(&key.resolve(x.cluster)?)).peekable();
+    let mut replicas = keys.chain(&fetched.forgotten).map(|key| x.node.replicas.get(&key.resolve(x.cluster)?));
     fetched.is_complete
         && fetched.answered.iter().all(|(.., data)| is_plain(data) && size(data) == 0)
-        && replicas.peek().is_some()
+        && fetched.answered.len() + fetched.omitted.len() > 0
         && replicas.all(|replica| replica.is_some_and(has_stood_still))
 }
 

@@ -368,6 +368,10 @@ impl Fetching {
                 None => {}
                 Some(FetchGatherEffect::ReadAnew) => {
                     if self.waits_for_session() {
+                        // The response to a full Fetch has all its partitions, also if its session was evicted.
+                        if self.session.as_ref().is_some_and(|hold| hold.is_new && hold.len() == 0) {
+                            return Some(());
+                        }
                         self.begin_anew();
                         if self.sent.is_empty() {
                             return Some(());
