@@ -14,8 +14,11 @@ fn epochs(lab: &mut Lab, epoch: i32) {
 }
 
 fn subscribe(lab: &mut Lab, member: &str, topic: &str) {
-    let record =
-        m!(ConsumerGroupMemberMetadataValue { subscribed_topic_names: vec![topic.into()], rebalance_timeout_ms: 500 });
+    let record = m!(ConsumerGroupMemberMetadataValue {
+        subscribed_topic_names: vec![topic.into()],
+        rebalance_timeout_ms: 500,
+        classic_member_metadata: None
+    });
     lab.record(OFFSETS_TOPIC, key(5, &["g", member]), Some(value(&record)));
 }
 
