@@ -195,7 +195,10 @@ impl Rules {
             Fact::MessageRead(message) if !message.frame.is_answer => self.request_read(judge, message),
             Fact::MessageRead(response) => self.response_read(judge, response),
             Fact::IsrProposed { partition, isr } => self.leaders.proposed(judge, partition, isr),
-            Fact::CheckpointWritten { file, offsets } => Some(checkpoints::written(judge, file, offsets)),
+            Fact::CheckpointWritten { file, offsets } => {
+                checkpoints::written(judge, file, offsets);
+                Some(())
+            }
             _ => None,
         }
     }

@@ -101,7 +101,7 @@ impl<'a> Judge<'a> {
         let excuse = if is_by(due_ns) {
             None
         } else if is_by(self.delays().slow_until()) {
-            Some("the host was paused or busy, or its disk failed")
+            Some(SLOW)
         } else {
             (bound_ns > 0 && is_by(self.delays().drift_until() + bound_ns)).then_some(DRIFT)
         };
@@ -114,10 +114,10 @@ impl<'a> Judge<'a> {
         (self.delays().drift_until() > since_ns).then_some(DRIFT)
     }
 
-    /// Like [`Self::why_early`], for a timer that the node may have set long before or after this time.
+    /// Like [`Self::why_early`], for a decision that rests on what a slow node may have handled or shown late.
     pub fn why_untimely(&self, since_ns: u64) -> Option<&'static str> {
         let was_slow = self.delays().slow_until() > since_ns.saturating_sub(SLACK);
-        self.why_early(since_ns).or(was_slow.then_some("the host was paused or busy, or its disk failed"))
+        self.why_early(since_ns).or(was_slow.then_some(SLOW))
     }
 
     /// Describes a breach. Only a later step may prove it: see [`Self::breach`].
@@ -146,6 +146,7 @@ impl<'a> Judge<'a> {
     }
 }
 
+const SLOW: &str = "the host was paused or busy, or its disk failed";
 const DRIFT: &str = "the host's timers drifted";
 
 fn described(message: &WireMessage, way: &str, peer: &str) -> String {

@@ -68,7 +68,10 @@ impl Classic {
             // Consumer groups have these two states as well.
             (Some(Phase::Completing), "Stable") => Phase::Stable,
             (Some(Phase::Preparing), "Empty") => Phase::Empty,
-            _ => return Some(known.forget(judge.now_ns)),
+            _ => {
+                known.forget(judge.now_ns);
+                return None;
+            }
         };
         let judge = judge.on(&group.home).about("group", name);
         if let Some((before, old)) = before {
@@ -113,7 +116,10 @@ impl Classic {
         new: Option<&GroupMetadataValue>,
     ) -> Option<()> {
         let known = self.at(judge, name, group)?;
-        let Some(new) = new else { return Some(known.forget(judge.now_ns)) };
+        let Some(new) = new else {
+            known.forget(judge.now_ns);
+            return None;
+        };
         if *known.phase.now() == Some((Phase::Stable, new.generation)) {
             known.take_members(new);
         }

@@ -126,7 +126,11 @@ fn a_member_stays_for_its_session() {
         let members = vec![m!(leave_group_request::MemberIdentity { member_id: "a".into() })];
         let request = m!(LeaveGroupRequest { group_id: "g".into(), members });
         let members = vec![m!(leave_group_response::MemberResponse { member_id: "a".into() })];
-        let rebalance = |lab: &mut Lab| (!wrong).then(|| enter(lab, "PreparingRebalance", 3)).unwrap_or(());
+        let rebalance = |lab: &mut Lab| {
+            if !wrong {
+                enter(lab, "PreparingRebalance", 3);
+            }
+        };
         lab.serve(&request, rebalance, &m!(LeaveGroupResponse { members }));
     });
 }
