@@ -65,8 +65,8 @@ pub struct Replica {
     writers: BTreeMap<i64, VecDeque<(ProducerBatch, Offset)>>,
     /// Everything below may have been compacted or deleted.
     cleaned: Offset,
-    /// The producers that it has let expire, each with the end of its log then.
-    expired: BTreeMap<i64, Offset>,
+    /// The producers that it has let expire, each with the end of its log at each time.
+    expired: BTreeMap<i64, Vec<Offset>>,
     start: Offset,
     /// Its start when it last derived its producers from the log. It need not know the batches below.
     pub known_from: Offset,
@@ -151,9 +151,11 @@ impl Replica {
         self.writers.get(&id)?.iter().rfind(|(batch, _)| batch.base_sequence >= 0).map(|(_, at)| *at)
     }
 
-    /// Below which offset it need not know the batches of a producer, and why.
-    pub fn forgotten(&self, id: i64) -> Option<(Offset, Forgetting)> {
-        let expired = self.expired.get(&id).filter(|below| **below >= self.known_from);
+    /// Below which offset it need not know the batches of a producer, and why, when it takes a batch at `next`. While
+    /// appends wait for the disk, later expiries are known already.
+    pub fn forgotten(&self, id: i64, next: Offset) -> Option<(Offset, Forgetting)> {
+        let expired = self.expired.get(&id).and_then(|ends| ends.iter().rfind(|below| **below <= next));
+        let expired = expired.filter(|below| **below >= self.known_from);
         let started = (self.known_from > Offset::ZERO).then_some((self.known_from, Forgetting::LogStart));
         expired.map(|below| (*below, Forgetting::Expiry)).or(started)
     }
@@ -226,7 +228,7 @@ impl Replica {
         });
         // A batch that the cut divides is gone, too. Where it matters, cuts lie between batches.
         self.writers.values_mut().for_each(|writer| writer.retain(|(_, base)| *base < to));
-        self.expired.values_mut().for_each(|below| *below = to.min(*below));
+        self.expired.values_mut().flatten().for_each(|below| *below = to.min(*below));
         self.end = self.end.min(to);
     }
 }
@@ -260,7 +262,7 @@ impl Shadow {
 
     /// A replica has let a producer expire when its log ended at `next`.
     pub fn expired(&mut self, partition: &TopicPartition, node: NodeId, id: i64, next: Offset) {
-        self.at(partition, node).expired.insert(id, next);
+        self.at(partition, node).expired.entry(id).or_default().push(next);
     }
 
     /// Takes an event.

@@ -57,6 +57,8 @@ pub struct Producers {
     last: BTreeMap<i64, Last>,
     /// Whether batches may be missing. The last one of each producer is there, unless it was cut.
     compacted: bool,
+    /// Whether a coordinator writes the batches, each of which then begins with the number 0.
+    unnumbered: bool,
     /// Whether any producer may have expired at any time. A producer that has expired may go on with any number.
     expire: bool,
     /// The expiries that were seen.
@@ -82,6 +84,11 @@ impl Producers {
     /// The same, for brokers whose producers `expire` within a run or not.
     pub fn expiring(self, expire: bool) -> Self {
         Self { expire, ..self }
+    }
+
+    /// The same, for a log whose batches a coordinator writes.
+    pub(crate) fn of_coordinator(self, unnumbered: bool) -> Self {
+        Self { unnumbered, ..self }
     }
 
     /// The same, for brokers on which exactly these producers have expired.
@@ -193,7 +200,8 @@ impl Producers {
             })
             .collect();
         let is_newer = |entry: &Last, last: &Last| {
-            self.compacted && last.is_before(entry.epoch, entry.sequence)
+            let is_behind = self.unnumbered && entry.epoch == last.epoch && entry.offset > last.offset;
+            self.compacted && (is_behind || last.is_before(entry.epoch, entry.sequence))
                 || last.sequence < 0 && entry.epoch == last.epoch
         };
         let is_right = |entry: &Last, last: &Last| entry == last || is_newer(entry, last);
@@ -294,5 +302,9 @@ mod tests {
         assert_eq!(producers.differ_from(&snapshot(4, 4).into()), None);
         assert!(producers.differ_from(&snapshot(2, 2).into()).is_some());
         assert_eq!(producers.differ_from(&snapshot(2, 2)[..40].to_vec().into()), None);
+        let compacted = |unnumbered| Producers { compacted: true, unnumbered, ..producers.clone() };
+        assert_eq!(compacted(true).differ_from(&snapshot(0, 9).into()), None, "the batch at 9 was compacted");
+        assert!(compacted(true).differ_from(&snapshot(0, 2).into()).is_some());
+        assert!(compacted(false).differ_from(&snapshot(0, 9).into()).is_some());
     }
 }

@@ -12,7 +12,7 @@ use std::iter::Peekable;
 
 use history::Setup;
 use history::hosts::partition_of;
-use protocol::topics::METADATA_TOPIC;
+use protocol::topics::{METADATA_TOPIC, OFFSETS_TOPIC};
 use protocol::{Chunks, LeaderEpoch, Offset, TopicPartition};
 
 use crate::disk::producers::{Numbered, Producers};
@@ -181,7 +181,8 @@ pub(crate) fn logs_with(
             let compacted = setup.compacted(&partition).is_some();
             let segments: Vec<_> = segments.plain.into_iter().collect();
             let first = Offset(segments.first()?.0);
-            let producers = expiry(&partition, Producers::of(compacted));
+            let producers =
+                expiry(&partition, Producers::of(compacted).of_coordinator(partition.topic == OFFSETS_TOPIC));
             let log = ReplicaLog {
                 partition,
                 dir: dir.to_owned(),

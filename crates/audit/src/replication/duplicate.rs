@@ -47,7 +47,7 @@ impl Memory {
         let replica = self.shadow.replica(partition, event.node).filter(|_| leads && batch.base_sequence >= 0);
         let Some(replica) = replica else { return };
         let last = replica.last_records_of(batch.id);
-        let forgotten = replica.forgotten(batch.id).filter(|(below, _)| *below <= base && last < Some(*below));
+        let forgotten = replica.forgotten(batch.id, base).filter(|(below, _)| *below <= base && last < Some(*below));
         let cause = match last {
             None if !known.facts.elections.is_empty() => Some(Forgetting::Loss),
             None if !is_first_of_its_name(&partition.topic) => Some(Forgetting::NewTopic),
@@ -67,7 +67,7 @@ impl Memory {
     ) {
         let known = known::of(&mut self.partitions, partition);
         let Some(replica) = self.shadow.replica(partition, event.node) else { return };
-        let forgotten = replica.forgotten(batch.id);
+        let forgotten = replica.forgotten(batch.id, next);
         if let Some(forgotten) = forgotten {
             known.note_forgotten(event, batch.id, forgotten, next);
         }
