@@ -9,6 +9,7 @@
 mod checker;
 mod clocks;
 mod compaction;
+mod conduct;
 mod crashes;
 pub mod disk;
 pub mod event;
@@ -74,6 +75,7 @@ pub fn all_with(setup: &Setup, unclean: BTreeSet<String>, limits: BTreeMap<NodeI
     checkers.extend(groups::all(setup, &witness));
     checkers.extend(transactions::checkers(&witness));
     checkers.extend(rules::checkers(setup, limits));
+    checkers.push(Box::<conduct::ApiConduct>::default());
     checkers
 }
 

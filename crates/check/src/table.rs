@@ -100,6 +100,7 @@ pub const CHECKS: &[Check] = &[
     check("C-PROMPT", "answered-in-time", "deadlines", &[Messages, Events]),
     check("C-SESSION", "fetch-sessions", "requests and partitions of fetch sessions", &[Messages, Events]),
     check("C-STATE", "responses-match-state", "fields of responses", &[Messages, Events]),
+    check("C-API", "api-conduct", "expectations of unusual clients", &[Clients, Events]),
 ];
 
 /// Ids and slugs of the checks that scenarios may name.

@@ -5,11 +5,11 @@ use std::sync::{Arc, Mutex};
 
 use protocol::messages::metadata_request::MetadataRequestTopic;
 use protocol::messages::{FindCoordinatorRequest, MetadataRequest};
-use protocol::{ErrorCode, LeaderEpoch, NodeId, Request, Str};
+use protocol::{ApiKey, ErrorCode, LeaderEpoch, NodeId, Request, Str};
 use rand::RngExt;
 use rand_chacha::ChaCha8Rng;
 use runtime::{Address, Env, lock};
-use transport::client::{Channel, RpcError};
+use transport::client::{Channel, ChannelOptions, RpcError};
 
 use crate::config::ClientConfig;
 use crate::metadata::{Metadata, address};
@@ -49,6 +49,8 @@ struct State {
     metadata: Arc<Metadata>,
     channels: BTreeMap<NodeId, Channel>,
     bootstrap: Vec<Channel>,
+    /// How channels to brokers connect.
+    options: ChannelOptions,
     random: ChaCha8Rng,
 }
 
@@ -64,7 +66,8 @@ impl Cluster {
         let channel = |address: &Address| Channel::new(env, address.clone(), config.channel_options());
         let bootstrap = config.bootstrap_servers.iter().map(channel).collect();
         let random = env.rng(&format!("client {}", config.client_id));
-        let state = State { metadata: Arc::default(), channels: BTreeMap::new(), bootstrap, random };
+        let options = config.channel_options();
+        let state = State { metadata: Arc::default(), channels: BTreeMap::new(), bootstrap, options, random };
         Self(Arc::new(Inner { env: env.clone(), config, state: Mutex::new(state) }))
     }
 
@@ -87,6 +90,11 @@ impl Cluster {
         self.with(|state| Arc::clone(&state.metadata))
     }
 
+    /// Lets the channels to brokers that are made from now on send no newer version of an API.
+    pub(crate) fn limit_version(&self, api: ApiKey, newest: i16) {
+        self.with(|state| state.options.connection.speaks.set(api.code(), (api.min_version(), newest)));
+    }
+
     /// The channel to a node, if its address is known.
     pub fn channel(&self, node: NodeId) -> Option<Channel> {
         self.with(|state| self.channel_in(state, node))
@@ -97,7 +105,7 @@ impl Cluster {
         let channel = state
             .channels
             .entry(node)
-            .or_insert_with(|| Channel::new(&self.0.env, address.clone(), self.0.config.channel_options()));
+            .or_insert_with(|| Channel::new(&self.0.env, address.clone(), state.options.clone()));
         channel.set_address(address);
         Some(channel.clone())
     }

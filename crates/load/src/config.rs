@@ -50,6 +50,13 @@ pub fn config_of(load: &Load, mut config: ClientConfig) -> ClientConfig {
     if options.shape.request_timeout > 0 {
         config.request_timeout = Duration::from_nanos(options.shape.request_timeout).max(Duration::from_millis(1));
     }
+    if let Some(backoff) = options.shape.backoff {
+        config.retry_backoff = Duration::from_nanos(backoff).max(Duration::from_millis(1));
+        config.retry_backoff_max = config.retry_backoff;
+    }
+    let bytes = |size: Option<u64>, usual| size.map_or(usual, |size| i32::try_from(size).unwrap_or(i32::MAX));
+    config.fetch_min_bytes = bytes(options.shape.fetch_min, config.fetch_min_bytes);
+    config.fetch_max_bytes = bytes(options.shape.fetch_max, config.fetch_max_bytes);
     if options.transaction_timeout > 0 {
         config.transaction_timeout = Duration::from_nanos(options.transaction_timeout).max(Duration::from_millis(1));
     }

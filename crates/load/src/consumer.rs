@@ -46,8 +46,12 @@ impl Consuming {
     /// counts as a new client in the history from then on. So what it reads again is no step back.
     pub async fn run(self, env: Env, recorder: Recorder) {
         let start = self.partitions.iter().map(|(partition, _)| (partition.clone(), Start::Earliest));
-        let new = || Consumer::new(&env, self.config.clone(), start.clone()).like_java(self.conduct.is_kafka());
-        let mut consumer = new();
+        let new = |version| {
+            let consumer = Consumer::new(&env, self.config.clone(), start.clone());
+            consumer.like_java(self.conduct.is_kafka()).with_fetch_version(version)
+        };
+        let mut version = self.options.shape.api_version;
+        let mut consumer = new(version);
         let mut rhythm = Rhythm::new(&env, &self.options);
         let is_draining =
             || self.partitions.first().is_none_or(|(partition, _)| recorder.is_draining(&partition.topic));
@@ -63,9 +67,15 @@ impl Consuming {
                 && let Some(next) = client.checked_add(self.clients)
             {
                 client = next;
-                consumer = new();
+                consumer = new(version);
             }
             let event = consumer.next().await;
+            // Old versions do not say from which topic of a name the records are, so a new client takes over.
+            if version.take_if(|_| self.partitions.iter().any(|(_, index)| recorder.is_gone(*index))).is_some() {
+                client = client.saturating_add(self.clients);
+                consumer = new(version);
+                continue;
+            }
             charge_for(&env, &event);
             match event {
                 ConsumerEvent::Records { partition, topic_id, records, .. } => {

@@ -23,4 +23,5 @@ mod stamper;
 pub mod start;
 pub mod topics;
 mod transactor;
+mod unusual;
 pub mod value;

@@ -52,7 +52,8 @@ impl Producing {
         let Self { mut records, clients, config, conduct } = self;
         let mut rhythm = Rhythm::new(&env, &records.options);
         let start = |records: &Records| {
-            Producer::with_sink(&env, config.clone(), records.sink(&recorder)).like_java(conduct.is_kafka())
+            let producer = Producer::with_sink(&env, config.clone(), records.sink(&recorder));
+            producer.like_java(conduct.is_kafka()).with_produce_version(records.options.shape.api_version)
         };
         let mut producer = start(&records);
         let place = producers.add(&producer);

@@ -8,7 +8,7 @@ use history::{ClientId, LoadInfo};
 use protocol::TopicPartition;
 use rand_chacha::ChaCha8Rng;
 use runtime::{Address, Env};
-use scenario::{Effective, Group, Load, Produce, RateSource, Scenario, Work, client_host, setup};
+use scenario::{Conduct, Effective, Group, Load, Produce, RateSource, Scenario, Work, client_host, setup};
 
 use crate::consumer::Consuming;
 use crate::curve::Curve;
@@ -16,7 +16,7 @@ use crate::producer::{Producing, RunningProducers};
 use crate::record::Recorder;
 use crate::records::Records;
 use crate::transactor::Transacting;
-use crate::{config, echo, ends, member, schedule};
+use crate::{config, echo, ends, member, schedule, unusual};
 
 /// The host of the admin client at the beginning and of the consumer that reads everything at the end.
 pub const READER: &str = "reader";
@@ -156,6 +156,10 @@ impl Loads<'_> {
                 let client = Client { id, load, clients, host, env, config, curve: curve.clone() };
                 let records = self.records(&client, &effective);
                 match &load.work {
+                    _ if load.habits.shape.unusual.is_some() => {
+                        let rng = self.rng(&client, "acts");
+                        unusual::start(&client.env, scenario, self.recorder, id, client.config, rng);
+                    }
                     Work::Produce(produce) => self.start_producer(hosts, client, produce, records),
                     Work::Consume { topic, group: Some(group) } => {
                         self.start_member(hosts, client, group, of_topic(&partitions, &topic.value), records);
@@ -193,6 +197,15 @@ impl Loads<'_> {
         let keys = self.rng(client, "keys");
         let records = Records::new(index, client.id.client, client.load, topic, effective, client.curve.clone(), keys);
         Some(records.under(self.scenario.cluster.conduct()))
+    }
+
+    /// Consumers have fetch sessions with Kafka's conduct.
+    fn conduct_of_fetches(self, load: &Load) -> Conduct {
+        match load.habits.shape.has_fetch_session {
+            Some(true) => Conduct::Kafka,
+            Some(false) => Conduct::default(),
+            None => self.scenario.cluster.conduct(),
+        }
     }
 
     /// `None` if the client writes no transactions.
@@ -249,7 +262,7 @@ impl Loads<'_> {
         records: Option<Records>,
     ) {
         let transacting = self.transacting(&client, records.as_ref());
-        let conduct = self.scenario.cluster.conduct();
+        let conduct = self.conduct_of_fetches(client.load);
         let member = member::Member::new(client.id.load, client.id.client, group, partitions, client.config, conduct);
         let recorder = self.recorder.clone();
         let run = move |env: &Env| {
@@ -269,7 +282,7 @@ impl Loads<'_> {
             clients,
             partitions,
             config,
-            conduct: self.scenario.cluster.conduct(),
+            conduct: self.conduct_of_fetches(load),
             options: load.habits.clone(),
         };
         env.spawn_detached("consuming", consuming.run(env.clone(), self.recorder.clone()));

@@ -11,6 +11,7 @@ use protocol::batch::Batch;
 use protocol::{LeaderEpoch, NodeId, Now, Offset, TopicPartition};
 
 use crate::coordinator::CoordinatorStep;
+use crate::surprise::Surprise;
 use crate::wire::WireMessage;
 
 /// Something that happened on a host.
@@ -38,6 +39,9 @@ pub enum Fact {
     /// The coordinator of a partition of `__consumer_offsets` or `__transaction_state` took a step, while the clocks of
     /// its host showed `now`. An offset, a group or a transactional id expires with a tombstone that it writes.
     Coordinator { partition: TopicPartition, now: Now, step: CoordinatorStep },
+
+    /// An unusual client has judged a response, or a part of one, by a rule of its model.
+    ResponseJudged(Option<Arc<Surprise>>),
 
     /// A replica has forgotten a producer, because `producer.id.expiration.ms` has passed since its last batch. That
     /// batch ends with the offset `last`, if the replica knew one. The next batch of the log will begin at `next`.

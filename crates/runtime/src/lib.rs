@@ -27,6 +27,7 @@ mod net;
 pub mod observation;
 pub mod os;
 mod serials;
+pub mod surprise;
 mod sync;
 mod task;
 mod timer;

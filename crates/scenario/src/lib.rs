@@ -55,7 +55,7 @@ pub use model::costs::Costs;
 pub use model::load_options::LoadOptions;
 #[doc(hidden)]
 pub use model::load_options::LoadOptions as Habits;
-pub use model::shape::{Pacing, PhaseRate, Ramp, RateSource, RateStep, Rise, Shape};
+pub use model::shape::{Pacing, PhaseRate, Ramp, RateSource, RateStep, Rise, Shape, Unusual};
 pub use model::swarm::SwarmLine;
 pub use model::{
     Allow, Arrivals, Cluster, DiskSpec, Expect, GROUP_PROTOCOLS, Group, GroupAssignor, Hardware, Keys, LinkSpec, Load,

@@ -6,6 +6,7 @@ use crate::model::load_options::{LoadOption, LoadOptions};
 use crate::model::swarm::{Choice, Drawn, Key, Kind, PLACES, SwarmLine};
 use crate::model::{Load, Work};
 use crate::toml_text::quoted;
+use crate::units::{show_duration, show_size};
 
 impl LoadOption {
     /// All keys with their names.
@@ -19,6 +20,7 @@ impl LoadOption {
     /// Whether loads of this kind have the key.
     pub(super) const fn is_of(self, load: &Load) -> bool {
         match load.work {
+            _ if load.habits.shape.unusual.is_some() => false,
             Work::Produce(_) | Work::Consume { .. } if matches!(self, Self::RequestTimeout) => true,
             Work::Produce(_) => !matches!(self, Self::Isolation | Self::Rack | Self::Fetch | Self::FetchWait),
             Work::Consume { .. } if load.habits.transacts() => {
@@ -104,5 +106,14 @@ pub(super) fn lines(load: &Load) -> String {
             lines.extend([name, " = ", &shown, "\n"]);
         }
     }
+    let shape = &load.habits.shape;
+    let others = [
+        ("backoff", shape.backoff.map(|time| quoted(&show_duration(time)))),
+        ("api_version", shape.api_version.map(|version| version.to_string())),
+        ("fetch_session", shape.has_fetch_session.map(|has| has.to_string())),
+        ("fetch_min", shape.fetch_min.map(|size| quoted(&show_size(size)))),
+        ("fetch_max", shape.fetch_max.map(|size| quoted(&show_size(size)))),
+    ];
+    lines.extend(others.into_iter().filter_map(|(name, shown)| Some(format!("{name} = {}\n", shown?))));
     lines
 }

@@ -8,6 +8,7 @@ use probe::Scale;
 use protocol::topics::{OFFSETS_TOPIC, TRANSACTIONS_TOPIC};
 use runtime::Address;
 
+use crate::model::shape::Unusual;
 use crate::model::{Scenario, Timers};
 use crate::property::range_in_worlds;
 
@@ -61,7 +62,8 @@ pub fn properties(scenario: &Scenario, host: &str) -> BTreeMap<String, String> {
         properties.extend(FAST.iter().map(|(name, ms)| ((*name).to_owned(), ms.to_string())));
     }
     let replicas = scenario.cluster.brokers.min(OFFSETS_REPLICAS);
-    let transacts = scenario.transacting().next().is_some();
+    let has = |kind| scenario.unusual().any(|unusual| unusual == kind);
+    let transacts = scenario.transacting().next().is_some() || has(Unusual::Transactions);
     if transacts {
         for (name, value) in
             [("num.partitions", TRANSACTION_PARTITIONS), ("replication.factor", replicas), ("min.isr", replicas.min(2))]
@@ -74,7 +76,7 @@ pub fn properties(scenario: &Scenario, host: &str) -> BTreeMap<String, String> {
         properties.insert("replica.selector.class".to_owned(), selector.to_owned());
         properties.insert("broker.rack".to_owned(), host.to_owned());
     }
-    if transacts || scenario.groups().next().is_some() {
+    if transacts || scenario.groups().next().is_some() || has(Unusual::Groups) {
         properties.insert("offsets.topic.num.partitions".to_owned(), OFFSETS_PARTITIONS.to_string());
         properties.insert("offsets.topic.replication.factor".to_owned(), replicas.to_string());
     }

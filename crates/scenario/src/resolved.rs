@@ -191,6 +191,10 @@ fn write_load(out: &mut String, load: &Load) -> std::fmt::Result {
             writeln!(out, "timeout = \"{}\"", show_duration(produce.timeout))?;
             writeln!(out, "in_flight = {}", produce.in_flight)?;
         }
+        Work::Consume { .. } if load.consumed().is_none() => {
+            let (kind, rate) = load.habits.shape.unusual.expect("every other such load has a topic");
+            writeln!(out, "unusual = \"{}\"\nrate = \"{}\"", kind.word(), show_rate(rate))?;
+        }
         Work::Consume { topic, group } => {
             let topic = quoted(&topic.value);
             match load.written() {

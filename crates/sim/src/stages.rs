@@ -164,8 +164,12 @@ impl<'a> Stage<'a> {
             world.record(window.clone());
         }
         let setup = setup::setup(scenario);
+        let mut checkers = audit::all_with(&setup, setup::unclean_topics(scenario), brokers::limits(scenario, &setup));
+        // Without unusual clients their check has nothing to judge. It is left out unless the scenario names it.
+        let is_named = |slug: &str| scenario.expect.safety.iter().any(|wanted| wanted == slug);
+        checkers.retain(|it| it.id() != "C-API" || scenario.unusual().next().is_some() || is_named(it.slug()));
         let watch = Arc::new(Mutex::new(Watch::new(
-            audit::all_with(&setup, setup::unclean_topics(scenario), brokers::limits(scenario, &setup)),
+            checkers,
             budget(scenario, &setup),
             &scenario.expect.reach,
             options.trace.clone(),

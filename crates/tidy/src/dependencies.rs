@@ -43,7 +43,7 @@ const MAY_USE: &[(&str, &[&str])] = &[
     ("audit", &["protocol", "hooks", "runtime", "history", "check"]),
     ("transcript", &["protocol", "runtime", "history"]),
     ("scenario", &["protocol", "probe", "problem", "runtime", "world", "client", "config", "history", "check"]),
-    ("load", &["protocol", "runtime", "client", "history", "scenario"]),
+    ("load", &["protocol", "runtime", "transport", "client", "history", "scenario"]),
     ("report", &["protocol", "probe", "runtime", "world", "config", "history", "check", "audit", "scenario"]),
     ("player", &["protocol", "runtime", "world", "client", "history", "check", "scenario", "load", "report"]),
     (

@@ -133,7 +133,8 @@ pub fn less_load(case: &Case, least: u64) -> Vec<Scenario> {
 
 /// A load has no bursts, silences, new processes or transactions.
 pub fn steady_loads(case: &Case) -> Vec<Scenario> {
-    (0..case.plan.loads.len()).map(|index| case.with(|plan| plan.loads[index].habits = Default::default())).collect()
+    let usual = (0..case.plan.loads.len()).filter(|index| case.plan.loads[*index].habits.shape.unusual.is_none());
+    usual.map(|index| case.with(|plan| plan.loads[index].habits = Default::default())).collect()
 }
 
 /// The number of properties of the cluster and its topics.

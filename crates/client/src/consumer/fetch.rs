@@ -19,6 +19,9 @@ use crate::metadata::{Metadata, address};
 
 /// The epoch of a full fetch without a session (KIP-227).
 const NO_SESSION: i32 = -1;
+/// The versions of Fetch that brought sessions, and the epoch of the last batch that was read.
+const SESSIONS_FROM: i16 = 7;
+const LAST_EPOCH_FROM: i16 = 12;
 /// How often a consumer looks for a leader with the epoch of its committed offset. A topic that was made again has
 /// none.
 const DOUBTS_MAX: u32 = 10;
@@ -76,7 +79,8 @@ impl Consumer {
             let Some(assigned) = self.partitions.get(partition) else { continue };
             let Position::At { offset, epoch } = assigned.position else { continue };
             // Only the leader can tell that the log diverges. A follower may just be behind.
-            let epoch = if assigned.follower.is_some() { LeaderEpoch::NONE } else { epoch };
+            let may_diverge = assigned.follower.is_none() && self.fetch_version >= LAST_EPOCH_FROM;
+            let epoch = if may_diverge { epoch } else { LeaderEpoch::NONE };
             let leader_epoch =
                 metadata.leader(&partition.topic, partition.partition).map_or(LeaderEpoch::NONE, |(_, epoch)| epoch);
             let requested = FetchPartition {
@@ -101,7 +105,7 @@ impl Consumer {
                 }
             }
         }
-        if self.is_like_java {
+        if self.is_like_java && self.fetch_version >= SESSIONS_FROM {
             self.sessions.entry(node).or_default().shorten(&mut request);
         }
         let requested = self.began(node, partitions);

@@ -19,7 +19,7 @@ use std::sync::Arc;
 
 use protocol::batch::Record;
 use protocol::messages::{FetchResponse, ListOffsetsResponse};
-use protocol::{ErrorCode, LeaderEpoch, Monotonic, NodeId, Offset, Str, TopicPartition, Uuid};
+use protocol::{ApiKey, ErrorCode, LeaderEpoch, Monotonic, NodeId, Offset, Str, TopicPartition, Uuid};
 use rand_chacha::ChaCha8Rng;
 use runtime::{Alarm, Env, Inbox, Post, inbox};
 use transport::client::RpcError;
@@ -148,6 +148,8 @@ pub struct Consumer {
     busy: BTreeSet<NodeId>,
     /// See [`Consumer::like_java`].
     is_like_java: bool,
+    /// See [`Consumer::with_fetch_version`].
+    fetch_version: i16,
     sessions: BTreeMap<NodeId, Session>,
     next_request: u64,
     /// A buffer for the partitions of the next requests, in order: whether they have a position, and their node.
@@ -179,6 +181,7 @@ impl Consumer {
             partitions,
             busy: BTreeSet::new(),
             is_like_java: false,
+            fetch_version: ApiKey::Fetch.max_version(),
             sessions: BTreeMap::new(),
             next_request: 0,
             wanted: Vec::new(),
@@ -194,6 +197,15 @@ impl Consumer {
     #[must_use]
     pub const fn like_java(mut self, is_like_java: bool) -> Self {
         self.is_like_java = is_like_java;
+        self
+    }
+
+    /// With a version, the same consumer with no newer one of Fetch. Below 12 it does not notice that a log diverges,
+    /// and below 13 it cannot tell topics of one name apart.
+    #[must_use]
+    pub fn with_fetch_version(mut self, version: Option<i16>) -> Self {
+        self.fetch_version = version.unwrap_or(self.fetch_version);
+        self.cluster.limit_version(ApiKey::Fetch, self.fetch_version);
         self
     }
 

@@ -94,6 +94,13 @@ impl Producer {
         self
     }
 
+    /// With a version, the same producer with no newer one of Produce. This must be called before the first send.
+    #[must_use]
+    pub fn with_produce_version(self, version: Option<i16>) -> Self {
+        version.into_iter().for_each(|version| self.0.cluster.limit_version(protocol::ApiKey::Produce, version));
+        self
+    }
+
     /// The partition that the sticky partitioner chooses for a record without a key whose value has `size` bytes, among
     /// the first `count` of the topic. This is for callers that must know the partition before they send there.
     ///

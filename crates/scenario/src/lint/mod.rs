@@ -151,9 +151,8 @@ impl Lint<'_> {
                         }
                     }
                 }
-                Work::Consume { topic, .. } => {
-                    self.topic_of_load(topic);
-                    load.written().into_iter().for_each(|to| self.topic_of_load(to));
+                Work::Consume { .. } => {
+                    load.consumed().into_iter().chain(load.written()).for_each(|topic| self.topic_of_load(topic));
                     self.rack_of_load(load);
                 }
                 Work::Echo { from, to, .. } => {
@@ -210,7 +209,7 @@ impl Lint<'_> {
                         .suggest(&load.value, "loads", known);
                 }
             }
-            if phase.until_no_lag && !self.scenario.loads.iter().any(|load| matches!(load.work, Work::Consume { .. })) {
+            if phase.until_no_lag && !self.scenario.loads.iter().any(|load| load.consumed().is_some()) {
                 self.problems
                     .error(
                         code::VACUOUS_SLO,

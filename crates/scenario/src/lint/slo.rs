@@ -60,7 +60,7 @@ impl Lint<'_> {
         let fed = match slo.metric {
             Metric::Capacity => phases.any(|it| it.pacing.ramp().is_some()),
             Metric::DrainTime => phases.any(|it| it.until_no_lag),
-            Metric::Lag => self.scenario.loads.iter().any(|load| matches!(load.work, Work::Consume { .. })),
+            Metric::Lag => self.scenario.loads.iter().any(|load| load.consumed().is_some()),
             Metric::Produce(_) => produced(scope),
             Metric::EndToEnd(_) => consumed(scope),
             Metric::Echo(_) => echoes,

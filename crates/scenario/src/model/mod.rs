@@ -228,6 +228,14 @@ impl Load {
         }
     }
 
+    /// The topic that it reads.
+    pub const fn consumed(&self) -> Option<&Spanned<String>> {
+        match &self.work {
+            Work::Consume { topic, .. } if self.habits.shape.unusual.is_none() => Some(topic),
+            _ => None,
+        }
+    }
+
     /// The group of its clients.
     pub const fn group(&self) -> Option<&Group> {
         match &self.work {
@@ -481,6 +489,11 @@ impl Scenario {
     /// The loads that write in transactions.
     pub fn transacting(&self) -> impl Iterator<Item = &Load> {
         self.loads.iter().filter(|load| load.habits.transacts())
+    }
+
+    /// The kinds of the unusual loads.
+    pub fn unusual(&self) -> impl Iterator<Item = shape::Unusual> {
+        self.loads.iter().filter_map(|load| Some(load.habits.shape.unusual?.0))
     }
 
     /// The groups of all loads.

@@ -1,4 +1,4 @@
-//! How the rate of a load and the sizes of its records vary.
+//! How the rate of a load and the sizes of its records vary, and how its clients speak the protocol.
 //!
 //! Times are in ns, rates in thousandths of a record per second.
 
@@ -21,6 +21,43 @@ pub struct Shape {
     pub request_timeout: u64,
     /// `partitioner`: whether it is the sticky one. `None` leaves that to the conduct.
     pub is_sticky: Option<bool>,
+    /// `backoff`; `None` means that of the timers.
+    pub backoff: Option<u64>,
+    /// `api_version`: the version of Produce, or of Fetch; `None` means the newest one.
+    pub api_version: Option<i16>,
+    /// `fetch_session`; `None` leaves that to the conduct.
+    pub has_fetch_session: Option<bool>,
+    /// `fetch_min`, in bytes.
+    pub fetch_min: Option<u64>,
+    /// `fetch_max`, in bytes.
+    pub fetch_max: Option<u64>,
+    /// `unusual`, with the load's rate. The work of such a load is to consume a topic without a name.
+    pub unusual: Option<(Unusual, u64)>,
+}
+
+/// What the clients of an unusual load deal with.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum Unusual {
+    Groups,
+    Records,
+    Transactions,
+    Admin,
+}
+
+impl Unusual {
+    /// Each kind with its word.
+    pub const WORDS: &'static [(&'static str, Self)] = &[
+        ("groups", Self::Groups),
+        ("records", Self::Records),
+        ("transactions", Self::Transactions),
+        ("admin", Self::Admin),
+    ];
+
+    /// The word in a scenario file.
+    pub const fn word(self) -> &'static str {
+        Self::WORDS[self as usize].0
+    }
 }
 
 /// Where the rate of a load comes from.

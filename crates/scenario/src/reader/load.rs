@@ -2,11 +2,13 @@
 
 use client::GroupProtocol;
 use config::Conduct;
+use protocol::ApiKey;
+use protocol::batch::Codec;
 
 use crate::diagnostic::{Spanned, code};
 use crate::document::{Entry, Fields, TomlValue, duration, table};
 use crate::model::load_options::{LoadOption, LoadOptions};
-use crate::model::shape::{RateSource, Shape};
+use crate::model::shape::{RateSource, Shape, Unusual};
 use crate::model::swarm::{Drawn, Key, Kind};
 use crate::model::{
     Arrivals, GROUP_PROTOCOLS, Group, GroupAssignor, IDEMPOTENT_IN_FLIGHT, Keys, Load, Pace, Produce, Work,
@@ -16,7 +18,13 @@ use crate::reader::swarm;
 use crate::units::{self, Refusal};
 use crate::{formula, term};
 
-const KINDS: [&str; 4] = ["produce", "consume", "transact", "echo"];
+const KINDS: [&str; 5] = ["produce", "consume", "transact", "echo", "unusual"];
+
+/// The keys of [`read_protocol`].
+const OF_PROTOCOL: [&str; 5] = ["backoff", "api_version", "fetch_session", "fetch_min", "fetch_max"];
+
+/// The rate of an unusual load if nothing is said.
+const UNUSUAL_RATE: u64 = 10_000;
 
 /// The time between two transactions of a pipeline if nothing is said, as in Kafka Streams.
 const TRANSACTION_EVERY: u64 = 100_000_000;
@@ -32,11 +40,8 @@ pub(super) fn load(entry: &Entry, conduct: Conduct, cx: &mut Context<'_>) -> Opt
     let kind = kinds.next();
     if let Some(second) = kinds.next() {
         let span = entries.iter().find(|entry| entry.key == second).map_or(0..0, |entry| entry.key_span.clone());
-        cx.problems.error(
-            code::NOT_TOGETHER,
-            span,
-            format!("{title} both {}s and {second}s", kind.unwrap_or_default()),
-        );
+        let does = if second == "unusual" { "is unusual".to_owned() } else { format!("{second}s") };
+        cx.problems.error(code::NOT_TOGETHER, span, format!("{title} both {}s and {does}", kind.unwrap_or_default()));
         return None;
     }
     let clients = fields.integer("clients", 1..=1_000, cx.problems);
@@ -53,12 +58,13 @@ pub(super) fn load(entry: &Entry, conduct: Conduct, cx: &mut Context<'_>) -> Opt
             options.reads_committed = true;
             consume(&mut fields, from, Some(&entry.key), cx)
         }
+        Some("unusual") => unusual(&mut fields, entry, &mut options.shape, cx),
         Some(_) => echo(&mut fields, cx),
         None => {
             if !fields.has("admin") {
                 cx.problems
                     .error(code::MISSING_KEY, entry.key_span.clone(), format!("{title} does nothing"))
-                    .label("it needs `produce`, `consume`, `transact` or `echo`");
+                    .label("it needs `produce`, `consume`, `transact`, `echo` or `unusual`");
             }
             for kind in KINDS {
                 fields.get(kind);
@@ -75,11 +81,12 @@ pub(super) fn load(entry: &Entry, conduct: Conduct, cx: &mut Context<'_>) -> Opt
     match &mut load {
         Some(load) => {
             read_options(&mut fields, load, cx);
+            read_protocol(&mut fields, load, cx);
             fields.finish(cx.problems);
         }
-        None if kind.is_some() => {
-            fields.finish_except(cx.problems, |key| LoadOption::all().any(|(name, _)| name == key))
-        }
+        None if kind.is_some() => fields.finish_except(cx.problems, |key| {
+            OF_PROTOCOL.contains(&key) || LoadOption::all().any(|(name, _)| name == key)
+        }),
         None => {}
     }
     load
@@ -108,6 +115,47 @@ fn read_options(fields: &mut Fields<'_>, load: &mut Load, cx: &mut Context<'_>) 
         }
         load.habits.set(option, &found.value);
     }
+}
+
+/// Reads how the clients of a load speak the protocol.
+fn read_protocol(fields: &mut Fields<'_>, load: &mut Load, cx: &mut Context<'_>) {
+    let api = match &load.work {
+        Work::Produce(_) => ApiKey::Produce,
+        _ if load.consumed().is_some() => ApiKey::Fetch,
+        _ => return,
+    };
+    let is_coordinated = load.group().is_some() || load.habits.transacts();
+    let is_pipeline = load.habits.copies_to.is_some();
+    let needs_zstd = load.habits.compression == Codec::Zstd;
+    let shape = &mut load.habits.shape;
+    shape.backoff = duration(fields, "backoff", cx.problems, cx.source).map(|found| found.value);
+    if api == ApiKey::Fetch {
+        shape.has_fetch_session = fields.boolean("fetch_session", cx.problems).map(|found| found.value);
+        let mut size = |key| fields.read(key, cx.problems, cx.source, units::size).map(|found| found.value);
+        (shape.fetch_min, shape.fetch_max) = (size("fetch_min"), size("fetch_max"));
+    }
+    let versions = i64::from(api.min_version())..=i64::from(api.max_version());
+    let version = if is_pipeline { None } else { fields.integer("api_version", versions, cx.problems) };
+    let Some(version) = version else { return };
+    shape.api_version = i16::try_from(version.value).ok();
+    let why = match version.value {
+        _ if is_coordinated => "it is for loads without a group and without transactions",
+        ..7 if needs_zstd => "zstd came with version 7",
+        _ => return,
+    };
+    cx.problems.error(code::NOT_TOGETHER, version.span, "this load cannot have this `api_version`").label(why);
+}
+
+fn unusual(fields: &mut Fields<'_>, entry: &Entry, shape: &mut Shape, cx: &mut Context<'_>) -> Option<Work> {
+    if !entry.key.bytes().all(|letter| letter.is_ascii_alphanumeric() || b"._-".contains(&letter)) {
+        cx.problems
+            .error(code::OUT_OF_RANGE, entry.key_span.clone(), "the topics of this load cannot be named after it")
+            .label("use letters, digits, `.`, `_` and `-`");
+    }
+    let rate = fields.read("rate", cx.problems, cx.source, units::rate).map_or(UNUSUAL_RATE, |found| found.value);
+    let kind = fields.word("unusual", Unusual::WORDS, &[], cx.problems)?;
+    shape.unusual = Some((kind.value, rate));
+    Some(Work::Consume { topic: Spanned::new(String::new(), kind.span), group: None })
 }
 
 /// Reads rate, arrivals and size. An invalid value is reported and replaced, so that no problems follow from a

@@ -1,0 +1,202 @@
+//! The events that may explain a response which a client did not expect.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+use history::hosts::{host_of, partition_of_file};
+use protocol::topics::{METADATA_TOPIC, OFFSETS_TOPIC, TRANSACTIONS_TOPIC};
+use protocol::{ApiKey, NodeId, Offset, TopicPartition};
+use runtime::observation::{QuorumRole, ReplicaRole};
+use runtime::surprise::{Exchange, Excuse, Subject, Surprise};
+use runtime::{Fact, Observation, WireMessage};
+
+use super::leaders::{Leaders, NEVER, Term};
+use crate::event::{Stamped, StampedFact};
+
+/// What has happened to the requests of one host. Each time is that of the last such event.
+#[derive(Default)]
+struct Requests {
+    /// When the newest request that has arrived was written.
+    newest_ns: u64,
+    late_ns: Option<u64>,
+    slow_ns: Option<u64>,
+    /// A process responded whose twin has taken its place.
+    displaced_ns: Option<u64>,
+}
+
+#[derive(Default)]
+pub struct Evidence {
+    leaders: BTreeMap<TopicPartition, Leaders>,
+    requests: BTreeMap<Arc<str>, Requests>,
+    /// When each producer last expired in each partition.
+    expired_producers: BTreeMap<(TopicPartition, i64), u64>,
+    /// When an operation last failed on the disk of each node.
+    disk_errors: BTreeMap<NodeId, u64>,
+    /// The faults of clocks: the label, what it does to which hosts, and when it ended.
+    clocks: Vec<(String, String, u64)>,
+    /// The checksums of the forwarded requests that have arrived, and when one last arrived again.
+    forwarded: BTreeSet<u32>,
+    repeated_ns: Option<u64>,
+}
+
+impl Evidence {
+    pub fn observe(&mut self, event: &Stamped) {
+        let Stamped { node, at_ns, .. } = *event;
+        match &event.what {
+            Observation::ReplicaRole {
+                partition,
+                role: ReplicaRole::Leader,
+                leader_epoch,
+                log_end_offset,
+                high_watermark,
+                ..
+            } => {
+                self.of(partition).leads(node, *leader_epoch, *log_end_offset, at_ns);
+                self.of(partition).commits(node, *high_watermark, at_ns);
+            }
+            Observation::ReplicaRole { partition, .. } | Observation::LogRemoved { partition } => {
+                self.of(partition).ends(node, at_ns);
+            }
+            Observation::HighWatermark { partition, role: ReplicaRole::Leader, to, .. } => {
+                self.of(partition).commits(node, *to, at_ns);
+            }
+            Observation::PartitionCommitted { partition, leader, partition_epoch, isr, elr, .. } => {
+                self.of(partition).registers(partition_epoch.0, *leader, [&isr[..], elr].concat(), at_ns);
+            }
+            Observation::QuorumState { role, epoch, .. } => {
+                let leaders = self.of(&TopicPartition::new(METADATA_TOPIC, 0));
+                match role {
+                    QuorumRole::Leader => leaders.leads(node, *epoch, Offset::ZERO, at_ns),
+                    _ => leaders.ends(node, at_ns),
+                }
+            }
+            Observation::ProcessEnded { .. } => self.leaders.values_mut().for_each(|it| it.ends(node, at_ns)),
+            Observation::DiskReplaced => self.leaders.values_mut().for_each(|it| _ = it.damaged.remove(&node)),
+            Observation::DiskFault { error: true, .. } => _ = self.disk_errors.insert(node, at_ns),
+            Observation::DiskFault { path, .. } => {
+                partition_of_file(path).iter().for_each(|partition| _ = self.of(partition).damaged.insert(node));
+            }
+            Observation::FaultBegan { label, what } if what.starts_with("clock_") => {
+                self.clocks.push((label.clone(), what.clone(), NEVER));
+            }
+            Observation::FaultEnded { label } => {
+                // A clock that has jumped stays wrong.
+                let ended = self.clocks.iter_mut().filter(|it| it.0 == *label && !it.1.starts_with("clock_jump"));
+                ended.for_each(|(_, _, until_ns)| *until_ns = at_ns);
+            }
+            _ => {}
+        }
+    }
+
+    pub fn observe_fact(&mut self, fact: &StampedFact) {
+        match &fact.what {
+            Fact::MessageRead(message) if !message.frame.is_answer => self.arrived(message, fact.at_ns),
+            Fact::MessageWritten(message) if message.frame.is_answer && fact.node.is_none() => {
+                self.requests.entry(message.route.to.clone()).or_default().displaced_ns = Some(fact.at_ns);
+            }
+            Fact::ProducerExpired { partition, id } => {
+                self.expired_producers.insert((partition.clone(), *id), fact.at_ns);
+            }
+            _ => {}
+        }
+    }
+
+    fn arrived(&mut self, request: &WireMessage, at_ns: u64) {
+        let requests = self.requests.entry(request.route.from.clone()).or_default();
+        let due_ns = request.written_ns + Exchange::PROMPT_NS;
+        if due_ns < at_ns {
+            requests.slow_ns = Some(at_ns);
+        }
+        if due_ns <= requests.newest_ns {
+            requests.late_ns = Some(at_ns);
+        }
+        requests.newest_ns = requests.newest_ns.max(request.written_ns);
+        if request.frame.api == ApiKey::Envelope && !self.forwarded.insert(crc32c::crc32c(&request.body.to_vec())) {
+            self.repeated_ns = Some(at_ns);
+        }
+    }
+
+    fn of(&mut self, partition: &TopicPartition) -> &mut Leaders {
+        self.leaders.entry(partition.clone()).or_default()
+    }
+
+    /// The partitions that have the state of a subject.
+    pub fn partitions(&self, subject: &Subject) -> Vec<TopicPartition> {
+        let keys = [(OFFSETS_TOPIC, &subject.group), (TRANSACTIONS_TOPIC, &subject.transactional_id)];
+        let internal = keys.into_iter().filter_map(|(topic, key)| {
+            let count = self.leaders.keys().filter(|partition| partition.topic == topic).count();
+            // Java's hash of a string, without its sign.
+            let units = key.as_ref()?.encode_utf16();
+            let hash = units.fold(0_i32, |hash, unit| hash.wrapping_mul(31).wrapping_add(unit.into()));
+            Some(TopicPartition::new(topic, hash.checked_abs().unwrap_or(0).checked_rem(count.try_into().ok()?)?))
+        });
+        subject.partitions.iter().cloned().chain(internal).collect()
+    }
+
+    /// Whether an event of this kind concerns the surprise of a client.
+    pub fn has(&self, excuse: Excuse, client: &str, surprise: &Surprise) -> bool {
+        let Surprise { breach, subject, exchanges, .. } = surprise;
+        let since_ns = breach.since_ns;
+        let is_since = |at_ns: Option<u64>| at_ns.is_some_and(|at_ns| at_ns >= since_ns);
+        let partitions = self.partitions(subject);
+        let leaders = || partitions.iter().filter_map(|partition| self.leaders.get(partition));
+        let terms = || leaders().flat_map(|leaders| leaders.terms_since(since_ns));
+        let requests = self.requests.get(client);
+        let last = &exchanges[exchanges.len().saturating_sub(1)..];
+        match excuse {
+            Excuse::Loss => leaders().any(|leaders| {
+                is_since(leaders.lost_ns) || leaders.terms_since(since_ns).any(|it| leaders.damaged.contains(&it.node))
+            }),
+            Excuse::Expiry => is_since(self.last_expiry(subject)),
+            Excuse::LateRequest => is_since(requests.and_then(|it| it.late_ns)),
+            Excuse::SlowRequest => is_since(requests.and_then(|it| it.slow_ns)),
+            Excuse::RepeatedForward => is_since(self.repeated_ns),
+            Excuse::FormerLeader => self.was_replaced(client, &partitions, last),
+            Excuse::FormerLeaderEarlier => {
+                let earlier = &exchanges[exchanges.partition_point(|exchange| exchange.heard_ns < since_ns)..];
+                self.was_replaced(client, &partitions, earlier)
+            }
+            Excuse::NewLeader => {
+                last.iter().any(|last| terms().any(|term| is_asked(term, last) && term.caught_up_ns >= last.sent_ns))
+            }
+            Excuse::Failover => {
+                terms().any(|term| term.from_ns >= since_ns || is_since(self.disk_errors.get(&term.node).copied()))
+            }
+            Excuse::Drift => terms().any(|term| self.has_struck("clock_drift", term.node, since_ns)),
+            Excuse::WrongClock => terms().any(|term| self.has_struck("clock_", term.node, since_ns)),
+            _ => false,
+        }
+    }
+
+    fn last_expiry(&self, subject: &Subject) -> Option<u64> {
+        let expired =
+            |partition: &TopicPartition| self.expired_producers.get(&(partition.clone(), subject.producer_id?));
+        subject.partitions.iter().filter_map(expired).max().copied()
+    }
+
+    /// Whether one of these responses came from a leader of the partitions that had been replaced.
+    fn was_replaced(&self, client: &str, partitions: &[TopicPartition], exchanges: &[Exchange]) -> bool {
+        let displaced_ns = self.requests.get(client).and_then(|requests| requests.displaced_ns);
+        exchanges.iter().filter(|exchange| exchange.response.is_some()).any(|exchange| {
+            let is_former = |partition: &TopicPartition| {
+                // Any broker may have forwarded a request to a controller.
+                let is_forwarded = partition.topic == METADATA_TOPIC;
+                let mut terms = self.leaders.get(partition).into_iter().flat_map(|it| it.terms_since(exchange.sent_ns));
+                terms.any(|term| (is_forwarded || is_asked(term, exchange)) && term.replaced_ns <= exchange.heard_ns)
+            };
+            displaced_ns.is_some_and(|at_ns| at_ns >= exchange.sent_ns) || partitions.iter().any(is_former)
+        })
+    }
+
+    /// Whether a fault whose word begins like this has acted on the clock of a node since then.
+    fn has_struck(&self, word: &str, node: NodeId, since_ns: u64) -> bool {
+        let host = host_of(node);
+        let names = |what: &str| what.split([' ', '{', '}', ',']).any(|name| name == host);
+        self.clocks.iter().any(|(_, what, until_ns)| what.starts_with(word) && names(what) && *until_ns >= since_ns)
+    }
+}
+
+/// Whether a request may have reached the leader of a term.
+fn is_asked(term: &Term, exchange: &Exchange) -> bool {
+    term.node == exchange.node && term.from_ns <= exchange.heard_ns && exchange.sent_ns <= term.until_ns
+}

@@ -1,0 +1,91 @@
+//! Who has led one partition when, and whether a leader lacked committed records.
+
+use std::collections::BTreeSet;
+
+use protocol::{LeaderEpoch, NodeId, Offset};
+
+/// The time of what has not happened.
+pub const NEVER: u64 = u64::MAX;
+
+/// A time in which a replica believes that it leads.
+#[derive(Clone, Copy, Debug)]
+pub struct Term {
+    pub node: NodeId,
+    epoch: LeaderEpoch,
+    /// The end of its log at the election.
+    first_end: Offset,
+    pub from_ns: u64,
+    /// When its high watermark reached `first_end`.
+    pub caught_up_ns: u64,
+    /// When another replica began to lead a later epoch.
+    pub replaced_ns: u64,
+    pub until_ns: u64,
+}
+
+#[derive(Default)]
+pub struct Leaders {
+    present: Vec<Term>,
+    past: Vec<Term>,
+    /// The highest high watermark of a leader since the last loss.
+    committed: i64,
+    /// The partition epoch of the last committed state, and the replicas that it allows to elect without a loss.
+    electable: Option<(i32, Vec<NodeId>)>,
+    /// When a replica that lacks committed records last became the leader.
+    pub lost_ns: Option<u64>,
+    /// The replicas whose bytes a fault has changed.
+    pub damaged: BTreeSet<NodeId>,
+}
+
+impl Leaders {
+    /// The terms that had not ended before this time.
+    pub fn terms_since(&self, since_ns: u64) -> impl Iterator<Item = &Term> {
+        self.present.iter().chain(self.past.iter().rev().take_while(move |term| term.until_ns >= since_ns))
+    }
+
+    pub fn leads(&mut self, node: NodeId, epoch: LeaderEpoch, end: Offset, at_ns: u64) {
+        for term in self.present.iter_mut().filter(|term| term.node != node && term.epoch < epoch) {
+            term.replaced_ns = term.replaced_ns.min(at_ns);
+        }
+        let is_late = self.terms_since(0).take(self.present.len() + 1).any(|term| term.epoch > epoch);
+        // A leader that is elected again goes on with what it has in memory.
+        if let Some(term) = self.present.iter_mut().find(|term| term.node == node && term.replaced_ns == NEVER) {
+            term.epoch = epoch;
+            return;
+        }
+        self.ends(node, at_ns);
+        if end.0 < self.committed {
+            self.lost_ns = Some(at_ns);
+            self.committed = end.0;
+        }
+        let replaced_ns = if is_late { at_ns } else { NEVER };
+        let caught_up_ns = NEVER;
+        let term = Term { node, epoch, first_end: end, from_ns: at_ns, caught_up_ns, replaced_ns, until_ns: NEVER };
+        self.present.push(term);
+    }
+
+    pub fn ends(&mut self, node: NodeId, at_ns: u64) {
+        let ended = self.present.extract_if(.., |term| term.node == node);
+        self.past.extend(ended.map(|term| Term { until_ns: at_ns, ..term }));
+    }
+
+    /// Takes the high watermark of a leader.
+    pub fn commits(&mut self, node: NodeId, high_watermark: Offset, at_ns: u64) {
+        self.committed = self.committed.max(high_watermark.0);
+        for term in self.present.iter_mut().filter(|term| term.node == node && term.first_end <= high_watermark) {
+            term.caught_up_ns = term.caught_up_ns.min(at_ns);
+        }
+    }
+
+    /// Takes a state that the controller has committed. An unclean leader may have a longer log with other records.
+    pub fn registers(&mut self, partition_epoch: i32, leader: NodeId, electable: Vec<NodeId>, at_ns: u64) {
+        match &self.electable {
+            Some((known, _)) if *known >= partition_epoch => return,
+            Some((_, before)) if !leader.is_none() && !before.contains(&leader) => {
+                self.lost_ns = Some(at_ns);
+                self.committed = i64::MAX;
+            }
+            _ => {}
+        }
+        self.electable = Some((partition_epoch, electable));
+    }
+}

@@ -1,0 +1,119 @@
+//! C-API: unusual clients get only responses that Kafka permits after what they were acknowledged.
+//!
+//! The models are in the clients, which report each [`Surprise`] with the kinds of events that would explain it. This
+//! check excuses a surprise only if it has seen such an event.
+
+mod evidence;
+mod leaders;
+#[cfg(test)]
+mod tests;
+
+use check::{Excused, Judgement, StoryLine, Tally, Violation};
+use history::Seconds;
+use history::hosts::node_name;
+use runtime::Fact;
+use runtime::surprise::{Exchange, Excuse, Surprise};
+
+use crate::checker::Checker;
+use crate::event::{Stamped, StampedFact};
+use crate::run_end::RunEnd;
+use evidence::Evidence;
+
+/// How many of the client's exchanges a story has.
+const TOLD: usize = 16;
+
+#[derive(Default)]
+pub struct ApiConduct {
+    evidence: Evidence,
+    tally: Tally,
+}
+
+impl ApiConduct {
+    fn judge(&mut self, fact: &StampedFact, surprise: &Surprise) {
+        let mut excuses = surprise.breach.excuses.iter();
+        if let Some(excuse) = excuses.find(|excuse| self.evidence.has(**excuse, &fact.host, surprise)) {
+            return self.tally.excuse(1, reason(*excuse));
+        }
+        self.tally.judged += 1;
+        let partition = self.evidence.partitions(&surprise.subject).pop();
+        self.tally.breach(|| Violation { partition, ..violation(fact, surprise) });
+    }
+}
+
+const fn reason(excuse: Excuse) -> &'static str {
+    match excuse {
+        Excuse::Loss => "a leader lacked committed records",
+        Excuse::Expiry => "what the client relied on had expired",
+        Excuse::LateRequest => "a request arrived behind a later one",
+        Excuse::SlowRequest => "a request was long on its way",
+        Excuse::RepeatedForward => "a controller got a forwarded request twice",
+        Excuse::FormerLeader | Excuse::FormerLeaderEarlier => "a leader that had been replaced responded",
+        Excuse::NewLeader => "the high watermark of a new leader was behind",
+        Excuse::Drift | Excuse::WrongClock => "the clock of a leader was wrong",
+        _ => "a failover took what was only in memory",
+    }
+}
+
+fn violation(fact: &StampedFact, surprise: &Surprise) -> Violation {
+    let Surprise { breach, subject, exchanges, .. } = surprise;
+    let mut violation =
+        Violation::new(breach.claim).with("client", format!("{} at {}", fact.host, Seconds(fact.at_ns)));
+    violation.site = breach.site;
+    violation.at_ns = Some(fact.at_ns);
+    let partitions = subject.partitions.iter().map(|partition| ("partition", partition.to_string()));
+    violation.evidence.extend(subject.group.iter().map(|group| ("group", group.to_string())));
+    violation.evidence.extend(subject.transactional_id.iter().map(|id| ("transaction", id.to_string())));
+    violation.evidence.extend(partitions);
+    violation.evidence.extend(exchanges.last().map(|last| ("request", last.request.clone())));
+    violation.evidence.push(("expected", breach.expected.clone()));
+    violation.evidence.extend(exchanges.last().map(|last| ("response", response(last).to_owned())));
+    let line = |exchange: &Exchange| {
+        let Exchange { node, sent_ns, request, .. } = exchange;
+        let text = format!("asked {} at {}: {request} -> {}", node_name(*node), Seconds(*sent_ns), response(exchange));
+        StoryLine { id: fact.after, at_ns: exchange.heard_ns, host: fact.host.clone(), text }
+    };
+    violation.story = exchanges[exchanges.len().saturating_sub(TOLD)..].iter().map(line).collect();
+    violation
+}
+
+fn response(exchange: &Exchange) -> &str {
+    exchange.response.as_deref().unwrap_or("no response")
+}
+
+impl Checker for ApiConduct {
+    fn id(&self) -> &'static str {
+        "C-API"
+    }
+
+    fn follows_records(&self) -> bool {
+        true
+    }
+
+    fn observe(&mut self, event: &Stamped) {
+        self.evidence.observe(event);
+    }
+
+    fn follows_messages(&self) -> bool {
+        true
+    }
+
+    fn observe_fact(&mut self, fact: &StampedFact) {
+        match &fact.what {
+            Fact::ResponseJudged(None) => self.tally.judged += 1,
+            Fact::ResponseJudged(Some(surprise)) => self.judge(fact, surprise),
+            _ => self.evidence.observe_fact(fact),
+        }
+    }
+
+    fn breach(&self) -> Option<Violation> {
+        self.tally.first()
+    }
+
+    fn finish(&mut self, _: &RunEnd) -> Judgement {
+        self.tally.verdict("no unusual client got a response")
+    }
+
+    fn excused(&self) -> Excused {
+        self.tally.excused.clone()
+    }
+}

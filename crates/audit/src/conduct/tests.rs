@@ -1,0 +1,129 @@
+//! Each excuse with an event that gives it, and with one just outside.
+
+use std::sync::Arc;
+
+use protocol::{ApiKey, Chunks, LeaderEpoch, NodeId, Offset, TopicPartition};
+use runtime::observation::ReplicaRole;
+use runtime::surprise::{Breach, Exchange, Excuse, Subject, Surprise};
+use runtime::{Fact, Frame, Observation, Outgoing, Route, WireMessage};
+
+use super::ApiConduct;
+use crate::checker::Checker;
+use crate::event::{Stamped, StampedFact};
+
+const MS: u64 = 1_000_000;
+
+fn partition() -> TopicPartition {
+    TopicPartition::new("own", 0)
+}
+
+/// b1 has led since the beginning, and has committed ten records.
+struct Scene(ApiConduct);
+
+impl Scene {
+    fn new() -> Self {
+        Self(ApiConduct::default()).leads(0, 1, 0, (10, 10))
+    }
+
+    fn event(mut self, ms: u64, node: i32, what: Observation) -> Self {
+        self.0.observe(&Stamped { id: 1, at_ns: ms * MS, host: "b".into(), node: NodeId(node), cause: 0, what });
+        self
+    }
+
+    fn fact(mut self, ms: u64, what: Fact) -> Self {
+        self.0.observe_fact(&StampedFact::new(1, ms * MS, "odd-1".into(), NodeId::NONE, what));
+        self
+    }
+
+    fn leads(self, ms: u64, node: i32, epoch: i32, (high_watermark, end): (i64, i64)) -> Self {
+        let role = Observation::ReplicaRole {
+            partition: partition(),
+            role: ReplicaRole::Leader,
+            leader_epoch: LeaderEpoch(epoch),
+            log_end_offset: Offset(end),
+            high_watermark: Offset(high_watermark),
+            epoch_start: Offset(end),
+        };
+        self.event(ms, node, role)
+    }
+
+    fn arrives(self, api: ApiKey, written_ms: u64, ms: u64) -> Self {
+        let mut route = Route::default();
+        route.from = "odd-1".into();
+        let body = Chunks::new();
+        let outgoing = Outgoing::new(Frame { api, is_answer: false, bytes: 0 }, 0, 0, &body);
+        self.fact(ms, Fact::MessageRead(Arc::new(WireMessage::new(&outgoing, route, written_ms * MS))))
+    }
+
+    fn fault(self, what: &str) -> Self {
+        self.event(1_500, -1, Observation::FaultBegan { label: "f".into(), what: what.into() })
+    }
+
+    /// Whether a response of this node at 2 s is excused, whose expectation rests on the time since 1 s.
+    fn excuses(self, excuse: Excuse, node: i32) -> bool {
+        let mut breach = Breach::new("it is wrong", String::new());
+        (breach.excuses, breach.since_ns) = (vec![excuse], 1_000 * MS);
+        let mut subject = Subject::default();
+        (subject.partitions, subject.producer_id) = (vec![partition()], Some(7));
+        let mut exchange = Exchange::new(NodeId(node), 1_990 * MS, 2_000 * MS);
+        exchange.response = Some(String::new());
+        let surprise = Surprise::new(breach, subject, vec![exchange]);
+        let scene = self.fact(2_000, Fact::ResponseJudged(Some(Arc::new(surprise))));
+        assert_eq!(scene.0.breach().is_none(), !scene.0.excused().is_empty());
+        scene.0.breach().is_none()
+    }
+}
+
+#[test]
+fn a_loss_is_a_new_leader_without_committed_records() {
+    assert!(Scene::new().leads(1_500, 2, 1, (9, 9)).excuses(Excuse::Loss, 2));
+    assert!(!Scene::new().leads(1_500, 2, 1, (9, 10)).excuses(Excuse::Loss, 2));
+    assert!(!Scene::new().leads(900, 2, 1, (9, 9)).excuses(Excuse::Loss, 2));
+}
+
+#[test]
+fn only_the_leader_that_responded_counts_as_former_or_new() {
+    let scene = |high_watermark| Scene::new().leads(1_500, 2, 1, (high_watermark, 10));
+    for excuse in [Excuse::FormerLeader, Excuse::FormerLeaderEarlier] {
+        assert!(scene(10).excuses(excuse, 1));
+        assert!(!scene(10).excuses(excuse, 2));
+    }
+    assert!(scene(9).excuses(Excuse::NewLeader, 2));
+    assert!(!scene(9).excuses(Excuse::NewLeader, 1));
+    assert!(!scene(10).excuses(Excuse::NewLeader, 2));
+}
+
+#[test]
+fn a_further_epoch_of_one_leader_is_no_failover() {
+    assert!(Scene::new().leads(1_500, 2, 1, (10, 10)).excuses(Excuse::Failover, 2));
+    assert!(!Scene::new().leads(1_500, 1, 1, (10, 10)).excuses(Excuse::Failover, 1));
+    assert!(!Scene::new().leads(900, 2, 1, (10, 10)).excuses(Excuse::Failover, 2));
+}
+
+#[test]
+fn a_request_is_late_only_behind_a_later_one() {
+    let slow = || Scene::new().arrives(ApiKey::Produce, 1_100, 1_600);
+    assert!(slow().excuses(Excuse::SlowRequest, 1));
+    assert!(!slow().excuses(Excuse::LateRequest, 1));
+    assert!(slow().arrives(ApiKey::Produce, 900, 1_700).excuses(Excuse::LateRequest, 1));
+    assert!(!Scene::new().arrives(ApiKey::Produce, 1_100, 1_200).excuses(Excuse::SlowRequest, 1));
+    let forwarded = || Scene::new().arrives(ApiKey::Envelope, 1_100, 1_101);
+    assert!(!forwarded().excuses(Excuse::RepeatedForward, 1));
+    assert!(forwarded().arrives(ApiKey::Envelope, 1_200, 1_201).excuses(Excuse::RepeatedForward, 1));
+}
+
+#[test]
+fn only_the_clock_of_a_leader_counts() {
+    assert!(Scene::new().fault("clock_jump {b1, b3}").excuses(Excuse::WrongClock, 1));
+    assert!(!Scene::new().fault("clock_jump b2").excuses(Excuse::WrongClock, 1));
+    assert!(!Scene::new().fault("clock_jump b1").excuses(Excuse::Drift, 1));
+    assert!(Scene::new().fault("clock_drift b1").excuses(Excuse::Drift, 1));
+}
+
+#[test]
+fn only_the_expiry_of_its_own_producer_counts() {
+    let expired = |ms, id| Scene::new().fact(ms, Fact::ProducerExpired { partition: partition(), id });
+    assert!(expired(1_500, 7).excuses(Excuse::Expiry, 1));
+    assert!(!expired(1_500, 8).excuses(Excuse::Expiry, 1));
+    assert!(!expired(900, 7).excuses(Excuse::Expiry, 1));
+}

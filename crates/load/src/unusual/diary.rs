@@ -1,0 +1,88 @@
+//! The latest requests and responses of a client. They become text only when one of them breaks a rule.
+
+use std::collections::VecDeque;
+use std::fmt::Debug;
+
+use protocol::NodeId;
+use runtime::surprise::Exchange;
+
+use super::verdict::Span;
+
+/// More than a client exchanges within a session of a group.
+const KEPT: usize = 128;
+
+/// The most characters of a message that are shown.
+const SHOWN: usize = 600;
+
+/// The values of fields that say nothing.
+const UNSET: [&str; 5] = ["[]", "None", "\"\"", "Some(\"\")", "AAAAAAAAAAAAAAAAAAAAAA"];
+
+pub struct Entry {
+    pub node: NodeId,
+    pub span: Span,
+    pub api: &'static str,
+    pub version: i16,
+    pub request: Box<dyn Debug + Send>,
+    pub response: Option<Box<dyn Debug + Send>>,
+}
+
+#[derive(Default)]
+pub struct Diary(VecDeque<Entry>);
+
+impl Diary {
+    pub fn add(&mut self, entry: Entry) {
+        if self.0.len() == KEPT {
+            self.0.pop_front();
+        }
+        self.0.push_back(entry);
+    }
+
+    pub fn exchanges(&self) -> Vec<Exchange> {
+        let exchange = |entry: &Entry| {
+            let mut exchange = Exchange::new(entry.node, entry.span.sent, entry.span.heard);
+            exchange.request = format!("{} v{} {}", entry.api, entry.version, shown(&entry.request));
+            exchange.response = entry.response.as_ref().map(|response| shown(response));
+            exchange
+        };
+        self.0.iter().map(exchange).collect()
+    }
+}
+
+/// A message without the names of its types and the fields that are not set.
+fn shown(message: &dyn Debug) -> String {
+    let mut text = String::new();
+    for line in format!("{message:#?}").lines().map(str::trim) {
+        let field = line.strip_suffix(',').and_then(|field| field.split_once(": "));
+        match field {
+            Some((name, value)) if UNSET.contains(&value) || name == "throttle_time_ms" => {}
+            Some(("error_code", code)) => {
+                let name = protocol::ErrorCode::from_code(code.parse().unwrap_or(-1)).name();
+                text.extend([name, ", "]);
+            }
+            _ if line.ends_with(" {") => {
+                text.extend([line.trim_end_matches(" {").trim_end_matches(char::is_alphanumeric), "{"]);
+            }
+            _ if line.starts_with([')', ']', '}']) => {
+                text.truncate(text.trim_end_matches(", ").len());
+                text.extend([line, " "]);
+            }
+            _ => text.extend([line, if line.ends_with(',') { " " } else { "" }]),
+        }
+    }
+    text.trim_end().chars().take(SHOWN).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use protocol::messages::LeaveGroupResponse;
+    use protocol::messages::leave_group_response::MemberResponse;
+
+    use super::super::verdict::default;
+
+    #[test]
+    fn a_message_is_shown_with_the_fields_that_are_set() {
+        let member = MemberResponse { member_id: "m".into(), error_code: 25, ..default() };
+        let response = LeaveGroupResponse { members: vec![member], ..default() };
+        assert_eq!(super::shown(&response), r#"{NONE, members: [{member_id: "m", UNKNOWN_MEMBER_ID}]}"#);
+    }
+}

@@ -1,0 +1,128 @@
+//! What the members of one group and its administrator share.
+
+use std::collections::BTreeSet;
+use std::sync::Mutex;
+
+use protocol::Str;
+use runtime::lock;
+use scenario::timers;
+
+use super::roster::Roster;
+use crate::unusual::caller::Caller;
+use crate::unusual::offsets::Offsets;
+use crate::unusual::topics::Topic;
+use crate::unusual::verdict::default;
+
+/// The ends of expressions of RE2, each with whether it matches `a` and `b`, the ends of the topics' names.
+const PATTERNS: &[(&str, [bool; 2])] = &[
+    ("[ab]", [true, true]),
+    ("(a|b)", [true, true]),
+    (r"\w", [true, true]),
+    ("[[:alpha:]]{1,2}", [true, true]),
+    (r"\p{Ll}", [true, true]),
+    ("(?P<last>.)", [true, true]),
+    (r"(?s:\D)\b", [true, true]),
+    (r"[^\s[:^lower:]]+", [true, true]),
+    ("[^b]", [true, false]),
+    (r"\x61\n?", [true, false]),
+    (r"\141\.*", [true, false]),
+    (r"[a-a\d\-]{1}", [true, false]),
+    ("(?i)B", [false, true]),
+    ("(?:b)+?$", [false, true]),
+    (r"\x{62}\z", [false, true]),
+    ("a{0}b?b{1,}", [false, true]),
+    ("c*", [false, false]),
+    (r"\PL", [false, false]),
+];
+
+/// What a member asks for.
+#[derive(Clone, Default)]
+pub struct Subscription {
+    pub names: Vec<Str>,
+    pub pattern: Option<Str>,
+    /// The existing topics that both stand for.
+    pub topics: BTreeSet<Str>,
+}
+
+pub struct Group {
+    pub name: Str,
+    pub topics: Vec<Topic>,
+    roster: Mutex<Roster>,
+    /// Whoever sends a request about offsets takes them out meanwhile.
+    offsets: Mutex<Option<Offsets>>,
+    /// The timeouts of a member lie between this time and its double, in ns.
+    pub timeout: u64,
+    /// The session of the members of KIP-848, in ns.
+    pub session: u64,
+    /// Whether a member has subscribed by a pattern.
+    pub has_had_pattern: Mutex<bool>,
+}
+
+impl Group {
+    /// Each topic comes with its number of partitions.
+    pub fn new(caller: &Caller, topics: &[(Topic, i32)]) -> Self {
+        let offsets = Offsets::new(caller, topics.to_vec());
+        let mut roster = Roster::default();
+        roster.partitions = topics.iter().map(|(topic, count)| (topic.name.clone(), *count)).collect();
+        Self {
+            name: offsets.group.clone(),
+            topics: topics.iter().map(|(topic, _)| topic.clone()).collect(),
+            roster: Mutex::new(roster),
+            offsets: Mutex::new(Some(offsets)),
+            timeout: timers::ms(caller.scenario(), "group.min.session.timeout.ms").max(600_000_000),
+            session: timers::ms(caller.scenario(), "group.consumer.session.timeout.ms"),
+            has_had_pattern: default(),
+        }
+    }
+
+    /// A new group with the same topics, which may have grown.
+    pub fn successor(&self, caller: &Caller, topics: &[(Topic, i32)]) -> Self {
+        let known = self.roster(|roster| (roster.partitions.clone(), roster.is_growing));
+        let next = Self::new(caller, topics);
+        next.roster(|roster| (roster.partitions, roster.is_growing) = known);
+        next
+    }
+
+    pub fn roster<R>(&self, f: impl FnOnce(&mut Roster) -> R) -> R {
+        f(&mut lock(&self.roster))
+    }
+
+    /// The numbers of partitions that a leader would assign now.
+    pub fn counts(&self) -> Vec<i32> {
+        self.roster(|roster| roster.partitions.values().copied().collect())
+    }
+
+    pub fn take_offsets(&self) -> Option<Offsets> {
+        lock(&self.offsets).take()
+    }
+
+    pub fn put_offsets(&self, offsets: Offsets) {
+        *lock(&self.offsets) = Some(offsets);
+    }
+
+    /// The longest timeout of a member.
+    pub const fn longest(&self) -> u64 {
+        2 * self.timeout
+    }
+
+    /// How long a member may stay of which nobody knows: a classic one waits for a join, a sync and its session.
+    pub fn ghost_hold(&self) -> u64 {
+        (3 * self.longest()).max(self.session + self.timeout)
+    }
+
+    pub fn subscription(&self, caller: &mut Caller, by_pattern: bool) -> Subscription {
+        let of =
+            |which: [bool; 2]| self.topics.iter().zip(which).filter(|(_, has)| *has).map(|(it, _)| it.name.clone());
+        let both = [true, true];
+        let which = caller.pick(&[both, both, both, [true, false], [false, true], [false, false]]);
+        let mut names: Vec<Str> = of(which).filter(|_| !by_pattern || caller.one_in(3)).collect();
+        let mut topics: BTreeSet<Str> = names.iter().cloned().collect();
+        names.extend(caller.one_in(6).then(|| Topic::unknown().name));
+        let pattern = by_pattern.then(|| {
+            let (end, matches) = caller.pick(PATTERNS);
+            topics.extend(of(matches));
+            format!(r"^\Q{}\E{end}", caller.name("")).into()
+        });
+        Subscription { names, pattern, topics }
+    }
+}

@@ -1,0 +1,283 @@
+//! The model of a group: who is certainly a member, who is certainly none, and what each owns.
+//!
+//! A member is certain while no deadline can have passed at its coordinator: each began after the member had sent a
+//! request whose response it knows. Times are in ns.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use protocol::{Bytes, Str, TopicPartition};
+use runtime::surprise::{Exchange, Excuse};
+
+use crate::unusual::verdict::{COMMITTED, IN_MEMORY, Span, Unless, Verdict, demand};
+
+pub type Partitions = BTreeSet<TopicPartition>;
+
+/// What every instance id has in it.
+pub const INSTANCE: &str = "instance";
+
+/// After so many heartbeats of each member without a disturbance, a group has settled.
+pub const ROUNDS: u32 = 7;
+
+/// A member that its coordinator has admitted.
+#[derive(Clone, Default, Debug)]
+pub struct Seat {
+    pub instance: Option<Str>,
+    pub is_classic: bool,
+    pub session: u64,
+    pub rebalance: u64,
+    /// Its first request, or the one that put it into the log.
+    pub admitted: Span,
+    /// Whether the log has it, so that it outlives a failover.
+    pub is_durable: bool,
+    /// Its session began no earlier.
+    pub renewed: u64,
+    /// No wait for its join, sync or revocation began earlier.
+    pub unhurried: u64,
+    /// Whether it has sent something that may have removed it.
+    pub is_doubtful: bool,
+    /// The time by which it must be removed, and the claim if it is not.
+    pub due: Option<(u64, &'static str)>,
+    pub topics: BTreeSet<Str>,
+    /// Since when the coordinator certainly knows these topics by their names.
+    pub subscribed: Option<u64>,
+    pub owned: Partitions,
+    /// Its heartbeats since the last disturbance, and whether the last one demanded something of it.
+    pub rounds: u32,
+    pub is_hurried: bool,
+}
+
+impl Seat {
+    fn is_certain_at(&self, time: u64) -> bool {
+        !self.is_doubtful && time < (self.renewed + self.session).min(self.unhurried + self.rebalance)
+    }
+
+    /// Adds what may have taken its place away.
+    pub fn unless_moved(&self, verdict: Verdict) -> Verdict {
+        let moved = if self.is_durable { &[Excuse::FormerLeaderEarlier] } else { IN_MEMORY };
+        verdict.unless(COMMITTED, self.admitted.sent).or_after(moved).or_after(&[Excuse::Drift])
+    }
+}
+
+#[derive(Default)]
+pub struct Roster {
+    pub seats: BTreeMap<Str, Seat>,
+    /// The ids that have left or were replaced: the request that proves it, and whether the log has that.
+    gone: BTreeMap<Str, (Span, bool)>,
+    /// What leaders have given to a member, or to its instance, in a generation.
+    given: BTreeMap<(i32, Str), Vec<Bytes>>,
+    /// Whether members of the classic protocol, and of the other one, have come since the group was last deserted.
+    protocols: BTreeSet<bool>,
+    /// How many members are on their way in.
+    pub entering: u32,
+    /// The number of partitions of each topic, as far as the coordinator certainly knows them.
+    pub partitions: BTreeMap<Str, i32>,
+    /// The last disturbance, and how long its consequences may last.
+    disturbed: u64,
+    hold: u64,
+    /// Whether the group has settled since.
+    pub is_settled: bool,
+    /// Whether a topic may have a partition that is not in `partitions`.
+    pub is_growing: bool,
+    /// Whether the members are to leave.
+    pub is_dissolved: bool,
+}
+
+impl Roster {
+    pub fn is_mixed(&self) -> bool {
+        self.protocols.len() > 1
+    }
+
+    /// Something has happened that may begin a rebalance, or delay one, for `hold` more. A rebalance may renew the
+    /// session of a member that is away, so a hold that is not over begins again.
+    pub fn disturb(&mut self, now: u64, hold: u64) {
+        self.hold = if now < self.disturbed + self.hold { self.hold.max(hold) } else { hold };
+        self.disturbed = now;
+        self.is_settled = false;
+        self.seats.values_mut().for_each(|seat| seat.rounds = 0);
+    }
+
+    pub fn enter(&mut self, is_classic: bool, now: u64) {
+        self.protocols.insert(is_classic);
+        self.entering += 1;
+        self.disturb(now, 0);
+    }
+
+    /// A member has joined. It replaces the one that had its instance id.
+    pub fn admit(&mut self, id: &Str, seat: Seat) -> Verdict {
+        let is_replaced =
+            |other: &Str, old: &Seat| other != id && old.instance.is_some() && old.instance == seat.instance;
+        let replaced = self.seats.iter().find(|(other, old)| is_replaced(other, old)).map(|(other, _)| other.clone());
+        if let Some((other, old)) = replaced.and_then(|other| self.seats.remove_entry(&other)) {
+            let is_held = !old.is_classic && !seat.is_classic && old.is_certain_at(seat.admitted.heard);
+            let claim = "a member took an instance id that another one has not released";
+            old.unless_moved(demand(!is_held, claim, format_args!("UNRELEASED_INSTANCE_ID: {other} has it")))?;
+            self.gone.insert(other, (seat.admitted, seat.is_durable));
+        }
+        self.gone.remove(id);
+        self.seats.insert(id.clone(), seat);
+        Ok(())
+    }
+
+    /// A member's request to leave was acknowledged. A classic group writes that only with its next assignment.
+    pub fn left(&mut self, id: &Str, span: Span) {
+        let is_durable = self.seats.remove(id).is_some_and(|seat| !seat.is_classic);
+        self.gone.insert(id.clone(), (span, is_durable));
+    }
+
+    pub fn is_gone(&self, id: &Str) -> bool {
+        self.gone.contains_key(id)
+    }
+
+    /// The coordinator has treated an id as that of a member.
+    pub fn is_present(&self, id: &Str, span: Span) -> Verdict {
+        let Some((left, is_durable)) = self.gone.get(id) else { return Ok(()) };
+        let moved = if *is_durable { &[Excuse::NewLeader] } else { IN_MEMORY };
+        let claim = "a member that has left or was replaced is back";
+        demand(span.sent < left.heard, claim, format_args!("no member {id}"))
+            .unless(COMMITTED, left.sent)
+            .or_after(moved)
+    }
+
+    /// The coordinator has accepted a request of a member.
+    pub fn accepted(&self, id: &Str, span: Span) -> Verdict {
+        let Some(seat) = self.seats.get(id) else { return Ok(()) };
+        // A change of the group's protocol begins all timers again.
+        let Some((due, claim)) = seat.due.filter(|_| !self.is_mixed()) else { return Ok(()) };
+        let verdict = demand(span.proven <= due + Exchange::PROMPT_NS, claim, format_args!("no member {id} any more"));
+        verdict.unless(COMMITTED, seat.renewed.min(seat.unhurried)).or_after(IN_MEMORY).or_after(&[Excuse::Drift])
+    }
+
+    /// The coordinator has told a member that it is none.
+    pub fn refused(&mut self, id: &Str, span: Span) -> Verdict {
+        let Some(seat) = self.seats.remove(id) else { return Ok(()) };
+        let claim = "a member that kept to its timeouts lost its place";
+        seat.unless_moved(demand(!seat.is_certain_at(span.heard), claim, format_args!("{id} is a member")))?;
+        // While its request waits at the coordinator, a classic member has no deadline.
+        let has_waited = seat.is_classic && !self.is_mixed() && seat.is_certain_at(span.sent + 2 * Exchange::PROMPT_NS);
+        let claim = "a member lost its place while it waited for a response";
+        let verdict = demand(!has_waited, claim, format_args!("{id} is a member"));
+        seat.unless_moved(verdict).or_after(IN_MEMORY).or_after(&[Excuse::SlowRequest])
+    }
+
+    /// The members that were certain from the sending of a request until its response.
+    pub fn witnesses(&self, span: Span) -> impl Iterator<Item = (&Str, &Seat)> {
+        self.seats.iter().filter(move |(_, seat)| seat.admitted.heard <= span.sent && seat.is_certain_at(span.heard))
+    }
+
+    /// Judges a response that says whether the group has members.
+    pub fn found_empty(&mut self, is_empty: bool, span: Span) -> Verdict {
+        if let Some((id, seat)) = self.witnesses(span).next() {
+            let claim = "a group with a member is taken for empty";
+            return seat.unless_moved(demand(!is_empty, claim, format_args!("a refusal: {id} is a member")));
+        }
+        if self.seats.is_empty() && self.entering == 0 && self.disturbed + self.hold < span.proven {
+            let verdict = demand(is_empty, "a group that all members have left is not empty", format_args!("success"));
+            self.unless_disturbed(verdict)?;
+            self.protocols.clear();
+            self.given.clear();
+        }
+        Ok(())
+    }
+
+    /// Judges a response which says that no member is subscribed to a topic.
+    pub fn found_unsubscribed(&self, topic: &Str, span: Span) -> Verdict {
+        self.witnesses(span).try_for_each(|(id, seat)| {
+            let is_subscribed = seat.subscribed.is_some_and(|since| since <= span.sent) && seat.topics.contains(topic);
+            let claim = "the offset of a topic is deleted to which a member is subscribed";
+            let verdict = demand(!is_subscribed, claim, format_args!("GROUP_SUBSCRIBED_TO_TOPIC because of {id}"));
+            // The log of a classic group may have an earlier subscription.
+            seat.unless_moved(verdict).or_after(if seat.is_classic { IN_MEMORY } else { &[] })
+        })
+    }
+
+    /// Judges the members that the description of one protocol has. The other one has none.
+    pub fn described(&self, is_classic: bool, members: &[Str], span: Span) -> Verdict {
+        members.iter().try_for_each(|id| self.is_present(id, span))?;
+        let is_owed = |seat: &Seat| if self.is_mixed() { !members.is_empty() } else { seat.is_classic == is_classic };
+        self.witnesses(span).filter(|(_, seat)| seat.is_durable && is_owed(seat)).try_for_each(|(id, seat)| {
+            let verdict =
+                demand(members.contains(id), "the description of a group lacks a member", format_args!("{id}"));
+            seat.unless_moved(verdict).or_after(&[Excuse::NewLeader])
+        })
+    }
+
+    pub fn give(&mut self, generation: i32, id: &Str, assignment: Bytes) {
+        self.given.entry((generation, heir(id))).or_default().push(assignment);
+    }
+
+    /// A classic member has got its assignment.
+    pub fn synced(&self, generation: i32, id: &Str, assignment: &Bytes) -> Verdict {
+        let given = self.given.get(&(generation, heir(id))).map_or(&[][..], Vec::as_slice);
+        let claim = "a member got another assignment than its leader gave it";
+        demand(self.is_mixed() || given.contains(assignment), claim, format_args!("one of {given:?}"))
+    }
+
+    /// A member owns these partitions from now on.
+    pub fn grant(&mut self, id: &Str, partitions: &Partitions, now: u64) -> Verdict {
+        let Some(seat) = self.seats.get(id) else { return Ok(()) };
+        let foreign = partitions.iter().find(|partition| !seat.topics.contains(&partition.topic));
+        let claim = "a member got a partition of a topic to which it is not subscribed";
+        let verdict = demand(foreign.is_none(), claim, format_args!("only partitions of {:?}", seat.topics));
+        // A static member that returns to a classic group gets what its predecessor had.
+        if !seat.is_classic || seat.instance.is_none() {
+            verdict.unless(&[Excuse::LateRequest], seat.admitted.sent)?;
+        }
+        let others =
+            self.seats.iter().filter(|(other, it)| *other != id && it.is_certain_at(now) && seat.is_certain_at(now));
+        for (other, owner) in others {
+            let shared = owner.owned.intersection(partitions).next();
+            let claim = "a member got a partition that another one still owns";
+            owner.unless_moved(demand(shared.is_none(), claim, format_args!("not {shared:?}, which {other} owns")))?;
+        }
+        self.seats.entry(id.clone()).and_modify(|seat| seat.owned.clone_from(partitions));
+        Ok(())
+    }
+
+    /// Counts a heartbeat of a member that does all that it is asked to. In the end the group must have settled.
+    pub fn round(&mut self, id: &Str, is_hurried: bool, span: Span) -> Verdict {
+        if let Some(seat) = self.seats.get_mut(id) {
+            seat.rounds += u32::from(self.disturbed + self.hold < span.sent);
+            seat.is_hurried = is_hurried;
+        }
+        let has_had_time = |seat: &Seat| seat.rounds >= ROUNDS && seat.is_certain_at(span.heard);
+        if self.entering > 0 || self.is_growing || self.seats.is_empty() || !self.seats.values().all(has_had_time) {
+            return Ok(());
+        }
+        self.is_settled = true;
+        self.unless_disturbed(self.is_in_order())
+    }
+
+    fn unless_disturbed(&self, verdict: Verdict) -> Verdict {
+        verdict.unless(COMMITTED, self.disturbed).or_after(IN_MEMORY).or_after(&[Excuse::WrongClock])
+    }
+
+    fn is_in_order(&self) -> Verdict {
+        let owned: BTreeMap<&Str, &Partitions> = self.seats.iter().map(|(id, seat)| (id, &seat.owned)).collect();
+        let is_calm = self.seats.values().all(|seat| !seat.is_hurried);
+        demand(is_calm, "a group goes on rebalancing without a reason", format_args!("no further rebalance"))?;
+        for topic in self.seats.values().flat_map(|seat| &seat.topics) {
+            for index in 0..self.partitions.get(topic).copied().unwrap_or(0) {
+                let partition = TopicPartition::new(topic.clone(), index);
+                let has_owner = owned.values().any(|owned| owned.contains(&partition));
+                let claim = "a group has settled without an owner for a partition";
+                demand(has_owner, claim, format_args!("an owner of {partition} among {owned:?}"))?;
+            }
+        }
+        // Both of Kafka's assignors are even among members of one subscription: in all, or in each topic.
+        let Some(first) = self.seats.values().next() else { return Ok(()) };
+        let is_even = |topic: Option<&Str>| {
+            let count =
+                |owned: &&Partitions| owned.iter().filter(|it| topic.is_none_or(|topic| it.topic == *topic)).count();
+            owned.values().map(count).max() <= owned.values().map(count).min().map(|least| least + 1)
+        };
+        let are_alike = self.seats.values().all(|seat| !seat.is_classic && seat.topics == first.topics);
+        let is_fair = !are_alike || is_even(None) || first.topics.iter().all(|topic| is_even(Some(topic)));
+        demand(is_fair, "a group has settled with an uneven assignment", format_args!("an even one, not {owned:?}"))
+    }
+}
+
+/// Who inherits the assignment of a classic member. The id of a static one is its instance id and a UUID.
+fn heir(id: &Str) -> Str {
+    const UUID: usize = 36;
+    if id.contains(INSTANCE) { id[..id.len().saturating_sub(UUID)].into() } else { id.clone() }
+}

@@ -1,0 +1,67 @@
+//! The model of a group, each rule on both sides of its border.
+
+use protocol::{Str, TopicPartition};
+use scenario::timers::SECOND;
+
+use super::roster::{Partitions, ROUNDS, Roster, Seat};
+use crate::unusual::verdict::{Span, claim, default};
+
+fn at(ms: u64) -> Span {
+    let time = ms * 1_000_000;
+    Span { sent: time, heard: time, proven: time }
+}
+
+fn partitions(indexes: &[i32]) -> Partitions {
+    indexes.iter().map(|index| TopicPartition::new("t", *index)).collect()
+}
+
+/// Two members of KIP-848 with sessions that end at 3 s, and a topic with four partitions.
+fn two() -> (Roster, Str, Str) {
+    let mut roster = Roster::default();
+    roster.partitions.insert("t".into(), 4);
+    let seat = Seat { session: 3 * SECOND, rebalance: 9 * SECOND, topics: ["t".into()].into(), ..default() };
+    for id in ["a", "b"] {
+        roster.admit(&id.into(), Seat { instance: Some(id.into()), ..seat.clone() }).unwrap();
+    }
+    (roster, "a".into(), "b".into())
+}
+
+#[test]
+fn a_member_keeps_its_place_and_its_partitions_for_a_session() {
+    for (ms, is_certain) in [(2_999, true), (3_000, false)] {
+        let (mut roster, a, b) = two();
+        roster.grant(&a, &partitions(&[0, 1]), 0).unwrap();
+        assert_eq!(roster.grant(&b, &partitions(&[1]), at(ms).heard).is_err(), is_certain);
+        assert_eq!(roster.found_empty(true, at(ms)).is_err(), is_certain);
+        assert_eq!(roster.refused(&a, at(ms)).is_err(), is_certain);
+        let twin = Seat { instance: Some(b), admitted: at(ms), ..default() };
+        assert_eq!(roster.admit(&"c".into(), twin).is_err(), is_certain);
+    }
+}
+
+#[test]
+fn a_member_that_is_gone_or_due_is_not_accepted() {
+    let (mut roster, a, b) = two();
+    roster.left(&a, at(500));
+    assert!(roster.is_present(&a, at(499)).is_ok());
+    assert!(roster.is_present(&a, at(500)).is_err());
+    roster.seats.get_mut(&b).unwrap().due = Some((SECOND, "it stays"));
+    assert_eq!(claim(roster.accepted(&b, at(1_100))), None);
+    assert_eq!(claim(roster.accepted(&b, at(1_101))), Some("it stays"));
+}
+
+#[test]
+fn a_group_is_judged_once_all_members_have_had_their_rounds() {
+    let settled = |of_a: &[i32], of_b: &[i32], hold: u64| {
+        let (mut roster, a, b) = two();
+        roster.grant(&a, &partitions(of_a), 0).unwrap();
+        roster.grant(&b, &partitions(of_b), 0).unwrap();
+        roster.disturb(0, hold);
+        let mut rounds = (1..=u64::from(ROUNDS)).flat_map(|ms| [(&a, ms), (&b, ms)]);
+        claim(rounds.try_for_each(|(id, ms)| roster.round(id, false, at(ms))))
+    };
+    assert_eq!(settled(&[0, 1], &[2, 3], 0), None);
+    assert_eq!(settled(&[0, 1], &[2], 0), Some("a group has settled without an owner for a partition"));
+    assert_eq!(settled(&[0, 1], &[2], at(1).sent), None);
+    assert_eq!(settled(&[0, 1, 2], &[3], 0), Some("a group has settled with an uneven assignment"));
+}

@@ -1,0 +1,38 @@
+//! Unusual clients: they speak the protocol themselves, in every version, and do what ordinary clients never do.
+//!
+//! Each works on topics, groups and transactional ids of its own, so nothing of it is in the history. It keeps a model
+//! of what it was acknowledged, judges every response by it, and reports its verdicts to the check C-API. The models
+//! are pure: `offsets/book`, `groups/roster`, `records/log`, `transactions/ledger` and `admin/model`. After a response
+//! that its model does not permit, a client begins again with a new model.
+
+mod admin;
+mod batches;
+mod caller;
+mod diary;
+mod groups;
+mod offsets;
+mod records;
+mod topics;
+mod transactions;
+mod verdict;
+
+use client::ClientConfig;
+use history::ClientId;
+use rand_chacha::ChaCha8Rng;
+use runtime::Env;
+use scenario::{Scenario, Unusual};
+
+use crate::record::Recorder;
+use caller::Caller;
+
+/// Starts a client, if its load is an unusual one.
+pub fn start(env: &Env, scenario: &Scenario, recorder: &Recorder, id: ClientId, config: ClientConfig, rng: ChaCha8Rng) {
+    let Some((kind, rate)) = scenario.loads[usize::from(id.load)].habits.shape.unusual else { return };
+    let caller = Caller::new(env, scenario, recorder, (id, rate), config, rng);
+    match kind {
+        Unusual::Groups => env.spawn_detached("unusual members", groups::run(caller)),
+        Unusual::Records => env.spawn_detached("unusual records", records::run(caller)),
+        Unusual::Transactions => env.spawn_detached("unusual transactions", transactions::run(caller)),
+        _ => env.spawn_detached("unusual administrator", admin::run(caller)),
+    };
+}

@@ -1,0 +1,95 @@
+//! The model of a group's offsets: what a fetch may return after the commits and deletions so far.
+
+use std::collections::BTreeMap;
+
+use protocol::{Str, TopicPartition};
+
+use crate::unusual::verdict::{COMMITTED, Unless, Verdict, demand};
+
+/// What a commit stores. No two commits have the same offset.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub struct Stored {
+    pub offset: i64,
+    /// `None` in a response whose version has no such field.
+    pub leader_epoch: Option<i32>,
+    pub metadata: Str,
+}
+
+impl Stored {
+    fn is(&self, written: &Self) -> bool {
+        (self.offset, &self.metadata) == (written.offset, &written.metadata)
+            && self.leader_epoch.is_none_or(|epoch| written.leader_epoch == Some(epoch))
+    }
+}
+
+/// What a partition may have, in the order of the log, and when the first of that was written.
+struct Register {
+    values: Vec<Option<Stored>>,
+    since: u64,
+}
+
+#[derive(Default)]
+pub struct Book(BTreeMap<TopicPartition, Register>);
+
+impl Book {
+    fn register(&mut self, partition: &TopicPartition) -> &mut Register {
+        self.0.entry(partition.clone()).or_insert_with(|| Register { values: vec![None], since: 0 })
+    }
+
+    pub fn partitions(&self) -> Vec<TopicPartition> {
+        self.0.keys().cloned().collect()
+    }
+
+    /// A commit or a deletion was sent at this time. If it is not certain, it may count now, later or never.
+    pub fn write(&mut self, partition: &TopicPartition, value: Option<Stored>, is_certain: bool, sent: u64) {
+        let register = self.register(partition);
+        if is_certain {
+            *register = Register { values: Vec::new(), since: sent };
+        }
+        register.values.push(value);
+    }
+
+    pub fn is_written_since(&self, partition: &TopicPartition, time: u64) -> bool {
+        self.0.get(partition).is_some_and(|register| register.since >= time)
+    }
+
+    /// What was read is committed, so nothing older may be read again.
+    pub fn read(&mut self, partition: &TopicPartition, got: Option<&Stored>) -> Verdict {
+        let Register { values, since } = self.register(partition);
+        let is_got = |value: &Option<Stored>| match (got, value) {
+            (Some(got), Some(value)) => got.is(value),
+            (got, value) => got.is_none() && value.is_none(),
+        };
+        let place = values.iter().position(is_got);
+        let claim =
+            if got.is_some() { "a fetched offset is not the last committed one" } else { "a committed offset is gone" };
+        demand(place.is_some(), claim, format_args!("{partition}: one of {values:?}")).unless(COMMITTED, *since)?;
+        values.drain(..place.unwrap_or(0));
+        Ok(())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn stored(offset: i64) -> Option<Stored> {
+        Some(Stored { offset, leader_epoch: Some(3), metadata: "m".into() })
+    }
+
+    #[test]
+    fn an_uncertain_commit_may_appear_and_then_stays() {
+        let partition = TopicPartition::new("t", 0);
+        let mut book = Book::default();
+        assert!(book.read(&partition, stored(1).as_ref()).is_err());
+        book.write(&partition, stored(1), true, 0);
+        book.write(&partition, stored(2), false, 0);
+        let reads = [None, stored(1), stored(2), stored(1)].map(|got| book.read(&partition, got.as_ref()).is_ok());
+        assert_eq!(reads, [false, true, true, false]);
+        let with_epoch = |leader_epoch| stored(2).map(|it| Stored { leader_epoch, ..it });
+        assert!(book.read(&partition, with_epoch(None).as_ref()).is_ok());
+        assert!(book.read(&partition, with_epoch(Some(-1)).as_ref()).is_err());
+        book.write(&partition, None, true, 0);
+        assert!(book.read(&partition, stored(2).as_ref()).is_err());
+    }
+}

@@ -1,0 +1,147 @@
+//! A client that writes and reads a topic with two partitions in all ways that the protocol has, right and wrong.
+
+mod fetch;
+mod log;
+mod offsets;
+mod partition;
+mod produce;
+mod spoil;
+
+use protocol::batch::TimestampType;
+use rand::RngExt;
+
+use super::caller::Caller;
+use super::topics;
+use super::verdict::default;
+use fetch::Session;
+use partition::Partition;
+
+/// How often a client asks the replicas for offsets after a failure, and the time between that, in ns.
+const CHASE: (u32, u64) = (3, 10_000_000);
+
+#[derive(Clone, Copy)]
+enum Act {
+    Produce,
+    ProduceBesideSpoilt,
+    ProduceOddly,
+    InOrder,
+    Pipeline,
+    Repeat,
+    OutOfOrder,
+    NewEpoch,
+    Fetch,
+    FetchOddly,
+    Session,
+    MisuseSession,
+    ListOffsets,
+    EndOfEpoch,
+    DeleteRecords,
+    DescribeProducer,
+    /// Not an act of its own: after a failure the client asks all replicas at once, one of which is about to lead.
+    Chase,
+}
+
+const ACTS: &[Act] = &[
+    Act::Produce,
+    Act::ProduceBesideSpoilt,
+    Act::ProduceOddly,
+    Act::Pipeline,
+    Act::Repeat,
+    Act::Repeat,
+    Act::OutOfOrder,
+    Act::NewEpoch,
+    Act::FetchOddly,
+    Act::Session,
+    Act::Session,
+    Act::Session,
+    Act::MisuseSession,
+    Act::ListOffsets,
+    Act::ListOffsets,
+    Act::EndOfEpoch,
+    Act::DeleteRecords,
+    Act::DescribeProducer,
+    Act::Chase,
+];
+
+pub async fn run(mut caller: Caller) {
+    let (timestamps, word) = if caller.one_in(4) {
+        (TimestampType::LogAppendTime, "LogAppendTime")
+    } else {
+        (TimestampType::CreateTime, "CreateTime")
+    };
+    let codec =
+        if caller.one_in(3) { caller.pick(&["uncompressed", "gzip", "snappy", "lz4", "zstd"]) } else { "producer" };
+    let batch_max = spoil::BATCH_MAX.to_string();
+    let configs = [("message.timestamp.type", word), ("compression.type", codec), ("max.message.bytes", &batch_max)];
+    let Some(topic) = topics::create(&mut caller, "records", 2, &configs).await else { return };
+    let mut partitions = [0, 1].map(|index| Partition {
+        topic: topic.clone(),
+        index,
+        timestamps,
+        log: default(),
+        writer: None,
+        numbered: 0,
+    });
+    let acts = caller.acts(&[Act::InOrder, Act::Fetch], ACTS);
+    let chases = acts.iter().any(|act| matches!(act, Act::Chase));
+    let mut session = None;
+    while !caller.is_ended() {
+        caller.pace().await;
+        partitions.swap(0, caller.rng.random_range(0..2));
+        caller.subject.partitions = vec![topic.partition(partitions[0].index)];
+        let act = caller.pick(&acts);
+        carry_out(&mut caller, &mut partitions, &mut session, act).await;
+        for _ in 0..if chases && caller.has_doubts() { CHASE.0 } else { 0 } {
+            caller.subject.partitions = vec![topic.partition(partitions[0].index)];
+            partitions[0].list_offsets(&mut caller, false).await;
+            caller.sleep(CHASE.1).await;
+        }
+        if caller.takes_surprise() {
+            for partition in &mut partitions {
+                (partition.log, partition.writer) = (partition.log.anew(caller.now()), None);
+            }
+        }
+    }
+}
+
+/// Acts on the first partition.
+async fn carry_out(
+    caller: &mut Caller,
+    partitions: &mut [Partition; 2],
+    session: &mut Option<Session>,
+    act: Act,
+) -> Option<()> {
+    let [partition, other] = partitions;
+    match act {
+        Act::Produce => partition.produce_beside(caller, None).await,
+        Act::ProduceBesideSpoilt => partition.produce_beside(caller, Some(other)).await,
+        Act::ProduceOddly => partition.produce_oddly(caller).await,
+        Act::InOrder => partition.produce_in_order(caller, 1).await,
+        Act::Pipeline => {
+            let depth = caller.rng.random_range(2..=8);
+            partition.produce_in_order(caller, depth).await
+        }
+        Act::Repeat => partition.repeat(caller).await,
+        Act::OutOfOrder => partition.produce_out_of_order(caller).await,
+        Act::NewEpoch => caller.one_in(3).then(|| partition.renew_writer(caller)),
+        Act::Fetch => partition.fetch(caller, false).await,
+        Act::FetchOddly => partition.fetch(caller, true).await,
+        Act::MisuseSession if session.is_some() => {
+            let open = session.take()?;
+            *session = open.misuse(caller).await.map(|()| open);
+            Some(())
+        }
+        Act::Session | Act::MisuseSession => {
+            let mut open = match session.take() {
+                Some(open) => open,
+                None => Session::new(caller, partition).await?,
+            };
+            *session = open.fetch(caller, partitions).await.map(|()| open);
+            Some(())
+        }
+        Act::ListOffsets | Act::Chase => partition.list_offsets(caller, true).await,
+        Act::EndOfEpoch => partition.end_of_epoch(caller).await,
+        Act::DeleteRecords => partition.delete_records(caller).await,
+        Act::DescribeProducer => partition.describe_producer(caller).await,
+    }
+}

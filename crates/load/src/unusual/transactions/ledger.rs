@@ -1,0 +1,117 @@
+//! The model of what a producer's transactions have written, and of what a consumer with `read_committed` may see.
+
+use std::collections::BTreeMap;
+
+use crate::unusual::verdict::{COMMITTED, Unless, Verdict, demand, same};
+
+/// The bits of a record's number that count within its transaction. The others are the transaction's number.
+const WITHIN: u32 = 16;
+
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub enum Fate {
+    /// Its producer has not asked for a commit.
+    Uncommitted,
+    Committed,
+    /// Its producer has asked for a commit, and does not know the outcome. The first reader decides.
+    Unknown,
+}
+
+#[derive(Default)]
+pub struct Ledger {
+    /// Each transaction with the time at which it began.
+    transactions: Vec<(Fate, u64)>,
+    /// The number of the last record.
+    numbered: u64,
+    /// The acknowledged records that have not been read, by partition and offset.
+    unread: BTreeMap<(i32, i64), u64>,
+}
+
+impl Ledger {
+    /// Begins a transaction, and returns its number.
+    pub fn begin(&mut self, now: u64) -> usize {
+        self.transactions.push((Fate::Uncommitted, now));
+        self.transactions.len() - 1
+    }
+
+    pub fn decide(&mut self, transaction: usize, fate: Fate) {
+        self.transactions[transaction].0 = fate;
+    }
+
+    /// The number for a new record of a transaction.
+    pub fn number(&mut self, transaction: usize) -> u64 {
+        self.numbered += 1;
+        (transaction as u64) << WITHIN | self.numbered % (1 << WITHIN)
+    }
+
+    pub fn acknowledged(&mut self, partition: i32, offset: i64, number: u64) {
+        self.unread.insert((partition, offset), number);
+    }
+
+    /// After a surprise nothing is known of the transactions so far.
+    pub fn forget(&mut self) {
+        self.unread.clear();
+        self.transactions.iter_mut().for_each(|(_, began)| *began = 0);
+    }
+
+    /// A consumer has got a record, which it returns or drops as aborted.
+    pub fn read(&mut self, partition: i32, offset: i64, number: u64, is_returned: bool) -> Verdict {
+        let acknowledged = self.unread.remove(&(partition, offset)).unwrap_or(number);
+        let known = usize::try_from(number >> WITHIN).ok().and_then(|at| self.transactions.get_mut(at));
+        let Some((fate, began)) = known.filter(|(_, began)| *began > 0) else { return Ok(()) };
+        same(&number, &acknowledged, "an offset has another record than was acknowledged").unless(COMMITTED, *began)?;
+        if *fate == Fate::Unknown {
+            *fate = if is_returned { Fate::Committed } else { Fate::Uncommitted };
+        }
+        let claim = if is_returned {
+            "a record is visible that was not committed"
+        } else {
+            "a record of a committed transaction is aborted"
+        };
+        let verdict =
+            demand(is_returned == (*fate == Fate::Committed), claim, format_args!("offset {offset} as {fate:?}"));
+        verdict.unless(COMMITTED, *began)
+    }
+
+    /// A consumer has read everything below this offset.
+    pub fn has_read(&self, partition: i32, end: i64) -> Verdict {
+        let Some(((_, offset), number)) = self.unread.range((partition, 0)..(partition, end)).next() else {
+            return Ok(());
+        };
+        let began = self.transactions[(number >> WITHIN) as usize].1;
+        demand(false, "an acknowledged record of a transaction is gone", format_args!("one at {offset}"))
+            .unless(COMMITTED, began)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_transaction_is_visible_as_a_whole_and_only_if_it_may_be_committed() {
+        let reads = |fate, are_returned: [bool; 2]| {
+            let mut ledger = Ledger::default();
+            let transaction = ledger.begin(1);
+            ledger.decide(transaction, fate);
+            are_returned.into_iter().all(|is_returned| {
+                let number = ledger.number(transaction);
+                ledger.read(0, 5, number, is_returned).is_ok()
+            })
+        };
+        let seen = [[true, true], [true, false], [false, true], [false, false]];
+        assert_eq!(seen.map(|seen| reads(Fate::Committed, seen)), [true, false, false, false]);
+        assert_eq!(seen.map(|seen| reads(Fate::Uncommitted, seen)), [false, false, false, true]);
+        assert_eq!(seen.map(|seen| reads(Fate::Unknown, seen)), [true, false, false, true]);
+    }
+
+    #[test]
+    fn an_acknowledged_record_must_be_read() {
+        let mut ledger = Ledger::default();
+        let transaction = ledger.begin(1);
+        let number = ledger.number(transaction);
+        ledger.acknowledged(0, 5, number);
+        assert_eq!([5, 6].map(|end| ledger.has_read(0, end).is_ok()), [true, false]);
+        ledger.read(0, 5, number, false).unwrap();
+        assert!(ledger.has_read(0, 6).is_ok());
+    }
+}

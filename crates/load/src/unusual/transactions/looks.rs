@@ -1,0 +1,164 @@
+//! What consumers and administrators see of a producer's transactions.
+
+use std::collections::BTreeSet;
+
+use protocol::batch::{ControlRecord, ControlType};
+use protocol::messages::describe_transactions_response::TransactionState;
+use protocol::messages::fetch_request::FetchPartition;
+use protocol::messages::{DescribeTransactionsRequest, FetchRequest, ListTransactionsRequest};
+use protocol::{ErrorCode, Str};
+use rand::RngExt;
+use runtime::surprise::{Exchange, Excuse};
+use scenario::timers;
+
+use super::producer::{Open, Transactor};
+use crate::unusual::batches::{self, fetch_topic};
+use crate::unusual::caller::To;
+use crate::unusual::verdict::{COMMITTED, IN_MEMORY, Unless, among, default, demand, same};
+
+impl Transactor {
+    /// Reads on with `read_committed`. `is_settled` says that every transaction of the producer is complete.
+    pub async fn read(&mut self, is_settled: bool) -> Option<()> {
+        let index = self.caller.rng.random_range(0..2_usize);
+        let partition = i32::try_from(index).ok()?;
+        let node = self.caller.route(To::Leader(&self.topic.name, partition)).await?;
+        let current_leader_epoch = self.caller.cluster().metadata().leader(&self.topic.name, partition)?.1.0;
+        let partition_max_bytes = self.caller.pick(&[200, 1 << 20, 1 << 20]);
+        // Now and then it reads a part again, which may begin within a transaction.
+        let fetch_offset = (self.positions[index] - self.caller.pick(&[0, 0, 1, 5])).max(0);
+        let asked = FetchPartition { partition, current_leader_epoch, fetch_offset, partition_max_bytes, ..default() };
+        let request =
+            FetchRequest { isolation_level: 1, topics: vec![fetch_topic(&self.topic, vec![asked])], ..default() };
+        let response = self.caller.ask(To::Node(node), request).await?;
+        let data = self.caller.only(response.responses.into_iter().flat_map(|topic| topic.partitions))?;
+        let code = self.caller.definite(data.error_code)?;
+        if code == ErrorCode::OffsetOutOfRange {
+            self.positions[index] = 0;
+        }
+        let verdict =
+            among(code, &[ErrorCode::None, ErrorCode::CorruptMessage], "a fetch gets an error that has no reason");
+        self.caller.judge(verdict.unless(COMMITTED, 0))?;
+        code.is_ok().then_some(())?;
+        if is_settled && self.is_alone() {
+            let verdict = same(
+                &data.last_stable_offset,
+                &data.high_watermark,
+                "a transaction hangs: its coordinator has ended it",
+            );
+            self.caller.judge(verdict.unless(&[Excuse::Loss, Excuse::FormerLeader, Excuse::NewLeader], 0))?;
+        }
+        let mut listed = data.aborted_transactions.unwrap_or_default();
+        let mut aborted = BTreeSet::new();
+        for batch in batches::whole(data.records.as_ref())? {
+            let (producer, end) = (batch.header.producer_id, batch.header.next_offset().0);
+            aborted.extend(listed.extract_if(.., |it| it.first_offset < end).map(|it| it.producer_id));
+            if batch.header.is_control() {
+                let marker = batch.records().ok()?.next()?.ok()?;
+                aborted.retain(|id| *id != producer || ControlRecord::kind_of(&marker) != Some(ControlType::Abort));
+            } else {
+                let is_returned = !batch.header.is_transactional() || !aborted.contains(&producer);
+                let mut records = batches::records(&batch).into_iter();
+                self.caller.judge(
+                    records.try_for_each(|(offset, it)| self.ledger.read(partition, offset, it.number, is_returned)),
+                )?;
+            }
+            self.positions[index] = self.positions[index].max(end);
+        }
+        self.caller.judge(self.ledger.has_read(partition, self.positions[index]))
+    }
+
+    /// Whether every batch in the topic was verified.
+    fn is_alone(&self) -> bool {
+        !self.caller.is_set("transaction.partition.verification.enable")
+    }
+
+    /// Fetches the group's offsets. Those of an open transaction must wait, and none once all are complete.
+    pub async fn read_offsets(&mut self, open: Option<&Open>, is_settled: bool) -> Option<()> {
+        let (fetched, unstable) = self.offsets.fetch(&mut self.caller, true).await?;
+        if is_settled && self.is_alone() {
+            let verdict = same(&unstable[..], &[], "an offset waits for a transaction that has ended");
+            self.caller.judge(verdict.unless(COMMITTED, 0))?;
+        }
+        let open = open?;
+        let served = open.offsets.keys().find(|partition| partition.topic == fetched && !unstable.contains(partition));
+        let claim = "an offset is served while a transaction is about to replace it";
+        self.caller.judge(self.unless_aborted(
+            open,
+            demand(served.is_none(), claim, format_args!("UNSTABLE_OFFSET_COMMIT for {served:?}")),
+        ))
+    }
+
+    async fn described(&mut self) -> Option<TransactionState> {
+        let transactional_ids = vec![self.caller.name("nobody"), self.id.clone(), Str::EMPTY];
+        let response = self
+            .caller
+            .ask(To::Transaction(&self.id), DescribeTransactionsRequest { transactional_ids, ..default() })
+            .await?;
+        let own =
+            self.caller.only(response.transaction_states.into_iter().filter(|it| it.transactional_id == self.id))?;
+        let verdict =
+            among(self.caller.definite(own.error_code)?, &[ErrorCode::None], "a transactional id is not found");
+        self.caller.judge(verdict.unless(COMMITTED, self.since))?;
+        Some(own)
+    }
+
+    /// Describes and lists a transaction that has written something.
+    pub async fn describe(&mut self, open: &Open) -> Option<()> {
+        (open.has_offsets || !open.written.is_empty()).then_some(())?;
+        let own = self.described().await?;
+        let joined = own.topics.iter().filter(|it| it.topic == self.topic.name).flat_map(|it| it.partitions.clone());
+        let got = (
+            &*own.transaction_state,
+            (own.producer_id, own.producer_epoch),
+            own.transaction_timeout_ms,
+            joined.collect(),
+        );
+        let expected =
+            ("Ongoing", self.identity, self.timeout_ms, open.joined.keys().copied().collect::<BTreeSet<_>>());
+        self.caller.judge(
+            self.unless_aborted(open, same(&got, &expected, "an open transaction is described as something else")),
+        )?;
+
+        let pattern = format!(r"\Q{}\E.*", self.caller.name(""));
+        let (state, is_ongoing) =
+            self.caller.pick(&[("Ongoing", true), ("Ongoing", true), ("Empty", false), ("Asleep", false)]);
+        let request = ListTransactionsRequest {
+            state_filters: vec![state.into()],
+            producer_id_filters: self.caller.pick(&[vec![], vec![self.identity.0]]),
+            transactional_id_pattern: self.caller.one_in(3).then(|| pattern.into()),
+            ..default()
+        };
+        let sent = self.caller.span.sent;
+        let listed = self.caller.ask(To::Node(self.caller.node), request).await?;
+        self.caller.expect(listed.error_code, &[ErrorCode::None], "transactions cannot be listed")?;
+        let is_listed = listed.transaction_states.iter().any(|it| it.transactional_id == self.id);
+        // A broker that has ceased to be the coordinator says so only when it is asked for the id.
+        if is_listed != is_ongoing && self.described().await?.transaction_state == "Ongoing" {
+            let verdict = demand(
+                false,
+                "a list of transactions does not follow its filters",
+                format_args!("{}: {is_ongoing}", self.id),
+            );
+            self.caller.judge(verdict.unless(COMMITTED, sent).or_after(IN_MEMORY))?;
+        }
+        Some(())
+    }
+
+    /// Leaves a transaction that has written something to its timeout. Always `None`: its producer is fenced then.
+    pub async fn abandon(&mut self, open: &Open) -> Option<()> {
+        (open.has_offsets || !open.written.is_empty()).then_some(())?;
+        // A coordinator that counts by its monotonic clock finds the transaction at its next check.
+        let check = timers::ms(self.caller.scenario(), "transaction.abort.timed.out.transaction.cleanup.interval.ms");
+        let wait = self.timeout() + 2 * check;
+        let due = self.caller.now() + wait;
+        self.caller.sleep(wait + 2 * Exchange::PROMPT_NS).await;
+        self.described().await?;
+        let is_open = self.described().await?.transaction_state == "Ongoing" && due < self.caller.span.proven;
+        let verdict = demand(!is_open, "a transaction outlives its timeout", format_args!("its abort"));
+        self.caller.judge(verdict.unless(COMMITTED, open.began).or_after(IN_MEMORY).or_after(&[Excuse::WrongClock]))?;
+        let (code, _) = self.end_as(self.identity, true).await?;
+        let verdict = demand(!code.is_ok(), "a transaction is committed after its timeout", format_args!("an error"));
+        self.caller.judge(verdict.unless(COMMITTED, open.began).or_after(IN_MEMORY));
+        None
+    }
+}

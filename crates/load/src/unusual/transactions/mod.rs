@@ -1,0 +1,192 @@
+//! A transactional producer of both versions of the protocol, with wrong requests between its right ones. It reads what
+//! it has written.
+//!
+//! In version 1 it takes a new epoch for each transaction, since a late marker could otherwise end the next one.
+
+mod course;
+mod ledger;
+mod looks;
+mod producer;
+mod wrong;
+
+use protocol::ErrorCode;
+use rand::RngExt;
+use scenario::timers;
+
+use super::caller::Caller;
+use super::offsets::Offsets;
+use super::topics;
+use super::verdict::default;
+use course::NO_IDENTITY;
+use producer::{Open, Transactor};
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Act {
+    Write,
+    Pipeline,
+    WriteOffsets,
+    /// It commits or deletes an offset outside the transaction, which replaces that of the transaction.
+    OverwriteOffset,
+    Impersonate,
+    WriteWrongly,
+    Read,
+    ReadOffsets,
+    Describe,
+    // These say how a transaction may end, and what may follow.
+    Abandon,
+    Twin,
+    EndAgain,
+    AskInVain,
+}
+
+const ACTS: &[Act] = &[
+    Act::Pipeline,
+    Act::WriteOffsets,
+    Act::WriteOffsets,
+    Act::OverwriteOffset,
+    Act::Impersonate,
+    Act::WriteWrongly,
+    Act::ReadOffsets,
+    Act::Describe,
+    Act::Abandon,
+    Act::Twin,
+    Act::EndAgain,
+    Act::AskInVain,
+];
+
+pub async fn run(mut caller: Caller) {
+    let Some(topic) = topics::create(&mut caller, "transactions", 2, &[]).await else { return };
+    let (recorder, id) = caller.recorder();
+    recorder.transactor_started(id.load, id.client, id.load, caller.now());
+    let acts = caller.acts(&[Act::Write, Act::Read], ACTS);
+    caller.subject.partitions = vec![topic.partition(0), topic.partition(1)];
+    let mut transactor = Transactor {
+        id: caller.new_name("transaction"),
+        offsets: Offsets::new(&caller, vec![(topic.clone(), 2)]),
+        caller,
+        topic,
+        ledger: default(),
+        identity: NO_IDENTITY,
+        since: 0,
+        is_version_2: false,
+        timeout_ms: 0,
+        positions: default(),
+    };
+    let mut is_known = false;
+    while !transactor.caller.is_ended() {
+        is_known = transactor.live(&acts, is_known).await.is_some();
+        transactor.caller.pace().await;
+    }
+    // No transaction stays open, and what was committed is there when everything has healed.
+    while transactor.renew(false).await.is_none() {
+        transactor.caller.pace().await;
+    }
+    for _ in 0..4 {
+        transactor.read(true).await;
+    }
+    transactor.read_offsets(None, true).await;
+    transactor.caller.recorder().0.transactor_finished(id.load, id.client);
+}
+
+impl Transactor {
+    /// Takes a new epoch, with a new protocol and timeout. After a surprise it forgets what it knew.
+    async fn renew(&mut self, is_known: bool) -> Option<()> {
+        if self.caller.takes_surprise() {
+            self.offsets = Offsets::new(&self.caller, vec![(self.topic.clone(), 2)]);
+            self.ledger.forget();
+            (self.identity, self.since) = (NO_IDENTITY, self.caller.now());
+        }
+        self.caller.subject.group = Some(self.offsets.group.clone());
+        self.caller.subject.transactional_id = Some(self.id.clone());
+        self.is_version_2 = !self.caller.one_in(3);
+        let usual = self.caller.cluster().config().transaction_timeout.as_millis();
+        let most = timers::number(self.caller.scenario(), "transaction.max.timeout.ms").min(usual.try_into().ok()?);
+        let timeout_ms = i32::try_from(self.caller.rng.random_range(most / 8..=most)).ok()?.max(1);
+        let names_epoch = is_known && self.identity != NO_IDENTITY && self.caller.one_in(2);
+        self.init(names_epoch, timeout_ms).await
+    }
+
+    /// Takes a new epoch, and writes transactions. `Some` if the last one has ended as it was to.
+    async fn live(&mut self, acts: &[Act], is_known: bool) -> Option<()> {
+        self.renew(is_known).await?;
+        self.read(true).await;
+        self.read_offsets(None, true).await;
+        if acts.contains(&Act::AskInVain) {
+            self.ask_in_vain().await?;
+        }
+        if acts.contains(&Act::Impersonate) && self.caller.one_in(2) {
+            self.impersonate(None).await?;
+        }
+        loop {
+            self.transact(acts).await?;
+            if !self.is_version_2 || self.caller.one_in(4) || self.caller.is_ended() {
+                return Some(());
+            }
+        }
+    }
+
+    async fn transact(&mut self, acts: &[Act]) -> Option<()> {
+        let began = self.caller.now();
+        let mut open = Open { number: self.ledger.begin(began), began, ..default() };
+        for _ in 0..self.caller.rng.random_range(1..=6) {
+            let act = self.caller.pick(acts);
+            self.act(&mut open, act).await?;
+            self.caller.pace().await;
+        }
+        let is_empty = open.joined.is_empty() && !open.has_offsets;
+        if is_empty && (!self.is_version_2 || !self.caller.one_in(3)) {
+            self.write(&mut open, 1).await?;
+        }
+        let is_empty = open.joined.is_empty() && !open.has_offsets;
+        let before = self.identity;
+        match self.caller.pick(acts) {
+            Act::Abandon if self.caller.one_in(3) => self.abandon(&open).await,
+            Act::Twin => None,
+            _ => {
+                let commits = !is_empty && !self.caller.one_in(3);
+                self.end(&open, commits).await?;
+                if acts.contains(&Act::EndAgain) && self.caller.one_in(2) {
+                    self.end_again(before, commits).await?;
+                }
+                Some(())
+            }
+        }
+    }
+
+    /// `None` if the transaction has to be given up.
+    async fn act(&mut self, open: &mut Open, act: Act) -> Option<()> {
+        match act {
+            Act::Pipeline => {
+                let depth = self.caller.rng.random_range(2..=5);
+                return self.write(open, depth).await;
+            }
+            Act::WriteOffsets => return self.write_offsets(open).await,
+            Act::OverwriteOffset => return self.overwrite_offset(open).await,
+            Act::WriteWrongly => return self.write_wrongly(open).await,
+            Act::Impersonate => self.impersonate(Some(open)).await,
+            Act::Read => self.read(false).await,
+            Act::ReadOffsets => self.read_offsets(Some(open), false).await,
+            Act::Describe => self.describe(open).await,
+            _ => return self.write(open, 1).await,
+        };
+        (!self.caller.is_surprised()).then_some(())
+    }
+
+    /// Of two offsets the one with the later record counts, whenever its transaction ends.
+    async fn overwrite_offset(&mut self, open: &mut Open) -> Option<()> {
+        let partition = self.topic.partition(self.caller.rng.random_range(0..2));
+        let sent = self.caller.now();
+        let code = if self.caller.one_in(3) {
+            self.offsets.delete(&mut self.caller, &partition).await?
+        } else {
+            self.offsets.commit(&mut self.caller, 5, default()).await?
+        };
+        self.caller.expect(
+            code.code(),
+            &[ErrorCode::None, ErrorCode::GroupIdNotFound],
+            "an offset of a group without members cannot be changed",
+        )?;
+        open.offsets.retain(|partition, _| !self.offsets.book.is_written_since(partition, sent));
+        Some(())
+    }
+}

@@ -1,0 +1,78 @@
+//! The words in which the models judge.
+
+use std::fmt::{Arguments, Debug};
+
+use protocol::ErrorCode;
+use runtime::surprise::{Breach, Excuse};
+
+pub type Verdict = Result<(), Breach>;
+
+/// What may take something that is committed, or hide it.
+pub const COMMITTED: &[Excuse] = &[Excuse::Loss, Excuse::Expiry, Excuse::LateRequest, Excuse::FormerLeader];
+
+/// What may take something that a coordinator has only in memory.
+pub const IN_MEMORY: &[Excuse] = &[Excuse::FormerLeaderEarlier, Excuse::Failover];
+
+/// The times of a request, in ns.
+#[derive(Clone, Copy, Default, Debug)]
+pub struct Span {
+    pub sent: u64,
+    pub heard: u64,
+    /// When the last request before it was sent that got a definite response. The timers of whoever gave that response
+    /// have passed this time.
+    pub proven: u64,
+}
+
+/// A message with nothing set.
+pub fn default<T: Default>() -> T {
+    T::default()
+}
+
+#[track_caller]
+pub fn demand(holds: bool, claim: &'static str, expected: Arguments<'_>) -> Verdict {
+    if holds { Ok(()) } else { Err(Breach::new(claim, expected.to_string())) }
+}
+
+#[track_caller]
+pub fn same<T: PartialEq + Debug + ?Sized>(got: &T, expected: &T, claim: &'static str) -> Verdict {
+    demand(got == expected, claim, format_args!("{expected:?}, not {got:?}"))
+}
+
+#[track_caller]
+pub fn among(got: ErrorCode, permitted: &[ErrorCode], claim: &'static str) -> Verdict {
+    if permitted.contains(&got) {
+        return Ok(());
+    }
+    let names: Vec<&str> = permitted.iter().map(|code| code.name()).collect();
+    Err(Breach::new(claim, format!("{}, not {}", names.join(" or "), got.name())))
+}
+
+/// Names the events that would explain a breach.
+pub trait Unless {
+    /// They count from this time on.
+    fn unless(self, excuses: &[Excuse], since_ns: u64) -> Self;
+    /// Further ones, since the same time.
+    fn or_after(self, excuses: &[Excuse]) -> Self;
+}
+
+impl Unless for Verdict {
+    fn unless(self, excuses: &[Excuse], since_ns: u64) -> Self {
+        self.or_after(excuses).map_err(|mut breach| {
+            breach.since_ns = since_ns;
+            breach
+        })
+    }
+
+    fn or_after(self, excuses: &[Excuse]) -> Self {
+        self.map_err(|mut breach| {
+            breach.excuses.extend(excuses);
+            breach
+        })
+    }
+}
+
+/// The claim of a verdict that is a breach.
+#[cfg(test)]
+pub fn claim(verdict: Verdict) -> Option<&'static str> {
+    verdict.err().map(|breach| breach.claim)
+}

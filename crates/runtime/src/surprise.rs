@@ -1,0 +1,120 @@
+//! A response that the model of a client does not permit, as the client reports it to the checks.
+//!
+//! A client cannot see elections, expiry or clocks. So it names the kinds of events that would explain the response,
+//! and a check looks whether one has happened.
+
+use std::panic::Location;
+
+use protocol::{NodeId, Str, TopicPartition};
+
+/// A kind of event that may explain a response. It must concern the [`Subject`], and lie in the time since
+/// [`Breach::since_ns`].
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+#[non_exhaustive]
+pub enum Excuse {
+    /// A replica that lacks committed records, or has damaged ones, became the leader.
+    Loss,
+    /// Offsets of the group, the transactional id or the producer expired.
+    Expiry,
+    /// A request of the client arrived behind a later one.
+    LateRequest,
+    /// A request of the client was on its way for longer than [`Exchange::PROMPT_NS`].
+    SlowRequest,
+    /// A controller got a forwarded request a second time.
+    RepeatedForward,
+    /// The response is that of a leader which had been replaced.
+    FormerLeader,
+    /// An earlier response is that of a leader which had been replaced.
+    FormerLeaderEarlier,
+    /// The response is that of a leader whose high watermark had not reached the beginning of its epoch.
+    NewLeader,
+    /// Another replica became the leader, or the leader's disk failed, so that it began again with what its log has.
+    Failover,
+    /// The timers of a leader ran too fast or too slow.
+    Drift,
+    /// The wall clock of a leader was wrong.
+    WrongClock,
+}
+
+/// A rule that a response has broken.
+#[derive(Clone, Debug)]
+#[non_exhaustive]
+pub struct Breach {
+    /// A part of a sentence: "a committed offset is gone".
+    pub claim: &'static str,
+    /// What the model has instead.
+    pub expected: String,
+    /// What would explain it.
+    pub excuses: Vec<Excuse>,
+    /// When the client sent the first request on which its expectation rests.
+    pub since_ns: u64,
+    /// The place of the rule.
+    pub site: &'static Location<'static>,
+}
+
+impl Breach {
+    /// A breach that nothing excuses.
+    #[track_caller]
+    pub const fn new(claim: &'static str, expected: String) -> Self {
+        Self { claim, expected, excuses: Vec::new(), since_ns: 0, site: Location::caller() }
+    }
+}
+
+/// What a model is about.
+#[derive(Clone, Debug, Default)]
+#[non_exhaustive]
+pub struct Subject {
+    /// A group, and with it its partition of `__consumer_offsets`.
+    pub group: Option<Str>,
+    /// A transactional id, and with it its partition of `__transaction_state`.
+    pub transactional_id: Option<Str>,
+    /// An idempotent producer.
+    pub producer_id: Option<i64>,
+    /// Further partitions. That of the metadata stands for the controller.
+    pub partitions: Vec<TopicPartition>,
+}
+
+/// A request and its outcome.
+#[derive(Clone, Debug)]
+#[non_exhaustive]
+pub struct Exchange {
+    /// The node that was asked.
+    pub node: NodeId,
+    /// When the request was sent.
+    pub sent_ns: u64,
+    /// When the response came, or the client gave up.
+    pub heard_ns: u64,
+    /// The request as text.
+    pub request: String,
+    /// The response as text, if one came.
+    pub response: Option<String>,
+}
+
+impl Exchange {
+    /// A client takes a request for arrived or lost after this time.
+    pub const PROMPT_NS: u64 = 100_000_000;
+
+    /// One without texts so far.
+    pub const fn new(node: NodeId, sent_ns: u64, heard_ns: u64) -> Self {
+        Self { node, sent_ns, heard_ns, request: String::new(), response: None }
+    }
+}
+
+/// A breach with its circumstances.
+#[derive(Clone, Debug)]
+#[non_exhaustive]
+pub struct Surprise {
+    /// The rule.
+    pub breach: Breach,
+    /// What the model is about.
+    pub subject: Subject,
+    /// The latest exchanges of the client. The last one has the response that broke the rule.
+    pub exchanges: Vec<Exchange>,
+}
+
+impl Surprise {
+    /// Puts the parts together.
+    pub const fn new(breach: Breach, subject: Subject, exchanges: Vec<Exchange>) -> Self {
+        Self { breach, subject, exchanges }
+    }
+}
