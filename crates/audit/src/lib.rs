@@ -75,7 +75,7 @@ pub fn all_with(setup: &Setup, unclean: BTreeSet<String>, limits: BTreeMap<NodeI
     checkers.extend(groups::all(setup, &witness));
     checkers.extend(transactions::checkers(&witness));
     checkers.extend(rules::checkers(setup, limits));
-    checkers.push(Box::<conduct::ApiConduct>::default());
+    checkers.push(Box::new(conduct::ApiConduct::new(&witness)));
     checkers
 }
 

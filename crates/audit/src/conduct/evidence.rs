@@ -12,6 +12,7 @@ use runtime::{Fact, Observation, WireMessage};
 
 use super::leaders::{Leaders, NEVER, Term};
 use crate::event::{Stamped, StampedFact};
+use crate::groups::witness::Shared;
 
 /// What has happened to the requests of one host. Each time is that of the last such event.
 #[derive(Default)]
@@ -24,12 +25,11 @@ struct Requests {
     displaced_ns: Option<u64>,
 }
 
-#[derive(Default)]
 pub struct Evidence {
+    /// It knows what has expired.
+    witness: Shared,
     leaders: BTreeMap<TopicPartition, Leaders>,
     requests: BTreeMap<Arc<str>, Requests>,
-    /// When each producer last expired in each partition.
-    expired_producers: BTreeMap<(TopicPartition, i64), u64>,
     /// When an operation last failed on the disk of each node.
     disk_errors: BTreeMap<NodeId, u64>,
     /// The faults of clocks: the label, what it does to which hosts, and when it ended.
@@ -40,6 +40,11 @@ pub struct Evidence {
 }
 
 impl Evidence {
+    pub fn new(witness: &Shared) -> Self {
+        let (leaders, requests, disk_errors, clocks, forwarded) = Default::default();
+        Self { witness: witness.clone(), leaders, requests, disk_errors, clocks, forwarded, repeated_ns: None }
+    }
+
     pub fn observe(&mut self, event: &Stamped) {
         let Stamped { node, at_ns, .. } = *event;
         match &event.what {
@@ -93,9 +98,6 @@ impl Evidence {
             Fact::MessageRead(message) if !message.frame.is_answer => self.arrived(message, fact.at_ns),
             Fact::MessageWritten(message) if message.frame.is_answer && fact.node.is_none() => {
                 self.requests.entry(message.route.to.clone()).or_default().displaced_ns = Some(fact.at_ns);
-            }
-            Fact::ProducerExpired { partition, id } => {
-                self.expired_producers.insert((partition.clone(), *id), fact.at_ns);
             }
             _ => {}
         }
@@ -169,9 +171,15 @@ impl Evidence {
     }
 
     fn last_expiry(&self, subject: &Subject) -> Option<u64> {
-        let expired =
-            |partition: &TopicPartition| self.expired_producers.get(&(partition.clone(), subject.producer_id?));
-        subject.partitions.iter().filter_map(expired).max().copied()
+        let witness = self.witness.lock();
+        let forgotten =
+            |partition: &TopicPartition| witness.forgotten.get(&(partition.clone(), subject.producer_id?))?.last();
+        let names = subject.group.iter().chain(&subject.transactional_id);
+        names
+            .filter_map(|name| witness.expired.get(name))
+            .chain(subject.partitions.iter().filter_map(forgotten))
+            .max()
+            .copied()
     }
 
     /// Whether one of these responses came from a leader of the partitions that had been replaced.

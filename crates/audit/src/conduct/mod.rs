@@ -16,19 +16,23 @@ use runtime::surprise::{Exchange, Excuse, Surprise};
 
 use crate::checker::Checker;
 use crate::event::{Stamped, StampedFact};
+use crate::groups::witness::Shared;
 use crate::run_end::RunEnd;
 use evidence::Evidence;
 
 /// How many of the client's exchanges a story has.
 const TOLD: usize = 16;
 
-#[derive(Default)]
 pub struct ApiConduct {
     evidence: Evidence,
     tally: Tally,
 }
 
 impl ApiConduct {
+    pub fn new(witness: &Shared) -> Self {
+        Self { evidence: Evidence::new(witness), tally: Tally::default() }
+    }
+
     fn judge(&mut self, fact: &StampedFact, surprise: &Surprise) {
         let mut excuses = surprise.breach.excuses.iter();
         if let Some(excuse) = excuses.find(|excuse| self.evidence.has(**excuse, &fact.host, surprise)) {

@@ -10,6 +10,7 @@ use runtime::{Fact, Frame, Observation, Outgoing, Route, WireMessage};
 use super::ApiConduct;
 use crate::checker::Checker;
 use crate::event::{Stamped, StampedFact};
+use crate::groups::witness::Shared;
 
 const MS: u64 = 1_000_000;
 
@@ -18,11 +19,12 @@ fn partition() -> TopicPartition {
 }
 
 /// b1 has led since the beginning, and has committed ten records.
-struct Scene(ApiConduct);
+struct Scene(ApiConduct, Shared);
 
 impl Scene {
     fn new() -> Self {
-        Self(ApiConduct::default()).leads(0, 1, 0, (10, 10))
+        let witness = Shared::new(&history::Setup::default());
+        Self(ApiConduct::new(&witness), witness).leads(0, 1, 0, (10, 10))
     }
 
     fn event(mut self, ms: u64, node: i32, what: Observation) -> Self {
@@ -31,7 +33,9 @@ impl Scene {
     }
 
     fn fact(mut self, ms: u64, what: Fact) -> Self {
-        self.0.observe_fact(&StampedFact::new(1, ms * MS, "odd-1".into(), NodeId::NONE, what));
+        let fact = StampedFact::new(1, ms * MS, "odd-1".into(), NodeId::NONE, what);
+        self.1.lock().observe_fact(&fact);
+        self.0.observe_fact(&fact);
         self
     }
 

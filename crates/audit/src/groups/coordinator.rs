@@ -26,6 +26,8 @@ pub enum Change {
     Group(Str),
     OffsetRemoved(Str, TopicPartition, Offset),
     GroupRemoved(Str),
+    /// An offset of this group, or this transactional id, was due and has expired.
+    Expired(Str),
     /// The state of a producer with this id and epoch, and whether a transaction begins with it.
     Producer((i64, i16), bool),
 }
@@ -132,6 +134,9 @@ impl Coordinator {
                         if let (Item::Offset(partition), None) = (item, &early) {
                             let offset = self.table.get(&key).map_or(-1, |it: OffsetCommitValue| it.offset);
                             changes.push(Change::OffsetRemoved(key.name.clone(), partition.clone(), Offset(offset)));
+                        }
+                        if early.is_none() && !step.requests.is_deleting(&step.fact.host, &key.name) {
+                            changes.push(Change::Expired(key.name.clone()));
                         }
                         self.judge_removal(&key, early, step, tally);
                     }

@@ -58,6 +58,8 @@ pub struct Witness {
     pub lost: Lost,
     /// When a replica of a partition forgot a producer.
     pub forgotten: BTreeMap<(TopicPartition, i64), Vec<u64>>,
+    /// When an offset of each group, and each transactional id, last expired.
+    pub expired: BTreeMap<Str, u64>,
     successions: BTreeMap<TopicPartition, Succession>,
     /// Each group with the partition of its records, and its expiries.
     groups: BTreeMap<Str, (TopicPartition, GroupFacts)>,
@@ -161,6 +163,7 @@ impl Witness {
                     self.group(partition, &group).expired.entry(of).or_default().push((at_ns, offset));
                 }
                 Change::GroupRemoved(group) => self.group(partition, &group).removed.push(at_ns),
+                Change::Expired(name) => _ = self.expired.insert(name, at_ns),
                 Change::Producer(producer, begins) => {
                     written.producers.insert(producer);
                     if begins {

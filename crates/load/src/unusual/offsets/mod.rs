@@ -106,7 +106,6 @@ impl Offsets {
             caller.one_in(5).then(|| named(&Topic::unknown())).into_iter().chain([named(&topic)]).collect();
         // Versions 2 to 4 let a commit choose its retention.
         request.retention_time_ms = caller.pick(&[-1, -1, 300, i64::MAX]);
-        let is_brief = request.retention_time_ms == 300;
         let sent = caller.now();
         let response = caller.ask_in(To::Group(&self.group), oldest..=i16::MAX, request).await;
         let code = response.and_then(|response| {
@@ -118,9 +117,6 @@ impl Offsets {
             let partition = topic.partition(part.index);
             let leader_epoch = if caller.version >= 6 { part.stored.leader_epoch } else { Some(-1) };
             self.book.write(&partition, Some(Stored { leader_epoch, ..part.stored }), code.is_some(), sent);
-            if is_brief && caller.version <= 4 {
-                self.book.write(&partition, None, false, sent);
-            }
         }
         code
     }
