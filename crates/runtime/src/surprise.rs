@@ -74,8 +74,8 @@ pub struct Subject {
     pub partitions: Vec<TopicPartition>,
 }
 
-/// A request and its outcome.
-#[derive(Clone, Debug)]
+/// The times of a request.
+#[derive(Clone, Copy, Debug)]
 #[non_exhaustive]
 pub struct Exchange {
     /// The node that was asked.
@@ -84,19 +84,17 @@ pub struct Exchange {
     pub sent_ns: u64,
     /// When the response came, or the client gave up.
     pub heard_ns: u64,
-    /// The request as text.
-    pub request: String,
-    /// The response as text, if one came.
-    pub response: Option<String>,
+    /// Whether a response came.
+    pub is_answered: bool,
 }
 
 impl Exchange {
     /// A client takes a request for arrived or lost after this time.
     pub const PROMPT_NS: u64 = 100_000_000;
 
-    /// One without texts so far.
-    pub const fn new(node: NodeId, sent_ns: u64, heard_ns: u64) -> Self {
-        Self { node, sent_ns, heard_ns, request: String::new(), response: None }
+    /// Puts the parts together.
+    pub const fn new(node: NodeId, sent_ns: u64, heard_ns: u64, is_answered: bool) -> Self {
+        Self { node, sent_ns, heard_ns, is_answered }
     }
 }
 
@@ -110,11 +108,15 @@ pub struct Surprise {
     pub subject: Subject,
     /// The latest exchanges of the client. The last one has the response that broke the rule.
     pub exchanges: Vec<Exchange>,
+    /// The request of that one, as text.
+    pub request: String,
+    /// Its response, as text.
+    pub response: String,
 }
 
 impl Surprise {
     /// Puts the parts together.
-    pub const fn new(breach: Breach, subject: Subject, exchanges: Vec<Exchange>) -> Self {
-        Self { breach, subject, exchanges }
+    pub fn new(breach: Breach, subject: Subject, exchanges: Vec<Exchange>, [request, response]: [String; 2]) -> Self {
+        Self { breach, subject, exchanges, request, response }
     }
 }

@@ -185,7 +185,7 @@ impl Evidence {
     /// Whether one of these responses came from a leader of the partitions that had been replaced.
     fn was_replaced(&self, client: &str, partitions: &[TopicPartition], exchanges: &[Exchange]) -> bool {
         let displaced_ns = self.requests.get(client).and_then(|requests| requests.displaced_ns);
-        exchanges.iter().filter(|exchange| exchange.response.is_some()).any(|exchange| {
+        exchanges.iter().filter(|exchange| exchange.is_answered).any(|exchange| {
             let is_former = |partition: &TopicPartition| {
                 // Any broker may have forwarded a request to a controller.
                 let is_forwarded = partition.topic == METADATA_TOPIC;

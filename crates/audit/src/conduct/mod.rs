@@ -8,20 +8,16 @@ mod leaders;
 #[cfg(test)]
 mod tests;
 
-use check::{Excused, Judgement, StoryLine, Tally, Violation};
+use check::{Excused, Judgement, Tally, Violation};
 use history::Seconds;
-use history::hosts::node_name;
 use runtime::Fact;
-use runtime::surprise::{Exchange, Excuse, Surprise};
+use runtime::surprise::{Excuse, Surprise};
 
 use crate::checker::Checker;
 use crate::event::{Stamped, StampedFact};
 use crate::groups::witness::Shared;
 use crate::run_end::RunEnd;
 use evidence::Evidence;
-
-/// How many of the client's exchanges a story has.
-const TOLD: usize = 16;
 
 pub struct ApiConduct {
     evidence: Evidence,
@@ -59,7 +55,7 @@ const fn reason(excuse: Excuse) -> &'static str {
 }
 
 fn violation(fact: &StampedFact, surprise: &Surprise) -> Violation {
-    let Surprise { breach, subject, exchanges, .. } = surprise;
+    let Surprise { breach, subject, request, response, .. } = surprise;
     let mut violation =
         Violation::new(breach.claim).with("client", format!("{} at {}", fact.host, Seconds(fact.at_ns)));
     violation.site = breach.site;
@@ -68,20 +64,7 @@ fn violation(fact: &StampedFact, surprise: &Surprise) -> Violation {
     violation.evidence.extend(subject.group.iter().map(|group| ("group", group.to_string())));
     violation.evidence.extend(subject.transactional_id.iter().map(|id| ("transaction", id.to_string())));
     violation.evidence.extend(partitions);
-    violation.evidence.extend(exchanges.last().map(|last| ("request", last.request.clone())));
-    violation.evidence.push(("expected", breach.expected.clone()));
-    violation.evidence.extend(exchanges.last().map(|last| ("response", response(last).to_owned())));
-    let line = |exchange: &Exchange| {
-        let Exchange { node, sent_ns, request, .. } = exchange;
-        let text = format!("asked {} at {}: {request} -> {}", node_name(*node), Seconds(*sent_ns), response(exchange));
-        StoryLine { id: fact.after, at_ns: exchange.heard_ns, host: fact.host.clone(), text }
-    };
-    violation.story = exchanges[exchanges.len().saturating_sub(TOLD)..].iter().map(line).collect();
-    violation
-}
-
-fn response(exchange: &Exchange) -> &str {
-    exchange.response.as_deref().unwrap_or("no response")
+    violation.with("request", request).with("expected", &breach.expected).with("response", response)
 }
 
 impl Checker for ApiConduct {

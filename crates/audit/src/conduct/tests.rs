@@ -69,9 +69,8 @@ impl Scene {
         (breach.excuses, breach.since_ns) = (vec![excuse], 1_000 * MS);
         let mut subject = Subject::default();
         (subject.partitions, subject.producer_id) = (vec![partition()], Some(7));
-        let mut exchange = Exchange::new(NodeId(node), 1_990 * MS, 2_000 * MS);
-        exchange.response = Some(String::new());
-        let surprise = Surprise::new(breach, subject, vec![exchange]);
+        let exchange = Exchange::new(NodeId(node), 1_990 * MS, 2_000 * MS, true);
+        let surprise = Surprise::new(breach, subject, vec![exchange], Default::default());
         let scene = self.fact(2_000, Fact::ResponseJudged(Some(Arc::new(surprise))));
         assert_eq!(scene.0.breach().is_none(), !scene.0.excused().is_empty());
         scene.0.breach().is_none()
@@ -126,7 +125,9 @@ fn only_the_clock_of_a_leader_counts() {
 
 #[test]
 fn only_the_expiry_of_its_own_producer_counts() {
-    let expired = |ms, id| Scene::new().fact(ms, Fact::ProducerExpired { partition: partition(), id });
+    let expired = |ms, id| {
+        Scene::new().fact(ms, Fact::ProducerExpired { partition: partition(), id, last: Offset(9), next: Offset(10) })
+    };
     assert!(expired(1_500, 7).excuses(Excuse::Expiry, 1));
     assert!(!expired(1_500, 8).excuses(Excuse::Expiry, 1));
     assert!(!expired(900, 7).excuses(Excuse::Expiry, 1));

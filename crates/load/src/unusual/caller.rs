@@ -13,7 +13,7 @@ use protocol::messages::FindCoordinatorRequest;
 use protocol::{ErrorCode, NodeId, Request, Str};
 use rand::{RngExt, SeedableRng};
 use rand_chacha::ChaCha8Rng;
-use runtime::surprise::{Exchange, Subject, Surprise};
+use runtime::surprise::{Exchange, Subject};
 use runtime::{Address, Env, Fact, lock};
 use scenario::Scenario;
 use scenario::timers::SECOND;
@@ -203,7 +203,7 @@ impl Caller {
         }
         let surprise = verdict.err().map(|breach| {
             self.with(|state| state.is_surprised = true);
-            Arc::new(Surprise::new(breach, self.subject.clone(), self.with(|state| state.diary.exchanges())))
+            Arc::new(self.with(|state| state.diary.surprise(breach, self.subject.clone())))
         });
         self.cluster().env().report(Fact::ResponseJudged(surprise));
         (!self.is_surprised()).then_some(())

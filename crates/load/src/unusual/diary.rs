@@ -1,10 +1,10 @@
-//! The latest requests and responses of a client. They become text only when one of them breaks a rule.
+//! The latest exchanges of a client. The messages of the last one become text only if they break a rule.
 
 use std::collections::VecDeque;
 use std::fmt::Debug;
 
 use protocol::NodeId;
-use runtime::surprise::Exchange;
+use runtime::surprise::{Breach, Exchange, Subject, Surprise};
 
 use super::verdict::Span;
 
@@ -27,24 +27,32 @@ pub struct Entry {
 }
 
 #[derive(Default)]
-pub struct Diary(VecDeque<Entry>);
+pub struct Diary {
+    exchanges: VecDeque<Exchange>,
+    last: Option<Entry>,
+}
 
 impl Diary {
     pub fn add(&mut self, entry: Entry) {
-        if self.0.len() == KEPT {
-            self.0.pop_front();
+        if self.exchanges.len() == KEPT {
+            self.exchanges.pop_front();
         }
-        self.0.push_back(entry);
+        self.exchanges.push_back(Exchange::new(
+            entry.node,
+            entry.span.sent,
+            entry.span.heard,
+            entry.response.is_some(),
+        ));
+        self.last = Some(entry);
     }
 
-    pub fn exchanges(&self) -> Vec<Exchange> {
-        let exchange = |entry: &Entry| {
-            let mut exchange = Exchange::new(entry.node, entry.span.sent, entry.span.heard);
-            exchange.request = format!("{} v{} {}", entry.api, entry.version, shown(&entry.request));
-            exchange.response = entry.response.as_ref().map(|response| shown(response));
-            exchange
-        };
-        self.0.iter().map(exchange).collect()
+    /// The last response has broken a rule.
+    pub fn surprise(&self, breach: Breach, subject: Subject) -> Surprise {
+        let texts = self.last.as_ref().map(|last| {
+            let request = format!("{} v{} to node {} {}", last.api, last.version, last.node, shown(&last.request));
+            [request, last.response.as_ref().map_or_else(|| "none".to_owned(), |response| shown(response))]
+        });
+        Surprise::new(breach, subject, self.exchanges.iter().copied().collect(), texts.unwrap_or_default())
     }
 }
 

@@ -147,7 +147,7 @@ impl Member {
         match act {
             Act::Commit | Act::Pattern => match self.commit(&who).await {
                 Some(ErrorCode::UnknownMemberId | ErrorCode::FencedInstanceId) => self.lose(),
-                Some(ErrorCode::None) => drop(self.judge(|roster, id, span| roster.accepted(id, span))),
+                Some(ErrorCode::None) => _ = self.judge(|roster, id, span| roster.accepted(id, span)),
                 _ => {}
             },
             Act::Leave => {
@@ -155,7 +155,7 @@ impl Member {
                 self.probe(&who).await;
             }
             Act::Vanish => self.vanish(),
-            Act::Doze => drop(self.doze().await),
+            Act::Doze => _ = self.doze().await,
             Act::Refuse(refusal) => self.life.refusal = refusal,
             Act::Resubscribe => {
                 let by_pattern = episode.acts.contains(&Act::Pattern) && self.caller.one_in(2);
@@ -169,8 +169,8 @@ impl Member {
                     self.life.who.epoch = 0;
                 }
             }
-            Act::Repeat if who.is_classic => drop(self.join_and_hang_up().await),
-            Act::Repeat => drop(self.consumer_heartbeat(true).await),
+            Act::Repeat if who.is_classic => _ = self.join_and_hang_up().await,
+            Act::Repeat => _ = self.consumer_heartbeat(true).await,
             Act::Twin if who.instance.is_some() => self.twin(episode).await,
             Act::Twin | Act::WrongEpoch => {
                 let ahead = Identity { epoch: who.epoch + 1_000, ..who };

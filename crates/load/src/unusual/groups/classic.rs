@@ -219,9 +219,10 @@ impl Member {
                 self.lose();
                 self.life.who.id = Str::EMPTY;
             }
-            ErrorCode::RebalanceInProgress => {}
+            ErrorCode::RebalanceInProgress if self.life.is_seated => {}
             ErrorCode::IllegalGeneration => self.end_stall(),
-            ErrorCode::GroupMaxSizeReached => self.vanish(),
+            // A group that changes its protocol keeps a new member whose join it refuses.
+            ErrorCode::RebalanceInProgress | ErrorCode::GroupMaxSizeReached => self.vanish(),
             // A cluster may refuse to have both protocols in a group, and the group may change its protocol.
             ErrorCode::InconsistentGroupProtocol if self.group.roster(|roster| roster.is_mixed()) => self.haunt(),
             _ => {

@@ -71,7 +71,7 @@ impl Member {
         self.life.missed = 0;
         let (before, span) = (self.life.who.epoch, self.caller.span);
         let verdict = demand(
-            response.member_epoch >= before.max(1),
+            response.member_epoch >= before,
             "the epoch of a member goes back",
             format_args!("{before} or more"),
         );
@@ -79,6 +79,11 @@ impl Member {
         let claim = "a heartbeat with all fields gets no assignment";
         self.caller.judge(demand(!is_full || response.assignment.is_some(), claim, format_args!("an assignment")))?;
         self.life.who.epoch = response.member_epoch;
+        // A group that changes its protocol before its first generation has the epoch 0, with which nobody can stay.
+        if response.member_epoch == 0 {
+            self.vanish();
+            return None;
+        }
         if joins {
             self.life.who.id = response.member_id.unwrap_or_default();
             self.admit()?;
@@ -132,7 +137,7 @@ impl Member {
             E::GroupMaxSizeReached | E::UnreleasedInstanceId if self.life.who.epoch == 0 => self.disturb(0),
             // The cluster may lack the protocol or the assignor.
             E::UnsupportedVersion | E::UnsupportedAssignor => self.vanish(),
-            _ => drop(self.caller.judge(among(code, &[E::None], "a heartbeat gets an error that has no reason"))),
+            _ => _ = self.caller.judge(among(code, &[E::None], "a heartbeat gets an error that has no reason")),
         }
         None
     }

@@ -237,7 +237,7 @@ impl Session {
                 ))?,
                 (Some(wanted), None) if self.epoch > 0 => partition.omitted(caller, wanted, has_records(&response))?,
                 (Some(wanted), _) => {
-                    drop(partition.fetched(caller, wanted, caller.only(given)?, has_records(&response)))
+                    partition.fetched(caller, wanted, caller.only(given)?, has_records(&response));
                 }
             }
         }

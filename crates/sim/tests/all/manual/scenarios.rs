@@ -53,6 +53,7 @@ const KEYS: &[(&str, &str)] = &[
     ("A load that produces", "[load.writers]\ntransaction = 5"),
     ("A load that consumes", "[load.readers]\ngroup = \"billing\""),
     ("A pipeline", "[topics.ledger]\n[load.booking]\ntransact = { from = \"orders\", to = \"ledger\" }"),
+    ("An unusual load", "[load.odd]\nunusual = \"groups\""),
     ("A load of echoes", "[load.ping]\necho = \"b1 -> b2\"\nrate = \"1/s\""),
     ("Timeline", "[timeline]"),
     ("Phases", "[[timeline.phases]]\nname = \"steady\"\nfor = \"30s\""),
