@@ -492,3 +492,17 @@ fn typographic_characters_are_explained() {
     let (said, _) = problems_with("\"good\"", "“good”");
     assert!(said.contains("`“` (U+201C) is a typographic quotation mark"), "{said}");
 }
+
+#[test]
+fn unusual_loads_and_keys_of_the_protocol_read_back() {
+    let keys = "consume = \"orders\"\napi_version = 7\nbackoff = \"5ms\"\nfetch_session = true\nfetch_min = \"2KiB\"";
+    let text =
+        GOOD.replace("consume = \"orders\"", &format!("{keys}\n[load.odd]\nunusual = \"admin\"\nrate = \"3/s\""));
+    for scenario in [good(&text), good(&good(&text).resolved())] {
+        let shape = &scenario.loads[1].habits.shape;
+        assert_eq!((shape.api_version, shape.backoff, shape.fetch_min), (Some(7), Some(5_000_000), Some(2_048)));
+        assert_eq!((shape.has_fetch_session, shape.fetch_max), (Some(true), None));
+        assert_eq!(scenario.loads[2].habits.shape.unusual, Some((Unusual::Admin, 3_000)));
+    }
+    assert_eq!(problems(&text.replace("api_version = 7", "api_version = 7\ngroup = \"g\"")).1, [code::NOT_TOGETHER]);
+}
