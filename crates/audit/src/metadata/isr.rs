@@ -451,15 +451,23 @@ fn remember(
     topics: &Topics,
     history: &mut BTreeMap<TopicPartition, Vec<replay::MetadataPartition>>,
 ) {
-    let (id, number) = match record {
-        protocol::MetadataRecord::Partition(it) => (it.topic_id, it.partition_id),
-        protocol::MetadataRecord::PartitionChange(it) => (it.topic_id, it.partition_id),
+    let changed: Vec<_> = match record {
+        protocol::MetadataRecord::Partition(it) => vec![(it.topic_id, it.partition_id)],
+        protocol::MetadataRecord::PartitionChange(it) => vec![(it.topic_id, it.partition_id)],
+        protocol::MetadataRecord::ClearElr(_) => {
+            state.topics.iter().flat_map(|(id, topic)| topic.partitions.keys().map(|number| (*id, *number))).collect()
+        }
         _ => return,
     };
-    let Some(topic) = state.topics.get(&id) else { return };
-    let Some(partition) = topic.partitions.get(&number) else { return };
-    let called = topics.checker_name(&topic.name.as_str().into(), id);
-    history.entry(TopicPartition::new(called, number)).or_default().push(partition.clone());
+    for (id, number) in changed {
+        let Some(topic) = state.topics.get(&id) else { continue };
+        let Some(partition) = topic.partitions.get(&number) else { continue };
+        let called = topics.checker_name(&topic.name.as_str().into(), id);
+        let states = history.entry(TopicPartition::new(called, number)).or_default();
+        if states.last().is_none_or(|last| last.partition_epoch != partition.partition_epoch) {
+            states.push(partition.clone());
+        }
+    }
 }
 
 /// What is wrong with a committed state.

@@ -9,6 +9,7 @@ use check::lost::reason;
 use history::topics::{name_of, named};
 use history::{Keep, LogStart, LossyElection};
 use protocol::messages::ElectLeadersRequest;
+use protocol::topics::{OFFSETS_TOPIC, TRANSACTIONS_TOPIC};
 use protocol::{LeaderEpoch, Offset, TopicPartition};
 
 use crate::event::Stamped;
@@ -38,7 +39,10 @@ impl Memory {
         let Some(replica) = self.shadow.replica(partition, event.node) else { return };
         known.began.insert(epoch, (replica.last_epoch(), end));
         let owed = known.committed_end.max(known.acknowledged_end).0;
-        let is_allowed = self.unclean.contains(name_of(&partition.topic)) || known.unclean_asked > 0;
+        let name = name_of(&partition.topic);
+        // A topic that a client has created has the brokers' default, like that of the groups.
+        let inherits = name != TRANSACTIONS_TOPIC && !self.setup.topics.iter().any(|topic| topic.name == name);
+        let is_allowed = self.unclean.contains(if inherits { OFFSETS_TOPIC } else { name }) || known.unclean_asked > 0;
         let is_unclean = is_allowed && known.is_unclean(event, epoch);
         known.unclean_asked = known.unclean_asked.saturating_sub(is_unclean.into());
         let may_vanish = || {

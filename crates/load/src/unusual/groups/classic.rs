@@ -225,6 +225,10 @@ impl Member {
             ErrorCode::RebalanceInProgress | ErrorCode::GroupMaxSizeReached => self.vanish(),
             // A cluster may refuse to have both protocols in a group, and the group may change its protocol.
             ErrorCode::InconsistentGroupProtocol if self.group.roster(|roster| roster.is_mixed()) => self.haunt(),
+            // A coordinator that has loaded the group knows only the chosen protocol of each member.
+            ErrorCode::InconsistentGroupProtocol if self.life.protocols.len() == 1 => {
+                self.caller.judge(among(code, &[ErrorCode::None], NO_REASON).unless(IN_MEMORY, self.group.since));
+            }
             _ => {
                 let verdict = among(code, &[ErrorCode::None], NO_REASON);
                 self.caller.judge(verdict.unless(COMMITTED, self.caller.span.sent).or_after(IN_MEMORY));

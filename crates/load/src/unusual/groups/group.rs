@@ -46,6 +46,8 @@ pub struct Subscription {
 
 pub struct Group {
     pub name: Str,
+    /// When it got its name.
+    pub since: u64,
     pub topics: Vec<Topic>,
     roster: Mutex<Roster>,
     /// Whoever sends a request about offsets takes them out meanwhile.
@@ -66,6 +68,7 @@ impl Group {
         roster.partitions = topics.iter().map(|(topic, count)| (topic.name.clone(), *count)).collect();
         Self {
             name: offsets.group.clone(),
+            since: caller.now(),
             topics: topics.iter().map(|(topic, _)| topic.clone()).collect(),
             roster: Mutex::new(roster),
             offsets: Mutex::new(Some(offsets)),

@@ -140,6 +140,14 @@ impl Transactor {
         Some(())
     }
 
+    /// The producer has asked for a commit, which is certain or may have happened.
+    pub fn decide(&mut self, open: &Open, is_certain: bool) {
+        self.ledger.decide(open.number, if is_certain { Fate::Committed } else { Fate::Unknown });
+        for (partition, stored) in &open.offsets {
+            self.offsets.book.write(partition, Some(stored.clone()), is_certain, open.began);
+        }
+    }
+
     /// Ends the transaction, and asks again until the outcome is known. `Some` if it has ended as was asked.
     pub async fn end(&mut self, open: &Open, commits: bool) -> Option<()> {
         let before = self.identity;
@@ -151,12 +159,8 @@ impl Transactor {
             }
             self.caller.pace().await;
         }
-        let is_done = outcome.is_some_and(|(code, _)| code.is_ok());
         if commits {
-            self.ledger.decide(open.number, if is_done { Fate::Committed } else { Fate::Unknown });
-            for (partition, stored) in &open.offsets {
-                self.offsets.book.write(partition, Some(stored.clone()), is_done, open.began);
-            }
+            self.decide(open, outcome.is_some_and(|(code, _)| code.is_ok()));
         }
         let (code, next) = outcome?;
         self.goes_on(open, code)?;

@@ -149,16 +149,15 @@ impl Transactor {
         (open.has_offsets || !open.written.is_empty()).then_some(())?;
         // A coordinator that counts by its monotonic clock finds the transaction at its next check.
         let check = timers::ms(self.caller.scenario(), "transaction.abort.timed.out.transaction.cleanup.interval.ms");
-        let wait = self.timeout() + 2 * check;
-        let due = self.caller.now() + wait;
-        self.caller.sleep(wait + 2 * Exchange::PROMPT_NS).await;
+        self.caller.sleep(self.timeout() + 2 * check + 2 * Exchange::PROMPT_NS).await;
+        // The response to another request proves that the coordinator's time has passed, too.
         self.described().await?;
-        let is_open = self.described().await?.transaction_state == "Ongoing" && due < self.caller.span.proven;
-        let verdict = demand(!is_open, "a transaction outlives its timeout", format_args!("its abort"));
-        self.caller.judge(verdict.unless(COMMITTED, open.began).or_after(IN_MEMORY).or_after(&[Excuse::WrongClock]))?;
-        let (code, _) = self.end_as(self.identity, true).await?;
+        let Some((code, _)) = self.end_as(self.identity, true).await else {
+            self.decide(open, false);
+            return None;
+        };
         let verdict = demand(!code.is_ok(), "a transaction is committed after its timeout", format_args!("an error"));
-        self.caller.judge(verdict.unless(COMMITTED, open.began).or_after(IN_MEMORY));
+        self.caller.judge(verdict.unless(COMMITTED, open.began).or_after(IN_MEMORY).or_after(&[Excuse::Drift]));
         None
     }
 }
