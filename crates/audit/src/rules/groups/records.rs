@@ -7,7 +7,7 @@ use history::Seconds;
 use protocol::messages::{
     ConsumerGroupCurrentMemberAssignmentValue, ConsumerGroupHeartbeatRequest, ConsumerGroupMetadataValue,
     ConsumerGroupTargetAssignmentMemberValue, ConsumerGroupTargetAssignmentMetadataValue, GroupMetadataValue,
-    LeaveGroupRequest, OffsetCommitValue,
+    JoinGroupRequest, LeaveGroupRequest, OffsetCommitValue,
 };
 use protocol::{Str, TopicPartition};
 
@@ -150,7 +150,9 @@ impl Group {
             for (partition, _) in old?.owned().filter(|(partition, _)| !new.owns(partition)) {
                 let mut requests = judge.node.waiting.about::<ConsumerGroupHeartbeatRequest>(name);
                 let is_released = requests.any(|request| {
-                    request.member_id == *id && reported(request).is_some_and(|owned| !owned.contains(partition))
+                    // In version 0 a static member returns without an id.
+                    let is_own = request.member_id == *id || request.member_id.is_empty();
+                    is_own && reported(request).is_some_and(|owned| !owned.contains(partition))
                 });
                 let claim = "a coordinator took a partition from a member that has not given it up";
                 judge.require(Promise::Early, is_released, claim, detail);
@@ -169,7 +171,10 @@ impl Group {
                 0 => request.instance_id.is_some() && request.instance_id == subscription.instance_id,
                 epoch => epoch < 0 && request.member_id == *id,
             });
-        if has_asked || waiting.about::<LeaveGroupRequest>(name).next().is_some() {
+        let is_replaced = waiting.about::<JoinGroupRequest>(name).any(|request| {
+            request.group_instance_id.is_some() && request.group_instance_id == subscription.instance_id
+        });
+        if has_asked || is_replaced || waiting.about::<LeaveGroupRequest>(name).next().is_some() {
             return None;
         }
         let renewed_ns = contacts.get(&judge.node.id).map_or(0, |contact| contact.renewed_ns);

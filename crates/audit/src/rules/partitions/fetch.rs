@@ -45,7 +45,8 @@ pub fn judge(x: &Exchange<'_>, roles: &mut Roles, leaders: &Leaders, request: &F
     }
     let max_wait = nanos(request.max_wait_ms);
     x.within(x.free_ns, max_wait, "a Fetch waited longer than it allows", format_args!("{}", Seconds(max_wait)));
-    if request.min_bytes > 0 && is_idle(x, fetched) {
+    // A Fetch waits for no more bytes than it may get.
+    if request.min_bytes.min(request.max_bytes) > 0 && is_idle(x, fetched) {
         x.require_unless(
             Promise::Prompt,
             x.now_ns + MILLISECOND >= x.read_ns + max_wait.min(SCARCE_WAIT),

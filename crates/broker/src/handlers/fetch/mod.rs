@@ -217,7 +217,8 @@ impl Fetching {
     fn add_due(&mut self) {
         let Some(hold) = &self.session else { return };
         let id = hold.held.id;
-        let all = self.min_bytes > 1;
+        // Before version 11 only a leader responds, also for partitions that a newer version has left quiet.
+        let all = self.min_bytes > 1 || self.context.api_version <= 10;
         let mut due = SmallVec::<[_; 2]>::new();
         hold.sessions.cache(|cache| cache.visit(id, all, |part| due.push(part)));
         if due.is_empty() {

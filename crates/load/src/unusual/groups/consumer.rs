@@ -4,6 +4,7 @@ use protocol::messages::ConsumerGroupHeartbeatRequest;
 use protocol::messages::consumer_group_heartbeat_request::TopicPartitions;
 use protocol::messages::consumer_group_heartbeat_response::Assignment;
 use protocol::{ErrorCode, TopicPartition};
+use runtime::lock;
 
 use super::member::{Identity, Member, NO_MEMBER, Refusal, nanos};
 use super::roster::Partitions;
@@ -50,6 +51,10 @@ impl Member {
     /// Sends a heartbeat, with which it joins if its epoch is 0. If it is deaf, it acts as if no response had come.
     pub async fn consumer_heartbeat(&mut self, is_deaf: bool) -> Option<()> {
         let joins = self.life.who.epoch == 0;
+        // A static member inherits the pattern of its predecessor, unless it names one or an empty one.
+        if joins && self.life.who.instance.is_some() && *lock(&self.group.has_had_pattern) {
+            self.life.subscription.pattern.get_or_insert_default();
+        }
         // In version 0 the coordinator may choose the id.
         if self.life.who.id.is_empty() && (self.life.subscription.pattern.is_some() || !self.caller.one_in(3)) {
             self.life.who.id = self.caller.new_name("member");
