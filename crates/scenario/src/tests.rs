@@ -174,7 +174,12 @@ fn each_mistake_has_a_code_and_a_suggestion() {
             "did you mean `config = { \"min.insync.replicas\" = 2 }`?",
         ),
         ("produce = \"orders\"", "produce = \"order\"", code::NO_SUCH_TOPIC, "did you mean `orders`?"),
-        ("produce = \"orders\"", "", code::MISSING_KEY, "it needs `produce`, `consume`, `transact` or `echo`"),
+        (
+            "produce = \"orders\"",
+            "",
+            code::MISSING_KEY,
+            "it needs `produce`, `consume`, `transact`, `echo` or `unusual`",
+        ),
         (
             "produce = \"orders\"",
             "produce = \"orders\"\nconsume = \"orders\"",

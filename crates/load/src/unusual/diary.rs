@@ -15,7 +15,7 @@ const KEPT: usize = 128;
 const SHOWN: usize = 600;
 
 /// The values of fields that say nothing.
-const UNSET: [&str; 5] = ["[]", "None", "\"\"", "Some(\"\")", "AAAAAAAAAAAAAAAAAAAAAA"];
+const UNSET: [&str; 4] = ["[]", "None", "\"\"", "AAAAAAAAAAAAAAAAAAAAAA"];
 
 pub struct Entry {
     pub node: NodeId,
@@ -89,7 +89,7 @@ mod tests {
 
     #[test]
     fn a_message_is_shown_with_the_fields_that_are_set() {
-        let member = MemberResponse { member_id: "m".into(), error_code: 25, ..default() };
+        let member = MemberResponse { member_id: "m".into(), group_instance_id: None, error_code: 25, ..default() };
         let response = LeaveGroupResponse { members: vec![member], ..default() };
         assert_eq!(super::shown(&response), r#"{NONE, members: [{member_id: "m", UNKNOWN_MEMBER_ID}]}"#);
     }
