@@ -8,6 +8,7 @@ use super::member::Member;
 use crate::alarms::Alarm;
 use crate::core::Core;
 use crate::event::Token;
+use crate::record::{OffsetKey, Record};
 use crate::request::{Caller, Response, join_error, sync_error};
 
 /// From this version on, a client without a member id gets one and joins again with it (KIP-394), so that a client that
@@ -133,7 +134,7 @@ impl Group {
                 self.write(core);
             }
             if hooks::planted!(static_return_rewinds_offsets) {
-                crate::offsets::commit::rewind(core, &self.name);
+                rewind(core, &self.name);
             }
             let skips = caller.version >= SKIPS_ASSIGNMENT_FROM;
             let response = JoinGroupResponse {
@@ -188,5 +189,14 @@ impl Group {
             members: if self.leader.as_ref() == Some(id) { self.member_list() } else { Vec::new() },
             ..Default::default()
         }
+    }
+}
+
+/// The planted bug `static_return_rewinds_offsets`.
+fn rewind(core: &mut Core, group: &Str) {
+    let own = core.state.offsets.range(OffsetKey::first(group.clone())..).take_while(|(key, _)| key.group == *group);
+    for (key, mut value) in Vec::from_iter(own.map(|(key, found)| (key.clone(), found.value.clone()))) {
+        value.offset = (value.offset - 1).max(0);
+        core.write(Record::Offset(key, Some(value)));
     }
 }

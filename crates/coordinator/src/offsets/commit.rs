@@ -102,15 +102,6 @@ pub fn write(
     Ok(OffsetCommitResponse { topics, ..Default::default() })
 }
 
-/// The planted bug `static_return_rewinds_offsets`.
-pub fn rewind(core: &mut Core, group: &Str) {
-    let own = core.state.offsets.range(OffsetKey::first(group.clone())..).take_while(|(key, _)| key.group == *group);
-    for (key, mut value) in Vec::from_iter(own.map(|(key, found)| (key.clone(), found.value.clone()))) {
-        value.offset = (value.offset - 1).max(0);
-        core.write(Record::Offset(key, Some(value)));
-    }
-}
-
 fn value(requested: &OffsetCommitRequestPartition, topic_id: Uuid, now: i64, expires: i64) -> OffsetCommitValue {
     let metadata = requested.committed_metadata.as_ref().filter(|metadata| !metadata.is_empty());
     OffsetCommitValue {

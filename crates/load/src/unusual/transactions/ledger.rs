@@ -40,7 +40,7 @@ impl Ledger {
     /// The number for a new record of a transaction.
     pub fn number(&mut self, transaction: usize) -> u64 {
         self.numbered += 1;
-        (transaction as u64) << WITHIN | self.numbered % (1 << WITHIN)
+        ((transaction as u64) << WITHIN) | (self.numbered % (1 << WITHIN))
     }
 
     pub fn acknowledged(&mut self, partition: i32, offset: i64, number: u64) {
