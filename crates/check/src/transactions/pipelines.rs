@@ -2,10 +2,10 @@
 //! it. C-TXN-ATOM judges whether the copies are visible. A group whose offset has expired begins again, and copies its
 //! records once more.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use history::topics::is_first_of_its_name;
-use history::{CommitOutcome, GroupAct, GroupEnd, Input, Run, Seconds};
+use history::{CommitOutcome, GroupAct, Input, Run, Seconds};
 use protocol::{Offset, TopicPartition};
 
 use super::facts::{Check, Facts, Tallies};
@@ -20,7 +20,9 @@ use crate::lost::legally_lost;
 type Copied = BTreeMap<Offset, Option<usize>>;
 
 pub fn judge(facts: &Facts<'_>, tallies: &mut Tallies) {
-    for group in &facts.run.groups {
+    let history = &facts.run.history;
+    let groups = history.transactions.iter().filter_map(|transaction| history.group_of(transaction.load));
+    for group in BTreeSet::from_iter(groups.map(|group| group.name.as_str())) {
         let pipeline = Pipeline { facts, group, named_until: named_until(facts.run) };
         let copied = pipeline.copies(tallies);
         for (index, copied) in &copied {
@@ -42,7 +44,7 @@ fn named_until(run: &Run<'_>) -> Vec<u64> {
 
 struct Pipeline<'a> {
     facts: &'a Facts<'a>,
-    group: &'a GroupEnd,
+    group: &'a str,
     named_until: Vec<u64>,
 }
 
@@ -53,7 +55,7 @@ impl Pipeline<'_> {
         let history = &facts.run.history;
         let mut copied: BTreeMap<u32, Copied> = BTreeMap::new();
         for (index, transaction) in history.transactions.iter().enumerate() {
-            if history.group_of(transaction.load).is_none_or(|it| it.name != self.group.name) {
+            if history.group_of(transaction.load).is_none_or(|it| it.name != self.group) {
                 continue;
             }
             for input in &transaction.inputs {
@@ -75,7 +77,7 @@ impl Pipeline<'_> {
     fn excuse(&self, place: (&TopicPartition, Offset), by: usize, until_ns: u64) -> Option<&'static str> {
         let run = self.facts.run;
         let by = &run.history.transactions[by];
-        let name = &self.group.name;
+        let name = self.group;
         // A coordinator that went back does not fence the members that it has forgotten.
         let mut rollbacks = facts_of(run, name).rollbacks.iter();
         (has_expired(run, name, place.0, &(by.began_ns..=until_ns)).then_some(EXPIRED))
@@ -110,9 +112,17 @@ impl Pipeline<'_> {
         let run = facts.run;
         let partition = &run.history.partitions[index];
         let is_only = !run.history.gone[index] && is_first_of_its_name(&partition.topic);
-        let Some(offsets) = self.group.offsets.as_ref().filter(|_| is_only) else { return };
+        let Some(offsets) = run
+            .groups
+            .iter()
+            .find(|end| end.name == self.group)
+            .and_then(|end| end.offsets.as_ref())
+            .filter(|_| is_only)
+        else {
+            return;
+        };
         let end = offsets.get(partition).map_or(Offset::ZERO, |(offset, _)| *offset);
-        let place = format!("{} is at offset {end}", self.group.name);
+        let place = format!("{} is at offset {end}", self.group);
         for (offset, by) in copied.range(end..).filter_map(|(offset, by)| Some((*offset, (*by)?))) {
             if let Some(why) = self.excuse((partition, offset), by, u64::MAX) {
                 tallies.of(Check::Once).excuse(1, why);

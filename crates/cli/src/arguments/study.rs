@@ -75,7 +75,7 @@ pub struct ReplayArguments {
     /// Show the 250 ms before and after this time
     #[arg(long, value_name = "TIME", value_parser = instant, conflicts_with_all = ["from", "until"])]
     pub around: Option<u64>,
-    /// Show only these hosts; `net` adds their requests and responses, `log` their log
+    /// Show only these hosts; `net` adds their messages, `log` their log
     #[arg(long, value_name = "HOSTS", value_delimiter = ',')]
     pub trace: Vec<String>,
     /// Show only what concerns this partition

@@ -24,10 +24,19 @@ fn run(plan: &Path) -> (Option<i32>, String) {
 #[test]
 fn every_kept_plan_passes() {
     assert!(plans("tests/plans").next().is_some());
-    for plan in plans("tests/plans") {
-        let (code, report) = run(&plan);
-        assert_eq!(code, Some(0), "{}: {report}", plan.display());
-    }
+    let runs = plans("tests/plans").map(|plan| (run(&plan), plan));
+    let failed: Vec<String> = runs
+        .filter(|((code, _), _)| *code != Some(0))
+        .map(|((_, report), plan)| format!("{}: {report}", plan.display()))
+        .collect();
+    assert!(
+        failed.is_empty(),
+        "{}",
+        failed.join(
+            "
+"
+        )
+    );
 }
 
 #[test]

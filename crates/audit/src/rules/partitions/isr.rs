@@ -51,7 +51,9 @@ impl Leaders {
 
     pub fn observe(&mut self, judge: &Judge<'_>, event: &Stamped) {
         match &event.what {
-            Observation::ReplicaRole { partition, .. } => drop(self.0.remove(&(event.node, client_name(partition)))),
+            Observation::ReplicaRole { partition, .. } | Observation::ReplicaAssigned { partition, .. } => {
+                drop(self.0.remove(&(event.node, client_name(partition))))
+            }
             Observation::Isr { partition, partition_epoch, committed, maximal, .. } => {
                 let leader = self.0.entry((event.node, client_name(partition))).or_default();
                 let Some((epoch, before)) = leader.state.replace((*partition_epoch, maximal.clone())) else {

@@ -21,8 +21,9 @@ fn a_commit_of_a_former_member_leads_to_its_response_and_the_groups_record() {
 }
 
 #[test]
-fn a_hanging_transaction_leads_to_its_late_batch() {
-    let phrases = ["about transaction ", "appends a batch", "TransactionLog (", "marker of producer"];
+fn a_hanging_transaction_leads_to_its_unconfirmed_batch() {
+    let phrases =
+        ["about transaction ", "before the coordinator had confirmed", "TransactionLog (", "first wrong step"];
     tells(&Desk::new(), "hanging-transaction --seed 1 --plant late_produce_hangs_txn", &phrases);
 }
 
