@@ -13,7 +13,8 @@ use crate::document::{self, Entry, TomlNode, TomlValue};
 use crate::model::swarm::PLACES;
 use crate::{toml_text, tree};
 
-const TABLES: [&str; 9] = ["cluster", "hardware", "topics", "load", "timeline", "expect", "chaos", "swarm", "themes"];
+pub(super) const TABLES: [&str; 9] =
+    ["cluster", "hardware", "topics", "load", "timeline", "expect", "chaos", "swarm", "themes"];
 
 /// Properties of Kafka's clients, and the keys of a load for them. `true` for those of producers.
 const OF_CLIENTS: &[(&str, &str, bool)] = &[

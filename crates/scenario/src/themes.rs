@@ -5,12 +5,12 @@
 use problem::Place;
 
 use crate::chaos::swarm;
-use crate::diagnostic::{Problem, Problems, Severity, Source, code};
+use crate::diagnostic::{Problem, Problems, Severity, Source, Suggest, code};
 use crate::document::{self, Entry, Fields, TomlValue};
 use crate::interpret::interpret;
 use crate::model::Scenario;
 use crate::model::swarm::{Choice, Drawn, Key, SwarmLine};
-use crate::set::Change;
+use crate::set::{Change, TABLES};
 use crate::{lint, precedence, toml_text, tree, units};
 
 const THEMES: &str = "themes";
@@ -33,17 +33,27 @@ pub(super) fn take(root: &mut Vec<Entry>, changes: &[Change], source: &Source, p
         let title = format!("a scenario has at most {THEMES_MAX} themes");
         problems.error(code::OUT_OF_RANGE, extra.key_span.clone(), title);
     }
-    let themes = entries.iter().filter_map(|entry| read(entry, changes, source, problems)).collect();
+    let themes = entries.iter().filter_map(|entry| read(entry, entries, changes, source, problems)).collect();
     tree::remove(root, &[THEMES]);
     themes
 }
 
-fn read(entry: &Entry, changes: &[Change], source: &Source, problems: &mut Problems) -> Option<Theme> {
+fn read(entry: &Entry, all: &[Entry], changes: &[Change], source: &Source, problems: &mut Problems) -> Option<Theme> {
     let mut values = document::table(&entry.node, &entry.key, problems)?.to_vec();
     let mut fields = Fields::new(format!("[themes.{}]", entry.key), entry.key_span.clone(), &values);
     let share = fields.read(SHARE, problems, source, units::share_or_none);
-    let share = fields.require(SHARE, share, problems)?.value;
+    let share = fields.require(SHARE, share, problems);
+    for table in TABLES.into_iter().filter(|table| *table != THEMES) {
+        fields.get(table);
+    }
+    fields.finish(problems);
     tree::remove(&mut values, &[SHARE]);
+    if values.is_empty() {
+        let others = all.iter().map(|other| other.key.as_str()).filter(|name| *name != entry.key);
+        let title = format!("the theme `{}` sets nothing", entry.key);
+        problems.error(code::MISSING_KEY, entry.key_span.clone(), title).suggest(&entry.key, "themes", others);
+    }
+    let share = share?.value;
     precedence::of_profile(&mut values, changes, &mut Problems::default());
     precedence::of_values(&mut values, changes, &mut Problems::default());
     for change in changes {
@@ -224,7 +234,12 @@ swarm.topics.orders.config."retention.ms" = [5000, 6000]
 
     #[test]
     fn a_mistake_in_a_theme_is_reported_at_its_place() {
-        for (wrong, place) in [("cluster.timer = 1", "timer"), ("cluster.brokers = 1", "wide")] {
+        for (wrong, place) in [
+            ("cluster.timer = 1", "timer"),
+            ("themes.inner.share = '1%'", "themes"),
+            ("[themes.wid]\nshare = '1%'", "wid"),
+            ("cluster.brokers = 1", "wide"),
+        ] {
             let text = format!("{FILE}{wrong}");
             let rejection = read("test.toml", text.as_bytes(), &[]).expect_err("a mistake");
             assert_eq!(

@@ -36,7 +36,10 @@ impl Memory {
         if owed == Offset::ZERO {
             return;
         }
-        self.complete.judged += 1;
+        // An election that lost offsets is counted as excused, though its leader must have those below them.
+        let is_excused =
+            known.facts.elections.last().is_some_and(|it| it.leader_epoch == epoch && !it.offsets.is_empty());
+        self.complete.judged += u64::from(!is_excused);
         let missing = known.contradicts(replica, ..owed);
         if end < owed {
             self.complete.breach(|| {
