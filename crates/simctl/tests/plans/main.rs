@@ -1,5 +1,5 @@
 //! Plans of `swarm` that reach a rare order of events. Each scenario in this folder is what
-//! `simctl explain swarm --seed N` printed, and is named after its seed. Unlike the seed alone, it keeps its meaning
+//! `simctl explain swarm --seed N` printed, and is named after its seed: `N.toml` or `N-WORD.toml`. Unlike the seed alone, it keeps its meaning
 //! when the swarm draws other plans.
 //!
 //! The plans in `open/` raise an alarm that nobody has explained. Each begins with `# open: SLUG: what is known`.
@@ -14,9 +14,10 @@ fn plans(folder: &str) -> impl Iterator<Item = PathBuf> {
 
 /// The exit code and the report.
 fn run(plan: &Path) -> (Option<i32>, String) {
+    let seed = plan.file_stem().and_then(|stem| stem.to_str()?.split('-').next()).expect("a seed");
     let out = tempfile::tempdir().expect("a folder");
     let mut command = Command::new(env!("CARGO_BIN_EXE_simctl"));
-    command.arg("run").arg(plan).arg("--seed").arg(plan.file_stem().expect("a seed")).arg("--out").arg(out.path());
+    command.arg("run").arg(plan).arg("--seed").arg(seed).arg("--out").arg(out.path());
     let output = command.output().expect("the program was built");
     (output.status.code(), String::from_utf8_lossy(&output.stdout).into_owned())
 }

@@ -31,6 +31,8 @@ struct Follower {
 /// A leader in one epoch.
 #[derive(Default)]
 struct Leader {
+    /// Its leader epoch.
+    epoch: i32,
     followers: BTreeMap<NodeId, Follower>,
     /// The partition epoch and the maximal ISR.
     state: Option<(PartitionEpoch, Vec<NodeId>)>,
@@ -54,8 +56,9 @@ impl Leaders {
             Observation::ReplicaRole { partition, .. } | Observation::ReplicaAssigned { partition, .. } => {
                 drop(self.0.remove(&(event.node, client_name(partition))))
             }
-            Observation::Isr { partition, partition_epoch, committed, maximal, .. } => {
+            Observation::Isr { partition, leader_epoch, partition_epoch, committed, maximal, .. } => {
                 let leader = self.0.entry((event.node, client_name(partition))).or_default();
+                leader.epoch = leader_epoch.0;
                 let Some((epoch, before)) = leader.state.replace((*partition_epoch, maximal.clone())) else {
                     for member in committed {
                         leader.followers.entry(*member).or_default().caught_up_ns = Some(event.at_ns);
@@ -95,6 +98,10 @@ impl Leaders {
             };
             let Follower { asked, heard_ns, .. } = leader.followers.entry(replica).or_default();
             *heard_ns = judge.now_ns;
+            // A Fetch of an older epoch is refused, and says nothing of the follower's present log.
+            if (0..leader.epoch).contains(&part.current_leader_epoch) {
+                continue;
+            }
             let offset = Offset(part.fetch_offset);
             *asked = Some((offset, asked.map_or(offset, |(_, highest)| highest.max(offset))));
         }
