@@ -182,6 +182,12 @@ impl Partition {
         }
     }
 
+    /// The offset of the last fetch of a follower that this leader has counted.
+    pub fn follower_end(&self, id: NodeId) -> Option<Offset> {
+        let RoleState::Leader(leader) = &self.role else { return None };
+        leader.followers.get(&id)?.log_end_offset
+    }
+
     pub fn view(&self) -> View {
         let replica = &self.replica;
         let mut view = View {

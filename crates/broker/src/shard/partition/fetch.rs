@@ -169,6 +169,7 @@ impl HostedPartition {
         if fetch.arrives && !replica.is_none() {
             let follower = FollowerFetch { replica, broker_epoch, offset, log_start_offset: part.log_start_offset };
             self.run(ctx, Event::FollowerFetch(follower));
+            self.unsettle_other_sessions(ctx, replica, part.place);
         }
     }
 

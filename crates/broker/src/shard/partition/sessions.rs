@@ -47,10 +47,20 @@ impl HostedPartition {
             self.parked_sessions.retain(|parked_sessions| ctx.sessions.last_asked(parked_sessions.place).is_some());
         }
         self.parked_sessions.push(ParkedSession { place, replica, kind });
-        // A follower that may join the ISR has to be examined at each of its fetches.
+        // A follower that may join the ISR, or whose last counted offset is an old one, has to be examined at its next
+        // fetch.
+        let is_counted = self.machine.follower_end(replica) == Some(self.view.log_end_offset);
         let may_rest = ends == (self.view.high_watermark, self.view.log_start_offset)
-            && (replica.is_none() || self.view.isr.contains(&replica));
+            && (replica.is_none() || is_counted && self.view.isr.contains(&replica));
         ctx.sessions.watched(place, ends, may_rest);
+    }
+
+    /// A fetch of this follower has set its offset. It may be a late one from a connection that the follower gave up,
+    /// so its other sessions must read again: a session that rests would never correct that offset.
+    pub fn unsettle_other_sessions(&self, ctx: &Context, replica: NodeId, place: Option<SessionEntry>) {
+        for parked in self.parked_sessions.iter().filter(|it| it.replica == replica && Some(it.place) != place) {
+            ctx.sessions.changed(parked.place, false);
+        }
     }
 
     /// Notifies the waiting sessions of a change. Sessions that now have something to read are no longer registered.
