@@ -3,7 +3,7 @@
 use protocol::ErrorCode;
 use protocol::messages::{JoinGroupRequest, JoinGroupResponse, SyncGroupRequest, SyncGroupResponse};
 use protocol::topics::OFFSETS_TOPIC;
-use runtime::Observation;
+use runtime::{Fact, Hindrance, Observation};
 
 use crate::rules::tests::lab::{Lab, key, partition, pick, rule, value};
 
@@ -103,14 +103,15 @@ fn heartbeats_tell_of_a_rebalance() {
     rule(claim, |lab, wrong| heartbeat(lab, !wrong, ErrorCode::RebalanceInProgress));
 }
 
+fn fall_silent(lab: &mut Lab, ms: u64) {
+    load(lab);
+    lab.wait(300);
+    beat(lab, "a", 3, ErrorCode::None);
+    lab.wait(ms);
+}
+
 #[test]
 fn a_member_stays_for_its_session() {
-    let fall_silent = |lab: &mut Lab, ms: u64| {
-        load(lab);
-        lab.wait(300);
-        beat(lab, "a", 3, ErrorCode::None);
-        lab.wait(ms);
-    };
     rule("a coordinator removed a member of a classic group before its timeout", |lab, wrong| {
         fall_silent(lab, pick(wrong, 498, 500));
         beat(lab, "a", 3, ErrorCode::UnknownMemberId);
@@ -182,5 +183,25 @@ fn members_get_what_the_leader_sent_once_it_is_committed() {
     rule("a member got an assignment that is not committed for its generation", |lab, wrong| {
         load(lab);
         lab.call(sync(3, pick(wrong, "y", "x")));
+    });
+}
+
+#[test]
+fn a_drift_excuses_only_a_session_in_which_it_acted() {
+    let drift = |lab: &mut Lab, has_ended: bool| {
+        lab.fact(Fact::Hindered { by: Hindrance::Drift, begins: true });
+        if has_ended {
+            lab.fact(Fact::Hindered { by: Hindrance::Drift, begins: false });
+        }
+        lab.wait(1);
+        fall_silent(lab, 498);
+    };
+    rule("a coordinator removed a member of a classic group before its timeout", |lab, wrong| {
+        drift(lab, wrong);
+        beat(lab, "a", 3, ErrorCode::UnknownMemberId);
+    });
+    rule("a group rebalances although no member has joined, left or timed out", |lab, wrong| {
+        drift(lab, wrong);
+        enter(lab, "PreparingRebalance", 3);
     });
 }

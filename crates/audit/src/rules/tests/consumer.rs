@@ -228,3 +228,23 @@ fn a_member_fetches_the_offset_that_is_committed_and_stable() {
         fetch(lab, 5, -1, [OK, ErrorCode::UnstableOffsetCommit]);
     });
 }
+
+#[test]
+fn a_deletion_excuses_only_a_missing_offset_of_its_topic() {
+    let claim = "OffsetFetch returned an offset that is not the committed one";
+    group_rule(claim, |lab, wrong| {
+        store(lab, 10, false);
+        lab.delete(pick(wrong, "other", ORDERS));
+        fetch(lab, 5, -1, [ErrorCode::None; 2]);
+    });
+    group_rule(claim, |lab, wrong| {
+        store(lab, 10, false);
+        lab.delete(ORDERS);
+        fetch(lab, 5, pick(wrong, 9, -1), [ErrorCode::None; 2]);
+    });
+    group_rule("OffsetFetch returned an offset that an open transaction may replace", |lab, wrong| {
+        store(lab, 20, true);
+        lab.delete(pick(wrong, "other", ORDERS));
+        fetch(lab, 5, -1, [ErrorCode::None; 2]);
+    });
+}

@@ -110,6 +110,10 @@ impl Lab {
         self.event(Observation::Note { what: String::new() });
     }
 
+    pub fn delete(&mut self, topic: &str) {
+        self.event(Observation::TopicDeleted { topic: topic.into(), topic_id: ORDERS_ID, offset: Offset(9) });
+    }
+
     fn message<R: Request>(&self, body: &impl Message, request: Option<&Arc<WireMessage>>) -> Arc<WireMessage> {
         let version = R::KEY.max_version();
         let body = body.to_chunks(version).unwrap();

@@ -170,3 +170,12 @@ fn a_leader_takes_confirmed_transactions_and_their_markers() {
         lab.call(mark(1, ErrorCode::InvalidProducerEpoch));
     });
 }
+
+#[test]
+fn a_deletion_excuses_only_a_missing_marker_of_its_topic() {
+    rule("a transaction is complete although a partition has not confirmed its marker", |lab, wrong| {
+        prepare(lab, true);
+        lab.delete(pick(wrong, "other", ORDERS));
+        write(lab, COMPLETE_COMMIT, 4, &[]);
+    });
+}
