@@ -74,8 +74,8 @@ fn deleted_early(run: &Run<'_>, send: &Send, offset: Offset, at_ns: u64) -> Viol
 #[cfg(test)]
 mod tests {
     use history::sample::orders;
-    use history::{Deletion, Keep, PartitionRead, Retention};
-    use protocol::TopicPartition;
+    use history::{Deletion, Keep, LogStart, PartitionRead, Retention};
+    use protocol::{NodeId, TopicPartition};
 
     use super::*;
     use crate::tests::{Fixture, violated};
@@ -104,6 +104,23 @@ mod tests {
         assert_eq!(judge(ms(4_000), 5 * second, 3), None);
         assert_eq!(judge(bytes(10_000), second, 3).as_deref(), early, "three records are not so many bytes");
         assert_eq!(judge(bytes(500), second, 3), None);
+    }
+
+    #[test]
+    fn only_the_bytes_of_that_time_make_a_deletion_due() {
+        let is_early = |intended_ns: u64| {
+            let mut fixture = Fixture::new(Keep::Committed);
+            fixture.run.setup.kept.insert("orders".to_owned(), Retention { ms: None, bytes: Some(500) });
+            (0..4).for_each(|id| fixture.acknowledged(id, id.cast_signed()));
+            fixture.run.history.to_mut().sends[1..].iter_mut().for_each(|send| send.intended_ns = intended_ns);
+            let facts = fixture.run.log_facts.to_mut().partitions.entry(orders()).or_default();
+            facts.starts.push(LogStart::new(NodeId(1), Offset(1), 1 << 40));
+            let records = (1..4).map(|id| (Offset(id), Value::Of(id.cast_unsigned()))).collect();
+            let read = PartitionRead { records, ..PartitionRead::new(Offset(1), Offset(4)) };
+            fixture.run.read_back.to_mut().partitions.insert(orders(), read);
+            violated(&fixture.judge("C-ACK"))
+        };
+        assert_eq!([is_early(1 << 40), is_early((1 << 40) + 1)], [false, true]);
     }
 
     #[test]

@@ -80,7 +80,8 @@ impl<'a> Fates<'a> {
             let named_so = named(&send.partition);
             run.history.deletions.iter().any(|deletion| deletion.partition == named_so && offset < deletion.below)
         };
-        let is_full = |bytes| self.sizes.get_or_init(|| Sizes::of(run)).behind(run, &send.partition, offset) >= bytes;
+        let is_full =
+            |bytes| self.sizes.get_or_init(|| Sizes::of(run)).behind(run, &send.partition, offset, at_ns) >= bytes;
         if due == Some(Due::ByAge) || is_wanted() || kept.bytes.is_some_and(is_full) {
             if is_seen || self.was_consumed(send) { Fate::There } else { Fate::Excused(UNSEEN) }
         } else {

@@ -14,3 +14,9 @@ pub fn obstacle(run: &Run<'_>, needs: impl Fn(&TopicPartition) -> bool) -> Optio
         run.overloaded.then_some("links were full before the first fault")
     }
 }
+
+/// Whether a partition of this internal topic may have the records of a group or a transactional id.
+pub(crate) fn may_be_home(run: &Run<'_>, (topic, name): (&str, &str), partition: &TopicPartition) -> bool {
+    let home = || run.homes.iter().find(|(of, home)| of == name && home.topic == topic);
+    partition.topic == topic && home().is_none_or(|(_, home)| home == partition)
+}

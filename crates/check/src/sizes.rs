@@ -18,6 +18,8 @@ pub(crate) struct Sizes<'a> {
     unplaced: BTreeMap<&'a TopicPartition, (i64, u64)>,
     /// The same for sends with an unknown outcome, by the name that clients use.
     unknown: BTreeMap<TopicPartition, (i64, u64)>,
+    /// The times at which the acknowledged records were to be sent in order, each with the bytes from there on.
+    intended: BTreeMap<&'a TopicPartition, Vec<(u64, u64)>>,
     largest: u64,
 }
 
@@ -32,6 +34,7 @@ impl<'a> Sizes<'a> {
                 SendOutcome::Ok(Offset::NONE) => sizes.unplaced.entry(&send.partition).or_default(),
                 SendOutcome::Ok(offset) => {
                     sizes.placed.entry(&send.partition).or_default().push((offset, bytes));
+                    sizes.intended.entry(&send.partition).or_default().push((send.intended_ns, bytes));
                     continue;
                 }
                 SendOutcome::Unknown(_) | SendOutcome::Unresolved => {
@@ -41,21 +44,18 @@ impl<'a> Sizes<'a> {
             *count += 1;
             *sum += bytes;
         }
-        for placed in sizes.placed.values_mut() {
-            placed.sort_unstable();
-            for index in (1..placed.len()).rev() {
-                placed[index - 1].1 += placed[index].1;
-            }
-        }
+        sizes.placed.values_mut().for_each(|list| sum_up(list));
+        sizes.intended.values_mut().for_each(|list| sum_up(list));
         sizes
     }
 
-    /// The most bytes that may lie behind an offset.
-    pub(crate) fn behind(&self, run: &Run<'_>, partition: &TopicPartition, offset: Offset) -> u64 {
-        let placed = self.placed.get(partition).map_or(&[][..], Vec::as_slice);
-        let later = &placed[placed.partition_point(|(at, _)| *at <= offset)..];
-        let mut count = later.len() as i64;
-        let mut sum = later.first().map_or(0, |(_, bytes)| *bytes);
+    /// The most bytes that may have lain behind an offset at a time.
+    pub(crate) fn behind(&self, run: &Run<'_>, partition: &TopicPartition, offset: Offset, at_ns: u64) -> u64 {
+        let (mut count, mut sum) = after(self.placed.get(partition), &offset);
+        // After an election that lost records, later ones may have lower offsets.
+        if run.log_facts.of(partition).elections.is_empty() {
+            sum = sum.saturating_sub(after(self.intended.get(partition), &at_ns).1);
+        }
         for (sends, bytes) in self.unplaced.get(partition).into_iter().chain(self.unknown.get(&named(partition))) {
             count += sends;
             sum += bytes;
@@ -65,4 +65,19 @@ impl<'a> Sizes<'a> {
         let others = (end.0 - offset.0 - 1 - count).max(0).cast_unsigned();
         sum.saturating_add(others.saturating_mul(self.largest))
     }
+}
+
+/// Sorts the entries, and adds to each the bytes of the later ones.
+fn sum_up<K: Ord>(list: &mut [(K, u64)]) {
+    list.sort_unstable();
+    for index in (1..list.len()).rev() {
+        list[index - 1].1 += list[index].1;
+    }
+}
+
+/// The number and the bytes of the entries behind a key.
+fn after<K: Ord>(list: Option<&Vec<(K, u64)>>, key: &K) -> (i64, u64) {
+    let list = list.map_or(&[][..], Vec::as_slice);
+    let later = &list[list.partition_point(|(at, _)| at <= key)..];
+    (later.len() as i64, later.first().map_or(0, |(_, bytes)| *bytes))
 }

@@ -106,6 +106,7 @@ fn replay(
             assert!(state.members.contains_key(key), "the tombstone of an unknown member");
         }
         names.detach(&mut decoded);
+        state.end_other_protocol(record.offset, &decoded);
         state.replay(record.offset, producer, decoded);
     }
     Ok(())

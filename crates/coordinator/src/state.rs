@@ -87,6 +87,30 @@ impl State {
         }
     }
 
+    /// A replica that was away for longer than `delete.retention.ms` has missed tombstones, so its log may have a group
+    /// in both protocols. The later record counts.
+    pub(crate) fn end_other_protocol(&mut self, at: Offset, record: &Record) {
+        match record {
+            Record::Classic(group, Some(_)) if self.is_consumer(group) => {
+                let first = MemberKey::first(group.clone());
+                let is_own = |key: &MemberKey| key.group == *group;
+                remove_from(&mut self.members, at, &first, is_own);
+                remove_from(&mut self.targets, at, &first, is_own);
+                remove_from(&mut self.assignments, at, &first, is_own);
+                let first = RegexKey { group: group.clone(), regex: Str::EMPTY };
+                remove_from(&mut self.regexes, at, &first, |key| key.group == *group);
+                self.epochs.remove(at, group.clone());
+                self.target_epochs.remove(at, group.clone());
+            }
+            Record::Epoch(group, Some(_)) | Record::Member(MemberKey { group, .. }, Some(_))
+                if self.classic.contains_key(group) =>
+            {
+                self.classic.remove(at, group.clone());
+            }
+            _ => {}
+        }
+    }
+
     /// Applies the marker at the offset `at`, which ends a producer's transaction.
     pub fn end_transaction(&mut self, at: Offset, producer: i64, committed: bool) {
         let keys: Vec<OffsetKey> = self
@@ -175,4 +199,10 @@ fn set<K: Ord + Clone, V>(table: &mut TimelineMap<K, V>, at: Offset, key: K, val
         Some(value) => table.insert(at, key, value),
         None => table.remove(at, key),
     }
+}
+
+/// Removes the keys from `first` on, for as long as they meet a condition.
+fn remove_from<K: Ord + Clone, V>(table: &mut TimelineMap<K, V>, at: Offset, first: &K, goes: impl Fn(&K) -> bool) {
+    let keys: Vec<K> = table.range(first..).map(|(key, _)| key.clone()).take_while(goes).collect();
+    keys.into_iter().for_each(|key| table.remove(at, key));
 }

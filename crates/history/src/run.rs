@@ -38,6 +38,8 @@ pub struct Run<'a> {
     pub group_facts: BTreeMap<String, GroupFacts>,
     /// Partitions of groups and transactions that took no records in the end, because their replicas were damaged.
     pub halted: Vec<TopicPartition>,
+    /// The names of groups and transactional ids, each with the partition that has its records.
+    pub homes: Vec<(String, TopicPartition)>,
     /// What was seen of logs and clocks.
     pub log_facts: Cow<'a, LogFacts>,
     /// Losses in power failures. They are legal only if the budget is `Keep::Nothing`.
@@ -111,6 +113,7 @@ impl Run<'_> {
             groups: self.groups,
             group_facts: self.group_facts,
             halted: self.halted,
+            homes: self.homes,
             losses: self.losses,
             crashes: self.crashes,
             unbootable: self.unbootable,

@@ -1,5 +1,6 @@
 //! Consumers of assigned partitions.
 
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -43,7 +44,7 @@ pub struct Consuming {
 
 impl Consuming {
     /// Reads until the process ends. If a consumer is reset, because its offset or the log behind it is gone, it
-    /// counts as a new client in the history from then on. So what it reads again is no step back.
+    /// counts as a new client of that partition from then on. So what it reads again is no step back.
     pub async fn run(self, env: Env, recorder: Recorder) {
         let start = self.partitions.iter().map(|(partition, _)| (partition.clone(), Start::Earliest));
         let new = |version| {
@@ -56,6 +57,9 @@ impl Consuming {
         let is_draining =
             || self.partitions.first().is_none_or(|(partition, _)| recorder.is_draining(&partition.topic));
         let mut client = self.client;
+        // By partition: the number under which it reads since a reset there, and the last of such numbers.
+        let mut reset: BTreeMap<TopicPartition, u16> = BTreeMap::new();
+        let mut last = client;
         loop {
             if recorder.is_paused(self.load, self.client) {
                 env.sleep(Duration::from_millis(10)).await;
@@ -64,15 +68,18 @@ impl Consuming {
             rhythm.keep_silence(&env, is_draining).await;
             if rhythm.is_replaced(&env)
                 && !is_draining()
-                && let Some(next) = client.checked_add(self.clients)
+                && let Some(next) = last.checked_add(self.clients)
             {
-                client = next;
+                (client, last) = (next, next);
+                reset.clear();
                 consumer = new(version);
             }
             let event = consumer.next().await;
             // Old versions do not say from which topic of a name the records are, so a new client takes over.
             if version.take_if(|_| self.partitions.iter().any(|(_, index)| recorder.is_gone(*index))).is_some() {
-                client = client.saturating_add(self.clients);
+                last = last.saturating_add(self.clients);
+                client = last;
+                reset.clear();
                 consumer = new(version);
                 continue;
             }
@@ -84,12 +91,14 @@ impl Consuming {
                     };
                     let index = recorder.index_of(*index, topic_id);
                     let now = env.mono().0;
+                    let client = reset.get(&partition).copied().unwrap_or(client);
                     for record in records {
                         recorder.read(self.load, client, index, record.offset, &written(&record), now);
                     }
                 }
-                ConsumerEvent::OutOfRange { .. } | ConsumerEvent::Truncated { .. } => {
-                    client = client.saturating_add(self.clients);
+                ConsumerEvent::OutOfRange { partition, .. } | ConsumerEvent::Truncated { partition, .. } => {
+                    last = last.saturating_add(self.clients);
+                    reset.insert(partition, last);
                 }
                 ConsumerEvent::Positioned { .. } | ConsumerEvent::Failed { .. } | ConsumerEvent::Corrupt { .. } => {}
             }

@@ -22,6 +22,9 @@ pub enum Fact {
     MessageWritten(Arc<WireMessage>),
     /// Reported by the world: the process has read the last byte of this message.
     MessageRead(Arc<WireMessage>),
+    /// Reported by the world: a connection is closed, and this is its oldest request that the process has read and not
+    /// answered.
+    RequestAbandoned(Arc<WireMessage>),
     /// Reported by the world: a fault that hinders the host in this way begins or ends.
     Hindered { by: Hindrance, begins: bool },
     /// Reported by the world: a task or a disk operation of the host takes unusually long, until this true time.

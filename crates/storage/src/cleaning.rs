@@ -48,7 +48,7 @@ pub struct CleaningPlan {
     pub(crate) from: Offset,
     pub(crate) aborted: Vec<AbortedTransaction>,
     pub(crate) producers: Producers,
-    /// Whether all markers of transactions stay, because a replica may not have them yet.
+    /// Whether all markers and tombstones stay, because a replica may not have them yet.
     pub keeps_markers: bool,
 }
 

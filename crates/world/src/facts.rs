@@ -11,7 +11,8 @@ use crate::fault::process::ProcessFault;
 use crate::fault::registry::Fault;
 use crate::ids::HostId;
 use crate::inner::Inner;
-use crate::net::ids::PipeId;
+use crate::net::conn::SocketState;
+use crate::net::ids::{ConnId, PipeId};
 use crate::time::Time;
 
 /// A task or a disk operation that takes so many ns makes its host [`Fact::Busy`].
@@ -70,6 +71,17 @@ impl Inner {
         conn.pipes[id.side].unread.push_back((end, Arc::clone(&message)));
         self.report(writer, Fact::MessageWritten(Arc::clone(&message)));
         Some(message)
+    }
+
+    /// A process closes a connection that was open at both ends.
+    pub fn report_abandoned(&mut self, id: ConnId) {
+        let Some(conn) = self.net.get(id).filter(|it| it.ends.iter().all(|end| end.state == SocketState::Open)) else {
+            return;
+        };
+        if let Some(request) = conn.unanswered.front().filter(|it| it.read_ns.get().is_some()).cloned() {
+            let server = conn.ends[1].host;
+            self.report(server, Fact::RequestAbandoned(request));
+        }
     }
 
     /// The reader of a pipe has taken so many more bytes.

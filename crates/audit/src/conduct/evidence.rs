@@ -8,7 +8,7 @@ use protocol::topics::{METADATA_TOPIC, OFFSETS_TOPIC, TRANSACTIONS_TOPIC};
 use protocol::{ApiKey, NodeId, Offset, TopicPartition};
 use runtime::observation::{QuorumRole, ReplicaRole};
 use runtime::surprise::{Exchange, Excuse, Subject, Surprise};
-use runtime::{Fact, Observation, WireMessage};
+use runtime::{CoordinatorStep, Fact, Observation, WireMessage};
 
 use super::leaders::{Leaders, NEVER, Term};
 use crate::event::{Stamped, StampedFact};
@@ -96,6 +96,9 @@ impl Evidence {
     pub fn observe_fact(&mut self, fact: &StampedFact) {
         match &fact.what {
             Fact::MessageRead(message) if !message.frame.is_answer => self.arrived(message, fact.at_ns),
+            Fact::Coordinator { step: CoordinatorStep::Refused(_), .. } => {
+                _ = self.disk_errors.insert(fact.node, fact.at_ns)
+            }
             Fact::MessageWritten(message) if message.frame.is_answer && fact.node.is_none() => {
                 self.requests.entry(message.route.to.clone()).or_default().displaced_ns = Some(fact.at_ns);
             }

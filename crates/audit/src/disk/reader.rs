@@ -212,6 +212,10 @@ fn read(mut log: ReplicaLog, segments: &[(i64, &Chunks)], files: &BTreeMap<Strin
         })
         .peekable();
     for (number, (base, content)) in segments.iter().enumerate() {
+        // A log may have been cut where compaction had left a gap. Below what is durable no crash has made it.
+        if log.compacted && log.end.0 < *base && is_durable(files, &log.partition, Offset(*base)) {
+            log.end = Offset(*base);
+        }
         if *base != log.end.0 {
             log.stray = Some(format!("segment {base} where {} is due", log.end));
             break;
@@ -234,6 +238,12 @@ fn read(mut log: ReplicaLog, segments: &[(i64, &Chunks)], files: &BTreeMap<Strin
         }
     }
     log
+}
+
+/// Whether the files say that a log is durable up to an offset.
+fn is_durable(files: &BTreeMap<String, Chunks>, partition: &TopicPartition, end: Offset) -> bool {
+    files.contains_key(".kafka_cleanshutdown")
+        || checkpointed(files, "recovery-point-offset-checkpoint").get(partition).is_some_and(|point| end <= *point)
 }
 
 /// Takes batches as long as they are whole, match their CRC, and have the expected offsets and epochs. Returns the

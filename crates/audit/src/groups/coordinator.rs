@@ -7,6 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use check::{Tally, Violation};
+use history::Seconds;
 use protocol::batch::Batch;
 use protocol::messages::{OffsetCommitValue, TransactionLogValue};
 use protocol::{Monotonic, Now, Offset, Str, TopicPartition, Uuid};
@@ -24,6 +25,8 @@ const INTERVALS: u8 = 4;
 pub enum Change {
     /// Anything of a group.
     Group(Str),
+    /// Anything of a transactional id.
+    Transaction(Str),
     OffsetRemoved(Str, TopicPartition, Offset),
     GroupRemoved(Str),
     /// An offset of this group, or this transactional id, was due and has expired.
@@ -159,6 +162,7 @@ impl Coordinator {
         if key.item != Item::Transaction {
             return changes.push(Change::Group(key.name.clone()));
         }
+        changes.push(Change::Transaction(key.name.clone()));
         let before: Option<TransactionLogValue> = self.table.get(key);
         let was_open = before.as_ref().is_some_and(|before| before.transaction_status == ONGOING);
         if let Some(state) = record.value.as_ref().and_then(value).or(before) {
@@ -208,7 +212,9 @@ impl Coordinator {
             for &key in keys {
                 let Some(due) = due(&self.table, &group, key, self.lifetime_ms) else { continue };
                 tally.judged += 1;
-                if due.is_ok_and(|due_ms| due_ms <= earliest_ms) {
+                // As in Kafka, a transactional id does not change while its last record is not committed.
+                let is_changing = key.item == Item::Transaction && self.table.offset(key) >= Some(step.high_watermark);
+                if !is_changing && due.is_ok_and(|due_ms| due_ms <= earliest_ms) {
                     let intervals = before.get(key).map_or(1, |intervals| intervals.saturating_add(1));
                     self.overdue.insert(key.clone(), intervals);
                     if intervals == INTERVALS {
@@ -223,11 +229,11 @@ impl Coordinator {
 
     fn described(&self, violation: Violation, key: &Key, step: &Step<'_>) -> Violation {
         let violation = match &key.item {
-            Item::Transaction => violation.with("id", &*key.name),
+            Item::Transaction => violation.with("transactional id", &*key.name),
             Item::Offset(partition) => violation.with("offset", format!("{partition} of group {}", key.name)),
             _ => violation.with("group", &*key.name),
         };
-        let violation = violation.with("coordinator", &*step.fact.host);
+        let violation = violation.with("coordinator", format!("{} at {}", step.fact.host, Seconds(step.fact.at_ns)));
         Violation { at_ns: Some(step.fact.at_ns), partition: Some(self.partition.clone()), ..violation }
     }
 }
@@ -236,6 +242,8 @@ impl Coordinator {
 pub struct Step<'a> {
     pub fact: &'a StampedFact,
     pub now: Now,
+    /// That of its replica.
+    pub high_watermark: Offset,
     pub requests: &'a Requests,
 }
 

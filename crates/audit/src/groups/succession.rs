@@ -5,9 +5,10 @@ use std::ops::Range;
 use std::sync::Arc;
 
 use history::GroupFacts;
-use protocol::{LeaderEpoch, Monotonic, NodeId};
+use protocol::{LeaderEpoch, Monotonic, NodeId, Offset};
 use runtime::Observation;
 
+use crate::event::Stamped;
 use crate::groups::coordinator::Coordinator;
 use crate::run_end::RunEnd;
 
@@ -22,6 +23,8 @@ pub struct Believer {
 #[derive(Default)]
 pub struct Succession {
     pub believers: BTreeMap<Arc<str>, Believer>,
+    /// By host.
+    pub high_watermarks: BTreeMap<Arc<str>, Offset>,
     newest: Option<LeaderEpoch>,
     /// What holds for all groups of the partition.
     pub facts: GroupFacts,
@@ -61,8 +64,13 @@ impl Succession {
         self.facts.fast_clocks.extend((gained_ns > 0).then_some((before_ns..at_ns, gained_ns)));
     }
 
-    pub fn observe(&mut self, what: &Observation) {
-        match what {
+    pub fn observe(&mut self, event: &Stamped) {
+        if let Observation::HighWatermark { to: offset, .. } | Observation::ReplicaRole { high_watermark: offset, .. } =
+            event.what
+        {
+            self.high_watermarks.insert(Arc::clone(&event.host), offset);
+        }
+        match &event.what {
             // A restarted leader of the quorum reports the past again.
             Observation::PartitionCommitted { leader, partition_epoch, isr, replicas, .. }
                 if self.state.as_ref().is_none_or(|(epoch, ..)| *epoch < partition_epoch.0) =>

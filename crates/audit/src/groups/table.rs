@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use protocol::messages::Message;
 use protocol::topics::TRANSACTIONS_TOPIC;
-use protocol::{Bytes, Decoder, Str, TopicPartition};
+use protocol::{Bytes, Decoder, Offset, Str, TopicPartition};
 
 use crate::groups::log::{LogRecord, NO_PRODUCER};
 
@@ -127,6 +127,11 @@ impl Table {
 
     pub fn get<M: Message>(&self, key: &Key) -> Option<M> {
         value(&self.entries.get(key)?.1)
+    }
+
+    /// The offset of a key's record.
+    pub fn offset(&self, key: &Key) -> Option<Offset> {
+        Some(Offset(self.entries.get(key)?.0))
     }
 
     pub fn keys(&self) -> impl Iterator<Item = &Key> {

@@ -187,6 +187,26 @@ fn what_is_due_has_to_expire() {
 }
 
 #[test]
+fn a_transactional_id_has_to_expire_once_its_last_record_is_committed() {
+    let judge = |high_watermark| {
+        let mut scene = Scene::new(TRANSACTIONS_TOPIC);
+        scene.transaction(10, 4);
+        let role = Observation::ReplicaRole {
+            partition: scene.partition.clone(),
+            role: ReplicaRole::Leader,
+            leader_epoch: LeaderEpoch(0),
+            log_end_offset: Offset(1),
+            high_watermark: Offset(high_watermark),
+            epoch_start: Offset(0),
+        };
+        scene.event(10, 1, role);
+        (20..200).step_by(5).for_each(|at_ms| scene.step(at_ms, CoordinatorStep::Woke));
+        scene.judge("C-TXN-EXP").err()
+    };
+    assert_eq!([judge(0), judge(1)], [None, Some("a transactional id does not expire".to_owned())]);
+}
+
+#[test]
 fn a_transactional_id_expires_only_when_it_is_idle_for_its_lifetime() {
     let holds = |status, at_ms| {
         let mut scene = Scene::new(TRANSACTIONS_TOPIC);

@@ -8,7 +8,7 @@ use check::Tally;
 use history::{GroupFacts, Rollback, Run, Setup, Upset, UpsetBy};
 use protocol::batch::AnyBatch;
 use protocol::topics::{OFFSETS_TOPIC, TRANSACTIONS_TOPIC};
-use protocol::{Now, Str, TopicPartition};
+use protocol::{Now, Offset, Str, TopicPartition};
 use runtime::{CoordinatorStep, Fact, Observation, lock};
 
 use crate::event::{Stamped, StampedFact, partition_of};
@@ -64,6 +64,8 @@ pub struct Witness {
     /// Each group with the partition of its records, and its expiries.
     groups: BTreeMap<Str, (TopicPartition, GroupFacts)>,
     written: BTreeMap<(TopicPartition, BatchId), Written>,
+    /// The groups and transactional ids of each partition.
+    homes: BTreeSet<(TopicPartition, Str)>,
     begun: Begun,
     requests: Requests,
 }
@@ -77,7 +79,7 @@ impl Witness {
         match partition_of(&event.what) {
             Some(partition) if is_internal(partition) => {
                 let succession = known::of(&mut self.successions, partition);
-                succession.observe(&event.what);
+                succession.observe(event);
                 if let Observation::GroupState { group, state, .. } = &event.what
                     && let Some(believer) = succession.believers.get_mut(&event.host)
                 {
@@ -119,7 +121,8 @@ impl Witness {
         let Some(believer) = succession.believers.get_mut(&fact.host) else { return };
         let coordinator = &mut believer.coordinator;
         let tally = if partition.topic == OFFSETS_TOPIC { &mut self.offsets_expire } else { &mut self.ids_expire };
-        let circumstances = Step { fact, now, requests: &self.requests };
+        let high_watermark = succession.high_watermarks.get(&fact.host).copied().unwrap_or(Offset::ZERO);
+        let circumstances = Step { fact, now, high_watermark, requests: &self.requests };
         let mut wrote = None;
         match step {
             CoordinatorStep::Read(batches) => {
@@ -155,7 +158,9 @@ impl Witness {
         let mut written = Written { at_ns, ..Written::default() };
         for change in changes {
             match change {
+                Change::Transaction(id) => _ = self.homes.insert((partition.clone(), id)),
                 Change::Group(group) => {
+                    self.homes.insert((partition.clone(), group.clone()));
                     self.group(partition, &group);
                     written.groups.insert(group);
                 }
@@ -196,6 +201,7 @@ impl Witness {
             run.group_facts.insert(name.to_string(), facts);
         }
         self.add_rollbacks(run);
+        run.homes = self.homes.iter().map(|(partition, name)| (name.to_string(), partition.clone())).collect();
         run.halted = self.successions.iter().filter(|(_, it)| it.is_halted(end)).map(|(it, _)| it.clone()).collect();
     }
 

@@ -294,7 +294,8 @@ impl Checker for IsrSound {
                 }
                 if !state.in_transaction() {
                     self.sound(&state, batch.last);
-                    for violation in unclean::needless(&state, &run.topics, &history) {
+                    let is_proposed = |partition: &_, before: &_, node| self.join(partition, before, node).is_some();
+                    for violation in unclean::needless(&state, &run.topics, &history, is_proposed) {
                         let commit = self.commits.iter().find(|(at, _)| *at == batch.last);
                         self.tally
                             .breach(|| commit.iter().fold(violation, |violation, (_, event)| violation.at(event)));
@@ -368,10 +369,18 @@ impl IsrSound {
         })
     }
 
+    /// The last request of the leader of a state to add a node to its ISR.
+    fn join(&self, partition: &TopicPartition, state: &replay::MetadataPartition, node: i32) -> Option<&Join> {
+        self.joins.get(partition)?.iter().rfind(|join| {
+            join.node.0 == node
+                && join.leader_epoch.0 == state.leader_epoch
+                && join.partition_epoch.0 == state.partition_epoch
+        })
+    }
+
     /// Checks that a broker joined an ISR by a request for its present process.
     fn stale(&mut self, history: &BTreeMap<TopicPartition, Vec<replay::MetadataPartition>>) {
         for (partition, states) in history {
-            let Some(joins) = self.joins.get(partition) else { continue };
             for pair in states.windows(2) {
                 let before = &pair[0];
                 let after = &pair[1];
@@ -379,19 +388,15 @@ impl IsrSound {
                     continue;
                 }
                 for (member, epoch) in after.isr.iter().filter(|(id, _)| before.isr.iter().all(|(old, _)| old != id)) {
-                    let join = joins.iter().rfind(|join| {
-                        join.node.0 == *member
-                            && join.leader_epoch.0 == after.leader_epoch
-                            && join.partition_epoch.0 == before.partition_epoch
-                    });
+                    let asked_ns = self.join(partition, before, *member).map(|join| join.since_ns);
                     let since = self.registered.get(&(NodeId(*member), BrokerEpoch(*epoch)));
-                    let (Some(join), Some(since)) = (join, since) else { continue };
+                    let (Some(asked_ns), Some(since)) = (asked_ns, since) else { continue };
                     self.tally.judged += 1;
-                    if join.since_ns < *since {
+                    if asked_ns < *since {
                         self.tally.breach(|| {
                             let mut violation = Violation::new("a broker joined an ISR because of its former process")
                                 .with("partition", format!("{partition}, leader epoch {}", after.leader_epoch))
-                                .with("asked for", format!("at {}", Seconds(join.since_ns)))
+                                .with("asked for", format!("at {}", Seconds(asked_ns)))
                                 .with(
                                     "member",
                                     format!(
@@ -400,7 +405,7 @@ impl IsrSound {
                                     ),
                                 );
                             violation.partition = Some(partition.clone());
-                            violation.at_ns = Some(join.since_ns);
+                            violation.at_ns = Some(asked_ns);
                             violation
                         });
                     }

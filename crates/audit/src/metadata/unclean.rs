@@ -9,16 +9,22 @@ use protocol::TopicPartition;
 use crate::metadata::replay::{MetadataPartition, MetadataState};
 use crate::topics::Topics;
 
-/// The violations of the last batch. `history` has every state of every partition so far.
+/// The violations of the last batch. `history` has every state of every partition so far. `is_proposed` says whether
+/// the leader of a state has asked to add a node to its ISR.
 pub(super) fn needless(
     state: &MetadataState,
     topics: &Topics,
     history: &BTreeMap<TopicPartition, Vec<MetadataPartition>>,
+    is_proposed: impl Fn(&TopicPartition, &MetadataPartition, i32) -> bool,
 ) -> Vec<Violation> {
     let of_partition = |(id, number): &(_, i32)| {
         let partition =
             TopicPartition::new(topics.checker_name(&state.topics.get(id)?.name.as_str().into(), *id), *number);
         let [before, after] = history.get(&partition)?.last_chunk()?;
+        // One record adds it to the ISR, ends the reassignment and elects it.
+        if before.removing.contains(&before.leader) && is_proposed(&partition, before, after.leader) {
+            return None;
+        }
         let can_lead = |id: i32| state.brokers.get(&id).is_some_and(|broker| !broker.fenced && !broker.leaving);
         let passed = passed_over(before, after, can_lead)?;
         let mut violation = Violation::new("an unclean leader was elected although a complete replica could lead")

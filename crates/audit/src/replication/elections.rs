@@ -34,7 +34,14 @@ impl Memory {
     }
 
     /// A node begins to lead with a log that ends at `end`. What it may lack no longer counts as committed.
-    pub(super) fn elected(&mut self, event: &Stamped, partition: &TopicPartition, epoch: LeaderEpoch, end: Offset) {
+    pub(super) fn elected(
+        &mut self,
+        event: &Stamped,
+        partition: &TopicPartition,
+        epoch: LeaderEpoch,
+        end: Offset,
+        high_watermark: Offset,
+    ) {
         let known = known::of(&mut self.partitions, partition);
         let Some(replica) = self.shadow.replica(partition, event.node) else { return };
         known.began.insert(epoch, (replica.last_epoch(), end));
@@ -70,6 +77,10 @@ impl Memory {
             self.complete.excuse(usize::from(from < owed), reason(&election));
             known.facts.elections.push(election);
             known.forget_from(from);
+            // It serves records again that an earlier election had lost.
+            if is_unclean && from < high_watermark {
+                self.commit(event, partition, epoch, high_watermark);
+            }
         }
     }
 }

@@ -238,8 +238,15 @@ impl Memory {
                     self.follower_matches(event, partition, *from, *to);
                 }
             }
-            Observation::ReplicaRole { partition, role: ReplicaRole::Leader, leader_epoch, log_end_offset, .. } => {
-                self.elected(event, partition, *leader_epoch, *log_end_offset);
+            Observation::ReplicaRole {
+                partition,
+                role: ReplicaRole::Leader,
+                leader_epoch,
+                log_end_offset,
+                high_watermark,
+                ..
+            } => {
+                self.elected(event, partition, *leader_epoch, *log_end_offset, *high_watermark);
                 self.leader_is_complete(event, partition, *leader_epoch, *log_end_offset);
                 self.partition(partition).led.insert(*leader_epoch, (event.node, Offset::NONE));
             }

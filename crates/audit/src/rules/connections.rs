@@ -22,6 +22,11 @@ impl Connections {
         if connection.unread > 1 { response.written_ns } else { connection.last_read_ns }
     }
 
+    /// Since when the peer has had all responses before the one to this request, if it has them.
+    pub fn free_since(&self, request: &WireMessage) -> Option<u64> {
+        self.0.get(&request.route.connection).map_or(Some(0), |it| (it.unread == 0).then_some(it.last_read_ns))
+    }
+
     pub fn read(&mut self, response: &WireMessage, at_ns: u64) {
         if let Some(connection) = self.0.get_mut(&response.route.connection) {
             connection.unread = connection.unread.saturating_sub(1);

@@ -7,6 +7,7 @@ use protocol::batch::Batch;
 use protocol::messages::{FetchRequest, FetchSnapshotRequest};
 use protocol::topics::{OFFSETS_TOPIC, TRANSACTIONS_TOPIC};
 use protocol::{ApiKey, LeaderEpoch, NodeId, Offset, TopicPartition};
+use runtime::observation::ReplicaRole;
 use runtime::{Fact, Observation, WireMessage};
 
 use crate::event::{Stamped, StampedFact};
@@ -29,6 +30,7 @@ use crate::rules::quorum::raft::{self, Contacts};
 use crate::rules::quorum::sessions::BrokerSessions;
 use crate::rules::transactions::markers::{self, Markers};
 use crate::rules::transactions::state::Transactions;
+use crate::rules::unanswered;
 use crate::rules::write::Write;
 
 /// How often the rules look for what is overdue.
@@ -93,6 +95,12 @@ impl Dispatcher {
             Fact::MessageRead(message) if message.frame.is_answer => self.connections.read(message, fact.at_ns),
             Fact::MessageRead(request) => {
                 self.cluster.nodes.entry(fact.node).and_modify(|node| node.waiting.read(request));
+            }
+            Fact::RequestAbandoned(request) => {
+                let judge = judge((&self.cluster, &self.tallies), fact.node, fact.at_ns, fact);
+                if let Some((judge, free_ns)) = judge.zip(self.connections.free_since(request)) {
+                    unanswered::judge(&judge.answering(request), request, free_ns);
+                }
             }
             Fact::BatchWritten { partition, base, leader_epoch, batch } => {
                 self.submitted(fact, partition, (*leader_epoch, *base), batch);
@@ -163,6 +171,10 @@ impl Rules {
         self.controller.observe(event);
         match &event.what {
             Observation::ProcessEnded { .. } => self.sessions.process_ended(event.node),
+            Observation::ReplicaRole { partition, high_watermark: to, .. }
+            | Observation::HighWatermark { partition, role: ReplicaRole::Follower, to, .. } => {
+                checkpoints::adopted(judge, partition, *to);
+            }
             Observation::OutOfOrder { partition, batch, next } => {
                 produce::out_of_order(judge, partition, *batch, *next);
             }
@@ -288,7 +300,7 @@ impl Rules {
     fn fetched(&mut self, x: &Exchange<'_>) -> Option<()> {
         let (request, response) = x.decode::<FetchRequest>()?;
         let fetched = self.sessions.answered(x, request, response)?;
-        fetch::judge(x, &mut self.roles, &self.leaders, request, &fetched);
+        fetch::judge(x, &mut self.roles, request, &fetched);
         let replica = Reader::of(request, x.request.version).replica;
         if !replica.is_none() {
             self.leaders.fetch_answered(x, replica, &fetched);

@@ -127,8 +127,9 @@ impl<'a> Judge<'a> {
         violation.partition = self.partition.cloned();
         violation.evidence.extend(self.partition.map(|partition| ("partition", partition.to_string())));
         violation.evidence.extend(self.names.iter().flatten().map(|(label, name)| (*label, (*name).to_owned())));
-        if let Some(request) = self.request {
-            let at_ns = request.read_ns.get().copied().unwrap_or(request.written_ns);
+        if let Some(request) = self.request
+            && let Some(&at_ns) = request.read_ns.get().filter(|at_ns| **at_ns < self.now_ns)
+        {
             let text = format!("reads {}", described(request, "from", &request.route.from));
             violation.story.push(StoryLine { id: 0, at_ns, host: Arc::clone(&self.node.host), text });
         }
@@ -146,6 +147,7 @@ impl<'a> Judge<'a> {
     }
 }
 
+pub const DELETED: &str = "the topic was deleted";
 const SLOW: &str = "the host was paused or busy, or its disk failed";
 const DRIFT: &str = "the host's timers drifted";
 
@@ -159,6 +161,9 @@ impl Event for StampedFact {
         let text = match &self.what {
             Fact::MessageWritten(message) => format!("writes {}", described(message, "to", &message.route.to)),
             Fact::MessageRead(message) => format!("reads {}", described(message, "from", &message.route.from)),
+            Fact::RequestAbandoned(request) => {
+                format!("has not answered {}", described(request, "from", &request.route.from))
+            }
             Fact::BatchWritten { partition, base, leader_epoch, .. } => {
                 format!("writes {partition} offset {base} in epoch {leader_epoch}")
             }

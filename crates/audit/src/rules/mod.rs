@@ -3,7 +3,7 @@
 //! | module | has |
 //! |---|---|
 //! | `dispatch` | which rule gets which event, fact or message |
-//! | `partitions`, `quorum`, `groups`, `transactions` | the rules |
+//! | `partitions`, `quorum`, `groups`, `transactions`, `unanswered` | the rules |
 //! | `exchange`, `write`, `parts`, `connections` | a request with its response; a record of a coordinator |
 //! | `judge` | the counts, and the description of a breach |
 //! | `model` | what is known of nodes and logs |
@@ -20,6 +20,7 @@ mod partitions;
 mod parts;
 mod quorum;
 mod transactions;
+mod unanswered;
 mod write;
 
 #[cfg(test)]

@@ -12,6 +12,7 @@ use std::pin::pin;
 use std::time::Duration;
 
 use futures_util::future::{Either, select};
+use hooks::Scale;
 use protocol::batch::{Batch, Codec, Invalid, Rules, TimestampType, single, validate, validate_if_quick};
 use protocol::messages::produce_response::{
     BatchIndexAndErrorMessage, LeaderIdAndEpoch, NodeEndpoint, PartitionProduceResponse, TopicProduceResponse,
@@ -213,7 +214,8 @@ impl Producing {
                     continue;
                 }
             };
-            let has_time = index == 0 || self.broker.env.mono().since(self.context.arrival) < CHECKING_MAX;
+            let is_early = || self.broker.env.mono().since(self.context.arrival) < CHECKING_MAX;
+            let has_time = index == 0 || index < Scale::TurnItems.limit(usize::MAX) && is_early();
             match has_time.then(|| validate_if_quick(&batch, &rules)).flatten() {
                 Some(checked) => self.checked(index, checked, requests),
                 None => self.slow.push((index, batch, rules)),

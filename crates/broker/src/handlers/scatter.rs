@@ -19,13 +19,17 @@ impl<Q> ShardRequests<Q> {
     /// Adds a request about a partition, and returns the shard that will serve it.
     pub(super) fn add(&mut self, shards: &Shards, partition: &Named, request: Q) -> usize {
         let shard = shards.owner(&partition.name, partition.id.partition);
+        self.add_to(shard, request);
+        shard
+    }
+
+    pub(super) fn add_to(&mut self, shard: usize, request: Q) {
         // Most requests have one or two for a shard, and a list that grows by itself takes room for four.
         let requests = &mut self.0[shard];
         if requests.capacity() == 0 {
             requests.reserve_exact(2);
         }
         requests.push(request);
-        shard
     }
 
     /// The requests for each shard that has some, in the order of the shards.

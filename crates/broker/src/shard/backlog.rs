@@ -6,6 +6,7 @@
 use std::collections::{BTreeMap, VecDeque};
 use std::vec;
 
+use hooks::Scale;
 use protocol::TopicIdPartition;
 use runtime::{Env, Post, Turn};
 
@@ -28,12 +29,12 @@ pub struct Slice {
 
 impl Slice {
     pub fn begin(env: &Env) -> Self {
-        Self { turn: Turn::begin(env), parts: PARTS_MAX }
+        Self { turn: Turn::begin(env), parts: Scale::TurnItems.limit(PARTS_MAX) }
     }
 
     /// A slice for a backlog while messages wait. It must not start reads faster than they are completed.
     pub fn short(env: &Env) -> Self {
-        Self { parts: PARTS_MAX / 64, ..Self::begin(env) }
+        Self { parts: Scale::TurnItems.limit(PARTS_MAX / 64), ..Self::begin(env) }
     }
 
     /// Whether a further partition may be served.

@@ -12,3 +12,10 @@ pub fn is_expiration_short(config: &Config) -> bool {
 pub fn is_stepped(now: Now) -> bool {
     (now.wall.0 - (now.mono.0 / 1_000_000).cast_signed()) % 60_000 != 0
 }
+
+/// What has happened to the replicas of a shard.
+#[derive(Clone, Copy, Default)]
+pub struct Past {
+    pub has_removal: bool,
+    pub has_disk_error: bool,
+}

@@ -9,6 +9,7 @@ use runtime::{Disk, Env, Inbox, Post};
 
 use super::allowance::Allowance;
 use super::checkpoint::LogStart;
+use super::conditions::Past;
 use super::message::ShardMessage;
 use super::partition::scan::Unfinished;
 use super::requests::RequestId;
@@ -90,6 +91,7 @@ pub struct Context {
     pub isr_shrinks: u64,
     /// How many times a leader of this shard added a member to its ISR.
     pub isr_expands: u64,
+    pub past: Past,
 }
 
 impl Context {

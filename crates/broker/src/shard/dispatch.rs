@@ -1,5 +1,6 @@
 //! Passes requests to their partitions. A request waits if its partition is about to serve.
 
+use hooks::Scale;
 use protocol::{Chunks, ErrorCode, LeaderEpoch, NodeId, Offset, TopicIdPartition};
 use replication::{FetchEnd, PartRead};
 use runtime::Post;
@@ -16,7 +17,8 @@ impl Shard {
     pub fn produce(&mut self, produce: Produce) {
         for (index, part) in produce.parts.into_iter().enumerate() {
             let is_large = part.batch.as_ref().is_ok_and(|batch| batch.bytes.len() >= LARGE_BATCH);
-            let is_due = index < PARTS_AT_ONCE && !is_large || self.slice.takes_part(&self.ctx.env);
+            let is_due =
+                index < Scale::TurnItems.limit(PARTS_AT_ONCE) && !is_large || self.slice.takes_part(&self.ctx.env);
             if is_due && !self.backlog.has_appends(part.partition) {
                 self.produce_part(produce.acks, part, &produce.reply);
             } else {
@@ -80,7 +82,7 @@ impl Shard {
         let parts = std::mem::take(&mut fetch.parts).into_iter();
         let mut reading = Reading { left: fetch.max_bytes, given: false, parts, fetch };
         for index in 0..reading.parts.len() {
-            if index >= PARTS_AT_ONCE && !self.slice.takes_part(&self.ctx.env) {
+            if index >= Scale::TurnItems.limit(PARTS_AT_ONCE) && !self.slice.takes_part(&self.ctx.env) {
                 return self.backlog.readings.push_back(reading);
             }
             self.read_next(&mut reading);

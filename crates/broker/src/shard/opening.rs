@@ -77,6 +77,9 @@ impl Opening {
         if hooks::planted!(producers_expire_at_start) {
             log.expire_producers(env.now().wall, Duration::from_secs(3));
         }
+        if hooks::planted!(producers_lost_with_cut) && recovery.cut.is_some() {
+            log.expire_producers(env.now().wall, Duration::ZERO);
+        }
         let is_trusted = hooks::planted!(unclean_start_commits_all) && !how.clean;
         let high_watermark = if is_trusted { log.log_end_offset() } else { high_watermark };
         let topic_id = self.partition.topic_id;

@@ -83,11 +83,17 @@ impl Sessions {
     pub fn changed(&self, place: SessionEntry, wakes: bool) {
         let parked = self.with(|inner| {
             inner.cache.mark(place);
-            if wakes { inner.parked.remove(&place.session) } else { None }
+            let is_forgotten = || inner.cache.last_asked(place).is_none() && inner.cache.len(place.session) > 0;
+            if wakes && !is_forgotten() { inner.parked.remove(&place.session) } else { None }
         });
         if let Some((_, reply)) = parked {
             reply.post(FetchReply::Changed);
         }
+    }
+
+    /// Whether the session was closed or evicted.
+    pub(crate) fn has_ended(&self, place: SessionEntry) -> bool {
+        self.with(|inner| inner.cache.len(place.session) == 0)
     }
 
     /// See [`SessionCache::last_asked`].

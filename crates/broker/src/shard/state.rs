@@ -19,6 +19,7 @@ use super::allowance::Allowance;
 use super::backlog::{Backlog, Slice};
 use super::checkpoint::{FatalCallback, Report};
 use super::cleaning::cleaner::Cleaner;
+use super::conditions::Past;
 use super::context::{Context, Lifecycle};
 use super::copying::source::{Source, SourceResponse};
 use super::message::ShardMessage;
@@ -154,6 +155,7 @@ impl Shard {
                 sessions: start.sessions,
                 isr_shrinks: 0,
                 isr_expands: 0,
+                past: Past::default(),
             },
             index: start.index,
             count: start.count,

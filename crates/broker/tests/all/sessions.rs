@@ -3,11 +3,11 @@
 use std::time::Duration;
 
 use crate::records::cluster::*;
-use protocol::messages::fetch_request::{FetchTopic, ForgottenTopic};
+use protocol::messages::fetch_request::{FetchTopic, ForgottenTopic, ReplicaState};
 use protocol::messages::{FetchRequest, FetchResponse};
 use runtime::Env;
 use transport::client::Connection;
-use world::{End, World};
+use world::{DiskFault, Drive, End, Which, World};
 
 fn in_the_world<F: Future<Output = ()> + Send + 'static>(body: impl FnOnce(World, Env) -> F) {
     World::run(1, |world| async move {
@@ -155,5 +155,99 @@ fn followers_of_an_idle_partition_stay_in_sync() {
         assert_eq!(late.responses[0].partition_responses[0].error_code, 0);
         let now = cluster.partition(0);
         assert_eq!((now.isr.len(), now.partition_epoch), (2, quiet), "it never left the ISR");
+    });
+}
+
+/// A broker that leads both partitions of a topic with these replicas, and three connections to it.
+async fn leader(env: &Env, replicas: &[i32], properties: &[(&str, &str)]) -> (Cluster, [Connection; 3]) {
+    let cluster = Cluster::default();
+    cluster.start(env, 1, "b1", properties).await;
+    cluster.create_topic(replicas, 2, &[]);
+    let open = async || Connection::open(env, cluster.address(1), &options()).await.unwrap();
+    let connections = [open().await, open().await, open().await];
+    env.sleep(Duration::from_millis(20)).await;
+    (cluster, connections)
+}
+
+fn of_follower(request: FetchRequest) -> FetchRequest {
+    FetchRequest { replica_state: ReplicaState { replica_id: 2, ..Default::default() }, ..request }
+}
+
+#[test]
+fn a_forgotten_partition_does_not_end_the_wait() {
+    in_the_world(|_, env| async move {
+        let (_cluster, [consumer, producer, _]) = leader(&env, &[1], &[]).await;
+        let id = consumer.send(&request((0, 0), &[(0, 0), (1, 0)], 0)).await.unwrap().session_id;
+        let forgotten = ForgottenTopic { topic_id: TOPIC, partitions: vec![0], ..Default::default() };
+        let forgets = FetchRequest { forgotten_topics_data: vec![forgotten], ..request((id, 1), &[], 60_000) };
+        let waiting = consumer.send(&forgets);
+        for partition in [0, 1] {
+            env.sleep(Duration::from_millis(20)).await;
+            assert_eq!(produce(&producer, partition, 1, &batch("x")).await.error_code, 0);
+        }
+        assert_eq!(parts(&waiting.await.unwrap()), [(1, 0, 1, true)]);
+    });
+}
+
+#[test]
+fn the_last_fetch_of_a_former_process_does_not_keep_records_from_the_follower() {
+    in_the_world(|_, env| async move {
+        let (_cluster, [former, present, producer]) = leader(&env, &[1, 2], &[]).await;
+        let last = former.send(&of_follower(request((0, 0), &[(0, 0)], 100)));
+        env.sleep(Duration::from_millis(20)).await;
+        let waiting = present.send(&of_follower(request((0, 0), &[(0, 0)], 5_000)));
+        last.await.unwrap();
+        let before = env.now().mono;
+        assert_eq!(produce(&producer, 0, 1, &batch("x")).await.error_code, 0);
+        assert_eq!(parts(&waiting.await.unwrap()), [(0, 0, 0, true)]);
+        assert!(env.now().mono.since(before) < Duration::from_secs(1));
+    });
+}
+
+#[test]
+fn a_follower_whose_session_has_ended_may_lag_like_any_other() {
+    in_the_world(|_, env| async move {
+        let (cluster, [follower, producer, _]) = leader(&env, &[1, 2], &[("replica.lag.time.max.ms", "1000")]).await;
+        let id = follower.send(&of_follower(request((0, 0), &[(0, 0)], 0))).await.unwrap().session_id;
+        for epoch in 1..10 {
+            follower.send(&of_follower(request((id, epoch), &[], 400))).await.unwrap();
+        }
+        follower.send(&of_follower(request((id, -1), &[(1, 0)], 0))).await.unwrap();
+        assert_eq!(produce(&producer, 0, 1, &batch("x")).await.error_code, 0);
+        for (ms, in_sync) in [(900, 2), (700, 1)] {
+            env.sleep(Duration::from_millis(ms)).await;
+            assert_eq!(cluster.partition(0).isr.len(), in_sync);
+        }
+    });
+}
+
+#[test]
+fn a_failed_read_leaves_its_room_to_the_other_partitions() {
+    in_the_world(|world, env| async move {
+        let (_cluster, [client, ..]) = leader(&env, &[1], &[("wavetank.log.tail.bytes", "0")]).await;
+        // The newest batch of a log stays in memory.
+        for partition in [0, 0, 1, 1] {
+            assert_eq!(produce(&client, partition, -1, &batch("x")).await.error_code, 0);
+        }
+        for session in [(0, -1), (0, 0)] {
+            world.apply(DiskFault::ReadError { disk: Drive::all_of(world.host("b1").unwrap()), which: Which::Nth(1) });
+            let response = client.send(&request(session, &[(0, 0), (1, 0)], 500)).await.unwrap();
+            assert_eq!(parts(&response), [(0, 56, -1, false), (1, 0, 2, true)]);
+        }
+    });
+}
+
+#[test]
+fn a_fetch_that_waits_for_the_disk_is_answered_when_its_topic_is_deleted() {
+    in_the_world(|world, env| async move {
+        let (cluster, [client, ..]) = leader(&env, &[1], &[("wavetank.log.tail.bytes", "0")]).await;
+        for text in ["on the disk", "in memory"] {
+            assert_eq!(produce(&client, 0, -1, &batch(text)).await.error_code, 0);
+        }
+        world.apply(DiskFault::Stall { disk: Drive::all_of(world.host("b1").unwrap()) });
+        let waiting = client.send(&request((0, -1), &[(0, 0)], 500));
+        env.sleep(Duration::from_millis(20)).await;
+        cluster.delete_topic();
+        assert_eq!(parts(&waiting.await.unwrap()), [(0, 6, -1, false)]);
     });
 }

@@ -3,10 +3,10 @@
 use std::collections::BTreeMap;
 use std::sync::LazyLock;
 
-use history::{GroupFacts, GroupStep, History, Run};
+use history::{GroupFacts, GroupStep, History, Run, Transaction};
 use protocol::topics::{OFFSETS_TOPIC, TRANSACTIONS_TOPIC};
 
-use crate::obstacle::obstacle;
+use crate::obstacle::{may_be_home, obstacle};
 
 /// Why there is nothing to judge in a run without groups.
 pub const NO_GROUP: &str = "no load is in a group";
@@ -44,7 +44,11 @@ pub(crate) fn transacts(history: &History, group: &str) -> bool {
 pub(crate) fn obstacle_of(run: &Run<'_>, group: &str) -> Option<&'static str> {
     let transacts = transacts(&run.history, group);
     obstacle(run, |partition| {
-        let is_of_transactions = partition.topic == TRANSACTIONS_TOPIC || run.setup.is_transacted(partition);
-        partition.topic == OFFSETS_TOPIC || transacts && is_of_transactions
+        let is_needed = |it: &Transaction| {
+            run.history.group_of(it.load).is_some_and(|it| it.name == group)
+                && may_be_home(run, (TRANSACTIONS_TOPIC, &it.id), partition)
+        };
+        may_be_home(run, (OFFSETS_TOPIC, group), partition)
+            || transacts && (run.setup.is_transacted(partition) || run.history.transactions.iter().any(is_needed))
     })
 }

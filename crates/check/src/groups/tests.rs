@@ -265,3 +265,15 @@ fn a_commit_beyond_the_end_needs_a_loss_there() {
     };
     assert_eq!((judge(0, 0), judge(3, 3), judge(4, 3)), (Some(0), Some(1), None));
 }
+
+#[test]
+fn a_group_needs_no_partition_of_other_groups() {
+    let judge = |halted: i32| {
+        let mut fixture = group(vec![(1, 0, GroupAct::Started)]);
+        let name = fixture.run.history.group_of(0).unwrap().name.clone();
+        fixture.run.homes.push((name, TopicPartition::new(OFFSETS_TOPIC, 1)));
+        fixture.run.halted.push(TopicPartition::new(OFFSETS_TOPIC, halted));
+        fixture.excused("C-GRP-LIVE")
+    };
+    assert_eq!([judge(1), judge(0)], [Some(1), None]);
+}

@@ -8,7 +8,7 @@ use protocol::{Offset, TopicPartition};
 
 use crate::judgement::Violation;
 use crate::keyed::Keyed;
-use crate::obstacle::obstacle;
+use crate::obstacle::{may_be_home, obstacle};
 use crate::tally::Tally;
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -129,7 +129,13 @@ impl<'a> Facts<'a> {
         may_be: impl Fn(&Transaction) -> bool,
         violation: Violation,
     ) {
-        let obstacle = obstacle(self.run, |it| it == partition || it.topic == TRANSACTIONS_TOPIC);
+        let run = self.run;
+        let is_home = |home: &TopicPartition| {
+            let mut own = run.history.transactions.iter().filter(|it| may_be(it)).peekable();
+            home.topic == TRANSACTIONS_TOPIC
+                && (own.peek().is_none() || own.any(|it| may_be_home(run, (TRANSACTIONS_TOPIC, &it.id), home)))
+        };
+        let obstacle = obstacle(run, |it| it == partition || is_home(it));
         let mut transactions = self.run.history.transactions.iter().zip(&self.upsets);
         match transactions.position(|(it, upset)| upset.is_some() && may_be(it)).filter(|_| obstacle.is_none()) {
             Some(by) => self.breach(tallies, Check::Stable, by, violation),

@@ -68,7 +68,8 @@ impl Clues {
             let all = names(scene.transcript, label);
             // A client's host may have the name of its transactional id.
             let is_meant = |index: usize| {
-                !hosts.iter().any(|it| it == words[index]) || words[index.saturating_sub(2)..index].contains(&label)
+                !hosts.iter().any(|it| it == words[index])
+                    || words[index.saturating_sub(2)..index].iter().any(|word| word.starts_with(label))
             };
             (0..words.len())
                 .find(|index| all.contains(words[*index]) && is_meant(*index))

@@ -6,8 +6,10 @@ use protocol::messages::ConsumerProtocolAssignment;
 use protocol::messages::consumer_protocol_assignment::TopicPartition;
 use protocol::{Bytes, Monotonic, Str};
 
+use super::current::Current;
 use super::group::Group;
 use super::groups::Groups;
+use super::upgrade::target;
 use crate::classic::embedded::written;
 use crate::classic::{self, CONSUMER, Phase, milliseconds};
 use crate::core::Core;
@@ -22,17 +24,17 @@ impl Group {
         members > 0 && classic == members && is_allowed && has_protocol()
     }
 
-    /// A classic member, with its part of the target assignment.
+    /// A classic member, with what it owns. By its target, a partition that it has yet to give up would seem free.
     fn to_classic(&self, core: &Core, id: &Str) -> classic::Member {
         let member = self.member(core, id).expect("the index has present members");
         let known = member.classic_member_metadata.as_ref().expect("only classic members are left");
         let protocols: Vec<(Str, Bytes)> =
             known.supported_protocols.iter().map(|it| (it.name.clone(), it.metadata.clone())).collect();
-        let target = core.state.targets.get(&self.key(id));
-        let topics = target.iter().flat_map(|target| &target.topic_partitions).filter_map(|topic| {
+        let Current { assigned: mut owned, revoking, .. } = self.current(core, id);
+        owned.extend(revoking);
+        let topics = target(&owned).topic_partitions.into_iter().filter_map(|topic| {
             let name = core.image.topic(topic.topic_id)?.name.clone();
-            let partitions = topic.partitions.clone();
-            Some(TopicPartition { topic: name, partitions, ..Default::default() })
+            Some(TopicPartition { topic: name, partitions: topic.partitions, ..Default::default() })
         });
         let assignment = ConsumerProtocolAssignment { assigned_partitions: topics.collect(), ..Default::default() };
         let metadata = protocols.first().map(|(_, metadata)| metadata.clone()).unwrap_or_default();

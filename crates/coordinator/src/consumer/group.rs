@@ -146,11 +146,25 @@ impl Group {
         self.clocks.remove(id);
     }
 
+    /// The hash of its topics when its epoch began.
+    fn hash(&self, core: &Core) -> i64 {
+        core.state.epochs.get(&self.name).map_or(0, |record| record.metadata_hash)
+    }
+
+    /// Whether [`Self::renew`] would begin a new epoch.
+    pub fn has_other_topics(&mut self, core: &Core, topics: &mut Topics) -> bool {
+        let is_seen = self.topics_seen == Some(topics.changes);
+        if is_seen || topics.hash(&core.image, self.index.topics.keys()) == self.hash(core) {
+            self.topics_seen = Some(topics.changes);
+            return false;
+        }
+        true
+    }
+
     /// Begins a new epoch if the topics of the group have changed, or in any case if `must`.
     pub fn renew(&mut self, core: &mut Core, topics: &mut Topics, must: bool) {
         let hash = topics.hash(&core.image, self.index.topics.keys());
-        let known = core.state.epochs.get(&self.name).map_or(0, |record| record.metadata_hash);
-        if must || hash != known {
+        if must || hash != self.hash(core) {
             let epoch = self.epoch(core) + 1;
             let value = Epoch { epoch, metadata_hash: hash, ..Default::default() };
             core.write(Record::Epoch(self.name.clone(), Some(value)));

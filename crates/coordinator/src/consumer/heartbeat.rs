@@ -17,7 +17,7 @@ use super::index::{regex, sorted};
 use super::refusal::Refusal;
 use super::valid::{LEAVES, PAUSES, check};
 use super::{settings, upgrade};
-use crate::classic;
+use crate::classic::{self, Phase};
 use crate::core::Core;
 use crate::event::Token;
 use crate::pattern::{Alphabet, Pattern};
@@ -116,6 +116,8 @@ impl Groups {
             *compiled = Some((regex.detached(), pattern));
         }
 
+        // The partitions of a group that was rebalancing may lack owners.
+        let was_rebalancing = old.is_some_and(|old| !old.members.is_empty() && old.phase != Phase::Stable);
         if let Some(old) = classic.remove(name) {
             self.upgrade(core, old, converted);
         }
@@ -139,8 +141,9 @@ impl Groups {
                 group.resubscribe(core, &id, before.as_deref(), after)
             }
         };
-        if change.bumps || group.topics_seen != Some(self.topics.changes) {
-            group.renew(core, &mut self.topics, change.bumps);
+        let bumps = change.bumps || was_rebalancing;
+        if bumps || group.topics_seen != Some(self.topics.changes) {
+            group.renew(core, &mut self.topics, bumps);
         }
         group.retarget(core);
         let owned_before = group.assignment(core, &id).cloned();

@@ -16,7 +16,7 @@ use protocol::messages::{
 };
 use protocol::{Bytes, ErrorCode, Monotonic, Str, TopicIdPartition};
 
-use super::current::{MemberState, partitions};
+use super::current::{Current, MemberState, partitions};
 use super::group::Group;
 use super::groups::Groups;
 use super::index::sorted;
@@ -59,9 +59,14 @@ impl Groups {
         if has_resubscribed || group.topics_seen != Some(self.topics.changes) {
             group.renew(core, &mut self.topics, has_resubscribed);
         }
+        let owned = owned(core, &read);
         if was_mixed && group.is_classic(core) {
             // It has taken the place of the last consumer of the new protocol.
-            let is_current = group.target_epoch(core) == group.epoch(core);
+            group.reconcile(core, &id, has_resubscribed, Some(&owned));
+            let epoch = group.epoch(core);
+            let has_its_target = |current: Current| current.epoch == epoch && current.state == MemberState::Stable;
+            let is_current = group.target_epoch(core) == epoch
+                && group.clocks.keys().all(|it| has_its_target(group.current(core, it)));
             let group = self.downgrade(core, classic, name);
             if is_current {
                 let response =
@@ -74,7 +79,6 @@ impl Groups {
             return self.end(core, classic, name);
         }
         group.retarget(core);
-        let owned = owned(core, &read);
         group.reconcile(core, &id, has_resubscribed, Some(&owned));
         let until = core.now.mono + group.rebalance_timeout(core, &id);
         group.set_clock(core, &id, |clock| (clock.join, clock.sync) = (Monotonic::NEVER, until));
@@ -110,7 +114,10 @@ impl Groups {
             Ok(epoch) if epoch != request.generation_id => ErrorCode::IllegalGeneration,
             Ok(_) => {
                 group.renew_session(core, id);
-                if group.must_join_again(core, id) { group.demand_join(core, id) } else { ErrorCode::None }
+                // No heartbeat of the other protocol comes to do what is due, so a join has to.
+                let is_alone = group.index.classic == group.index.members;
+                let is_due = is_alone && (group.is_target_due(core) || group.has_other_topics(core, &mut self.topics));
+                if is_due || group.must_join_again(core, id) { group.demand_join(core, id) } else { ErrorCode::None }
             }
         }
     }

@@ -53,7 +53,7 @@ impl Resolution {
 
     /// Works for one turn. Returns whether all expressions are resolved.
     fn advance(&mut self) -> bool {
-        let mut budget = TURN;
+        let mut budget = Scale::PieceBytes.limit(TURN);
         while let Some(regex) = self.left.front() {
             if budget == 0 {
                 return false;

@@ -24,10 +24,10 @@ impl Group {
     /// Computes a new target assignment if the group has changed. Changes within the assignment interval are assigned
     /// together: so the assignor runs once for many members that join.
     pub fn retarget(&mut self, core: &mut Core) {
-        let epoch = self.epoch(core);
-        if self.target_epoch(core) >= epoch || !self.may_assign(core) {
+        if !self.is_target_due(core) {
             return;
         }
+        let epoch = self.epoch(core);
         hooks::sometimes!("consumer_group_assigned");
         let (topics, input, before) = self.input(core);
         let output = match self.assignor(core) {
@@ -51,6 +51,10 @@ impl Group {
         let value =
             TargetEpoch { assignment_epoch: epoch, assignment_timestamp: core.now.wall.0, ..Default::default() };
         core.write(Record::TargetEpoch(self.name.clone(), Some(value)));
+    }
+
+    pub fn is_target_due(&self, core: &Core) -> bool {
+        self.target_epoch(core) < self.epoch(core) && self.may_assign(core)
     }
 
     /// Whether the last assignment is long enough ago. One in the future was made before a clock was set back, or by a

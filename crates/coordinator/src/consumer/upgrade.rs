@@ -139,7 +139,7 @@ impl Groups {
     }
 }
 
-fn target(owned: &Owned) -> Target {
+pub fn target(owned: &Owned) -> Target {
     let mut topics: Vec<TopicPartition> = Vec::new();
     for TopicIdPartition { topic_id, partition } in owned.keys() {
         match topics.last_mut().filter(|last| last.topic_id == *topic_id) {

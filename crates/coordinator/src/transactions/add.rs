@@ -83,6 +83,9 @@ fn join(core: &mut Core, request: &AddPartitionsToTxnTransaction, epoch_each: bo
 /// The transaction as of what is committed. A change that is under way does not matter, because the log of the
 /// partition decides when the data is appended.
 fn verified<'a>(core: &'a Core, request: &AddPartitionsToTxnTransaction) -> Result<&'a Transaction, ErrorCode> {
+    if core.may_be_behind(&request.transactional_id) {
+        return Err(ErrorCode::ConcurrentTransactions);
+    }
     let transaction = core.table.committed(&request.transactional_id).ok_or(ErrorCode::InvalidProducerIdMapping)?;
     check_producer(transaction, request)?;
     if transaction.phase.is_prepared() { Err(ErrorCode::ConcurrentTransactions) } else { Ok(transaction) }

@@ -11,7 +11,7 @@ use super::config::Config;
 use super::event::Effect;
 use super::record::{Transaction, encode};
 use super::request::Response;
-use super::table::Table;
+use super::table::{Found, Table};
 use crate::event::Token;
 use crate::journal::{Journal, Limits, Oversized};
 
@@ -26,8 +26,12 @@ pub struct Core {
     pub spare_id: Option<i64>,
     /// Whether a partition may join a transaction whose last record is not committed.
     pub joins_early: bool,
+    /// Only for a planted bug: whether a topic was deleted.
+    pub(crate) saw_deletion: bool,
     /// The ids that the uncommitted records change, in the order of the log.
     uncommitted: VecDeque<(Offset, Str)>,
+    /// The end of the log at the election.
+    start: Offset,
     journal: Journal<Effect>,
 }
 
@@ -42,7 +46,9 @@ impl Core {
             table: Table::default(),
             spare_id: None,
             joins_early: true,
+            saw_deletion: false,
             uncommitted: VecDeque::new(),
+            start: Offset::ZERO,
             journal: Journal::new(limits),
         }
     }
@@ -109,8 +115,14 @@ impl Core {
 
     /// Begins to write at `start`. The log may end with records that are not committed.
     pub fn elected(&mut self, start: Offset) {
+        self.start = start;
         self.journal.elected(start);
         self.uncommitted = self.table.records().into();
+    }
+
+    /// Whether a former coordinator may have confirmed a state of this id that is not committed here yet.
+    pub(crate) fn may_be_behind(&self, id: &str) -> bool {
+        self.journal.high_watermark() < self.start && matches!(self.table.find(id), Found::Changing)
     }
 
     /// Everything below `high_watermark` is committed. Returns the ids that have a newly committed state.

@@ -105,6 +105,8 @@ impl Coordinator {
             Event::ProducerId(id) => self.core.spare_id = Some(id),
             Event::MarkersAnswered { flight, response } => self.markers.on_response(&mut self.core, flight, response),
             Event::Metadata { image } => {
+                self.core.saw_deletion |= hooks::planted!(markers_dropped_after_deletion)
+                    && self.core.image.topics().any(|topic| image.topic(topic.id).is_none());
                 self.core.image = image;
                 self.markers.metadata_changed(&mut self.core);
             }

@@ -80,7 +80,7 @@ impl Markers {
     /// Takes each partition to the queue of its leader.
     fn route(&mut self, core: &mut Core, id: Str, partitions: BTreeSet<TopicPartition>) {
         for partition in partitions {
-            let Some(registration) = core.image.partition_named(&partition) else {
+            let Some(registration) = core.image.partition_named(&partition).filter(|_| !core.saw_deletion) else {
                 self.done(&id, &partition);
                 continue;
             };

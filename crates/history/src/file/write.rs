@@ -329,6 +329,9 @@ impl Writer<'_> {
             self.begin("upset").field("producer", upset.producer).field("by", word_of(&UPSETS, upset.by));
             self.field("at_ns", upset.at_ns).done()?;
         }
+        for (name, partition) in &run.homes {
+            self.begin("home").field("name", name.as_str()).partition(partition).done()?;
+        }
         run.halted.iter().try_for_each(|partition| self.begin("halted").partition(partition).done())
     }
 

@@ -166,8 +166,8 @@ impl Filter {
         }
     }
 
-    /// Whether markers stay beyond their horizon. A replica that has the data of a transaction and never gets its
-    /// marker would end it with the producer's next marker, or never.
+    /// Whether markers and tombstones stay beyond their horizon. A replica that has the data of a transaction and never
+    /// gets its marker would end it with the producer's next marker, or never. Without a tombstone it keeps a key.
     #[must_use]
     pub const fn keeping_markers(mut self, keeps: bool) -> Self {
         self.keeps_markers = keeps;
@@ -251,7 +251,8 @@ impl Filter {
             return Ok(self.empty(batch, is_border));
         }
         let expired = header.delete_horizon().is_some_and(|horizon| horizon <= self.now);
-        let expired = expired && self.unreadable.is_none() || hooks::planted!(tombstones_at_once);
+        let expired =
+            expired && self.unreadable.is_none() && !self.keeps_markers || hooks::planted!(tombstones_at_once);
         let mut kept = 0;
         let mut tombstones = false;
         self.staying.clear();

@@ -33,6 +33,8 @@ struct Log {
     end: i64,
     producers: ProducerStates,
     aborted: AbortedTransactions,
+    /// Whether a replica is out of sync.
+    is_awaited: bool,
 }
 
 impl Log {
@@ -78,7 +80,8 @@ impl Log {
         if whole == all {
             indexing.reach(Offset(to));
         }
-        let mut filter = Filter::new(indexing, &aborted, self.producers.last(), Timestamp(now), HOUR);
+        let mut filter = Filter::new(indexing, &aborted, self.producers.last(), Timestamp(now), HOUR)
+            .keeping_markers(self.is_awaited);
         let mut kept = Vec::new();
         for (number, batch) in std::mem::take(&mut self.batches).into_iter().enumerate() {
             if batch.last_offset().0 >= to {
@@ -153,6 +156,9 @@ fn tombstones_stay_for_a_while_after_they_are_clean() {
     let times = batch.records().unwrap().map(|record| record.unwrap().timestamp.0);
     assert_eq!(times.collect::<Vec<_>>(), [1000, 1001], "the horizon changes no timestamp");
     assert_eq!(log.clean(9 + HOUR).offsets(), [1, 2, 3]);
+    log.is_awaited = true;
+    assert_eq!(log.clean(10 + HOUR).offsets(), [1, 2, 3], "a replica may lack it");
+    log.is_awaited = false;
     assert_eq!(log.clean(10 + HOUR).offsets(), [1, 2]);
 }
 

@@ -8,7 +8,8 @@
 //! | unfenced | wants to shut down | leads partitions: CONTROLLED_SHUTDOWN, else SHUTDOWN_NOW |
 //! | controlled shutdown | – | leads none and all active brokers know it: SHUTDOWN_NOW |
 //!
-//! Sessions are soft state, which only heartbeats create. A session ends exactly `session_timeout` after the last
+//! Sessions are soft state. One begins with the registration, and not with the first heartbeat as in Kafka, so that a
+//! late registration of a former process cannot replace a new one. It ends exactly `session_timeout` after the last
 //! heartbeat. In Kafka the session of a cleanly stopped broker must expire before another incarnation can register;
 //! here SHUTDOWN_NOW ends it, unless the controller is [like Kafka's](super::Controller::like_kafka).
 
@@ -96,7 +97,7 @@ impl Work<'_> {
             if !(hooks::planted!(quick_bounce_unnoticed) && self.state.is_active(id)) {
                 self.remove_from_isrs(id, !clean && self.state.has_elr());
             }
-            self.active.sessions.remove(&id);
+            self.active.sessions.insert(id, Session::new(epoch, self.now.mono));
         }
         let record = RegisterBrokerRecord {
             broker_id: id.0,

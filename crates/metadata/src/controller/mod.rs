@@ -100,7 +100,7 @@ struct Active {
     batch: Vec<Record>,
     /// Appends without an [`Event::Appended`], each with the offset that its last record must get.
     appends: VecDeque<(AppendId, Offset)>,
-    /// The sessions by broker. Only heartbeats create them.
+    /// The sessions by broker.
     sessions: BTreeMap<NodeId, Session>,
     /// When sessions are checked next. `None` if each ends at its exact deadline.
     next_check: Option<Monotonic>,

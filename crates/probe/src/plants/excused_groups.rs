@@ -84,4 +84,9 @@ pub(super) const PLANTS: &[Plant] = &[
         source: "the excuse for a producer that has expired",
         about: "a log takes markers of any epoch if producers expire within a minute",
     },
+    Plant {
+        name: "markers_dropped_after_deletion",
+        source: "the excuse for the markers of a deleted topic",
+        about: "once a topic was deleted, transactions are completed without their markers",
+    },
 ];

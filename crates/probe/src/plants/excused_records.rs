@@ -53,4 +53,39 @@ pub(super) const PLANTS: &[Plant] = &[
         source: "the excuse for forgotten log starts",
         about: "a replica confirms DeleteRecords before its new log start is in the checkpoint",
     },
+    Plant {
+        name: "repeats_stored_after_retention",
+        source: "the excuse for batches below the log start",
+        about: "a leader stores a repeated batch again once the start of its log has moved",
+    },
+    Plant {
+        name: "wrong_offset_after_removal",
+        source: "the excuse for deleted topics and removed replicas",
+        about: "once a shard has removed a replica, it acknowledges batches one offset too low",
+    },
+    Plant {
+        name: "wrong_offset_with_acks_one",
+        source: "the excuse for uncommitted records",
+        about: "a batch with acks=1 is acknowledged one offset too low",
+    },
+    Plant {
+        name: "lookup_late_with_transactions",
+        source: "the excuse for lookups that find a marker",
+        about: "a lookup by time skips a millisecond in a log with an aborted transaction",
+    },
+    Plant {
+        name: "lookup_late_when_compacted",
+        source: "the excuse for lookups in compacted logs",
+        about: "a lookup by time skips a millisecond in a compacted log",
+    },
+    Plant {
+        name: "producers_lost_with_cut",
+        source: "the excuse for damaged logs",
+        about: "a start forgets the producers of a log whose end it has to cut",
+    },
+    Plant {
+        name: "fetch_sleeps_after_disk_error",
+        source: "the excuse for a failing disk",
+        about: "after an error of its disk, a shard no longer wakes the fetch sessions that wait",
+    },
 ];

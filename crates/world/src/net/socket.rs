@@ -126,6 +126,7 @@ impl Inner {
     /// Closes a socket for its process. The FIN follows the unsent data; if there are received data that were not read,
     /// RST is sent instead.
     pub fn close(&mut self, id: ConnId, side: usize) {
+        self.report_abandoned(id);
         let Some(conn) = self.net.get(id) else { return };
         if conn.ends[side].is_let_go() {
             return;

@@ -7,7 +7,7 @@ use crate::groups::log::NO_PRODUCER;
 use crate::rules::exchange::{Exchange, Led};
 use crate::rules::groups::classic::{Claim, Classic};
 use crate::rules::groups::state::{Assignment, Commit, Group, Groups};
-use crate::rules::judge::Promise;
+use crate::rules::judge::{DELETED, Promise};
 use crate::rules::model::cluster::client_topic;
 use crate::rules::model::lineage::Stamp;
 use crate::rules::model::log::Kind;
@@ -97,11 +97,11 @@ fn judge_member_epoch(
         Some(member) => Some(led.states(&member.assignment)?),
         None => None,
     };
+    let is_of = |key: &Key, id: &Uuid| {
+        *id == key.id || x.cluster.topics.get(id).is_some_and(|topic| client_topic(topic) == key.name)
+    };
     let has_had = |state: &Assignment, key: &Key| {
-        let is_named = |id: &Uuid| x.cluster.topics.get(id).is_some_and(|topic| client_topic(topic) == key.name);
-        let mut owned =
-            state.owned().filter(|((id, number), _)| *number == key.partition && (*id == key.id || is_named(id)));
-        owned.any(|(_, since)| *since <= epoch)
+        state.owned().any(|((id, number), since)| *number == key.partition && is_of(key, id) && *since <= epoch)
     };
     let judged = || parts.iter().filter(|(.., code)| *code == claim.error.code()).map(|(key, ..)| key);
     let fits =
@@ -112,10 +112,16 @@ fn judge_member_epoch(
         let is_owner = states.as_ref().is_some_and(|states| states.ever(fits));
         x.require(Promise::Fence, is_owner, "a coordinator accepted a commit with a stale member epoch", detail);
     } else if STALE.contains(&claim.error) {
+        let states = states.as_ref()?;
+        let is_former = |key: &Key, id: &Uuid| x.cluster.deleted.contains(id) && is_of(key, id);
+        let is_deleted = |key: &Key| {
+            x.cluster.has_lacked(x.node, &key.name, x.read_ns)
+                || states.ever(|state| state.owned().any(|((id, _), _)| is_former(key, id)))
+        };
         x.require_unless(
             Promise::Valid,
-            !states.as_ref()?.always(fits),
-            judged().any(|key| x.cluster.deleted.contains(&key.name)).then_some("the topic was deleted"),
+            !states.always(fits),
+            judged().any(is_deleted).then_some(DELETED),
             "a coordinator refused a commit of the member that owns its partitions",
             detail,
         );
@@ -145,7 +151,7 @@ pub fn fetch(x: &Exchange<'_>, groups: &Groups) -> Option<()> {
             for (key, offset, code) in parts.filter(|_| error.is_ok()) {
                 let Some(partition) = key.resolve(x.cluster) else { continue };
                 let Some(possible) = Possible::of(&led, group, &partition) else { continue };
-                possible.judge(&x, &partition, (offset, ErrorCode::from_code(code)), request.require_stable);
+                possible.judge(&x, (&partition, key.id), (offset, ErrorCode::from_code(code)), request.require_stable);
             }
             Some(())
         };
@@ -169,13 +175,15 @@ pub fn fetch(x: &Exchange<'_>, groups: &Groups) -> Option<()> {
 }
 
 /// What a group's offset of one partition may have been in a window.
-#[derive(Default, Debug)]
+#[derive(Default)]
 struct Possible {
     /// The committed offsets; -1 if there was none.
     offsets: Vec<i64>,
     /// Whether a transaction had an offset at some moment, and whether one had all the time.
     was_pending: bool,
     is_pending: bool,
+    /// The ids of the topics for which these were committed.
+    topics: Vec<Uuid>,
 }
 
 impl Possible {
@@ -198,6 +206,7 @@ impl Possible {
             possible.was_pending |= is_transactional && end.is_none_or(|(offset, _)| offset >= led.from);
             possible.is_pending |= end.is_none() && stamp.offset < led.from && !is_removed;
             is_removed |= commit.is_none();
+            possible.topics.extend(commit.filter(|_| !is_replaced || end.is_none()).map(|commit| commit.topic));
             if let Some((offset, true)) = end.filter(|_| !is_replaced) {
                 if offset < led.view.epoch.committed {
                     possible.offsets.push(commit.map_or(-1, |commit| commit.offset));
@@ -209,12 +218,16 @@ impl Possible {
         Some(possible)
     }
 
-    fn judge(&self, x: &Exchange<'_>, partition: &TopicPartition, (offset, error): (i64, ErrorCode), stable: bool) {
-        let detail = format_args!("{error} and offset {offset} for {partition}; the log has {self:?}");
+    fn judge(&self, x: &Exchange<'_>, asked: (&TopicPartition, Uuid), (offset, error): (i64, ErrorCode), stable: bool) {
+        let (partition, id) = asked;
+        let pending = if self.was_pending { ", and one in a transaction" } else { "" };
+        let detail =
+            format_args!("{error} and offset {offset} for {partition}; the log has {:?}{pending}", self.offsets);
         if error.is_ok() {
             // The offsets of a former topic are not those of the present one.
-            let is_other_topic = offset == -1 && x.cluster.deleted.contains(&partition.topic);
-            let excuse = is_other_topic.then_some("the topic was deleted");
+            let is_other_topic = self.topics.iter().chain([&id]).any(|id| x.cluster.deleted.contains(id))
+                || x.cluster.has_lacked(x.node, &partition.topic, x.read_ns);
+            let excuse = (offset == -1 && is_other_topic).then_some(DELETED);
             let claim = "OffsetFetch returned an offset that is not the committed one";
             x.require_unless(Promise::State, self.offsets.contains(&offset), excuse, claim, detail);
             let claim = "OffsetFetch returned an offset that an open transaction may replace";

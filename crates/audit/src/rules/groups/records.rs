@@ -31,7 +31,11 @@ impl Groups {
             0 | 1 => {
                 let partition = TopicPartition::new(text(&mut key)?, key.try_get_i32().ok()?);
                 let producer = write.record.producer;
-                let commit = write.value().map(|value: OffsetCommitValue| Commit { offset: value.offset, producer });
+                let commit = write.value().map(|value: OffsetCommitValue| Commit {
+                    offset: value.offset,
+                    topic: value.topic_id,
+                    producer,
+                });
                 group.offsets.entry(partition).or_default().push(stamp, commit);
             }
             2 => {
@@ -43,7 +47,8 @@ impl Groups {
             }
             3 => {
                 let new = write.value().map(|value: ConsumerGroupMetadataValue| value.epoch);
-                if let (Some(judge), Some(old), Some(new)) = (judge, group.epoch.value(view), new) {
+                if let (Some(judge), Some(old), Some(new)) = (judge.filter(|_| !converts), group.epoch.value(view), new)
+                {
                     let claim = "the epoch of a consumer group did not rise by one";
                     judge.require(Promise::Step, new == old + 1, claim, format_args!("{new} after {old}"));
                 }
@@ -57,6 +62,10 @@ impl Groups {
                 group.target_epoch.push(stamp, new);
             }
             5 | 7 | 8 => {
+                // The first epoch of a group has no record.
+                if write.record.value.is_some() && matches!(group.epoch.newest(view), Some(None)) {
+                    group.epoch.push(stamp, Some(1));
+                }
                 let id = text(&mut key)?;
                 let judge = judge.filter(|_| !converts).map(|judge| judge.about("member", &id));
                 group.write_member(&Write { judge, ..*write }, kind, (&name, &id));

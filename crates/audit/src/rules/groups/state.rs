@@ -73,6 +73,7 @@ pub struct Member {
 #[derive(Clone, Copy, Debug)]
 pub struct Commit {
     pub offset: i64,
+    pub topic: Uuid,
     /// The producer of its transaction; negative if it has none.
     pub producer: i64,
 }

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use history::hosts::partition_of_file;
 use history::topics::{AGAIN, name_of};
-use protocol::{NodeId, Str, TopicPartition, Uuid};
+use protocol::{NodeId, Offset, Str, TopicPartition, Uuid};
 use runtime::{CoordinatorStep, Fact, Observation};
 
 use crate::event::{Stamped, StampedFact, partition_of};
@@ -15,6 +15,7 @@ use crate::rules::model::limits::Limits;
 use crate::rules::model::lineage::View;
 use crate::rules::model::log::Log;
 use crate::rules::model::replica::Replica;
+use crate::rules::model::track::Track;
 use crate::rules::model::voter::Voter;
 use crate::rules::model::waiting::Waiting;
 
@@ -22,15 +23,19 @@ pub struct Node {
     pub id: NodeId,
     /// The host of the process that is the node.
     pub host: Arc<str>,
-    /// When that process became the node.
+    /// When that process became the node; `u64::MAX` after its end.
     pub started_ns: u64,
     pub limits: Option<Limits>,
     /// By the names that clients use.
     pub replicas: BTreeMap<TopicPartition, Replica>,
     pub voter: Voter,
+    /// The offset of its metadata image.
+    pub image: Track<Offset>,
     pub waiting: Waiting,
     /// Whether a fault has changed bytes of a checkpoint file.
     pub has_damaged_checkpoint: bool,
+    /// Whether a twin has taken its place. Only one of the two processes is observed at a time.
+    pub has_had_twin: bool,
 }
 
 #[derive(Default)]
@@ -42,8 +47,11 @@ pub struct Cluster {
     pub logs: BTreeMap<TopicPartition, Log>,
     /// The name that checkers use for each topic.
     pub topics: BTreeMap<Uuid, Str>,
-    /// The names, as clients use them, that a deleted topic had.
-    pub deleted: BTreeSet<Str>,
+    /// The ids of deleted topics.
+    pub deleted: BTreeSet<Uuid>,
+    /// By the name of a deleted topic, as clients use it: the offset of the metadata at which the name got its last
+    /// topic. It is beyond all offsets while the name has none.
+    replaced: BTreeMap<Str, Offset>,
     /// By host.
     delays: BTreeMap<Arc<str>, Delays>,
     no_delays: Delays,
@@ -74,13 +82,28 @@ impl Cluster {
         Some((log, log.lineage.view(replica.last_epoch?)?))
     }
 
+    /// Whether a topic of this name was deleted, and the node has lacked its successor at some moment from a time on.
+    pub fn has_lacked(&self, node: &Node, topic: &str, from_ns: u64) -> bool {
+        self.replaced.get(topic).is_some_and(|at| node.image.ever(from_ns, |image| image < at))
+    }
+
     pub fn observe(&mut self, event: &Stamped) {
         match &event.what {
-            Observation::PartitionCommitted { partition, topic_id, .. }
-            | Observation::ReplicaAssigned { partition, topic_id } => {
+            Observation::PartitionCommitted { partition, topic_id, offset, .. } => {
+                self.topics.insert(*topic_id, partition.topic.clone());
+                if !self.deleted.contains(topic_id) {
+                    self.replaced.entry(client_topic(&partition.topic)).and_modify(|at| *at = (*at).min(*offset));
+                }
+            }
+            Observation::ReplicaAssigned { partition, topic_id } => {
                 self.topics.insert(*topic_id, partition.topic.clone());
             }
-            Observation::TopicDeleted { topic, .. } => drop(self.deleted.insert(client_topic(topic))),
+            // A new leader of the quorum may report the past again.
+            Observation::TopicDeleted { topic, topic_id, .. } => {
+                if self.deleted.insert(*topic_id) {
+                    self.replaced.insert(client_topic(topic), Offset(i64::MAX));
+                }
+            }
             _ if event.node.is_none() => {}
             _ => self.observe_node(event),
         }
@@ -94,8 +117,10 @@ impl Cluster {
             limits: self.limits.get(&event.node).copied(),
             replicas: BTreeMap::new(),
             voter: Voter::default(),
+            image: Track::new(Offset::ZERO),
             waiting: Waiting::default(),
             has_damaged_checkpoint: false,
+            has_had_twin: false,
         });
         if let Some(partition) = partition_of(&event.what) {
             let replica = node.replicas.entry(client_name(partition));
@@ -108,10 +133,13 @@ impl Cluster {
         }
         match &event.what {
             Observation::ProcessStarted => {
+                node.has_had_twin |= node.host != event.host;
                 node.host = Arc::clone(&event.host);
                 node.started_ns = event.at_ns;
             }
+            Observation::ImageApplied { offset, .. } => node.image.set(event.at_ns, *offset),
             Observation::ProcessEnded { .. } => {
+                node.started_ns = u64::MAX;
                 node.replicas.values_mut().for_each(|replica| replica.go_offline(event.at_ns));
                 node.voter = Voter::default();
                 node.waiting = Waiting::default();

@@ -69,6 +69,10 @@ impl Lineage {
         Stamp { offset: base, epoch, at_ns, serial: self.serial }
     }
 
+    pub fn leaders(&self) -> impl Iterator<Item = NodeId> {
+        self.epochs.values().map(|epoch| epoch.leader)
+    }
+
     /// The log that ends in this epoch.
     pub fn view(&self, last: LeaderEpoch) -> Option<View<'_>> {
         Some(View { lineage: self, last, epoch: self.epochs.get(&last)? })
@@ -114,6 +118,12 @@ impl View<'_> {
         let mut rewritten = self.lineage.rewritten.range((stamp.epoch, Offset::ZERO)..=(stamp.epoch, stamp.offset));
         let has_failed = rewritten.next_back().is_some_and(|(_, serial)| *serial > stamp.serial);
         Some(self.epoch_at(stamp.offset)? == stamp.epoch && !has_failed)
+    }
+
+    /// What the leader of the epoch before has committed of this log.
+    pub fn inherited(self) -> Offset {
+        let parent = self.epoch.parent.and_then(|parent| self.lineage.epochs.get(&parent));
+        parent.map_or(Offset::ZERO, |parent| parent.committed.min(self.epoch.start))
     }
 
     /// Whether everything in the log was seen when it was written.

@@ -75,6 +75,8 @@ pub struct Log {
     pub producers: BTreeMap<i64, Versions<Written>>,
     /// The open transactions, each with its producer and first offset, the oldest first. A tombstone: not known.
     open: Versions<Vec<(i64, Offset)>>,
+    /// The highest offset to which a leader has moved its high watermark.
+    pub committed: Option<Offset>,
     /// Below this offset some replica has compacted or deleted batches.
     pub removed_below: Option<Offset>,
     /// When a replica last forgot each producer for its age.

@@ -129,6 +129,7 @@ impl Replica {
                 self.min_isr = Some(min_isr);
                 if role == ReplicaRole::Leader {
                     log.lineage.commit(leader_epoch, to);
+                    log.committed = log.committed.max(Some(to));
                 }
             }
             Observation::Truncating { to, .. } => {

@@ -66,7 +66,7 @@ impl<T> Versions<T> {
 
     /// The state below `from`, and all later ones.
     pub fn since(&self, view: View<'_>, from: Offset) -> Option<States<'_, T>> {
-        let mut states = States { list: Vec::new(), committed: view.epoch.committed };
+        let mut states = States { list: Vec::new(), committed: view.epoch.committed.max(from) };
         for version in self.held(view) {
             let version = version?;
             states.list.push(state(version));

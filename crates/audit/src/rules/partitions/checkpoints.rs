@@ -1,4 +1,4 @@
-//! A checkpoint has no offset that its replica has not reached.
+//! A checkpoint has no offset that its replica has not reached, and a replica no high watermark that no leader had.
 
 use std::collections::BTreeMap;
 
@@ -6,6 +6,8 @@ use protocol::{Offset, TopicPartition};
 use runtime::observation::ReplicaRole;
 
 use crate::rules::judge::{Judge, Promise};
+
+const DAMAGED: &str = "a fault had damaged a checkpoint";
 
 pub fn written(judge: &Judge<'_>, file: &str, offsets: &BTreeMap<TopicPartition, Offset>) {
     for (partition, offset) in offsets {
@@ -21,9 +23,30 @@ pub fn written(judge: &Judge<'_>, file: &str, offsets: &BTreeMap<TopicPartition,
         judge.on(&replica.partition).require_unless(
             Promise::Early,
             offset.0 <= reached,
-            is_damaged.then_some("a fault had damaged a checkpoint"),
+            is_damaged.then_some(DAMAGED),
             "a checkpoint has an offset that its replica has never reached",
             format_args!("{offset}, although the log {what} {reached} at most"),
         );
     }
+}
+
+/// A replica has this high watermark from its checkpoint or from a leader.
+pub fn adopted(judge: &Judge<'_>, partition: &TopicPartition, high_watermark: Offset) -> Option<()> {
+    let Judge { cluster, node, .. } = judge;
+    let log = cluster.logs.get(partition)?;
+    let known = log.committed.unwrap_or(Offset::ZERO).max(*cluster.replica(node.id, partition)?.start.now());
+    let has_had_twin = || log.lineage.leaders().any(|id| cluster.nodes.get(&id).is_some_and(|it| it.has_had_twin));
+    let excuse = match high_watermark > known {
+        true if node.has_damaged_checkpoint => Some(DAMAGED),
+        true if has_had_twin() => Some("a leader may have committed it after its twin had taken over"),
+        _ => None,
+    };
+    judge.on(partition).require_unless(
+        Promise::Early,
+        high_watermark <= known,
+        excuse,
+        "a replica has a high watermark that no leader has reached",
+        format_args!("{high_watermark}, although no more is committed than below {known}"),
+    );
+    Some(())
 }

@@ -10,7 +10,6 @@ use crate::rules::exchange::Exchange;
 use crate::rules::judge::Promise;
 use crate::rules::model::limits::{MILLISECOND, nanos};
 use crate::rules::model::replica::Replica;
-use crate::rules::partitions::isr::Leaders;
 use crate::rules::partitions::offsets::{epoch_end, judge_epoch_end, judge_last_stable};
 use crate::rules::partitions::roles::Roles;
 use crate::rules::partitions::sessions::{Asked, Fetched, Reader, is_plain, size};
@@ -18,7 +17,7 @@ use crate::rules::partitions::sessions::{Asked, Fetched, Reader, is_plain, size}
 /// A broker that is short of memory lets no Fetch wait longer.
 const SCARCE_WAIT: u64 = 100 * MILLISECOND;
 
-pub fn judge(x: &Exchange<'_>, roles: &mut Roles, leaders: &Leaders, request: &FetchRequest, fetched: &Fetched<'_>) {
+pub fn judge(x: &Exchange<'_>, roles: &mut Roles, request: &FetchRequest, fetched: &Fetched<'_>) {
     let reader = Reader::of(request, x.request.version);
     let mut room = usize::try_from(request.max_bytes).unwrap_or(0);
     let mut is_first = true;
@@ -35,10 +34,7 @@ pub fn judge(x: &Exchange<'_>, roles: &mut Roles, leaders: &Leaders, request: &F
             part.judge_offsets();
             part.judge_divergence();
             part.judge_records(room, is_first, fetched);
-            // A leader wakes only the last Fetch of each follower.
-            if !leaders.has_later_fetch(x, replica, reader.replica) {
-                part.judge_wait(request);
-            }
+            part.judge_wait(request);
         }
         room = room.saturating_sub(size(data));
         is_first &= size(data) == 0;
@@ -64,8 +60,7 @@ fn is_idle(x: &Exchange<'_>, fetched: &Fetched<'_>) -> bool {
         changes.into_iter().chain([replica.high_watermark.since()]).all(|at_ns| at_ns < x.read_ns)
     };
     let keys = fetched.answered.iter().map(|(key, ..)| key).chain(fetched.omitted.iter().map(|(key, _)| key));
-    // A partition that the session has forgotten may still wake it.
-    let mut replicas = keys.chain(&fetched.forgotten).map(|key| x.node.replicas.get(&key.resolve(x.cluster)?));
+    let mut replicas = keys.map(|key| x.node.replicas.get(&key.resolve(x.cluster)?));
     fetched.is_complete
         && fetched.answered.iter().all(|(.., data)| is_plain(data) && size(data) == 0)
         && fetched.answered.len() + fetched.omitted.len() > 0
@@ -195,7 +190,9 @@ impl Part<'_> {
 
     fn judge_wait(&self, request: &FetchRequest) {
         let Self { x, reader, replica, asked, data } = self;
+        // As in Kafka, a Fetch does not wait for a topic that the broker has only learnt of later.
         if request.min_bytes <= 1
+            && replica.role.always(x.read_ns, |role| role.topic == replica.partition.topic)
             && size(data) > 0
             && let Some(since_ns) = reader.has_records_since(replica, x.free_ns, asked.offset, data.last_stable_offset)
         {

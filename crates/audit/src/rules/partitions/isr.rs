@@ -22,8 +22,6 @@ struct Follower {
     asked: Option<(Offset, Offset)>,
     /// Of the last Fetch that was served: when it was read, its offset, and the leader's end at the response.
     served: Option<(u64, Offset, Offset)>,
-    /// When the leader last read or served a Fetch of it.
-    heard_ns: u64,
     /// The leader has seen it caught up at this time, or later.
     caught_up_ns: Option<u64>,
 }
@@ -96,8 +94,7 @@ impl Leaders {
             let Some(leader) = key.resolve(judge.cluster).and_then(|name| self.of(judge.node.id, name)) else {
                 continue;
             };
-            let Follower { asked, heard_ns, .. } = leader.followers.entry(replica).or_default();
-            *heard_ns = judge.now_ns;
+            let asked = &mut leader.followers.entry(replica).or_default().asked;
             // A Fetch of an older epoch is refused, and says nothing of the follower's present log.
             if (0..leader.epoch).contains(&part.current_leader_epoch) {
                 continue;
@@ -107,12 +104,6 @@ impl Leaders {
         }
     }
 
-    /// Whether the leader has had another Fetch of a follower since it read this one.
-    pub fn has_later_fetch(&self, x: &Exchange<'_>, replica: &Replica, from: NodeId) -> bool {
-        let leader = self.0.get(&(x.node.id, client_name(&replica.partition)));
-        leader.and_then(|leader| leader.followers.get(&from)).is_some_and(|follower| follower.heard_ns > x.read_ns)
-    }
-
     pub fn fetch_answered(&mut self, x: &Exchange<'_>, from: NodeId, fetched: &Fetched<'_>) {
         let plain = fetched.answered.iter().filter(|(.., data)| is_plain(data)).map(|(key, asked, _)| (key, asked));
         for (key, asked) in plain.chain(fetched.omitted.iter().map(|(key, asked)| (key, asked))) {
@@ -120,7 +111,6 @@ impl Leaders {
             let replica = x.node.replicas.get(&name).filter(|replica| replica.role.since() < x.read_ns);
             let Some((replica, leader)) = replica.zip(self.of(x.node.id, name)) else { continue };
             let follower = leader.followers.entry(from).or_default();
-            follower.heard_ns = x.now_ns;
             let before = follower.served.replace((x.read_ns, asked.offset, *replica.end.now()));
             let behind_ns = replica.end.holds_since(x.read_ns, |end| *end > asked.offset);
             let caught_up_ns = if behind_ns.is_none_or(|at_ns| at_ns > x.free_ns + SLACK) {
@@ -137,6 +127,17 @@ impl Leaders {
         let leader = self.of(judge.node.id, client_name(partition))?;
         if std::mem::replace(&mut leader.has_proposed, true) {
             return None;
+        }
+        let start = judge.cluster.log_of(replica).map_or(Offset::ZERO, |(_, view)| view.epoch.start);
+        let needed = start.max(*replica.high_watermark.now());
+        for id in isr.iter().filter(|id| !replica.isr.now().contains(id)) {
+            let Some((_, highest)) = leader.followers.get(id).and_then(|follower| follower.asked) else { continue };
+            judge.on(partition).require(
+                Promise::Early,
+                highest >= needed,
+                "a leader adds a follower to the ISR that may lack committed records",
+                format_args!("node {id} has fetched at offset {highest}; it needs all below {needed}"),
+            );
         }
         let lag = judge.node.limits?.replica_lag;
         let end = *replica.end.now();

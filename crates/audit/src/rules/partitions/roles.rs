@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use check::Violation;
-use protocol::{ErrorCode, NodeId, TopicPartition};
+use protocol::{ApiKey, ErrorCode, NodeId, TopicPartition};
 use runtime::Observation;
 use runtime::observation::ReplicaRole;
 
@@ -67,8 +67,19 @@ impl Roles {
                 && replica.role.since() < x.read_ns
                 && is_right(replica.role.now())
             {
-                let violation = judge.violation("a leader sent a request of its own epoch elsewhere", detail);
-                self.0.entry((x.node.id, replica.partition.clone())).or_insert((x.now_ns, violation));
+                let claim = "a leader sent a request of its own epoch elsewhere";
+                if error == ErrorCode::NotLeaderOrFollower && hides_storage_error(x) {
+                    judge.require_unless(
+                        Promise::Valid,
+                        false,
+                        Some("its version has no error for a disk"),
+                        claim,
+                        detail,
+                    );
+                } else {
+                    let violation = judge.violation(claim, detail);
+                    self.0.entry((x.node.id, replica.partition.clone())).or_insert((x.now_ns, violation));
+                }
             }
         } else if !ever(&|role| demand.allows_role(role)) {
             judge.require(Promise::Fence, false, "a broker served a partition without the role for it", detail);
@@ -103,4 +114,10 @@ impl Roles {
             _ => {}
         }
     }
+}
+
+/// Whether the disk has failed in the window of a request whose version does not know KAFKA_STORAGE_ERROR.
+fn hides_storage_error(x: &Exchange<'_>) -> bool {
+    matches!((x.request.frame.api, x.request.version), (ApiKey::Fetch, ..=5) | (ApiKey::Produce, ..=3))
+        && x.delays().failing_until() > x.read_ns
 }

@@ -1,6 +1,6 @@
 //! A model of fetch sessions (KIP-227). It tells the other rules of Fetch what an incremental request asks for.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::ops::Bound::{Excluded, Unbounded};
 
 use check::Violation;
@@ -77,8 +77,6 @@ pub struct Fetched<'a> {
     /// In the order of the response.
     pub answered: Vec<(Key, Asked, &'a PartitionData)>,
     pub omitted: Vec<(Key, Asked)>,
-    /// The partitions that its session has had before.
-    pub forgotten: Vec<Key>,
     /// Whether these lists have all partitions.
     pub is_complete: bool,
 }
@@ -111,7 +109,6 @@ struct Session {
     /// Whether the model has lost track, because requests overlapped or one got no response.
     is_lost: bool,
     entries: BTreeMap<Key, Entry>,
-    forgotten: BTreeSet<Key>,
     responses: u64,
     /// The last partition that had its turn to be examined.
     examined: Option<Key>,
@@ -202,8 +199,7 @@ impl Session {
         }
         for topic in request.forgotten_topics_data.iter().filter(|_| self.responses > 1) {
             for partition in &topic.partitions {
-                let key = Key::new(&topic.topic, topic.topic_id, *partition);
-                self.forgotten.extend(self.entries.remove_entry(&key).map(|(key, _)| key));
+                self.entries.remove(&Key::new(&topic.topic, topic.topic_id, *partition));
             }
         }
         let mut fetched = Fetched::default();
@@ -228,8 +224,7 @@ impl Session {
     /// Judges that the partitions which are left out have no news, and that none starves.
     fn examine(&mut self, x: &Exchange<'_>, reader: Reader, has_records: bool, fetched: &mut Fetched<'_>) {
         let partitions = self.entries.len();
-        fetched.is_complete = partitions.max(self.forgotten.len()) <= EXAMINED;
-        fetched.forgotten = self.forgotten.iter().take(EXAMINED).cloned().collect();
+        fetched.is_complete = partitions <= EXAMINED;
         let after = self.examined.take().map_or(Unbounded, Excluded);
         for (count, (key, entry)) in self.entries.range_mut((after, Unbounded)).take(EXAMINED).enumerate() {
             if count + 1 == EXAMINED && partitions > EXAMINED {

@@ -117,7 +117,7 @@ impl BrokerSessions {
         // Kafka looks at the sessions eight times in each.
         let bound_ns = limits.broker_session * 9 / 8 + limits.quorum_linger;
         let committed = *voter.high_watermark.at(judge.now_ns.saturating_sub(SECOND / 2))?;
-        for (id, broker) in unfenced(controller, Offset(i64::MAX)) {
+        for (id, broker) in unfenced(controller, *voter.high_watermark.now()) {
             let heard_ns = term.sessions.get(&(id, broker.epoch)).map_or(0, |it| it.read_ns).max(term.active_ns?);
             // A record that is written when the session has ended would be committed by now.
             let ended_ns = heard_ns.max(judge.delays().slow_until()) + bound_ns + SLACK;
@@ -146,6 +146,8 @@ impl Term {
             .map(|(id, broker)| (id, self.sessions.get(&(id, broker.epoch))));
         if may {
             let is_alive = |session: &Session| x.now_ns < session.renewed.now() + timeout;
+            // A fenced broker may go at once.
+            controller.brokers.get(&key.0)?.known(x).filter(|broker| !broker.is_fenced)?;
             let from = own.moves_from.filter(|_| is_alive(own))?;
             let is_unaware = |session: &Session| {
                 is_alive(session)
@@ -153,12 +155,13 @@ impl Term {
                     && session.offset.always(x.read_ns, |offset| *offset < Some(from.0))
             };
             let unaware = others.find(|(_, session)| session.is_some_and(is_unaware)).map(|(id, _)| id);
+            let node = unaware.unwrap_or(NodeId::NONE);
             x.require_unless(
                 Promise::Early,
                 unaware.is_none(),
                 x.why_early(x.read_ns.saturating_sub(timeout)),
                 "a broker may shut down before the others know that its partitions have moved",
-                format_args!("node {unaware:?} has not read offset {from}"),
+                format_args!("node {node} has not read offset {from}"),
             );
         } else {
             let knows = |session: &Session| session.offset.always(x.read_ns, |it| *it >= Some(moved_below.0 - 1));

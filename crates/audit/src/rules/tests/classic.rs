@@ -24,6 +24,7 @@ fn load(lab: &mut Lab) {
     write(lab, 3, "a");
     lab.commit(OFFSETS_TOPIC);
     lab.event(Observation::ProcessEnded { how: runtime::observation::ProcessEnd::Killed, why: String::new() });
+    lab.event(Observation::ProcessStarted);
     lab.coordinate(OFFSETS_TOPIC);
 }
 

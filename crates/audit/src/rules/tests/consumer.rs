@@ -52,8 +52,8 @@ fn assign(lab: &mut Lab, member: &str, member_epoch: i32, assigned: &[i32], revo
 /// The group is in epoch 6, and its member `a` has partition 0 in epoch 5.
 fn form(lab: &mut Lab) {
     lab.coordinate(OFFSETS_TOPIC);
-    subscribe(lab, "a", ORDERS);
     epochs(lab, 6);
+    subscribe(lab, "a", ORDERS);
     assign(lab, "a", 5, &[0], &[]);
     lab.commit(OFFSETS_TOPIC);
 }
@@ -174,6 +174,23 @@ fn the_owner_of_a_partition_commits() {
     });
     group_rule("a coordinator refused a commit of the member that owns its partitions", |lab, wrong| {
         commit(lab, pick(wrong, 4, 3), ErrorCode::StaleMemberEpoch);
+    });
+    group_rule("a coordinator refused a commit of the member that owns its partitions", |lab, wrong| {
+        if !wrong {
+            lab.delete(ORDERS);
+        }
+        commit(lab, 4, ErrorCode::StaleMemberEpoch);
+    });
+}
+
+#[test]
+fn a_group_without_a_record_of_its_epoch_is_a_consumer_group() {
+    rule("a coordinator accepted a commit with a stale member epoch", |lab, wrong| {
+        lab.coordinate(OFFSETS_TOPIC);
+        subscribe(lab, "a", ORDERS);
+        assign(lab, "a", 1, &[], &[]);
+        store(lab, 10, false);
+        commit(lab, pick(wrong, 2, 1), ErrorCode::None);
     });
 }
 

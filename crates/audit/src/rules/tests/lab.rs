@@ -77,6 +77,8 @@ pub struct Lab {
     now_ns: u64,
     /// The node whose steps are played.
     pub node: i32,
+    /// That of its messages, if it is not the newest.
+    pub version: Option<i16>,
 }
 
 impl Lab {
@@ -86,7 +88,7 @@ impl Lab {
         dispatcher.cluster.voters = ids(&[1, 2, 3]);
         let number = |name: &str| if name.contains("linger") { 0 } else { TIMEOUT.cast_signed() };
         dispatcher.cluster.limits.insert(NodeId(1), Limits::new(number, true));
-        let mut lab = Self { dispatcher, now_ns: 10_000 * MILLISECOND, node: 1 };
+        let mut lab = Self { dispatcher, now_ns: 10_000 * MILLISECOND, node: 1, version: None };
         lab.event(Observation::ProcessStarted);
         lab.event(Observation::ReplicaAssigned { partition: partition(ORDERS), topic_id: ORDERS_ID });
         lab
@@ -111,11 +113,30 @@ impl Lab {
     }
 
     pub fn delete(&mut self, topic: &str) {
-        self.event(Observation::TopicDeleted { topic: topic.into(), topic_id: ORDERS_ID, offset: Offset(9) });
+        let topic_id = if topic == ORDERS { ORDERS_ID } else { Uuid::from_halves(9, 9) };
+        self.event(Observation::TopicDeleted { topic: topic.into(), topic_id, offset: Offset(9) });
+    }
+
+    /// Another topic gets the name `orders` with the record at offset 12, and the node has read up to `image`.
+    pub fn recreate(&mut self, image: i64) {
+        self.delete(ORDERS);
+        self.event(Observation::PartitionCommitted {
+            partition: partition("orders~2"),
+            topic_id: Uuid::from_halves(8, 8),
+            leader: NodeId(1),
+            leader_epoch: LeaderEpoch(0),
+            partition_epoch: PartitionEpoch(0),
+            isr: ids(&[1]),
+            elr: Vec::new(),
+            last_known_elr: Vec::new(),
+            replicas: ids(&[1]),
+            offset: Offset(12),
+        });
+        self.event(Observation::ImageApplied { offset: Offset(image), digest: 0 });
     }
 
     fn message<R: Request>(&self, body: &impl Message, request: Option<&Arc<WireMessage>>) -> Arc<WireMessage> {
-        let version = R::KEY.max_version();
+        let version = self.version.unwrap_or(R::KEY.max_version());
         let body = body.to_chunks(version).unwrap();
         let frame = Frame { api: R::KEY, is_answer: request.is_some(), bytes: body.len() };
         let mut route = Route::default();

@@ -1,9 +1,9 @@
 //! The rules of Produce, of requests for offsets and metadata, of the ISR and of checkpoints.
 
 use protocol::messages::{DeleteRecordsRequest, DeleteRecordsResponse, ProduceRequest, ProduceResponse};
-use protocol::{ErrorCode, Offset};
+use protocol::{ErrorCode, LeaderEpoch, Offset};
 use runtime::observation::{ProducerBatch, ReplicaRole};
-use runtime::{Fact, Observation};
+use runtime::{Fact, Hindrance, Observation};
 
 use crate::rules::tests::fetch::Fetch;
 use crate::rules::tests::lab::{Lab, ORDERS, ORDERS_ID, TIMEOUT, batch, ids, marker, partition, pick, rule};
@@ -219,5 +219,69 @@ fn a_follower_leaves_the_isr_when_it_lags() {
         lab.orders(pick(wrong, 1, 2));
         lab.role(ORDERS, ReplicaRole::Follower, 2);
         lab.send(&Fetch::new(|asked, _| asked.current_leader_epoch = 2).request);
+    });
+}
+
+#[test]
+fn a_follower_joins_the_isr_with_all_that_may_be_committed() {
+    for is_new_epoch in [false, true] {
+        rule("a leader adds a follower to the ISR that may lack committed records", |lab, wrong| {
+            lab.orders(2);
+            if is_new_epoch {
+                lab.append(ORDERS, batch(0, 2, false));
+                lab.lead(ORDERS, 2);
+            }
+            lab.isr(ORDERS, 0, &[1], &[1]);
+            let offset = 2 + i64::from(is_new_epoch) - i64::from(wrong);
+            let mut fetch = Fetch::new(|asked, _| asked.fetch_offset = offset);
+            fetch.request.replica_state.replica_id = 2;
+            lab.read(&fetch.request);
+            lab.fact(Fact::IsrProposed { partition: partition(ORDERS), isr: ids(&[1, 2]) });
+        });
+    }
+}
+
+#[test]
+fn a_request_is_answered_before_its_client_may_give_up() {
+    rule("a request got no response in its time", |lab, wrong| {
+        let request = lab.read(&produce(-1, 0, ErrorCode::None).0);
+        lab.wait(pick(wrong, 551, 549));
+        lab.fact(Fact::RequestAbandoned(request));
+    });
+}
+
+#[test]
+fn only_an_old_version_sends_a_client_away_from_a_failed_disk() {
+    for (version, error) in [(6, true), (5, false)] {
+        rule("a leader sent a request of its own epoch elsewhere", |lab, wrong| {
+            lab.orders(2);
+            lab.version = Some(pick(wrong, version, 5));
+            let mut fetch = Fetch::new(|_, data| data.error_code = ErrorCode::NotLeaderOrFollower.code());
+            fetch.request.topics[0].topic = ORDERS.into();
+            fetch.response.responses[0].topic = ORDERS.into();
+            if error || !wrong {
+                lab.fact(Fact::Hindered { by: Hindrance::FullDisk, begins: false });
+            }
+            fetch.play(lab);
+            lab.wait(3 * TIMEOUT);
+            lab.append(ORDERS, batch(0, 2, false));
+            lab.commit(ORDERS);
+        });
+    }
+}
+
+#[test]
+fn a_replica_begins_with_a_high_watermark_that_a_leader_had() {
+    rule("a replica has a high watermark that no leader has reached", |lab, wrong| {
+        lab.orders(2);
+        lab.node = 2;
+        lab.event(Observation::ReplicaRole {
+            partition: partition(ORDERS),
+            role: ReplicaRole::Follower,
+            leader_epoch: LeaderEpoch(1),
+            log_end_offset: Offset(3),
+            high_watermark: Offset(pick(wrong, 3, 2)),
+            epoch_start: Offset::NONE,
+        });
     });
 }

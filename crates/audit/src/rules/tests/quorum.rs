@@ -218,3 +218,16 @@ fn a_broker_shuts_down_when_the_others_know_the_new_leaders() {
     let claim = "a broker must wait with its shutdown although all others know that its partitions have moved";
     rule(claim, |lab, wrong| shut_down(lab, pick(wrong, 4, 3), false));
 }
+
+#[test]
+fn a_fenced_broker_shuts_down_at_once() {
+    rule("a broker may shut down before the others know that its partitions have moved", |lab, wrong| {
+        control(lab);
+        broker(lab, 3, 3, false, 3);
+        let request = m!(BrokerHeartbeatRequest { broker_id: 2, broker_epoch: 2, want_shut_down: true });
+        lab.serve(&request, |lab| commit(lab, 4), &m!(BrokerHeartbeatResponse {}));
+        beat(lab, (3, 3), 3, None);
+        broker(lab, 2, 2, !wrong, 5);
+        beat(lab, (2, 2), 4, Some(true));
+    });
+}

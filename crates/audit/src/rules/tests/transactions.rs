@@ -14,7 +14,12 @@ const PREPARE_ABORT: i8 = 3;
 const COMPLETE_COMMIT: i8 = 4;
 
 /// Writes a state with these partitions of `orders`.
-fn write(lab: &mut Lab, transaction_status: i8, producer_epoch: i16, partitions: &[i32]) {
+fn write(lab: &mut Lab, status: i8, epoch: i16, partitions: &[i32]) {
+    write_aged(lab, status, epoch, partitions, 0);
+}
+
+/// The same for a transaction that is so many ms old by the coordinator's clock.
+fn write_aged(lab: &mut Lab, transaction_status: i8, producer_epoch: i16, partitions: &[i32], age: i64) {
     let topic =
         m!(transaction_log_value::PartitionsSchema { topic: ORDERS.into(), partition_ids: partitions.to_vec() });
     let state = m!(TransactionLogValue {
@@ -22,6 +27,7 @@ fn write(lab: &mut Lab, transaction_status: i8, producer_epoch: i16, partitions:
         producer_epoch,
         transaction_status,
         transaction_timeout_ms: 500,
+        transaction_last_update_timestamp_ms: age,
         transaction_partitions: Some(vec![topic]),
     });
     lab.record(TRANSACTIONS_TOPIC, key(0, &["t"]), Some(value(&state)));
@@ -81,7 +87,12 @@ fn a_transaction_ends_by_request_or_by_its_timeout() {
         lab.fact(Fact::Hindered { by: pick(wrong, Hindrance::WallClock, Hindrance::ClockJump), begins: true });
         lab.fact(Fact::Hindered { by: Hindrance::WallClock, begins: false });
         open(lab);
-        write(lab, PREPARE_ABORT, 4, &[0]);
+        write_aged(lab, PREPARE_ABORT, 4, &[0], 500);
+    });
+    rule("a coordinator aborted a transaction before its timeout", |lab, wrong| {
+        lab.fact(Fact::Hindered { by: Hindrance::ClockJump, begins: true });
+        open(lab);
+        write_aged(lab, PREPARE_ABORT, 4, &[0], pick(wrong, 499, 500));
     });
     rule("a coordinator does not abort a transaction whose timeout is over", |lab, wrong| {
         open(lab);
@@ -176,6 +187,11 @@ fn a_deletion_excuses_only_a_missing_marker_of_its_topic() {
     rule("a transaction is complete although a partition has not confirmed its marker", |lab, wrong| {
         prepare(lab, true);
         lab.delete(pick(wrong, "other", ORDERS));
+        write(lab, COMPLETE_COMMIT, 4, &[]);
+    });
+    rule("a transaction is complete although a partition has not confirmed its marker", |lab, wrong| {
+        lab.recreate(pick(wrong, 12, 11));
+        prepare(lab, true);
         write(lab, COMPLETE_COMMIT, 4, &[]);
     });
 }

@@ -12,7 +12,7 @@ use protocol::{ErrorCode, LeaderEpoch, NodeId, Offset, TopicPartition, Uuid};
 use runtime::WireMessage;
 
 use crate::rules::exchange::{Exchange, Led};
-use crate::rules::judge::{Judge, Promise, SLACK};
+use crate::rules::judge::{DELETED, Judge, Promise, SLACK};
 use crate::rules::model::cluster::client_name;
 use crate::rules::model::lineage::{Stamp, View};
 use crate::rules::model::log::{Kind, Log, Written};
@@ -95,7 +95,7 @@ impl Markers {
             judge.on(partition).require_unless(
                 Promise::Early,
                 done_ns.is_some_and(|at_ns| *at_ns >= prepared.at_ns),
-                judge.cluster.deleted.contains(&partition.topic).then_some("the topic was deleted"),
+                judge.cluster.has_lacked(judge.node, &partition.topic, transaction.began.0).then_some(DELETED),
                 "a transaction is complete although a partition has not confirmed its marker",
                 format_args!("{transaction:?}"),
             );

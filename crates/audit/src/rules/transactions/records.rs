@@ -95,7 +95,7 @@ fn judge_decision(judge: &Judge<'_>, name: &Str, old: &Transaction, new: &Transa
     judge.require_unless(
         Promise::Valid,
         judge.now_ns + 2 * MILLISECOND >= old.began.0 + old.timeout_ns,
-        why_wrong_age(judge, old),
+        why_wrong_age(judge, old).filter(|_| new.stamped_age_ns >= old.timeout_ns).or(judge.why_early(old.began.0)),
         "a coordinator aborted a transaction before its timeout",
         detail,
     );

@@ -58,7 +58,9 @@ impl Transactions {
         let error = x.coordinator_error(code);
         let id = self.ids.get(name)?;
         let x = x.on(&id.home);
-        let states = x.coordinator(&id.home, error.is_ok())?.states(&id.states)?;
+        let led = x.coordinator(&id.home, error.is_ok())?;
+        // A producer may have heard of a state that a new coordinator has not committed again yet.
+        let states = id.states.since(led.view, led.from.max(led.view.inherited()))?;
         Some(Outcome { x, producer, error, states })
     }
 

@@ -33,6 +33,8 @@ pub struct Transaction {
     pub has_own_epoch: bool,
     /// When and on which host its last transaction began.
     pub began: (u64, Arc<str>),
+    /// How long it has been open by the timestamps of its record.
+    pub stamped_age_ns: u64,
 }
 
 impl fmt::Debug for Transaction {
@@ -63,6 +65,9 @@ impl Transaction {
             timeout_ns: nanos(value.transaction_timeout_ms),
             has_own_epoch: value.client_transaction_version >= 2,
             began: written,
+            stamped_age_ns: nanos(
+                value.transaction_last_update_timestamp_ms.saturating_sub(value.transaction_start_timestamp_ms),
+            ),
         }
     }
 

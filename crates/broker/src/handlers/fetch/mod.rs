@@ -4,6 +4,7 @@
 //! with a session (KIP-227) reads only the partitions of the session that changed, and waits for the session. If this
 //! broker knows racks, a consumer that names its rack is sent to a replica there (KIP-392).
 
+mod crowded;
 mod hold;
 mod reply;
 
@@ -53,7 +54,7 @@ pub fn call(broker: &HandlerContext, context: &RequestContext, frame: &RequestFr
     fetching.park(&reply);
     fetching.post(&reply, true);
     ServiceResponse::later(async move {
-        if fetching.gather(inbox, reply).await.is_none() {
+        if fetching.gather(inbox, reply).await.is_none() || fetching.read_crowded_out().await.is_none() {
             return Reply::Close;
         }
         fetching.reply()
@@ -98,6 +99,8 @@ struct FetchedPartition {
     max_bytes: usize,
     /// The shard that reads the partition.
     shard: usize,
+    /// What that shard was asked.
+    request: Option<FetchPart>,
     read: Option<PartData>,
 }
 
@@ -246,6 +249,7 @@ impl Fetching {
             error: ErrorCode::None,
             max_bytes: size(i64::from(requested.max_bytes)),
             shard: 0,
+            request: None,
             read: None,
         };
         match found {
@@ -269,6 +273,7 @@ impl Fetching {
                     place: place.filter(|_| waits_for_session),
                 };
                 part.shard = self.requests.add(&self.broker.shards, &named, request);
+                part.request = Some(request);
                 self.sent.push(self.partitions.len());
             }
         }
@@ -313,10 +318,6 @@ impl Fetching {
                 reply: reply.clone(),
             };
             self.broker.shards.post(shard, ShardMessage::Fetch(fetch));
-        }
-        if !arrives {
-            // A repeated read ends the watches.
-            self.watches.shards.clear();
         }
     }
 
@@ -380,6 +381,8 @@ impl Fetching {
                         gather.read_others(self.sent.len());
                     }
                     self.post(&reply, false);
+                    // A repeated read ends the watches.
+                    self.watches.shards.clear();
                 }
                 Some(FetchGatherEffect::Answer) => return Some(()),
             }

@@ -153,7 +153,7 @@ impl HostedPartition {
         let waits = data.read.end == FetchEnd::Waits;
         match part.place {
             Some(place) if waits && data.records.is_empty() => {
-                self.park(ctx, place, part.from.replica, kind, (data.high_watermark, data.log_start_offset));
+                self.park(ctx, place, &part.from, kind, (data.high_watermark, data.log_start_offset));
             }
             Some(_) => {}
             None => data.watched = fetch.may_wait && fetch.arrives && waits && data.read.readable < fetch.min_bytes,

@@ -119,6 +119,7 @@ impl HostedPartition {
 
     pub fn log_failed(&mut self, ctx: &mut Context, ticket: Ticket, error: &LogError) {
         self.cuts.remove(&ticket);
+        ctx.past.has_disk_error |= matches!(error, LogError::Disk(_));
         match self.tickets.remove(&ticket) {
             Some(Purpose::Append(from)) => {
                 self.starved = true;
@@ -142,6 +143,17 @@ impl HostedPartition {
             }
             Some(Purpose::Replace(reply)) => drop(reply.send(false)),
             Some(Purpose::Abandoned) | None => {}
+        }
+    }
+
+    /// The replica is removed, so the reads that wait for its disk will not complete.
+    pub(crate) fn refuse_reads(&mut self) {
+        for (_, purpose) in std::mem::take(&mut self.tickets) {
+            match purpose {
+                Purpose::Read(read) => read.failed(ErrorCode::NotLeaderOrFollower),
+                Purpose::Scan(scan) => scan.respond(Err(ErrorCode::NotLeaderOrFollower)),
+                _ => {}
+            }
         }
     }
 

@@ -5,7 +5,7 @@
 use std::time::Duration;
 
 use hooks::Scale;
-use protocol::{ErrorCode, LeaderEpoch, Offset};
+use protocol::{ErrorCode, LeaderEpoch, Offset, Timestamp};
 use replication::{ListOffsets, ListOffsetsPlan, ListedOffset};
 use runtime::Post;
 use storage::{Newest, ReadData, Reading};
@@ -37,7 +37,12 @@ impl HostedPartition {
         let start = self.view.log_start_offset;
         let end = self.view.log_end_offset;
         let at_least = match (lookup.what, self.log.newest()) {
-            (ListOffsets::AtTimestamp(time), _) => Some(time),
+            (ListOffsets::AtTimestamp(time), _) => {
+                let is_late = hooks::planted!(lookup_late_with_transactions)
+                    && self.log.aborted().iter().next().is_some()
+                    || hooks::planted!(lookup_late_when_compacted) && self.log.config().compacted;
+                Some(Timestamp(time.0.saturating_add(is_late.into())))
+            }
             (_, Newest::Nowhere) => return reply.post((lookup.part, plan.found(None))),
             (_, Newest::At { timestamp, .. }) => Some(timestamp),
             (_, Newest::Hidden) => None,
@@ -59,6 +64,7 @@ impl HostedPartition {
                         let found = ListedOffset { offset, timestamp: at_least, leader_epoch };
                         return scan.respond(scan.plan.found(Some(found)));
                     }
+                    None if scan.wants_newest => scan.search_all(),
                     None => return scan.respond(scan.plan.found(None)),
                 }
             }

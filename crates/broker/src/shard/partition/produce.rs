@@ -59,7 +59,8 @@ impl HostedPartition {
         let records =
             u32::try_from(batch.header.last_offset_delta).expect("a validated batch ends behind its base") + 1;
         let verdict = BatchProducer::of(&batch.header).map(|producer| self.log.producers().check(producer, records));
-        let is_unchecked = hooks::planted!(repeats_stored_with_short_expiry) && is_expiration_short(&ctx.config);
+        let is_unchecked = hooks::planted!(repeats_stored_with_short_expiry) && is_expiration_short(&ctx.config)
+            || hooks::planted!(repeats_stored_after_retention) && log_start > Offset::ZERO;
         let (base, end, repeated) = match verdict.filter(|it| !(is_unchecked && matches!(it, Verdict::Repeats(_)))) {
             Some(Verdict::Refused(error)) => {
                 if error == ErrorCode::OutOfOrderSequenceNumber {
@@ -84,7 +85,9 @@ impl HostedPartition {
             }
         };
         let is_short = (0..3_600_000).contains(&self.log.config().retention.ms);
-        let is_shifted = hooks::planted!(wrong_offset_with_short_retention) && is_short && repeated.is_some();
+        let is_shifted = hooks::planted!(wrong_offset_with_short_retention) && is_short && repeated.is_some()
+            || hooks::planted!(wrong_offset_after_removal) && ctx.past.has_removal
+            || hooks::planted!(wrong_offset_with_acks_one) && acks == 1;
         let base = base.plus(-i64::from(is_shifted && base > Offset::ZERO));
         self.traffic.messages_in += u64::from(records);
         self.traffic.bytes_in += batch.bytes.len() as u64;

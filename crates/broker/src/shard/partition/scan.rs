@@ -50,6 +50,13 @@ impl Scan {
         self.reply.post((self.part, found));
     }
 
+    /// The largest timestamp of the index is that of no record, because compaction has emptied its batch. Only the
+    /// whole log says which is next.
+    pub const fn search_all(&mut self) {
+        self.at_least = None;
+        self.next = self.start;
+    }
+
     /// Examines the records that were read. `is_late` tells whether the shard has no time for any decompression.
     pub fn look(&mut self, data: ReadData, is_late: impl Fn() -> bool) -> Looked {
         let is_slow = |batch: &AnyBatch| match batch {
@@ -69,8 +76,10 @@ impl Scan {
             }
         }
         self.next = if empty { self.end } else { self.next.max(data.end) };
+        if self.has_more() {
+            return Looked::More;
+        }
         match &self.largest {
-            _ if self.next < self.end => Looked::More,
             Some((_, largest)) if is_slow(largest) => Looked::Slow(None),
             _ => Looked::Done(self.conclude()),
         }
@@ -78,7 +87,14 @@ impl Scan {
 
     /// Does what [`Scan::look`] has left. Returns the response if the scan is complete.
     pub fn look_slowly(&mut self, batch: Option<AnyBatch>) -> Option<Result<ListedOffset, ErrorCode>> {
-        batch.and_then(|batch| self.take(batch)).or_else(|| (self.next >= self.end).then(|| self.conclude()))
+        batch.and_then(|batch| self.take(batch)).or_else(|| (!self.has_more()).then(|| self.conclude()))
+    }
+
+    fn has_more(&mut self) -> bool {
+        if self.next >= self.end && self.wants_newest && self.at_least.is_some() {
+            self.search_all();
+        }
+        self.next < self.end
     }
 
     /// Whether the largest timestamp is wanted, and the one in the batch's header may be that of a deleted record.
@@ -101,7 +117,7 @@ impl Scan {
                 return Some(found.and_then(|found| self.plan.found(Some(found))));
             }
             Some(_) => {}
-            None if time == Timestamp::NONE => {}
+            None if time == Timestamp::NONE || matches!(&batch, AnyBatch::Now(it) if it.header.count == 0) => {}
             None if self.largest.as_ref().is_none_or(|(largest, _)| time > *largest) => {
                 self.largest = Some((time, batch));
             }

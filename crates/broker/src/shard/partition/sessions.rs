@@ -3,7 +3,7 @@
 
 use hooks::Scale;
 use protocol::{NodeId, Offset};
-use replication::{Effects, Event, SessionEntry, View, WatchKind};
+use replication::{Effects, Event, FetchFrom, SessionEntry, View, WatchKind};
 
 use super::state::HostedPartition;
 use super::waiting::ParkedSession;
@@ -16,11 +16,12 @@ impl HostedPartition {
     /// Reports the latest fetches of the waiting followers to the machine before the log end advances: they have
     /// repeated a fetch at the old end, which proves that they are in sync.
     pub fn recall_fetches(&mut self, ctx: &Context, effects: &mut Effects) {
-        for parked_sessions in self.parked_sessions.iter().filter(|parked_sessions| !parked_sessions.replica.is_none())
-        {
-            if let Some((at, broker_epoch)) = ctx.sessions.last_asked(parked_sessions.place) {
-                let event = Event::StillFetched { replica: parked_sessions.replica, broker_epoch, at };
-                self.machine.step(ctx.now, event, effects);
+        for parked in self.parked_sessions.iter().filter(|parked| !parked.replica.is_none()) {
+            // Nothing tells when an evicted session last fetched, so the follower's lag counts from now on.
+            let is_evicted = || self.view.isr.contains(&parked.replica) && ctx.sessions.has_ended(parked.place);
+            let evicted = || is_evicted().then_some((ctx.now.mono, parked.broker_epoch));
+            if let Some((at, broker_epoch)) = ctx.sessions.last_asked(parked.place).or_else(evicted) {
+                self.machine.step(ctx.now, Event::StillFetched { replica: parked.replica, broker_epoch, at }, effects);
             }
         }
     }
@@ -31,22 +32,18 @@ impl HostedPartition {
         &mut self,
         ctx: &Context,
         place: SessionEntry,
-        replica: NodeId,
+        from: &FetchFrom,
         kind: WatchKind,
         ends: (Offset, Offset),
     ) {
-        let same = |parked_sessions: &mut ParkedSession| {
-            parked_sessions.place.session == place.session || (!replica.is_none() && parked_sessions.replica == replica)
-        };
-        // This fetch may be the last one of a process that has ended. Then the session that loses its place is the
-        // living one, which must read again to get it back.
-        for displaced in self.parked_sessions.extract_if(.., same).filter(|displaced| displaced.place != place) {
-            ctx.sessions.changed(displaced.place, false);
-        }
-        if self.parked_sessions.len() >= Scale::TurnItems.limit(PARKED_MANY) {
-            self.parked_sessions.retain(|parked_sessions| ctx.sessions.last_asked(parked_sessions.place).is_some());
-        }
-        self.parked_sessions.push(ParkedSession { place, replica, kind });
+        let FetchFrom { replica, broker_epoch, .. } = *from;
+        // A follower may have several sessions: this fetch may be the last one of a process that has ended.
+        let is_crowded = self.parked_sessions.len() >= Scale::TurnItems.limit(PARKED_MANY);
+        self.parked_sessions.retain(|parked| {
+            let may_go = if parked.replica.is_none() { is_crowded } else { parked.replica == replica };
+            parked.place.session != place.session && !(may_go && ctx.sessions.last_asked(parked.place).is_none())
+        });
+        self.parked_sessions.push(ParkedSession { place, replica, broker_epoch, kind });
         // A follower that may join the ISR, or whose last counted offset is an old one, has to be examined at its next
         // fetch.
         let is_counted = self.machine.follower_end(replica) == Some(self.view.log_end_offset);
@@ -77,14 +74,15 @@ impl HostedPartition {
         if !(role || end || high_watermark || stable || other) {
             return;
         }
-        self.parked_sessions.retain(|parked_sessions| {
+        self.parked_sessions.retain(|parked| {
             let wakes = role
-                || match parked_sessions.kind {
+                || match parked.kind {
                     WatchKind::LogEnd => end,
                     WatchKind::LastStable => stable,
                     WatchKind::HighWatermark | WatchKind::Replicated | WatchKind::LowWatermark => high_watermark,
                 };
-            ctx.sessions.changed(parked_sessions.place, wakes);
+            let is_deaf = hooks::planted!(fetch_sleeps_after_disk_error) && ctx.past.has_disk_error;
+            ctx.sessions.changed(parked.place, wakes && !is_deaf);
             !wakes
         });
     }

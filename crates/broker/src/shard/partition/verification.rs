@@ -86,6 +86,9 @@ impl HostedPartition {
             ));
         }
         self.note_first(header);
+        if self.verifications.waiting.get(&id).is_some_and(|it| it.leader_epoch != self.view.leader_epoch) {
+            self.refuse_unverified(id, ErrorCode::NotLeaderOrFollower);
+        }
         if let Some(waiting) = self.verifications.waiting.get_mut(&id) {
             if waiting.epoch == epoch {
                 return waiting.batches.push((acks, part, reply.clone()));

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use protocol::batch::Batch;
-use protocol::{Chunks, ErrorCode, LeaderEpoch, NodeId, Offset, Timestamp};
+use protocol::{BrokerEpoch, Chunks, ErrorCode, LeaderEpoch, NodeId, Offset, Timestamp};
 use replication::{SessionEntry, Token, WatchKind};
 use runtime::Post;
 use tokio::sync::oneshot;
@@ -62,6 +62,7 @@ pub struct ParkedSession {
     pub place: SessionEntry,
     /// [`NodeId::NONE`] for a consumer.
     pub replica: NodeId,
+    pub broker_epoch: BrokerEpoch,
     /// Up to which offset the session may read.
     pub kind: WatchKind,
 }

@@ -8,7 +8,7 @@ use runtime::{Env, OpenMode};
 use transport::client::Connection;
 
 use super::cluster::{Cluster, fetch, options, produce};
-use super::in_the_world;
+use super::{in_the_world, list_offsets};
 
 type Pairs = &'static [(&'static str, &'static str)];
 
@@ -273,5 +273,25 @@ fn the_checkpoint_of_a_former_log_makes_no_record_clean() {
         node.put("aAbcd").await;
         node.sleep(1_000).await;
         assert_eq!(node.offsets().await, [1, 2, 3, 4]);
+    });
+}
+
+#[test]
+fn the_newest_record_is_found_after_a_newer_one_was_removed() {
+    in_the_world(|env, host| async move {
+        let node = Node::start(env, host, &[COMPACT, EAGER, ALWAYS, ("log.segment.bytes", "1024")], &[]).await;
+        let before = node.env.now().wall.0 - 10_000;
+        let put = |key: &str, ms| node.write(0, Timestamp(before + ms), [key.to_owned()].into_iter(), Some(700));
+        put("x", 0).await;
+        // The last batch of a producer stays, with its timestamp, when it has no records any more.
+        let mut newest = BatchBuilder::new(Codec::None).producer(7, 0, 0);
+        newest.append(Timestamp(before + 9_000), Some(Bytes::from("a")), Some(Bytes::new()), &[]);
+        assert_eq!(produce(&node.connection, 0, -1, &newest.build().unwrap()).await.error_code, 0);
+        put("a", 1).await;
+        put("b", 2).await;
+        node.sleep(300).await;
+        assert_eq!(node.offsets().await, [0, 2, 3]);
+        let response = node.connection.send(&list_offsets(-3)).await.unwrap();
+        assert_eq!(response.topics[0].partitions[0].offset, 3);
     });
 }

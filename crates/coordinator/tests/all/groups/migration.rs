@@ -3,19 +3,19 @@
 use std::time::Duration;
 
 use coordinator::config::Migration;
-use coordinator::{Config, Request, Response};
+use coordinator::{Config, Event, Record, Request, Response};
 use protocol::messages::consumer_protocol_assignment::TopicPartition;
 use protocol::messages::join_group_request::JoinGroupRequestProtocol;
 use protocol::messages::leave_group_request::MemberIdentity;
 use protocol::messages::{
-    ConsumerGroupHeartbeatRequest, ConsumerProtocolAssignment, ConsumerProtocolSubscription, JoinGroupRequest, Message,
-    consumer_protocol_subscription,
+    ConsumerGroupHeartbeatRequest, ConsumerProtocolAssignment, ConsumerProtocolSubscription, GroupMetadataValue,
+    JoinGroupRequest, Message, consumer_protocol_subscription,
 };
 use protocol::{Bytes, Decoder, Encoder, ErrorCode, Str};
 
 use crate::groups::classic::join_request;
 use crate::groups::client::Client;
-use crate::groups::host::{Host, caller, commit, commit_errors};
+use crate::groups::host::{Host, caller, commit, commit_errors, image};
 
 const SECOND: Duration = Duration::from_secs(1);
 
@@ -191,6 +191,30 @@ fn a_static_member_may_change_its_protocol_both_ways() {
 }
 
 #[test]
+fn a_group_that_becomes_classic_before_its_members_have_their_partitions_rebalances() {
+    let mut host = Host::new(Config::default());
+    host.settle(&mut [&mut Client::fixed("new", "one", &["t0"])]);
+    host.pass(SECOND);
+    let mut waiting = Classic::new();
+    waiting.join(&mut host);
+    assert!(waiting.owned.is_empty());
+    host.send(Request::Join(caller(9), Classic { instance: Some("one".into()), ..Classic::new() }.request()));
+    assert_eq!(host.beat(&waiting.id, waiting.generation), ErrorCode::RebalanceInProgress);
+}
+
+#[test]
+fn a_member_keeps_what_it_owns_through_two_changes_of_protocol() {
+    let mut host = Host::new(Config::default());
+    classic_group(&mut host);
+    let mut first = Client::new("first", &["t0"]);
+    host.round(&mut first);
+    host.heartbeat(ConsumerGroupHeartbeatRequest { member_epoch: -1, ..first.request() });
+    let mut second = Client::new("second", &["t0"]);
+    host.round(&mut second);
+    assert!(second.owned.is_empty());
+}
+
+#[test]
 fn the_policy_decides_who_may_change_a_group() {
     let with = |migration| {
         let mut config = Config::default();
@@ -264,4 +288,36 @@ fn an_administrator_removes_members_of_both_protocols() {
     let errors: Vec<_> = left.iter().map(|member| member.error_code).collect();
     assert_eq!(errors, [0, 0, ErrorCode::UnknownMemberId.code()]);
     assert_eq!(host.group_state(), "Empty");
+}
+
+#[test]
+fn of_two_protocols_in_a_log_without_its_tombstones_the_later_one_counts() {
+    for is_classic_later in [true, false] {
+        let mut host = Host::new(Config::default());
+        host.round(&mut Client::new("a", &["t0"]));
+        let records = host.log[0].records().unwrap().map(Result::unwrap);
+        let mut records: Vec<_> =
+            records.map(|it| Record::decode(it.key.unwrap(), it.value).unwrap().unwrap()).collect();
+        let classic = Record::Classic("g".into(), Some(GroupMetadataValue::default()));
+        records.insert(if is_classic_later { records.len() } else { 0 }, classic);
+        host.replace_log(&records);
+        host.fail_over();
+        let Response::Describe(described) = host.call(Request::Describe("g".into())) else { panic!("no description") };
+        assert_eq!(described.error_code == 0, is_classic_later);
+    }
+}
+
+#[test]
+fn classic_members_get_new_assignments_when_they_are_alone_in_a_consumer_group() {
+    let mut config = Config::default();
+    config.consumer.migration = Migration::Upgrade;
+    let mut host = Host::new(config);
+    let (mut old, new) = mixed(&mut host);
+    host.heartbeat(ConsumerGroupHeartbeatRequest { member_epoch: -1, ..new.request() });
+    for partitions in [4, 6] {
+        host.apply(Event::Metadata { image: image(&[partitions]), removed: Vec::new() });
+        host.pass(SECOND);
+        assert_eq!(old.round(&mut host), ErrorCode::RebalanceInProgress);
+        assert_eq!((old.owned.len(), old.round(&mut host)), (partitions as usize, ErrorCode::None));
+    }
 }

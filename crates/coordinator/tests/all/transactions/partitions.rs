@@ -260,3 +260,18 @@ fn only_a_coordinator_like_kafkas_refuses_a_partition_while_another_one_joins() 
     host.machine = host.machine.like_kafka();
     assert_eq!(second(host), [ErrorCode::ConcurrentTransactions]);
 }
+
+#[test]
+fn a_new_coordinator_verifies_nothing_by_an_older_state() {
+    let (mut host, producer) = open(2);
+    let known = host.high_watermark;
+    assert_eq!(host.add("t", producer, &[("b", 0)]), Ok(()));
+    (host.commits, host.high_watermark) = (false, known);
+    host.fail_over(host.end);
+    for expected in [ErrorCode::ConcurrentTransactions, ErrorCode::None] {
+        let mut transaction = transaction("t", producer, &[("b", 0)]);
+        transaction.verify_only = true;
+        assert_eq!(outcome(&host.call(Request::Add { transaction, epoch_each: true })).0, [expected]);
+        host.commit(host.end);
+    }
+}

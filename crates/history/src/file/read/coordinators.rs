@@ -101,3 +101,9 @@ pub fn halted(reader: &mut Reader, fields: &Fields<'_>) -> Read<()> {
     reader.run.halted.push(any_partition(fields.need("topic")?, fields.need("partition")?)?);
     Ok(())
 }
+
+pub fn home(reader: &mut Reader, fields: &Fields<'_>) -> Read<()> {
+    let partition = any_partition(fields.need("topic")?, fields.need("partition")?)?;
+    reader.run.homes.push((fields.need("name")?.text()?.into_owned(), partition));
+    Ok(())
+}

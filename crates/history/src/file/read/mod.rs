@@ -56,6 +56,7 @@ pub(super) const TYPES: &[(&str, Line)] = &[
     ("rollback", coordinators::rollback),
     ("upset", coordinators::upset),
     ("halted", coordinators::halted),
+    ("home", coordinators::home),
     ("election", logs::election),
     ("forgotten_producer", logs::forgotten),
     ("log_start", logs::start),

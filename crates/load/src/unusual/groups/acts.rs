@@ -130,9 +130,7 @@ impl Member {
             }
         }
         // The leader of a classic group joins again when a topic has grown.
-        if self.life.assigned_by.take_if(|counts| *counts != self.group.counts()).is_some() {
-            self.life.has_news = true;
-        }
+        self.life.has_news |= self.life.assigned_by.as_ref().is_some_and(|counts| *counts != self.group.counts());
         if !self.life.who.is_classic {
             self.consumer_heartbeat(false).await;
         } else if self.life.has_news && !self.is_stalling() {
@@ -267,6 +265,7 @@ impl Member {
         self.life.has_news = true;
         self.disturb(0);
         let node = self.caller.route(To::Group(&self.group.name)).await?;
+        self.life.joins_since.get_or_insert(self.caller.now());
         self.caller.post(node, 1..=i16::MAX, self.join_request()).await?;
         self.caller.sleep(Exchange::PROMPT_NS / 4).await;
         self.caller.give_up(node).await;

@@ -64,6 +64,7 @@ impl Member {
     async fn join_and_sync(&mut self) -> Option<()> {
         // Version 0 has no rebalance timeout, and the session takes its place.
         let oldest = i16::from(self.life.rebalance_ms > self.life.session_ms);
+        let since = *self.life.joins_since.get_or_insert(self.caller.now());
         let (code, joined) = self.ask(oldest..=i16::MAX, self.join_request(), |it| it.error_code).await?;
         match code {
             ErrorCode::None => {}
@@ -75,12 +76,23 @@ impl Member {
         }
         let is_new = !self.life.is_seated || joined.generation_id != self.life.who.epoch;
         (self.life.who.id, self.life.who.epoch) = (joined.member_id.clone(), joined.generation_id);
-        if !self.life.is_seated {
+        self.life.joins_since = None;
+        // A generation may begin without a request of a static member.
+        let may_be_late = self.life.is_seated && self.life.who.instance.is_some();
+        if self.life.is_seated {
+            self.life.assigned_by.take_if(|counts| *counts != self.group.counts());
+        } else {
             self.admit()?;
         }
         if is_new {
-            let sent = self.caller.span.sent;
-            self.seat(|seat| (seat.renewed, seat.unhurried) = (sent, sent));
+            let Identity { id, epoch, instance, .. } = &self.life.who;
+            let is_heir =
+                !may_be_late && instance.is_some() && self.group.roster(|roster| roster.has_given(*epoch, id));
+            self.seat(|seat| {
+                seat.is_heir = is_heir;
+                seat.renewed = if may_be_late { seat.renewed } else { since };
+                seat.unhurried = seat.renewed;
+            });
             self.life.is_synced = false;
         }
         self.judge_join(&joined)?;

@@ -65,6 +65,9 @@ pub struct Life {
     pub protocols: Vec<&'static str>,
     pub is_synced: bool,
     pub assigned_by: Option<Vec<i32>>,
+    /// When it sent the first JoinGroup request since its last generation. The next one began no earlier, unless the
+    /// member is static.
+    pub joins_since: Option<u64>,
     /// KIP-848: how many responses it has missed since the last one.
     pub missed: u32,
     pub assignor: Option<Str>,
@@ -84,7 +87,9 @@ pub fn nanos(ms: i32) -> u64 {
 impl Member {
     /// Begins a new life, which has not joined yet.
     pub fn begin(&mut self, is_classic: bool, instance: Option<Str>, by_pattern: bool) {
-        self.life = Life { who: Identity { instance, is_classic, ..default() }, ..default() };
+        // A static member may take over the place of a leader, with its assignment.
+        let assigned_by = self.life.assigned_by.take().filter(|_| is_classic && instance.is_some());
+        self.life = Life { who: Identity { instance, is_classic, ..default() }, assigned_by, ..default() };
         self.draw(by_pattern);
         self.disturb(0);
     }

@@ -40,6 +40,8 @@ pub struct Seat {
     pub topics: BTreeSet<Str>,
     /// Since when the coordinator certainly knows these topics by their names.
     pub subscribed: Option<u64>,
+    /// Whether it has the assignment of a former member with its instance id, which may have had other topics.
+    pub is_heir: bool,
     pub owned: Partitions,
     /// Its heartbeats since the last disturbance, and whether the last one demanded something of it.
     pub rounds: u32,
@@ -205,6 +207,11 @@ impl Roster {
         self.given.entry((generation, heir(id))).or_default().push(assignment);
     }
 
+    /// Whether the leader of a generation has assigned already.
+    pub fn has_given(&self, generation: i32, id: &Str) -> bool {
+        self.given.contains_key(&(generation, heir(id)))
+    }
+
     /// A classic member has got its assignment.
     pub fn synced(&self, generation: i32, id: &Str, assignment: &Bytes) -> Verdict {
         let given = self.given.get(&(generation, heir(id))).map_or(&[][..], Vec::as_slice);
@@ -255,7 +262,7 @@ impl Roster {
         let owned: BTreeMap<&Str, &Partitions> = self.seats.iter().map(|(id, seat)| (id, &seat.owned)).collect();
         let is_calm = self.seats.values().all(|seat| !seat.is_hurried);
         demand(is_calm, "a group goes on rebalancing without a reason", format_args!("no further rebalance"))?;
-        for topic in self.seats.values().flat_map(|seat| &seat.topics) {
+        for topic in self.seats.values().filter(|seat| !seat.is_heir).flat_map(|seat| &seat.topics) {
             for index in 0..self.partitions.get(topic).copied().unwrap_or(0) {
                 let partition = TopicPartition::new(topic.clone(), index);
                 let has_owner = owned.values().any(|owned| owned.contains(&partition));

@@ -22,9 +22,11 @@ fn other_incarnations_wait_for_the_session_to_end() {
 }
 
 #[test]
-fn a_broker_without_heartbeats_has_no_session() {
+fn a_session_begins_with_the_registration() {
     let mut cluster = Cluster::new(0);
     cluster.try_register(1, 1).expect("registered");
+    assert_eq!(cluster.try_register(1, 2), Err(ErrorCode::DuplicateBrokerRegistration));
+    cluster.advance(SESSION);
     assert!(cluster.try_register(1, 2).is_ok());
 }
 
