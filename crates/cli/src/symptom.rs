@@ -21,6 +21,7 @@ const OF_RESPONSES: &[&str] = &[
     "one-owner",
     "commit-durable",
     "zombie-commit-rejected",
+    "api-conduct",
 ];
 
 /// A broken promise, a crash or a missed objective.

@@ -105,6 +105,11 @@ fn replay(
         {
             assert!(state.members.contains_key(key), "the tombstone of an unknown member");
         }
+        if hooks::planted!(empty_since_lost)
+            && let Record::Classic(_, Some(group)) = &mut decoded
+        {
+            group.current_state_timestamp = -1;
+        }
         names.detach(&mut decoded);
         state.end_other_protocol(record.offset, &decoded);
         state.replay(record.offset, producer, decoded);

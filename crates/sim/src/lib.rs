@@ -12,6 +12,7 @@ pub mod budget;
 pub mod cluster;
 mod content;
 mod core;
+mod delayed_plants;
 mod ending;
 mod evidence;
 mod fail_fast;
@@ -109,8 +110,10 @@ fn play(
     let scenario = &scenario.derive(options.seed);
     let config = hardware::world_config(scenario);
     let _scaled = probe::Scaled::new(|scale| scenario::node::scaled(scenario, scale));
-    let collected = World::run_with(options.seed, config, |world| {
-        stages::carry_out(world, scenario, options, detail, keeps_history, transcript, progress)
+    let collected = delayed_plants::during(|| {
+        World::run_with(options.seed, config, |world| {
+            stages::carry_out(world, scenario, options, detail, keeps_history, transcript, progress)
+        })
     });
     let mut collected = collected.map_err(RunError::Stalled)?.map_err(RunError::Configuration)?;
     let history = collected.history.take();

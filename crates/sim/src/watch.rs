@@ -24,6 +24,7 @@ use runtime::{Damage, Observation};
 use scenario::{Reach, ReachKind};
 
 use crate::budget::Budget;
+use crate::delayed_plants;
 use crate::gauges::{Gauges, PartitionState};
 use crate::goals::Goals;
 use crate::triggers::{Triggers, event_of};
@@ -274,6 +275,7 @@ impl Watch {
     /// Takes an event of the world.
     pub fn event(&mut self, event: &world::Event) {
         self.next_id += 1;
+        delayed_plants::observe(&event.what);
         self.triggers.examine_probes(event.at.0);
         let (host, node) = match event.host.and_then(|host| self.hosts.get(&host.0)) {
             Some((name, node)) => (Arc::clone(name), *node),

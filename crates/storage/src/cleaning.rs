@@ -309,7 +309,11 @@ impl Cleaning {
             sources.iter().map(|source| source.sizes).take_while(|it| it.base < indexing.end()).collect();
         let limits = GroupLimits { log: config.segment_bytes, index: config.segment_index_bytes.into() };
         self.groups = groups(&sizes, limits).into();
-        let filter = Filter::new(indexing, aborted, producers.clone(), self.how.now, self.how.delete_retention_ms)
+        let mut aborted = aborted.clone();
+        if hooks::planted!(partial_cleaning_forgets_aborts) {
+            aborted.retain(|aborted| aborted.first < indexing.end());
+        }
+        let filter = Filter::new(indexing, &aborted, producers.clone(), self.how.now, self.how.delete_retention_ms)
             .keeping_markers(self.plan.keeps_markers);
         self.stage = Some(Stage::Filtering(Box::new(filter)));
         (self.scan, self.reading) = (None, 0..0);

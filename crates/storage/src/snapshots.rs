@@ -70,7 +70,9 @@ impl SnapshotFiles {
         let path = self.path(id);
         let done = async {
             let file = self.disk.open(&part, OpenMode::Existing).await?;
-            self.disk.sync(&file).await?;
+            if !hooks::planted!(no_fsync_metadata_snapshot) {
+                self.disk.sync(&file).await?;
+            }
             self.disk.rename(&part, &path).await?;
             self.disk.sync_dir(&self.dir).await
         };

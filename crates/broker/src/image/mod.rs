@@ -22,7 +22,7 @@
 use std::sync::{Arc, Mutex};
 
 use metadata::{Change, Changed, Delta, Digest, Image, Sampling};
-use protocol::{NodeId, Offset, Timestamp, TopicPartition};
+use protocol::{MetadataRecord as Record, NodeId, Offset, Timestamp, TopicPartition};
 use runtime::{Env, Inbox, Observation, Post, inbox, lock};
 
 use crate::quorum::{self, CommittedBatch, ImageCallback, ImageEvent, State, StateWriter, decode_record};
@@ -205,6 +205,7 @@ impl Publisher {
         let id = state.snapshot.id;
         let last = id.end.plus(-1);
         let image = Image::load(last, id.epoch, state.records.iter().map(|value| decode_record(last, value)));
+        let image = if hooks::planted!(snapshot_removes_nothing) { with_leftovers(&image, &self.image) } else { image };
         let delta = image.since(&self.image);
         self.changed(image, delta, leads);
         self.timestamp = state.snapshot.timestamp;
@@ -274,6 +275,18 @@ pub fn apply(image: &Image, batch: &CommittedBatch) -> (Image, Delta) {
     }
     let records: Vec<_> = batch.records.iter().map(|(offset, value)| decode_record(*offset, value)).collect();
     image.apply(batch.base, batch.epoch, &records)
+}
+
+/// The planted bug `snapshot_removes_nothing`: the image of a snapshot, laid over the former one.
+fn with_leftovers(image: &Image, former: &Image) -> Image {
+    let is_gone = |id| former.topic(id).is_some_and(|topic| image.topic_named(&topic.name).is_none());
+    let leftovers = former.records().filter(|record| match record {
+        Record::Topic(topic) => is_gone(topic.topic_id),
+        Record::Partition(partition) => is_gone(partition.topic_id),
+        Record::RegisterBroker(_) | Record::Config(_) => true,
+        _ => false,
+    });
+    Image::load(image.offset(), image.epoch(), leftovers.chain(image.records()))
 }
 
 fn observation(changed: &Changed) -> Option<Observation> {

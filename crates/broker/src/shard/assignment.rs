@@ -103,6 +103,13 @@ impl Shard {
             self.remove(id, topic);
             return;
         }
+        let is_stopping = |own: &BrokerState| own.shutting_down && own.epoch == self.ctx.lifecycle.broker_epoch();
+        if hooks::planted!(leads_on_in_shutdown)
+            && registration.leader != self.ctx.node
+            && self.brokers.get(&self.ctx.node).is_some_and(is_stopping)
+        {
+            return;
+        }
         match self.slots.get_mut(&id) {
             Some(Slot::Open(hosted, _)) => hosted.run(&mut self.ctx, Event::Metadata(state(registration))),
             Some(Slot::Opening { .. } | Slot::Failed) => {}

@@ -226,7 +226,7 @@ impl Broker {
         }
         let mut clean_epoch = None;
         if let Some((lifecycle, shards)) = &self.broker {
-            let has_recovered = shards.has_recovered();
+            let has_recovered = shards.has_recovered() || hooks::planted!(clean_flag_before_recovery);
             shards.stop().await;
             clean_epoch = has_recovered.then(|| lifecycle.status().epoch);
         }

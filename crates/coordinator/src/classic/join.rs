@@ -68,6 +68,15 @@ impl Group {
         let name = request.group_instance_id.as_ref().unwrap_or(&caller.client_id);
         let id = core.member_id(name);
         match &request.group_instance_id {
+            Some(instance)
+                if hooks::planted!(static_id_kept_in_rebalance)
+                    && self.statics.contains_key(instance)
+                    && self.phase != Phase::Stable =>
+            {
+                let old_id = self.statics[instance].clone();
+                self.park(core, &old_id, token, request);
+                self.rebalance(core);
+            }
             Some(instance) if self.statics.contains_key(instance) => {
                 self.replace_static(core, token, caller, request, id);
             }

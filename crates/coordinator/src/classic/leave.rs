@@ -25,7 +25,7 @@ impl Group {
             let instance = member.group_instance_id.as_ref().ok_or(ErrorCode::UnknownMemberId)?;
             self.statics.get(instance).cloned().ok_or(ErrorCode::UnknownMemberId)?
         } else {
-            if !self.pending.contains_key(&member.member_id) {
+            if !self.pending.contains_key(&member.member_id) || hooks::planted!(pending_member_holds_rebalance) {
                 self.check_member(&member.member_id, member.group_instance_id.as_ref())?;
             }
             member.member_id.clone()

@@ -137,7 +137,7 @@ impl Group {
         if self.sync_until <= now && matches!(self.phase, Phase::Completing | Phase::Stable) {
             self.sync_until = Monotonic::NEVER;
             let late = std::mem::take(&mut self.unsynced);
-            if !late.is_empty() {
+            if !late.is_empty() && !hooks::planted!(no_sync_timeout) {
                 hooks::sometimes!("member_too_late_to_sync");
                 late.iter().for_each(|id| drop(self.remove(id)));
                 self.prepare(core);
@@ -173,6 +173,9 @@ impl Group {
         let now = core.now.mono;
         if self.pending.get(id).is_some_and(|until| *until <= now) {
             self.pending.remove(id);
+            if hooks::planted!(pending_member_holds_rebalance) {
+                return;
+            }
             return self.complete_if_joined(core);
         }
         let Some(member) = self.members.get_mut(id) else { return };

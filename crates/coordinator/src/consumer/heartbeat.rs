@@ -213,7 +213,8 @@ fn check_member(core: &Core, group: &Group, request: &Request) -> Result<(), Ref
 fn check_epoch(current: &Assignment, request: &Request) -> Result<(), String> {
     let epoch = request.member_epoch;
     let own = current.member_epoch;
-    if epoch != JOINS && epoch != own {
+    let may_join = request.instance_id.is_some() || !hooks::planted!(fenced_member_cannot_rejoin);
+    if !(epoch == JOINS && may_join) && epoch != own {
         // The member has the epoch before if the last response was lost. Then it owns no more than what it was
         // assigned.
         let has_missed = epoch < own && epoch == current.previous_member_epoch;
@@ -323,7 +324,7 @@ impl Group {
             }
             is_resolved = match &new {
                 Some(new) => !is_first && self.resolved(core, new).is_some(),
-                None => true,
+                None => !hooks::planted!(dropped_regex_no_epoch),
             };
         }
         let has_new_regex = has_changed && is_first;

@@ -1,5 +1,6 @@
 //! [`Coordinator`]: passes events to what handles them.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use metadata::Image;
@@ -31,6 +32,8 @@ pub struct Coordinator {
     timeouts_at: Monotonic,
     /// When expired ids are next removed.
     expiry_at: Monotonic,
+    /// The ids whose change the log has refused. Only a planted bug uses it.
+    still_pending: BTreeSet<Str>,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -53,6 +56,7 @@ impl Coordinator {
             phase: Serving::Loading,
             timeouts_at: now.mono,
             expiry_at: now.mono,
+            still_pending: BTreeSet::new(),
         }
     }
 
@@ -93,6 +97,11 @@ impl Coordinator {
             Event::Committed { high_watermark } => self.committed(high_watermark),
             Event::AppendFailed { from } => {
                 for id in self.core.append_failed(from) {
+                    if hooks::planted!(failed_change_stays_pending)
+                        && self.core.table.committed(&id).is_none_or(|it| !it.phase.is_prepared())
+                    {
+                        self.still_pending.insert(id.clone());
+                    }
                     self.markers.refused(&self.core, id);
                 }
             }
@@ -182,10 +191,24 @@ impl Coordinator {
             _ => {}
         }
         match self.phase {
+            Serving::In(_) if hooks::planted!(failed_change_stays_pending) && self.is_still_pending(request) => {
+                Err(ErrorCode::ConcurrentTransactions)
+            }
             Serving::In(_) => Ok(()),
             Serving::Loading => Err(ErrorCode::CoordinatorLoadInProgress),
             Serving::Ended => Err(ErrorCode::NotCoordinator),
         }
+    }
+
+    /// The planted bug `failed_change_stays_pending`: whether a request would change an id whose last change failed.
+    fn is_still_pending(&self, request: &Request) -> bool {
+        let id = match request {
+            Request::Init(request) => request.transactional_id.as_ref(),
+            Request::Add { transaction, .. } if !transaction.verify_only => Some(&transaction.transactional_id),
+            Request::End { request, .. } => Some(&request.transactional_id),
+            _ => None,
+        };
+        id.is_some_and(|id| self.still_pending.contains(id))
     }
 
     /// Serves a request, which may wait until `until`.

@@ -191,6 +191,7 @@ impl Markers {
                     Some(ErrorCode::TransactionCoordinatorFenced) => {
                         self.without_leader.entry(id.clone()).or_default().insert(partition);
                     }
+                    Some(ErrorCode::KafkaStorageError) if hooks::planted!(marker_dropped_at_storage_error) => {}
                     None if hooks::planted!(unanswered_marker_done) => self.done(&id, &partition),
                     _ => drop(failed.insert(partition)),
                 }

@@ -186,6 +186,9 @@ impl Filter {
 
     /// The aborted transactions that consumers must go on skipping, of the markers since the last call.
     pub fn take_aborted(&mut self) -> Vec<AbortedTransaction> {
+        if hooks::planted!(cleaner_forgets_between_segments) {
+            self.transactions.forget_batches();
+        }
         std::mem::take(&mut self.aborted)
     }
 

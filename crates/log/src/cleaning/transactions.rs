@@ -62,6 +62,12 @@ impl Transactions {
         self.aborted.contains_key(&header.producer_id)
     }
 
+    /// The planted bug `cleaner_forgets_between_segments`: no batch counts as met any more.
+    pub(super) fn forget_batches(&mut self) {
+        self.committed.clear();
+        self.aborted.values_mut().for_each(|(_, met)| *met = false);
+    }
+
     /// Takes a control batch.
     pub(super) fn marker(&mut self, batch: &Batch) -> MarkerUse {
         let header = &batch.header;

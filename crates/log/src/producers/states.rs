@@ -124,7 +124,7 @@ impl ProducerStates {
         let Some(known) = self.producers.get(&id) else { return Ok(()) };
         let is_open = !known.transaction_start.is_none() || hooks::planted!(tv2_strict_marker_epoch);
         let is_of_next = epoch_each && epoch == known.epoch && epoch != i16::MAX && is_open;
-        if epoch < known.epoch || is_of_next {
+        if epoch < known.epoch || is_of_next && !hooks::planted!(late_marker_ends_next) {
             return Err(ErrorCode::InvalidProducerEpoch);
         }
         if coordinator_epoch < known.coordinator_epoch {

@@ -86,6 +86,7 @@ impl Work<'_> {
         // (KAFKA-16952).
         let again = known.is_some();
         let same = known.filter(|known| known.incarnation == request.incarnation_id);
+        let same = same.filter(|_| !hooks::planted!(repeated_registration_is_new));
         match (again, &same) {
             (true, Some(_)) => hooks::sometimes!("broker_same_incarnation"),
             (true, None) => hooks::sometimes!("broker_registered_again"),

@@ -82,7 +82,7 @@ impl PartitionChange<'_> {
             && candidates.is_empty()
             && let [last] = self.partition.last_known_elr[..]
             && self.assignment.has(last)
-            && (self.acceptable)(last)
+            && ((self.acceptable)(last) || hooks::planted!(fenced_last_leader_elected))
         {
             hooks::sometimes!("last_known_leader_elected");
             return (last, true);

@@ -29,7 +29,7 @@ impl Work<'_> {
                 Err(refusal) => refused(&topic.name, refusal),
             });
         }
-        if !request.validate_only {
+        if !request.validate_only || hooks::planted!(validation_adds_partitions) {
             records.into_iter().for_each(|record| self.push(record));
         }
         CreatePartitionsResponse { results, ..Default::default() }

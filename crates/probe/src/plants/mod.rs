@@ -2,6 +2,7 @@
 //! them. A `planted!` without a row, and a row that no `planted!` names, fail a test of the crate `tidy`.
 
 mod controllers;
+mod delayed;
 mod excused_groups;
 mod excused_records;
 mod groups;
@@ -10,6 +11,7 @@ mod nondeterminism;
 mod replication;
 mod row;
 mod transactions;
+mod unseen;
 
 use hooks::same;
 pub use hooks::{chosen, is_planted};
@@ -21,8 +23,10 @@ const PARTS: &[&[Plant]] = &[
     logs::PLANTS,
     groups::PLANTS,
     transactions::PLANTS,
+    unseen::PLANTS,
     excused_groups::PLANTS,
     excused_records::PLANTS,
+    delayed::PLANTS,
     nondeterminism::PLANTS,
 ];
 

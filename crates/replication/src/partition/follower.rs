@@ -68,7 +68,9 @@ impl Follower {
     pub(super) fn fetched(&mut self, replica: &mut Replica, fetched: Fetched, out: &mut Effects) {
         // A response counts only if the follower would send the same fetch now (KAFKA-13207).
         let requested = self.position(replica);
-        if requested.is_none_or(|now| now.offset != fetched.offset || now.leader_epoch != fetched.leader_epoch) {
+        let is_unchecked = hooks::planted!(former_leader_truncates) && fetched.diverging.is_some();
+        let differs = |now: FetchPosition| now.offset != fetched.offset || now.leader_epoch != fetched.leader_epoch;
+        if requested.is_none_or(|now| differs(now) && !is_unchecked) {
             return;
         }
         if let Some(diverging) = fetched.diverging {

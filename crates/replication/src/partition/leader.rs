@@ -201,6 +201,7 @@ impl Leader {
             follower.caught_up = follower.caught_up.max(Some(now.mono));
         } else if let Some((at, end_then)) = follower.last_fetch
             && fetch.offset >= end_then
+            && !hooks::planted!(caught_up_only_at_end)
         {
             follower.caught_up = follower.caught_up.max(Some(at));
         }
@@ -370,7 +371,9 @@ impl Leader {
                 replica.isr.contains(id)
             } else {
                 self.maximal_isr.contains(id)
-                    || (Self::is_in_sync(follower, replica, now) && self.is_eligible(replica, *id))
+                    || (Self::is_in_sync(follower, replica, now)
+                        && self.is_eligible(replica, *id)
+                        && !hooks::planted!(caught_up_only_at_end))
             };
             if counts {
                 // This follower has not fetched since the leadership began, so its log's end is unknown.

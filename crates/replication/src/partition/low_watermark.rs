@@ -73,7 +73,8 @@ impl Partition {
             let follower = leader.followers.get(id)?;
             let start = follower.log_start_offset?;
             let end = follower.log_end_offset?;
-            (self.replica.isr.contains(id) && start <= offset && offset <= end).then_some((end, follower.caught_up))
+            let in_sync = self.replica.isr.contains(id) || hooks::planted!(reads_sent_outside_isr);
+            (in_sync && start <= offset && offset <= end).then_some((end, follower.caught_up))
         };
         let mut candidates = among.iter().filter_map(|id| Some((has(id)?, *id)));
         candidates.by_ref().max_by_key(|(has, id)| (*has, std::cmp::Reverse(*id))).map(|(_, id)| id)

@@ -114,6 +114,9 @@ impl Partition {
             ListOffsets::Latest => listed(end, replica.leader_epoch),
             ListOffsets::Earliest => listed(replica.log_start_offset, replica.earliest_epoch()),
             ListOffsets::Tiered => ListOffsetsPlan::Answer(ListedOffset::NONE),
+            ListOffsets::AtTimestamp(_) if hooks::planted!(lookup_past_last_stable) && is_consumer => {
+                ListOffsetsPlan::LookUp { limit: replica.high_watermark, uncertain }
+            }
             ListOffsets::MaxTimestamp | ListOffsets::AtTimestamp(_) => {
                 ListOffsetsPlan::LookUp { limit: end, uncertain }
             }

@@ -124,14 +124,15 @@ impl Loader<'_> {
         let first = segments.first().map_or(self.how.log_start, |segment| segment.base);
         let log_start = self.how.log_start.max(first);
         let end = segments.last().map_or(log_start, |segment| segment.end);
-        if end < log_start {
+        if end < log_start && !hooks::planted!(log_ends_before_start) {
             self.recovery.emptied = true;
             let gone: Vec<_> = segments.drain(..).map(|segment| segment.base).collect();
             self.recovery.dropped.extend(&gone);
             self.set_aside(&gone).await?;
         }
         if segments.is_empty() {
-            segments.push(self.first_segment(log_start).await?);
+            let base = if hooks::planted!(log_ends_before_start) { Offset::ZERO } else { log_start };
+            segments.push(self.first_segment(base).await?);
         }
         if !self.how.clean {
             // A process that was killed may have changed names that are only in the page cache.

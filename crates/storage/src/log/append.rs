@@ -89,6 +89,9 @@ impl Log {
             if span.epoch > epoch_max {
                 break;
             }
+            if hooks::planted!(copy_needs_first_sequence) && self.lacks_predecessor(&span, &batches) {
+                return Err(bad(BadBatch::Offsets { base: span.base, last: span.last, expected: walk.end }));
+            }
             walk.step(&span).map_err(bad)?;
             let batch = Stored::new(span, records.split_to(span.size as usize));
             batch.check_crc().map_err(bad)?;
@@ -101,6 +104,14 @@ impl Log {
         }
         self.write_epochs();
         Ok(self.append(&mut batches, now))
+    }
+
+    /// The planted bug `copy_needs_first_sequence`: whether a batch continues a producer that neither the log nor the
+    /// batches `before` it have.
+    fn lacks_predecessor(&self, span: &BatchSpan, before: &Batches) -> bool {
+        let Some(producer) = span.producer.filter(|producer| producer.base_sequence > 0) else { return false };
+        let mut earlier = before.iter().filter_map(|(span, _)| span.producer);
+        self.producers.get(producer.id).is_none() && earlier.all(|other| other.id != producer.id)
     }
 
     fn append(&mut self, batches: &mut [(BatchSpan, Chunks)], now: Timestamp) -> Assigned {

@@ -104,7 +104,8 @@ impl Log {
                     let named = |id: &SegmentId| {
                         segments.iter().find(|segment| segment.id == *id).is_none_or(|segment| segment.named)
                     };
-                    if flush.seal.is_some() || !flush.segments.iter().all(named) {
+                    let has_new_names = flush.seal.is_some() || !flush.segments.iter().all(named);
+                    if has_new_names && !hooks::planted!(segment_name_not_synced) {
                         flush.under_way = 1;
                         self.io.submit(DiskOp::SyncDir { path: self.dir.to_string() }, OpKind::Named);
                         return;

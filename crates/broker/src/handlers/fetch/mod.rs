@@ -302,6 +302,9 @@ impl Fetching {
         let watches = !self.waits_for_session();
         let max_bytes = self.reserve();
         for (shard, parts) in self.requests.by_shard() {
+            if hooks::planted!(waiting_fetch_loses_isolation) && !arrives {
+                parts.iter_mut().for_each(|part| part.from.read_committed = false);
+            }
             if arrives && may_wait && watches {
                 self.watches.requested.insert(shard);
                 self.watches.unread += parts.len();

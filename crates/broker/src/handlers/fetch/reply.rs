@@ -155,7 +155,7 @@ fn summary(response: &PartitionData) -> PartitionResponse {
     PartitionResponse {
         is_error: response.error_code != 0,
         has_data: response.records.as_ref().is_some_and(|records| !records.is_empty())
-            || response.diverging_epoch.epoch >= 0
+            || response.diverging_epoch.epoch >= 0 && !hooks::planted!(session_omits_divergence)
             || response.preferred_read_replica >= 0,
         high_watermark: Offset(response.high_watermark),
         log_start_offset: Offset(response.log_start_offset),

@@ -28,7 +28,9 @@ impl HostedPartition {
         if let Err(error) = refused {
             return reply.post(ProduceReply::refused(mark.part, error, self.view.leader_epoch));
         }
-        self.refuse_ended(&mark.end);
+        if !hooks::planted!(verified_across_marker) {
+            self.refuse_ended(&mark.end);
+        }
         let acks = if hooks::planted!(marker_acks_one) { 1 } else { -1 };
         let token = ctx.token();
         let base = self.view.next_offset;

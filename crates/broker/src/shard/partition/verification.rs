@@ -43,7 +43,7 @@ impl HostedPartition {
 
     /// Notes the sequence number of a batch if the log does not know its producer.
     fn note_first(&mut self, header: &BatchHeader) {
-        if self.log.producers().get(header.producer_id).is_some() {
+        if self.log.producers().get(header.producer_id).is_some() || hooks::planted!(first_batch_overtaken) {
             return;
         }
         let first = &mut self.verifications.first;

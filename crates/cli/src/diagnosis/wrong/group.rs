@@ -80,12 +80,18 @@ impl<'a> Group<'a> {
         newest_first(&self.records, at).find(|it| it.kind == "GroupMetadata")
     }
 
+    /// Whether the group is one of KIP-848. Its classic members have their own epochs for generations.
+    fn is_consumer_group(&self, at: Moment) -> bool {
+        newest_first(&self.records, at).find(|it| it.kind == "Metadata").is_some_and(|it| !it.content.has("tombstone"))
+    }
+
     /// The last complete generation, if it is newer and the present coordinator had to know it.
     fn newer(&self, host: &str, at: Moment, generation: i64) -> Option<i64> {
         let (since, last) = self.synced.iter().filter(|(sent, _)| *sent < at).max().filter(|it| it.1 > generation)?;
         let mut records = newest_first(&self.records, at).take_while(|it| it.at > *since);
-        let was_deleted = records.any(|it| it.kind == "GroupMetadata" && it.content.has("tombstone"));
-        (self.coordinates(host, at) && !was_deleted).then_some(*last)
+        let was_deleted =
+            records.any(|it| matches!(it.kind, "GroupMetadata" | "Metadata") && it.content.has("tombstone"));
+        (self.coordinates(host, at) && !was_deleted && !self.is_consumer_group(at)).then_some(*last)
     }
 
     /// An offset stays while its group has members, and one of a transaction gets a marker.
@@ -164,7 +170,7 @@ impl<'a> Group<'a> {
 
     /// A member of a classic group is accepted only in the present generation.
     fn generation(&self, exchange: &Exchange) -> Option<Wrong> {
-        let (read, response) = exchange.success(&[])?;
+        let (read, response) = exchange.success(&[]).filter(|(_, response)| !self.is_consumer_group(response.sent))?;
         let generation = exchange.request.content.number("generation").filter(|it| *it >= 0)?;
         let (metadata, member) = (self.metadata(response.sent), exchange.request.content.name("member"));
         let state = self.states.iter().rfind(|it| it.0.host == exchange.to && moment(it.0) < response.sent);
