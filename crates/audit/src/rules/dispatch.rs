@@ -147,10 +147,11 @@ impl Dispatcher {
         if partition.topic == OFFSETS_TOPIC || partition.topic == TRANSACTIONS_TOPIC {
             let records = log::records(batch)?;
             let has_kind = |kind: u8| records.iter().any(|record| record.key.starts_with(&[0, kind]));
-            let converts = has_kind(2) && has_kind(3);
+            let has_group_epoch = has_kind(3);
+            let converts = has_group_epoch && has_kind(2);
             for record in &records {
                 let stamp = stamp.plus(record.offset);
-                let write = Write { judge, host: &fact.host, home: partition, view, stamp, record };
+                let write = Write { judge, host: &fact.host, home: partition, view, stamp, record, has_group_epoch };
                 let Rules { groups, classic, transactions, markers, .. } = &mut self.rules;
                 if partition.topic == OFFSETS_TOPIC {
                     groups.write(&write, converts, classic);

@@ -19,6 +19,8 @@ pub struct Write<'a> {
     pub view: View<'a>,
     pub stamp: Stamp,
     pub record: &'a LogRecord,
+    /// Whether its batch has the record of a group epoch.
+    pub has_group_epoch: bool,
 }
 
 impl Write<'_> {

@@ -93,8 +93,13 @@ impl Classic {
         }
         known.phase.set(judge.now_ns, Some((phase, generation)));
         match phase {
-            Phase::Completing => known.began_ns = judge.now_ns,
+            Phase::Completing => {
+                known.began_ns = judge.now_ns;
+                known.joins.end(&judge, name, known.members.keys());
+            }
             Phase::Preparing => {
+                known.joins.changed_ns = judge.now_ns;
+                known.joins.follows_stable = before.is_some_and(|(phase, _)| phase == Phase::Stable);
                 let members = known.members.values_mut();
                 for member in members.filter(|it| it.awaited_until_ns.is_none_or(|end_ns| end_ns > judge.now_ns)) {
                     member.awaited_until_ns = Some(judge.now_ns + member.rebalance_ns);
@@ -142,7 +147,8 @@ impl Classic {
 
     /// A node reads or answers a request.
     pub fn heard(&mut self, judge: &Judge<'_>, groups: &Groups, request: &WireMessage) -> Option<()> {
-        let (name, member) = match request.frame.api {
+        let api = request.frame.api;
+        let (name, member) = match api {
             ApiKey::Heartbeat => request.decode().map(|it: &HeartbeatRequest| (&it.group_id, &it.member_id))?,
             ApiKey::SyncGroup => request.decode().map(|it: &SyncGroupRequest| (&it.group_id, &it.member_id))?,
             ApiKey::OffsetCommit => request.decode().map(|it: &OffsetCommitRequest| (&it.group_id, &it.member_id))?,
@@ -157,7 +163,9 @@ impl Classic {
             }
             _ => {
                 let leave: &LeaveGroupRequest = request.decode()?;
-                for (id, member) in &mut self.at(judge, &leave.group_id, groups.0.get(&leave.group_id)?)?.members {
+                let known = self.at(judge, &leave.group_id, groups.0.get(&leave.group_id)?)?;
+                known.joins.changed_ns = judge.now_ns;
+                for (id, member) in &mut known.members {
                     let is_static = |instance: &Option<Str>| instance.is_some() && *instance == member.instance;
                     let is_named =
                         leave.members.iter().any(|it| it.member_id == *id || is_static(&it.group_instance_id));
@@ -166,7 +174,14 @@ impl Classic {
                 return Some(());
             }
         };
-        let heard = &mut self.at(judge, name, groups.0.get(name)?)?.heard;
+        let Generation { heard, joins, .. } = self.at(judge, name, groups.0.get(name)?)?;
+        // A JoinGroup request may wait on its connection for the response to another one.
+        if api == ApiKey::JoinGroup || api != ApiKey::Heartbeat && joins.joined.contains(member) {
+            joins.changed_ns = judge.now_ns;
+        }
+        if api == ApiKey::JoinGroup {
+            joins.joined.insert(member.detached());
+        }
         match heard.get_mut(member) {
             Some(at_ns) => *at_ns = judge.now_ns,
             None => drop(heard.insert(member.detached(), judge.now_ns)),
@@ -271,6 +286,13 @@ impl Classic {
 
     pub fn join(&mut self, x: &Exchange<'_>, groups: &Groups) -> Option<()> {
         let (request, response) = x.decode::<JoinGroupRequest>()?;
+        let known = groups.0.get(&request.group_id).and_then(|group| self.at(x, &request.group_id, group));
+        if let Some(Generation { joins, .. }) = known {
+            joins.joined.remove(&request.member_id);
+            if response.error_code == ErrorCode::MemberIdRequired.code() {
+                joins.offer(&response.member_id, x.now_ns, nanos(request.session_timeout_ms));
+            }
+        }
         // As in Kafka, a static member that has the id of a dynamic one gets UNKNOWN_SERVER_ERROR.
         if response.error_code != 0 {
             if request.group_instance_id.is_none() {
@@ -325,6 +347,7 @@ impl Classic {
         for id in listed.chain([&request.member_id]).filter(|id| !id.is_empty()) {
             let (x, group, _) = groups.find(x, (&request.group_id, id), true)?;
             let known = self.at(&x, &request.group_id, group).filter(|known| known.phase.now().is_some())?;
+            known.joins.left(id);
             if known.members.contains_key(id) {
                 let stays = known.always(x.read_ns, |phase, _| phase == Phase::Stable);
                 let detail = format_args!("it is {:?}", known.phase.now());

@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use protocol::Str;
 use protocol::messages::GroupMetadataValue;
 
+use crate::rules::groups::join_phase::JoinPhase;
 use crate::rules::model::limits::{MILLISECOND, nanos};
 use crate::rules::model::track::Track;
 
@@ -67,6 +68,7 @@ pub struct Generation {
     pub left: BTreeMap<Str, u64>,
     /// The generation, protocol and leader in the last JoinGroup response.
     pub announced: Option<(i32, Option<Str>, Str)>,
+    pub joins: JoinPhase,
 }
 
 impl Generation {
@@ -98,6 +100,8 @@ impl Generation {
         self.phase.set(now_ns, None);
         self.members.clear();
         self.left.clear();
+        self.joins.follows_stable = false;
+        self.joins.joined.clear();
         self.announced = None;
     }
 

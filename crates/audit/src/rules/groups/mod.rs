@@ -3,6 +3,7 @@
 pub mod classic;
 pub mod consumer;
 pub mod generation;
+pub mod join_phase;
 pub mod offsets;
 pub mod records;
 pub mod state;

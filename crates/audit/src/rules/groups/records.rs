@@ -5,7 +5,8 @@ use std::collections::BTreeSet;
 use bytes::Buf;
 use history::Seconds;
 use protocol::messages::{
-    ConsumerGroupCurrentMemberAssignmentValue, ConsumerGroupHeartbeatRequest, ConsumerGroupMetadataValue,
+    ConsumerGroupCurrentMemberAssignmentValue, ConsumerGroupHeartbeatRequest,
+    ConsumerGroupMemberMetadataValue as Subscription, ConsumerGroupMetadataValue,
     ConsumerGroupTargetAssignmentMemberValue, ConsumerGroupTargetAssignmentMetadataValue, GroupMetadataValue,
     JoinGroupRequest, LeaveGroupRequest, OffsetCommitValue,
 };
@@ -81,7 +82,11 @@ impl Group {
         let Write { view, stamp, .. } = *write;
         let member = self.members.entry(id.clone()).or_default();
         if kind == 5 {
-            return member.subscription.push(stamp, write.value());
+            let new = write.value();
+            if let (Some(judge), Some(old), Some(new)) = (write.judge, member.subscription.value(view), &new) {
+                judge_subscription(&judge, old, new, write.has_group_epoch);
+            }
+            return member.subscription.push(stamp, new);
         }
         if kind == 7 {
             let target = write.value().map(|value: ConsumerGroupTargetAssignmentMemberValue| {
@@ -199,4 +204,20 @@ impl Group {
         );
         Some(())
     }
+}
+
+/// The epoch for a new regular expression may wait until that is resolved.
+fn judge_subscription(judge: &Judge<'_>, old: &Subscription, new: &Subscription, has_group_epoch: bool) {
+    let has_regex = |it: &Subscription| it.subscribed_topic_regex.as_ref().is_some_and(|regex| !regex.is_empty());
+    let (before, after) = (&old.subscribed_topic_names, &new.subscribed_topic_names);
+    let has_changed = before != after || has_regex(old) && !has_regex(new);
+    judge.require(
+        Promise::Step,
+        has_group_epoch || !has_changed,
+        "a member changed its subscription, and the epoch of its group stayed",
+        format_args!(
+            "{after:?} without a new epoch, after {before:?} and the expression {:?}",
+            old.subscribed_topic_regex.as_deref().unwrap_or_default()
+        ),
+    );
 }

@@ -1,6 +1,7 @@
 //! The nodes with their replicas, the logs of all partitions, and the names of topics.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::ops::Bound::{Excluded, Unbounded};
 use std::sync::Arc;
 
 use history::hosts::partition_of_file;
@@ -87,9 +88,17 @@ impl Cluster {
         self.replaced.get(topic).is_some_and(|at| node.image.ever(from_ns, |image| image < at))
     }
 
+    /// Since when the metadata of a node have had a later leader epoch than its replica.
+    pub fn outdated_since(&self, node: &Node, replica: &Replica) -> Option<u64> {
+        let later = (Excluded(replica.role.now().epoch), Unbounded);
+        let (_, begins) = self.logs.get(&replica.partition)?.leader_epochs.range(later).next()?;
+        node.image.holds_since(0, |image| image >= begins)
+    }
+
     pub fn observe(&mut self, event: &Stamped) {
         match &event.what {
-            Observation::PartitionCommitted { partition, topic_id, offset, .. } => {
+            Observation::PartitionCommitted { partition, topic_id, offset, leader_epoch, .. } => {
+                known::of(&mut self.logs, partition).leader_epochs.entry(*leader_epoch).or_insert(*offset);
                 self.topics.insert(*topic_id, partition.topic.clone());
                 if !self.deleted.contains(topic_id) {
                     self.replaced.entry(client_topic(&partition.topic)).and_modify(|at| *at = (*at).min(*offset));
@@ -140,6 +149,7 @@ impl Cluster {
             Observation::ImageApplied { offset, .. } => node.image.set(event.at_ns, *offset),
             Observation::ProcessEnded { .. } => {
                 node.started_ns = u64::MAX;
+                node.image.set(event.at_ns, Offset::ZERO);
                 node.replicas.values_mut().for_each(|replica| replica.go_offline(event.at_ns));
                 node.voter = Voter::default();
                 node.waiting = Waiting::default();

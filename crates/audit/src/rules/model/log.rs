@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use protocol::batch::Batch;
-use protocol::{Bytes, Offset};
+use protocol::{Bytes, LeaderEpoch, Offset};
 
 use crate::groups::log::{LogRecord, batch_records};
 use crate::rules::model::lineage::{Lineage, Stamp, View};
@@ -77,6 +77,8 @@ pub struct Log {
     open: Versions<Vec<(i64, Offset)>>,
     /// The highest offset to which a leader has moved its high watermark.
     pub committed: Option<Offset>,
+    /// The offset in the metadata log at which each leader epoch begins.
+    pub leader_epochs: BTreeMap<LeaderEpoch, Offset>,
     /// Below this offset some replica has compacted or deleted batches.
     pub removed_below: Option<Offset>,
     /// When a replica last forgot each producer for its age.

@@ -10,7 +10,7 @@ use crate::rules::exchange::Exchange;
 use crate::rules::judge::Promise;
 use crate::rules::model::limits::{MILLISECOND, nanos};
 use crate::rules::model::replica::Replica;
-use crate::rules::partitions::offsets::{epoch_end, judge_epoch_end, judge_last_stable};
+use crate::rules::partitions::offsets::{diverges, epoch_end, judge_epoch_end, judge_last_stable};
 use crate::rules::partitions::roles::Roles;
 use crate::rules::partitions::sessions::{Asked, Fetched, Reader, is_plain, size};
 
@@ -124,19 +124,18 @@ impl Part<'_> {
         let Self { x, replica, asked, data, .. } = self;
         let last_epoch = LeaderEpoch(asked.last_epoch);
         let Some((epoch, end)) = epoch_end(x, replica, last_epoch) else { return };
-        let is_beyond = |end: &Offset| *end < asked.offset;
         let said = &data.diverging_epoch;
         let detail = format_args!(
             "the fetcher ends at {} in epoch {last_epoch}; the leader's epoch {epoch} ends at {}",
             asked.offset,
             end.unwrap_or(*replica.end.now())
         );
+        let diverges = diverges(x, replica, last_epoch, asked.offset);
         if said.epoch < 0 {
-            let diverges = epoch < last_epoch || end.as_ref().is_some_and(is_beyond);
             return x.require(Promise::State, !diverges, "a leader served a fetcher whose log diverges", detail);
         }
-        let diverges = epoch < last_epoch || end.as_ref().map_or(replica.end.ever(x.read_ns, is_beyond), is_beyond);
-        x.require(Promise::State, diverges, "a leader said that a matching log diverges", detail);
+        let may_diverge = diverges || end.is_none() && replica.end.ever(x.read_ns, |end| *end < asked.offset);
+        x.require(Promise::State, may_diverge, "a leader said that a matching log diverges", detail);
         judge_epoch_end(x, replica, last_epoch, (LeaderEpoch(said.epoch), Offset(said.end_offset)));
     }
 

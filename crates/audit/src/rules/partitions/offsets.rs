@@ -7,19 +7,26 @@ use protocol::{ErrorCode, LeaderEpoch, Offset, TopicPartition};
 
 use crate::rules::exchange::Exchange;
 use crate::rules::judge::Promise;
+use crate::rules::model::lineage::View;
+use crate::rules::model::log::Log;
 use crate::rules::model::replica::Replica;
 use crate::rules::partitions::roles::{Demand, Roles};
 
 const LATEST: i64 = -1;
 const EARLIEST: i64 = -2;
+const NEWEST: i64 = -3;
 /// The replica ids of consumers, and of tools that may ask any replica.
 const CONSUMER: i32 = -1;
 const DEBUGGING: i32 = -2;
 
+/// The log of a replica that has kept its role and its records since the request was read.
+fn steady_log<'a>(x: &Exchange<'a>, replica: &Replica) -> Option<(&'a Log, View<'a>)> {
+    x.cluster.log_of(replica).filter(|_| replica.cut_ns < x.read_ns && replica.role.since() < x.read_ns)
+}
+
 /// Judges a last stable offset that was read with one of these high watermarks.
 pub fn judge_last_stable(x: &Exchange<'_>, replica: &Replica, said: Offset, high_watermark: RangeInclusive<Offset>) {
-    let is_steady = replica.cut_ns < x.read_ns && replica.role.since() < x.read_ns;
-    let Some((log, view)) = x.cluster.log_of(replica).filter(|_| is_steady) else { return };
+    let Some((log, view)) = steady_log(x, replica) else { return };
     if let Some(least) = log.last_stable(view, *high_watermark.start()) {
         x.require(
             Promise::State,
@@ -52,6 +59,12 @@ pub fn epoch_end(x: &Exchange<'_>, replica: &Replica, asked: LeaderEpoch) -> Opt
         return None;
     }
     x.led(replica)?.view.end_of(asked).filter(|(_, end)| end.is_none_or(|end| end > *replica.start.now()))
+}
+
+/// Whether a log that ends at this offset, in this epoch, has certainly left that of the leader.
+pub fn diverges(x: &Exchange<'_>, replica: &Replica, last_epoch: LeaderEpoch, offset: Offset) -> bool {
+    epoch_end(x, replica, last_epoch)
+        .is_some_and(|(epoch, end)| epoch < last_epoch || end.is_some_and(|end| end < offset))
 }
 
 /// Judges what a leader says about the end of an epoch.
@@ -100,6 +113,10 @@ pub fn list_offsets(x: &Exchange<'_>, roles: &mut Roles) -> Option<()> {
                 judge_last_stable(&x, replica, said, first..=*replica.high_watermark.now());
                 continue;
             }
+            _ if request.replica_id == CONSUMER && asked.timestamp >= NEWEST => {
+                judge_lookup(&x, replica, said, request.isolation_level == 1);
+                continue;
+            }
             _ => continue,
         };
         x.require(
@@ -110,6 +127,16 @@ pub fn list_offsets(x: &Exchange<'_>, roles: &mut Roles) -> Option<()> {
         );
     }
     Some(())
+}
+
+/// A lookup by time finds only a record that the consumer may read.
+fn judge_lookup(x: &Exchange<'_>, replica: &Replica, found: Offset, reads_committed: bool) {
+    let Some((log, view)) = steady_log(x, replica) else { return };
+    let open = log.last_stable(view, *replica.end.now()).filter(|_| reads_committed);
+    let open = open.filter(|open| !log.is_removed(open.plus(-1)));
+    let end = open.into_iter().fold(*replica.high_watermark.now(), Offset::min);
+    let claim = "a lookup by time found a record that its consumer may not read yet";
+    x.require(Promise::Early, found < end, claim, format_args!("offset {found}; it may read below {end}"));
 }
 
 /// KIP-207: a leader names the end of its partition if, and only if, it has committed what former leaders may have.

@@ -3,13 +3,14 @@
 use std::collections::BTreeMap;
 
 use check::Violation;
+use history::Seconds;
 use protocol::{ApiKey, ErrorCode, NodeId, TopicPartition};
 use runtime::Observation;
 use runtime::observation::ReplicaRole;
 
 use crate::event::Stamped;
 use crate::rules::exchange::Exchange;
-use crate::rules::judge::{Judge, Promise};
+use crate::rules::judge::{Judge, Promise, SLACK};
 use crate::rules::model::limits::SECOND;
 use crate::rules::model::replica::{Replica, Role};
 use crate::rules::parts::Key;
@@ -92,6 +93,16 @@ impl Roles {
                 "a replica served a request for another topic id",
                 detail,
             );
+            let leader = replica.filter(|replica| replica.role.now().leads());
+            if let Some(since_ns) = leader.and_then(|leader| x.cluster.outdated_since(x.node, leader)) {
+                judge.require_unless(
+                    Promise::Fence,
+                    x.read_ns <= since_ns + SLACK,
+                    x.why_untimely(since_ns),
+                    "a leader served in an epoch that its broker knows to be over",
+                    format_args!("{detail}; its metadata have had a later one since {}", Seconds(since_ns)),
+                );
+            }
         }
         replica
     }

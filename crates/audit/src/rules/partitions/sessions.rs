@@ -7,11 +7,12 @@ use check::Violation;
 use protocol::messages::fetch_request::FetchPartition;
 use protocol::messages::fetch_response::PartitionData;
 use protocol::messages::{FetchRequest, FetchResponse};
-use protocol::{ErrorCode, NodeId, Offset};
+use protocol::{ErrorCode, LeaderEpoch, NodeId, Offset};
 
 use crate::rules::exchange::Exchange;
 use crate::rules::judge::Promise;
 use crate::rules::model::replica::Replica;
+use crate::rules::partitions::offsets::diverges;
 use crate::rules::partitions::roles::Demand;
 use crate::rules::parts::{Key, Partitioned};
 
@@ -250,7 +251,8 @@ impl Session {
                     && replica.start.ever(x.read_ns, |it| *it == start)
             });
             let is_served = replica.role.ever(x.read_ns, |role| reader.demand(&entry.asked).is_met_by(role));
-            if !is_known || !is_served || waits && !has_records {
+            let diverges = diverges(x, replica, LeaderEpoch(entry.asked.last_epoch), offset);
+            if !is_known || !is_served || diverges || waits && !has_records {
                 let detail = format_args!(
                     "the fetch is at offset {offset} in epoch {} and knows high watermark and start {:?}; the replica \
                      is {:?} with start {}, high watermark {} and end {}",

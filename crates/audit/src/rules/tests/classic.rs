@@ -150,6 +150,22 @@ fn generations_rise_by_one() {
 }
 
 #[test]
+fn a_join_phase_waits_only_for_members_and_for_clients_with_an_id() {
+    for (session_timeout_ms, due_ms) in [(0, 0), (300, 300)] {
+        rule("a join phase went on although all members had joined", |lab, wrong| {
+            load(lab);
+            let request = JoinGroupRequest { session_timeout_ms, ..join("", "", 0).0 };
+            let error_code = ErrorCode::MemberIdRequired.code();
+            lab.call((request, m!(JoinGroupResponse { error_code, member_id: "b".into() })));
+            lab.read(&join("a", "a", 4).0);
+            enter(lab, "PreparingRebalance", 3);
+            lab.wait(due_ms + pick(wrong, 51, 49));
+            enter(lab, "CompletingRebalance", 4);
+        });
+    }
+}
+
+#[test]
 fn all_members_join_one_generation() {
     rule("a JoinGroup response does not agree with its generation, or with the other responses", |lab, wrong| {
         complete(lab);

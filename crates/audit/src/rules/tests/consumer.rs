@@ -80,6 +80,9 @@ fn epochs_rise_and_fence() {
     group_rule("the epoch of a member went back, or passed that of the target assignment", |lab, wrong| {
         assign(lab, "a", pick(wrong, 7, 6), &[0], &[]);
     });
+    group_rule("a member changed its subscription, and the epoch of its group stayed", |lab, wrong| {
+        subscribe(lab, "a", pick(wrong, "other", ORDERS));
+    });
     group_rule("a coordinator accepted a heartbeat with a wrong member epoch", |lab, wrong| {
         lab.call(beat(pick(wrong, 4, 5), ErrorCode::None, 5));
     });

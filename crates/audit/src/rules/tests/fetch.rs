@@ -58,6 +58,14 @@ fn only_the_right_replica_serves() {
     fetch_rule("a replica served a request of another leader epoch", |wrong, asked, _| {
         asked.current_leader_epoch = pick(wrong, 0, 1);
     });
+    for (image, ms) in [(11, 100), (12, 40)] {
+        rule("a leader served in an epoch that its broker knows to be over", |lab, wrong| {
+            lab.orders(2);
+            lab.elect((ORDERS, ORDERS_ID), 2, pick(wrong, 12, image));
+            lab.wait(pick(wrong, 60, ms));
+            Fetch::new(|_, _| {}).play(lab);
+        });
+    }
     rule("a replica served a request for another topic id", |lab, wrong| {
         lab.orders(2);
         lab.node = 2;
@@ -253,6 +261,20 @@ fn a_session_reports_the_changes_of_its_partitions() {
             lab.commit(ORDERS);
         }
         next(5, 1).play(lab);
+        next(5, 2).play(lab);
+    });
+    rule("a fetch session left out a partition that had news", |lab, wrong| {
+        lab.orders(2);
+        lab.lead(ORDERS, 3);
+        let fetch = |session_id, session_epoch, last_epoch| {
+            let mut fetch =
+                Fetch::new(|asked, _| (asked.current_leader_epoch, asked.last_fetched_epoch) = (3, last_epoch));
+            (fetch.request.session_id, fetch.request.session_epoch, fetch.response.session_id) =
+                (session_id, session_epoch, 5);
+            fetch
+        };
+        fetch(0, 0, 1).play(lab);
+        Fetch { request: fetch(5, 1, pick(wrong, 2, 1)).request, ..next(5, 1) }.play(lab);
         next(5, 2).play(lab);
     });
     rule("a partition of a fetch session starves while others get records", |lab, wrong| {

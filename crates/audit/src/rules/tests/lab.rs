@@ -120,11 +120,16 @@ impl Lab {
     /// Another topic gets the name `orders` with the record at offset 12, and the node has read up to `image`.
     pub fn recreate(&mut self, image: i64) {
         self.delete(ORDERS);
+        self.elect(("orders~2", Uuid::from_halves(8, 8)), 0, image);
+    }
+
+    /// The controller begins a leader epoch with the record at offset 12, and the node has read up to `image`.
+    pub fn elect(&mut self, (topic, topic_id): (&str, Uuid), epoch: i32, image: i64) {
         self.event(Observation::PartitionCommitted {
-            partition: partition("orders~2"),
-            topic_id: Uuid::from_halves(8, 8),
+            partition: partition(topic),
+            topic_id,
             leader: NodeId(1),
-            leader_epoch: LeaderEpoch(0),
+            leader_epoch: LeaderEpoch(epoch),
             partition_epoch: PartitionEpoch(0),
             isr: ids(&[1]),
             elr: Vec::new(),

@@ -98,12 +98,29 @@ fn batches_that_were_truncated_do_not_count() {
 }
 
 fn list_latest(lab: &mut Lab, offset: i64, error: ErrorCode) {
-    let partitions = vec![m!(list_offsets_request::ListOffsetsPartition { timestamp: -1 })];
+    list(lab, (-1, 0), offset, error);
+}
+
+fn list(lab: &mut Lab, (timestamp, isolation_level): (i64, i8), offset: i64, error: ErrorCode) {
+    let partitions = vec![m!(list_offsets_request::ListOffsetsPartition { timestamp })];
     let topics = vec![m!(list_offsets_request::ListOffsetsTopic { name: ORDERS.into(), partitions })];
-    let request = m!(ListOffsetsRequest { replica_id: -1, topics });
+    let request = m!(ListOffsetsRequest { replica_id: -1, isolation_level, topics });
     let partitions = vec![m!(list_offsets_response::ListOffsetsPartitionResponse { offset, error_code: error.code() })];
     let topics = vec![m!(list_offsets_response::ListOffsetsTopicResponse { name: ORDERS.into(), partitions })];
     lab.call((request, m!(ListOffsetsResponse { topics })));
+}
+
+#[test]
+fn a_lookup_by_time_finds_only_what_may_be_read() {
+    for (isolation_level, end) in [(0, 2), (1, 1)] {
+        rule("a lookup by time found a record that its consumer may not read yet", |lab, wrong| {
+            lab.orders(1);
+            lab.confirm(ORDERS, 0);
+            lab.append(ORDERS, batch(0, 1, true));
+            lab.commit(ORDERS);
+            list(lab, (0, isolation_level), pick(wrong, end, end - 1), ErrorCode::None);
+        });
+    }
 }
 
 #[test]

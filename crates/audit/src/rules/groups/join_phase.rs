@@ -1,0 +1,46 @@
+//! The join phase of a classic group ends as soon as nobody is left to wait for.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use history::Seconds;
+use protocol::Str;
+use protocol::messages::JoinGroupRequest;
+
+use crate::rules::judge::Judge;
+
+/// Who has joined since the last generation began.
+#[derive(Default)]
+pub struct JoinPhase {
+    /// The last moment at which a request may have made the group complete.
+    pub changed_ns: u64,
+    /// Whether the phase follows a stable one. Only then its members are known, and it has no initial delay.
+    pub follows_stable: bool,
+    pub joined: BTreeSet<Str>,
+    /// The ids that clients have got with MEMBER_ID_REQUIRED, and until when the group waits for each.
+    offered: BTreeMap<Str, u64>,
+}
+
+impl JoinPhase {
+    pub fn offer(&mut self, id: &Str, now_ns: u64, session_ns: u64) {
+        self.offered.retain(|_, until_ns| *until_ns > now_ns);
+        self.offered.insert(id.detached(), now_ns + session_ns);
+    }
+
+    pub fn left(&mut self, id: &Str) {
+        self.offered.remove(id);
+    }
+
+    /// The phase ends now. It is judged if none of the former members is missing.
+    pub fn end<'a>(&mut self, judge: &Judge<'_>, group: &Str, mut members: impl Iterator<Item = &'a Str>) {
+        let joined = std::mem::take(&mut self.joined);
+        self.offered.retain(|id, _| !joined.contains(id));
+        // The id of a client whose connection was closed is not seen.
+        let mut waiting = judge.node.waiting.about::<JoinGroupRequest>(group);
+        let has_unseen_id = waiting.any(|it| it.member_id.is_empty() && it.group_instance_id.is_none());
+        if std::mem::take(&mut self.follows_stable) && members.all(|id| joined.contains(id)) && !has_unseen_id {
+            let complete_ns = self.offered.values().fold(self.changed_ns, |last, until_ns| last.max(*until_ns));
+            let claim = "a join phase went on although all members had joined";
+            judge.within(complete_ns, 0, claim, format_args!("nobody was missing after {}", Seconds(complete_ns)));
+        }
+    }
+}
