@@ -169,6 +169,16 @@ mod tests {
     }
 
     #[test]
+    fn an_entry_is_bad_unless_its_time_and_its_offset_rise() {
+        let entry = |time, offset| [0, 0, 0, 0, 0, 0, 0, time, 0, 0, 0, offset];
+        for (next, tail) in
+            [(entry(10, 4), IndexTail::None), (entry(9, 4), IndexTail::Bad), (entry(10, 3), IndexTail::Bad)]
+        {
+            assert_eq!(TimeIndex::parse(Offset(0), &[entry(9, 3), next].concat()).1, tail);
+        }
+    }
+
+    #[test]
     fn zeros_are_an_entry_only_if_alone() {
         let mut bytes = [[0, 0, 0, 0, 0, 0, 0, 9, 0, 0, 0, 3], [0; 12]].concat();
         bytes.resize(120, 0);

@@ -51,3 +51,16 @@ impl Room {
         Ok(())
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_request_takes_room_for_all_of_its_replicas_or_for_none() {
+        let broker = NodeId(1);
+        let mut room = Room([(broker, (ReplicaLimit { replicas: 3, open_files: 100 }, 1))].into());
+        let fits = [3, 2, 1].map(|count| room.take(&vec![broker; count]).is_ok());
+        assert_eq!(fits, [false, true, false]);
+    }
+}

@@ -267,7 +267,7 @@ impl<'a> RunPast<'a> {
         if let Some((other, label)) = others.find_map(|other| Some((other.clone(), self.cut(&leader, &other, at)?))) {
             return Some(format!("led by {leader}, which waited for its ISR: {other} was cut off ({label})"));
         }
-        let fault = self.acting(at).filter(|(_, span)| span.hosts.contains(&leader)).last();
+        let fault = self.acting(at).filter(|(_, span)| span.hits > 0 && span.hosts.contains(&leader)).last();
         fault.map(|(_, span)| format!("led by {leader}, which had a fault ({})", span.label))
     }
 

@@ -86,7 +86,7 @@ pub(super) fn losses(out: &mut String, result: &RunResult) {
     }
     if !result.losses.is_empty() {
         let copies = grouped(result.losses.iter().map(|loss| loss.to - loss.from).sum());
-        text.push_str(&format!("; power failures took {copies} copies from the logs of replicas"));
+        text.push_str(&format!("; power failures or damage took {copies} copies from the logs of replicas"));
     }
     say(out, "  lost     ", &text);
 }

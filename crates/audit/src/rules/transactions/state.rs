@@ -14,12 +14,25 @@ use crate::rules::model::versions::Versions;
 pub const LAST_EPOCH: i16 = i16::MAX - 1;
 
 /// The outcome is `true` for a commit.
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+#[derive(Clone, Copy, PartialEq, Eq)]
 pub enum Phase {
     Empty,
     Ongoing,
     Prepare(bool),
     Complete(bool),
+}
+
+impl fmt::Debug for Phase {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(match self {
+            Self::Empty => "Empty",
+            Self::Ongoing => "Ongoing",
+            Self::Prepare(true) => "PrepareCommit",
+            Self::Prepare(false) => "PrepareAbort",
+            Self::Complete(true) => "CompleteCommit",
+            Self::Complete(false) => "CompleteAbort",
+        })
+    }
 }
 
 pub struct Transaction {

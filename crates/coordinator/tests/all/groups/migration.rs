@@ -182,6 +182,9 @@ fn a_static_member_may_change_its_protocol_both_ways() {
     let mut old = Classic { instance: Some("one".into()), ..Classic::new() };
     old.join(&mut host);
     assert_eq!((old.generation, old.owned.len()), (new.epoch, 4));
+    let Response::Describe(group) = host.call(Request::Describe("g".into())) else { panic!("no description") };
+    let subscription = Classic::new().request().protocols.remove(0).metadata;
+    assert_eq!((&*group.group_state, &group.members[0].member_metadata), ("Stable", &subscription));
     assert_eq!(host.beat(&old.id, old.generation), ErrorCode::None);
     let mut again = Client::fixed("again", "one", &["t0"]);
     host.pass(SECOND);
@@ -212,6 +215,42 @@ fn a_member_keeps_what_it_owns_through_two_changes_of_protocol() {
     let mut second = Client::new("second", &["t0"]);
     host.round(&mut second);
     assert!(second.owned.is_empty());
+}
+
+#[test]
+fn each_name_of_a_policy_allows_its_directions() {
+    for (name, allowed) in [
+        ("Bidirectional", [true, true]),
+        ("upgrade", [true, false]),
+        ("downgrade", [false, true]),
+        ("disabled", [false, false]),
+    ] {
+        let policy = Migration::named(name).unwrap();
+        assert_eq!([policy.allows_upgrade(), policy.allows_downgrade()], allowed, "{name}");
+    }
+}
+
+#[test]
+fn a_group_whose_partitions_lack_owners_is_assigned_anew_when_it_changes_its_protocol() {
+    let mut host = Host::new(Config::default());
+    let mut old = classic_group(&mut host);
+    let join = host.send(Request::Join(caller(9), old.request()));
+    old.generation = host.joined(join).generation_id;
+    // This consumer wants no topic, so it is no reason for a new assignment.
+    let mut idle = Client::new("idle", &[]);
+    host.round(&mut idle);
+    assert_eq!(idle.epoch, old.generation + 1);
+}
+
+#[test]
+fn a_classic_member_gets_no_assignment_of_an_older_target() {
+    let mut host = Host::new(Config::default());
+    let (old, _) = mixed(&mut host);
+    host.pass(SECOND);
+    host.round(&mut Client::new("third", &["t0"]));
+    let sync = host.sync(&old.id, old.generation, &[]);
+    let Response::Sync(response) = host.response(sync) else { panic!("no response to a sync") };
+    assert_eq!(response.error_code, ErrorCode::RebalanceInProgress.code());
 }
 
 #[test]

@@ -161,3 +161,14 @@ fn all_offsets_of_a_group_are_listed_by_topic() {
     assert_eq!((all.topics.len(), found), (1, vec![0, 2]));
     assert_eq!(host.end, Offset(3));
 }
+
+#[test]
+fn a_fetch_of_all_offsets_leaves_out_those_that_are_not_committed() {
+    let mut host = Host::new(Config::default());
+    host.call(commit("g", "", -1, 0, 5));
+    host.commits = false;
+    host.send(commit("g", "", -1, 1, 6));
+    let Request::FetchOffsets { mut group, require_stable } = fetch("g", &[], false) else { panic!("no fetch") };
+    group.topics = None;
+    assert_eq!(offsets(host.call(Request::FetchOffsets { group, require_stable })), [5]);
+}
