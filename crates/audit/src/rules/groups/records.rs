@@ -48,8 +48,7 @@ impl Groups {
             }
             3 => {
                 let new = write.value().map(|value: ConsumerGroupMetadataValue| value.epoch);
-                if let (Some(judge), Some(old), Some(new)) = (judge.filter(|_| !converts), group.epoch.value(view), new)
-                {
+                if let (Some(judge), Some(old), Some(new)) = (judge, group.epoch.value(view), new) {
                     let claim = "the epoch of a consumer group did not rise by one";
                     judge.require(Promise::Step, new == old + 1, claim, format_args!("{new} after {old}"));
                 }
@@ -63,8 +62,8 @@ impl Groups {
                 group.target_epoch.push(stamp, new);
             }
             5 | 7 | 8 => {
-                // The first epoch of a group has no record.
-                if write.record.value.is_some() && matches!(group.epoch.newest(view), Some(None)) {
+                // The first epoch of a new group has no record. One that was classic begins with its generation.
+                if !converts && write.record.value.is_some() && matches!(group.epoch.newest(view), Some(None)) {
                     group.epoch.push(stamp, Some(1));
                 }
                 let id = text(&mut key)?;

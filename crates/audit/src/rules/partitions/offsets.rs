@@ -18,6 +18,7 @@ const NEWEST: i64 = -3;
 /// The replica ids of consumers, and of tools that may ask any replica.
 const CONSUMER: i32 = -1;
 const DEBUGGING: i32 = -2;
+const REMOVED: &str = "the transaction's first batch was compacted or deleted";
 
 /// The log of a replica that has kept its role and its records since the request was read.
 fn steady_log<'a>(x: &Exchange<'a>, replica: &Replica) -> Option<(&'a Log, View<'a>)> {
@@ -41,7 +42,7 @@ pub fn judge_last_stable(x: &Exchange<'_>, replica: &Replica, said: Offset, high
         x.require_unless(
             Promise::State,
             said <= open.min(*high_watermark.end()),
-            log.is_removed(open.plus(-1)).then_some("the transaction's first batch was compacted or deleted"),
+            log.is_removed(open.plus(-1)).then_some(REMOVED),
             "the last stable offset passed an open transaction or the high watermark",
             format_args!(
                 "{said}, although the log is stable below {open} and committed below {}",
@@ -133,10 +134,17 @@ pub fn list_offsets(x: &Exchange<'_>, roles: &mut Roles) -> Option<()> {
 fn judge_lookup(x: &Exchange<'_>, replica: &Replica, found: Offset, reads_committed: bool) {
     let Some((log, view)) = steady_log(x, replica) else { return };
     let open = log.last_stable(view, *replica.end.now()).filter(|_| reads_committed);
-    let open = open.filter(|open| !log.is_removed(open.plus(-1)));
-    let end = open.into_iter().fold(*replica.high_watermark.now(), Offset::min);
+    let committed = *replica.high_watermark.now();
+    let end = open.into_iter().fold(committed, Offset::min);
+    let excuse = (found < committed && log.is_removed(end.plus(-1))).then_some(REMOVED);
     let claim = "a lookup by time found a record that its consumer may not read yet";
-    x.require(Promise::Early, found < end, claim, format_args!("offset {found}; it may read below {end}"));
+    x.require_unless(
+        Promise::Early,
+        found < end,
+        excuse,
+        claim,
+        format_args!("offset {found}; it may read below {end}"),
+    );
 }
 
 /// KIP-207: a leader names the end of its partition if, and only if, it has committed what former leaders may have.

@@ -187,6 +187,21 @@ fn the_owner_of_a_partition_commits() {
 }
 
 #[test]
+fn only_the_first_epoch_of_a_converted_group_is_free() {
+    rule("the epoch of a consumer group did not rise by one", |lab, wrong| {
+        lab.coordinate(OFFSETS_TOPIC);
+        let epoch = |epoch| (key(3, &["g"]), Some(value(&m!(ConsumerGroupMetadataValue { epoch }))));
+        let member =
+            (key(5, &["g", "a"]), Some(value(&m!(ConsumerGroupMemberMetadataValue { rebalance_timeout_ms: 500 }))));
+        let mut batch = BatchBuilder::new(Codec::None);
+        for (key, value) in [(key(2, &["g"]), None), member, epoch(7), epoch(pick(wrong, 9, 8))] {
+            batch.append(protocol::Timestamp(0), Some(key.into()), value, &[]);
+        }
+        lab.append(OFFSETS_TOPIC, batch.build().unwrap());
+    });
+}
+
+#[test]
 fn a_group_without_a_record_of_its_epoch_is_a_consumer_group() {
     rule("a coordinator accepted a commit with a stale member epoch", |lab, wrong| {
         lab.coordinate(OFFSETS_TOPIC);

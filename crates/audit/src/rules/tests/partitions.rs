@@ -124,6 +124,18 @@ fn a_lookup_by_time_finds_only_what_may_be_read() {
 }
 
 #[test]
+fn compaction_excuses_a_lookup_only_if_it_has_reached_the_open_transaction() {
+    rule("a lookup by time found a record that its consumer may not read yet", |lab, wrong| {
+        lab.orders(2);
+        lab.confirm(ORDERS, 0);
+        lab.append(ORDERS, batch(0, 2, true));
+        lab.commit(ORDERS);
+        lab.event(Observation::LogCleaned { partition: partition(ORDERS), end: Offset(pick(wrong, 1, 3)) });
+        list(lab, (0, 1), 2, ErrorCode::None);
+    });
+}
+
+#[test]
 fn the_latest_offset_is_the_high_watermark_once_that_is_certain() {
     let elect = |lab: &mut Lab, is_certain: bool| {
         lab.orders(2);
