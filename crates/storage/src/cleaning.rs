@@ -5,13 +5,13 @@
 //! durable under names that end with `.cleaned`, which the next start removes. `log::cleaning` decides which records
 //! stay.
 
-use std::collections::VecDeque;
+use std::collections::{BTreeSet, VecDeque};
 use std::io;
 use std::ops::Range;
 
 use hooks::Scale;
 use log::cleaning::{Fate, Filter, Filtered, GroupLimits, Indexing, KeyOffsets, Producers, SegmentSizes, groups};
-use log::{AbortedTransaction, AbortedTransactions, BatchSpan};
+use log::{AbortedTransaction, AbortedTransactions, BatchSpan, ProducerSnapshot};
 use protocol::batch::{AnyBatch, AnyBatches, Batch, BatchBuilder, BatchError, Codec};
 use protocol::{Chunks, LeaderEpoch, Offset, Timestamp};
 use runtime::{Disk, OpenFile, OpenMode};
@@ -132,6 +132,9 @@ struct Output {
     data: Chunks,
     /// The offset after its last batch.
     end: Offset,
+    /// The producers whose transactions are open where it begins, and which have no marker in it yet. `None` until a
+    /// marker may be removed.
+    open: Option<BTreeSet<i64>>,
 }
 
 enum Stage {
@@ -222,6 +225,7 @@ impl Cleaning {
                                 if batch.header.leader_epoch > self.epoch.max(LeaderEpoch(0)));
                             let fate = filter.take(&batch, begins_epoch || self.reading.is_empty());
                             match fate.map_err(|error| self.damaged(&error))? {
+                                fate if self.snapshot_needs(&batch, &fate).await? => self.put(&batch),
                                 Fate::Gone => {}
                                 Fate::Stays => self.put(&batch),
                                 Fate::Replaced(batch) => self.put(&AnyBatch::Now(batch)),
@@ -299,6 +303,29 @@ impl Cleaning {
         }
     }
 
+    /// Whether a marker that would be removed ends a transaction which is open in the snapshot at the base of the new
+    /// segment. After an unclean stop or a cut the producers may be restored from there, and it would stay open.
+    async fn snapshot_needs(&mut self, batch: &AnyBatch, fate: &Fate) -> Result<bool, DiskError> {
+        let AnyBatch::Now(Batch { header, .. }) = batch else { return Ok(false) };
+        let is_removed = matches!(fate, Fate::Gone) || matches!(fate, Fate::Replaced(new) if new.header.count == 0);
+        if !header.is_control() || header.count == 0 || !is_removed {
+            return Ok(false);
+        }
+        let output = self.output.as_mut().expect("a segment is being written");
+        if output.open.is_none() {
+            let path = FileName::new(output.segment.base, Kind::Snapshot).path(&self.plan.dir);
+            // Nothing is restored from a snapshot that is missing or damaged.
+            let snapshot = match self.disk.read_all(&path).await {
+                Ok(bytes) => ProducerSnapshot::parse(&bytes.to_vec()).unwrap_or_default(),
+                Err(error) if error.kind() == io::ErrorKind::NotFound => ProducerSnapshot::default(),
+                Err(error) => return Err(DiskError::new("read", path, None, error)),
+            };
+            let open = snapshot.entries.iter().filter(|entry| !entry.transaction_start.is_none());
+            output.open = Some(open.map(|entry| entry.id).collect());
+        }
+        Ok(output.open.as_mut().is_some_and(|open| open.remove(&header.producer_id)))
+    }
+
     fn damaged(&self, error: &BatchError) -> DiskError {
         DiskError::new("clean", &*self.plan.dir, None, io::Error::new(io::ErrorKind::InvalidData, error.to_string()))
     }
@@ -330,7 +357,7 @@ impl Cleaning {
         let file = self.disk.open(&path, OpenMode::Truncate).await;
         let file = file.map_err(|error| DiskError::new("create", path.as_str(), None, error))?;
         let end = segment.base;
-        self.output = Some(Output { path, file, segment, data: Chunks::new(), end });
+        self.output = Some(Output { path, file, segment, data: Chunks::new(), end, open: None });
         Ok(())
     }
 

@@ -130,7 +130,10 @@ impl Coordinator {
                         self.overdue.remove(&key);
                     }
                 }
-                match (&key.item, self.early(&key, &record, step)) {
+                let early = self.early(&key, &record, step);
+                let is_due = early == Some(None);
+                let is_asked = || step.requests.is_deleting(&step.fact.host, &key.name);
+                match (&key.item, early.map(|why| why.filter(|_| !is_asked()))) {
                     (_, None) => {}
                     (Item::Classic | Item::Epoch, Some(early)) => removed_groups.push((key, early)),
                     (item, Some(early)) => {
@@ -138,7 +141,7 @@ impl Coordinator {
                             let offset = self.table.get(&key).map_or(-1, |it: OffsetCommitValue| it.offset);
                             changes.push(Change::OffsetRemoved(key.name.clone(), partition.clone(), Offset(offset)));
                         }
-                        if early.is_none() && !step.requests.is_deleting(&step.fact.host, &key.name) {
+                        if is_due {
                             changes.push(Change::Expired(key.name.clone()));
                         }
                         self.judge_removal(&key, early, step, tally);
@@ -171,7 +174,7 @@ impl Coordinator {
         }
     }
 
-    /// For a record that makes something expire or deletes it on request: why that is too early, if it is.
+    /// For a record that makes something expire or deletes it on request: why it is not due, if it is not.
     fn early(&mut self, key: &Key, record: &LogRecord, step: &Step<'_>) -> Option<Option<String>> {
         if record.value.is_some() || self.deleted.remove(key) {
             return None;
@@ -179,7 +182,6 @@ impl Coordinator {
         let due = due(&self.table, &self.group(&key.name, step.fact.at_ns), key, self.lifetime_ms)?;
         let now_ms = step.now.wall.0.max(self.woke_ms);
         Some(match due {
-            _ if step.requests.is_deleting(&step.fact.host, &key.name) => None,
             Ok(due_ms) => (now_ms < due_ms).then(|| format!("it was due {} ms later by this clock", due_ms - now_ms)),
             Err(why) => Some(why.to_owned()),
         })

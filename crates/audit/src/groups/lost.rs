@@ -1,7 +1,7 @@
 //! The committed batches that a log has lost, because a node without them became its leader. C-LEADERCOMP judges
 //! whether that may happen.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use protocol::{LeaderEpoch, NodeId, Offset, TopicPartition};
 use runtime::Observation;
@@ -31,6 +31,9 @@ struct Log {
     committed: Vec<(Offset, HeldBatch)>,
     /// The producer of each batch that has one, and when the batch was first appended.
     appended: BTreeMap<BatchId, (i64, u64)>,
+    /// The batches that compaction has passed on some replica, and where it last ended on each.
+    compacted: BTreeSet<BatchId>,
+    compacted_ends: BTreeMap<NodeId, Offset>,
 }
 
 #[derive(Default)]
@@ -46,6 +49,11 @@ impl Lost {
         self.logs.get(partition)?.appended.get(&id).copied()
     }
 
+    /// Whether compaction may have removed older records of its keys, so that their loss leaves nothing.
+    pub fn was_compacted(&self, lost: &LostBatch) -> bool {
+        self.logs[&lost.partition].compacted.contains(&lost.id)
+    }
+
     pub fn leader(&self, partition: &TopicPartition) -> Option<NodeId> {
         self.logs.get(partition)?.leader.map(|(_, node, _)| node)
     }
@@ -56,6 +64,12 @@ impl Lost {
             Observation::Appended { partition, base, leader_epoch, producer: Some(producer), .. } => {
                 let appended = &mut known::of(&mut self.logs, partition).appended;
                 appended.entry((*base, *leader_epoch)).or_insert((producer.id, event.at_ns));
+            }
+            Observation::LogCleaned { partition, end } => {
+                let log = known::of(&mut self.logs, partition);
+                let Some(replica) = self.shadow.replica(partition, event.node) else { return };
+                let from = log.compacted_ends.insert(event.node, *end).unwrap_or(Offset::ZERO).min(*end);
+                log.compacted.extend(replica.batches(from, *end).map(|(base, batch)| (base, batch.epoch)));
             }
             Observation::ReplicaRole { partition, role: ReplicaRole::Leader, leader_epoch, .. } => {
                 let log = known::of(&mut self.logs, partition);

@@ -205,17 +205,18 @@ impl Witness {
         run.halted = self.successions.iter().filter(|(_, it)| it.is_halted(end)).map(|(it, _)| it.clone()).collect();
     }
 
-    /// Each lost batch takes its groups back.
+    /// Each lost batch takes its groups back; to any earlier time if it had taken the place of older records.
     fn add_rollbacks(&self, run: &mut Run<'_>) {
         for lost in &self.lost.batches {
             let Some(written) = self.written.get(&(lost.partition.clone(), lost.id)) else { continue };
+            let written_ns = if self.lost.was_compacted(lost) { 0 } else { written.at_ns };
             for group in &written.groups {
                 let rollbacks = &mut run.group_facts.entry(group.to_string()).or_default().rollbacks;
                 if let Some(same) = rollbacks.last_mut().filter(|last| last.lost_ns == lost.lost_ns) {
-                    same.written_ns = same.written_ns.min(written.at_ns);
+                    same.written_ns = same.written_ns.min(written_ns);
                 } else {
                     let mut rollback = Rollback::new(lost.lost_ns, lost.elected_ns, lost.elected_ns);
-                    rollback.written_ns = written.at_ns;
+                    rollback.written_ns = written_ns;
                     rollbacks.push(rollback);
                 }
             }

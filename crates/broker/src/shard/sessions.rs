@@ -91,11 +91,6 @@ impl Sessions {
         }
     }
 
-    /// Whether the session was closed or evicted.
-    pub(crate) fn has_ended(&self, place: SessionEntry) -> bool {
-        self.with(|inner| inner.cache.len(place.session) == 0)
-    }
-
     /// See [`SessionCache::last_asked`].
     pub fn last_asked(&self, place: SessionEntry) -> Option<(Monotonic, BrokerEpoch)> {
         self.with(|inner| inner.cache.last_asked(place))

@@ -205,20 +205,29 @@ fn the_last_fetch_of_a_former_process_does_not_keep_records_from_the_follower() 
 }
 
 #[test]
-fn a_follower_whose_session_has_ended_may_lag_like_any_other() {
-    in_the_world(|_, env| async move {
-        let (cluster, [follower, producer, _]) = leader(&env, &[1, 2], &[("replica.lag.time.max.ms", "1000")]).await;
-        let id = follower.send(&of_follower(request((0, 0), &[(0, 0)], 0))).await.unwrap().session_id;
-        for epoch in 1..10 {
-            follower.send(&of_follower(request((id, epoch), &[], 400))).await.unwrap();
-        }
-        follower.send(&of_follower(request((id, -1), &[(1, 0)], 0))).await.unwrap();
-        assert_eq!(produce(&producer, 0, 1, &batch("x")).await.error_code, 0);
-        for (ms, in_sync) in [(900, 2), (700, 1)] {
-            env.sleep(Duration::from_millis(ms)).await;
-            assert_eq!(cluster.partition(0).isr.len(), in_sync);
-        }
-    });
+fn a_follower_whose_session_has_ended_or_forgotten_the_partition_may_lag_like_any_other() {
+    for forgets in [false, true] {
+        in_the_world(move |_, env| async move {
+            let lag = [("replica.lag.time.max.ms", "1000")];
+            let (cluster, [follower, producer, _]) = leader(&env, &[1, 2], &lag).await;
+            let id = follower.send(&of_follower(request((0, 0), &[(0, 0)], 0))).await.unwrap().session_id;
+            for epoch in 1..10 {
+                follower.send(&of_follower(request((id, epoch), &[], 400))).await.unwrap();
+            }
+            let mut last = request((id, if forgets { 10 } else { -1 }), &[(1, 0)], 0);
+            if forgets {
+                let (topic, topic_id) = (last.topics[0].topic.clone(), last.topics[0].topic_id);
+                last.forgotten_topics_data =
+                    vec![ForgottenTopic { topic, topic_id, partitions: vec![0], ..Default::default() }];
+            }
+            follower.send(&of_follower(last)).await.unwrap();
+            assert_eq!(produce(&producer, 0, 1, &batch("x")).await.error_code, 0);
+            for (ms, in_sync) in [(900, 2), (700, 1)] {
+                env.sleep(Duration::from_millis(ms)).await;
+                assert_eq!(cluster.partition(0).isr.len(), in_sync);
+            }
+        });
+    }
 }
 
 #[test]

@@ -30,6 +30,8 @@ pub struct Coordinator {
     phase: Serving,
     /// When transactions are next checked for their timeout.
     timeouts_at: Monotonic,
+    /// Whether the last check for timeouts has left a transaction open because its producer needs a new id.
+    abort_lacks_id: bool,
     /// When expired ids are next removed.
     expiry_at: Monotonic,
     /// The ids whose change the log has refused. Only a planted bug uses it.
@@ -55,6 +57,7 @@ impl Coordinator {
             open: upkeep::Open::default(),
             phase: Serving::Loading,
             timeouts_at: now.mono,
+            abort_lacks_id: false,
             expiry_at: now.mono,
             still_pending: BTreeSet::new(),
         }
@@ -111,7 +114,12 @@ impl Coordinator {
                 self.phase = Serving::Ended;
                 self.release_until(Monotonic::NEVER);
             }
-            Event::ProducerId(id) => self.core.spare_id = Some(id),
+            Event::ProducerId(id) => {
+                self.core.spare_id = Some(id);
+                if self.abort_lacks_id {
+                    self.abort_lacks_id = upkeep::end_overdue(&mut self.core, &mut self.open);
+                }
+            }
             Event::MarkersAnswered { flight, response } => self.markers.on_response(&mut self.core, flight, response),
             Event::Metadata { image } => {
                 self.core.saw_deletion |= hooks::planted!(markers_dropped_after_deletion)
@@ -249,7 +257,7 @@ impl Coordinator {
         self.release_until(now);
         if self.timeouts_at <= now {
             self.timeouts_at = now + self.core.config.timeout_check;
-            upkeep::end_overdue(&mut self.core, &mut self.open);
+            self.abort_lacks_id = upkeep::end_overdue(&mut self.core, &mut self.open);
         }
         if self.expiry_at <= now {
             self.expiry_at = now + self.core.config.expiration_check;
@@ -261,6 +269,11 @@ impl Coordinator {
     /// Whether the host was asked to append everything that was written.
     pub fn is_flushed(&self) -> bool {
         self.core.journal().is_flushed()
+    }
+
+    /// Whether the abort of a transaction that has timed out waits for [`Event::ProducerId`].
+    pub const fn abort_lacks_id(&self) -> bool {
+        self.abort_lacks_id && matches!(self.phase, Serving::In(_))
     }
 
     /// When [`Event::Tick`] is due.

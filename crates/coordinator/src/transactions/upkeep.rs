@@ -32,8 +32,9 @@ pub fn fence(core: &mut Core, id: &str, before: Transaction) -> Result<(), Error
 pub type Open = BTreeMap<Str, ((i16, i64), Monotonic)>;
 
 /// Aborts the transactions that have been open for longer than their timeout, by the wall clock or by the monotonic
-/// one. So a transaction also ends if the clock that stamped its start was ahead.
-pub fn end_overdue(core: &mut Core, open: &mut Open) {
+/// one. So a transaction also ends if the clock that stamped its start was ahead. Returns whether one of them stays
+/// open because its producer needs a new id.
+pub fn end_overdue(core: &mut Core, open: &mut Open) -> bool {
     let now = core.now;
     let before = std::mem::take(open);
     let mut overdue = Vec::new();
@@ -46,12 +47,13 @@ pub fn end_overdue(core: &mut Core, open: &mut Open) {
             overdue.push((id.clone(), it.clone()));
         }
     }
+    let mut lacks_id = false;
     for (id, transaction) in overdue {
         hooks::sometimes!("transaction_timed_out");
-        // Without a new id for its producer it is tried again at the next check.
-        let _ = fence(core, &id, transaction);
+        lacks_id |= fence(core, &id, transaction).is_err();
         core.end_operation();
     }
+    lacks_id
 }
 
 /// Removes the ids that were not used for long. Their producers' ids are not used again.

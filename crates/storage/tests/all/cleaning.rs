@@ -3,13 +3,14 @@
 
 use std::collections::BTreeMap;
 
+use log::cleaning::CleaningRules;
+use protocol::batch::{Batch, BatchBuilder, Batches, Codec, ControlRecord};
+use protocol::{Bytes, Chunks, LeaderEpoch, Offset, Timestamp};
+use storage::{Cleaning, CleaningHow, CleaningStep, CleaningSummary, LogConfig, LogError, LogEvent, OpenHow, Reading};
+
 use crate::support::disk::MemDisk;
 use crate::support::driver::{DIR, Driver};
 use crate::support::{NOW, Random};
-use log::cleaning::CleaningRules;
-use protocol::batch::{Batch, BatchBuilder, Batches, Codec};
-use protocol::{Bytes, Chunks, LeaderEpoch, Offset, Timestamp};
-use storage::{Cleaning, CleaningHow, CleaningStep, CleaningSummary, LogConfig, LogError, LogEvent, OpenHow, Reading};
 
 const ALL: Offset = Offset(i64::MAX);
 
@@ -59,9 +60,20 @@ fn filled(random: &mut Random) -> Driver {
 
 /// Cleans the log, whose part below `cleaned` is clean. `None` if the disk has done `ops` operations before the end.
 fn clean_until(driver: &mut Driver, random: &mut Random, cleaned: i64, ops: u64) -> Option<CleaningSummary> {
+    clean_at(NOW, driver, random, cleaned, ops)
+}
+
+fn clean_at(
+    now: Timestamp,
+    driver: &mut Driver,
+    random: &mut Random,
+    cleaned: i64,
+    ops: u64,
+) -> Option<CleaningSummary> {
     let stable = driver.log.log_end_offset();
     let dirty = driver.log.dirty(Some(Offset(cleaned)), stable, NOW, &CleaningRules::default());
-    let mut cleaning = Cleaning::new(driver.disk.disk(), driver.log.plan_cleaning(&dirty), how());
+    let mut cleaning =
+        Cleaning::new(driver.disk.disk(), driver.log.plan_cleaning(&dirty), CleaningHow { now, ..how() });
     loop {
         match driver.disk.clone().block_until(random, cleaning.step(), ops)?.expect("a sound disk") {
             CleaningStep::Worked(_) => {}
@@ -316,4 +328,34 @@ fn the_first_batch_of_each_epoch_stays() {
         starts.entry(header.leader_epoch.0).or_insert(header.base_offset.0);
     }
     assert_eq!((1..6).map(|epoch| starts[&epoch]).collect::<Vec<_>>(), [14, 28, 42, 56, 70]);
+}
+
+#[test]
+fn a_transaction_that_is_open_in_a_snapshot_keeps_its_marker() {
+    let random = &mut Random::new(1);
+    let mut driver = Driver::open(&MemDisk::default(), random, &config(), OpenHow::UNKNOWN);
+    driver.log.assign_epoch(LeaderEpoch(1));
+    let of = |mut builder: BatchBuilder, key: u8, size: usize| {
+        builder.append(NOW, Some(vec![key].into()), Some(vec![0; size].into()), &[]);
+        builder.build().expect("a small batch")
+    };
+    let plain = |key, size| of(BatchBuilder::new(Codec::None), key, size);
+    let own = |sequence| BatchBuilder::new(Codec::None).producer(7, 0, sequence);
+    let marker = ControlRecord::Abort(Default::default()).marker_batch(7, 0, NOW).expect("a small batch");
+    // The transaction spans the first two segments, which are too full to be joined.
+    let first = [plain(1, 300), of(own(0).transactional(), 2, 1), plain(3, 150)];
+    for batch in first.into_iter().chain([plain(4, 300), marker, of(own(1), 5, 1), plain(6, 600), plain(7, 600)]) {
+        driver.log.append_as_leader(LeaderEpoch(1), vec![batch], NOW).expect("the log takes appends");
+        driver.settle(random);
+    }
+    let flush = driver.log.flush();
+    driver.wait(random, flush);
+    for pass in 0..4 {
+        clean_at(Timestamp(NOW.0 + pass * 2_000), &mut driver, random, 0, u64::MAX);
+    }
+    driver.settle(random);
+    driver.disk.kill(random);
+    let again =
+        Driver::open(&driver.disk, random, &config(), OpenHow { recovery_point: Offset(3), ..OpenHow::UNKNOWN });
+    assert_eq!(again.log.producers().open_transactions().len(), 0);
 }

@@ -7,6 +7,7 @@ use protocol::Str;
 use protocol::messages::JoinGroupRequest;
 
 use crate::rules::judge::Judge;
+use crate::rules::model::limits::nanos;
 
 /// Who has joined since the last generation began.
 #[derive(Default)]
@@ -34,11 +35,12 @@ impl JoinPhase {
     pub fn end<'a>(&mut self, judge: &Judge<'_>, group: &Str, mut members: impl Iterator<Item = &'a Str>) {
         let joined = std::mem::take(&mut self.joined);
         self.offered.retain(|id, _| !joined.contains(id));
-        // The id of a client whose connection was closed is not seen.
-        let mut waiting = judge.node.waiting.about::<JoinGroupRequest>(group);
-        let has_unseen_id = waiting.any(|it| it.member_id.is_empty() && it.group_instance_id.is_none());
-        if std::mem::take(&mut self.follows_stable) && members.all(|id| joined.contains(id)) && !has_unseen_id {
-            let complete_ns = self.offered.values().fold(self.changed_ns, |last, until_ns| last.max(*until_ns));
+        if std::mem::take(&mut self.follows_stable) && members.all(|id| joined.contains(id)) {
+            // The id of a client whose connection was closed is not seen. The group waits for it as for any other.
+            let waiting = judge.node.waiting.since::<JoinGroupRequest>(group);
+            let unseen = waiting.filter(|(_, it)| it.member_id.is_empty() && it.group_instance_id.is_none());
+            let unseen = unseen.map(|(read_ns, it)| read_ns + nanos(it.session_timeout_ms));
+            let complete_ns = self.offered.values().copied().chain(unseen).fold(self.changed_ns, u64::max);
             let claim = "a join phase went on although all members had joined";
             judge.within(complete_ns, 0, claim, format_args!("nobody was missing after {}", Seconds(complete_ns)));
         }

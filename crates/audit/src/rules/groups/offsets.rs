@@ -184,15 +184,19 @@ struct Possible {
     is_pending: bool,
     /// The ids of the topics for which these were committed.
     topics: Vec<Uuid>,
+    /// Why the log may have none of them.
+    why_gone: Option<&'static str>,
 }
 
 impl Possible {
     fn of(led: &Led<'_>, group: &Group, partition: &TopicPartition) -> Option<Self> {
-        let mut possible = Self::default();
+        let versions = group.offsets.get(partition)?;
+        let why_gone = versions.why_gone(led.view, |commit| commit.producer == NO_PRODUCER);
+        let mut possible = Self { why_gone, ..Self::default() };
         // Whether a later record removes the offset, and whether one has certainly replaced it.
         let mut is_removed = false;
         let mut is_replaced = false;
-        for version in group.offsets.get(partition)?.held(led.view) {
+        for version in versions.held(led.view) {
             let end = version.and_then(|(stamp, commit)| match commit {
                 Some(commit) if commit.producer != NO_PRODUCER => outcome(led, commit.producer, *stamp),
                 _ => Some(Some((stamp.offset, true))),
@@ -229,7 +233,8 @@ impl Possible {
                 || x.cluster.has_lacked(x.node, &partition.topic, x.read_ns);
             let excuse = (offset == -1 && is_other_topic).then_some(DELETED);
             let claim = "OffsetFetch returned an offset that is not the committed one";
-            x.require_unless(Promise::State, self.offsets.contains(&offset), excuse, claim, detail);
+            let why_gone = self.why_gone.filter(|_| offset == -1);
+            x.require_unless(Promise::State, self.offsets.contains(&offset), excuse.or(why_gone), claim, detail);
             let claim = "OffsetFetch returned an offset that an open transaction may replace";
             x.require_unless(Promise::Early, !(stable && self.is_pending), excuse, claim, detail);
         } else if error == ErrorCode::UnstableOffsetCommit {

@@ -50,7 +50,14 @@ impl Groups {
                 let new = write.value().map(|value: ConsumerGroupMetadataValue| value.epoch);
                 if let (Some(judge), Some(old), Some(new)) = (judge, group.epoch.value(view), new) {
                     let claim = "the epoch of a consumer group did not rise by one";
-                    judge.require(Promise::Step, new == old + 1, claim, format_args!("{new} after {old}"));
+                    let excuse = group.epoch.why_gone(view, |_| true).filter(|_| new <= *old);
+                    judge.require_unless(
+                        Promise::Step,
+                        new == old + 1,
+                        excuse,
+                        claim,
+                        format_args!("{new} after {old}"),
+                    );
                 }
                 group.epoch.push(stamp, new);
             }

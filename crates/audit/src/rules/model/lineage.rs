@@ -35,6 +35,8 @@ pub struct Epoch {
     is_whole: bool,
     /// The end of the last batch that was submitted.
     next: Offset,
+    /// Below this offset a replica has compacted the batches of this epoch.
+    compacted: Offset,
 }
 
 #[derive(Default)]
@@ -50,7 +52,7 @@ impl Lineage {
     pub fn elected(&mut self, epoch: LeaderEpoch, leader: NodeId, start: Offset, parent: Option<LeaderEpoch>) {
         let parent = parent.and_then(|last| self.view(last)?.epoch_at(start.plus(-1))).filter(|last| *last < epoch);
         let is_whole = start == Offset::ZERO || parent.is_some_and(|parent| self.epochs[&parent].is_whole);
-        let new = Epoch { leader, start, committed: Offset::ZERO, parent, is_whole, next: start };
+        let new = Epoch { leader, start, committed: Offset::ZERO, parent, is_whole, next: start, compacted: start };
         self.epochs.entry(epoch).or_insert(new);
     }
 
@@ -67,6 +69,16 @@ impl Lineage {
             self.rewritten.insert((epoch, base), self.serial);
         }
         Stamp { offset: base, epoch, at_ns, serial: self.serial }
+    }
+
+    /// A replica whose log ends in this epoch has compacted it below `end`.
+    pub fn compacted(&mut self, last: LeaderEpoch, mut end: Offset) {
+        let mut next = Some(last);
+        while let Some(epoch) = next.and_then(|epoch| self.epochs.get_mut(&epoch)) {
+            epoch.compacted = epoch.compacted.max(end);
+            end = end.min(epoch.start);
+            next = epoch.parent;
+        }
     }
 
     pub fn leaders(&self) -> impl Iterator<Item = NodeId> {
@@ -118,6 +130,11 @@ impl View<'_> {
         let mut rewritten = self.lineage.rewritten.range((stamp.epoch, Offset::ZERO)..=(stamp.epoch, stamp.offset));
         let has_failed = rewritten.next_back().is_some_and(|(_, serial)| *serial > stamp.serial);
         Some(self.epoch_at(stamp.offset)? == stamp.epoch && !has_failed)
+    }
+
+    /// Whether compaction has passed what was written there, in whichever log.
+    pub fn was_compacted(self, stamp: Stamp) -> bool {
+        self.lineage.epochs.get(&stamp.epoch).is_some_and(|epoch| stamp.offset < epoch.compacted)
     }
 
     /// What the leader of the epoch before has committed of this log.

@@ -142,7 +142,10 @@ impl Replica {
                 self.begins(at_ns, to);
                 log.removed_below = log.removed_below.max(Some(to));
             }
-            Observation::LogCleaned { end, .. } => log.removed_below = log.removed_below.max(Some(end)),
+            Observation::LogCleaned { end, .. } => {
+                log.removed_below = log.removed_below.max(Some(end));
+                self.last_epoch.inspect(|last| log.lineage.compacted(*last, end));
+            }
             Observation::Isr { ref committed, .. } => self.isr.set(at_ns, committed.clone()),
             _ => {}
         }

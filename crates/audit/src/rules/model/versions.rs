@@ -9,6 +9,8 @@ use crate::rules::model::lineage::{Stamp, View};
 /// The most versions that are kept.
 const KEPT: usize = 128;
 
+const COMPACTED_AND_LOST: &str = "an election lost the record that compaction had kept of this key";
+
 /// A version; its value is `None` in a tombstone.
 pub type Version<T> = (Stamp, Option<T>);
 
@@ -44,6 +46,14 @@ impl<T> Versions<T> {
             None => Some(None),
         });
         known.chain((self.is_cut || !view.is_whole()).then_some(None))
+    }
+
+    /// Why a log may lack its newest value that `counts`: compaction has removed it for a later one, which is lost.
+    pub fn why_gone(&self, view: View<'_>, counts: impl Fn(&T) -> bool) -> Option<&'static str> {
+        let is_lost = |stamp: Stamp| view.holds(stamp) == Some(false);
+        let is_later = |(stamp, value): &&Version<T>| is_lost(*stamp) || value.as_ref().is_some_and(|it| !counts(it));
+        let mut later = self.list.iter().rev().take_while(is_later);
+        later.any(|(stamp, _)| is_lost(*stamp) && view.was_compacted(*stamp)).then_some(COMPACTED_AND_LOST)
     }
 
     /// The state in the part of a log below an offset.

@@ -31,8 +31,13 @@ impl Waiting {
 
     /// The requests of one API about a group or a transactional id.
     pub fn about<R: Request>(&self, name: &str) -> impl Iterator<Item = &R> {
-        let requests = self.0.get(name).into_iter().flatten();
-        requests.filter(|request| request.frame.api == R::KEY).filter_map(|request| request.decode())
+        self.since(name).map(|(_, request)| request)
+    }
+
+    /// The same, each with the time at which it was read.
+    pub fn since<R: Request>(&self, name: &str) -> impl Iterator<Item = (u64, &R)> {
+        let requests = self.0.get(name).into_iter().flatten().filter(|request| request.frame.api == R::KEY);
+        requests.filter_map(|request| Some((request.read_ns.get().copied().unwrap_or(0), request.decode()?)))
     }
 }
 

@@ -38,6 +38,8 @@ struct Leader {
     has_proposed: bool,
     /// Whether the controller has said that a change was not made.
     was_refused: bool,
+    /// When it last gave up a change that was refused. Until then it could not ask for another one.
+    gave_up_ns: u64,
 }
 
 /// By node, and by the names that clients use.
@@ -74,7 +76,9 @@ impl Leaders {
                     detail,
                 );
                 leader.has_proposed = false;
-                leader.was_refused = false;
+                if std::mem::take(&mut leader.was_refused) {
+                    leader.gave_up_ns = event.at_ns;
+                }
             }
             _ => {}
         }
@@ -171,7 +175,9 @@ impl Leaders {
                 if let Some(behind_ns) = has.and_then(|has| replica.end.holds_since(from_ns, |end| *end > has)) {
                     let claim = "a leader keeps a follower in the ISR that lags";
                     let detail = format_args!("node {id} has been behind since {}", Seconds(behind_ns));
-                    judge.on(&replica.partition).within(behind_ns, lag * 3 / 2, claim, detail);
+                    // It looks for such followers twice within the lag.
+                    let since_ns = behind_ns.max(leader.gave_up_ns.saturating_sub(lag));
+                    judge.on(&replica.partition).within(since_ns, lag * 3 / 2, claim, detail);
                 }
             }
         }

@@ -151,12 +151,16 @@ fn generations_rise_by_one() {
 
 #[test]
 fn a_join_phase_waits_only_for_members_and_for_clients_with_an_id() {
-    for (session_timeout_ms, due_ms) in [(0, 0), (300, 300)] {
+    for (session_timeout_ms, due_ms, is_answered) in [(0, 0, true), (300, 300, true), (300, 300, false)] {
         rule("a join phase went on although all members had joined", |lab, wrong| {
             load(lab);
             let request = JoinGroupRequest { session_timeout_ms, ..join("", "", 0).0 };
             let error_code = ErrorCode::MemberIdRequired.code();
-            lab.call((request, m!(JoinGroupResponse { error_code, member_id: "b".into() })));
+            if is_answered {
+                lab.call((request, m!(JoinGroupResponse { error_code, member_id: "b".into() })));
+            } else {
+                lab.read(&request);
+            }
             lab.read(&join("a", "a", 4).0);
             enter(lab, "PreparingRebalance", 3);
             lab.wait(due_ms + pick(wrong, 51, 49));

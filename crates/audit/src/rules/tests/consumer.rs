@@ -187,6 +187,19 @@ fn the_owner_of_a_partition_commits() {
 }
 
 #[test]
+fn an_epoch_may_go_back_only_if_compaction_had_passed_the_lost_one() {
+    rule("the epoch of a consumer group did not rise by one", |lab, wrong| {
+        let write = |lab: &mut Lab, epoch| {
+            lab.record(OFFSETS_TOPIC, key(3, &["g"]), Some(value(&m!(ConsumerGroupMetadataValue { epoch }))));
+        };
+        lab.coordinate(OFFSETS_TOPIC);
+        [5, 6].into_iter().for_each(|epoch| write(lab, epoch));
+        lab.compact_and_lose(OFFSETS_TOPIC, pick(wrong, 1, 2), 1);
+        write(lab, 2);
+    });
+}
+
+#[test]
 fn only_the_first_epoch_of_a_converted_group_is_free() {
     rule("the epoch of a consumer group did not rise by one", |lab, wrong| {
         lab.coordinate(OFFSETS_TOPIC);

@@ -123,6 +123,13 @@ impl Lab {
         self.elect(("orders~2", Uuid::from_halves(8, 8)), 0, image);
     }
 
+    /// The node is killed and started, and has read the metadata up to `image`.
+    pub fn restart(&mut self, image: i64) {
+        self.event(Observation::ProcessEnded { how: runtime::observation::ProcessEnd::Killed, why: String::new() });
+        self.event(Observation::ProcessStarted);
+        self.event(Observation::ImageApplied { offset: Offset(image), digest: 0 });
+    }
+
     /// The controller begins a leader epoch with the record at offset 12, and the node has read up to `image`.
     pub fn elect(&mut self, (topic, topic_id): (&str, Uuid), epoch: i32, image: i64) {
         self.event(Observation::PartitionCommitted {
@@ -235,6 +242,15 @@ impl Lab {
     /// A coordinator appends a record.
     pub fn record(&mut self, topic: &str, key: Vec<u8>, value: Option<Bytes>) {
         self.append(topic, one_record(BatchBuilder::new(Codec::None), Some(key.into()), value));
+    }
+
+    /// The node compacts a log below `compacted`, loses it from `cut` on, and leads it again.
+    pub fn compact_and_lose(&mut self, topic: &str, compacted: i64, cut: i64) {
+        self.event(Observation::LogCleaned { partition: partition(topic), end: Offset(compacted) });
+        self.role(topic, ReplicaRole::Follower, 2);
+        let (from, _, leader_epoch) = self.log(topic);
+        self.event(Observation::Truncated { partition: partition(topic), from, to: Offset(cut), leader_epoch });
+        self.lead(topic, 3);
     }
 
     /// The leader commits all that it has.

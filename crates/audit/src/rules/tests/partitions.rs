@@ -244,6 +244,17 @@ fn a_follower_leaves_the_isr_when_it_lags() {
         lab.fact(Fact::IsrProposed { partition: partition(ORDERS), isr: ids(&[1]) });
     });
     rule("a leader keeps a follower in the ISR that lags", |lab, wrong| fall_behind(lab, pick(wrong, 1_551, 1_549)));
+    rule("a leader keeps a follower in the ISR that lags", |lab, wrong| {
+        fall_behind(lab, 0);
+        lab.isr(ORDERS, 0, &[1, 2], &[1, 2, 3]);
+        lab.wait(3 * TIMEOUT);
+        let error_code = ErrorCode::IneligibleReplica.code();
+        let partitions = vec![m!(alter_partition_response::PartitionData { error_code })];
+        let topics = vec![m!(alter_partition_response::TopicData { topic_id: ORDERS_ID, partitions })];
+        lab.receive((protocol::messages::AlterPartitionRequest::default(), m!(AlterPartitionResponse { topics })));
+        lab.isr(ORDERS, 0, &[1, 2], &[1, 2]);
+        lab.wait(TIMEOUT / 2 + pick(wrong, 51, 49));
+    });
     rule("a follower fetched beyond what it has written", |lab, wrong| {
         lab.orders(pick(wrong, 1, 2));
         lab.role(ORDERS, ReplicaRole::Follower, 2);

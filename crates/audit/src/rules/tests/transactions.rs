@@ -194,4 +194,10 @@ fn a_deletion_excuses_only_a_missing_marker_of_its_topic() {
         prepare(lab, true);
         write(lab, COMPLETE_COMMIT, 4, &[]);
     });
+    rule("a transaction is complete although a partition has not confirmed its marker", |lab, wrong| {
+        lab.recreate(12);
+        lab.restart(pick(wrong, 12, 11));
+        prepare(lab, true);
+        write(lab, COMPLETE_COMMIT, 4, &[]);
+    });
 }

@@ -334,6 +334,11 @@ impl HostedPartition {
             self.report_step(ctx, || CoordinatorStep::Woke);
             self.tick_with::<Coordinator>(ctx);
             self.tick_with::<transactions::Coordinator>(ctx);
+            while self.transactions.as_ref().is_some_and(|hosted| hosted.machine.abort_lacks_id())
+                && let Some(id) = ctx.lifecycle.take_producer_id()
+            {
+                self.apply_own::<transactions::Coordinator>(ctx, transactions::Event::ProducerId(id));
+            }
         }
     }
 

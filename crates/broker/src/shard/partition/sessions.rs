@@ -17,10 +17,10 @@ impl HostedPartition {
     /// repeated a fetch at the old end, which proves that they are in sync.
     pub fn recall_fetches(&mut self, ctx: &Context, effects: &mut Effects) {
         for parked in self.parked_sessions.iter().filter(|parked| !parked.replica.is_none()) {
-            // Nothing tells when an evicted session last fetched, so the follower's lag counts from now on.
-            let is_evicted = || self.view.isr.contains(&parked.replica) && ctx.sessions.has_ended(parked.place);
-            let evicted = || is_evicted().then_some((ctx.now.mono, parked.broker_epoch));
-            if let Some((at, broker_epoch)) = ctx.sessions.last_asked(parked.place).or_else(evicted) {
+            // Nothing tells when a session last fetched that has ended or forgotten the partition, so the follower's
+            // lag counts from now on.
+            let unknown = || self.view.isr.contains(&parked.replica).then_some((ctx.now.mono, parked.broker_epoch));
+            if let Some((at, broker_epoch)) = ctx.sessions.last_asked(parked.place).or_else(unknown) {
                 self.machine.step(ctx.now, Event::StillFetched { replica: parked.replica, broker_epoch, at }, effects);
             }
         }
