@@ -37,5 +37,7 @@ pub use consumer::{Consumer, ConsumerCounters, ConsumerEvent, Start};
 pub use group::{Commit, CommitOutcome, GroupConsumer, GroupEvent, Membership};
 pub use metadata::{Metadata, PartitionMetadata, TopicMetadata};
 pub use murmur2::{murmur2, partition_of_key};
-pub use producer::{Delivered, Delivery, MAX_BLOCK, Outcome, Producer, ProducerCounters, ProducerRecord, SendError};
+pub use producer::{
+    Delivered, Delivery, MAX_BLOCK, Outcome, Producer, ProducerCounters, ProducerLimits, ProducerRecord, SendError,
+};
 pub use transaction::{TransactionError, TransactionalProducer};

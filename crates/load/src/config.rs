@@ -2,10 +2,10 @@
 
 use std::time::Duration;
 
-use client::{Acks, AutoOffsetReset, ClientConfig, IsolationLevel};
+use client::{Acks, AutoOffsetReset, ClientConfig, IsolationLevel, ProducerLimits};
 use runtime::Address;
 use scenario::timers::client_config;
-use scenario::{Effective, Load, Scenario, Work};
+use scenario::{Effective, Load, Scenario, Shape, Work};
 
 /// The configuration of a client.
 pub fn config(scenario: &Scenario, name: &str, bootstrap: Vec<Address>) -> ClientConfig {
@@ -39,7 +39,7 @@ pub fn config_of(load: &Load, mut config: ClientConfig) -> ClientConfig {
     config.client_rack = options.rack.as_str().into();
     config.max_partition_fetch_bytes = i32::try_from(options.fetch).unwrap_or(i32::MAX);
     config.epoch_per_transaction = options.version >= 2;
-    config.enable_auto_commit = !options.transacts();
+    config.enable_auto_commit = !options.transacts() && options.shape.handling.commit.is_none();
     if options.reads_committed {
         config.isolation_level = IsolationLevel::ReadCommitted;
     }
@@ -60,5 +60,14 @@ pub fn config_of(load: &Load, mut config: ClientConfig) -> ClientConfig {
     if options.transaction_timeout > 0 {
         config.transaction_timeout = Duration::from_nanos(options.transaction_timeout).max(Duration::from_millis(1));
     }
+    options.shape.configure(&mut config);
     config
+}
+
+/// The properties of a load's producers that a [`ClientConfig`] does not have.
+pub(crate) fn limits_of(shape: &Shape) -> ProducerLimits {
+    let mut limits = ProducerLimits::default();
+    limits.max_block = shape.number("max.block.ms").map(Duration::from_millis);
+    limits.retries = shape.number("retries").and_then(|retries| u32::try_from(retries).ok());
+    limits
 }

@@ -12,6 +12,7 @@ use scenario::{Conduct, LoadOptions};
 
 use crate::record::Recorder;
 use crate::rhythm::Rhythm;
+use crate::worker::Worker;
 
 /// What tells the send of a record: its value, or the header of a tombstone.
 pub(crate) fn written(record: &Record) -> Bytes {
@@ -40,6 +41,7 @@ pub struct Consuming {
     pub config: ClientConfig,
     pub conduct: Conduct,
     pub options: LoadOptions,
+    pub worker: Worker,
 }
 
 impl Consuming {
@@ -56,6 +58,7 @@ impl Consuming {
         let mut rhythm = Rhythm::new(&env, &self.options);
         let is_draining =
             || self.partitions.first().is_none_or(|(partition, _)| recorder.is_draining(&partition.topic));
+        let mut rng = env.rng(&format!("work {}", self.config.client_id));
         let mut client = self.client;
         // By partition: the number under which it reads since a reset there, and the last of such numbers.
         let mut reset: BTreeMap<TopicPartition, u16> = BTreeMap::new();
@@ -90,10 +93,15 @@ impl Consuming {
                         continue;
                     };
                     let index = recorder.index_of(*index, topic_id);
-                    let now = env.mono().0;
+                    let mut done_at = env.mono();
                     let client = reset.get(&partition).copied().unwrap_or(client);
                     for record in records {
-                        recorder.read(self.load, client, index, record.offset, &written(&record), now);
+                        if self.worker.handling.works() {
+                            done_at = done_at + self.worker.time(&partition, record.offset, done_at, &mut rng);
+                            env.sleep_until(done_at).await;
+                            done_at = done_at.max(env.mono());
+                        }
+                        recorder.read(self.load, client, index, record.offset, &written(&record), done_at.0);
                     }
                 }
                 ConsumerEvent::OutOfRange { partition, .. } | ConsumerEvent::Truncated { partition, .. } => {

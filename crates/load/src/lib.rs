@@ -7,6 +7,7 @@
 
 pub mod config;
 mod consumer;
+mod content;
 pub mod curve;
 pub mod echo;
 mod ends;
@@ -25,3 +26,4 @@ pub mod topics;
 mod transactor;
 mod unusual;
 pub mod value;
+mod worker;

@@ -7,13 +7,16 @@ use std::time::Duration;
 
 use client::{Assignor, ClientConfig, CommitOutcome, ConsumerEvent, GroupConsumer, GroupEvent, GroupProtocol};
 use history::{ClientId, GroupAct, GroupInfo, GroupStep, Input};
-use protocol::{Monotonic, Offset, Str, TopicPartition};
+use protocol::batch::Record;
+use protocol::{Monotonic, Offset, Str, TopicPartition, Uuid};
+use rand_chacha::ChaCha8Rng;
 use runtime::Env;
-use scenario::{Conduct, Group, GroupAssignor, Scenario, timers};
+use scenario::{CommitAt, Conduct, Group, GroupAssignor, Scenario, timers};
 
 use crate::consumer::{charge_for, written};
 use crate::record::Recorder;
 use crate::transactor::Transactor;
+use crate::worker::Worker;
 
 /// How often a member looks whether its load pauses.
 const LOOK: Duration = Duration::from_millis(250);
@@ -21,7 +24,7 @@ const LOOK: Duration = Duration::from_millis(250);
 /// What the history needs to know of a group.
 pub fn group_info(scenario: &Scenario, group: &Group) -> GroupInfo {
     let is_modern = group.protocol == GroupProtocol::Consumer;
-    GroupInfo { name: group.name.clone(), is_modern, session_ns: timers::group_session(scenario, group.protocol) }
+    GroupInfo { name: group.name.clone(), is_modern, session_ns: timers::session_of(scenario, group) }
 }
 
 /// One consuming client of a group.
@@ -34,6 +37,10 @@ pub struct Member {
     partitions: BTreeMap<TopicPartition, u32>,
     config: ClientConfig,
     conduct: Conduct,
+    worker: Worker,
+    is_pipeline: bool,
+    /// When the history last got the time at which the member was heard.
+    noted: Monotonic,
     /// The number in the history under which each partition is read. It changes whenever reading begins anew, so that
     /// what is read again after a rebalance is no step back.
     reads_as: BTreeMap<TopicPartition, u16>,
@@ -52,6 +59,7 @@ impl Member {
         partitions: BTreeMap<TopicPartition, u32>,
         config: ClientConfig,
         conduct: Conduct,
+        worker: Worker,
     ) -> Self {
         let topic = partitions.keys().next().map_or(Str::EMPTY, |partition| partition.topic.clone());
         let config = ClientConfig {
@@ -66,16 +74,33 @@ impl Member {
             auto_commit_interval: Duration::from_nanos(group.commit),
             ..config
         };
-        let reads_as = BTreeMap::new();
-        let reset_at = BTreeMap::new();
-        Self { load, client, topic, partitions, config, conduct, reads_as, uncopied: Vec::new(), reset_at }
+        Self {
+            load,
+            client,
+            topic,
+            partitions,
+            config,
+            conduct,
+            worker,
+            is_pipeline: false,
+            noted: Monotonic::default(),
+            reads_as: BTreeMap::new(),
+            uncopied: Vec::new(),
+            reset_at: BTreeMap::new(),
+        }
     }
 
-    /// Reads until the process ends. While the load pauses or the client rests, it is not in the group.
+    /// Reads until the process ends. While the load pauses, the client rests or `members` lacks it, it is not in the
+    /// group.
     pub async fn run(mut self, env: Env, recorder: Recorder, mut pipeline: Option<Transactor>) {
         self.note(GroupAct::Started, 0, Monotonic::default(), env.mono(), &recorder);
+        if self.is_absent(&env, &recorder) {
+            self.note(GroupAct::Left, 0, Monotonic::default(), env.mono(), &recorder);
+        }
+        self.is_pipeline = pipeline.is_some();
+        let mut rng = env.rng(&format!("work {}", self.config.client_id));
         loop {
-            while recorder.is_paused(self.load, self.client) {
+            while self.is_absent(&env, &recorder) || recorder.is_paused(self.load, self.client) {
                 if recorder.is_ended()
                     && let Some(pipeline) = pipeline.take()
                 {
@@ -89,8 +114,8 @@ impl Member {
             }
             let mut member = self.new_member(&env, &recorder);
             let mut leaves = false;
-            let mut noted = env.mono();
-            let mut copy_at = noted;
+            self.noted = env.mono();
+            let mut copy_at = self.noted;
             loop {
                 if let Some(pipeline) = pipeline.take_if(|_| recorder.is_ended()) {
                     pipeline.finish();
@@ -107,23 +132,93 @@ impl Member {
                     }
                     until = copy_at.min(env.mono() + LOOK);
                 }
-                if let Ok(event) = env.timeout_at(until, member.next()).await
-                    && !self.take(event, member.heard(), &env, &recorder)
-                {
-                    break;
+                let works = self.worker.handling.works();
+                if works && recorder.is_work_stopped() {
+                    member.stop_reading();
                 }
-                if env.mono().since(noted) >= LOOK || recorder.are_groups_ended() {
-                    noted = env.mono();
-                    self.note(GroupAct::Heard, 0, member.heard(), noted, &recorder);
+                match env.timeout_at(until, member.next()).await {
+                    Ok(GroupEvent::Read(first @ ConsumerEvent::Records { .. })) if works => {
+                        self.work(first, &mut member, &env, &recorder, &mut rng).await;
+                    }
+                    Ok(event) => {
+                        if !self.take(event, member.heard(), &env, &recorder) {
+                            break;
+                        }
+                    }
+                    Err(_) => {}
                 }
+                self.note_heard(&member, &env, &recorder);
                 if recorder.are_groups_ended() {
                     return;
                 }
-                if !leaves && recorder.is_paused(self.load, self.client) {
+                if !leaves && (self.is_absent(&env, &recorder) || recorder.is_paused(self.load, self.client)) {
                     leaves = true;
                     member.leave();
                 }
             }
+        }
+    }
+
+    /// Whether `members` lacks this client. After the loads their last number holds.
+    fn is_absent(&self, env: &Env, recorder: &Recorder) -> bool {
+        if self.worker.handling.members.is_empty() {
+            return false;
+        }
+        let is_absent = !self.worker.has_member(self.client, recorder.ended_ns().unwrap_or(env.mono().0));
+        recorder.set_absent(ClientId::new(self.load, self.client), is_absent);
+        is_absent
+    }
+
+    /// Works on the records of one poll. Each counts as read when it is done, also after an eviction.
+    async fn work(
+        &mut self,
+        first: ConsumerEvent,
+        member: &mut GroupConsumer,
+        env: &Env,
+        recorder: &Recorder,
+        rng: &mut ChaCha8Rng,
+    ) {
+        let polled = member.poll(first);
+        self.commit_if(CommitAt::BeforeWork, member, env, recorder).await;
+        let mut done_at = env.mono();
+        for event in polled {
+            charge_for(env, &event);
+            let ConsumerEvent::Records { partition, topic_id, records, .. } = &event else { continue };
+            for record in records {
+                done_at = done_at + self.worker.time(partition, record.offset, done_at, rng);
+                while env.mono() < done_at && !recorder.is_work_stopped() {
+                    let stays = member.keep_alive(done_at.min(env.mono() + LOOK)).await;
+                    self.note_stays(stays, member, env, recorder);
+                }
+                self.read_records((partition, *topic_id), std::slice::from_ref(record), env.mono(), recorder);
+            }
+        }
+        self.commit_if(CommitAt::AfterWork, member, env, recorder).await;
+    }
+
+    /// Commits and waits for the outcome, if the load does that at this point.
+    async fn commit_if(&mut self, at: CommitAt, member: &mut GroupConsumer, env: &Env, recorder: &Recorder) {
+        if self.worker.handling.commit == Some(at) {
+            member.commit();
+            while member.is_committing() && !recorder.is_work_stopped() {
+                let stays = member.await_commit(env.mono() + LOOK).await;
+                self.note_stays(stays, member, env, recorder);
+            }
+        }
+    }
+
+    /// A member that is evicted leaves with its partitions.
+    fn note_stays(&mut self, stays: bool, member: &GroupConsumer, env: &Env, recorder: &Recorder) {
+        if !stays {
+            self.note(GroupAct::Left, 0, member.heard(), env.mono(), recorder);
+        }
+        self.note_heard(member, env, recorder);
+    }
+
+    fn note_heard(&mut self, member: &GroupConsumer, env: &Env, recorder: &Recorder) {
+        if env.mono().since(self.noted) >= LOOK || recorder.are_groups_ended() {
+            self.noted = env.mono();
+            self.note(GroupAct::Heard, 0, member.heard(), self.noted, recorder);
         }
     }
 
@@ -132,6 +227,7 @@ impl Member {
         let recorder = recorder.clone();
         GroupConsumer::new(env, self.config.clone(), [self.topic.clone()])
             .like_java(self.conduct.is_kafka())
+            .with_max_poll_records(self.worker.poll_records)
             .with_commit_sink(move |commit| own.committing(&commit.offsets, commit.sent.0, commit.epoch, &recorder))
     }
 
@@ -234,27 +330,30 @@ impl Member {
         self.reads_as.insert(partition, recorder.new_reader(self.load));
     }
 
+    fn read_records(&mut self, of: (&TopicPartition, Uuid), records: &[Record], now: Monotonic, recorder: &Recorder) {
+        let (partition, topic_id) = of;
+        let (Some(first), Some(client)) = (self.partitions.get(partition), self.reads_as.get(partition)) else {
+            return;
+        };
+        let index = recorder.index_of(*first, topic_id);
+        let copied_below = self.reset_at.get(partition).filter(|_| index == *first).copied();
+        for record in records {
+            recorder.read(self.load, *client, index, record.offset, &written(record), now.0);
+            if self.is_pipeline && copied_below <= Some(record.offset) {
+                let value = recorder.value_of(&written(record));
+                self.uncopied.push((
+                    partition.clone(),
+                    Input { partition: index, offset: record.offset, value },
+                    now.0,
+                ));
+            }
+        }
+    }
+
     fn read(&mut self, event: ConsumerEvent, now: Monotonic, recorder: &Recorder) {
         match event {
             ConsumerEvent::Records { partition, topic_id, records, .. } => {
-                let (Some(index), Some(client)) = (self.partitions.get(&partition), self.reads_as.get(&partition))
-                else {
-                    return;
-                };
-                let first = *index;
-                let index = recorder.index_of(*index, topic_id);
-                let copied_below = self.reset_at.get(&partition).filter(|_| index == first).copied();
-                for record in records {
-                    recorder.read(self.load, *client, index, record.offset, &written(&record), now.0);
-                    if !self.config.enable_auto_commit && copied_below <= Some(record.offset) {
-                        let input = Input {
-                            partition: index,
-                            offset: record.offset,
-                            value: recorder.value_of(&written(&record)),
-                        };
-                        self.uncopied.push((partition.clone(), input, now.0));
-                    }
-                }
+                self.read_records((&partition, topic_id), &records, now, recorder);
             }
             ConsumerEvent::OutOfRange { partition, position } => {
                 let below = self.reset_at.entry(partition.clone()).or_insert(position);

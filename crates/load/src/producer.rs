@@ -8,6 +8,7 @@ use protocol::Str;
 use runtime::{Env, lock};
 use scenario::Conduct;
 
+use crate::config::limits_of;
 use crate::record::Recorder;
 use crate::records::{Records, code};
 use crate::rhythm::Rhythm;
@@ -53,7 +54,8 @@ impl Producing {
         let mut rhythm = Rhythm::new(&env, &records.options);
         let start = |records: &Records| {
             let producer = Producer::with_sink(&env, config.clone(), records.sink(&recorder));
-            producer.like_java(conduct.is_kafka()).with_produce_version(records.options.shape.api_version)
+            let shape = &records.options.shape;
+            producer.like_java(conduct.is_kafka()).with_limits(limits_of(shape)).with_produce_version(shape.api_version)
         };
         let mut producer = start(&records);
         let place = producers.add(&producer);

@@ -29,6 +29,8 @@ struct RecorderState {
     topics: Option<Box<dyn TopicNames>>,
     /// By partition index: since when the topic is deleted, or is about to be. Its records no longer count as lag.
     gone: Vec<Option<u64>>,
+    /// By send: the checksum of a value that does not follow from its number.
+    checksums: Vec<Option<u32>>,
     /// Sends without an outcome.
     pending: u64,
     /// By partition index: the offset after the last acknowledged one.
@@ -47,7 +49,11 @@ struct RecorderState {
     paused: Vec<bool>,
     /// Clients that rest.
     resting: BTreeSet<ClientId>,
+    /// Clients that their group is not to have at present.
+    absent: BTreeSet<ClientId>,
     ended_ns: Option<u64>,
+    /// The members of groups take no more records to work on.
+    is_work_stopped: bool,
     /// By load: the last number that a reader of a group got.
     readers: Vec<u16>,
     /// The loads whose sends are in transactions. Readers lag behind these only after their commit.
@@ -65,6 +71,17 @@ struct RecorderState {
 }
 
 impl RecorderState {
+    /// The send that wrote these bytes.
+    fn value_of(&self, bytes: &[u8]) -> Value {
+        let send = |id: u64| self.history.sends.get(usize::try_from(id).ok()?);
+        let id = bytes.first_chunk().map(|id| u64::from_be_bytes(*id));
+        match id.and_then(|id| Some((id, (*self.checksums.get(usize::try_from(id).ok()?)?)?))) {
+            Some((id, checksum)) if crc32c::crc32c(bytes) == checksum => Value::Of(id),
+            Some(_) => Value::Foreign,
+            None => value::read(bytes, |id| send(id).map(|send| send.size as usize)),
+        }
+    }
+
     /// A member will never learn the outcome of its last commit.
     fn give_up_commit(&mut self, member: ClientId, at_ns: u64) {
         if let Some((epoch, what)) = self.committing.remove(&member) {
@@ -156,6 +173,14 @@ impl Recorder {
         })
     }
 
+    /// The value of a send is known by its checksum.
+    pub(crate) fn has_checksum(&self, id: u64, checksum: u32) {
+        self.with(|state| {
+            state.checksums.resize(state.history.sends.len(), None);
+            state.checksums[id as usize] = Some(checksum);
+        });
+    }
+
     /// A send left its client at `at_ns`; with acks=0, over this connection ([`Send::connection`]).
     pub fn sent(&self, id: u64, at_ns: u64, connection: Option<(NodeId, u64)>) {
         self.with(|state| {
@@ -217,8 +242,7 @@ impl Recorder {
     /// A consumer returned a record.
     pub fn read(&self, load: u16, client: u16, partition: u32, offset: Offset, bytes: &[u8], at_ns: u64) {
         self.with(|state| {
-            let sends = &state.history.sends;
-            let value = value::read(bytes, |id| sends.get(usize::try_from(id).ok()?).map(|send| send.size as usize));
+            let value = state.value_of(bytes);
             state.history.reads.push(Read { load, client, partition, offset, value, at_ns });
             let position = &mut state.positions[state.reads_as[usize::from(load)]][partition as usize];
             *position = (*position).max(offset.0 + 1);
@@ -270,7 +294,7 @@ impl Recorder {
             let all_heard = state.heard.iter().all(|(member, at)| {
                 let load = usize::from(member.load);
                 let session_ns = loads[load].group.as_ref().map_or(0, |group| group.session_ns);
-                state.paused[load] || at + session_ns / 2 > now_ns
+                state.paused[load] || state.absent.contains(member) || at + session_ns / 2 > now_ns
             });
             let mut groups =
                 loads.iter().enumerate().filter(|(index, load)| load.group.is_some() && !state.paused[*index]);
@@ -380,6 +404,20 @@ impl Recorder {
         })
     }
 
+    /// The members of all groups end their work at once, and take no more records for it. So none is evicted any more.
+    pub fn stop_work(&self) {
+        self.with(|state| state.is_work_stopped = true);
+    }
+
+    pub(crate) fn is_work_stopped(&self) -> bool {
+        self.with(|state| state.is_work_stopped)
+    }
+
+    /// Notes whether a group is to have a client.
+    pub(crate) fn set_absent(&self, client: ClientId, is_absent: bool) {
+        self.with(|state| if is_absent { state.absent.insert(client) } else { state.absent.remove(&client) });
+    }
+
     /// The members of all groups stop without leaving them.
     pub fn end_groups(&self) {
         self.with(|state| state.groups_ended = true);
@@ -447,10 +485,7 @@ impl Recorder {
 
     /// The send that wrote these bytes.
     pub fn value_of(&self, bytes: &[u8]) -> Value {
-        self.with(|state| {
-            let sends = &state.history.sends;
-            value::read(bytes, |id| sends.get(usize::try_from(id).ok()?).map(|send| send.size as usize))
-        })
+        self.with(|state| state.value_of(bytes))
     }
 
     /// Pauses or resumes a load.

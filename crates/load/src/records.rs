@@ -6,14 +6,15 @@
 use bytes::Bytes;
 use client::{Delivered, ProducerRecord, SendError, partition_of_key};
 use history::{Send, SendOutcome};
-use protocol::batch::RecordHeader;
+use protocol::batch::{BatchBuilder, Codec, RecordHeader};
 use protocol::{Str, Timestamp, TopicPartition};
 use rand::RngExt;
 use rand_chacha::ChaCha8Rng;
 use rand_distr::{Distribution, Zipf};
 use runtime::Env;
-use scenario::{Conduct, Effective, Keys, Load, LoadOptions, Topic, Work};
+use scenario::{Conduct, Effective, Keys, Load, LoadOptions, Topic, Values, Work};
 
+use crate::content::{Contents, Draft, Fields};
 use crate::curve::Curve;
 use crate::record::Recorder;
 use crate::stamper::Stamper;
@@ -39,6 +40,7 @@ pub struct Records {
     curve: Option<Curve>,
     tombstones: u32,
     size: usize,
+    contents: Contents,
     acks: i16,
     /// The number of records so far.
     count: u64,
@@ -78,6 +80,7 @@ impl Records {
             curve,
             tombstones: if is_compacted { tombstones } else { 0 },
             size: usize::try_from(size).unwrap_or(value::SIZE_MIN),
+            contents: Contents::new(&load.habits.shape, client, load.clients),
             acks,
             is_sticky: false,
             count: 0,
@@ -88,6 +91,58 @@ impl Records {
     /// The same with the partitioner of this conduct, unless the load names one.
     pub fn under(self, conduct: Conduct) -> Self {
         Self { is_sticky: self.options.shape.is_sticky.unwrap_or(conduct.is_kafka()), ..self }
+    }
+
+    /// Finds how the load's values compress in full batches of this size, with this codec.
+    pub(crate) fn compression(&self, codec: Codec, batch_size: usize) -> Compression {
+        let measured = |random_share: f64, batch_size: f64| {
+            let mut records = self.clone();
+            records.contents.random_share = random_share;
+            let (plain, packed) = (0..SAMPLES).fold((0, 0), |(plain, packed), _| {
+                let sizes = records.sample(codec, (batch_size as usize).min(SAMPLE_MAX));
+                (plain + sizes.0, packed + sizes.1)
+            });
+            Compression { random_share, ratio: plain as f64 / packed as f64 }
+        };
+        let batch_size = batch_size as f64;
+        match self.options.shape.content {
+            Values::Random => Compression { random_share: 1.0, ratio: 1.0 },
+            Values::Compressible(hundredths) => {
+                let wanted = hundredths as f64 / 100.0;
+                let (mut least, mut most) = (0.0, 1.0);
+                for _ in 0..12 {
+                    let middle = f64::midpoint(least, most);
+                    *if measured(middle, batch_size * wanted).ratio > wanted { &mut least } else { &mut most } = middle;
+                }
+                measured(most, batch_size * wanted)
+            }
+            _ => measured(1.0, batch_size * measured(1.0, batch_size).ratio),
+        }
+    }
+
+    /// The size of a batch of the next records without and with compression.
+    fn sample(&mut self, codec: Codec, batch_size: usize) -> (usize, usize) {
+        let mut batches = [Codec::None, codec].map(BatchBuilder::new);
+        let mut size = 0;
+        while size == 0 || size < batch_size {
+            let timestamp = Timestamp(SAMPLE_TIME + self.count.cast_signed());
+            let number = self.key();
+            let fields = self.fields(number, timestamp);
+            let value = self.size(0);
+            let (value, _) = self.contents.draft(value, fields, &mut self.rng).finish(self.count);
+            let headers = Vec::from_iter(self.contents.headers(fields, &mut self.rng));
+            size += value.len();
+            for batch in &mut batches {
+                batch.append(timestamp, number.map(key), Some(value.clone()), &headers);
+            }
+        }
+        batches.map(|batch| batch.build().map_or(1, |batch| batch.bytes.len())).into()
+    }
+
+    /// The same with values that compress so.
+    pub(crate) const fn with(mut self, compression: Compression) -> Self {
+        self.contents.random_share = compression.random_share;
+        self
     }
 
     /// Passes the outcomes of records to the recorder.
@@ -117,6 +172,24 @@ impl Records {
         })
     }
 
+    /// The number of the next record's key.
+    fn key(&mut self) -> Option<u64> {
+        match self.keys {
+            Keys::None => None,
+            Keys::Seq => Some(self.count * 1_000 + u64::from(self.client)),
+            Keys::Uniform(n) => Some(match &self.zipf {
+                Some(zipf) => zipf.sample(&mut self.rng) as u64 - 1,
+                None => self.rng.random_range(0..n),
+            }),
+        }
+    }
+
+    /// Counts the next record.
+    fn fields(&mut self, key: Option<u64>, timestamp: Timestamp) -> Fields {
+        self.count += 1;
+        (self.count - 1, key.unwrap_or(0), timestamp.0)
+    }
+
     /// The size of the next record's value.
     fn size(&mut self, intended_ns: u64) -> usize {
         let of_step = self.curve.as_ref().and_then(|curve| curve.at(intended_ns).0.record);
@@ -132,24 +205,23 @@ impl Records {
         intended_ns: u64,
         sticky: impl FnOnce(&Str, usize, i32) -> i32,
     ) -> (ProducerRecord, u64) {
-        let key = match self.keys {
-            Keys::None => None,
-            Keys::Seq => Some(self.count * 1_000 + u64::from(self.client)),
-            Keys::Uniform(n) => Some(match &self.zipf {
-                Some(zipf) => zipf.sample(&mut self.rng) as u64 - 1,
-                None => self.rng.random_range(0..n),
-            }),
-        };
+        let key = self.key();
         // Clients begin at different partitions, so that they do not use the same one at a time.
         let turn = u64::from(self.client) + self.count / self.options.burst;
-        self.count += 1;
         let now = env.now();
         let timestamp = match self.options.time_spread / 1_000_000 {
             0 => now.wall,
             most => Timestamp(now.wall.0 + self.rng.random_range(0..=most).cast_signed()),
         };
         let is_tombstone = self.tombstones > 0 && self.rng.random_range(0..1_000_000) < self.tombstones;
-        let size = if is_tombstone { value::SIZE_MIN } else { self.size(intended_ns) };
+        let fields = self.fields(key, timestamp);
+        let draft = if is_tombstone {
+            Draft::Random(value::SIZE_MIN)
+        } else {
+            let size = self.size(intended_ns);
+            self.contents.draft(size, fields, &mut self.rng)
+        };
+        let size = draft.size();
         let partition = match key {
             Some(number) => partition_of_key(&self::key(number), self.partitions.cast_signed()),
             None if self.is_sticky => sticky(&self.topic, size, self.partitions.cast_signed()),
@@ -173,7 +245,9 @@ impl Records {
             outcome: SendOutcome::Unresolved,
         });
         self.stamper.note(id, timestamp);
-        let mut record = ProducerRecord::new(self.topic.clone(), value::make(id, size)).to(partition);
+        let (value, checksum) = draft.finish(id);
+        checksum.into_iter().for_each(|checksum| recorder.has_checksum(id, checksum));
+        let mut record = ProducerRecord::new(self.topic.clone(), value).to(partition);
         record.timestamp = Some(timestamp);
         if let Some(number) = key {
             record = record.keyed(self::key(number));
@@ -181,9 +255,23 @@ impl Records {
         if is_tombstone {
             record.headers = vec![RecordHeader { key: Bytes::from_static(b"id"), value: record.value.take() }];
         }
+        record.headers.extend(self.contents.headers(fields, &mut self.rng));
         (record, id)
     }
 }
+
+/// How the values of a load compress.
+#[derive(Clone, Copy)]
+pub(crate) struct Compression {
+    random_share: f64,
+    /// The size of a full batch without compression, divided by that with it.
+    pub ratio: f64,
+}
+
+/// Compression is measured with so many batches of at most this size, whose timestamps begin here.
+const SAMPLES: usize = 4;
+const SAMPLE_MAX: usize = 256 << 10;
+const SAMPLE_TIME: i64 = 1 << 40;
 
 /// The largest size that is drawn. A record of this size fits into a request of Kafka's default size.
 const SIZE_DRAWN_MAX: usize = 1_000_000;

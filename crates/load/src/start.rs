@@ -6,6 +6,7 @@ use std::time::Duration;
 use client::ClientConfig;
 use history::{ClientId, LoadInfo};
 use protocol::TopicPartition;
+use protocol::batch::Codec;
 use rand_chacha::ChaCha8Rng;
 use runtime::{Address, Env};
 use scenario::{Conduct, Effective, Group, Load, Produce, RateSource, Scenario, Work, client_host, setup};
@@ -14,8 +15,9 @@ use crate::consumer::Consuming;
 use crate::curve::Curve;
 use crate::producer::{Producing, RunningProducers};
 use crate::record::Recorder;
-use crate::records::Records;
+use crate::records::{Compression, Records};
 use crate::transactor::Transacting;
+use crate::worker::Worker;
 use crate::{config, echo, ends, member, schedule, unusual};
 
 /// The host of the admin client at the beginning and of the consumer that reads everything at the end.
@@ -148,13 +150,17 @@ impl Loads<'_> {
                 RateSource::Steps(steps) => Some(Curve::of(self.origin, steps)),
                 _ => None,
             };
+            let worker = Worker::new(&load.habits.shape, self.origin);
+            let mut compression = None;
             for number in 0..clients {
                 let host = client_host(&load.name.value, u32::from(number));
                 let Some(env) = hosts.env(&host).cloned() else { continue };
                 let config = config::config_of(load, config::config(scenario, &host, bootstrap.to_vec()));
                 let id = ClientId::new(index, number);
-                let client = Client { id, load, clients, host, env, config, curve: curve.clone() };
+                let mut client =
+                    Client { id, load, clients, host, env, config, curve: curve.clone(), worker: worker.clone() };
                 let records = self.records(&client, &effective);
+                let records = records.map(|records| compressed(records, &mut client.config, &mut compression));
                 match &load.work {
                     _ if load.habits.shape.unusual.is_some() => {
                         let rng = self.rng(&client, "acts");
@@ -263,7 +269,8 @@ impl Loads<'_> {
     ) {
         let transacting = self.transacting(&client, records.as_ref());
         let conduct = self.conduct_of_fetches(client.load);
-        let member = member::Member::new(client.id.load, client.id.client, group, partitions, client.config, conduct);
+        let Client { id, config, worker, .. } = client;
+        let member = member::Member::new(id.load, id.client, group, partitions, config, conduct, worker);
         let recorder = self.recorder.clone();
         let run = move |env: &Env| {
             let pipeline = transacting.as_ref().map(|transacting| transacting.start(env));
@@ -274,7 +281,7 @@ impl Loads<'_> {
 
     /// Starts a consumer without a group. The clients of its load share the partitions by their numbers.
     fn start_consumer(self, client: Client<'_>, mut partitions: Vec<(TopicPartition, u32)>) {
-        let Client { id, load, clients, env, config, .. } = client;
+        let Client { id, load, clients, env, config, worker, .. } = client;
         partitions.retain(|(partition, _)| partition.partition % i32::from(clients) == i32::from(id.client));
         let consuming = Consuming {
             load: id.load,
@@ -284,6 +291,7 @@ impl Loads<'_> {
             config,
             conduct: self.conduct_of_fetches(load),
             options: load.habits.clone(),
+            worker,
         };
         env.spawn_detached("consuming", consuming.run(env.clone(), self.recorder.clone()));
     }
@@ -300,6 +308,20 @@ struct Client<'a> {
     config: ClientConfig,
     /// The rate of the load, if it varies.
     curve: Option<Curve>,
+    worker: Worker,
+}
+
+/// Adapts values and batches to the compression of a load, which is measured for its first client. As with Java's
+/// producer, `batch.size` then limits the compressed size, with a margin of 5 %.
+fn compressed(records: Records, config: &mut ClientConfig, known: &mut Option<Compression>) -> Records {
+    // The topic may still compress what its producers do not.
+    let codec = if config.compression == Codec::None { Codec::Zstd } else { config.compression };
+    let compression = *known.get_or_insert_with(|| records.compression(codec, config.batch_size));
+    if codec == config.compression {
+        let plain = (config.batch_size as f64 * compression.ratio / 1.05) as usize;
+        config.batch_size = plain.min(config.max_request_size).max(config.batch_size);
+    }
+    records.with(compression)
 }
 
 /// The partitions of a topic, with their indexes in the history.

@@ -14,6 +14,7 @@ use rand_chacha::ChaCha8Rng;
 use runtime::Env;
 use scenario::Conduct;
 
+use crate::config::limits_of;
 use crate::producer::RunningProducers;
 use crate::record::Recorder;
 use crate::records::Records;
@@ -65,7 +66,7 @@ impl Transacting {
         let sink = self.records.sink(&self.recorder);
         let producer = Box::pin(TransactionalProducer::init(env, self.config.clone(), sink)).await.ok()?;
         self.recorder.took_over(Takeover { producer: producer.identity(), at_ns: env.mono().0 });
-        Some(producer.like_java(self.conduct.is_kafka()))
+        Some(producer.like_java(self.conduct.is_kafka()).with_limits(limits_of(&self.records.options.shape)))
     }
 }
 

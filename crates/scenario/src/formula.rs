@@ -215,20 +215,28 @@ pub(super) fn show_phase_rate(rate: PhaseRate) -> String {
 /// `steps(0s: 100/s, 5s: 2k/s of 300B)`.
 pub(super) fn steps(text: &str) -> Result<Vec<RateStep>, Refusal> {
     const FORM: &str = "steps(0s: 100/s, 5s: 2k/s of 300B)";
-    let whole = Part::new(text, 0);
-    let mut steps = Vec::<RateStep>::new();
-    for part in whole.arguments("steps").ok_or_else(|| whole.refuse("steps stand in parentheses", FORM))? {
-        let (time, rest) = part.cut(":").ok_or_else(|| part.refuse("a step has a time and a rate", FORM))?;
+    let steps = timed(text, FORM, |from, rest| {
         let (rate, size) = rest.cut(" of ").map_or((rest, None), |(rate, size)| (rate, Some(size)));
+        Ok(RateStep { from, rate: rate.read(rate_or_none)?, record: size.map(|it| it.read(record_size)).transpose()? })
+    })?;
+    Ok(steps.into_iter().map(|(_, step)| step).collect())
+}
+
+/// `steps(TIME: VALUE, …)`.
+fn timed<T>(
+    text: &str,
+    form: &str,
+    read: impl Fn(u64, Part<'_>) -> Result<T, Refusal>,
+) -> Result<Vec<(u64, T)>, Refusal> {
+    let whole = Part::new(text, 0);
+    let mut steps = Vec::<(u64, T)>::new();
+    for part in whole.arguments("steps").ok_or_else(|| whole.refuse("steps stand in parentheses", form))? {
+        let (time, rest) = part.cut(":").ok_or_else(|| part.refuse("a step has a time and a value", form))?;
         let from = time.read(units::duration)?;
-        if steps.last().is_some_and(|last| last.from >= from) {
-            return Err(time.refuse("the times of steps must rise", FORM));
+        if steps.last().is_some_and(|(last, _)| *last >= from) {
+            return Err(time.refuse("the times of steps must rise", form));
         }
-        steps.push(RateStep {
-            from,
-            rate: rate.read(rate_or_none)?,
-            record: size.map(|size| size.read(record_size)).transpose()?,
-        });
+        steps.push((from, read(from, rest)?));
     }
     Ok(steps)
 }
@@ -239,6 +247,19 @@ pub(super) fn show_steps(steps: &[RateStep]) -> String {
         format!("{}: {}{size}", show_duration(step.from), show_rate_or_none(step.rate))
     });
     format!("steps({})", steps.collect::<Vec<_>>().join(", "))
+}
+
+/// `steps(0s: 2, 20s: 6)`: from which time on a group has so many members.
+pub(super) fn members(text: &str) -> Result<Vec<(u64, u32)>, Refusal> {
+    const FORM: &str = "steps(0s: 2, 20s: 6)";
+    let steps = timed(text, FORM, |_, count| {
+        let known = count.count().filter(|count| *count <= 1_000).map(|count| count as u32);
+        known.ok_or_else(|| count.refuse("a group has 1 to 1,000 members", FORM))
+    })?;
+    match steps.first() {
+        Some((0, _)) => Ok(steps),
+        _ => Err(Part::new(text, 0).refuse("the first step is at 0s", FORM)),
+    }
 }
 
 /// `burst(500, 2s)`: the number of records, and the time between two bursts.

@@ -9,6 +9,7 @@
 #![doc(hidden)]
 
 mod chaos;
+mod client_properties;
 mod configs;
 mod diagnostic;
 mod document;
@@ -51,7 +52,9 @@ pub use formula::show_price;
 pub use hardware::prices;
 pub use include::{Files, Setting};
 pub use model::chaos::{Chaos, ChaosWord};
+pub use model::content::{Template, Values};
 pub use model::costs::Costs;
+pub use model::handling::{CommitAt, Handling, SlowRecord};
 pub use model::load_options::LoadOptions;
 #[doc(hidden)]
 pub use model::load_options::LoadOptions as Habits;

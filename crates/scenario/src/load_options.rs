@@ -2,10 +2,13 @@
 
 use protocol::batch::Codec;
 
+use crate::formula::show_distribution;
+use crate::model::content::Values;
+use crate::model::handling::{Handling, SlowRecord};
 use crate::model::load_options::{LoadOption, LoadOptions};
 use crate::model::swarm::{Choice, Drawn, Key, Kind, PLACES, SwarmLine};
 use crate::model::{Load, Work};
-use crate::toml_text::quoted;
+use crate::toml_text::{key, list, properties, quoted, table};
 use crate::units::{show_duration, show_size};
 
 impl LoadOption {
@@ -107,7 +110,31 @@ pub(super) fn lines(load: &Load) -> String {
         }
     }
     let shape = &load.habits.shape;
+    let Handling { time, slow, members, .. } = &shape.handling;
+    let slow = slow.map(|(which, takes)| {
+        let which = match which {
+            SlowRecord::At(at) => format!("at = \"{}\"", show_duration(at)),
+            SlowRecord::Every(every) => format!("every = {every}"),
+        };
+        table(&[format!("takes = \"{}\"", show_duration(takes)), which])
+    });
+    let members: Vec<_> = members.iter().map(|(from, count)| format!("{}: {count}", show_duration(*from))).collect();
+    let headers: Vec<_> =
+        shape.headers.iter().map(|(name, it)| format!("{} = {}", key(name), quoted(&it.text))).collect();
+    let copies = shape.sizes.as_ref().filter(|_| load.habits.copies_to.is_some());
     let others = [
+        ("process", time.as_ref().map(|time| quoted(&show_distribution(time, show_duration)))),
+        ("slow_record", slow),
+        ("members", (!members.is_empty()).then(|| format!("\"steps({})\"", members.join(", ")))),
+        ("record", copies.map(|sizes| quoted(&show_distribution(sizes, show_size)))),
+        match &shape.content {
+            Values::Random => ("", None),
+            Values::Compressible(ratio) => ("compressible", Some(format!("\"{}x\"", *ratio as f64 / 100.0))),
+            Values::Template(template) => ("template", Some(quoted(&template.text))),
+            Values::Lines(lines) => ("lines", Some(list(lines.iter().map(|line| format!("\n  {}", quoted(line)))))),
+        },
+        ("headers", (!headers.is_empty()).then(|| table(&headers))),
+        ("config", (!shape.config.is_empty()).then(|| properties(&shape.config))),
         ("backoff", shape.backoff.map(|time| quoted(&show_duration(time)))),
         ("api_version", shape.api_version.map(|version| version.to_string())),
         ("fetch_session", shape.has_fetch_session.map(|has| has.to_string())),

@@ -204,7 +204,10 @@ fn write_load(out: &mut String, load: &Load) -> std::fmt::Result {
             if let Some(group) = group {
                 let protocol = GROUP_PROTOCOLS.iter().find(|(_, known)| *known == group.protocol);
                 writeln!(out, "group = {}", quoted(&group.name))?;
-                writeln!(out, "commit = \"every {}\"", show_duration(group.commit))?;
+                match load.habits.shape.handling.commit {
+                    Some(at) => writeln!(out, "commit = \"{}\"", at.word())?,
+                    None => writeln!(out, "commit = \"every {}\"", show_duration(group.commit))?,
+                }
                 writeln!(out, "protocol = \"{}\"", protocol.expect("every protocol has its word").0)?;
                 writeln!(out, "assignor = \"{}\"", group.assignor.word())?;
                 writeln!(out, "static = {}", group.is_static)?;
@@ -233,7 +236,8 @@ fn write_pace(out: &mut String, pace: &Pace, shape: &Shape) -> std::fmt::Result 
     };
     let record =
         shape.sizes.as_ref().map_or_else(|| show_size(pace.record), |sizes| show_distribution(sizes, show_size));
-    writeln!(out, "rate = \"{rate}\"\narrivals = \"{arrivals}\"\nrecord = \"{record}\"")
+    writeln!(out, "rate = \"{rate}\"\narrivals = \"{arrivals}\"")?;
+    if shape.content.size().is_some() { Ok(()) } else { writeln!(out, "record = \"{record}\"") }
 }
 
 fn phase_line(phase: &Phase) -> String {

@@ -8,6 +8,7 @@ use std::ops::Range;
 use config::inheritance;
 use config::names::{self, Standing};
 
+use crate::client_properties::PROPERTIES;
 use crate::diagnostic::{Problems, Source, Spanned, closest, code};
 use crate::document::{self, Entry, TomlNode, TomlValue};
 use crate::model::swarm::PLACES;
@@ -15,24 +16,6 @@ use crate::{toml_text, tree};
 
 pub(super) const TABLES: [&str; 9] =
     ["cluster", "hardware", "topics", "load", "timeline", "expect", "chaos", "swarm", "themes"];
-
-/// Properties of Kafka's clients, and the keys of a load for them. `true` for those of producers.
-const OF_CLIENTS: &[(&str, &str, bool)] = &[
-    ("acks", "acks", true),
-    ("batch.size", "batch", true),
-    ("delivery.timeout.ms", "timeout", true),
-    ("enable.idempotence", "idempotent", true),
-    ("linger.ms", "linger", true),
-    ("max.in.flight.requests.per.connection", "in_flight", true),
-    ("transaction.timeout.ms", "transaction_timeout", true),
-    ("auto.commit.interval.ms", "commit", false),
-    ("client.rack", "rack", false),
-    ("fetch.max.wait.ms", "fetch_wait", false),
-    ("group.protocol", "protocol", false),
-    ("isolation.level", "isolation", false),
-    ("max.partition.fetch.bytes", "fetch", false),
-    ("partition.assignment.strategy", "assignor", false),
-];
 
 /// One value that the command line has set.
 #[derive(Debug)]
@@ -162,7 +145,7 @@ fn join_names(root: &[Entry], keys: &mut Vec<Key>, from: usize) -> bool {
     }
     let config = match table.as_str() {
         "cluster" => name,
-        "topics" => name + 1,
+        "topics" | "load" => name + 1,
         _ => return false,
     };
     let end = keys.len();
@@ -178,14 +161,16 @@ fn meant(root: &[Entry], name: &str) -> Option<String> {
     if names::of_node(name) == Standing::Acted {
         return None;
     }
-    let of_clients = OF_CLIENTS.iter().find(|(property, key, _)| *property == name || *key == name);
+    let of_clients = PROPERTIES.iter().find(|(property, _, key, _)| *property == name || *key == name);
+    let of_clients = of_clients.filter(|_| names::of_node(name) == Standing::Unknown);
     let first = |table: &str, has: &dyn Fn(&str) -> bool| {
         tree::keys(root, &[table]).into_iter().find(|name| has(name)).map_or("NAME".to_owned(), toml_text::key)
     };
     let load =
         |produces: bool| first("load", &|load| tree::find(root, &["load", load, "produce"]).is_some() == produces);
-    if let Some((_, key, produces)) = of_clients {
-        return Some(format!("`load.{}.{key}`", load(*produces)));
+    if let Some((property, of, key, _)) = of_clients {
+        let key = if key.is_empty() { format!("config.{property}") } else { (*key).to_owned() };
+        return Some(format!("`load.{}.{key}`", load(of.writes())));
     }
     let topic = first("topics", &|_| true);
     if let Some(inherited) = inheritance::sources(name).first().filter(|inherited| **inherited != name) {

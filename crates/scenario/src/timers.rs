@@ -3,12 +3,14 @@
 //! `timers = "fast"` scales Kafka's timeouts together and keeps their order. [`bound`] is the longest unavailability
 //! that the configuration explains; the report shows it with its terms.
 
+use std::time::Duration;
+
 use client::{ClientConfig, GroupProtocol};
 use runtime::Address;
 use serde::Serialize;
 
 use crate::hardware::{machine_of, world_config};
-use crate::model::Work;
+use crate::model::{Group, Load, Work};
 pub use crate::node::{FAST, properties};
 use crate::{Action, FaultLine, NetworkAction, Scenario, Timers, node};
 
@@ -63,7 +65,9 @@ pub fn request_timeout(scenario: &Scenario) -> u64 {
 
 /// How long a record may wait for room in its producer's buffer, in ns.
 fn max_block(scenario: &Scenario) -> u64 {
-    if scenario.cluster.conduct().is_kafka() { nanos(client::MAX_BLOCK) } else { 0 }
+    let usual = if scenario.cluster.conduct().is_kafka() { nanos(client::MAX_BLOCK) } else { 0 };
+    let of_loads = scenario.loads.iter().filter_map(|load| load.habits.shape.number("max.block.ms"));
+    of_loads.fold(usual, |most, ms| most.max(ms.min(3_600_000) * 1_000_000))
 }
 
 /// How long a send may take for its outcome after everything has healed, in ns.
@@ -87,10 +91,30 @@ pub fn fencing_delay(scenario: &Scenario) -> u64 {
     if scenario.cluster.conduct().is_kafka() { ms(scenario, "broker.session.timeout.ms") / 8 } else { 0 }
 }
 
-/// How long a member of a group may be silent before it is removed, in ns.
+/// The timeouts of a load's clients.
+pub fn client_of(scenario: &Scenario, load: &Load) -> ClientConfig {
+    let mut config = client_config(scenario.cluster.timers, "", Vec::new());
+    load.habits.shape.configure(&mut config);
+    config
+}
+
+/// The longest value of a timeout among all clients, in ns.
+fn longest(scenario: &Scenario, timeout: impl Fn(&ClientConfig) -> Duration) -> u64 {
+    let usual = timeout(&client_config(scenario.cluster.timers, "", Vec::new()));
+    nanos(scenario.loads.iter().map(|load| timeout(&client_of(scenario, load))).fold(usual, Duration::max))
+}
+
+/// The shortest session of the members of a group, in ns.
+pub fn session_of(scenario: &Scenario, group: &Group) -> u64 {
+    let loads = scenario.loads.iter().filter(|load| load.group().is_some_and(|it| it.name == group.name));
+    let classic = loads.map(|load| nanos(client_of(scenario, load).session_timeout)).min();
+    classic.filter(|_| group.protocol == GroupProtocol::Classic).unwrap_or(group_session(scenario, group.protocol))
+}
+
+/// How long a member of any group may be silent before it is removed, in ns.
 pub fn group_session(scenario: &Scenario, protocol: GroupProtocol) -> u64 {
     match protocol {
-        GroupProtocol::Classic => nanos(client_config(scenario.cluster.timers, "", Vec::new()).session_timeout),
+        GroupProtocol::Classic => longest(scenario, |client| client.session_timeout),
         GroupProtocol::Consumer => ms(scenario, "group.consumer.session.timeout.ms"),
     }
 }
@@ -98,21 +122,21 @@ pub fn group_session(scenario: &Scenario, protocol: GroupProtocol) -> u64 {
 /// How long a group may take after everything has healed: a member may wait for the response of a coordinator that is
 /// gone, and then the session of a former member may have to end.
 pub fn group_bound(scenario: &Scenario) -> u64 {
-    let client = client_config(scenario.cluster.timers, "", Vec::new());
     let sessions = scenario.groups().map(|group| group_session(scenario, group.protocol));
-    nanos(client.max_poll_interval) + 2 * request_timeout(scenario) + 2 * sessions.max().unwrap_or(0)
+    longest(scenario, |client| client.max_poll_interval)
+        + 2 * request_timeout(scenario)
+        + 2 * sessions.max().unwrap_or(0)
 }
 
 /// The longest time that a group may wait for its members in one state of a rebalance. Static members that are away may
 /// hold it up twice.
 pub fn rebalance(scenario: &Scenario) -> u64 {
-    let client = client_config(scenario.cluster.timers, "", Vec::new());
-    nanos(client.max_poll_interval * 2 + client.session_timeout)
+    2 * longest(scenario, |client| client.max_poll_interval) + group_session(scenario, GroupProtocol::Classic)
 }
 
 /// How long transactions may stay open after the cluster has recovered: a producer may be in a call that it repeats,
 /// and a new coordinator may count the timeout from its first check.
-pub fn transaction_bound(scenario: &Scenario) -> std::time::Duration {
+pub fn transaction_bound(scenario: &Scenario) -> Duration {
     let client = client_config(scenario.cluster.timers, "", Vec::new());
     let timeout = scenario
         .transacting()
@@ -122,17 +146,17 @@ pub fn transaction_bound(scenario: &Scenario) -> std::time::Duration {
 }
 
 /// How long a transaction may stay open after its producer's last call.
-pub fn transaction_expiry(scenario: &Scenario) -> std::time::Duration {
+pub fn transaction_expiry(scenario: &Scenario) -> Duration {
     let client = client_config(scenario.cluster.timers, "", Vec::new());
     let timeout = |given: u64| if given == 0 { nanos(client.transaction_timeout) } else { given };
     let longest = scenario.transacting().map(|load| timeout(load.habits.transaction_timeout)).max().unwrap_or(0);
-    std::time::Duration::from_nanos(request_timeout(scenario)) + until_aborted(scenario, longest)
+    Duration::from_nanos(request_timeout(scenario)) + until_aborted(scenario, longest)
 }
 
 /// How long a coordinator takes at most to abort a transaction with this timeout.
-fn until_aborted(scenario: &Scenario, timeout_ns: u64) -> std::time::Duration {
+fn until_aborted(scenario: &Scenario, timeout_ns: u64) -> Duration {
     let check = ms(scenario, "transaction.abort.timed.out.transaction.cleanup.interval.ms");
-    std::time::Duration::from_nanos(timeout_ns.saturating_add(2 * check))
+    Duration::from_nanos(timeout_ns.saturating_add(2 * check))
 }
 
 /// The timeouts of a client.
@@ -154,7 +178,6 @@ pub const ROUNDS: u64 = 2;
 /// The longest unavailability of a partition after the loss of its leader, with or without the loss of the
 /// controller.
 pub fn bound(scenario: &Scenario, controller_lost: bool) -> Bound {
-    let clients = client_timers(scenario.cluster.timers);
     let mut terms: Vec<(String, u64)> = Vec::new();
     let mut term = |name: &str, nanos: u64| terms.push((name.to_owned(), nanos));
     let election = ms(scenario, "controller.quorum.election.timeout.ms");
@@ -175,7 +198,10 @@ pub fn bound(scenario: &Scenario, controller_lost: bool) -> Bound {
     let latency = scenario.hardware.link.latency.unwrap_or(100_000) + scenario.hardware.link.jitter.unwrap_or(0);
     term("metadata fetch", ms(scenario, "controller.quorum.retry.backoff.ms") + 4 * latency);
     term("client request timeout", request_timeout(scenario));
-    term("client back-off", clients.backoff_max * 1_000_000);
+    let backoff = |it: &ClientConfig| {
+        it.retry_backoff.max(it.retry_backoff_max).max(it.reconnect_backoff).max(it.reconnect_backoff_max)
+    };
+    term("client back-off", longest(scenario, backoff));
     term("replica fetch back-off", ms(scenario, "replica.fetch.backoff.ms"));
     Bound { total_ns: terms.iter().map(|(_, nanos)| nanos).sum(), terms }
 }
@@ -211,12 +237,11 @@ pub struct Written {
 /// every broker, since a new incarnation is refused until the old session ends; the recovery of logs; and followers
 /// that catch up, one of which may have an empty disk.
 pub fn progress_bound(scenario: &Scenario, written: Written) -> Bound {
-    let clients = client_timers(scenario.cluster.timers);
     let more = [
         ("old session of a new incarnation", ms(scenario, "broker.session.timeout.ms")),
         ("replica lag", ms(scenario, "replica.lag.time.max.ms")),
         ("replica request timeout", ms(scenario, "replica.socket.timeout.ms")),
-        ("connection set-up", clients.connect * 1_000_000),
+        ("connection set-up", longest(scenario, |client| client.connection_setup_timeout)),
     ];
     let more = more.map(|(name, nanos)| (name.to_owned(), nanos));
     bound(scenario, true)
@@ -302,7 +327,7 @@ fn size(scenario: &Scenario, name: &str) -> u64 {
     node::numbers(scenario, name).min().unwrap_or(1).max(1).unsigned_abs()
 }
 
-pub fn nanos(duration: std::time::Duration) -> u64 {
+pub fn nanos(duration: Duration) -> u64 {
     u64::try_from(duration.as_nanos()).unwrap_or(u64::MAX)
 }
 

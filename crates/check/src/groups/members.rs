@@ -25,7 +25,8 @@ pub fn judge(run: &Run<'_>, tally: &mut Tally) -> Judgement {
             }
             _ => format!("it was a member for certain at {}", Seconds(step.heard_ns)),
         };
-        tally.count_breach(obstacle_of(run, &group.name), || {
+        let has_left = (step.what == GroupAct::Left).then_some("the member had left, and did not try to join again");
+        tally.count_breach(has_left.or_else(|| obstacle_of(run, &group.name)), || {
             let mut violation = Violation::new("a client has no place in its group in the end")
                 .with("member", history.host(client))
                 .with("last", why);

@@ -1,8 +1,8 @@
 //! When the members of a group owned their partitions for certain.
 //!
-//! A member certainly owns a partition from the time at which it hears of it until it gives it up, or until its session
-//! ends: that is a session after it sent the last request that the coordinator answered as to a member. What it does
-//! after that is its own affair. The group cannot know of it.
+//! A member certainly owns a partition from the time at which it hears of it until it gives it up or leaves, or until
+//! its session ends: that is a session after it sent the last request that the coordinator answered as to a member.
+//! What it does after that is its own affair. The group cannot know of it.
 //!
 //! A coordinator that was replaced and does not know it yet still answers heartbeats. The new one may have removed the
 //! member meanwhile, as in Kafka. So a response proves something only if the coordinator wrote into the group's log for
@@ -89,7 +89,7 @@ impl Ownerships {
             let heard_ns = membership.until(step);
             let end = (heard_ns, step.at_ns.min(heard_ns + session_ns));
             match &step.what {
-                GroupAct::Started => {
+                GroupAct::Started | GroupAct::Left => {
                     let had = ownerships.present.keys().filter(|(_, it)| *it == owner).map(|(partition, _)| *partition);
                     for partition in had.collect::<Vec<_>>() {
                         ownerships.end(partition, owner, end);
@@ -113,7 +113,7 @@ impl Ownerships {
                 GroupAct::Revoked(list) | GroupAct::Lost(list) => {
                     list.iter().for_each(|partition| ownerships.end(*partition, owner, end));
                 }
-                GroupAct::Committed { .. } | GroupAct::Heard | GroupAct::Left | GroupAct::Failed(_) => {}
+                GroupAct::Committed { .. } | GroupAct::Heard | GroupAct::Failed(_) => {}
             }
         }
         for ((_, owner), ownership) in &mut ownerships.present {

@@ -83,6 +83,15 @@ fn in_the_end_a_partition_has_an_owner_that_is_heard() {
 }
 
 #[test]
+fn a_member_that_has_left_owns_nothing_and_needs_no_place_until_it_tries_again() {
+    let left = vec![(1, 0, assigned(None, 1)), (20, 0, GroupAct::Left), (21, 1, assigned(None, 21))];
+    let with = |more: &[(u64, u16, GroupAct)]| group([&left, more, &[(900, 1, GroupAct::Heard)]].concat());
+    assert!(holds("C-GRP-EXCL", with(&[(30, 0, GroupAct::Lost(vec![0]))])));
+    assert_eq!(with(&[]).excused("C-GRP-LIVE"), Some(1));
+    assert_eq!(with(&[(30, 0, GroupAct::Heard)]).excused("C-GRP-LIVE"), None);
+}
+
+#[test]
 fn only_the_commit_that_lacks_its_generation_is_excused() {
     let no_epoch = history::GroupStep::NO_EPOCH;
     // Two commits after another member was assigned partitions in generation 9.

@@ -204,10 +204,18 @@ impl Consumer {
         if !read.records.is_empty() {
             self.counters.records += read.records.len() as u64;
             let high_watermark = Offset(response.high_watermark);
-            let partition = partition.clone();
-            let records = read.records;
-            let next = read.next;
-            self.emit(ConsumerEvent::Records { partition, topic_id, records, next, high_watermark });
+            let mut rest = read.records.into_iter();
+            let event = |records, next| ConsumerEvent::Records {
+                partition: partition.clone(),
+                topic_id,
+                records,
+                next,
+                high_watermark,
+            };
+            while let Some(next) = rest.as_slice().get(self.records_max).map(|record| record.offset) {
+                self.emit(event(rest.by_ref().take(self.records_max).collect(), next));
+            }
+            self.emit(event(rest.collect(), read.next));
         }
         if let Some(problem) = read.problem {
             self.rest(&partition);

@@ -96,6 +96,11 @@ pub enum ConsumerEvent {
 }
 
 impl ConsumerEvent {
+    /// Its records; none unless it is [`ConsumerEvent::Records`].
+    pub fn records(&self) -> &[Record] {
+        if let Self::Records { records, .. } = self { records } else { &[] }
+    }
+
     /// The partition that the event is about.
     pub const fn partition(&self) -> &TopicPartition {
         match self {
@@ -155,6 +160,10 @@ pub struct Consumer {
     /// A buffer for the partitions of the next requests, in order: whether they have a position, and their node.
     wanted: Vec<((bool, NodeId), Vec<TopicPartition>)>,
     ready: VecDeque<ConsumerEvent>,
+    /// `max.poll.records`: the most records of an event.
+    pub(crate) records_max: usize,
+    /// Whether events stay where they are.
+    pub(crate) is_stopped: bool,
     refresh: Refresh,
     random: ChaCha8Rng,
     counters: ConsumerCounters,
@@ -186,6 +195,8 @@ impl Consumer {
             next_request: 0,
             wanted: Vec::new(),
             ready: VecDeque::new(),
+            records_max: usize::MAX,
+            is_stopped: false,
             refresh: Refresh::wanted(),
             random,
             counters: ConsumerCounters::default(),
@@ -215,10 +226,7 @@ impl Consumer {
             while let Some(event) = self.inbox.try_recv() {
                 self.event(event);
             }
-            let event = self.ready.pop_front();
-            if let Some(assigned) = event.as_ref().and_then(|event| self.partitions.get_mut(event.partition())) {
-                assigned.buffered -= 1;
-            }
+            let event = self.take_if(|_| true);
             let wake_at = self.pump();
             match event {
                 Some(event) => return event,
@@ -229,6 +237,22 @@ impl Consumer {
                 }
             }
         }
+    }
+
+    /// The next event if it has arrived and has at most so many records, but one or more.
+    pub(crate) fn next_records(&mut self, most: usize) -> Option<ConsumerEvent> {
+        let event = self.take_if(|it| (1..=most).contains(&it.records().len()))?;
+        self.pump();
+        Some(event)
+    }
+
+    fn take_if(&mut self, is_wanted: impl FnOnce(&ConsumerEvent) -> bool) -> Option<ConsumerEvent> {
+        self.ready.front().filter(|event| !self.is_stopped && is_wanted(event))?;
+        let event = self.ready.pop_front()?;
+        if let Some(assigned) = self.partitions.get_mut(event.partition()) {
+            assigned.buffered -= 1;
+        }
+        Some(event)
     }
 
     /// The offset at which a partition is read next. `None` if the leader is being asked for it, or if the partition is

@@ -35,7 +35,7 @@ impl GroupConsumer {
         match self.phase {
             Phase::Away | Phase::Member if self.leaving && self.owned.is_empty() => self.leave_classic(now),
             Phase::Away => self.join(now),
-            Phase::Member if self.rejoins && !holds => self.join(now),
+            Phase::Member if self.rejoins && !holds && self.polled_at.is_none() => self.join(now),
             Phase::Member if self.heartbeat_at > now => self.heartbeat_at.min(self.watch(now)),
             Phase::Member => self.beat(now),
             // The leader still needs the numbers of partitions.
@@ -275,12 +275,14 @@ impl GroupConsumer {
             // The event is taken at once.
             return now;
         };
-        let member = MemberIdentity { member_id: self.id.clone(), ..Default::default() };
-        let group_id = self.config().group_id.clone();
-        let request = LeaveGroupRequest { group_id, members: vec![member], ..Default::default() };
         self.in_flight = true;
         let events = self.events.clone();
-        channel.submit(request, move |_| events.post(Event::Left));
+        channel.submit(self.leave_request(), move |_| events.post(Event::Left));
         Monotonic::NEVER
+    }
+
+    pub(super) fn leave_request(&self) -> LeaveGroupRequest {
+        let member = MemberIdentity { member_id: self.id.clone(), ..Default::default() };
+        LeaveGroupRequest { group_id: self.config().group_id.clone(), members: vec![member], ..Default::default() }
     }
 }

@@ -68,7 +68,7 @@ impl GroupConsumer {
         Monotonic::NEVER
     }
 
-    fn farewell(&self) -> ConsumerGroupHeartbeatRequest {
+    pub(super) fn farewell(&self) -> ConsumerGroupHeartbeatRequest {
         let instance_id = self.config().group_instance_id.clone();
         ConsumerGroupHeartbeatRequest {
             group_id: self.config().group_id.clone(),

@@ -6,6 +6,7 @@
 //! | `consumer` | the protocol in which the coordinator assigns (KIP-848) |
 //! | `handover` | the way from the partitions that the member has to those that it should have |
 //! | `offsets` | commits, and where reading begins |
+//! | `poll` | what the member does while its user works on records, and its eviction if that takes too long |
 //! | `coordinator` | finds the coordinator |
 //! | `assignor`, `subscription` | what the leader of a classic group decides, and the bytes in which members learn of it |
 
@@ -16,6 +17,7 @@ mod coordinator;
 mod event;
 mod handover;
 mod offsets;
+mod poll;
 mod subscription;
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
@@ -59,6 +61,8 @@ enum Event {
     Committed(Commit, Str, RpcResult<OffsetCommitResponse>),
     Fetched(Monotonic, i32, RpcResult<OffsetFetchResponse>),
     Left,
+    /// The request with which an evicted member leaves has an outcome.
+    Evicted,
 }
 
 /// Why a waiting member goes on.
@@ -110,8 +114,9 @@ struct HeartbeatState {
 /// Reads the partitions that a group assigns.
 ///
 /// Like a [`Consumer`], the member has no task of its own: [`Self::next`] does all the work and returns one
-/// [`GroupEvent`] after the other. So it must be called more often than `session.timeout.ms`, or the group takes the
-/// member for dead. A record counts as processed when `next` is called again, and only then is its offset committed.
+/// [`GroupEvent`] after the other. So it or [`Self::keep_alive`] must be called more often than `session.timeout.ms`,
+/// or the group takes the member for dead. A record counts as processed when `next` is called again, and only then is
+/// its offset committed.
 pub struct GroupConsumer {
     consumer: Consumer,
     topics: Vec<Str>,
@@ -140,6 +145,8 @@ pub struct GroupConsumer {
     /// Classic: whether it must join again.
     rejoins: bool,
     leaving: bool,
+    /// While the user works on records: since when.
+    polled_at: Option<Monotonic>,
     /// Classic: the members of the present generation, if this one leads.
     led: Vec<Subscriber>,
     /// Classic: the numbers of partitions by which this member assigned as the leader.
@@ -212,6 +219,7 @@ impl GroupConsumer {
             heard: Monotonic::default(),
             rejoins: false,
             leaving: false,
+            polled_at: None,
             led: Vec::new(),
             assigned_by: BTreeMap::new(),
             watch_at: Monotonic::NEVER,
@@ -233,6 +241,7 @@ impl GroupConsumer {
 
     /// Waits for the next event. The call is cancel-safe: no event is lost if the future is dropped.
     pub async fn next(&mut self) -> GroupEvent {
+        self.polled_at = None;
         loop {
             while let Some(event) = self.inbox.try_recv() {
                 self.event(event);
@@ -246,7 +255,7 @@ impl GroupConsumer {
             }
             match self.wait(wake_at).await {
                 Some(Woken::Response(event)) => self.event(event),
-                Some(Woken::Read(event)) => return self.read(event),
+                Some(Woken::Read(event)) => return GroupEvent::Read(self.read(event)),
                 None => {}
             }
         }
@@ -351,11 +360,15 @@ impl GroupConsumer {
             return Monotonic::NEVER;
         }
         let now = self.now();
-        let wake_at = self.hand_over(now).min(self.move_offsets(now));
-        wake_at.min(match self.config().group_protocol {
+        self.hand_over(now).min(self.move_offsets(now)).min(self.take_part(now))
+    }
+
+    /// Sends the next request about the membership if it is time. Returns when to look again.
+    fn take_part(&mut self, now: Monotonic) -> Monotonic {
+        match self.config().group_protocol {
             GroupProtocol::Classic => self.take_part_classic(now),
             GroupProtocol::Consumer => self.take_part_consumer(now),
-        })
+        }
     }
 
     fn event(&mut self, event: Event) {
@@ -369,16 +382,21 @@ impl GroupConsumer {
             Event::Committed(commit, id, result) => self.committed(commit, &id, result),
             Event::Fetched(requested, epoch, result) => self.fetched(requested, epoch, result),
             Event::Left => self.end(GroupEvent::Left),
+            Event::Evicted => self.in_flight = false,
         }
     }
 
     /// Notes the new position behind an event of a partition.
-    fn read(&mut self, event: ConsumerEvent) -> GroupEvent {
-        let place = self.consumer.place(event.partition());
+    fn read(&mut self, event: ConsumerEvent) -> ConsumerEvent {
+        let place = match (&event, self.consumer.place(event.partition())) {
+            // More records of the same response wait for the next poll.
+            (ConsumerEvent::Records { next, .. }, Some((end, _))) if *next < end => Some((*next, LeaderEpoch::NONE)),
+            (_, place) => place,
+        };
         if let Some(owned) = self.owned.get_mut(event.partition()) {
             owned.processed = place;
         }
-        GroupEvent::Read(event)
+        event
     }
 
     /// Tells the user the last event.

@@ -32,7 +32,7 @@ impl GroupConsumer {
         wake_at
     }
 
-    fn commit_offsets(&mut self, now: Monotonic) -> Monotonic {
+    pub(super) fn commit_offsets(&mut self, now: Monotonic) -> Monotonic {
         let places = self.owned.iter().filter_map(|(partition, owned)| Some((partition.clone(), owned.processed?)));
         let places: BTreeMap<TopicPartition, (Offset, LeaderEpoch)> = places.collect();
         if places.is_empty() || self.epoch == NONE {

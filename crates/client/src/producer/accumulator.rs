@@ -21,6 +21,16 @@ use crate::murmur2::partition_of_key;
 /// `max.block.ms`: how long a record waits for room in the buffer of a producer that is like Java's.
 pub const MAX_BLOCK: Duration = Duration::from_secs(60);
 
+/// Settings of a producer that [`ClientConfig`] does not have.
+#[derive(Clone, Copy, Default, Debug)]
+#[non_exhaustive]
+pub struct ProducerLimits {
+    /// `max.block.ms`. With it a record waits for room in the buffer also if the producer is not like Java's.
+    pub max_block: Option<Duration>,
+    /// `retries`: how often a batch is sent again at most.
+    pub retries: Option<u32>,
+}
+
 /// Counters of a producer.
 #[derive(Clone, Copy, PartialEq, Eq, Default, Debug)]
 pub struct ProducerCounters {
@@ -79,6 +89,7 @@ pub(super) struct Accumulator {
     blocked: VecDeque<Waiting>,
     /// See [`Producer::like_java`](super::Producer::like_java).
     pub(super) is_like_java: bool,
+    pub(super) limits: ProducerLimits,
     /// Records without an outcome.
     pub(super) pending: usize,
     /// Whether the sender has been woken and has not looked since.
@@ -109,6 +120,7 @@ impl Accumulator {
             buffered: 0,
             blocked: VecDeque::new(),
             is_like_java: false,
+            limits: ProducerLimits::default(),
             pending: 0,
             woken: false,
             open: true,
@@ -141,7 +153,7 @@ impl Accumulator {
             Err((SendError::TooLarge, completion))
         } else if has_room {
             self.accept(record, completion, size, now)
-        } else if self.is_like_java && size <= self.config.buffer_memory {
+        } else if (self.is_like_java || self.limits.max_block.is_some()) && size <= self.config.buffer_memory {
             self.blocked.push_back(Waiting { record, completion, since: now.mono, size });
             self.pending += 1;
             Ok(self.blocked.len() == 1)
@@ -184,7 +196,7 @@ impl Accumulator {
         let before = self.blocked.len();
         while let Some(first) = self.blocked.front() {
             let has_room = self.has_room(first.size);
-            if !has_room && now.mono < first.since + MAX_BLOCK {
+            if !has_room && now.mono < first.since + self.max_block() {
                 break;
             }
             let Waiting { record, completion, size, .. } = self.blocked.pop_front().expect("there is a front");
@@ -200,7 +212,11 @@ impl Accumulator {
 
     /// When the first blocked record has waited for `max.block.ms`, if any record is blocked.
     pub(super) fn blocked_until(&self) -> Option<Monotonic> {
-        self.blocked.front().map(|first| first.since + MAX_BLOCK)
+        self.blocked.front().map(|first| first.since + self.max_block())
+    }
+
+    fn max_block(&self) -> Duration {
+        self.limits.max_block.unwrap_or(MAX_BLOCK)
     }
 
     /// The sticky partition for a value of this size, among the first `count` partitions of a topic.

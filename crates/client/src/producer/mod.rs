@@ -31,7 +31,7 @@ use tokio::sync::oneshot;
 use crate::cluster::Cluster;
 use crate::config::ClientConfig;
 use accumulator::{Accumulator, with};
-pub use accumulator::{MAX_BLOCK, ProducerCounters};
+pub use accumulator::{MAX_BLOCK, ProducerCounters, ProducerLimits};
 use outcome::Completion;
 pub use outcome::{Delivered, Outcome, SendError};
 pub use record::ProducerRecord;
@@ -91,6 +91,13 @@ impl Producer {
     #[must_use]
     pub fn like_java(self, is_like_java: bool) -> Self {
         with(&self.0.shared, |accumulator| accumulator.is_like_java = is_like_java);
+        self
+    }
+
+    /// The same producer with these limits.
+    #[must_use]
+    pub fn with_limits(self, limits: ProducerLimits) -> Self {
+        with(&self.0.shared, |accumulator| accumulator.limits = limits);
         self
     }
 

@@ -106,20 +106,24 @@ impl Sender {
         self.refresh.wanted |= code.is_invalid_metadata() && !news;
         match (is_retriable(code), news) {
             // The response names the new leader, so the batch is sent there at once.
-            (true, true) => {
+            (true, true) if self.may_repeat(&sent) => {
                 hooks::sometimes!("producer_learned_leader");
                 self.again(sent);
             }
-            (true, false) => self.retry(sent),
+            (true, _) => self.retry(sent),
             (false, _) => self.give_up(sent),
         }
     }
 
-    /// Puts a batch back to be sent after a wait, unless its time is over.
+    fn may_repeat(&self, sent: &Sent) -> bool {
+        with(&self.shared, |accumulator| accumulator.limits.retries).is_none_or(|most| sent.batch.attempts <= most)
+    }
+
+    /// Puts a batch back to be sent after a wait, unless its time or its retries are over.
     fn retry(&mut self, sent: Sent) {
         let now = self.now();
         let config = self.cluster.config();
-        if sent.batch.since + config.delivery_timeout <= now {
+        if sent.batch.since + config.delivery_timeout <= now || !self.may_repeat(&sent) {
             hooks::sometimes!("producer_gave_up");
             return self.give_up(sent);
         }

@@ -21,7 +21,7 @@ use crate::cluster::{Cluster, Coordinated};
 use crate::config::{Acks, ClientConfig};
 use crate::group::Membership;
 use crate::murmur2::partition_of_key;
-use crate::producer::{Delivered, Producer, ProducerCounters, ProducerRecord, SendError};
+use crate::producer::{Delivered, Producer, ProducerCounters, ProducerLimits, ProducerRecord, SendError};
 use coordinator::Coordinator;
 
 /// Why a step of a transaction has failed.
@@ -95,6 +95,12 @@ impl TransactionalProducer {
     pub fn like_java(mut self, is_like_java: bool) -> Self {
         self.coordinator.is_like_java = is_like_java;
         Self { producer: self.producer.like_java(is_like_java), ..self }
+    }
+
+    /// See [`Producer::with_limits`].
+    #[must_use]
+    pub fn with_limits(self, limits: ProducerLimits) -> Self {
+        Self { producer: self.producer.with_limits(limits), ..self }
     }
 
     /// See [`Producer::sticky_partition`].

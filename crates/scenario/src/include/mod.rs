@@ -1,8 +1,9 @@
-//! Puts what a scenario names into its document: the hardware profile, a node's properties, and files of rates.
+//! Puts what a scenario names into its document: the hardware profile, properties, and files of rates and lines.
 //!
 //! Each file is checked by itself, so that its problems are shown at its own lines. Its values then stand at the place
 //! that names it. The resolved scenario has all of them, and needs no file.
 
+mod clients;
 mod cluster;
 mod files;
 mod placeholders;
@@ -12,6 +13,7 @@ use std::ops::Range;
 
 pub use files::{Files, Setting};
 
+use crate::client_properties::{Of, PROPERTIES};
 use crate::diagnostic::{Problems, Source, code};
 use crate::document::{self, Entry, TomlNode, TomlValue};
 use crate::model::costs::IDEAL;
@@ -20,6 +22,9 @@ use crate::tree::{self, entry};
 use crate::{formula, presets, reader, units};
 
 const FILE: &str = "file:";
+
+/// How many bytes of a file of lines are used.
+const LINES_MAX: usize = 4 << 20;
 
 /// A file with its errors.
 pub(super) type Refused = Box<(Source, Problems)>;
@@ -48,14 +53,16 @@ pub(super) fn include(
     let length = length_of_phases(root);
     includer.properties(root, changes)?;
     for load in table(root, "load").into_iter().flatten() {
-        if let TomlValue::Table(load) = &mut load.node.value
-            && let Some((rate, span)) = text(load, "rate")
+        let TomlValue::Table(keys) = &mut load.node.value else { continue };
+        if let Some((rate, span)) = text(keys, "rate")
             && let Some(name) = rate.strip_prefix(FILE)
             && let Some(steps) =
                 includer.read(name, &span, |_, source, problems| rates::read(&source.text, length, problems))?
         {
             *rate = formula::show_steps(&steps);
         }
+        includer.lines(keys)?;
+        includer.clients(&load.key, keys, changes)?;
     }
     Ok(())
 }
@@ -123,6 +130,65 @@ impl Includer<'_> {
         hardware.retain(|entry| entry.key != "profile");
         put_below(hardware, entries.unwrap_or_default(), &span);
         put_below(hardware, defaults.into(), &span);
+        Ok(())
+    }
+
+    fn lines(&mut self, load: &mut [Entry]) -> Result<(), Refused> {
+        let Some((name, span)) = text(load, "lines") else { return Ok(()) };
+        let lines = self.read(name.strip_prefix(FILE).unwrap_or(name), &span, |_, source, problems| {
+            let mut size = 0;
+            let lines = source.text.split(['\n', '\r']).filter(|line| !line.is_empty()).take_while(|line| {
+                let has_room = size < LINES_MAX;
+                size += line.len();
+                has_room
+            });
+            let lines = lines.map(|line| TomlNode { span: span.clone(), value: TomlValue::Text(line.to_owned()) });
+            let lines = Vec::from_iter(lines);
+            if size > LINES_MAX {
+                problems.warning(code::IN_VAIN, 0..0, format!("only the first {} lines (4MiB) are used", lines.len()));
+            }
+            lines
+        })?;
+        if let Some((node, lines)) = node(load, "lines").zip(lines) {
+            node.value = TomlValue::List(lines);
+        }
+        Ok(())
+    }
+
+    /// A load's keys win over its `properties`. A key and its property in `config` are a mistake, unless one of them is
+    /// from the command line.
+    fn clients(&mut self, name: &str, load: &mut Vec<Entry>, changes: &[Change]) -> Result<(), Refused> {
+        let mut kind = clients::Kind::of(load, &[]);
+        if !kind.is(Of::All) {
+            return Ok(());
+        }
+        let mut of_file = None;
+        if let Some((file, span)) = text(load, "properties").map(|(file, span)| (file.clone(), span)) {
+            let entries = self.read(&file, &span, |files, source, problems| {
+                let mut settings = files.settings(source, problems);
+                kind = clients::Kind::of(load, &settings);
+                placeholders::drop_unneeded(&mut settings, problems, |name, _| {
+                    PROPERTIES.iter().any(|(known, of, ..)| *known == name && kind.is(*of))
+                });
+                let entries = clients::translate(&kind, &settings, true, problems);
+                placeholders::hide_resolved(&settings, source, problems);
+                entries
+            })?;
+            of_file = entries.zip(Some(span));
+        }
+        let settings = clients::take_config(load, self.problems);
+        for (property, entry) in clients::translate(&kind, &settings, false, self.problems) {
+            let is_set = |path: &[&str]| changes.iter().any(|it| it.path == [&["load", name], path].concat());
+            if entry.key == "config" || node(load, &entry.key).is_none() || is_set(&["config", property]) {
+                tree::merge(load, vec![entry]);
+            } else if !is_set(&[&entry.key]) {
+                let title = format!("`{property}` is the load's key `{}`, which it has, too", entry.key);
+                self.problems.error(code::NAMED_TWICE, entry.key_span, title).label("take one of them out");
+            }
+        }
+        if let Some((entries, span)) = of_file {
+            put_below(load, entries.into_iter().map(|(_, entry)| entry).collect(), &span);
+        }
         Ok(())
     }
 

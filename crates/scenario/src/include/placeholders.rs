@@ -1,4 +1,4 @@
-//! What becomes of the placeholders in a node's configuration file, which the caller has tried to resolve.
+//! What becomes of the placeholders in a file of properties, which the caller has tried to resolve.
 
 use super::files::Setting;
 use crate::diagnostic::{Problems, Severity, Source, code};
@@ -8,23 +8,34 @@ use crate::property::{self, PropertyOf, PropertyProblem};
 const SHAPING: &[&str] =
     &["broker.rack", "controller.quorum.bootstrap.servers", "controller.quorum.voters", "process.roles"];
 
-/// Removes the settings that have no value. That is an error only if the run needs the value: the property has an
-/// effect, and the scenario has not replaced it.
+/// Removes the settings of a node that have no value. That is an error only if the run needs the value: the property
+/// has an effect, and the scenario has not replaced it.
 pub(super) fn drop_unresolved(
     settings: &mut Vec<Setting>,
     is_replaced: impl Fn(&str) -> bool,
     problems: &mut Problems,
 ) {
+    drop_unneeded(settings, problems, |name, (value, severity)| {
+        if SHAPING.contains(&name) {
+            *severity = Severity::Warning;
+            return true;
+        }
+        let checked = property::check(PropertyOf::Node, name, value);
+        matches!(checked, Ok(()) | Err(PropertyProblem::Value(_))) && !is_replaced(name)
+    });
+}
+
+/// Removes the settings that have no value, and their problems unless `matters` says otherwise of a name.
+pub(super) fn drop_unneeded(
+    settings: &mut Vec<Setting>,
+    problems: &mut Problems,
+    matters: impl Fn(&str, (&str, &mut Severity)) -> bool,
+) {
     problems.list.retain_mut(|problem| {
         let at = problem.place.as_ref().filter(|_| problem.code == code::UNRESOLVED).and_then(|it| it.span.as_ref());
         let Some(index) = settings.iter().position(|(_, value)| Some(&value.span) == at) else { return true };
         let (name, value) = settings.remove(index);
-        if SHAPING.contains(&name.value.as_str()) {
-            problem.severity = Severity::Warning;
-            return true;
-        }
-        let checked = property::check(PropertyOf::Node, &name.value, &value.value);
-        matches!(checked, Ok(()) | Err(PropertyProblem::Value(_))) && !is_replaced(&name.value)
+        matters(&name.value, (&value.value, &mut problem.severity))
     });
 }
 

@@ -1,6 +1,7 @@
 //! Finds mistakes in scenarios that are valid in form: names of things that do not exist, objectives without samples,
 //! a quorum that loses its majority.
 
+mod clients;
 mod context;
 mod contradictions;
 mod faults;
@@ -46,6 +47,7 @@ fn once(scenario: &Scenario, problems: &mut Problems, source: &Source) {
     lint.cluster();
     lint.topics();
     lint.loads();
+    scenario.loads.iter().for_each(|load| lint.clients(load));
     lint.nothing_to_read();
     lint.phases();
     lint.pacing();

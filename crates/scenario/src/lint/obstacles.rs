@@ -13,7 +13,8 @@ use crate::diagnostic::{Severity, code};
 use crate::effective::Effective;
 use crate::fault::{Action, ProcessAction};
 use crate::model::shape::RateSource;
-use crate::model::{Group, Load, Produce, Scenario, Timers, Work};
+use crate::model::{Group, Load, Produce, Scenario, Work};
+use crate::timers::{client_config, client_of};
 use crate::units::show_duration;
 use crate::{hardware, node};
 
@@ -108,13 +109,6 @@ impl Node<'_> {
         let has = |list: &String| list.to_lowercase().contains(word);
         if !self.properties.get(name).is_none_or(has) {
             self.report(Severity::Error, &[name], format!("must have `{word}`: {why}"));
-        }
-    }
-
-    fn client(&self) -> ClientConfig {
-        match self.scenario.cluster.timers {
-            Timers::Fast => ClientConfig::fast("", Vec::new()),
-            Timers::Kafka => ClientConfig::new("", Vec::new()),
         }
     }
 
@@ -226,12 +220,13 @@ impl Node<'_> {
 
     fn serves(&mut self, load: &Load) {
         let name = &load.name.value;
+        let client = client_of(self.scenario, load);
         if let Some(group) = load.group() {
-            self.coordinates(name, group);
+            self.coordinates(name, group, &client);
         }
         if load.habits.transacts() {
             let timeout = match load.habits.transaction_timeout {
-                0 => self.client().transaction_timeout.as_millis() as i64,
+                0 => client.transaction_timeout.as_millis() as i64,
                 nanos => (nanos / 1_000_000).cast_signed(),
             };
             self.at_least("transaction.max.timeout.ms", timeout, &format!("that is `transaction_timeout` of `{name}`"));
@@ -242,7 +237,7 @@ impl Node<'_> {
         }
     }
 
-    fn coordinates(&mut self, load: &str, group: &Group) {
+    fn coordinates(&mut self, load: &str, group: &Group, client: &ClientConfig) {
         const PROTOCOLS: &str = "group.coordinator.rebalance.protocols";
         let loads = self.scenario.loads.iter().filter(|load| load.group().is_some_and(|it| it.name == group.name));
         let members = loads.map(|load| i64::from(load.clients)).sum();
@@ -252,13 +247,19 @@ impl Node<'_> {
         let so_many = format!("group `{}` has so many members", group.name);
         match group.protocol {
             GroupProtocol::Classic => {
-                let session = self.client().session_timeout.as_millis() as i64;
+                let session = client.session_timeout.as_millis() as i64;
                 let timers = self.scenario.cluster.timers.word();
-                let why = format!("that is the session of the members of `{load}` with `timers = \"{timers}\"`");
+                let usual = client_config(self.scenario.cluster.timers, "", Vec::new()).session_timeout;
+                let by = if usual == client.session_timeout {
+                    format!(" with `timers = \"{timers}\"`")
+                } else {
+                    String::new()
+                };
+                let why = format!("that is the session of the members of `{load}`{by}");
                 self.at_most("group.min.session.timeout.ms", session, &why);
                 self.at_least("group.max.session.timeout.ms", session, &why);
                 self.at_least("group.max.size", members, &so_many);
-                let timeout = self.client().max_poll_interval.as_millis() as i64;
+                let timeout = client.max_poll_interval.as_millis() as i64;
                 self.at_most("group.initial.rebalance.delay.ms", timeout, "members wait no longer for a rebalance");
             }
             GroupProtocol::Consumer => {

@@ -4,7 +4,9 @@
 //! to keep their place ([`Spanned`]).
 
 pub mod chaos;
+pub mod content;
 pub mod costs;
+pub mod handling;
 pub mod load_options;
 pub mod shape;
 pub mod swarm;

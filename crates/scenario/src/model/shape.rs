@@ -2,9 +2,14 @@
 //!
 //! Times are in ns, rates in thousandths of a record per second.
 
+use std::collections::BTreeMap;
+
+use client::{ClientConfig, ConfigError};
 use world::Quantiles;
 
 use crate::diagnostic::Spanned;
+use crate::model::content::{Template, Values};
+use crate::model::handling::Handling;
 
 /// What varies in a load that produces. The default is one rate and one size.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
@@ -33,6 +38,27 @@ pub struct Shape {
     pub fetch_max: Option<u64>,
     /// `unusual`, with the load's rate. The work of such a load is to consume a topic without a name.
     pub unusual: Option<(Unusual, u64)>,
+    pub handling: Handling,
+    pub content: Values,
+    /// `headers`, each with its name.
+    pub headers: Vec<(String, Template)>,
+    /// `config`: the properties of Kafka's clients that no key of a load stands for.
+    pub config: BTreeMap<String, String>,
+}
+
+impl Shape {
+    /// The number that `config` has for a property.
+    pub fn number(&self, name: &str) -> Option<u64> {
+        self.config.get(name)?.parse().ok()
+    }
+
+    /// Sets the properties of `config` that a [`ClientConfig`] has.
+    pub fn configure(&self, config: &mut ClientConfig) {
+        for (name, value) in &self.config {
+            let result = config.set(name, value);
+            assert!(!matches!(result, Err(ConfigError::Value { .. })), "the reader has accepted {result:?}");
+        }
+    }
 }
 
 /// What the clients of an unusual load deal with.

@@ -7,6 +7,7 @@ use protocol::batch::Codec;
 
 use crate::diagnostic::{Spanned, code};
 use crate::document::{Entry, Fields, TomlValue, duration, table};
+use crate::model::handling::CommitAt;
 use crate::model::load_options::{LoadOption, LoadOptions};
 use crate::model::shape::{RateSource, Shape, Unusual};
 use crate::model::swarm::{Drawn, Key, Kind};
@@ -14,7 +15,7 @@ use crate::model::{
     Arrivals, GROUP_PROTOCOLS, Group, GroupAssignor, IDEMPOTENT_IN_FLIGHT, Keys, Load, Pace, Produce, Work,
 };
 use crate::reader::context::Context;
-use crate::reader::swarm;
+use crate::reader::{content, handling, swarm};
 use crate::units::{self, Refusal};
 use crate::{formula, term};
 
@@ -33,7 +34,7 @@ pub(super) fn load(entry: &Entry, conduct: Conduct, cx: &mut Context<'_>) -> Opt
     let entries = table(&entry.node, &entry.key, cx.problems)?;
     let title = format!("[load.{}]", entry.key);
     let mut fields = Fields::new(title.clone(), entry.key_span.clone(), entries);
-    fields.later(&["admin", "compressible"]);
+    fields.later(&["admin"]);
     fields.hint("topic", "produce");
     fields.hint("size", "record");
     let mut kinds = KINDS.iter().filter(|kind| fields.has(kind)).copied();
@@ -46,17 +47,23 @@ pub(super) fn load(entry: &Entry, conduct: Conduct, cx: &mut Context<'_>) -> Opt
     }
     let clients = fields.integer("clients", 1..=1_000, cx.problems);
     let mut options = LoadOptions::default();
+    if matches!(kind, Some("produce" | "consume" | "transact")) {
+        // Both were checked when the file was included.
+        fields.text("properties", cx.problems);
+        let config = fields.table("config", cx.problems).map_or(&[][..], |(_, entries)| entries).iter();
+        options.shape.config = config.filter_map(|it| Some((it.key.clone(), it.node.value.as_property()?))).collect();
+    }
     let work = match kind {
         Some("produce") => produce(&mut fields, &mut options.shape, conduct, cx).map(Work::Produce),
         Some("consume") => {
             let topic = fields.text("consume", cx.problems);
-            consume(&mut fields, topic, None, cx)
+            consume(&mut fields, topic, None, &mut options.shape, cx)
         }
         Some("transact") => {
             let (from, to) = transact(&mut fields, cx).unzip();
             options.copies_to = to.map(|to| Spanned::new(to.value.to_owned(), to.span));
             options.reads_committed = true;
-            consume(&mut fields, from, Some(&entry.key), cx)
+            consume(&mut fields, from, Some(&entry.key), &mut options.shape, cx)
         }
         Some("unusual") => unusual(&mut fields, entry, &mut options.shape, cx),
         Some(_) => echo(&mut fields, cx),
@@ -74,7 +81,7 @@ pub(super) fn load(entry: &Entry, conduct: Conduct, cx: &mut Context<'_>) -> Opt
     };
     let mut load = work.map(|work| Load {
         name: Spanned::new(entry.key.clone(), entry.key_span.clone()),
-        clients: clients.and_then(|found| u32::try_from(found.value).ok()).unwrap_or(1),
+        clients: clients.as_ref().and_then(|found| u32::try_from(found.value).ok()).unwrap_or(1),
         work,
         habits: options,
     });
@@ -82,10 +89,17 @@ pub(super) fn load(entry: &Entry, conduct: Conduct, cx: &mut Context<'_>) -> Opt
         Some(load) => {
             read_options(&mut fields, load, cx);
             read_protocol(&mut fields, load, cx);
+            if load.consumed().is_some() {
+                handling::read(&mut fields, load, clients, cx);
+            }
+            if load.written().is_some() {
+                content::read(&mut fields, load, cx);
+            }
             fields.finish(cx.problems);
         }
         None if kind.is_some() => fields.finish_except(cx.problems, |key| {
-            OF_PROTOCOL.contains(&key) || LoadOption::all().any(|(name, _)| name == key)
+            [&OF_PROTOCOL[..], &handling::KEYS, &content::KEYS].iter().any(|keys| keys.contains(&key))
+                || LoadOption::all().any(|(name, _)| name == key)
         }),
         None => {}
     }
@@ -215,6 +229,7 @@ fn produce(fields: &mut Fields<'_>, shape: &mut Shape, conduct: Conduct, cx: &mu
     let in_flight = fields.integer("in_flight", 1..=100, cx.problems).and_then(|found| u32::try_from(found.value).ok());
     let not_idempotent = match in_flight {
         _ if acks != -1 => Some("it takes `acks = \"all\"`"),
+        _ if shape.number("retries") == Some(0) => Some("it takes `retries` above 0"),
         Some(in_flight) if in_flight > IDEMPOTENT_IN_FLIGHT => Some("it takes `in_flight = 5` or less"),
         _ => None,
     };
@@ -288,17 +303,22 @@ fn consume(
     fields: &mut Fields<'_>,
     topic: Option<Spanned<&str>>,
     pipeline: Option<&str>,
+    shape: &mut Shape,
     cx: &mut Context<'_>,
 ) -> Option<Work> {
     let name = fields.read("group", cx.problems, cx.source, |text| match text {
         "" => Err(Refusal::new(code::OUT_OF_RANGE, 0..0, "a group needs a name")),
         name => Ok(name.to_owned()),
     });
-    let commit = fields.read("commit", cx.problems, cx.source, commit);
+    let every = if pipeline.is_some() { TRANSACTION_EVERY } else { Group::COMMIT };
+    let commit = fields.read("commit", cx.problems, cx.source, |text| {
+        let at = CommitAt::WORDS.iter().find(|(word, _)| *word == text && pipeline.is_none());
+        shape.handling.commit = at.map(|(_, at)| *at);
+        if at.is_some() { Ok(every) } else { commit(text, pipeline.is_some()) }
+    });
     let protocol = fields.word("protocol", GROUP_PROTOCOLS, &[], cx.problems);
     let assignor = fields.word("assignor", GroupAssignor::WORDS, &[], cx.problems);
     let is_static = fields.boolean("static", cx.problems);
-    let every = if pipeline.is_some() { TRANSACTION_EVERY } else { Group::COMMIT };
     let name = name.map(|name| name.value).or_else(|| pipeline.map(str::to_owned));
     let group = name.map(|name| {
         let protocol = protocol.as_ref().map_or(GroupProtocol::Classic, |found| found.value);
@@ -333,10 +353,11 @@ fn consume(
 }
 
 /// `every 1s`.
-fn commit(text: &str) -> Result<u64, Refusal> {
+fn commit(text: &str, is_of_pipeline: bool) -> Result<u64, Refusal> {
     let Some(time) = text.strip_prefix("every ") else {
+        let others = if is_of_pipeline { "" } else { ", `after work` or `before work`" };
         return Err(Refusal::new(code::UNKNOWN_WORD, 0..text.len(), format!("no such `commit`: `{text}`"))
-            .label("like `every 1s`"));
+            .label(format!("like `every 1s`{others}")));
     };
     match units::duration(time) {
         Ok(0) => Err(Refusal::new(code::OUT_OF_RANGE, 0..text.len(), "a commit takes time").label("like `every 1s`")),

@@ -1,7 +1,9 @@
 //! Turns a document into a [`Scenario`], table by table.
 
 pub(super) mod chaos;
+mod content;
 mod context;
+mod handling;
 pub(super) mod hardware;
 mod load;
 mod swarm;

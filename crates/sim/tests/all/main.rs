@@ -4,6 +4,7 @@ mod chaos_plan;
 mod conduct;
 mod configuration;
 mod faults;
+mod loads;
 mod manual;
 mod quorum;
 mod quorum_cluster;

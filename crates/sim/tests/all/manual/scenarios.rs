@@ -114,8 +114,9 @@ impl Files for Named {
         Ok((name.to_owned(), b"0,100\n66,100".to_vec()))
     }
 
-    fn settings(&self, _: &Source, _: &mut Problems) -> Vec<Setting> {
-        vec![["node.id", "1"].map(|text| Spanned::new(text.to_owned(), 0..0)).into()]
+    fn settings(&self, file: &Source, _: &mut Problems) -> Vec<Setting> {
+        let setting = if file.path.starts_with("client") { ["acks", "all"] } else { ["node.id", "1"] };
+        vec![setting.map(|text| Spanned::new(text.to_owned(), 0..0)).into()]
     }
 }
 

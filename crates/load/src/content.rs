@@ -1,0 +1,106 @@
+//! Values that are not random bytes, and headers.
+//!
+//! Each value begins with the number of its send, as in [`value`]. The recorder keeps a checksum of the whole.
+
+use bytes::Bytes;
+use protocol::batch::RecordHeader;
+use rand::RngExt;
+use rand_chacha::ChaCha8Rng;
+use scenario::{Shape, Template, Values};
+
+use crate::value;
+
+/// The size of the number of a send.
+const ID: usize = size_of::<u64>();
+
+/// What fills the fields of a template: the count of the client's records, the number of the key, and the timestamp.
+pub type Fields = (u64, u64, i64);
+
+/// Makes the values and headers of one client.
+#[derive(Clone)]
+pub struct Contents {
+    content: Values,
+    headers: Vec<(Bytes, Template)>,
+    /// For [`Values::Compressible`]: the share of a value that is random. The rest is zeros.
+    pub random_share: f64,
+    /// For [`Values::Lines`]: the line of the first record.
+    first_line: usize,
+}
+
+/// A value whose send has no number yet.
+pub enum Draft {
+    Random(usize),
+    /// Its size, and how many bytes are not zeros.
+    Sparse(usize, usize),
+    /// With room for the number.
+    Text(Vec<u8>),
+}
+
+impl Contents {
+    /// The clients of a load begin at equal distances in its lines.
+    pub fn new(shape: &Shape, client: u16, clients: u32) -> Self {
+        let lines = if let Values::Lines(lines) = &shape.content { lines.len() } else { 0 };
+        Self {
+            content: shape.content.clone(),
+            headers: shape.headers.iter().map(|(name, it)| (Bytes::from(name.clone()), it.clone())).collect(),
+            random_share: 1.0,
+            first_line: lines * usize::from(client) / clients as usize,
+        }
+    }
+
+    /// `size` counts unless the value is a text.
+    pub fn draft(&self, size: usize, fields: Fields, rng: &mut ChaCha8Rng) -> Draft {
+        match &self.content {
+            // Rounded at random, so that the mean is right.
+            Values::Compressible(_) => {
+                Draft::Sparse(size, ID + ((size - ID) as f64 * self.random_share + rng.random::<f64>()) as usize)
+            }
+            Values::Template(template) => {
+                let mut text = Vec::with_capacity(ID + template.size());
+                text.resize(ID, 0);
+                template.write(&mut text, fields, rng);
+                Draft::Text(text)
+            }
+            Values::Lines(lines) => {
+                let line = &lines[(self.first_line + fields.0 as usize) % lines.len()];
+                Draft::Text([&[0; ID], line.as_bytes()].concat())
+            }
+            _ => Draft::Random(size),
+        }
+    }
+
+    pub fn headers(&self, fields: Fields, rng: &mut ChaCha8Rng) -> impl Iterator<Item = RecordHeader> {
+        self.headers.iter().map(move |(key, template)| {
+            let mut text = Vec::with_capacity(template.size());
+            template.write(&mut text, fields, rng);
+            RecordHeader { key: key.clone(), value: Some(text.into()) }
+        })
+    }
+}
+
+impl Draft {
+    pub const fn size(&self) -> usize {
+        match self {
+            Self::Random(size) | Self::Sparse(size, _) => *size,
+            Self::Text(text) => text.len(),
+        }
+    }
+
+    /// The value of a send, and its checksum unless it follows from the number.
+    pub fn finish(self, id: u64) -> (Bytes, Option<u32>) {
+        let bytes = match self {
+            Self::Random(size) => return (value::make(id, size), None),
+            Self::Sparse(size, random) => {
+                let mut bytes = Vec::from(value::make(id, size));
+                bytes[random.min(size)..].fill(0);
+                bytes
+            }
+            Self::Text(mut text) => {
+                text[..ID].copy_from_slice(&id.to_be_bytes());
+                text
+            }
+        };
+        let checksum = crc32c::crc32c(&bytes);
+        (bytes.into(), Some(checksum))
+    }
+}

@@ -1,0 +1,174 @@
+//! The properties of Kafka's clients: which loads they concern, and which key of a load stands for each.
+
+use crate::document::TomlValue;
+
+/// The loads on which a property has an effect.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub enum Of {
+    All,
+    /// Loads that produce, and pipelines.
+    Writers,
+    Producers,
+    Pipelines,
+    Transactions,
+    /// Loads that consume, and pipelines.
+    Readers,
+    Consumers,
+    /// Readers in a group; those of one protocol; those that are no pipelines.
+    Members,
+    ClassicMembers,
+    ModernMembers,
+    Committers,
+}
+
+/// How a value is written.
+#[derive(Clone, Copy)]
+pub enum Form {
+    Text,
+    Flag,
+    /// A number from this one on.
+    Count(i64),
+    Millis,
+    Bytes,
+    /// Kafka's words in any case, each with that of a load, or none if it changes nothing.
+    Words(&'static [(&'static str, &'static str)]),
+    /// `every TIME`.
+    Interval,
+    /// Any value means `true`.
+    Presence,
+}
+
+/// Its name, its loads, their key (empty if it stays in `config`), and its form.
+pub type ClientProperty = (&'static str, Of, &'static str, Form);
+
+const CODECS: Form =
+    Form::Words(&[("none", "none"), ("gzip", "gzip"), ("snappy", "snappy"), ("lz4", "lz4"), ("zstd", "zstd")]);
+const ASSIGNORS: Form = Form::Words(&[
+    ("RangeAssignor", "range"),
+    ("CooperativeStickyAssignor", "cooperative-sticky"),
+    ("range", "range"),
+    ("cooperative-sticky", "cooperative-sticky"),
+]);
+const PARTITIONERS: Form = Form::Words(&[
+    ("RoundRobinPartitioner", "round-robin"),
+    ("DefaultPartitioner", "sticky"),
+    ("UniformStickyPartitioner", "sticky"),
+]);
+const ISOLATIONS: Form = Form::Words(&[("read_committed", "read_committed"), ("read_uncommitted", "read_uncommitted")]);
+
+/// Of two properties with one key, the first one counts.
+pub const PROPERTIES: &[ClientProperty] = &[
+    ("request.timeout.ms", Of::All, "request_timeout", Form::Millis),
+    ("socket.connection.setup.timeout.ms", Of::All, "", Form::Count(1)),
+    ("reconnect.backoff.ms", Of::All, "", Form::Count(1)),
+    ("reconnect.backoff.max.ms", Of::All, "", Form::Count(1)),
+    ("retry.backoff.ms", Of::All, "", Form::Count(1)),
+    ("retry.backoff.max.ms", Of::All, "", Form::Count(1)),
+    ("metadata.max.age.ms", Of::All, "", Form::Count(1)),
+    ("acks", Of::Producers, "acks", Form::Words(&[("all", "all"), ("-1", "all"), ("0", "0"), ("1", "1")])),
+    ("batch.size", Of::Producers, "batch", Form::Bytes),
+    ("batch.size", Of::Pipelines, "", Form::Count(0)),
+    ("linger.ms", Of::Producers, "linger", Form::Millis),
+    ("linger.ms", Of::Pipelines, "", Form::Count(0)),
+    ("compression.type", Of::Producers, "compression", CODECS),
+    ("compression.type", Of::Pipelines, "", CODECS),
+    ("delivery.timeout.ms", Of::Producers, "timeout", Form::Millis),
+    ("enable.idempotence", Of::Producers, "idempotent", Form::Flag),
+    ("max.in.flight.requests.per.connection", Of::Producers, "in_flight", Form::Count(1)),
+    ("partitioner.class", Of::Writers, "partitioner", PARTITIONERS),
+    ("buffer.memory", Of::Writers, "", Form::Count(1)),
+    ("max.request.size", Of::Writers, "", Form::Count(1)),
+    ("max.block.ms", Of::Writers, "", Form::Count(0)),
+    ("retries", Of::Writers, "", Form::Count(0)),
+    ("transaction.timeout.ms", Of::Transactions, "transaction_timeout", Form::Millis),
+    ("client.rack", Of::Readers, "rack", Form::Text),
+    ("fetch.min.bytes", Of::Readers, "fetch_min", Form::Bytes),
+    ("fetch.max.bytes", Of::Readers, "fetch_max", Form::Bytes),
+    ("fetch.max.wait.ms", Of::Readers, "fetch_wait", Form::Millis),
+    ("max.partition.fetch.bytes", Of::Readers, "fetch", Form::Bytes),
+    ("check.crcs", Of::Readers, "", Form::Flag),
+    ("isolation.level", Of::Consumers, "isolation", ISOLATIONS),
+    ("group.id", Of::Readers, "group", Form::Text),
+    ("group.protocol", Of::Members, "protocol", Form::Words(&[("classic", "classic"), ("consumer", "consumer")])),
+    ("group.instance.id", Of::Members, "static", Form::Presence),
+    ("max.poll.records", Of::Members, "", Form::Count(1)),
+    ("max.poll.interval.ms", Of::Members, "", Form::Count(1)),
+    ("session.timeout.ms", Of::ClassicMembers, "", Form::Count(1)),
+    ("heartbeat.interval.ms", Of::ClassicMembers, "", Form::Count(1)),
+    ("partition.assignment.strategy", Of::ClassicMembers, "assignor", ASSIGNORS),
+    (
+        "group.remote.assignor",
+        Of::ModernMembers,
+        "assignor",
+        Form::Words(&[("uniform", "uniform"), ("range", "range")]),
+    ),
+    ("enable.auto.commit", Of::Committers, "commit", Form::Words(&[("true", ""), ("false", "after work")])),
+    ("auto.commit.interval.ms", Of::Committers, "commit", Form::Interval),
+];
+
+/// Kafka's other properties of clients, by how their names begin.
+const IDLE: &[&str] = &[
+    "allow.auto.create.topics",
+    "auto.offset.reset",
+    "bootstrap.servers",
+    "client.dns.lookup",
+    "client.id",
+    "compression.",
+    "connections.max.idle.ms",
+    "default.api.timeout.ms",
+    "enable.metrics.push",
+    "exclude.internal.topics",
+    "interceptor.classes",
+    "key.",
+    "metadata.",
+    "metric.reporters",
+    "metrics.",
+    "partitioner.",
+    "receive.buffer.bytes",
+    "sasl.",
+    "security.",
+    "send.buffer.bytes",
+    "socket.",
+    "ssl.",
+    "transactional.id",
+    "value.",
+];
+
+/// Whether Kafka's clients have a property.
+pub fn is_known(name: &str) -> bool {
+    PROPERTIES.iter().any(|(known, ..)| *known == name) || IDLE.iter().any(|start| name.starts_with(start))
+}
+
+impl Of {
+    pub const fn writes(self) -> bool {
+        matches!(self, Self::All | Self::Writers | Self::Producers | Self::Transactions)
+    }
+}
+
+impl Form {
+    /// The value for a load, if it needs one. `Err` says what is allowed.
+    pub fn read(self, text: &str) -> Result<Option<TomlValue>, String> {
+        let number = |least: i64| {
+            let number = text.parse::<i64>().ok().filter(|number| (least..1 << 40).contains(number));
+            number.ok_or_else(|| format!("a whole number, {least} or more"))
+        };
+        Ok(Some(match self {
+            Self::Text => TomlValue::Text(text.to_owned()),
+            Self::Presence => TomlValue::Boolean(true),
+            Self::Flag => TomlValue::Boolean(text.to_ascii_lowercase().parse().map_err(|_| "true or false")?),
+            Self::Count(least) => TomlValue::Integer(number(least)?),
+            Self::Millis => TomlValue::Text(format!("{}ms", number(0)?)),
+            Self::Bytes => TomlValue::Text(format!("{}B", number(0)?)),
+            Self::Interval => TomlValue::Text(format!("every {}ms", number(1)?)),
+            Self::Words(words) => {
+                // The first of a list counts, and a class needs no package.
+                let first = text.split(',').next().and_then(|first| first.trim().rsplit('.').next());
+                let found = words.iter().find(|(word, _)| first.is_some_and(|it| word.eq_ignore_ascii_case(it)));
+                match found.ok_or_else(|| Vec::from_iter(words.iter().map(|(word, _)| *word)).join(", "))?.1 {
+                    "" => return Ok(None),
+                    word => word.parse().map_or_else(|_| TomlValue::Text(word.to_owned()), TomlValue::Integer),
+                }
+            }
+        }))
+    }
+}

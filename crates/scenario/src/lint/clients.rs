@@ -1,0 +1,48 @@
+//! Settings of a load's clients that cannot work, or do not do what they seem to.
+
+use client::GroupProtocol;
+use protocol::batch::Codec;
+
+use super::context::Lint;
+use crate::diagnostic::code;
+use crate::model::content::Values;
+use crate::model::handling::CommitAt;
+use crate::model::{Load, Work};
+use crate::timers::client_of;
+use crate::units::show_size;
+
+/// What a record keeps at least when it is compressed: its number, its offset and its lengths.
+const COMPRESSED_MIN: u64 = 16;
+
+impl Lint<'_> {
+    pub(super) fn clients(&mut self, load: &Load) {
+        let Load { name, habits, .. } = load;
+        let client = client_of(self.scenario, load);
+        let is_classic = load.group().is_some_and(|group| group.protocol == GroupProtocol::Classic);
+        if is_classic && client.heartbeat_interval >= client.session_timeout {
+            let [beat, session] = [client.heartbeat_interval, client.session_timeout].map(|time| time.as_millis());
+            self.problems
+                .error(code::CANNOT_WORK, name.span.clone(), format!("members of `{}` lose their sessions", name.value))
+                .label(format!("`heartbeat.interval.ms` is {beat}, and must be below `session.timeout.ms`, {session}"));
+        }
+        let mut warn = |title: String, label: &str| {
+            self.problems.warning(code::IN_VAIN, name.span.clone(), title).label(label);
+        };
+        if habits.shape.handling.commit == Some(CommitAt::BeforeWork) && !self.scenario.faults.is_empty() {
+            let title = format!("a member of `{}` that dies loses the records of its poll", name.value);
+            warn(title, "it commits before its work; the check `at-least-once` fails then");
+        }
+        let Work::Produce(produce) = &load.work else { return };
+        match habits.shape.content {
+            Values::Random if habits.compression != Codec::None && self.scenario.schema > 1 => {
+                let title = format!("the values of `{}` are random, so compression saves nothing", name.value);
+                warn(title, "give it `compressible = \"4x\"`, a `template` or `lines`");
+            }
+            Values::Compressible(ratio) if produce.pace.record * 100 / ratio < COMPRESSED_MIN => {
+                let title = format!("records of {} do not compress that well", show_size(produce.pace.record));
+                warn(title, "each keeps about 16 bytes");
+            }
+            _ => {}
+        }
+    }
+}

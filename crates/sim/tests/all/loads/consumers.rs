@@ -1,0 +1,115 @@
+//! Consumers that take time for a record.
+
+use report::{RunResult, Verdict};
+
+use super::{assert_near, passed, played, read, row};
+
+/// The lag of the first group so many seconds after the records have begun.
+fn lag_after(result: &RunResult, seconds: u64) -> f64 {
+    let at_ns = row(result, "steady").start_ns + seconds * 1_000_000_000;
+    result.measured.groups[0].lag.iter().rfind(|(bin_ns, _)| *bin_ns < at_ns).expect("a bin").1 as f64
+}
+
+fn rebalances(result: &RunResult) -> usize {
+    result.measured.groups[0].rebalances.len()
+}
+
+#[test]
+fn lag_grows_by_the_difference_and_drains_at_500_a_second() {
+    let result = passed(&["load.readers.process=2ms"]);
+    assert_near(lag_after(&result, 4) - lag_after(&result, 1), 3.0 * (1_000.0 - 500.0), 0.01);
+    assert_near(row(&result, "drain").seconds(), lag_after(&result, 4) / 500.0, 0.03);
+    assert_near(row(&result, "steady").e2e.max_us as f64, 4e6, 0.02);
+}
+
+#[test]
+fn a_consumer_without_a_group_and_a_distribution_obey_the_same_law() {
+    let result = passed(&[r#"load.other={ consume = "orders", process = "uniform(1ms..3ms)" }"#]);
+    assert_near(row(&result, "drain").seconds(), 4.0, 0.04);
+}
+
+#[test]
+fn members_help_only_up_to_the_partitions() {
+    let lag = |clients: &str| lag_after(&passed(&["load.readers.process=4ms", clients]), 4);
+    assert_near(lag("load.readers.clients=2"), 2_000.0, 0.02);
+    assert_near(lag("load.readers.clients=3"), 2_000.0, 0.02);
+}
+
+#[test]
+fn littles_law_holds_for_a_pipeline() {
+    let result = passed(&[
+        "topics.other={}",
+        "topics.copies={}",
+        "load.readers.consume=other",
+        r#"load.copiers={ transact = { from = "orders", to = "copies" }, group = "a-pipeline", process = "2ms" }"#,
+        "load.writers.rate=steps(0s: 0/s)",
+        "load.writers.arrivals=burst(200, 730ms)",
+        r#"timeline.phases=[{ name = "warmup", for = "3s" }, { name = "steady", for = "14.6s" }]"#,
+    ]);
+    let steady = row(&result, "steady");
+    let group = result.measured.groups.iter().find(|it| it.group == "a-pipeline").expect("its group");
+    let lags = Vec::from_iter(group.lag.iter().filter(|(at_ns, _)| *at_ns >= steady.start_ns).map(|(_, lag)| *lag));
+    let wait = (steady.e2e.mean_us - steady.latency.mean_us) as f64 / 1e6;
+    assert!(wait > 0.19, "a record waits for half of a burst: {wait}");
+    assert_near(lags.iter().sum::<u64>() as f64 / lags.len() as f64, steady.throughput() * wait, 0.07);
+}
+
+#[test]
+fn a_slow_record_evicts_one_member_after_the_other_unless_the_interval_covers_it() {
+    for protocol in ["load.readers.protocol=classic", "load.readers.protocol=consumer"] {
+        for is_static in ["load.readers.static=false", "load.readers.static=true"] {
+            let with = |interval: &str| {
+                let slow = r#"load.readers.slow_record={ takes = "5s", at = "3s" }"#;
+                passed(&["load.writers.rate=50/s", "load.readers.clients=2", protocol, is_static, slow, interval])
+            };
+            let covered = with("load.readers.config.max.poll.interval.ms=5500");
+            assert!(row(&covered, "drain").seconds() < 3.0, "heartbeats keep the session of 3 s");
+            let storm = with("load.readers.config.max.poll.interval.ms=1000");
+            assert!(rebalances(&storm) >= rebalances(&covered) + 4, "{protocol} {is_static}: {}", rebalances(&storm));
+        }
+    }
+}
+
+#[test]
+fn smaller_polls_end_the_evictions() {
+    let with = |records: &str| {
+        let interval = "load.readers.config.max.poll.interval.ms=700";
+        rebalances(&passed(&["load.readers.process=2ms", interval, records]))
+    };
+    assert!(with("load.readers.config.max.poll.records=400") > 3);
+    assert_eq!(with("load.readers.config.max.poll.records=300"), 1);
+}
+
+#[test]
+fn only_a_commit_before_the_work_loses_records() {
+    let with = |commit: &str| {
+        let kill = r#"timeline.faults=[{ at = "steady + 2s", kill = "readers-1", restart_after = "1s" }]"#;
+        played(&["load.readers.process=2ms", commit, kill])
+    };
+    assert_eq!(with("load.readers.commit=after work").verdict, Verdict::Pass);
+    assert_eq!(with("load.readers.commit=every 1s").verdict, Verdict::Pass);
+    let lost = with("load.readers.commit=before work");
+    assert!(format!("{:?}", lost.why).contains("at-least-once"), "{:?} {:?}", lost.verdict, lost.why);
+    passed(&["load.readers.process=2ms", "load.readers.commit=before work"]);
+}
+
+#[test]
+fn members_come_and_go() {
+    let result = passed(&["load.readers.process=1ms", "load.readers.members=steps(0s: 1, 3s: 3, 5s: 2)"]);
+    let members: Vec<u32> = result.measured.groups[0].rebalances.iter().map(|it| it.members).collect();
+    assert_eq!((members.first(), members.iter().max(), members.last()), (Some(&1), Some(&3), Some(&2)));
+}
+
+#[test]
+fn mistakes_are_named() {
+    for (set, expected) in [
+        ("load.readers.members=steps(1s: 2)", "the first step is at 0s"),
+        ("load.readers.members=steps(0s: 0)", "1 to 1,000 members"),
+        (r#"load.readers.slow_record={ takes = "1s" }"#, "either `at` or `every`"),
+        ("load.readers.commit=after", "`after work` or `before work`"),
+        ("load.writers.process=2ms", "unknown key `process`"),
+    ] {
+        let refused = read(&[set]).expect_err(set);
+        assert!(refused.contains(expected), "{refused}");
+    }
+}

@@ -1,0 +1,62 @@
+//! Loads that are like applications: their figures obey arithmetic.
+
+mod consumers;
+mod properties;
+mod values;
+
+use report::measure::PhaseRow;
+use report::{Build, RunResult, Verdict};
+use scenario::{Reading, Rejection};
+use sim::{Options, run};
+
+/// The group has formed when the records begin.
+const BASE: &str = r#"schema = 1
+name = "loads"
+about = "One broker with a writer and a group."
+cluster = { brokers = 1 }
+topics.orders = { partitions = 2 }
+load.writers = { produce = "orders", rate = "steps(0s: 0/s, 2s: 1k/s)", record = "100B" }
+load.readers = { consume = "orders", group = "billing" }
+timeline.phases = [
+  { name = "warmup", for = "2s", measure = false },
+  { name = "steady", for = "4s" },
+  { name = "drain", for = "20s", pause = ["writers"], until = "lag == 0" },
+]
+expect = {}
+"#;
+
+fn read_with(sets: &[&str], files: Option<&dyn scenario::Files>) -> Result<Reading, String> {
+    let sets: Vec<String> = sets.iter().map(|set| (*set).to_owned()).collect();
+    let shown = |refused: Box<Rejection>| refused.problems.render(&refused.source, false);
+    let reading = scenario::read_with("loads.toml", BASE.as_bytes(), &sets, files).map_err(shown)?;
+    let resolved = reading.scenario.resolved();
+    assert_eq!(scenario::good(&resolved).resolved(), resolved, "the resolved scenario reads back");
+    Ok(reading)
+}
+
+fn read(sets: &[&str]) -> Result<Reading, String> {
+    read_with(sets, None)
+}
+
+fn played(sets: &[&str]) -> RunResult {
+    let build = Build { version: String::new(), commit: String::new(), profile: "test".to_owned() };
+    let options =
+        Options { path: "loads.toml".to_owned(), sets: Vec::new(), seed: 1, trace: None, build, record: None };
+    let scenario = read(sets).unwrap_or_else(|refused| panic!("{refused}")).scenario;
+    run(&scenario, &options, &mut |_| ()).expect("a run").result
+}
+
+fn passed(sets: &[&str]) -> RunResult {
+    let result = played(sets);
+    assert!(result.verdict == Verdict::Pass, "{sets:?}: {:?} {:?}", result.verdict, result.why);
+    result
+}
+
+fn row<'a>(result: &'a RunResult, phase: &str) -> &'a PhaseRow {
+    result.measured.phases.iter().find(|row| row.phase == phase && row.load == "writers").expect("a row")
+}
+
+#[track_caller]
+fn assert_near(got: f64, expected: f64, share: f64) {
+    assert!((got - expected).abs() <= expected * share, "{got} instead of {expected}");
+}
