@@ -13,6 +13,9 @@ use crate::value;
 /// The size of the number of a send.
 const ID: usize = size_of::<u64>();
 
+/// Repeated, it costs every codec almost nothing. With zeros a simple codec would refer to the short runs in numbers.
+const FILLER: &[u8] = b"wavetank";
+
 /// What fills the fields of a template: the count of the client's records, the number of the key, and the timestamp.
 pub type Fields = (u64, u64, i64);
 
@@ -21,7 +24,7 @@ pub type Fields = (u64, u64, i64);
 pub struct Contents {
     content: Values,
     headers: Vec<(Bytes, Template)>,
-    /// For [`Values::Compressible`]: the share of a value that is random. The rest is zeros.
+    /// For [`Values::Compressible`]: the share of a value that is random. The rest is [`FILLER`].
     pub random_share: f64,
     /// For [`Values::Lines`]: the line of the first record.
     first_line: usize,
@@ -30,7 +33,7 @@ pub struct Contents {
 /// A value whose send has no number yet.
 pub enum Draft {
     Random(usize),
-    /// Its size, and how many bytes are not zeros.
+    /// Its size, and how many bytes come before the filler.
     Sparse(usize, usize),
     /// With room for the number.
     Text(Vec<u8>),
@@ -92,7 +95,7 @@ impl Draft {
             Self::Random(size) => return (value::make(id, size), None),
             Self::Sparse(size, random) => {
                 let mut bytes = Vec::from(value::make(id, size));
-                bytes[random.min(size)..].fill(0);
+                bytes.iter_mut().skip(random).zip(FILLER.iter().cycle()).for_each(|(byte, filler)| *byte = *filler);
                 bytes
             }
             Self::Text(mut text) => {

@@ -198,15 +198,15 @@ impl Sender {
                 sent |= self.send(load.node, load.batches, now);
             }
             self.loads = loads;
-            let has_unblocked = is_like_java && self.unblock(now);
+            let has_unblocked = self.unblock(now);
             if !(more && sent || has_unblocked) {
                 break again;
             }
         };
         if is_like_java {
-            let blocked_until = with(&self.shared, |accumulator| accumulator.blocked_until());
-            again = again.min(self.expire_in_flight(now)).min(blocked_until.unwrap_or(Monotonic::NEVER));
+            again = again.min(self.expire_in_flight(now));
         }
+        again = again.min(with(&self.shared, |accumulator| accumulator.blocked_until()).unwrap_or(Monotonic::NEVER));
         let again = again.min(self.request_metadata(now)).min(self.identify(now));
         assert!(again > now, "the producer would look again at once, for ever");
         again

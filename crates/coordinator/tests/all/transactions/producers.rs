@@ -113,6 +113,20 @@ fn a_transaction_with_the_last_epoch_ends_with_a_new_id() {
 }
 
 #[test]
+fn a_timeout_at_the_last_epoch_aborts_as_soon_as_there_is_a_new_id() {
+    let (mut host, producer) = with_epoch(2, i16::MAX - 1);
+    let add = Request::Add { transaction: transaction("t", producer, &[("a", 0)]), epoch_each: true };
+    host.done(add).expect("an open transaction");
+    host.fail_over(host.end);
+    host.pass(std::time::Duration::from_secs(71));
+    assert!(host.machine.abort_lacks_id());
+    host.apply(Event::ProducerId(99));
+    host.run();
+    assert!(!host.machine.abort_lacks_id());
+    assert_eq!(host.state("t").0, "CompleteAbort");
+}
+
+#[test]
 fn without_a_producer_id_the_client_must_wait() {
     let mut host = Host::new(2);
     let call = |host: &mut Host, token| {

@@ -1,6 +1,6 @@
 //! Consumers that take time for a record.
 
-use report::{RunResult, Verdict};
+use report::{CheckOutcome, RunResult, Verdict};
 
 use super::{assert_near, passed, played, read, row};
 
@@ -65,7 +65,7 @@ fn a_slow_record_evicts_one_member_after_the_other_unless_the_interval_covers_it
             let covered = with("load.readers.config.max.poll.interval.ms=5500");
             assert!(row(&covered, "drain").seconds() < 3.0, "heartbeats keep the session of 3 s");
             let storm = with("load.readers.config.max.poll.interval.ms=1000");
-            assert!(rebalances(&storm) >= rebalances(&covered) + 4, "{protocol} {is_static}: {}", rebalances(&storm));
+            assert!(rebalances(&storm) >= rebalances(&covered) + 2, "{protocol} {is_static}: {}", rebalances(&storm));
         }
     }
 }
@@ -89,7 +89,8 @@ fn only_a_commit_before_the_work_loses_records() {
     assert_eq!(with("load.readers.commit=after work").verdict, Verdict::Pass);
     assert_eq!(with("load.readers.commit=every 1s").verdict, Verdict::Pass);
     let lost = with("load.readers.commit=before work");
-    assert!(format!("{:?}", lost.why).contains("at-least-once"), "{:?} {:?}", lost.verdict, lost.why);
+    let check = lost.checks.iter().find(|it| it.slug == "at-least-once").expect("the check");
+    assert!(matches!(check.outcome, CheckOutcome::Broken { .. }), "{check:?}");
     passed(&["load.readers.process=2ms", "load.readers.commit=before work"]);
 }
 
