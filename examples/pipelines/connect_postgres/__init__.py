@@ -1,0 +1,1 @@
+"""Change data capture with Kafka Connect, Debezium and PostgreSQL."""

@@ -1,0 +1,1 @@
+"""Windows of event time in Flink SQL, exactly once."""

@@ -1,0 +1,1 @@
+"""Avro, JSON Schema and Protobuf with Apicurio Registry."""

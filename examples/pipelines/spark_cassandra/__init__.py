@@ -1,0 +1,1 @@
+"""Live analytics with Spark Structured Streaming, Cassandra and a dashboard."""
