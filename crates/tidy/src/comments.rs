@@ -12,7 +12,7 @@ fn lines() -> BTreeMap<PathBuf, Vec<String>> {
         extension.is_none_or(|extension| ["rs", "md", "toml", "py", "sh", "properties"].contains(&extension.as_str()))
     };
     let mut found = BTreeMap::new();
-    for folder in ["benches", "crates", "docs", "scenarios", "scripts"] {
+    for folder in ["benches", "crates", "docs", "examples", "scenarios", "scripts"] {
         found.extend(files(&root().join(folder), &is_text));
     }
     for entry in std::fs::read_dir(root()).expect("the repository").map(|entry| entry.expect("an entry").path()) {

@@ -17,6 +17,7 @@ from harness.run import LOOPBACK, Run
 
 WORKER = ["org.apache.kafka:connect-runtime:4.3.1", *install.LOG4J]
 SOURCE = ["io.debezium:debezium-connector-postgres:3.6.0.Final"]
+# With a Hibernate of our choice in place of the one that the sink names.
 SINK = [
     "io.debezium:debezium-connector-jdbc:3.6.0.Final",
     "org.hibernate.orm:hibernate-core:7.2.19.Final",

@@ -58,7 +58,7 @@ class Reader(Generic[Item]):
         while (message := self._consumer.poll(0)) is not None:
             if message.error():
                 raise KafkaException(message.error())
-            self._items.append(self._decode(message.value()))
+            self._items.append(self._decode(message.value() or b""))
         return self._items
 
 

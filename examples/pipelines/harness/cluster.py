@@ -2,6 +2,7 @@
 
 import base64
 import uuid
+from typing import Any
 
 from confluent_kafka import KafkaException
 from confluent_kafka.admin import AdminClient, NewTopic, PartitionMetadata
@@ -33,7 +34,7 @@ class Cluster:
         self._controllers = {node: f"{LOOPBACK}:{run.free_port()}" for node in NODES}
         self.bootstrap = ",".join(self._brokers.values())
         # Without its log, librdkafka does not print each refused connection to the killed broker.
-        self.client_properties = {"bootstrap.servers": self.bootstrap, "log_level": 0}
+        self.client_properties: dict[str, Any] = {"bootstrap.servers": self.bootstrap, "log_level": 0}
         for node in NODES:
             self.start(node)
         self._admin = AdminClient(self.client_properties)

@@ -1,6 +1,6 @@
 """Producers -> a topic for each format -> consumers, with the schemas in a registry whose only storage is a topic."""
 
-import tarfile
+import shutil
 from collections.abc import Sequence
 
 from confluent_kafka.schema_registry import Schema, SchemaRegistryClient
@@ -55,8 +55,8 @@ def evolve_schema(run: Run, registry: SchemaRegistryClient) -> None:
 
 
 def execute(run: Run) -> None:
-    with tarfile.open(next(install.maven_artifacts(APICURIO, without_group="*").glob("*.tar.gz"))) as archive:
-        archive.extractall(run.folder / "apicurio", filter="data")
+    [archive] = install.maven_artifacts(APICURIO, without_group="*").iterdir()
+    shutil.unpack_archive(archive, run.folder / "apicurio")
     cluster = Cluster(run)
     registry = start_registry(run, cluster)
     used = formats(registry)
