@@ -31,18 +31,16 @@ pub fn judge(run: &Run<'_>, tally: &mut Tally) -> Judgement {
         lost.or_else(|| forgotten.between(send, partition, first, second).filter(|_| send.acks != 0))
     };
     let mut places: BTreeMap<&TopicPartition, BTreeMap<u64, Offset>> = BTreeMap::new();
-    let mut further = BTreeSet::new();
+    // The first place of a record, with each other one.
+    let mut further: BTreeMap<_, BTreeSet<(Offset, Offset)>> = BTreeMap::new();
     let mut see = |partition, offset: Offset, value: Value| {
         let Some(send) = run.history.send_of(value).filter(once) else { return };
         let known = *places.entry(partition).or_default().entry(send.id).or_insert_with(|| {
             tally.judged += 1;
             offset
         });
-        if known != offset && further.insert((send.id, partition, offset)) {
-            let first = known.min(offset);
-            let second = known.max(offset);
-            tally.judged += 1;
-            tally.breach_unless(excuse(send, partition, first, second), || twice(run, send, partition, first, second));
+        if known != offset {
+            further.entry((partition, send.id)).or_default().insert((known.min(offset), known.max(offset)));
         }
     };
     for (partition, records) in run.logs() {
@@ -54,6 +52,13 @@ pub fn judge(run: &Run<'_>, tally: &mut Tally) -> Judgement {
         if run.log_facts.are_complete || run.read_back.partitions.contains_key(partition) {
             see(partition, read.offset, read.value);
         }
+    }
+    for ((partition, id), pairs) in further {
+        let send = &run.history.sends[id as usize];
+        let pairs = pairs.into_iter().map(|(first, second)| (excuse(send, partition, first, second), first, second));
+        // One without an excuse comes first.
+        let (why, first, second) = pairs.min().expect("there is another place");
+        tally.breach_unless(why, || twice(run, send, partition, first, second));
     }
     tally.verdict("no record was read that may be there only once")
 }
@@ -104,6 +109,16 @@ mod tests {
         assert_eq!(judge(Keep::Committed, &[0, 1, 0], |_| {}).as_deref(), BROKEN);
         assert_eq!(judge(Keep::Committed, &[0, 1, 1], |_| {}).as_deref(), BROKEN);
         assert_eq!(judge(Keep::Committed, &[0, 1], |fixture| fixture.read(7, 1)).as_deref(), BROKEN);
+    }
+
+    #[test]
+    fn a_record_counts_once_however_many_places_it_has() {
+        let mut fixture = Fixture::new(Keep::Committed);
+        fixture.sent(0, 0, SendOutcome::Ok(Offset::NONE));
+        fixture.read_back(&[0, 0, 0]);
+        let mut tally = Tally::default();
+        assert!(matches!(super::judge(&fixture.run, &mut tally), Judgement::Violated { .. }));
+        assert_eq!(tally.judged, 1);
     }
 
     #[test]

@@ -304,6 +304,7 @@ impl Rules {
         fetch::judge(x, &mut self.roles, request, &fetched);
         let replica = Reader::of(request, x.request.version).replica;
         if !replica.is_none() {
+            isr::judge_broker_epoch(x, request, &fetched);
             self.leaders.fetch_answered(x, replica, &fetched);
         }
         Some(())

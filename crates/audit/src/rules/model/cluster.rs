@@ -53,6 +53,8 @@ pub struct Cluster {
     /// By the name of a deleted topic, as clients use it: the offset of the metadata at which the name got its last
     /// topic. It is beyond all offsets while the name has none.
     replaced: BTreeMap<Str, Offset>,
+    /// The epochs of each broker, which are the offsets of its registrations in the metadata.
+    registrations: BTreeSet<(NodeId, i64)>,
     /// By host.
     delays: BTreeMap<Arc<str>, Delays>,
     no_delays: Delays,
@@ -95,8 +97,15 @@ impl Cluster {
         node.image.holds_since(0, |image| image >= begins)
     }
 
+    /// Since when the metadata of a node have had a later registration of a broker than that with this epoch.
+    pub fn superseded_since(&self, node: &Node, broker: NodeId, epoch: i64) -> Option<u64> {
+        let (_, later) = self.registrations.range((Excluded((broker, epoch)), Unbounded)).next().filter(|it| it.0 == broker)?;
+        node.image.holds_since(0, |image| image.0 > *later)
+    }
+
     pub fn observe(&mut self, event: &Stamped) {
         match &event.what {
+            Observation::BrokerCommitted { broker, epoch, .. } => _ = self.registrations.insert((*broker, epoch.0)),
             Observation::PartitionCommitted { partition, topic_id, offset, leader_epoch, .. } => {
                 known::of(&mut self.logs, partition).leader_epochs.entry(*leader_epoch).or_insert(*offset);
                 self.topics.insert(*topic_id, partition.topic.clone());

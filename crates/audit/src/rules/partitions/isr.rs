@@ -13,7 +13,7 @@ use crate::rules::judge::{Judge, Promise, SLACK};
 use crate::rules::model::cluster::client_name;
 use crate::rules::model::replica::Replica;
 use crate::rules::partitions::sessions::{Fetched, is_plain};
-use crate::rules::parts::Partitioned;
+use crate::rules::parts::{Key, Partitioned};
 
 /// What a leader certainly knows of a follower, and what it may know.
 #[derive(Default)]
@@ -199,6 +199,23 @@ pub fn fetch_written(judge: &Judge<'_>, request: &FetchRequest) {
             replica.end.ever(replica.role.since(), |end| end.0 >= part.fetch_offset),
             "a follower fetched beyond what it has written",
             format_args!("offset {}; its log ends at {}", part.fetch_offset, replica.end.now()),
+        );
+    }
+}
+
+/// Judges that a leader does not serve the former process of a follower (KIP-903).
+pub fn judge_broker_epoch(x: &Exchange<'_>, request: &FetchRequest, fetched: &Fetched<'_>) {
+    let (replica, epoch) = (NodeId(request.replica_state.replica_id), request.replica_state.replica_epoch);
+    let is_listed = |key: &Key| request.parts().any(|(listed, _)| listed == *key);
+    let served = fetched.answered.iter().find(|(.., data)| is_plain(data));
+    if epoch >= 0 && served.is_some_and(|(key, ..)| is_listed(key)) {
+        let since_ns = x.cluster.superseded_since(x.node, replica, epoch).unwrap_or(x.read_ns);
+        x.require_unless(
+            Promise::Fence,
+            x.read_ns <= since_ns + SLACK,
+            x.why_untimely(since_ns),
+            "a leader served a follower with an old broker epoch",
+            format_args!("epoch {epoch} of node {replica}; it has known a later one since {}", Seconds(since_ns)),
         );
     }
 }

@@ -228,6 +228,20 @@ fn a_leader_keeps_its_isr_until_the_controller_decides() {
 }
 
 #[test]
+fn a_former_process_of_a_follower_is_not_served() {
+    rule("a leader served a follower with an old broker epoch", |lab, wrong| {
+        lab.orders(2);
+        let (broker, epoch) = (protocol::NodeId(2), protocol::BrokerEpoch(7));
+        lab.event(Observation::BrokerCommitted { broker, epoch, fenced: true, offset: Offset(7) });
+        lab.event(Observation::ImageApplied { offset: Offset(8), digest: 0 });
+        lab.wait(51);
+        let mut fetch = Fetch::new(|_, _| {});
+        fetch.request.replica_state = m!(fetch_request::ReplicaState { replica_id: 2, replica_epoch: pick(wrong, 6, 7) });
+        fetch.play(lab);
+    });
+}
+
+#[test]
 fn a_follower_leaves_the_isr_when_it_lags() {
     let fall_behind = |lab: &mut Lab, ms: u64| {
         lab.orders(2);

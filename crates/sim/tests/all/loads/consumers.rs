@@ -90,7 +90,7 @@ fn only_a_commit_before_the_work_loses_records() {
     assert_eq!(with("load.readers.commit=every 1s").verdict, Verdict::Pass);
     let lost = with("load.readers.commit=before work");
     let check = lost.checks.iter().find(|it| it.slug == "at-least-once").expect("the check");
-    assert!(matches!(check.outcome, CheckOutcome::Broken { .. }), "{check:?}");
+    assert!(matches!(check.outcome, CheckOutcome::Violated(_)), "{check:?}");
     passed(&["load.readers.process=2ms", "load.readers.commit=before work"]);
 }
 
