@@ -6,7 +6,7 @@
 use std::sync::Arc;
 
 use check::StoryLine;
-use history::grouped;
+use history::counted;
 use history::hosts::node_name as name;
 use protocol::{NodeId, Offset, TopicPartition};
 use runtime::observation::{ProcessEnd, QuorumRole, ReplicaRole};
@@ -145,7 +145,7 @@ fn role_name(role: ReplicaRole) -> &'static str {
     }
 }
 
-/// An observation in a few words, in Kafka's terms. Numbers are grouped by thousands.
+/// An observation in a few words, in Kafka's terms.
 pub fn describe(what: &Observation) -> String {
     match what {
         Observation::ProcessStarted => "process starts".to_owned(),
@@ -170,19 +170,19 @@ pub fn describe(what: &Observation) -> String {
         Observation::QuorumPersisted { epoch, voted, .. } => {
             format!("quorum state durable: epoch {epoch} voted {}", name(*voted))
         }
-        Observation::QuorumOpened { start: Offset::ZERO, end } => format!("quorum log opened, end {}", grouped(end.0)),
+        Observation::QuorumOpened { start: Offset::ZERO, end } => format!("quorum log opened, end {}", end.0),
         Observation::QuorumOpened { start, end } => format!("quorum log opened, {}", range(start.0, end.0 - 1)),
         Observation::QuorumSnapshot { end, epoch } => {
-            format!("quorum snapshot below {} epoch {epoch}", grouped(end.0))
+            format!("quorum snapshot below {} epoch {epoch}", end.0)
         }
-        Observation::QuorumReset { start } => format!("quorum log replaced, begins at {}", grouped(start.0)),
-        Observation::QuorumTrimmed { start } => format!("quorum log trimmed, begins at {}", grouped(start.0)),
+        Observation::QuorumReset { start } => format!("quorum log replaced, begins at {}", start.0),
+        Observation::QuorumTrimmed { start } => format!("quorum log trimmed, begins at {}", start.0),
         Observation::QuorumAppended { base, last, epoch, .. } => {
             format!("quorum log {} epoch {epoch}", range(base.0, last.0))
         }
-        Observation::QuorumFlushed { end } => format!("quorum log durable below {}", grouped(end.0)),
-        Observation::QuorumTruncated { end } => format!("quorum log truncated to {}", grouped(end.0)),
-        Observation::QuorumHighWatermark { offset } => format!("quorum high watermark {}", grouped(offset.0)),
+        Observation::QuorumFlushed { end } => format!("quorum log durable below {}", end.0),
+        Observation::QuorumTruncated { end } => format!("quorum log truncated to {}", end.0),
+        Observation::QuorumHighWatermark { offset } => format!("quorum high watermark {}", offset.0),
         Observation::PartitionCommitted { partition, leader, leader_epoch, isr, .. } => {
             format!("{partition} leader {} epoch {leader_epoch} isr {}", name(*leader), nodes(isr))
         }
@@ -197,8 +197,8 @@ pub fn describe(what: &Observation) -> String {
         Observation::ReplicaRole { partition, role, leader_epoch, log_end_offset, high_watermark, .. } => format!(
             "{} {partition} epoch {leader_epoch}, log end {}, high watermark {}",
             role_name(*role),
-            grouped(log_end_offset.0),
-            grouped(high_watermark.0)
+            log_end_offset.0,
+            high_watermark.0
         ),
         Observation::Appended { partition, base, last, leader_epoch, producer, .. } => {
             let producer = producer.map_or(String::new(), |it| {
@@ -211,23 +211,19 @@ pub fn describe(what: &Observation) -> String {
             format!("refuses {partition} record {base_sequence} of producer {id} epoch {epoch}: out of order")
         }
         Observation::ProducerIdGiven { id } => format!("gives producer id {id}"),
-        Observation::Truncating { partition, to } => format!("truncates {partition} to {}", grouped(to.0)),
+        Observation::Truncating { partition, to } => format!("truncates {partition} to {}", to.0),
         Observation::Truncated { partition, from, to, leader_epoch } => {
-            format!("truncate {partition} {} -> {} (epoch {leader_epoch})", grouped(from.0), grouped(to.0))
+            format!("truncate {partition} {} -> {} (epoch {leader_epoch})", from.0, to.0)
         }
         Observation::LogOpened { partition, end, clean, .. } => {
-            format!(
-                "opens {partition}, log end {}{}",
-                grouped(end.0),
-                if *clean { "" } else { " after an unclean stop" }
-            )
+            format!("opens {partition}, log end {}{}", end.0, if *clean { "" } else { " after an unclean stop" })
         }
         Observation::LogRemoved { partition } => format!("removes its log of {partition}"),
-        Observation::LogCleaned { partition, end } => format!("compacts {partition} below {}", grouped(end.0)),
-        Observation::LogFlushed { partition, end } => format!("{partition} durable below {}", grouped(end.0)),
+        Observation::LogCleaned { partition, end } => format!("compacts {partition} below {}", end.0),
+        Observation::LogFlushed { partition, end } => format!("{partition} durable below {}", end.0),
         Observation::HighWatermark { partition, from, to, maximal_isr, .. } => {
             let isr = if maximal_isr.is_empty() { String::new() } else { format!(" with isr {}", nodes(maximal_isr)) };
-            format!("high watermark {partition} {} -> {}{isr}", grouped(from.0), grouped(to.0))
+            format!("high watermark {partition} {} -> {}{isr}", from.0, to.0)
         }
         Observation::Isr { partition, committed, maximal, .. } => {
             if committed == maximal {
@@ -241,19 +237,19 @@ pub fn describe(what: &Observation) -> String {
             format!("ack {partition} {} (acks={acks}, epoch {leader_epoch})", range(base.0, last.0))
         }
         Observation::GroupState { group, state, generation, members, .. } => {
-            format!("group {group} is {state} in generation {generation}, {members} members")
+            format!("group {group} is {state} in generation {generation}, {}", counted(*members, "member"))
         }
         Observation::Served { partition, from, to, leader_epoch, .. } => {
             format!("serves {partition} {} (epoch {leader_epoch})", range(from.0, to.0 - 1))
         }
         Observation::EpochEnd { partition, asked, epoch, end } => {
-            format!("diverging {partition}: asked for epoch {asked}, has {epoch} up to {}", grouped(end.0))
+            format!("diverging {partition}: asked for epoch {asked}, has {epoch} up to {}", end.0)
         }
         Observation::LogStart { partition, from, to } => {
-            format!("log start {partition} {} -> {}", grouped(from.0), grouped(to.0))
+            format!("log start {partition} {} -> {}", from.0, to.0)
         }
-        Observation::ImageApplied { offset, .. } => format!("metadata image at {}", grouped(offset.0)),
-        Observation::ControllerApplied { offset, .. } => format!("controller state at {}", grouped(offset.0)),
+        Observation::ImageApplied { offset, .. } => format!("metadata image at {}", offset.0),
+        Observation::ControllerApplied { offset, .. } => format!("controller state at {}", offset.0),
         Observation::EpochRefused { partition, asked, known } => {
             format!("refuses {partition} epoch {asked}, knows {known}")
         }
@@ -265,7 +261,7 @@ pub fn describe(what: &Observation) -> String {
 }
 
 fn range(first: i64, last: i64) -> String {
-    if first == last { grouped(first) } else { format!("{}..{}", grouped(first), grouped(last)) }
+    if first == last { first.to_string() } else { format!("{first}..{last}") }
 }
 
 #[cfg(test)]
@@ -283,6 +279,6 @@ mod tests {
             acks: -1,
             leader_epoch: LeaderEpoch(7),
         };
-        assert_eq!(describe(&what), "ack orders/3 18 190..18 204 (acks=all, epoch 7)");
+        assert_eq!(describe(&what), "ack orders/3 18190..18204 (acks=all, epoch 7)");
     }
 }

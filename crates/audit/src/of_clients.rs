@@ -1,7 +1,7 @@
 //! The black-box checks as checkers of a simulated run.
 
 use check::{Excused, Judgement, StoryLine, Tally, Violation};
-use history::{Seconds, Send, grouped};
+use history::{Seconds, Send};
 use protocol::Offset;
 use runtime::Observation;
 
@@ -77,7 +77,7 @@ impl Acknowledged {
             {
                 violation.first_wrong = Some(event.id);
                 violation.story.push(StoryLine::of(event));
-                let cut = format!("{} truncated to {} at {}", event.host, grouped(to.0), Seconds(event.at_ns));
+                let cut = format!("{} truncated to {} at {}", event.host, to.0, Seconds(event.at_ns));
                 return violation.with("cut", cut);
             }
         }

@@ -2,7 +2,7 @@
 //! it was due to be deleted. [`fate`](crate::fate) finds out what became of it.
 
 use history::topics::name_of;
-use history::{Run, Seconds, Send, SendOutcome, Value, grouped};
+use history::{Run, Seconds, Send, SendOutcome, Value};
 use protocol::Offset;
 
 use crate::fate::{Fate, Fates};
@@ -41,7 +41,7 @@ fn gone(run: &Run<'_>, send: &Send, offset: Offset, found: Option<Value>) -> Vio
             format!(
                 "{} offset {}, acked to {} at {} (acks=all)",
                 send.partition,
-                grouped(offset.0),
+                offset.0,
                 run.history.client(send.load, send.client),
                 Seconds(send.done_ns)
             ),
@@ -49,7 +49,7 @@ fn gone(run: &Run<'_>, send: &Send, offset: Offset, found: Option<Value>) -> Vio
         .with(
             "missing",
             match found {
-                None => format!("from the final read-back, which ends at {}", grouped(read.end.0)),
+                None => format!("from the final read-back, which ends at {}", read.end.0),
                 Some(other) => format!("its offset holds {}", run.show(other)),
             },
         );
@@ -63,7 +63,7 @@ fn deleted_early(run: &Run<'_>, send: &Send, offset: Offset, at_ns: u64) -> Viol
     let limits = [("retention.ms", kept.ms), ("retention.bytes", kept.bytes)].into_iter();
     let limits: Vec<String> = limits.filter_map(|(name, limit)| Some(format!("{name}={}", limit?))).collect();
     let mut violation = Violation::new("an acknowledged record was deleted within the retention of its topic")
-        .with("record", format!("{} offset {}, sent at {}", send.partition, grouped(offset.0), Seconds(send.sent_ns)))
+        .with("record", format!("{} offset {}, sent at {}", send.partition, offset.0, Seconds(send.sent_ns)))
         .with("deleted", format!("by {}", Seconds(at_ns)))
         .with("kept", if limits.is_empty() { "for the whole run".to_owned() } else { limits.join(", ") });
     violation.partition = Some(send.partition.clone());

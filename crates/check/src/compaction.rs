@@ -8,7 +8,7 @@
 
 use std::collections::BTreeMap;
 
-use history::{Run, Seconds, Send, Value, grouped};
+use history::{Run, Seconds, Send, Value};
 use protocol::{Offset, TopicPartition};
 
 use crate::age::{Due, WRONG_CLOCK};
@@ -113,14 +113,14 @@ impl<'a> Judge<'a> {
                 let age = Seconds(run.ended_ns.saturating_sub(send.sent_ns));
                 let older = there.map_or_else(
                     || "no record of the key".to_owned(),
-                    |(at, other)| format!("only {} at offset {}", run.show(Value::Of(other)), grouped(at.0)),
+                    |(at, other)| format!("only {} at offset {}", run.show(Value::Of(other)), at.0),
                 );
                 let mut violation = Violation::new(claim)
                     .with(
                         "record",
                         format!(
                             "{partition} offset {}, {}, {}",
-                            grouped(offset.0),
+                            offset.0,
                             run.show_key(key),
                             run.show(Value::Of(send.id))
                         ),

@@ -10,7 +10,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use history::{Run, Seconds, Send, Value, grouped};
+use history::{Run, Seconds, Send, Value};
 use protocol::{Offset, TopicPartition};
 
 use crate::forgotten::Forgotten;
@@ -71,7 +71,7 @@ fn twice(run: &Run<'_>, send: &Send, partition: &TopicPartition, first: Offset, 
                 send.outcome
             ),
         )
-        .with("offsets", format!("{partition} {} and {}", grouped(first.0), grouped(second.0)));
+        .with("offsets", format!("{partition} {} and {}", first.0, second.0));
     violation.partition = Some(partition.clone());
     violation.at_ns = Some(send.done_ns.min(run.ended_ns));
     violation

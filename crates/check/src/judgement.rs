@@ -4,7 +4,6 @@ use std::ops::Deref;
 use std::panic::Location;
 use std::sync::Arc;
 
-use history::grouped;
 use protocol::{Offset, TopicPartition};
 
 /// The result of one check.
@@ -47,7 +46,7 @@ impl Judgement {
 pub struct Violation {
     /// A part of a sentence: "an acknowledged record is gone".
     pub claim: String,
-    /// Labelled lines: ("record", "orders/3 offset 18 204, acked to writers-2 at 20.114s").
+    /// Labelled lines: ("record", "orders/3 offset 18204, acked to writers-2 at 20.114s").
     pub evidence: Vec<(&'static str, String)>,
     /// How many items broke the promise. The evidence is about the first one.
     pub count: u64,
@@ -94,7 +93,7 @@ impl Violation {
     #[must_use]
     pub fn with_place(mut self, label: &'static str, (partition, offset): (&TopicPartition, Offset)) -> Self {
         self.partition = Some(partition.clone());
-        self.with(label, format!("{partition} offset {}", grouped(offset.0)))
+        self.with(label, format!("{partition} offset {}", offset.0))
     }
 
     /// Adds a labelled line of evidence.

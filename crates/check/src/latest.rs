@@ -8,7 +8,7 @@
 use std::collections::BTreeMap;
 use std::ops::Range;
 
-use history::{Run, Seconds, grouped};
+use history::{Run, Seconds};
 use protocol::{LeaderEpoch, Offset, TopicPartition};
 
 use crate::judgement::{Judgement, Violation};
@@ -49,12 +49,12 @@ pub fn judge_with<'a>(
         let Some((epoch, at_ns, end)) = higher else { continue };
         tally.breach_unless(excuse, || {
             let mut violation = Violation::new("the end of a partition went back for clients")
-                .with("shown", format!("{} at {} in epoch {epoch}", grouped(end.0), Seconds(at_ns)))
+                .with("shown", format!("{} at {} in epoch {epoch}", end.0, Seconds(at_ns)))
                 .with(
                     "then",
                     format!(
                         "ListOffsets(latest) of {partition} returned {} at {} in epoch {}, asked at {}",
-                        grouped(response.offset.0),
+                        response.offset.0,
                         Seconds(response.at_ns),
                         response.leader_epoch,
                         Seconds(response.asked_ns)

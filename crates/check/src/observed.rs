@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use history::topics::{name_of, named};
-use history::{ClientId, PartitionIndex, PartitionRead, Run, Seconds, SendOutcome, Value, grouped};
+use history::{ClientId, PartitionIndex, PartitionRead, Run, Seconds, SendOutcome, Value};
 use protocol::{Offset, TopicPartition};
 
 use crate::judgement::{Judgement, Violation};
@@ -50,7 +50,7 @@ pub fn one_value_per_offset(run: &Run<'_>, tally: &mut Tally) -> Judgement {
             }
             tally.breach_unless(lost(known).or_else(|| lost(value)), || {
                 let mut violation = Violation::new("two different records were seen at one offset")
-                    .with("offset", format!("{partition} offset {}", grouped(offset.0)))
+                    .with("offset", format!("{partition} offset {}", offset.0))
                     .with("first", format!("{} by {}", run.show(known), where_from.shown()))
                     .with("then", format!("{} by {}", run.show(value), source.shown()));
                 violation.partition = Some(partition.clone());
@@ -111,7 +111,7 @@ pub fn no_gap_no_step_back(run: &Run<'_>, tally: &mut Tally) -> Judgement {
             let step = if read.offset <= before { "stepped back" } else { "left a gap" };
             let mut violation = Violation::new(format!("a consumer {step}"))
                 .with("reader", run.history.client(read.load, read.client))
-                .with("offsets", format!("{partition}: {} after {}", grouped(read.offset.0), grouped(before.0)));
+                .with("offsets", format!("{partition}: {} after {}", read.offset.0, before.0));
             violation.partition = Some(partition.clone());
             violation.at_ns = Some(read.at_ns);
             violation
@@ -163,7 +163,7 @@ pub fn no_phantom(run: &Run<'_>, tally: &mut Tally) -> Judgement {
         if let Some(why) = wrong {
             tally.breach(|| {
                 let mut violation = Violation::new("a record was read that must not be there")
-                    .with("record", format!("{partition} offset {}: {}", grouped(offset.0), run.show(value)))
+                    .with("record", format!("{partition} offset {}: {}", offset.0, run.show(value)))
                     .with("why", why);
                 violation.partition = Some(partition.clone());
                 violation.at_ns = at_ns;

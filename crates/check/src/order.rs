@@ -11,7 +11,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use history::{ClientId, LoadInfo, Run, Seconds, Send, SendOutcome, Value, grouped};
+use history::{ClientId, LoadInfo, Run, Seconds, Send, SendOutcome, Value};
 use protocol::{Offset, TopicPartition};
 
 use crate::forgotten::Forgotten;
@@ -95,7 +95,7 @@ pub fn judge(run: &Run<'_>, tally: &mut Tally) -> Judgement {
 fn out_of_order(run: &Run<'_>, first: (&Send, Offset), then: (&Send, Offset)) -> Violation {
     let line = |(send, offset): (&Send, Offset)| {
         let seen = if send.outcome == SendOutcome::Ok(offset) { "acknowledged" } else { "found" };
-        format!("at {}, {seen} at offset {}", Seconds(send.sent_ns), grouped(offset.0))
+        format!("at {}, {seen} at offset {}", Seconds(send.sent_ns), offset.0)
     };
     let mut violation = Violation::new("records of one producer lie in another order than they were sent in")
         .with("producer", format!("{} to {}", run.history.client(first.0.load, first.0.client), first.0.partition))

@@ -5,7 +5,7 @@
 //! right after which they were asked.
 
 use history::topics::named;
-use history::{Lookup, PartitionRead, Run, Send, SendOutcome, grouped};
+use history::{Lookup, PartitionRead, Run, Send, SendOutcome};
 use protocol::{Offset, Timestamp, TopicPartition};
 
 use crate::judgement::{Judgement, Violation};
@@ -29,7 +29,7 @@ pub fn judge(run: &Run<'_>, tally: &mut Tally) -> Judgement {
             if *time != stamped {
                 tally.breach(|| {
                     let mut violation = Violation::new("a record does not have the timestamp that it was given")
-                        .with("record", format!("{partition} offset {}: {}", grouped(offset.0), run.show(*value)))
+                        .with("record", format!("{partition} offset {}: {}", offset.0, run.show(*value)))
                         .with("given", format!("{} ms", stamped.0))
                         .with("read", format!("{} ms", time.0));
                     violation.partition = Some(partition.clone());
@@ -91,7 +91,7 @@ fn right_lookup(read: &PartitionRead, asked: Option<Timestamp>) -> (Offset, Time
 }
 
 fn wrong_lookup(partition: &TopicPartition, lookup: &Lookup, right: (Offset, Timestamp)) -> Violation {
-    let shown = |(offset, time): (Offset, Timestamp)| format!("offset {}, of {} ms", grouped(offset.0), time.0);
+    let shown = |(offset, time): (Offset, Timestamp)| format!("offset {}, of {} ms", offset.0, time.0);
     let asked = lookup.asked.map_or_else(|| "the newest".to_owned(), |time| format!("{} ms or later", time.0));
     let mut violation = Violation::new("a lookup by time did not find the first record that is new enough")
         .with("request", format!("{partition}: {asked}"))

@@ -1,6 +1,6 @@
 //! C-READ-HW: a record that a consumer has read is still there at the end.
 
-use history::{Run, Seconds, grouped};
+use history::{Run, Seconds};
 
 use crate::fate::{TOPIC_DELETED, UNREAD, UNSEEN, is_beyond};
 use crate::judgement::{Judgement, Violation};
@@ -35,9 +35,9 @@ pub fn judge(run: &Run<'_>, tally: &mut Tally) -> Judgement {
             tally.breach_unless(excuse, || {
                 let client = history.client(read.load, read.client);
                 let mut violation = Violation::new("a record that a consumer has read is gone")
-                    .with("record", format!("{partition} offset {}", grouped(read.offset.0)))
+                    .with("record", format!("{partition} offset {}", read.offset.0))
                     .with("read", format!("by {client} at {}", Seconds(read.at_ns)))
-                    .with("missing", format!("from the final read-back, which ends at {}", grouped(end.0)));
+                    .with("missing", format!("from the final read-back, which ends at {}", end.0));
                 violation.partition = Some(partition.clone());
                 violation.at_ns = Some(read.at_ns);
                 violation

@@ -5,18 +5,19 @@ use plotters::element::DashedPathElement;
 use plotters::prelude::*;
 use plotters::style::text_anchor::HPos;
 use report::measure::{RampRow, StepRow};
-use unicode_width::UnicodeWidthStr;
+use report::svg::{self, Area, BAD, DIM, DrawResult, GRID, LINE, Legend, MARGIN, SERIES, width_of};
 
 use crate::figures::Unit;
-use crate::svg::{self, Area, DrawResult, FONT, GRID};
 
-const SIZE: (u32, u32) = (580, 316);
-const COLOURS: [RGBColor; 3] = [RGBColor(47, 134, 214), RGBColor(217, 115, 13), RGBColor(154, 99, 221)];
-const MARK: RGBColor = RGBColor(224, 72, 79);
-/// The width of a bar, in pixels.
-const BAR: i32 = 22;
-/// So many letters fit below the axis.
-const LETTERS: usize = 64;
+/// The sizes of a plot, in pixels.
+const WIDTH: i32 = 440;
+const LEGEND_TOP: i32 = 30;
+/// The height of the curves with their axis.
+const CURVES: i32 = 270;
+/// The thickness of a bar.
+const BAR: i32 = 14;
+/// The room for the figures of an axis, or for the figure behind a bar.
+const FIGURE: i32 = 72;
 
 /// A name, and a figure for each value.
 type Series<'a> = (&'a str, Vec<Option<f64>>);
@@ -32,12 +33,25 @@ pub struct Axis<'a> {
 impl Axis<'_> {
     /// A line for each series. Times have a logarithmic axis.
     pub fn plot(&self, title: &str, unit: Unit, series: &[Series<'_>]) -> String {
-        Plot { axis: self, unit, series, has_bars: false }.render(title)
+        let plot = Plot { axis: self, unit, series };
+        let most = plot.figures().fold(1.0, f64::max);
+        let least = plot.figures().fold(most, f64::min).max(1.0);
+        plot.render(title, CURVES, &|area| {
+            if unit == Unit::Micros {
+                let low = 10_f64.powf(least.log10().floor());
+                let high = 10_f64.powf(most.log10().floor() + 1.0);
+                plot.curves(area, (low..high).log_scale(), low)
+            } else {
+                plot.curves(area, 0.0..most * 1.05, 0.0)
+            }
+        })
     }
 
-    /// A bar for each series at each value, for values that have no order.
+    /// A bar for each series below the name of each value, for values that have no order.
     pub fn bars(&self, title: &str, unit: Unit, series: &[Series<'_>]) -> String {
-        Plot { axis: self, unit, series, has_bars: true }.render(title)
+        let plot = Plot { axis: self, unit, series };
+        let step = LINE + BAR * series.len() as i32 + 6;
+        plot.render(title, step * self.values.len() as i32 + 2 * MARGIN, &|area| plot.bars(area, step))
     }
 }
 
@@ -45,83 +59,95 @@ struct Plot<'a> {
     axis: &'a Axis<'a>,
     unit: Unit,
     series: &'a [Series<'a>],
-    has_bars: bool,
 }
 
 impl Plot<'_> {
-    fn render(&self, title: &str) -> String {
-        let figures = || self.series.iter().flat_map(|(_, figures)| figures).flatten().copied();
-        let most = figures().fold(1.0, f64::max);
-        let least = figures().fold(most, f64::min).max(1.0);
-        svg::render(SIZE, title, &|area| {
-            if self.unit == Unit::Micros && !self.has_bars {
-                let low = 10_f64.powf(least.log10().floor());
-                let high = 10_f64.powf(most.log10().floor() + 1.0);
-                self.draw(area, (low..high).log_scale(), low)
-            } else {
-                self.draw(area, 0.0..most * 1.05, 0.0)
-            }
+    fn figures(&self) -> impl Iterator<Item = f64> {
+        self.series.iter().flat_map(|(_, figures)| figures).flatten().copied()
+    }
+
+    /// The title, the legend, and below them an area of this height for `draw`.
+    fn render(&self, title: &str, height: i32, draw: &dyn Fn(&Area<'_>) -> DrawResult) -> String {
+        let names = self.series.iter().zip(SERIES).map(|((name, _), colour)| (*name, colour.into()));
+        let legend = Legend::new(names, WIDTH);
+        let top = LEGEND_TOP + legend.height();
+        svg::render((WIDTH.unsigned_abs(), (top + height).unsigned_abs()), title, &|area| {
+            legend.draw(area, LEGEND_TOP)?;
+            draw(&area.margin(top, 0, 0, 0))
         })
     }
 
+    /// Each value takes `step` pixels.
+    fn bars(&self, area: &Area<'_>, step: i32) -> DrawResult {
+        let most = self.figures().fold(1.0, f64::max);
+        for (index, value) in self.axis.values.iter().enumerate() {
+            let top = MARGIN + step * index as i32;
+            svg::label(area, value, (MARGIN, top + LINE / 2), HPos::Left)?;
+            for (((_, figures), colour), number) in self.series.iter().zip(SERIES).zip(0..) {
+                let Some(figure) = figures.get(index).copied().flatten() else { continue };
+                let y = top + LINE + BAR * number;
+                let end = MARGIN + (f64::from(WIDTH - MARGIN - FIGURE) * figure.max(0.0) / most).round() as i32;
+                area.draw(&Rectangle::new([(MARGIN, y + 1), (end, y + BAR - 1)], colour.filled()))?;
+                svg::label_in(DIM, area, &self.unit.show(figure), (end + 5, y + BAR / 2), HPos::Left)?;
+            }
+        }
+        Ok(())
+    }
+
     /// `low` is the lower end of `range`. A value's place on the other axis is its index.
-    fn draw<Y>(&self, area: &Area<'_>, range: Y, low: f64) -> DrawResult
+    fn curves<Y>(&self, area: &Area<'_>, range: Y, low: f64) -> DrawResult
     where
         Y: AsRangedCoord<Value = f64, CoordDescType: ValueFormatter<f64>>,
     {
         let places = -0.5..self.axis.values.len().max(1) as f64 - 0.5;
         let mut chart = ChartBuilder::on(area)
-            .margin_top(52)
+            .margin_top(26)
             .margin_right(20)
             .margin_bottom(46)
-            .y_label_area_size(64)
+            .y_label_area_size(FIGURE)
             .build_cartesian_2d(places, range)?;
         chart
             .configure_mesh()
             .disable_x_mesh()
-            .y_labels(10)
+            .y_labels(7)
             .y_label_formatter(&|figure| self.unit.show(*figure))
-            .label_style(FONT)
+            .label_style(svg::font(DIM))
             .axis_style(TRANSPARENT)
             .bold_line_style(GRID)
             .light_line_style(TRANSPARENT)
             .draw()?;
-        let pixel = |index: usize, figure: f64| chart.backend_coord(&(index as f64, figure.max(low)));
+        let (_, top) = area.get_base_pixel();
+        let pixel = |index: usize, figure: f64| {
+            let (x, y) = chart.backend_coord(&(index as f64, figure.max(low)));
+            (x, y - top)
+        };
         self.label_values(area, &|index| pixel(index, low))?;
-        for (((_, figures), colour), number) in self.series.iter().zip(COLOURS).zip(0..) {
+        for ((_, figures), colour) in self.series.iter().zip(SERIES) {
             let known = figures.iter().enumerate().filter_map(|(index, figure)| Some(pixel(index, (*figure)?)));
             let points: Vec<(i32, i32)> = known.collect();
-            if self.has_bars {
-                let shift = BAR * number - BAR * self.series.len() as i32 / 2;
-                let (_, bottom) = pixel(0, low);
-                for (x, y) in points {
-                    area.draw(&Rectangle::new([(x + shift, y), (x + shift + BAR, bottom)], colour.filled()))?;
-                }
-            } else {
-                points.iter().try_for_each(|point| area.draw(&Circle::new(*point, 3, colour.filled())))?;
-                area.draw(&PathElement::new(points, colour.stroke_width(2)))?;
-            }
+            points.iter().try_for_each(|point| area.draw(&Circle::new(*point, 3, colour.filled())))?;
+            area.draw(&PathElement::new(points, colour.stroke_width(2)))?;
         }
-        svg::legend(area, self.series.iter().map(|(name, _)| *name).zip(COLOURS), (330, 14))
+        Ok(())
     }
 
     /// Writes the values, their name and the mark. `foot` gives the pixel of a value on the axis.
     fn label_values(&self, area: &Area<'_>, foot: &dyn Fn(usize) -> (i32, i32)) -> DrawResult {
         let Axis { name, values, mark } = self.axis;
-        let letters: usize = values.iter().map(|value| value.width() + 1).sum();
-        let every = if self.has_bars { 1 } else { letters.div_ceil(LETTERS).max(1) };
+        let widest = values.iter().map(|value| width_of(value) + MARGIN).max().unwrap_or(0);
+        let every = (widest as usize * values.len()).div_ceil((WIDTH - FIGURE - 20) as usize).max(1);
         for (index, value) in values.iter().enumerate().step_by(every) {
             let (x, y) = foot(index);
-            // Each bar needs its name, so these take two rows.
-            let below = if self.has_bars && index % 2 == 1 { 28 } else { 14 };
-            svg::label(area, value, (x, y + below), HPos::Center)?;
+            svg::label_in(DIM, area, value, (x, y + 14), HPos::Center)?;
         }
         if let Some((index, word)) = *mark {
             let (x, y) = foot(index);
-            area.draw(&DashedPathElement::new([(x, 46), (x, y)], 4, 4, MARK))?;
-            svg::label(area, &format!("{word}: {}", values[index]), (x, 38), HPos::Center)?;
+            let text = format!("{word}: {}", values[index]);
+            area.draw(&DashedPathElement::new([(x, 22), (x, y)], 4, 4, BAD))?;
+            let left = (x - width_of(&text) / 2).min(WIDTH - MARGIN - width_of(&text)).max(MARGIN);
+            svg::label_in(BAD, area, &text, (left, 12), HPos::Left)?;
         }
-        svg::label(area, name, (312, 304), HPos::Center)
+        svg::label_in(DIM, area, name, ((FIGURE + WIDTH) / 2, CURVES - 12), HPos::Center)
     }
 }
 
@@ -169,7 +195,7 @@ mod tests {
     #[test]
     fn times_have_a_logarithmic_axis_and_texts_are_escaped() {
         let svg = axis().plot("Latency", Unit::Micros, &[("p99", vec![Some(200.0), Some(2_000.0), Some(20_000.0)])]);
-        let rows = attribute(&svg, "circle", "cy");
+        let rows = attribute(&svg, "circle", "cy").split_off(1);
         assert!(rows[0] > rows[1] && (rows[0] - rows[1]).abs_diff(rows[1] - rows[2]) <= 1, "{rows:?}");
         for text in ["Latency", "p99", "1.00ms", "4k/s", "knee: 2k/s", "&lt;rate&gt;?"] {
             assert!(svg.lines().any(|line| line == text), "no {text} in {svg}");
@@ -179,7 +205,7 @@ mod tests {
     #[test]
     fn bars_begin_at_zero_and_a_missing_figure_has_none() {
         let svg = axis().bars("Outage", Unit::Micros, &[("before", vec![Some(1e6), None, Some(2e6)])]);
-        let [one, two] = attribute(&svg, "rect", "height")[..] else { panic!("{svg}") };
+        let [_background, one, two] = attribute(&svg, "rect", "width")[..] else { panic!("{svg}") };
         assert!(one > 50 && two.abs_diff(2 * one) <= 1, "{one} and {two}");
     }
 
@@ -188,7 +214,10 @@ mod tests {
         for figures in [vec![], vec![None; 3], vec![Some(0.0); 3]] {
             for unit in [Unit::Micros, Unit::PerSecond, Unit::Count] {
                 let svg = axis().plot("", unit, &[("p50", figures.clone())]);
-                assert!(attribute(&svg, "circle", "cy").iter().all(|y| (0..SIZE.1 as i32).contains(y)), "{svg}");
+                assert!(
+                    attribute(&svg, "circle", "cy").iter().all(|y| (0..LEGEND_TOP + LINE + CURVES).contains(y)),
+                    "{svg}"
+                );
             }
         }
     }

@@ -9,7 +9,6 @@ use std::fmt;
 use protocol::{CommitOutcome, ErrorCode, LeaderEpoch, NodeId, Offset, Str, Timestamp, TopicPartition};
 
 use crate::ids::{ClientId, PartitionIndex};
-use crate::text::grouped;
 use crate::topics::{name_of, named};
 
 /// The value of a record, by the send that wrote it.
@@ -42,7 +41,7 @@ impl fmt::Display for SendOutcome {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match *self {
             Self::Ok(Offset::NONE) => f.write_str("sent without a response"),
-            Self::Ok(offset) => write!(f, "acknowledged at offset {}", grouped(offset.0)),
+            Self::Ok(offset) => write!(f, "acknowledged at offset {}", offset.0),
             Self::Failed(-1) => f.write_str("refused"),
             Self::Failed(code) => write!(f, "refused with {}", ErrorCode::from_code(code)),
             Self::Unknown(-1) => f.write_str("given up"),

@@ -3,6 +3,8 @@
 //! A broker's host is `b1`, a controller's `c1`. The host of a client has the name of its load. Node ids follow from
 //! these names.
 
+use std::fmt;
+
 use protocol::{NodeId, TopicPartition};
 
 /// Node ids of hosts that are controllers only begin above this number: c1 is 101.
@@ -25,7 +27,17 @@ pub fn node_id(host: &str) -> NodeId {
 
 /// The host of a node id: the reverse of [`node_id`].
 pub fn host_of(node: NodeId) -> String {
-    if node.0 > CONTROLLERS_FROM { format!("c{}", node.0 - CONTROLLERS_FROM) } else { format!("b{}", node.0) }
+    HostOf(node.0).to_string()
+}
+
+/// Shows a node id as its host. It costs nothing unless it is shown.
+#[derive(Clone, Copy, Debug)]
+pub struct HostOf(pub i32);
+
+impl fmt::Display for HostOf {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        if self.0 > CONTROLLERS_FROM { write!(f, "c{}", self.0 - CONTROLLERS_FROM) } else { write!(f, "b{}", self.0) }
+    }
 }
 
 /// The host of a node id, or `nobody`.

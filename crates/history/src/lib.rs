@@ -33,4 +33,4 @@ pub use protocol::CommitOutcome;
 pub use read_back::{Lookup, PartitionRead, ReadBack};
 pub use run::{Recovery, Run, ValueName, crashed_since};
 pub use setup::{Keep, NodeInfo, Retention, Setup, TopicInfo};
-pub use text::{Seconds, grouped};
+pub use text::{Seconds, counted, grouped};

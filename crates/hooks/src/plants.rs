@@ -9,6 +9,8 @@ pub const CAN_PLANT: bool = cfg!(feature = "planted");
 static CHOSEN: RwLock<Option<&'static str>> = RwLock::new(None);
 /// Whether [`CHOSEN`] is set. It spares a run without a bug the lock.
 static IS_CHOSEN: AtomicBool = AtomicBool::new(false);
+/// Whether the code has asked for the chosen bug.
+static IS_REACHED: AtomicBool = AtomicBool::new(false);
 
 /// Chooses the planted bug of this process. `probe::plant` checks the name and the build first.
 ///
@@ -37,7 +39,15 @@ pub fn is_planted(name: &'static str) -> bool {
 
 #[cold]
 fn is_chosen(name: &str) -> bool {
-    chosen() == Some(name)
+    let is_chosen = chosen() == Some(name);
+    IS_REACHED.fetch_or(is_chosen, Relaxed);
+    is_chosen
+}
+
+/// Whether a bug is planted at places that this process has never come to. Then the bug has changed nothing.
+#[must_use]
+pub fn is_unreached() -> bool {
+    IS_CHOSEN.load(Relaxed) && !IS_REACHED.load(Relaxed)
 }
 
 /// `true` if the bug of this name is planted in this run: `if planted!(trunc_to_hw) { wrong } else { right }`. The name
@@ -58,6 +68,8 @@ mod tests {
     fn only_the_chosen_bug_is_planted() {
         assert!(!planted!(first));
         plant("first");
+        assert!(!planted!(second) && is_unreached());
         assert_eq!((planted!(first), planted!(second), chosen()), (true, false, Some("first")));
+        assert!(!is_unreached());
     }
 }

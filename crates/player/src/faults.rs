@@ -59,7 +59,8 @@ pub(crate) async fn begin<'a>(target: &mut impl Target<'a>, line: &FaultLine, cu
     };
 
     let led: usize = hosts.iter().map(|host| leaders.iter().filter(|leader| **leader == node_id(host)).count()).sum();
-    if !line.action.downs().is_empty() && !leaders.is_empty() {
+    let has_node = hosts.iter().any(|host| !node_id(host).is_none());
+    if has_node && !line.action.downs().is_empty() && !leaders.is_empty() {
         what.push_str(&format!(" (led {led}/{})", leaders.len()));
     }
     let timeline = target.timeline();

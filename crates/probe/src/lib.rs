@@ -11,6 +11,7 @@
 pub mod plants;
 pub mod probes;
 
+pub use hooks::plants::is_unreached;
 pub use hooks::{Scale, Scaled, disorder};
 pub use plants::{PLANTS, Plant, chosen, is_planted, plant};
 pub use probes::{PROBES, Probe, count, index_of, never_reached, reached, same, times};

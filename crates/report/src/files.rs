@@ -29,6 +29,8 @@ pub fn files(result: &RunResult, resolved: &str) -> Vec<(&'static str, Vec<u8>)>
         list.push(("lag.csv", lag(result)));
         list.push(("rebalances.csv", rebalances(result)));
         list.push(("stalls.csv", stalls(result)));
+    }
+    if !result.usage.delivery.readers.is_empty() {
         list.push(("plots/lag.svg", plot::lag(result).into_bytes()));
     }
     if result.measured.bins.iter().any(|bin| bin.offered > 0) {

@@ -59,6 +59,18 @@ pub fn bytes(bytes: u64) -> String {
     }
 }
 
+/// Bytes as a number of MB, which are a million bytes each: `0.040`, `2.05`, `125`.
+pub(crate) fn megabytes(bytes: f64) -> String {
+    match bytes / 1e6 {
+        0.0 => "0".to_owned(),
+        ..0.0005 => "<0.001".to_owned(),
+        number @ ..0.0995 => format!("{number:.3}"),
+        number @ ..9.995 => format!("{number:.2}"),
+        number @ ..99.95 => format!("{number:.1}"),
+        number => format!("{number:.0}"),
+    }
+}
+
 /// A row of blocks, scaled to the largest value.
 pub(super) fn sparkline(values: &[f64], width: usize) -> String {
     const BLOCKS: [char; 8] = ['▁', '▂', '▃', '▄', '▅', '▆', '▇', '█'];
@@ -110,9 +122,13 @@ pub fn wrap(head: &str, words: &[String], separator: &str, width: usize) -> Vec<
     lines
 }
 
-/// The end of an axis on which one value is far above the offered rate. `None` if the axis can show every value.
-pub(super) fn beyond(most: f64, offered: f64) -> Option<f64> {
-    (offered > 0.0 && most > 1.5 * offered).then_some(1.25 * offered)
+/// The end of an axis of rates whose highest value is far above the usual `offered` ones, of which a twentieth may be
+/// bursts. `None` if the axis can show every value.
+pub(super) fn beyond(most: f64, offered: impl Iterator<Item = f64>) -> Option<f64> {
+    let mut offered: Vec<f64> = offered.filter(|rate| *rate > 0.0).collect();
+    offered.sort_by(f64::total_cmp);
+    let usual = *offered.get(offered.len() * 19 / 20)?;
+    (most > 1.5 * usual).then_some(1.25 * usual)
 }
 
 #[cfg(test)]
@@ -144,6 +160,15 @@ mod tests {
         assert_eq!([1.0, 0.999_999, 0.9995, 0.61, 0.0].map(percent), ["100%", "99.999%", "99.95%", "61%", "0%"]);
         assert_eq!(count(16_200), "16.2k");
         assert_eq!(bytes(180_000_000), "180 MB");
+        assert_eq!([0.0, 80.0, 4e4, 2.048e6, 1.25e8].map(megabytes), ["0", "<0.001", "0.040", "2.05", "125"]);
+    }
+
+    #[test]
+    fn a_rare_burst_leaves_the_axis_even_if_it_was_offered() {
+        let offered = |bursts| std::iter::repeat_n(400.0, 100).chain(std::iter::repeat_n(20_000.0, bursts));
+        assert_eq!(beyond(20_000.0, offered(3)), Some(500.0));
+        assert_eq!(beyond(20_000.0, offered(30)), None);
+        assert_eq!(beyond(20_000.0, [0.0].into_iter()), None);
     }
 
     #[test]

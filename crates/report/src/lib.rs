@@ -13,7 +13,9 @@ pub mod controllers;
 mod csv;
 mod files;
 mod format;
+mod headline;
 pub mod laws;
+pub mod markup;
 pub mod measure;
 pub mod meters;
 pub mod objective;
@@ -22,6 +24,7 @@ mod plot;
 pub mod removals;
 mod result;
 mod story;
+pub mod svg;
 mod terminal;
 mod usage;
 mod whose;
@@ -31,6 +34,7 @@ pub use command::{command_options, options_mark, shell_word};
 pub use csv::{as_text, csv_line};
 pub use files::{env_json, files, seconds, trace_line};
 pub use format::{bytes, count, duration, percent, rate, words_of, wrap};
+pub use headline::{Headline, KeyFigure};
 pub use result::{
     Build, CheckOutcome, CheckRow, CoreRow, Cost, Crash, LossRow, ReachRow, RunResult, SkippedRow, SloRow, SloVerdict,
     StoryRow, StuckRow, Verdict, ViolationRow,

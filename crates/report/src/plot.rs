@@ -1,57 +1,33 @@
-//! The plots: throughput, latency and the lag of groups over time, with phases as a labelled band and faults as
-//! labelled, shaded spans.
+//! The plots: throughput, latency and consumer lag over time, with phases as a labelled band and faults as labelled,
+//! shaded spans.
 //!
 //! They are drawn with the SVG backend of plotters, which needs neither fonts nor a network. [`Canvas`] is the layout
 //! of all plots, so that they line up when they are stacked.
 
 use std::collections::BTreeMap;
+use std::ops::Range;
 
 use history::Seconds;
-use plotters::backend::SVGBackend;
-use plotters::coord::Shift;
 use plotters::prelude::*;
-use plotters::style::text_anchor::{HPos, Pos, VPos};
+use plotters::style::text_anchor::HPos;
 
 use crate::format::{self, beyond};
-use crate::measure::{BIN_NS, Bin, GroupRow};
+use crate::measure::{BIN_NS, Bin, ReaderRow};
 use crate::result::RunResult;
+use crate::svg::{
+    self, Area, BAD, DIM, DrawResult, GRID, IDLE, LINE, Legend, MARGIN, SERIES, TEXT, WARN, label_in, width_of,
+};
 
-const WIDTH: i32 = 1100;
+const WIDTH: i32 = 560;
+const LEFT: i32 = 60;
+const RIGHT: i32 = WIDTH - 50;
+const BAND_TOP: i32 = 56;
+const TOP: i32 = BAND_TOP + 28;
+const BOTTOM: i32 = TOP + 190;
+const LEGEND_TOP: i32 = BOTTOM + 46;
 
-const HEIGHT: i32 = 430;
-
-const LEFT: i32 = 74;
-
-const RIGHT: i32 = WIDTH - 74;
-
-const TOP: i32 = 96;
-
-const BOTTOM: i32 = HEIGHT - 56;
-
-const BAND_TOP: i32 = TOP - 26;
-
-const INK: RGBColor = RGBColor(31, 41, 55);
-
-const FAINT: RGBColor = RGBColor(107, 114, 128);
-
-const GRID: RGBColor = RGBColor(229, 231, 235);
-
-const BAND: [RGBColor; 2] = [RGBColor(226, 232, 240), RGBColor(241, 245, 249)];
-
-const FAULT: RGBColor = RGBColor(213, 94, 0);
-
-/// The palette of Okabe and Ito, which colour-blind people can distinguish.
-const GREY: RGBColor = RGBColor(156, 163, 175);
-
-const BLUE: RGBColor = RGBColor(0, 114, 178);
-
-const SKY: RGBColor = RGBColor(86, 180, 233);
-
-const GREEN: RGBColor = RGBColor(0, 158, 115);
-
-const RED: RGBColor = RGBColor(204, 61, 61);
-
-const MISSING: RGBColor = RGBColor(244, 200, 196);
+/// The most rows with names of faults.
+const FAULT_ROWS: usize = 3;
 
 /// One line of a plot. It has several pieces, since a bin without samples is a gap.
 struct PlotLine {
@@ -80,6 +56,10 @@ impl PlotLine {
         pieces.retain(|piece| !piece.is_empty());
         Self { name: name.to_owned(), colour, width, pieces }
     }
+
+    fn values(&self) -> impl Iterator<Item = f64> {
+        self.pieces.iter().flatten().map(|(_, y)| *y)
+    }
 }
 
 /// The bins of all loads at one time.
@@ -96,46 +76,29 @@ fn by_time(result: &RunResult) -> BTreeMap<u64, Bins<'_>> {
 /// `plots/throughput.svg`.
 pub(super) fn throughput(result: &RunResult) -> String {
     let bins = by_time(result);
-    let per_s =
-        |pick: fn(&Bin) -> u64| move |bin: &Bins<'_>| Some(bin.iter().map(|bin| pick(bin)).sum::<u64>() as f64 * 4.0);
-    let consumed = bins.values().flatten().any(|bin| bin.consumed > 0);
-    let mut series = vec![PlotLine::new("offered", GREY, 2, &bins, per_s(|bin| bin.offered))];
-    if consumed {
-        series.push(PlotLine::new("consumed", GREEN, 2, &bins, per_s(|bin| bin.consumed)));
+    let sum = |bin: &Bins<'_>, pick: fn(&Bin) -> u64| bin.iter().map(|bin| pick(bin)).sum::<u64>() as f64 * 4.0;
+    let line = |name, colour, pick| PlotLine::new(name, colour, 2, &bins, |bin| Some(sum(bin, pick)));
+    let mut series = vec![line("offered", IDLE, |bin| bin.offered)];
+    if bins.values().flatten().any(|bin| bin.consumed > 0) {
+        series.push(line("consumed", SERIES[2], |bin| bin.consumed));
     }
-    series.push(PlotLine::new("acknowledged", BLUE, 2, &bins, per_s(|bin| bin.acked)));
-    let most = |series: &[PlotLine]| {
-        series.iter().flat_map(|it| it.pieces.iter().flatten()).map(|(_, y)| *y).fold(1.0, f64::max)
-    };
-    let burst = most(&series);
-    // The burst after an outage would make the outage itself too small to see.
-    let top = beyond(burst, most(&series[..1])).unwrap_or(burst);
-    let note = if top < burst { format!("peak {}, beyond the axis", format::rate(burst)) } else { String::new() };
-    let missing: Vec<_> = bins
-        .iter()
-        .map(|(at, bin)| (*at, bin.iter().map(|bin| bin.offered).sum(), bin.iter().map(|bin| bin.acked).sum()))
-        .filter(|(_, offered, acked): &(u64, u64, u64)| acked * 10 < offered * 9)
-        .map(|(at, offered, acked)| (at, acked as f64 * 4.0, offered as f64 * 4.0))
-        .collect();
-    if !missing.is_empty() {
-        series.push(PlotLine { name: "not acknowledged".to_owned(), colour: MISSING, width: 7, pieces: Vec::new() });
-    }
+    series.push(line("acknowledged", SERIES[0], |bin| bin.acked));
+    let burst = series.iter().flat_map(PlotLine::values).fold(1.0, f64::max);
+    // A burst would make an outage too small to see.
+    let top = beyond(burst, series[0].values()).unwrap_or(burst);
+    let y = Axis::up_to(top);
+    let note = if y.high < burst { format!("peak {}, cut off", format::rate(burst)) } else { String::new() };
+    let rates = bins.iter().map(|(at, bin)| (*at..at + BIN_NS, sum(bin, |bin| bin.acked)..sum(bin, |bin| bin.offered)));
+    let shades = ("not acknowledged", rates.filter(|(_, rates)| rates.start < 0.9 * rates.end).collect());
     let (acked, bytes) =
         result.measured.bins.iter().fold((0u64, 0u64), |(acked, bytes), bin| (acked + bin.acked, bytes + bin.bytes));
-    let mib_of = (acked > 0 && bytes > 0).then(|| bytes as f64 / acked as f64 / 1_048_576.0);
-    let step = nice(top * 1.08 / 5.0);
-    let y = Axis { low: 0.0, high: (top * 1.08 / step).ceil() * step, log: false };
-    let ticks: Vec<(f64, String)> = (0..=50)
-        .map(|n| f64::from(n) * step)
-        .take_while(|tick| *tick <= y.high + step / 2.0)
-        .map(|tick| (tick, format::count(tick as u64)))
-        .collect();
-    let right = mib_of.map(|mib| {
-        let step = nice(y.high * mib / 5.0);
-        let values = (0..=50).map(|n| f64::from(n) * step).take_while(|value| *value <= y.high * mib * 1.001);
-        ("MiB/s", values.map(|value| (value / mib, short(value))).collect())
+    let right = (acked > 0 && bytes > 0).then(|| {
+        let mb_a_record = bytes as f64 / acked as f64 / 1e6;
+        let values = steps(nice(y.high * mb_a_record / 5.0), y.high * mb_a_record);
+        ("MB/s", values.map(|value| (value / mb_a_record, short(value))).collect())
     });
-    Canvas { result, title: "Throughput", unit: "records/s", y, ticks, right, series, missing, note }.draw()
+    let ticks = y.counts();
+    Canvas { result, title: "Throughput, records a second", y, ticks, right, series, shades, note }.draw()
 }
 
 /// `plots/latency.svg`.
@@ -148,50 +111,41 @@ pub(super) fn latency(result: &RunResult) -> String {
         }
     };
     let mut series = vec![
-        PlotLine::new("max", RED, 1, &bins, worst(|bin| (bin.latency.samples, bin.latency.max_us))),
-        PlotLine::new("p99", BLUE, 2, &bins, worst(|bin| (bin.latency.samples, bin.latency.p99_us))),
-        PlotLine::new("p50", SKY, 2, &bins, worst(|bin| (bin.latency.samples, bin.latency.p50_us))),
+        PlotLine::new("max", IDLE, 1, &bins, worst(|bin| (bin.latency.samples, bin.latency.max_us))),
+        PlotLine::new("p99", SERIES[1], 2, &bins, worst(|bin| (bin.latency.samples, bin.latency.p99_us))),
+        PlotLine::new("p50", SERIES[0], 2, &bins, worst(|bin| (bin.latency.samples, bin.latency.p50_us))),
     ];
     if bins.values().flatten().any(|bin| bin.e2e.samples > 0) {
-        series.push(PlotLine::new("end to end p99", GREEN, 1, &bins, worst(|bin| (bin.e2e.samples, bin.e2e.p99_us))));
+        series.push(PlotLine::new("e2e p99", SERIES[2], 1, &bins, worst(|bin| (bin.e2e.samples, bin.e2e.p99_us))));
     }
-    let values = || series.iter().flat_map(|series| series.pieces.iter().flatten()).map(|(_, y)| *y);
+    let values = || series.iter().flat_map(PlotLine::values);
     let low = libm::floor(libm::log10(values().fold(f64::MAX, f64::min).clamp(0.001, 1e6)));
     let high = libm::ceil(libm::log10(values().fold(0.001, f64::max))).max(low + 1.0);
     let y = Axis { low, high, log: true };
     let ticks = (low as i32..=high as i32)
         .map(|exponent| (f64::from(exponent), short(libm::pow(10.0, f64::from(exponent)))))
         .collect();
-    let title = "Latency from the intended send";
-    let unit = "ms (log)";
-    Canvas { result, title, unit, y, ticks, right: None, series, missing: Vec::new(), note: String::new() }.draw()
+    let title = "Latency from the intended send, ms";
+    Canvas { result, title, y, ticks, right: None, series, shades: ("", Vec::new()), note: String::new() }.draw()
 }
 
-/// `plots/lag.svg`: the lag of each group, with its rebalances behind it.
+/// `plots/lag.svg`: the lag of each reader, with the rebalances of groups behind it.
 pub(super) fn lag(result: &RunResult) -> String {
-    let groups = &result.measured.groups;
-    let colours = [BLUE, GREEN, RED, SKY, GREY];
-    let line = |(row, colour): (&GroupRow, &RGBColor)| {
-        let points = row.lag.iter().map(|(at, records)| (Seconds(at + BIN_NS / 2).as_f64(), *records as f64));
-        let pieces = if row.lag.is_empty() { Vec::new() } else { vec![points.collect()] };
-        PlotLine { name: row.group.clone(), colour: *colour, width: 2, pieces }
+    let begin_ns = result.windows.first().map_or(0, |window| window.start_ns);
+    let line = |(row, colour): (&ReaderRow, RGBColor)| {
+        let times = (0..).map(|bin| Seconds(begin_ns + bin * BIN_NS + BIN_NS / 2).as_f64());
+        let points = times.zip(row.lag_by_bin.iter().map(|records| *records as f64));
+        PlotLine { name: row.label(), colour, width: 2, pieces: vec![points.collect()] }
     };
-    let mut series: Vec<PlotLine> = groups.iter().zip(colours.iter().cycle()).map(line).collect();
-    let most = groups.iter().map(GroupRow::lag_max).max().unwrap_or(0).max(1) as f64;
-    let step = nice(most * 1.08 / 5.0).max(1.0);
-    let y = Axis { low: 0.0, high: (most * 1.08 / step).ceil() * step, log: false };
-    let ticks = (0..=50).map(|n| f64::from(n) * step).take_while(|tick| *tick <= y.high + step / 2.0);
-    let ticks = ticks.map(|tick| (tick, format::count(tick as u64))).collect();
-    let spans = || groups.iter().flat_map(|row| &row.rebalances);
-    let busy = |at: &u64| spans().any(|span| span.start_ns < at + BIN_NS && *at < span.end_ns);
-    let bins = groups.iter().take(1).flat_map(|row| &row.lag).map(|(at, _)| *at).filter(busy);
-    let missing: Vec<_> = bins.map(|at| (at, 0.0, y.high)).collect();
-    if !missing.is_empty() {
-        series.push(PlotLine { name: "rebalance".to_owned(), colour: MISSING, width: 7, pieces: Vec::new() });
-    }
-    let title = "Records that groups have still to read";
-    let unit = "records";
-    Canvas { result, title, unit, y, ticks, right: None, series, missing, note: String::new() }.draw()
+    let delivery = &result.usage.delivery;
+    let series: Vec<PlotLine> = delivery.slowest_readers(SERIES.len()).into_iter().zip(SERIES).map(line).collect();
+    let y = Axis::up_to(series.iter().flat_map(PlotLine::values).fold(1.0, f64::max));
+    let rebalances = result.measured.groups.iter().flat_map(|row| &row.rebalances);
+    let shades = ("rebalance", rebalances.map(|it| (it.start_ns..it.end_ns, 0.0..y.high)).collect());
+    let all = delivery.readers.len();
+    let note =
+        if series.len() < all { format!("the slowest {} of {all} readers", series.len()) } else { String::new() };
+    Canvas { result, title: "Consumer lag, records", y, ticks: y.counts(), right: None, series, shades, note }.draw()
 }
 
 #[derive(Clone, Copy)]
@@ -202,6 +156,17 @@ struct Axis {
 }
 
 impl Axis {
+    /// From 0 to a round number above `most`.
+    fn up_to(most: f64) -> Self {
+        let step = nice(most * 1.08 / 5.0).max(1.0);
+        Self { low: 0.0, high: (most * 1.08 / step).ceil() * step, log: false }
+    }
+
+    /// The ticks of an axis of whole numbers.
+    fn counts(&self) -> Vec<(f64, String)> {
+        steps(nice(self.high / 5.0).ceil(), self.high).map(|tick| (tick, format::count(tick as u64))).collect()
+    }
+
     /// The row of a value. On a logarithmic axis `at` is the exponent.
     fn row(&self, at: f64) -> i32 {
         let share = (at - self.low) / (self.high - self.low);
@@ -213,34 +178,31 @@ impl Axis {
     }
 }
 
+type Shade = (Range<u64>, Range<f64>);
+
 struct Canvas<'a> {
     result: &'a RunResult,
     title: &'a str,
-    unit: &'a str,
     y: Axis,
     ticks: Vec<(f64, String)>,
     right: Option<(&'a str, Vec<(f64, String)>)>,
     series: Vec<PlotLine>,
-    /// Bins in which fewer operations were acknowledged than offered: the time and both values.
-    missing: Vec<(u64, f64, f64)>,
+    /// Areas behind the lines: what they mean, and for each its times and values.
+    shades: (&'a str, Vec<Shade>),
     /// A note about values that the axis does not show.
     note: String,
 }
 
-type Area<'s> = DrawingArea<SVGBackend<'s>, Shift>;
-
-type DrawResult = Result<(), DrawingAreaErrorKind<std::io::Error>>;
-
 impl Canvas<'_> {
     fn draw(&self) -> String {
-        let mut svg = String::new();
-        {
-            let area = SVGBackend::with_string(&mut svg, (WIDTH as u32, HEIGHT as u32)).into_drawing_area();
-            self.draw_on(&area).expect("a String takes everything");
-            area.present().expect("a String takes everything");
-        }
-        svg.push('\n');
-        svg
+        let lines = self.series.iter().map(|series| (series.name.as_str(), series.colour.into()));
+        let shade = (!self.shades.1.is_empty()).then(|| (self.shades.0, shade()));
+        let legend = Legend::new(lines.chain(shade), WIDTH);
+        let height = LEGEND_TOP + legend.height() + MARGIN;
+        svg::render((WIDTH.unsigned_abs(), height.unsigned_abs()), self.title, &|area| {
+            legend.draw(area, LEGEND_TOP)?;
+            self.draw_on(area)
+        })
     }
 
     fn begin_s(&self) -> f64 {
@@ -259,23 +221,19 @@ impl Canvas<'_> {
     }
 
     fn draw_on(&self, area: &Area<'_>) -> DrawResult {
-        area.fill(&WHITE)?;
-        text(area, self.title, (LEFT, 14), 18, FontStyle::Bold, INK, HPos::Left)?;
         let mut about = format!("{}, seed {}", self.result.scenario, self.result.seed);
         if !self.note.is_empty() {
             about.push_str(&format!("; {}", self.note));
         }
-        text(area, &about, (LEFT, 40), 13, FontStyle::Normal, FAINT, HPos::Left)?;
-        self.legend(area)?;
+        label_in(DIM, area, &about, (MARGIN, 38), HPos::Left)?;
         self.phases(area)?;
         self.faults(area, false)?;
         self.grid(area)?;
-        for (at, from, to) in &self.missing {
-            let left = self.column(Seconds(*at).as_f64());
-            let right = self.column(Seconds(at + BIN_NS).as_f64());
-            let low = self.y.row_of(*from);
-            let high = self.y.row_of(*to);
-            area.draw(&Rectangle::new([(left, high), (right, low)], MISSING.filled()))?;
+        for (time, values) in &self.shades.1 {
+            let left = self.column(Seconds(time.start).as_f64());
+            let right = self.column(Seconds(time.end).as_f64()).max(left + 1);
+            let corners = [(left, self.y.row_of(values.end)), (right, self.y.row_of(values.start))];
+            area.draw(&Rectangle::new(corners, shade().filled()))?;
         }
         for series in &self.series {
             for piece in &series.pieces {
@@ -290,28 +248,15 @@ impl Canvas<'_> {
         self.faults(area, true)
     }
 
-    fn legend(&self, area: &Area<'_>) -> DrawResult {
-        let mut right = RIGHT;
-        for series in &self.series {
-            let width = series.name.len() as i32 * 7;
-            let left = right - width;
-            text(area, &series.name, (left, 40), 13, FontStyle::Normal, INK, HPos::Left)?;
-            let line = vec![(left - 24, 47), (left - 6, 47)];
-            area.draw(&PathElement::new(line, series.colour.stroke_width(series.width + 1)))?;
-            right = left - 42;
-        }
-        Ok(())
-    }
-
     fn phases(&self, area: &Area<'_>) -> DrawResult {
-        for (index, window) in self.result.windows.iter().enumerate() {
+        for window in &self.result.windows {
             let left = self.column(Seconds(window.start_ns).as_f64());
             let right = self.column(Seconds(window.end_ns).as_f64());
-            area.draw(&Rectangle::new([(left, BAND_TOP), (right, TOP - 4)], BAND[index % 2].filled()))?;
-            let name = if window.measured { window.name.clone() } else { format!("({})", window.name) };
-            if name.len() as i32 * 7 <= right - left {
-                let colour = if window.measured { INK } else { FAINT };
-                text(area, &name, ((left + right) / 2, BAND_TOP + 4), 12, FontStyle::Normal, colour, HPos::Center)?;
+            let (band, colour) = if window.measured { (SERIES[0], TEXT) } else { (IDLE, DIM) };
+            let corners = [(left, BAND_TOP), ((right - 1).max(left), BAND_TOP + LINE)];
+            area.draw(&Rectangle::new(corners, band.mix(0.28).filled()))?;
+            if width_of(&window.name) <= right - left {
+                label_in(colour, area, &window.name, ((left + right) / 2, BAND_TOP + LINE / 2), HPos::Center)?;
             }
         }
         Ok(())
@@ -326,21 +271,22 @@ impl Canvas<'_> {
             let left = self.column(Seconds(span.start_ns).as_f64());
             let right = self.column(Seconds(span.end_ns).as_f64()).max(left + 2);
             if !names {
-                area.draw(&Rectangle::new([(left, TOP), (right, BOTTOM)], FAULT.mix(0.12).filled()))?;
-                area.draw(&PathElement::new(vec![(left, TOP), (left, BOTTOM)], FAULT.mix(0.7).stroke_width(1)))?;
+                area.draw(&Rectangle::new([(left, TOP), (right, BOTTOM)], WARN.mix(0.1).filled()))?;
+                area.draw(&PathElement::new(vec![(left, TOP), (left, BOTTOM)], WARN.mix(0.7).stroke_width(1)))?;
                 continue;
             }
-            let width = span.label.len() as i32 * 6 + 10;
+            let width = width_of(&span.label) + 10;
             let at = (left + 5).min(RIGHT - width);
             let row = match rows.iter().position(|filled| *filled <= at) {
                 Some(row) => row,
+                None if rows.len() == FAULT_ROWS => continue,
                 None => {
                     rows.push(0);
                     rows.len() - 1
                 }
             };
             rows[row] = at + width;
-            text(area, &span.label, (at, TOP + 5 + row as i32 * 14), 11, FontStyle::Normal, FAULT, HPos::Left)?;
+            label_in(WARN, area, &span.label, (at, TOP + 10 + row as i32 * 14), HPos::Left)?;
         }
         Ok(())
     }
@@ -349,52 +295,46 @@ impl Canvas<'_> {
         for (at, label) in &self.ticks {
             let row = self.y.row(*at);
             area.draw(&PathElement::new(vec![(LEFT, row), (RIGHT, row)], GRID.stroke_width(1)))?;
-            text(area, label, (LEFT - 8, row - 7), 12, FontStyle::Normal, FAINT, HPos::Right)?;
+            label_in(DIM, area, label, (LEFT - 6, row), HPos::Right)?;
         }
         if self.y.log {
             for exponent in self.y.low as i32..self.y.high as i32 {
                 for digit in 2..10 {
                     let row = self.y.row(f64::from(exponent) + libm::log10(f64::from(digit)));
-                    area.draw(&PathElement::new(vec![(LEFT, row), (LEFT + 4, row)], GREY.stroke_width(1)))?;
+                    area.draw(&PathElement::new(vec![(LEFT, row), (LEFT + 4, row)], IDLE.stroke_width(1)))?;
                 }
             }
         }
         if let Some((unit, ticks)) = &self.right {
             for (at, label) in ticks {
-                text(area, label, (RIGHT + 8, self.y.row(*at) - 7), 12, FontStyle::Normal, FAINT, HPos::Left)?;
+                label_in(DIM, area, label, (RIGHT + 6, self.y.row(*at)), HPos::Left)?;
             }
-            text(area, unit, (WIDTH - 10, TOP - 22), 12, FontStyle::Normal, FAINT, HPos::Right)?;
+            label_in(DIM, area, unit, (RIGHT + 6, BAND_TOP + LINE / 2), HPos::Left)?;
         }
-        text(area, self.unit, (LEFT - 64, TOP - 22), 12, FontStyle::Normal, FAINT, HPos::Left)?;
         let begin = self.begin_s();
         let end = self.end_s();
         let step = nice((end - begin) / 10.0);
         let mut tick = (begin / step).ceil() * step;
         while tick <= end + step / 1_000.0 {
             let column = self.column(tick);
-            area.draw(&PathElement::new(vec![(column, BOTTOM), (column, BOTTOM + 5)], GREY.stroke_width(1)))?;
-            text(area, &short(tick), (column, BOTTOM + 9), 12, FontStyle::Normal, FAINT, HPos::Center)?;
+            area.draw(&PathElement::new(vec![(column, BOTTOM), (column, BOTTOM + 5)], IDLE.stroke_width(1)))?;
+            label_in(DIM, area, &short(tick), (column, BOTTOM + 15), HPos::Center)?;
             tick += step;
         }
         let axis = vec![(LEFT, TOP), (LEFT, BOTTOM), (RIGHT, BOTTOM)];
-        area.draw(&PathElement::new(axis, GREY.stroke_width(1)))?;
-        let middle = ((LEFT + RIGHT) / 2, BOTTOM + 29);
-        text(area, "time since the start, s (simulated)", middle, 12, FontStyle::Normal, FAINT, HPos::Center)
+        area.draw(&PathElement::new(axis, IDLE.stroke_width(1)))?;
+        let middle = ((LEFT + RIGHT) / 2, BOTTOM + 33);
+        label_in(DIM, area, "seconds since the start (simulated)", middle, HPos::Center)
     }
 }
 
-fn text(
-    area: &Area<'_>,
-    words: &str,
-    at: (i32, i32),
-    size: i32,
-    style: FontStyle,
-    colour: RGBColor,
-    anchor: HPos,
-) -> DrawResult {
-    let font = ("sans-serif", size).into_font().style(style);
-    let style = TextStyle::from(font).color(&colour).pos(Pos::new(anchor, VPos::Top));
-    area.draw(&Text::new(words.to_owned(), at, style))
+fn shade() -> RGBAColor {
+    BAD.mix(0.2)
+}
+
+/// The multiples of a step from 0 to `last`.
+fn steps(step: f64, last: f64) -> impl Iterator<Item = f64> {
+    (0..=50).map(move |n| f64::from(n) * step).take_while(move |value| *value <= last * 1.001)
 }
 
 /// The smallest of 1, 2, 2.5 and 5 times a power of ten that is not below `step`.

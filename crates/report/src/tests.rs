@@ -180,8 +180,8 @@ fn failing() -> RunResult {
         ),
     ];
     let mut violation = Violation::new("an acknowledged record is gone")
-        .with("record", "orders/1 offset 18 204, acked to writers-2 at 10.114s (acks=all, leader b2 epoch 7)")
-        .with("missing", "from b1, b3 (log end 18 190) and from every consumer; found on b2 only, truncated at 12.940s")
+        .with("record", "orders/1 offset 18204, acked to writers-2 at 10.114s (acks=all, leader b2 epoch 7)")
+        .with("missing", "from b1, b3 (log end 18190) and from every consumer; found on b2 only, truncated at 12.940s")
         .at(&wrong);
     violation.count = 15;
     let finding = Finding {
@@ -223,6 +223,38 @@ fn the_summary_of_a_failing_run() {
         "{text}"
     );
     insta::assert_snapshot!(text);
+}
+
+/// The summary without its line breaks.
+fn said(result: &RunResult, verbose: bool) -> String {
+    summary(result, Style { colour: false, verbose }).split_whitespace().collect::<Vec<_>>().join(" ")
+}
+
+#[test]
+fn a_check_that_excused_every_item_has_not_held_and_did_have_items() {
+    let mut result = result();
+    result.checks[1].outcome = CheckOutcome::NothingToJudge { why: "every item was excused".into() };
+    result.usage.excused = vec![("acked-durable", 24, "of an election"), ("one-value-per-offset", 7, "of damage")];
+    let short = said(&result, false);
+    for words in [
+        "checks 2/2 held, items judged 32.3k, excused 31; 1 excused every item; 1 had nothing to judge",
+        "excused acked-durable 24 of 20.0k · one-value-per-offset all 7",
+    ] {
+        assert!(short.contains(words), "no `{words}` in {short}");
+    }
+    assert!(!short.contains("high-watermark-safe"), "{short}");
+    let long = said(&result, true);
+    for words in ["high-watermark-safe advances 12.3k", "24, as of an election", "offset: every item was excused"] {
+        assert!(long.contains(words), "no `{words}` in {long}");
+    }
+}
+
+#[test]
+fn only_faults_without_a_hit_are_called_without_effect() {
+    let mut result = result();
+    assert!(said(&result, false).contains("without effect: cut outage"));
+    result.measured.faults[1].span.hits = 1;
+    assert!(!said(&result, false).contains("without effect"));
 }
 
 #[test]

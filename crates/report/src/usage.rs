@@ -34,6 +34,12 @@ pub struct Usage {
     /// The checks that have excused items: the slug, the number of items, and the event that excuses each.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub excused: Vec<(&'static str, u64, &'static str)>,
+    /// The themes that the seed has drawn.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub themes: Vec<String>,
+    /// Whether a bug is planted at a place that the run never came to.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub is_plant_unreached: bool,
     pub work: Vec<WorkRow>,
     pub resources: Vec<ResourceRow>,
 }

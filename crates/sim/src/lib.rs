@@ -107,7 +107,8 @@ fn play(
     transcript: Option<&Recorder>,
     progress: &mut dyn FnMut(u64),
 ) -> Result<Finished, RunError> {
-    let scenario = &scenario.derive(options.seed);
+    let plan = scenario.plan(options.seed);
+    let scenario = &plan.scenario;
     let config = hardware::world_config(scenario);
     let _scaled = probe::Scaled::new(|scale| scenario::node::scaled(scenario, scale));
     let collected = delayed_plants::during(|| {
@@ -117,6 +118,9 @@ fn play(
     });
     let mut collected = collected.map_err(RunError::Stalled)?.map_err(RunError::Configuration)?;
     let history = collected.history.take();
+    let themes = plan.drawn.iter().filter(|(key, _)| key == "themes");
+    collected.usage.themes = themes.flat_map(|(_, names)| names.split(", ")).map(str::to_owned).collect();
+    collected.usage.is_plant_unreached = probe::is_unreached();
     let (outcome, evidence) = verdict::judge(scenario, options, collected);
     Ok(Finished { outcome, evidence, history })
 }

@@ -22,7 +22,7 @@ use check::age::is_due;
 use check::compaction::{Judge, NO_KEY, NO_TOMBSTONE, View};
 use check::{Excused, Judgement, Tally, Violation};
 use history::topics::named;
-use history::{Run, Send, Setup, grouped};
+use history::{Run, Send, Setup};
 use protocol::{NodeId, Offset, TopicPartition};
 use runtime::{Observation, lock};
 
@@ -99,8 +99,8 @@ impl Memory {
                 if *end > committed {
                     self.keeps_last.breach(|| {
                         Violation::new("a log was compacted above the high watermark")
-                            .with("log", format!("{partition} on {}, below {}", event.host, grouped(end.0)))
-                            .with("committed", format!("below {}", grouped(committed.0)))
+                            .with("log", format!("{partition} on {}, below {}", event.host, end.0))
+                            .with("committed", format!("below {}", committed.0))
                             .at(event)
                     });
                 }
@@ -171,9 +171,9 @@ impl Memory {
                 tally.breach(|| Violation {
                     partition: Some(log.partition.clone()),
                     ..violation
-                        .with("record", format!("{} offset {}", log.partition, grouped(offset)))
-                        .with("later", format!("offset {}, committed, with the same key", grouped(later)))
-                        .with("clean", format!("below {} on the disk of {}", grouped(end.0), disk.host))
+                        .with("record", format!("{} offset {}", log.partition, offset))
+                        .with("later", format!("offset {}, committed, with the same key", later))
+                        .with("clean", format!("below {} on the disk of {}", end.0, disk.host))
                 });
             }
         }

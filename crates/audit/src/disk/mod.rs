@@ -25,7 +25,7 @@ use std::sync::{Arc, Mutex};
 use check::forgotten::reason;
 use check::{Excused, Judgement, Tally, Violation};
 use history::topics::named;
-use history::{Forgetting, Setup, grouped, hosts};
+use history::{Forgetting, Setup, hosts};
 use producers::{Expiries, Producers};
 use protocol::topics::OFFSETS_TOPIC;
 use protocol::{NodeId, Offset, TopicPartition};
@@ -127,9 +127,9 @@ impl RecoverySound {
             self.tally.breach(|| {
                 Violation::new("a log does not begin where its disk says")
                     .with("log", format!("{partition} on {}", event.host))
-                    .with("first segment", grouped(first.0))
-                    .with("checkpoint", checkpointed.map_or_else(|| "no entry".to_owned(), |at| grouped(at.0)))
-                    .with("opened", format!("from {}", grouped(start.0)))
+                    .with("first segment", first.0.to_string())
+                    .with("checkpoint", checkpointed.map_or_else(|| "no entry".to_owned(), |at| at.0.to_string()))
+                    .with("opened", format!("from {}", start.0))
                     .at(event)
             });
         }
@@ -137,9 +137,9 @@ impl RecoverySound {
             self.tally.breach(|| {
                 Violation::new("a recovered log is not the longest valid prefix of what its disk held")
                     .with("log", format!("{partition} on {}", event.host))
-                    .with("on disk", format!("offsets {} to {}", grouped(first.0), grouped(found.0)))
+                    .with("on disk", format!("offsets {} to {}", first.0, found.0))
                     .with("behind them", stray.unwrap_or_else(|| "nothing".to_owned()))
-                    .with("recovered", format!("up to {}", grouped(end.0)))
+                    .with("recovered", format!("up to {}", end.0))
                     .at(event)
             });
         }
@@ -150,8 +150,8 @@ impl RecoverySound {
             self.tally.breach_unless(is_in_gap.then_some("the log was cut where compaction had left a gap"), || {
                 Violation::new("a recovered log lacks bytes that were fsynced")
                     .with("log", format!("{partition} on {}", event.host))
-                    .with("durable", format!("below {}", grouped(durable.0)))
-                    .with("recovered", format!("up to {}", grouped(end.0)))
+                    .with("durable", format!("below {}", durable.0))
+                    .with("recovered", format!("up to {}", end.0))
                     .at(event)
             });
         }
@@ -199,7 +199,7 @@ impl RecoverySound {
             self.tally.breach(|| {
                 Violation::new("a compacted log lacks the last batch of a producer")
                     .with("log", format!("{} on {host}", log.partition))
-                    .with("batch", format!("of producer {id}, up to offset {}", grouped(at.0)))
+                    .with("batch", format!("of producer {id}, up to offset {}", at.0))
             });
         }
         if let Some(stray) = &log.stray {

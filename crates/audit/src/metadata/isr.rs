@@ -17,7 +17,8 @@
 use std::collections::BTreeMap;
 
 use check::{Excused, Judgement, Tally, Violation};
-use history::{Seconds, grouped};
+use history::Seconds;
+use history::hosts::HostOf;
 use protocol::{BrokerEpoch, LeaderEpoch, NodeId, Offset, PartitionEpoch, TopicPartition};
 use runtime::Observation;
 use runtime::observation::ReplicaRole;
@@ -199,7 +200,7 @@ impl IsrSound {
                 Violation::new("a leader does not count a member of the controller's ISR")
                     .with("partition", format!("{partition}, epoch {}", lines.2))
                     .with("controller's ISR", lines.0)
-                    .with("maximal ISR", format!("{} at node {leader}, without {missing}", lines.1))
+                    .with("maximal ISR", format!("{} at {}, without {}", lines.1, HostOf(leader.0), HostOf(missing.0)))
                     .at(event)
             });
         }
@@ -334,7 +335,7 @@ impl IsrSound {
                 {
                     self.tally.breach(|| {
                         let mut violation = Violation::new("the controller committed an ISR that is not sound")
-                            .with("partition", format!("{}/{number} at offset {}", topic.name, grouped(offset.0)))
+                            .with("partition", format!("{}/{number} at offset {}", topic.name, offset.0))
                             .with(
                                 "state",
                                 format!(
@@ -400,7 +401,8 @@ impl IsrSound {
                                 .with(
                                     "member",
                                     format!(
-                                        "node {member}, broker epoch {epoch}, whose process began at {}",
+                                        "{}, broker epoch {epoch}, whose process began at {}",
+                                        HostOf(*member),
                                         Seconds(*since)
                                     ),
                                 );

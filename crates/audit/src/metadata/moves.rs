@@ -1,6 +1,7 @@
 //! A part of C-ISR: a reassignment removes replicas only when those that replace them are in sync (KIP-455).
 
 use check::Violation;
+use history::hosts::HostOf;
 use protocol::TopicPartition;
 
 use crate::metadata::replay::MetadataPartition;
@@ -24,7 +25,7 @@ pub(super) fn ended_early(
         after.replicas.iter().find(|id| (is_smaller || is_planned && !old.contains(id)) && !members.contains(id))?;
     let mut violation = Violation::new("a reassignment ended before its replicas were in sync")
         .with("partition", format!("{partition}: from {old:?} to {:?}", after.replicas))
-        .with("behind", format!("node {behind}; the ISR is {members:?}"));
+        .with("behind", format!("{}; the ISR is {members:?}", HostOf(*behind)));
     violation.partition = Some(partition.clone());
     Some(violation)
 }

@@ -4,7 +4,6 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use check::{Excused, Judgement, Tally, Violation};
-use history::grouped;
 use history::topics::name_of;
 use protocol::{Offset, Uuid};
 use runtime::Observation;
@@ -99,7 +98,7 @@ impl Checker for SameMetadata {
                 if let Err(why) = state.apply(record) {
                     tally.breach(|| {
                         Violation::new("a metadata record contradicts those before it")
-                            .with("record", format!("offset {}: {why}", grouped(offset.0)))
+                            .with("record", format!("offset {}: {why}", offset.0))
                     });
                     return tally.verdict(nothing);
                 }
@@ -135,10 +134,7 @@ impl Checker for SameMetadata {
             tally.judged += 1;
             tally.breach_unless((claim.offset > end).then_some(BEYOND), || {
                 Violation::new("a node's metadata end inside a batch")
-                    .with(
-                        "node",
-                        format!("{}: its {} ends at offset {}", claim.event.host, claim.what, grouped(claim.offset.0)),
-                    )
+                    .with("node", format!("{}: its {} ends at offset {}", claim.event.host, claim.what, claim.offset.0))
                     .at(&claim.event)
             });
         }
@@ -163,7 +159,7 @@ fn holds(snapshot: &Snapshot, state: &MetadataState) -> Result<(), String> {
 
 fn differs(claim: &Claim) -> Violation {
     Violation::new("a node's metadata do not match the log")
-        .with("node", format!("{}: its {} at offset {}", claim.event.host, claim.what, grouped(claim.offset.0)))
+        .with("node", format!("{}: its {} at offset {}", claim.event.host, claim.what, claim.offset.0))
         .with("not", "the replay of the log up to there".to_owned())
         .at(&claim.event)
 }
@@ -186,7 +182,7 @@ fn half_created(state: &MetadataState, batch: &Batch, run: &RunEnd, tally: &mut 
                         "{} has partitions {:?} at offset {}",
                         topic.name,
                         topic.partitions.keys().collect::<Vec<_>>(),
-                        grouped(batch.last.0)
+                        batch.last.0
                     ),
                 )
             });
@@ -199,7 +195,7 @@ fn half_created(state: &MetadataState, batch: &Batch, run: &RunEnd, tally: &mut 
     {
         tally.breach(|| {
             Violation::new("a topic is half created")
-                .with("topic", format!("{} has no partition at offset {}", topic.name, grouped(batch.last.0)))
+                .with("topic", format!("{} has no partition at offset {}", topic.name, batch.last.0))
         });
     }
 }

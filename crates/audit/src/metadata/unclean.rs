@@ -4,6 +4,7 @@
 use std::collections::BTreeMap;
 
 use check::Violation;
+use history::hosts::HostOf;
 use protocol::TopicPartition;
 
 use crate::metadata::replay::{MetadataPartition, MetadataState};
@@ -28,8 +29,8 @@ pub(super) fn needless(
         let can_lead = |id: i32| state.brokers.get(&id).is_some_and(|broker| !broker.fenced && !broker.leaving);
         let passed = passed_over(before, after, can_lead)?;
         let mut violation = Violation::new("an unclean leader was elected although a complete replica could lead")
-            .with("election", format!("{partition}: node {} leads epoch {}", after.leader, after.leader_epoch))
-            .with("but", format!("node {passed} was in sync or eligible, and is not fenced"));
+            .with("election", format!("{partition}: {} leads epoch {}", HostOf(after.leader), after.leader_epoch))
+            .with("but", format!("{} was in sync or eligible, and is not fenced", HostOf(passed)));
         violation.partition = Some(partition);
         Some(violation)
     };

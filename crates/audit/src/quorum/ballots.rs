@@ -4,6 +4,7 @@
 //! The votes are counted when the leader has appended its first batch, because that shows where its log ended.
 
 use check::Violation;
+use history::hosts::HostOf;
 use protocol::{LeaderEpoch, NodeId, Offset};
 use runtime::observation::{Observation, QuorumRole};
 
@@ -84,7 +85,7 @@ impl Ballots {
         let votes = || self.votes.iter().filter(|vote| vote.given == (leader, epoch));
         // Without its own vote the election is older than one that was counted already.
         votes().find(|vote| vote.voter == leader)?;
-        let election = format!("node {leader} leads epoch {epoch}");
+        let election = format!("{} leads epoch {epoch}", HostOf(leader.0));
         if 2 * votes().count() <= self.voters {
             let violation = Violation::new("the quorum elected a leader with votes that were not durable");
             return Some(
@@ -96,7 +97,7 @@ impl Ballots {
         Some(
             Violation::new("a voter elected a leader whose log is older than its own")
                 .with("election", format!("{election}; its log ended at {} in epoch {}", own.1, own.0))
-                .with("voter", format!("node {voter}, whose log ended at {} in epoch {}", newer.1, newer.0)),
+                .with("voter", format!("{}, whose log ended at {} in epoch {}", HostOf(voter.0), newer.1, newer.0)),
         )
     }
 }

@@ -4,7 +4,6 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use check::{Excused, Judgement, Tally, Violation};
-use history::grouped;
 use protocol::{NodeId, Offset};
 use runtime::Observation;
 use runtime::observation::QuorumRole;
@@ -42,7 +41,7 @@ impl SnapshotAtStart {
             let excuse =
                 (is_unseen && is_trimmed).then_some("the process wrote snapshots before it took over from its twin");
             let violation = Violation::new("no snapshot stands for what a metadata log has not")
-                .with("log", format!("that of {} begins at {}", event.host, grouped(start.0)))
+                .with("log", format!("that of {} begins at {}", event.host, start.0))
                 .with("snapshots", format!("end at {known:?}"));
             self.tally.breach_unless(excuse, || violation.at(event));
         }
@@ -77,7 +76,7 @@ impl Checker for SnapshotAtStart {
                 self.begins(event, start, true);
                 if self.leads.contains(&event.node) {
                     let violation = Violation::new("a leader of the quorum replaced its log by a snapshot")
-                        .with("leader", format!("{}, log from {}", event.host, grouped(start.0)));
+                        .with("leader", format!("{}, log from {}", event.host, start.0));
                     self.tally.breach(|| violation.at(event));
                 }
             }
@@ -102,7 +101,7 @@ impl Checker for SnapshotAtStart {
                 let excuse = dirs.any(is_metadata_dir).then_some("a fault had damaged the metadata log's files");
                 self.tally.breach_unless(excuse, || {
                     Violation::new("no snapshot stands for what a metadata log has not at the end")
-                        .with("log", format!("that of {} begins at {}", disk.host, grouped(first.0)))
+                        .with("log", format!("that of {} begins at {}", disk.host, first.0))
                 });
             }
         }

@@ -5,7 +5,8 @@
 
 use check::Violation;
 use check::fate::{Fate, Fates};
-use history::{Run, Seconds, Send, SendOutcome, grouped};
+use history::hosts::HostOf;
+use history::{Run, Seconds, Send, SendOutcome};
 use protocol::{LeaderEpoch, Offset, TopicPartition};
 
 use crate::event::Stamped;
@@ -29,10 +30,7 @@ impl Memory {
         if !appended {
             self.acks_one.breach(|| {
                 Violation::new("a batch was acknowledged with acks=1 that its leader's log did not have")
-                    .with(
-                        "batch",
-                        format!("{partition} offsets {} to {}, epoch {epoch}", grouped(base.0), grouped(last.0)),
-                    )
+                    .with("batch", format!("{partition} offsets {} to {}, epoch {epoch}", base.0, last.0))
                     .at(event)
             });
         }
@@ -58,10 +56,10 @@ impl Memory {
             };
             self.acks_one.breach(|| {
                 let mut violation = Violation::new("a record acknowledged with acks=1 is gone without a reason")
-                    .with("record", format!("{} offset {}", send.partition, grouped(offset.0)))
+                    .with("record", format!("{} offset {}", send.partition, offset.0))
                     .with(
                         "acknowledged",
-                        format!("by node {} in epoch {} at {}", acked.node, acked.epoch, Seconds(acked.at_ns)),
+                        format!("by {} in epoch {} at {}", HostOf(acked.node.0), acked.epoch, Seconds(acked.at_ns)),
                     )
                     .with("but", why);
                 violation.partition = Some(send.partition.clone());

@@ -3,7 +3,6 @@
 use std::ops::Bound::{Excluded, Unbounded};
 
 use check::Violation;
-use history::grouped;
 use protocol::{LeaderEpoch, Offset, TopicPartition};
 
 use crate::event::Stamped;
@@ -44,14 +43,14 @@ impl Memory {
         if end < owed {
             self.complete.breach(|| {
                 Violation::new("a new leader lacks committed records")
-                    .with("election", format!("{partition}: node {} leads epoch {epoch}", event.node))
-                    .with("missing", format!("offsets {} to {}", grouped(end.0), grouped(owed.0 - 1)))
+                    .with("election", format!("{partition}: {} leads epoch {epoch}", event.host))
+                    .with("missing", format!("offsets {} to {}", end.0, owed.0 - 1))
                     .at(event)
             });
         } else if let Some((base, mark, held)) = missing {
             self.complete.breach(|| {
                 Violation::new("a new leader holds other records than those committed")
-                    .with("election", format!("{partition}: node {} leads epoch {epoch}", event.node))
+                    .with("election", format!("{partition}: {} leads epoch {epoch}", event.host))
                     .with("committed", committed(base, mark))
                     .with("held", shown(held))
                     .at(event)

@@ -13,7 +13,7 @@ use check::forgotten::reason;
 use check::lost::taken;
 use history::hosts::host_of;
 use history::topics::is_first_of_its_name;
-use history::{ClientId, Forgetting, ForgottenProducer, Run, Seconds, SendOutcome, grouped};
+use history::{ClientId, Forgetting, ForgottenProducer, Run, Seconds, SendOutcome};
 use protocol::{LeaderEpoch, Offset, TopicPartition};
 use runtime::observation::ProducerBatch;
 
@@ -87,7 +87,7 @@ impl Memory {
                     "batch",
                     format!("of producer {} epoch {}, sequence {}", batch.id, batch.epoch, batch.base_sequence),
                 )
-                .with("there", format!("at {partition} offset {}, among the last five of its producer", grouped(at.0)))
+                .with("there", format!("at {partition} offset {}, among the last five of its producer", at.0))
                 .at(event)
         });
     }

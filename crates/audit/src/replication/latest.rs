@@ -1,7 +1,6 @@
 //! What C-HWMONO reads in the events: a leader's high watermark never goes back within its epoch.
 
 use check::Violation;
-use history::grouped;
 use protocol::{LeaderEpoch, Offset, TopicPartition};
 use runtime::observation::ReplicaRole;
 
@@ -26,7 +25,7 @@ impl Memory {
             self.latest.breach(|| {
                 Violation::new("a leader's high watermark went back within its epoch")
                     .with("leader", format!("{partition} at {}, epoch {epoch}", event.host))
-                    .with("high watermark", format!("{} -> {}", grouped(before.0), grouped(to.0)))
+                    .with("high watermark", format!("{} -> {}", before.0, to.0))
                     .at(event)
             });
         }

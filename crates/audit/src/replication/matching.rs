@@ -2,7 +2,7 @@
 //! mean equal bytes. Offsets that a replica has compacted are not compared.
 
 use check::Violation;
-use history::grouped;
+use history::hosts::HostOf;
 use protocol::{Offset, TopicPartition};
 
 use crate::event::Stamped;
@@ -26,12 +26,9 @@ impl Memory {
         if (last, crc) != (mark.last, mark.crc) {
             self.matching.breach(|| {
                 Violation::new("two batches have the same offset and the same leader epoch but different bytes")
-                    .with("batch", format!("{partition} offset {} epoch {}", grouped(base.0), mark.epoch))
-                    .with("first", format!("on node {node}: up to {}, crc {crc:08x}", grouped(last.0)))
-                    .with(
-                        "then",
-                        format!("on node {}: up to {}, crc {:08x}", event.node, grouped(mark.last.0), mark.crc),
-                    )
+                    .with("batch", format!("{partition} offset {} epoch {}", base.0, mark.epoch))
+                    .with("first", format!("on {}: up to {}, crc {crc:08x}", HostOf(node.0), last.0))
+                    .with("then", format!("on {}: up to {}, crc {:08x}", event.host, mark.last.0, mark.crc))
                     .at(event)
             });
         }
@@ -63,12 +60,9 @@ impl Memory {
             let excuse = known.replaced(replica.leader_epoch, base).or(replica.is_damaged().then_some(DAMAGED));
             self.matching.breach_unless(excuse, || {
                 Violation::new("two replicas differ below the high watermark of both")
-                    .with("batch", format!("{partition} offset {}", grouped(base.0)))
-                    .with(
-                        "committed",
-                        format!("up to {}, epoch {}, crc {:08x}", grouped(mark.last.0), mark.epoch, mark.crc),
-                    )
-                    .with("held", format!("node {}: {}", event.node, shown(held)))
+                    .with("batch", format!("{partition} offset {}", base.0))
+                    .with("committed", format!("up to {}, epoch {}, crc {:08x}", mark.last.0, mark.epoch, mark.crc))
+                    .with("held", format!("{}: {}", event.host, shown(held)))
                     .at(event)
             });
         }

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::ops::{Range, RangeBounds};
 
 use check::{Tally, shown};
-use history::{LossyElection, PartitionFacts, Setup, grouped};
+use history::{LossyElection, PartitionFacts, Setup};
 use protocol::{LeaderEpoch, NodeId, Offset, Str, TopicPartition};
 use runtime::Observation;
 use runtime::observation::{ProcessEnd, ReplicaRole};
@@ -330,12 +330,12 @@ impl Memory {
 }
 
 pub(super) fn committed(base: Offset, mark: HeldBatch) -> String {
-    format!("offset {}, epoch {}, crc {:08x}", grouped(base.0), mark.epoch, mark.crc)
+    format!("offset {}, epoch {}, crc {:08x}", base.0, mark.epoch, mark.crc)
 }
 
 pub(super) fn shown(held: Held) -> String {
     match held {
-        Held::Batch(mark) => format!("up to {}, epoch {}, crc {:08x}", grouped(mark.last.0), mark.epoch, mark.crc),
+        Held::Batch(mark) => format!("up to {}, epoch {}, crc {:08x}", mark.last.0, mark.epoch, mark.crc),
         Held::Unseen => "found at the log's opening".to_owned(),
         Held::Nothing => "no batch begins there".to_owned(),
     }

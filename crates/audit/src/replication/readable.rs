@@ -6,7 +6,6 @@
 use std::ops::Range;
 
 use check::Violation;
-use history::grouped;
 use protocol::{Offset, TopicPartition};
 
 use crate::event::Stamped;
@@ -25,13 +24,13 @@ impl Memory {
         let Some(replica) = self.shadow.replica(partition, event.node) else { return };
         let known = self.partitions.get(partition);
         let readable_end = known.map_or(Offset::ZERO, |known| known.readable_end.0);
-        let fetch = || format!("{partition} offsets {} to {} from {}", grouped(from.0), grouped(to.0 - 1), event.host);
+        let fetch = || format!("{partition} offsets {} to {} from {}", from.0, to.0 - 1, event.host);
         let own = high_watermark.min(replica.peak);
         if to > own {
             return self.readable.breach(|| {
                 Violation::new("a consumer was given records above the high watermark of who served it")
                     .with("fetch", fetch())
-                    .with("high watermark", grouped(own.0))
+                    .with("high watermark", own.0.to_string())
                     .at(event)
             });
         }
@@ -42,7 +41,7 @@ impl Memory {
             return self.readable.breach_unless(excuse.or(replica.is_damaged().then_some(DAMAGED)), || {
                 Violation::new("a consumer got records that no leader has committed")
                     .with("fetch", fetch())
-                    .with("committed", format!("below {}", grouped(readable_end.0)))
+                    .with("committed", format!("below {}", readable_end.0))
                     .at(event)
             });
         }

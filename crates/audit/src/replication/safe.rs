@@ -1,7 +1,7 @@
 //! C-HWSAFE: a batch that a leader calls committed is on every replica that may be elected.
 
 use check::Violation;
-use history::grouped;
+use history::hosts::HostOf;
 use protocol::{LeaderEpoch, NodeId, Offset, TopicPartition};
 use runtime::observation::ReplicaRole;
 
@@ -47,11 +47,8 @@ impl Memory {
         if let Some((excuse, node, end)) = behind.min() {
             self.safe.breach_unless(excuse, || {
                 Violation::new("the high watermark passed what a member of the maximal ISR does not have")
-                    .with(
-                        "advance",
-                        format!("{partition} to {} at node {} in epoch {epoch}", grouped(to.0), event.node),
-                    )
-                    .with("member", format!("node {node}, whose log ends at {}", grouped(end.0)))
+                    .with("advance", format!("{partition} to {} at {} in epoch {epoch}", to.0, event.host))
+                    .with("member", format!("{}, whose log ends at {}", HostOf(node.0), end.0))
                     .at(event)
             });
         }
@@ -59,7 +56,7 @@ impl Memory {
             let members: Vec<NodeId> = members.copied().collect();
             self.safe.breach(|| {
                 Violation::new("the high watermark advanced with fewer in-sync replicas than min.insync.replicas")
-                    .with("advance", format!("{partition} to {} in epoch {epoch}", grouped(to.0)))
+                    .with("advance", format!("{partition} to {} in epoch {epoch}", to.0))
                     .with("isr", format!("{members:?}, min.insync.replicas {min_isr}"))
                     .at(event)
             });
@@ -84,8 +81,8 @@ impl Memory {
             self.safe.judged += 1;
             self.safe.breach_unless(replica.is_damaged().then_some(DAMAGED), || {
                 Violation::new("a member of the ISR cut committed records")
-                    .with("member", format!("{partition}: node {} in epoch {}", event.node, replica.leader_epoch))
-                    .with("log", format!("cut to {}, committed is all below {}", grouped(to.0), grouped(committed.0)))
+                    .with("member", format!("{partition}: {} in epoch {}", event.host, replica.leader_epoch))
+                    .with("log", format!("cut to {}, offsets below {} are committed", to.0, committed.0))
                     .at(event)
             });
         }
@@ -114,11 +111,8 @@ impl Memory {
             if end < committed {
                 self.safe.breach_unless(replica.has_lost(committed).then_some(LOST), || {
                     Violation::new("a replica came into the ISR without all that is committed")
-                        .with("member", format!("{partition}: node {node} in epoch {epoch}"))
-                        .with(
-                            "log",
-                            format!("ends at {}, committed is all below {}", grouped(end.0), grouped(committed.0)),
-                        )
+                        .with("member", format!("{partition}: {} in epoch {epoch}", HostOf(node.0)))
+                        .with("log", format!("ends at {}, offsets below {} are committed", end.0, committed.0))
                         .at(event)
                 });
             }

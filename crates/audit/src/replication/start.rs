@@ -13,7 +13,7 @@ use std::collections::BTreeMap;
 
 use check::Violation;
 use history::hosts::host_of;
-use history::{ClientId, Deletion, PartitionIndex, Seconds, grouped};
+use history::{ClientId, Deletion, PartitionIndex, Seconds};
 use protocol::{NodeId, Offset, TopicPartition};
 use runtime::observation::ReplicaRole;
 
@@ -39,10 +39,7 @@ impl Confirmed<'_> {
     fn about(&self, mut violation: Violation) -> Violation {
         let Deletion { partition, below, .. } = self.deletion;
         violation.partition = Some(partition.clone());
-        violation.with(
-            "deleted",
-            format!("{partition} below {}, answered at {}", grouped(below.0), Seconds(self.answered_ns)),
-        )
+        violation.with("deleted", format!("{partition} below {}, answered at {}", below.0, Seconds(self.answered_ns)))
     }
 }
 
@@ -68,7 +65,7 @@ impl Memory {
             self.log_start.breach_unless(is_damaged.then_some(DAMAGED).or((!is_clean).then_some(UNCLEAN_STOP)), || {
                 Violation::new("a log start went back over a clean stop")
                     .with("log", format!("{partition} on {}", event.host))
-                    .with("start", format!("{} -> {}", grouped(before.0), grouped(start.0)))
+                    .with("start", format!("{} -> {}", before.0, start.0))
                     .at(event)
             });
         }
@@ -87,7 +84,7 @@ impl Memory {
             self.log_start.breach(|| {
                 Violation::new("a log start lies above the replica's high watermark")
                     .with("log", format!("{partition} on {}", event.host))
-                    .with("start", format!("{}, high watermark {}", grouped(to.0), grouped(high_watermark.0)))
+                    .with("start", format!("{}, high watermark {}", to.0, high_watermark.0))
                     .at(event)
             });
         }
@@ -126,7 +123,7 @@ impl Memory {
                     at_ns: Some(at_ns),
                     ..confirmed
                         .about(Violation::new("records that were deleted are there again"))
-                        .with("then", format!("{what} {} at {}", grouped(offset.0), Seconds(at_ns)))
+                        .with("then", format!("{what} {} at {}", offset.0, Seconds(at_ns)))
                 });
             }
         };
@@ -194,10 +191,9 @@ impl Memory {
         if let Some(&Fall { at_ns, to, .. }) = fall {
             self.log_start.breach(|| Violation {
                 at_ns: Some(at_ns),
-                ..confirmed.about(Violation::new("a leader forgot a deletion that it had confirmed")).with(
-                    "then",
-                    format!("{} opens the log from {} at {}", host_of(leader), grouped(to.0), Seconds(at_ns)),
-                )
+                ..confirmed
+                    .about(Violation::new("a leader forgot a deletion that it had confirmed"))
+                    .with("then", format!("{} opens the log from {} at {}", host_of(leader), to.0, Seconds(at_ns)))
             });
         }
     }
@@ -206,9 +202,7 @@ impl Memory {
     pub(super) fn start_went_back(&mut self, now_ns: u64) {
         if let Some((before, event)) = self.starts.back.take_if(|(_, event)| event.at_ns < now_ns) {
             self.log_start.breach(|| {
-                Violation::new("a log start went back")
-                    .with("start", format!("it was {}", grouped(before.0)))
-                    .at(&event)
+                Violation::new("a log start went back").with("start", format!("it was {}", before.0)).at(&event)
             });
         }
     }

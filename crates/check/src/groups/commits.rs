@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use history::{CommitOutcome, GroupAct, GroupStep, PartitionIndex, Run, Seconds, grouped};
+use history::{CommitOutcome, GroupAct, GroupStep, PartitionIndex, Run, Seconds};
 use protocol::{Offset, TopicPartition};
 
 use crate::groups::expiry::{EXPIRED, has_expired};
@@ -163,8 +163,8 @@ fn judge(run: &Run<'_>, group: &str, partition: &TopicPartition, register: Regis
             };
             violation.partition = Some(partition.clone());
             violation.at_ns = Some(response.asked_ns);
-            let committed = last.map(|last| format!("{} at {}", grouped(last.offset.0), Seconds(last.done_ns)));
-            let returned = response.offset.map_or("no offset".to_owned(), |offset| grouped(offset.0));
+            let committed = last.map(|last| format!("{} at {}", last.offset.0, Seconds(last.done_ns)));
+            let returned = response.offset.map_or("no offset".to_owned(), |offset| offset.0.to_string());
             violation
                 .with("partition", format!("{partition} of group {group}"))
                 .with("committed", committed.unwrap_or("nothing".to_owned()))

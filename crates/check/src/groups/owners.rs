@@ -4,7 +4,9 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use history::topics::is_first_of_its_name;
-use history::{ClientId, CommitOutcome, GroupAct, GroupFacts, GroupStep, History, Rollback, Run, Seconds, UpsetBy};
+use history::{
+    ClientId, CommitOutcome, GroupAct, GroupFacts, GroupStep, History, Rollback, Run, Seconds, UpsetBy, counted,
+};
 
 use crate::groups::ownership::{Membership, Ownership, Ownerships};
 use crate::groups::steps::{NO_GROUP, ROLLED_BACK, by_group, facts_of, nothing_in_the_end, obstacle_of, transacts};
@@ -199,7 +201,10 @@ pub(crate) fn all_owned(run: &Run<'_>, tally: &mut Tally) -> Judgement {
                     let members = ownerships.present.keys().map(|(_, owner)| *owner).collect::<BTreeSet<_>>().len();
                     let mut violation = Violation::new("a partition has no owner, long after everything has healed")
                         .with("partition", format!("{partition} of group {group}"))
-                        .with("group", format!("{members} members own {} partitions", owned.len()));
+                        .with(
+                            "group",
+                            format!("{} with {}", counted(members, "member"), counted(owned.len(), "partition")),
+                        );
                     violation.partition = Some(partition.clone());
                     violation
                 });

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use history::topics::{is_first_of_its_name, named};
-use history::{CommitOutcome, GroupAct, GroupStep, Run, Seconds, UpsetBy, grouped};
+use history::{CommitOutcome, GroupAct, GroupStep, Run, Seconds, UpsetBy};
 use protocol::{Offset, TopicPartition};
 
 use crate::groups::steps::{NO_GROUP, by_group};
@@ -93,9 +93,9 @@ pub(crate) fn at_least_once(run: &Run<'_>, tally: &mut Tally) -> Judgement {
                     .or_else(|| legally_lost(run, partition, *offset, history.sent_ns(*value)).then_some(REPLACED))
                     .or(upset.map(UpsetBy::reason));
                 tally.count_breach(excuse, || {
-                    let end = grouped(progress.end.0);
+                    let end = progress.end.0;
                     let mut violation = Violation::new("a group passed over a record")
-                        .with("record", format!("{partition} offset {}, group {group}", grouped(offset.0)))
+                        .with("record", format!("{partition} offset {}, group {group}", offset.0))
                         .with("group", format!("it is at offset {end}, and no member got the record"));
                     violation.partition = Some(partition.clone());
                     violation
@@ -118,7 +118,7 @@ fn within_logs(run: &Run<'_>, group: &str, steps: &[&GroupStep], tally: &mut Tal
             let violation = Violation::new("a group committed an offset beyond the end of the log")
                 .with_place("committed", (partition, offset))
                 .with("group", format!("{group}, at {}", Seconds(sent_ns)))
-                .with("end", grouped(back.end.0));
+                .with("end", back.end.0.to_string());
             Violation { at_ns: Some(sent_ns), ..violation }
         });
     }

@@ -174,7 +174,7 @@ pub struct RunArguments {
     /// Write what the clients sent and read to this file, for `simctl judge`
     #[arg(long, value_name = "FILE", value_parser = typed())]
     pub history: Option<PathBuf>,
-    /// Also show service times, every outage and all branches, reached or not
+    /// Also show each check, service times, every outage and all branches
     #[arg(short, long, conflicts_with = "quiet")]
     pub verbose: bool,
     /// Show only the last lines

@@ -274,11 +274,9 @@ fn of_topic_id(scene: &Scene<'_>, words: &[&str]) -> Option<TopicPartition> {
     })
 }
 
-/// The number with which these words begin. Its thousands may be grouped.
+/// The number with which these words begin.
 fn number(words: &[&str]) -> Option<i64> {
-    let (first, rest) = words.split_first()?;
-    let groups = rest.iter().take_while(|word| word.len() == 3 && word.bytes().all(|it| it.is_ascii_digit()));
-    groups.fold((*first).to_owned(), |number, group| number + group).parse().ok()
+    words.first()?.parse().ok()
 }
 
 /// `20.114s` in ns.
@@ -294,7 +292,7 @@ mod tests {
     #[test]
     fn offsets_and_times_are_read_as_evidence_writes_them() {
         let of = |text: &str| number(&words(text).collect::<Vec<_>>());
-        assert_eq!((of("18 204, acked"), of("18204 of 7"), of("holds 7")), (Some(18_204), Some(18_204), None));
+        assert_eq!((of("18204, acked"), of("18204 of 7"), of("holds 7")), (Some(18_204), Some(18_204), None));
         assert_eq!((time("20.114s"), time("11.7s")), (Some(20_114_000_000), None));
     }
 }

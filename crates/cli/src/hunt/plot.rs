@@ -3,30 +3,29 @@
 use plotters::element::DashedPathElement;
 use plotters::prelude::*;
 use plotters::style::text_anchor::HPos;
+use report::svg::{self, Area, DIM, DrawResult, GRID, Legend, SERIES};
 
 use super::tally::Tally;
 use crate::odds;
-use crate::svg::{self, Area, DrawResult, FONT, GRID};
 
-const LEGEND: [(&str, RGBColor); 2] =
-    [("all checks", RGBColor(0, 114, 178)), ("black-box checks alone", RGBColor(213, 94, 0))];
+const LEGEND: [(&str, RGBColor); 2] = [("all checks", SERIES[0]), ("black-box checks alone", SERIES[1])];
 /// The end of the logarithmic axis.
 const SEEDS_MAX: f64 = 10_000.0;
 /// The first row's top, and the height of a row, in pixels.
 const TOP: i32 = 60;
 const ROW: i32 = 24;
-const LEFT: i32 = 280;
+const LEFT: i32 = 300;
+const WIDTH: i32 = 640;
 
 pub fn plot(scenario: &str, tallies: &[Tally]) -> String {
     let title = format!("Seeds of {scenario} that find a planted bug: median and 95 % interval");
     let height = TOP + ROW * (tallies.len() as i32 + 2);
-    svg::render((880, height.unsigned_abs()), &title, &|area| draw(area, tallies))
+    svg::render((WIDTH.unsigned_abs(), height.unsigned_abs()), &title, &|area| draw(area, tallies))
 }
 
 fn draw(area: &Area<'_>, tallies: &[Tally]) -> DrawResult {
-    area.fill(&WHITE)?;
-    svg::legend(area, LEGEND.into_iter(), (12, 42))?;
-    svg::label(area, "dashed: not found", (LEFT, 42), HPos::Left)?;
+    Legend::new(LEGEND.into_iter().map(|(name, colour)| (name, colour.into())), WIDTH).draw(area, 33)?;
+    svg::label(area, "dashed: not found", (WIDTH - 40, 42), HPos::Right)?;
     let mut chart = ChartBuilder::on(area)
         .margin_top(TOP)
         .margin_left(LEFT)
@@ -37,7 +36,7 @@ fn draw(area: &Area<'_>, tallies: &[Tally]) -> DrawResult {
         .configure_mesh()
         .disable_y_mesh()
         .x_label_formatter(&|seeds| format!("{seeds:.0}"))
-        .label_style(FONT)
+        .label_style(svg::font(DIM))
         .axis_style(TRANSPARENT)
         .bold_line_style(GRID)
         .light_line_style(TRANSPARENT)

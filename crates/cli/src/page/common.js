@@ -34,6 +34,8 @@ const stroke = (d, colour, more = {}) => svg("path", { d, fill: "none", stroke: 
 /** @type {(x: number, y: number, width: number, height: number, colour: string, opacity: number) => SVGElement} */
 const box = (x, y, width, height, colour, opacity) => svg("rect", { x, y, width, height, fill: `var(--${colour})`, opacity });
 
+/** The number of colours for curves, `c0` to `c5`. */
+const COLOURS = 6;
 const END = { "text-anchor": "end", class: "dim" };
 const MIDDLE = { "text-anchor": "middle", class: "dim" };
 
@@ -54,6 +56,9 @@ const count = (number) => (number === null ? "-" : String(Math.round(number)).re
 /** @type {(perSecond: number) => string} */
 const rate = (perSecond) => `${perSecond < 10 ? Number(perSecond.toFixed(1)) : count(perSecond)}/s`;
 
+/** Bytes as a number of MB. @type {(bytes: number) => string} */
+const megabytes = (bytes) => String(Number((bytes / 1e6).toPrecision(3)));
+
 /** @type {(number: number, noun: string) => string} */
 const plural = (number, noun) => `${count(number)} ${noun}${number === 1 ? "" : "s"}`;
 
@@ -71,6 +76,10 @@ const folded = (title, ...children) => html("details", {}, html("summary", {}, t
 
 /** @type {(pairs: Child[][]) => HTMLElement} */
 const facts = (pairs) => html("dl", {}, pairs.flatMap(([name, text]) => (text ? [html("dt", {}, name), html("dd", {}, text)] : [])));
+
+/** Key figures, for the head of a page. @type {(figures: Row[]) => Child} */
+const tiles = (figures) => figures.length > 0 && html("div", { class: "tiles" }, figures.map((it) =>
+  html("div", {}, toned(it.name, "dim"), html("strong", { class: it.is_bad ? "bad" : "" }, it.value), html("small", {}, it.note))));
 
 /** @type {(text: string, onclick: () => void) => HTMLElement} */
 const button = (text, onclick) => Object.assign(html("button", { type: "button" }, text), { onclick });
@@ -92,10 +101,10 @@ const command = (text) => {
 const table = (title, rows, texts, columns) => {
   const kinds = columns.map((_, index) => ({ class: index < texts ? "text" : "number" }));
   const head = columns.map(([name, meaning], index) => html("th", { ...kinds[index], scope: "col", title: meaning }, name));
-  const body = rows.map((row) => html("tr", {}, columns.map(([, , cell], index) => html("td", kinds[index], cell(row)))));
+  const body = rows.map((row) => html("tr", {}, columns.map(([name, , cell], index) => html("td", { ...kinds[index], "data-name": name }, cell(row)))));
   return rows.length > 0 && html("div", {},
     title && html("h3", {}, title),
-    html("div", { class: "scroll" }, html("table", {}, html("tr", {}, head), body)),
+    html("div", { class: "scroll" }, html("table", { class: "rows" }, html("tr", {}, head), body)),
     folded("What the columns mean", facts(columns.map(([name, meaning]) => [name, meaning]))));
 };
 

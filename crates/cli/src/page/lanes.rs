@@ -3,8 +3,8 @@
 use std::collections::BTreeMap;
 
 use audit::event::{Stamped, describe, nodes};
-use history::Transaction;
 use history::hosts::{is_broker, node_name};
+use history::{Transaction, counted};
 use protocol::{Offset, TopicPartition};
 use report::ViolationRow;
 use runtime::Observation;
@@ -59,8 +59,8 @@ struct Lanes {
     last_offset: Option<Offset>,
 }
 
-/// The lanes of a run, and the number of those for which there was no room. Those of a failure come first, and a lane
-/// that is too long keeps what is nearest to it.
+/// The lanes of a run, and the number of those for which there was no room. Those of a failure come first, then hot
+/// partitions. A lane that is too long keeps what is nearest to the failure.
 pub fn lanes(played: &Played, failure: Option<&ViolationRow>) -> (Vec<Lane>, usize) {
     let mut lanes = Lanes::default();
     for host in played.plan.cluster.hosts() {
@@ -71,11 +71,15 @@ pub fn lanes(played: &Played, failure: Option<&ViolationRow>) -> (Vec<Lane>, usi
     history.transactions.iter().for_each(|transaction| lanes.transaction(transaction));
     lanes.high_watermarks(played);
     let failed = failure.and_then(|failure| failure.partition.as_ref());
+    let busiest = &played.outcome.result.usage.delivery.partitions;
+    let hot: Vec<&str> = busiest.iter().filter(|row| row.is_hot).map(|row| row.partition.as_str()).collect();
     let all = lanes.list.len();
     let mut list = lanes.list;
     list.sort_by_cached_key(|lane| {
         let stem = lane.name.trim_end_matches(|letter: char| letter.is_ascii_digit()).to_owned();
-        (lane.section, Some(&lane.name) != failed, stem.starts_with("__"), stem, lane.name.len(), lane.name.clone())
+        let urgency =
+            (Some(&lane.name) != failed, hot.iter().position(|name| *name == lane.name).unwrap_or(usize::MAX));
+        (lane.section, urgency, stem.starts_with("__"), stem, lane.name.len(), lane.name.clone())
     });
     let mut room = [120_usize, 72, 24, 24];
     list.retain(|lane| {
@@ -163,7 +167,7 @@ impl Lanes {
         states.push(item(
             *began_ns,
             tone,
-            &format!("{end}, {} records, producer {producer} epoch {epoch}", sends.len()),
+            &format!("{end}, {}, producer {producer} epoch {epoch}", counted(sends.len(), "record")),
         ));
         states.extend(committed_ns.map(|at_ns| item(at_ns, "", "")));
     }
@@ -202,7 +206,7 @@ impl Lanes {
                     "Empty" | "Dead" => "idle",
                     _ => "warn",
                 };
-                let text = format!("{generation} {state}, {members} members, at {host}");
+                let text = format!("{generation} {state}, {}, at {host}", counted(*members, "member"));
                 self.lane(Section::Groups, group, "generation").enter(event, tone, &text);
             }
             _ => {

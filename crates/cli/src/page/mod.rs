@@ -6,11 +6,11 @@
 mod lanes;
 mod timeline;
 
-use report::RunResult;
+use report::markup::escape;
+use report::{Headline, RunResult, svg};
 use serde_json::{Value, json};
 
 use crate::diagnosis::Diagnosis;
-use crate::markup::escape;
 use crate::plot;
 
 pub use timeline::timeline;
@@ -37,6 +37,7 @@ pub fn of_run(result: &RunResult, failure: Option<&Diagnosis>, timeline: &Value,
     let mut data = json!({
         "result": short,
         "failure": failure,
+        "headline": Headline::of(result),
         "verdict": result.verdict.word(),
         "command": result.command(),
         "token": texts.token,
@@ -46,7 +47,7 @@ pub fn of_run(result: &RunResult, failure: Option<&Diagnosis>, timeline: &Value,
     data["timeline"] = timeline.clone();
     data["plots"] = result.measured.ramps.last().into_iter().flat_map(plot::of_ramp).collect();
     let title = format!("{} {} seed {}", result.verdict.word(), result.scenario, result.seed);
-    let script = concat!(include_str!("timeline.js"), include_str!("run.js"));
+    let script = concat!(include_str!("timeline.js"), include_str!("percentiles.js"), include_str!("run.js"));
     html(&title, data, script, texts.summary)
 }
 
@@ -97,7 +98,7 @@ fn html(title: &str, mut data: Value, script: &str, summary: &str) -> String {
     format!(
         include_str!("page.html"),
         title = escape(title),
-        style = include_str!("style.css"),
+        style = svg::css_variables() + include_str!("style.css"),
         summary = escape(summary),
         data = data.to_string().replace('<', "\\u003c"),
         common = include_str!("common.js"),

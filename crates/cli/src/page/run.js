@@ -1,5 +1,8 @@
 // The page of a run.
 
+/** The most rows of the table of partitions. */
+const PARTITIONS = 8;
+
 /** @param {Row} result @returns {Child[]} */
 function numbers(result) {
   /** @type {(of: string, key: string) => (row: Row) => string} */
@@ -11,18 +14,17 @@ function numbers(result) {
   /** @type {(key: string) => Row[]} */
   const joined = (key) => Array.from(result.measured[key], (row, index) => ({ ...row, ...delivery[key][index] }));
   const [phases, faults] = [joined("phases"), joined("faults")];
-  /** @type {(row: Row) => string} */
-  const elsewhere = (row) => [
-    row.backlog * 100 > row.acked_within && `backlog of ${plural(row.backlog, "record")}`,
-    row.spill && (row.spill.errors > 0 || row.latency.max_us > row.spill.own_max_us + Math.max(1e3, row.spill.own_max_us / 10))
-      && `${row.spill.fault} caught ${plural(row.spill.records, "record")}`,
-  ].filter(Boolean).join("; ");
+  const seconds = Array.from(result.windows).reduce((sum, it) => sum + (it.measured ? it.end_ns - it.start_ns : 0), 0) / 1e9;
+  const busiest = Math.max(...delivery.partitions.map((row) => row.records));
+  /** @type {(share: number) => string} */
+  const percent = (share) => `${(100 * share).toFixed(1)} %`;
   return [
     table("Phases", phases.filter((row) => row.latency.samples > 0), 2, [
       ["phase", "A part of the scenario's timeline", (row) => (row.measured ? row.phase : toned(`${row.phase} (not measured)`, "dim"))],
       ["load", "The clients that sent", (row) => row.load],
       ["offered", "Records a second that were to be sent", perSecond("offered")],
       ["throughput", "Records a second that were acknowledged within the phase", perSecond("acked_within")],
+      ["MB/s", "Millions of bytes of their values a second, before compression", (row) => megabytes((row.bytes_within * 1e9) / (row.end_ns - row.start_ns || 1))],
       ["errors", "Records that failed, or never got a response", (row) => count(row.failed + row.unknown + row.unresolved)],
       ["p50", "Half of the records took at most this long, from the intended send to the acknowledgement", latency("latency", "p50_us")],
       ["p99", "99 % of the records took at most this long", latency("latency", "p99_us")],
@@ -31,7 +33,17 @@ function numbers(result) {
       ["e2e p99", "From the intended send to the arrival at a consumer, for 99 % of the records", latency("e2e", "p99_us")],
       ["lag max", "The most records of the topic that its slowest reader had still to read", (row) => count(row.lag_max)],
       ["expired", "Records that were deleted in the phase before a reader had read them", (row) => count(row.expired)],
-      ["from other phases", "A backlog of earlier phases raises the throughput; a later fault raises latencies and errors", elsewhere],
+    ]),
+    table("Busiest partitions", delivery.partitions.slice(0, PARTITIONS), 2, [
+      ["partition", "A hot one got more than 150 % of an even share", (row) => html("span", {}, row.partition, row.is_hot && toned(" hot", "warn"))],
+      ["records", "Its acknowledged records of the measured phases, on one scale", (row) =>
+        html("div", { class: "bar", style: `width: ${(100 * row.records) / busiest}%`, title: count(row.records), "data-tone": row.is_hot ? "warn" : "" })],
+      ["throughput", "These records a second", (row) => rate(row.records / seconds)],
+      ["MB/s", "Millions of bytes of their values a second, before compression", (row) => megabytes(row.bytes / seconds)],
+      ["share", "Its share of the records of its topic", (row) => percent(row.records / row.topic_records)],
+      ["if even", "The share of each partition if all got the same", (row) => percent(1 / row.topic_partitions)],
+      ["p99", "99 % of its records were acknowledged within this time", (row) => duration(row.p99_us * 1e3)],
+      ["e2e p99", "99 % of its records were at a consumer within this time", (row) => duration(row.e2e_p99_us && row.e2e_p99_us * 1e3)],
     ]),
     table("Faults", faults, 2, [
       ["fault", "Its label in the scenario", (row) => row.label],
@@ -55,10 +67,10 @@ function numbers(result) {
     table("Busy resources", Array.from(result.usage.resources).filter((row) => row.busy_bp >= 100), 3, [
       ["phase", "A measured part of the timeline", (row) => row.phase],
       ["machine", "A host, or a machine that hosts share", (row) => row.machine],
-      ["resource", "All cores, the busiest task (it uses one core), the disk's transfers, its syncs, or the network card", (row) => row.resource],
+      ["resource", "All cores, the busiest task (it uses one core), the disk's transfers, its fsyncs, or the NIC", (row) => row.resource],
       ["busy", "The share of the time in which it worked", (row) => toned(`${Math.floor(row.busy_bp / 100)} %`, row.busy_bp >= 7000 ? "bad" : "")],
       ["wait", "The mean time that a job waited for it", (row) => duration(row.wait_ns)],
-      ["jobs", "Polls of tasks, transfers or syncs", (row) => count(row.jobs)],
+      ["jobs", "Polls of tasks, transfers or fsyncs", (row) => count(row.jobs)],
     ]),
     table("Records by reader", delivery.readers, 2, [
       ["reader", "A consumer group, or a load without a group", (row) => row.reader],
@@ -107,10 +119,11 @@ function checks(result) {
   return [
     table("", order.flatMap((outcome) => result.checks.filter((row) => row.outcome === outcome)), 4, [
       ["check", "One promise of Kafka's, with its id in the manual", (row) => html("span", {}, row.slug, toned(` ${row.id}`, "dim"))],
-      ["verdict", "A check that had nothing to judge does not pass", (row) => row.outcome === "held" ? toned("✓ held", "good")
-        : row.claim ? toned(row.allowed ? "broken, allowed" : "✗ broken", "bad") : toned(row.outcome.replaceAll("-", " "), "dim")],
+      ["verdict", "A check that had nothing to judge, or excused every item, has not held", (row) => row.outcome === "held" ? toned("✓ held", "good")
+        : row.claim ? toned(row.allowed ? "broken, allowed" : "✗ broken", "bad") : row.outcome === "nothing-to-judge" && excused.some(([slug]) => slug === row.slug) ? toned("excused every item", "warn")
+        : toned(row.outcome.replaceAll("-", " "), "dim")],
       ["of", "What it judged, or its first counterexample", (row) =>
-        row.claim ? folded(row.claim, facts(row.evidence)) : row.why ? toned(row.why, "dim") : `${count(row.judged)} ${row.unit}`],
+        row.claim ? folded(row.claim, facts(row.evidence)) : row.why ? toned(row.why, "dim") : `${row.unit}: ${count(row.judged)}`],
       ["excused", "The items that an observed event excuses, by reason. They are not among the judged ones", (row) =>
         excuses(excused.filter(([slug]) => slug === row.slug).map(([, items, why]) => ({ items, why })))],
     ]),
@@ -141,17 +154,23 @@ function steps(ramp) {
 }
 
 function runPage() {
-  const { result } = data;
-  const { build, conditions, windows } = result;
+  const { result, headline } = data;
+  const { build, conditions, usage, windows } = result;
+  const warnings = Array.from(headline.warnings, (text) => html("p", { class: "warning" }, text));
   const failure = data.failure?.failure;
   verdict(`${result.scenario}, seed ${result.seed}`,
-    html("p", {}, html("strong", {}, result.why.join(" ") || "Every promise held, and every objective was met.")),
+    html("p", {}, html("strong", {}, headline.reason)),
     html("p", {}, result.about),
-    note([`simctl ${build.version} (${build.commit})`, result.plant && `planted bug ${result.plant}`, conditions.timers && `timeouts ${conditions.timers}`,
-      `hardware ${result.hardware}: link ${duration(conditions.link_latency_ns)}, sync ${duration(conditions.disk_fsync_ns)}, ${result.usage.machine ?? "CPU no time"}`,
-      result.usage.machine && result.usage.trust,
-      result.usage.whose && `conduct: ${result.usage.whose.sentence}`,
-      `${duration(result.virtual_ns)} simulated`, plural(result.events, "event")].filter(Boolean).join(" · ")),
+    tiles(headline.figures),
+    warnings.slice(0, 4), warnings.length > 4 && folded(plural(warnings.length - 4, "more warning"), ...warnings.slice(4)),
+    note([result.plant && `planted bug ${result.plant}`, usage.themes && `themes ${usage.themes.join(", ")}`, conditions.timers && `timeouts ${conditions.timers}`,
+      `hardware ${result.hardware}`, usage.machine && usage.trust].filter(Boolean).join(" · ")),
+    folded("What the figures depend on", facts([
+      ["hardware", `link ${duration(conditions.link_latency_ns)}, fsync ${duration(conditions.disk_fsync_ns)}, ${usage.machine ?? "CPU no time"}`],
+      ["conduct", usage.whose?.sentence],
+      ["run", `${duration(result.virtual_ns)} simulated, ${plural(result.events, "event")}`],
+      ["build", `simctl ${build.version} (${build.commit})`],
+    ])),
     command(data.command));
   const [parts, show] = timeline();
   if (failure) {
@@ -169,6 +188,7 @@ function runPage() {
     section("Messages", rows);
     draw();
   }
+  section("Latency by percentile", percentiles(result.measured.phases));
   section("Numbers", numbers(result));
   section("Checks", checks(result));
   if (failure) section("Objectives", expectations(result));

@@ -49,10 +49,7 @@ function distributions(scenario, failed) {
     const title = runs === 1 ? `seed ${first}` : `seeds ${first} to ${last}: ${bad} of ${runs} did not pass`;
     return runLink((bad > 0 && own.find((run) => first <= run.seed && run.seed <= last)) || {}, "", { title, "data-tone": bad > 0 ? "bad" : "good" });
   });
-  /** @type {[string, Row | null, (value: number) => string][]} */
-  const figures = [["Throughput", scenario.throughput_per_s, rate], ["Produce p99", scenario.p99_ns, duration], ["Outage", scenario.unavailable_ns, duration]];
-  const curves = figures.map(([name, figure, show]) => figure && curve(
-    `${name}: median ${show(figure.median)}, worst ${show(figure.worst)} (seed ${figure.seed})`,
+  const curves = spreads(scenario).map(([name, figure, show]) => curve(name,
     Array.from(figure.percentiles, (value, index) => [value, index + 1]), [show, (share) => `${share} %`]));
   return [html("div", { class: "strip" }, strip), html("div", { class: "columns" }, curves), note("Each curve shows the share of the runs with at most this value.")];
 }
@@ -75,6 +72,17 @@ function faultPairs(words, pairs) {
     html("div", { class: "scroll" }, svg("svg", { width: 14 * seen.length + 190, height: 14 * seen.length }, rows)), never && note(`Never: ${never}`));
 }
 
+/** The figures of a scenario over all its runs. @param {Row} scenario @returns {[string, Row, (value: number) => string][]} */
+function spreads(scenario) {
+  /** @type {[string, Row, (value: number) => string][]} */
+  const all = [["throughput", scenario.throughput_per_s, rate], ["produce p99", scenario.p99_ns, duration], ["outage", scenario.unavailable_ns, duration]];
+  return all.filter(([, figure]) => figure);
+}
+
+/** Figures of different scenarios have no common median. @param {Row[]} scenarios @returns {Row[]} */
+const keyFigures = (scenarios) => (scenarios.length === 1 ? spreads(scenarios[0]) : []).map(([name, figure, show]) =>
+  ({ name: `median ${name}`, value: show(figure.median), note: `worst ${show(figure.worst)}, seed ${figure.seed}` }));
+
 function sweepPage() {
   /** @type {Record<string, Row[]>} */
   const { groups, scenarios, branches } = { ...data, ...data.coverage };
@@ -85,6 +93,7 @@ function sweepPage() {
   verdict(`sweep of ${names.length === 1 ? names[0] : plural(names.length, "scenario")}`,
     html("p", {}, html("strong", {}, `${sum((it) => it.totals.pass)} of ${sum((it) => it.runs)} runs passed`,
       groups.length > 0 && `; the others are in ${plural(groups.length, "group")}`, !isWhole && `. ${sum((it) => it.planned)} were planned`)),
+    tiles(keyFigures(scenarios)),
     facts([["canary", data.canary], ["unseen bugs", data.rarity], ["corpus", data.corpus], ["build", `simctl ${data.build.version} (${data.build.commit})`]]),
     data.commands.length > 2 ? folded("Commands", ...data.commands.map(command)) : data.commands.map(command));
   section("Failures", table("", groups, 3, [

@@ -1,21 +1,44 @@
 // Draws a run over time: charts and lanes on one axis, and the messages around a failure.
 
-/** @typedef {[key: string, name: string, colour: string]} Curve */
+/** @typedef {[values: (number | null)[], name: string, colour: string]} Curve */
+/** @typedef {{ ticks: number[], share: (value: number) => number, show: (value: number) => string }} Scale `share` places a value between the bottom (0) and the top (1). */
 /** @typedef {{ from: number, to: number, tone: string, text: string, hosts?: string[] }} Span */
+
+/** The width of a letter in a wide font, in pixels. */
+const LETTER = 7.2;
 
 /** @type {(text: string, pixels: number) => string} */
 const fitted = (text, pixels) => {
-  const [room, word] = [Math.floor(pixels / 6.7), text.split(/[ ,]/)[0]];
+  const [room, word] = [Math.floor(pixels / LETTER), text.split(/[ ,]/)[0]];
   return text.length <= room ? text : room < 5 ? (word.length <= room ? word : "") : `${text.slice(0, room - 1)}…`;
 };
 
 /** The colour of a tone; a host has one of its own. @type {(tone: string) => string} */
-const colourOf = (tone) => (/\d/.test(tone) ? `c${(parseInt(tone.slice(1)) + 5) % 6}` : tone);
+const colourOf = (tone) => (/\d/.test(tone) ? `c${(parseInt(tone.slice(1)) + COLOURS - 1) % COLOURS}` : tone);
+
+/** From 0 to a round number. @type {(most: number, show: Scale["show"]) => Scale} */
+const linearScale = (most, show) => {
+  const step = round(Math.max(most, 4) / 4);
+  const steps = Math.max(Math.ceil(most / step), 1);
+  return { ticks: Array.from({ length: steps + 1 }, (_, index) => index * step), share: (value) => value / step / steps, show };
+};
+
+/** Whole decades around these latencies in µs. @type {(latencies: number[]) => Scale} */
+const logScale = (latencies) => {
+  const decades = latencies.map((us) => Math.log10(Math.max(us, 1)));
+  const low = Math.floor(Math.min(...decades));
+  const span = Math.max(Math.ceil(Math.max(...decades)) - low, 1);
+  return { ticks: Array.from({ length: span + 1 }, (_, index) => 10 ** (low + index)), share: (us) => (Math.log10(us) - low) / span, show: (us) => duration(us * 1e3) };
+};
+
+/** A little above all rates but the highest twentieth: a burst would make an outage too small to see. @type {(rates: number[]) => number} */
+const usualTop = (rates) => 1.2 * ([...rates].sort((one, two) => one - two)[Math.floor(rates.length * 0.95)] ?? 0);
+
+/** A count that fits beside an axis. @type {(number: number) => string} */
+const brief = (number) => (number < 1e4 ? count(number) : number < 1e6 ? `${Number((number / 1e3).toPrecision(3))}k` : `${Number((number / 1e6).toPrecision(3))}M`);
 
 /** Charts and lanes of a window of time. Each part is drawn below the one before. */
 class Drawing {
-  /** The width of the names. */
-  left = 210;
   y = 0;
   /** For each part its lower edge, and what it shows at a time. @type {[number, (ns: number) => string[]][]} */
   tips = [];
@@ -25,10 +48,14 @@ class Drawing {
   /** @param {number} width @param {number} from @param {number} to */
   constructor(width, from, to) {
     this.width = width;
+    /** Whether the name of a lane needs a row of its own. */
+    this.isNarrow = width < 640;
+    /** The width of the names. */
+    this.left = this.isNarrow ? 76 : 190;
     this.from = from;
     this.to = to;
     this.nsPerPixel = (to - from) / (width - this.left);
-    const step = round(this.nsPerPixel * 70);
+    const step = round(this.nsPerPixel * (this.isNarrow ? 44 : 70));
     this.ticks = Array.from({ length: 30 }, (_, index) => (Math.ceil(from / step) + index) * step).filter((ns) => ns < to);
   }
 
@@ -46,7 +73,7 @@ class Drawing {
 
   /** @param {string} text */
   heading(text) {
-    this.names.append(label(0, this.y + 22, text, { "font-weight": 600, "font-size": 13 }));
+    this.names.append(label(0, this.y + 22, text, { "font-weight": 600, "font-size": 13, class: "halo" }));
   }
 
   /** The visible spans, each with its left edge and its width. @param {Span[]} spans @returns {[Span, number, number][]} */
@@ -84,70 +111,100 @@ class Drawing {
     rows.forEach((row) => this.band(row));
   }
 
-  /**
-   * `share` places a value between the bottom (0) and the top (1).
-   * @param {string} title @param {Curve[]} curves @param {Span[]} shaded
-   * @param {{ ticks: number[], share: (value: number) => number, show: (value: number) => string }} scale
-   */
-  chart(title, curves, shaded, { ticks, share, show }) {
-    const { series } = data.timeline;
-    const [top, height] = [this.y + 14, 120];
+  /** The values of curves within the window, without gaps and zeros. @type {(...curves: (number | null)[][]) => number[]} */
+  visible = (...curves) => {
+    const step = data.timeline.series.step_ns;
+    return curves.flatMap((values) => values.slice(Math.floor(this.from / step), Math.ceil(this.to / step))).flatMap((value) => value || []);
+  };
+
+  /** A heading, and behind it names with their colours, in as many rows as they need. @param {string} title @param {string[][]} entries */
+  legend(title, entries) {
+    this.heading(title);
+    let x = Math.max(this.left, 8.4 * title.length + 14);
+    for (const [name, colour] of entries) {
+      const width = LETTER * name.length + 24;
+      if (x + width > this.width) [x, this.y] = [0, this.y + 17];
+      if (colour) this.names.append(svg("circle", { cx: x + 5, cy: this.y + 18, r: 4.5, fill: `var(--${colour})` }));
+      this.names.append(label(x + (colour ? 14 : 0), this.y + 22, fitted(name, this.width - 14), { class: colour ? "halo" : "dim halo" }));
+      x += width;
+    }
+    this.advance(28);
+  }
+
+  /** @param {string} title @param {Curve[]} all @param {Span[]} shaded @param {Scale} scale */
+  chart(title, all, shaded, { ticks, share, show }) {
+    const curves = all.filter(([values]) => values.some((value) => value !== null));
+    const step = data.timeline.series.step_ns;
+    const peak = Math.max(0, ...curves.map(([values]) => Math.max(...this.visible(values))));
+    this.legend(title, [...curves.map(([, name, colour]) => [name, colour]), ...(share(peak) > 1.06 ? [[`peak ${show(peak)}, cut off`]] : [])]);
+    const [top, height] = [this.y + 10, 100];
     /** @type {(value: number) => number} */
     const y = (value) => top + height * (1 - Math.min(Math.max(share(value), 0), 1.06));
-    this.heading(title);
     this.body.append(svg("g", { opacity: 0.11 }, this.placed(shaded).map(([, x, width]) => box(x, top, width, height, "warn", 0.8))));
     for (const tick of ticks) {
       this.names.append(stroke(`M${this.left} ${y(tick)}H${this.width}`, "line"), label(this.left - 8, y(tick) + 4, show(tick), END));
     }
-    curves.forEach(([key, name, colour], index) => {
-      /** @type {(number | null)[]} */
-      const values = series[key];
+    for (const [values, , colour] of curves) {
       const steps = values.map((value, at) => value === null ? ""
-        : `${at > 0 && values[at - 1] !== null ? "L" : "M"}${this.x(at * series.step_ns)} ${y(value)}H${this.x((at + 1) * series.step_ns)}`);
-      if (values.some(Boolean)) this.body.append(stroke(steps.join(""), colour, { "stroke-width": 1.4 }));
-      this.names.append(box(0, top + 23 + 17 * index, 14, 3, colour, 1), label(20, top + 28 + 17 * index, name));
-    });
-    const peak = Math.max(...curves.flatMap(([key]) => series[key]));
-    if (share(peak) > 1.06) this.names.append(label(0, top + 102, `peak ${show(peak)}, cut off`, { class: "dim" }));
-    this.advance(height + 22, (ns) => curves.map(([key, name]) => {
-      const value = series[key][Math.floor(ns / series.step_ns)] ?? null;
+        : `${at > 0 && values[at - 1] !== null ? "L" : "M"}${this.x(at * step)} ${y(value)}H${this.x((at + 1) * step)}`);
+      this.body.append(stroke(steps.join(""), colour, { "stroke-width": 1.4 }));
+    }
+    this.advance(height + 18, (ns) => curves.map(([values, name]) => {
+      const value = values[Math.floor(ns / step)] ?? null;
       return `${name}: ${value === null ? "-" : show(value)}`;
     }));
   }
 
-  /** @param {Span[]} faults */
+  /** The scales fit the window. @param {Span[]} faults */
   charts(faults) {
     const { series } = data.timeline;
-    /** @type {(...keys: string[]) => number[]} */
-    const values = (...keys) => keys.flatMap((key) => series[key]).filter(Boolean);
-    if (values("offered_per_s").length === 0) return;
-    // The burst after an outage would flatten everything else, so it may leave the chart.
-    const step = round(Math.max(...values("offered_per_s")) * 0.4);
-    this.chart("Throughput",
-      [["offered_per_s", "offered", "idle"], ["consumed_per_s", "consumed", "c2"], ["errors_per_s", "errors", "bad"], ["acked_per_s", "acknowledged", "c0"]],
-      faults, { ticks: [0, step, 2 * step, 3 * step], share: (value) => value / step / 3, show: rate });
-    const decades = values("p50_us", "max_us", "e2e_p99_us").map(Math.log10);
-    if (decades.length === 0) return;
-    const low = Math.floor(Math.min(...decades));
-    const span = Math.max(Math.ceil(Math.max(...decades)) - low, 1);
-    this.chart("Latency",
-      [["e2e_p99_us", "end to end p99", "c2"], ["max_us", "max", "idle"], ["p99_us", "p99", "c3"], ["p50_us", "p50", "c0"]],
-      faults, { ticks: Array.from({ length: span + 1 }, (_, index) => 10 ** (low + index)), share: (us) => (Math.log10(us) - low) / span, show: (us) => duration(us * 1e3) });
+    /** @type {Record<string, Row[]>} */
+    const { loads, readers } = series;
+    if (!series.offered_per_s.some(Boolean)) return;
+    /** @type {(rows: Row[], key: string) => Curve[]} */
+    const each = (rows, key) => rows.map((row, index) => [row[key], row.name, `c${index}`]);
+    /** @type {(...offered: number[][]) => Scale} */
+    const rates = (...offered) => linearScale(Math.max(...offered.map((values) => usualTop(this.visible(values)))), (value) => `${brief(value)}/s`);
+    /** @type {(title: string, curves: Curve[]) => void} */
+    const latencies = (title, curves) => {
+      const values = this.visible(...curves.map(([values]) => values));
+      if (values.length > 0) this.chart(title, curves, faults, logScale(values));
+    };
+    /** @type {Curve[]} */
+    const counts = [[series.offered_per_s, "offered", "idle"], [series.consumed_per_s, "consumed", "c2"], [series.errors_per_s, "errors", "bad"], [series.acked_per_s, "acknowledged", "c0"]];
+    this.chart("Throughput", counts.filter(([values]) => values.some(Boolean)), faults, rates(series.offered_per_s));
+    this.chart("MB/s", [[series.bytes_per_s, "acknowledged", "c0"]], faults, linearScale(usualTop(this.visible(series.bytes_per_s)), megabytes));
+    latencies("Latency", [[series.e2e_p99_us, "e2e p99", "c2"], [series.max_us, "max", "idle"], [series.p99_us, "p99", "c1"], [series.p50_us, "p50", "c0"]]);
+    if (readers.length > 0) {
+      this.chart("Consumer lag", each(readers, "lag"), faults, linearScale(Math.max(0, ...this.visible(...readers.map((row) => row.lag))), brief));
+    }
+    if (loads.length < 2) return;
+    for (const load of loads) {
+      this.chart(fitted(`Load ${load.name}`, 260), [[load.offered_per_s, "offered", "idle"], [load.acked_per_s, "acknowledged", "c0"]], faults, rates(load.offered_per_s));
+    }
+    latencies("p99 of each load", each(loads, "p99_us"));
   }
 
-  /** Offsets over time, scaled to those in the window. @param {[number, number][]} points */
-  offsets(points) {
-    const seen = points.filter(([ns], at) => ns <= this.to && (points[at + 1]?.[0] ?? Infinity) >= this.from);
-    const [low, high] = [Math.min, Math.max].map((of) => of(...seen.map(([, offset]) => offset)));
-    const steps = seen.map(([ns, offset], at) => `${at ? "H" : "M"}${this.x(ns)}${at ? "V" : " "}${this.y + 19 - (18 * (offset - low)) / (high - low || 1)}`);
+  /** The points of a lane's curve that the window shows. @type {(lane: Row) => [number, number][]} */
+  seen = ({ curve }) => Array.from(curve).filter(([ns], at) => ns <= this.to && (curve[at + 1]?.[0] ?? Infinity) >= this.from);
+
+  /** The lowest and the highest offset of a lane within the window. @type {(lane: Row) => number[]} */
+  extent = (lane) => [Math.min, Math.max].map((of) => of(...this.seen(lane).map(([, offset]) => offset)));
+
+  /** How a high watermark grows. @param {Row} lane @param {number} growth That which fills the lane's height. */
+  offsets(lane, growth) {
+    const [seen, [low, high], bottom] = [this.seen(lane), this.extent(lane), this.y + 26];
     if (seen.length > 0) {
-      this.body.append(stroke(`${steps.join("")}H${this.width}`, "c0"), label(this.width - 3, this.y + 17, count(high), END));
+      const steps = seen.map(([ns, offset]) => `H${this.x(ns)}V${bottom - (24 * (offset - low)) / growth}`);
+      this.body.append(stroke(`M${this.x(seen[0][0])} ${bottom}${steps.join("")}H${this.width}V${bottom}`, "c0", { fill: "var(--c0)", "fill-opacity": 0.2 }),
+        label(this.left + 3, this.y + 12, `${low} to ${high}`, { class: "dim halo" }));
     }
-    this.advance(21, (ns) => seen.filter(([at]) => at <= ns).slice(-1).map(([at, offset]) => `high watermark ${count(offset)} at ${instant(at)}`));
+    this.advance(28, (ns) => seen.filter(([at]) => at <= ns).slice(-1).map(([at, offset]) => `high watermark ${offset} at ${instant(at)}`));
   }
 
   /** @param {Row[]} lanes @param {Span[]} faults */
   lanes(lanes, faults) {
+    const growth = Math.max(1, ...lanes.map(this.extent).map(([low, high]) => high - low));
     lanes.forEach((lane, index) => {
       const before = lanes[index - 1];
       if (lane.section !== before?.section) {
@@ -156,14 +213,17 @@ class Drawing {
       }
       if (lane.name !== before?.name) {
         this.advance(lane.section === "partitions" ? 5 : 1);
-        this.names.append(label(0, this.y + 12, [fitted(lane.name, this.left - 16 - 6 * lane.aspect.length), svg("title", {}, lane.name)]));
+        const hasRow = this.isNarrow && (lane.aspect !== "" || LETTER * lane.name.length > this.left - 4);
+        const room = hasRow ? this.width : this.left - 4 - LETTER * lane.aspect.length;
+        this.names.append(label(0, this.y + 12, [fitted(lane.name, room), svg("title", {}, lane.name)], { class: "halo" }));
+        if (hasRow) this.advance(17);
       }
-      this.names.append(label(this.left - 8, this.y + 12, lane.aspect, END));
+      this.names.append(label(this.left - 8, this.y + 12, this.isNarrow && lane.curve.length > 0 ? "offsets" : lane.aspect, END));
       /** @type {Row[]} */
       const states = lane.states;
       const hit = lane.section === "hosts" ? faults.filter((span) => span.hosts?.includes(lane.name)) : [];
       this.body.append(...this.placed(hit).map(([, x, width]) => box(x, this.y + 14, width, 2, "warn", 1)));
-      if (lane.curve.length > 0) this.offsets(lane.curve);
+      if (lane.curve.length > 0) this.offsets(lane, growth);
       else this.band(states.map(({ at_ns, tone, text }, at) => ({ from: at_ns, to: states[at + 1]?.at_ns ?? data.result.virtual_ns, tone, text })).filter((span) => span.tone), lane.marks);
     });
   }
@@ -172,9 +232,10 @@ class Drawing {
   story(lines) {
     this.names.append(label(this.left - 8, this.y + 13, "story", END));
     const seen = lines.filter((line) => this.from <= line.at_ns && line.at_ns <= this.to);
-    let x = this.left - 9;
+    const pitch = Math.min(18, (this.width - this.left) / seen.length);
+    let x = this.left + 9 - pitch;
     seen.forEach((line, index) => {
-      x = Math.min(Math.max(this.x(line.at_ns), x + 18), this.width + 9 - 18 * (seen.length - index));
+      x = Math.min(Math.max(this.x(line.at_ns), x + pitch), this.width - 9 - pitch * (seen.length - index - 1));
       const colour = line.first_wrong ? "bad" : "dim";
       this.body.append(stroke(`M${x} ${this.y + 16}L${this.x(line.at_ns)} ${this.y + 27}`, colour), svg("g", {},
         svg("title", {}, `${line.host} ${line.text}`),
@@ -206,7 +267,7 @@ function timeline() {
   /** @type {(from: number, to: number) => void} */
   const show = (from, to) => {
     [shownFrom, shownTo] = [Math.max(from, 0), Math.min(Math.max(to, from + 1e6), end)];
-    const drawing = new Drawing(Math.max(holder.clientWidth, 640), shownFrom, shownTo);
+    const drawing = new Drawing(Math.max(holder.clientWidth, 280), shownFrom, shownTo);
     if (failure) drawing.story(failure.story);
     drawing.names.append(label(drawing.left - 8, drawing.y + 12, "phases", END));
     drawing.band(phases);
@@ -237,9 +298,12 @@ function timeline() {
     failure?.at_ns && button("Failure", () => show(...aroundFailure(failure))),
     button("Zoom out", () => show(2 * shownFrom - shownTo, 2 * shownTo - shownFrom)),
     hidden.length > 0 && more,
-    toned("Drag to zoom, point for values. ◆ truncation or disk error. Underlined: a fault of this host. Grey fault: no effect.", "dim"));
+    toned("Drag to zoom, point for values. ◆ truncation or disk error. Underlined: a fault of this host. Grey fault: no effect. All high watermarks have one scale.", "dim"));
   const leftOut = data.timeline.lanes_left_out;
-  return [[tools, holder, tip, leftOut > 0 && note(`${plural(leftOut, "lane")} had no room; simctl replay prints their events.`)], show];
+  const curves = data.timeline.series.curves_left_out;
+  return [[tools, holder, tip,
+    leftOut > 0 && note(`${plural(leftOut, "lane")} had no room; simctl replay prints their events.`),
+    curves > 0 && note(`The curves of ${count(curves)} of the loads and readers had no room; see timeseries.csv and lag.csv.`)], show];
 }
 
 /**

@@ -1,16 +1,17 @@
 //! `timeline.json`: what the page of a run draws over time. Its size is bounded, however long the run was.
 
+use std::cmp::Reverse;
+
 use audit::event::describe;
 use report::RunResult;
-use report::measure::{Bin, GroupRow, Latency};
+use report::measure::{BIN_NS, Bin, GroupRow, Latency};
+use report::svg::SERIES;
 use serde_json::{Value, json};
 
 use super::lanes::lanes;
 use crate::diagnosis::Diagnosis;
 use crate::played::{AROUND, Played};
 
-/// The length of a bin of the measurements in ns.
-const BIN: u64 = 250_000_000;
 /// The most points of a curve.
 const POINTS: u64 = 2_000;
 /// The most messages, and the most events, before and after a failure.
@@ -30,31 +31,70 @@ pub fn timeline(played: &Played, failure: Option<&Diagnosis>) -> Value {
     })
 }
 
-/// The curves of all loads together: rates are sums, latencies the worst.
+/// The curves of all loads together, of each load, and of each reader. Rates are sums; latencies and lags the worst.
 fn series(result: &RunResult) -> Value {
     let bins = &result.measured.bins;
-    let count = bins.iter().map(|bin| bin.at_ns / BIN + 1).max().unwrap_or(0);
+    let count = bins.iter().map(|bin| bin.at_ns / BIN_NS + 1).max().unwrap_or(0);
     let width = count.div_ceil(POINTS).max(1);
-    let mut points: Vec<Vec<&Bin>> = vec![Vec::new(); count.div_ceil(width) as usize];
-    bins.iter().for_each(|bin| points[(bin.at_ns / BIN / width) as usize].push(bin));
-    let rate = |of: fn(&Bin) -> u64| -> Value {
-        let per_s = |sum: u64| (sum as f64 * 1e11 / (BIN * width) as f64).round() / 100.0;
-        points.iter().map(|bins| per_s(bins.iter().map(|bin| of(bin)).sum())).collect()
-    };
-    let worst = |of: fn(&Bin) -> Option<u64>| -> Value {
-        points.iter().map(|bins| bins.iter().filter_map(|bin| of(bin)).max()).collect()
-    };
+    let grid = Grid { step_ns: BIN_NS * width, points: count.div_ceil(width) as usize };
+    let all = grid.gather(bins.iter().map(|bin| (bin.at_ns, bin)));
+
+    let mut loads: Vec<&[Bin]> = bins.chunk_by(|one, next| one.load == next.load).collect();
+    let all_loads = loads.len();
+    loads.sort_by_cached_key(|bins| Reverse(bins.iter().map(|bin| bin.offered).sum::<u64>()));
+    let loads = loads.iter().take(SERIES.len()).map(|bins| {
+        let own = grid.gather(bins.iter().map(|bin| (bin.at_ns, bin)));
+        json!({
+            "name": bins[0].load,
+            "offered_per_s": grid.rate(&own, |bin| bin.offered),
+            "acked_per_s": grid.rate(&own, |bin| bin.acked),
+            "p99_us": worst(&own, |bin| Some(sampled(&bin.latency)?.p99_us)),
+        })
+    });
+    let delivery = &result.usage.delivery;
+    let readers = delivery.slowest_readers(SERIES.len()).into_iter().map(|row| {
+        let lag = grid.gather(bins.iter().map(|bin| bin.at_ns).zip(&row.lag_by_bin));
+        json!({ "name": row.label(), "lag": worst(&lag, |records| Some(*records)) })
+    });
     json!({
-        "step_ns": BIN * width,
-        "offered_per_s": rate(|bin| bin.offered),
-        "acked_per_s": rate(|bin| bin.acked),
-        "consumed_per_s": rate(|bin| bin.consumed),
-        "errors_per_s": rate(|bin| bin.errors),
-        "p50_us": worst(|bin| Some(sampled(&bin.latency)?.p50_us)),
-        "p99_us": worst(|bin| Some(sampled(&bin.latency)?.p99_us)),
-        "max_us": worst(|bin| Some(sampled(&bin.latency)?.max_us)),
-        "e2e_p99_us": worst(|bin| Some(sampled(&bin.e2e)?.p99_us)),
+        "step_ns": grid.step_ns,
+        "offered_per_s": grid.rate(&all, |bin| bin.offered),
+        "acked_per_s": grid.rate(&all, |bin| bin.acked),
+        "consumed_per_s": grid.rate(&all, |bin| bin.consumed),
+        "errors_per_s": grid.rate(&all, |bin| bin.errors),
+        "bytes_per_s": grid.rate(&all, |bin| bin.bytes),
+        "p50_us": worst(&all, |bin| Some(sampled(&bin.latency)?.p50_us)),
+        "p99_us": worst(&all, |bin| Some(sampled(&bin.latency)?.p99_us)),
+        "max_us": worst(&all, |bin| Some(sampled(&bin.latency)?.max_us)),
+        "e2e_p99_us": worst(&all, |bin| Some(sampled(&bin.e2e)?.p99_us)),
+        "loads": loads.collect::<Value>(),
+        "readers": readers.collect::<Value>(),
+        "curves_left_out": all_loads.saturating_sub(SERIES.len()) + delivery.readers.len().saturating_sub(SERIES.len()),
     })
+}
+
+/// The times of the points of all curves.
+struct Grid {
+    step_ns: u64,
+    points: usize,
+}
+
+impl Grid {
+    /// For each point the items of its time.
+    fn gather<'a, T>(&self, items: impl Iterator<Item = (u64, &'a T)>) -> Vec<Vec<&'a T>> {
+        let mut points = vec![Vec::new(); self.points];
+        items.for_each(|(at_ns, item)| points[(at_ns / self.step_ns) as usize].push(item));
+        points
+    }
+
+    fn rate(&self, points: &[Vec<&Bin>], of: fn(&Bin) -> u64) -> Value {
+        let per_s = |sum: u64| (sum as f64 * 1e11 / self.step_ns as f64).round() / 100.0;
+        points.iter().map(|bins| per_s(bins.iter().map(|bin| of(bin)).sum())).collect()
+    }
+}
+
+fn worst<T>(points: &[Vec<&T>], of: fn(&T) -> Option<u64>) -> Value {
+    points.iter().map(|items| items.iter().filter_map(|item| of(item)).max()).collect()
 }
 
 fn sampled(latency: &Latency) -> Option<&Latency> {

@@ -6,10 +6,9 @@ use std::time::Duration;
 
 use quick_junit::{NonSuccessKind, Report, TestCase, TestCaseStatus, TestSuite};
 use report::Build;
+use report::markup::legal;
 use serde::Serialize;
 use serde_json::{Map, Value};
-
-use crate::markup::legal;
 
 /// The description of a sweep.
 #[derive(Clone, Debug, Serialize)]

@@ -54,7 +54,9 @@ impl<'a> Overview<'a> {
         }
         let one_in = count((1.0 / (1.0 - 0.05_f64.powf(1.0 / clean as f64))) as u64);
         let clean = count(clean as u64);
-        format!("after {clean} clean seeds{each}, an unseen bug shows in less than 1 of {one_in} (95 % confidence)")
+        format!(
+            "{clean} clean seeds{each}: a bug that hits more than 1 seed in {one_in} would have been found (95 % confidence)"
+        )
     }
 
     /// How changed plans compare with those of the seeds, if the sweep has a corpus.

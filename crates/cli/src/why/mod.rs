@@ -4,7 +4,7 @@ mod way;
 
 use std::io;
 
-use history::{Read, Send, SendOutcome, grouped};
+use history::{Read, Send, SendOutcome};
 use report::{Verdict, duration, story_time, words_of, wrap};
 
 use crate::arguments::{Slowest, WhyArguments};
@@ -41,7 +41,7 @@ pub fn why(arguments: &WhyArguments, terminal: &mut Terminal) -> io::Result<u8> 
     let client = played.evidence.history.member(send.load, send.client);
     let (place, end) = match send.outcome {
         SendOutcome::Ok(offset) if offset.is_none() => (String::new(), "sent"),
-        SendOutcome::Ok(offset) => (format!(" offset {}", grouped(offset.0)), "acknowledged"),
+        SendOutcome::Ok(offset) => (format!(" offset {}", offset.0), "acknowledged"),
         SendOutcome::Failed(_) | SendOutcome::Unknown(_) => (String::new(), "given up"),
         SendOutcome::Unresolved => (String::new(), "still without a response"),
     };

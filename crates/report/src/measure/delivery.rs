@@ -1,8 +1,11 @@
 //! The figures that follow records beyond their phase and up to their consumers.
 
+use std::cmp::Reverse;
+
 use serde::Serialize;
 
 use crate::measure::ledger::{Fate, Reader};
+use crate::measure::partitions::PartitionRow;
 use crate::measure::rows::PhaseRow;
 
 /// What the rows of [`Measured`](super::Measured) do not have.
@@ -14,6 +17,18 @@ pub struct Delivery {
     /// One for each row of `Measured::faults`, in their order.
     pub faults: Vec<FaultDelivery>,
     pub readers: Vec<ReaderRow>,
+    /// The hot partitions, then the busiest of the others; at most 24.
+    pub partitions: Vec<PartitionRow>,
+}
+
+impl Delivery {
+    /// The readers with the highest lag.
+    pub fn slowest_readers(&self, most: usize) -> Vec<&ReaderRow> {
+        let mut readers: Vec<&ReaderRow> = self.readers.iter().collect();
+        readers.sort_by_cached_key(|row| Reverse(row.lag_by_bin.iter().max().copied()));
+        readers.truncate(most);
+        readers
+    }
 }
 
 /// More about one load in one phase.
@@ -82,11 +97,15 @@ pub struct ReaderRow {
     pub skipped: u64,
     /// They were still to be read.
     pub lag: u64,
+    /// Its lag at the end of each bin.
+    #[serde(skip)]
+    pub lag_by_bin: Vec<u64>,
 }
 
 impl ReaderRow {
-    pub(super) fn of(reader: &Reader) -> Self {
+    pub(super) fn of(reader: &Reader, bins: usize) -> Self {
         let mut row = Self { reader: reader.name.clone(), topic: reader.topic.clone(), ..Self::default() };
+        row.lag_by_bin = (0..bins).map(|bin| reader.lag_in(bin)).collect();
         for wait in reader.waits.values().flatten() {
             row.acked += 1;
             match wait.fate {
@@ -101,6 +120,11 @@ impl ReaderRow {
             }
         }
         row
+    }
+
+    /// The name of its curve in a chart.
+    pub fn label(&self) -> String {
+        format!("{} ({})", self.reader, self.topic)
     }
 
     /// The records that the reader will never get, by the reason.

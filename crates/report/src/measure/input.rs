@@ -39,6 +39,11 @@ impl Input<'_> {
         Some((since / BIN_NS) as usize)
     }
 
+    /// Whether a time is in a measured phase.
+    pub(super) fn is_measured(&self, at_ns: u64) -> bool {
+        self.windows.iter().any(|window| window.measured && (window.start_ns..window.end_ns).contains(&at_ns))
+    }
+
     /// Whether a load reads this topic.
     pub(super) fn is_consumed(&self, topic: &str) -> bool {
         self.history.loads.iter().any(|load| !load.produces && load.topic == topic)

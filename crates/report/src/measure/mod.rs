@@ -12,6 +12,7 @@ mod input;
 mod latency;
 mod ledger;
 mod logs;
+mod partitions;
 mod phase_row;
 mod ramp;
 mod recovery;
@@ -32,6 +33,7 @@ pub use gaps::{Gap, Gaps, OUTAGE_NS, gaps};
 pub use groups::{GroupRow, Rebalance, groups};
 pub use input::{BIN_NS, Input};
 pub use latency::Latency;
+pub use partitions::PartitionRow;
 pub use ramp::{RampRow, StepRow};
 pub use rows::{FaultRow, FaultSpan, Gauge, PhaseRow, Window};
 pub use series::Bin;
@@ -96,10 +98,11 @@ pub fn measure_with(input: &Input<'_>, ledger: &Ledger) -> (Measured, Delivery) 
     let (phases, of_phases) = rows.unzip();
     let context = fault_row::FaultContext::of(input, ledger);
     let (faults, of_faults) = context.iter().flat_map(|it| (0..input.faults.len()).map(|index| it.row(index))).unzip();
-    let readers = ledger.readers.iter().map(ReaderRow::of).collect();
+    let readers = ledger.readers.iter().map(|reader| ReaderRow::of(reader, input.bins())).collect();
+    let partitions = partitions::busiest(input, first_read);
     (
         Measured { phases, faults, bins, overall: overall(input), unserved: unserved(input), ..Measured::default() },
-        Delivery { phases: of_phases, faults: of_faults, readers },
+        Delivery { phases: of_phases, faults: of_faults, readers, partitions },
     )
 }
 
@@ -119,10 +122,8 @@ fn unserved(input: &Input<'_>) -> Vec<String> {
 }
 
 fn overall(input: &Input<'_>) -> Latency {
-    let measured =
-        |at: u64| input.windows.iter().any(|window| window.measured && (window.start_ns..window.end_ns).contains(&at));
     let mut latency = LatencyHistogram::default();
-    for send in input.history.sends.iter().filter(|send| measured(send.intended_ns)) {
+    for send in input.history.sends.iter().filter(|send| input.is_measured(send.intended_ns)) {
         let (end, censored) = ended(send, input.end_ns);
         latency.add(end - send.intended_ns, censored);
     }

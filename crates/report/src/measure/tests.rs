@@ -204,3 +204,24 @@ fn a_microsecond_does_not_make_a_record_late() {
     assert_eq!(felt(&slow_history(10, 10 * S..10 * S, 1_000)).delayed, 0);
     assert_eq!(felt(&slow_history(10, 10 * S..10 * S, 2 * MS)).delayed, 1_000);
 }
+
+#[test]
+fn a_partition_is_hot_if_chance_does_not_explain_its_share() {
+    // One record in `every` stays in the second partition, and the others go to the first.
+    let busiest = |records: usize, every: u64| {
+        let mut history = history(0..0);
+        history.sends.truncate(records);
+        history.reads.clear();
+        for send in &mut history.sends {
+            send.partition = history.partitions[usize::from(send.id % every == 0)].clone();
+        }
+        let windows = [Window { name: "all".into(), start_ns: 0, end_ns: 20 * S, measured: true }];
+        let gaps = &gaps(&history, 20 * S);
+        let input = Input { history: &history, gaps, windows: &windows, faults: &[], gauges: &[], end_ns: 20 * S };
+        let rows = partitions::busiest(&input, &first_reads(&history));
+        rows.into_iter().map(|row| (row.records, row.is_hot)).collect::<Vec<_>>()
+    };
+    assert_eq!(busiest(1_000, 10), [(900, true), (100, false)]);
+    assert_eq!(busiest(1_000, 2), [(500, false), (500, false)]);
+    assert_eq!(busiest(10, 10), [(9, false), (1, false)]);
+}

@@ -40,6 +40,11 @@ fn quorum(at_ns: u64, host: &str, role: QuorumRole) -> Stamped {
 }
 
 fn causes(events: Vec<Stamped>, kind: &str, hosts: &[&str], sides: Option<Sides>) -> Vec<String> {
+    causes_with(1, events, kind, hosts, sides)
+}
+
+/// `hits`: how often the fault had an effect.
+fn causes_with(hits: u64, events: Vec<Stamped>, kind: &str, hosts: &[&str], sides: Option<Sides>) -> Vec<String> {
     let hosts: Vec<String> = hosts.iter().map(|host| (*host).to_owned()).collect();
     let nodes =
         (1..=4).map(|id| NodeInfo { host: format!("b{id}").into(), id: NodeId(id), broker: true, controller: true });
@@ -59,7 +64,7 @@ fn causes(events: Vec<Stamped>, kind: &str, hosts: &[&str], sides: Option<Sides>
         end_ns: 16 * S,
         hosts,
         partitions: 1,
-        hits: 1,
+        hits,
     };
     let history = crate::measure::tests::history(10 * S..14 * S);
     let gaps = gaps(&history, 20 * S);
@@ -120,4 +125,11 @@ fn a_leader_that_was_replaced_long_before_its_clients_noticed_is_named() {
 fn the_longest_outage_has_a_line_even_if_nothing_explains_it() {
     let causes = causes(vec![quorum(2, "b1", QuorumRole::Leader)], "pause", &["writers-1"], None);
     assert_eq!(causes, ["orders/0: its clients waited; faults then: fault"]);
+}
+
+#[test]
+fn a_fault_of_the_leader_is_a_cause_only_if_it_had_an_effect() {
+    let causes = |hits| causes_with(hits, vec![quorum(2, "b1", QuorumRole::Leader)], "slow_disk", &["b3"], None);
+    assert_eq!(causes(1), ["orders/0: led by b3, which had a fault (fault)"]);
+    assert_eq!(causes(0), ["orders/0: its clients waited; faults then: fault"]);
 }

@@ -4,7 +4,7 @@ use crate::format::{count, duration, words_of, wrap};
 use crate::result::RunResult;
 use crate::terminal::page::{Style, WIDTH, push, seconds};
 
-/// Conduct, timeouts and hardware as sentences, and the values of `--set`.
+/// Conduct, timeouts and hardware as sentences, the themes of the seed, and the values of `--set`.
 pub(super) fn conditions(out: &mut String, result: &RunResult, style: Style) {
     let mut line = |name: &str, text: &str| {
         for line in wrap(&format!("  {name:<10} "), &words_of(text), " ", WIDTH) {
@@ -18,6 +18,9 @@ pub(super) fn conditions(out: &mut String, result: &RunResult, style: Style) {
         line("timeouts", &timeouts);
     }
     line("hardware", &result.conditions.hardware(&result.hardware, &result.usage));
+    if !result.usage.themes.is_empty() {
+        line("themes", &result.usage.themes.join(", "));
+    }
     if !result.sets.is_empty() {
         line("set", &result.sets.join("  "));
     }

@@ -6,7 +6,8 @@ use serde::Serialize;
 use crate::format::{words_of, wrap};
 use crate::result::{CheckOutcome, CheckRow, Verdict};
 use crate::story::check_rows;
-use crate::terminal::judged::{checks, failure};
+use crate::terminal::checks::Checks;
+use crate::terminal::judged::failure;
 use crate::terminal::page::{Style, WIDTH, push};
 
 /// The most partitions that a text names.
@@ -48,7 +49,9 @@ impl Judged {
                 push(&mut out, "");
             }
         }
-        checks(&mut out, &self.checks, &self.excused, style);
+        let checks = Checks { rows: &self.checks, excused: &self.excused };
+        checks.list(&mut out, style);
+        checks.brief(&mut out, style, true);
         if !self.unread.is_empty() {
             let mut names = self.unread[..self.unread.len().min(NAMED)].join(", ");
             if self.unread.len() > NAMED {

@@ -1,9 +1,9 @@
-//! What was judged in a run: promises, crashes, losses, stuck partitions, objectives, goals, and the verdict.
+//! What was judged in a run: failures, crashes, stuck partitions, objectives, goals, and the verdict.
 
 use history::grouped;
 
 use crate::format::{count, duration, words_of, wrap};
-use crate::result::{CheckOutcome, CheckRow, RunResult, SloVerdict, Verdict, ViolationRow};
+use crate::result::{RunResult, SloVerdict, Verdict, ViolationRow};
 use crate::terminal::page::{Style, WIDTH, push, story_time};
 
 pub(super) fn failure(out: &mut String, slug: &str, violation: &ViolationRow, style: Style) {
@@ -42,53 +42,6 @@ pub(super) fn crashes(out: &mut String, result: &RunResult, style: Style) {
     for stop in &result.stops {
         let head = format!("  stopped  {:>9}  {:<6} ", story_time(stop.at_ns), stop.host);
         wrap(&head, &words_of(&stop.message), " ", WIDTH).iter().for_each(|line| push(out, line));
-    }
-}
-
-pub(super) fn checks(out: &mut String, checks: &[CheckRow], excused: &[(&str, u64, &str)], style: Style) {
-    let mut held = Vec::new();
-    let mut idle = Vec::new();
-    let mut judged = 0;
-    for check in checks {
-        match &check.outcome {
-            CheckOutcome::Held { judged: number, unit } => {
-                judged += 1;
-                held.push(format!("{} ({} {unit})", check.slug, count(*number)));
-            }
-            CheckOutcome::Violated(_) => judged += 1,
-            CheckOutcome::NothingToJudge { why } => idle.push(format!("{}: {why}", check.slug)),
-            CheckOutcome::NotJudged { .. } => {}
-        }
-    }
-    if judged > 0 || !held.is_empty() {
-        for line in wrap(&format!("  checks   {}/{judged} held: ", held.len()), &held, " · ", WIDTH) {
-            push(out, &line);
-        }
-    } else {
-        push(out, "  checks   none judged");
-    }
-    for check in checks {
-        if let CheckOutcome::Violated(violation) = &check.outcome {
-            let allowed = if violation.allowed { " (allowed)" } else { "" };
-            let words = words_of(&format!("{} — {}{allowed}", check.slug, violation.claim));
-            for line in wrap("  broken   ", &words, " ", WIDTH) {
-                push(out, &style.bad(&line));
-            }
-        }
-    }
-    for (slug, items, why) in excused {
-        for line in wrap("  excused  ", &words_of(&format!("{slug}: {}, as {why}", count(*items))), " ", WIDTH) {
-            push(out, &line);
-        }
-    }
-    if !style.verbose && !idle.is_empty() {
-        let names: Vec<String> = idle.iter().map(|why| why.split(':').next().unwrap_or_default().to_owned()).collect();
-        idle = vec![format!("{} had nothing to judge (-v says why)", names.join(", "))];
-    }
-    for why in idle {
-        for line in wrap("  idle     ", &words_of(&why), " ", WIDTH) {
-            push(out, &style.dim(&line));
-        }
     }
 }
 
@@ -159,12 +112,17 @@ pub(super) fn slos(out: &mut String, result: &RunResult, style: Style) {
             push(out, &line.replacen(mark, &painted, 1));
         }
     }
+}
+
+/// The terms of the longest outage that the configuration explains, if anything was judged by it.
+pub(super) fn bound(out: &mut String, result: &RunResult, style: Style) {
     if let Some(bound) = &result.bound
+        && !result.slo.is_empty()
         && (result.keep == "service" || result.slo.iter().any(|row| row.limit.starts_with("bound")))
     {
         let terms: Vec<String> =
             bound.terms.iter().map(|(name, nanos)| format!("{name} {}", duration(*nanos))).collect();
-        for line in wrap(&format!("           bound {} = ", duration(bound.total_ns)), &terms, " + ", WIDTH) {
+        for line in wrap(&format!("  bound    {} = ", duration(bound.total_ns)), &terms, " + ", WIDTH) {
             push(out, &style.dim(&line));
         }
     }
@@ -208,15 +166,11 @@ pub(super) fn sometimes(out: &mut String, result: &RunResult, with_never: bool) 
     }
 }
 
-pub(super) fn verdict(out: &mut String, result: &RunResult, style: Style) {
-    let word = result.verdict.word();
-    let painted = if result.verdict == Verdict::Pass { style.good(word) } else { style.bad(word) };
-    let code = result.verdict.exit_code();
-    let mut why = result.why.clone();
-    if result.verdict != Verdict::Pass {
-        why.push(format!("(exit {code})"));
-    }
-    let words: Vec<String> = why.iter().flat_map(|text| words_of(text)).collect();
+pub(super) fn verdict(out: &mut String, verdict: Verdict, reason: &str, style: Style) {
+    let word = verdict.word();
+    let painted = if verdict == Verdict::Pass { style.good(word) } else { style.bad(word) };
+    let mut words = words_of(reason);
+    words.extend((verdict != Verdict::Pass).then(|| format!("(exit {})", verdict.exit_code())));
     for (index, line) in wrap(&format!("{word}   "), &words, " ", WIDTH).into_iter().enumerate() {
         push(out, &if index == 0 { line.replacen(word, &painted, 1) } else { line });
     }

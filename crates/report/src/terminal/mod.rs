@@ -1,24 +1,28 @@
-//! The report of a run in a terminal: at most 100 columns wide, with the command that repeats the run as its last
-//! line.
+//! The report of a run in a terminal: at most 100 columns wide, with the verdict as its first line and the command that
+//! repeats the run as its last.
 //!
 //! [`summary`] is the same for the same seed. [`closing`] holds what differs (wall time, CPU, memory) and the
 //! command.
 
 mod capacity;
+mod checks;
 mod circumstances;
 pub mod findings;
 mod judged;
 mod notes;
 mod page;
+mod sparklines;
 
 use std::fmt::Write;
 
 use history::{Seconds, grouped};
 use unicode_width::UnicodeWidthStr;
 
-use crate::format::{self, beyond, bytes, count, duration, rate, sparkline, words_of, wrap};
-use crate::measure::{FaultRow, GroupRow, PhaseRow, Rebalance};
+use crate::format::{self, bytes, count, duration, megabytes, rate, words_of, wrap};
+use crate::headline::{Headline, KeyFigure};
+use crate::measure::{FaultRow, GroupRow, PhaseRow, Rebalance, Totals};
 use crate::result::{CheckOutcome, Cost, RunResult, Verdict, ViolationRow};
+use checks::Checks;
 use page::{WIDTH, micros, push, seconds};
 
 pub use page::{Style, story_time, table};
@@ -49,15 +53,27 @@ pub(super) fn record(result: &RunResult) -> String {
 /// `never`: whether to list probes that were never reached.
 fn write(result: &RunResult, failure: Option<&str>, style: Style, never: bool) -> String {
     let mut out = String::new();
+    let headline = Headline::of(result);
+    let checks = Checks { rows: &result.checks, excused: &result.usage.excused };
+    judged::verdict(&mut out, result.verdict, &headline.reason, style);
     head(&mut out, result, style);
+    key_figures(&mut out, &headline.figures, style);
+    checks.brief(&mut out, style, style.verbose);
+    judged::slos(&mut out, result, style);
+    judged::reached(&mut out, result, style);
+    notes::warnings(&mut out, &headline.warnings, style);
+    out.push('\n');
+    circumstances::conditions(&mut out, result, style);
+    timeline(&mut out, result, style);
     phases(&mut out, result, style);
+    hot_partitions(&mut out, result);
     capacity::ramps(&mut out, result);
     capacity::resources(&mut out, result);
     faults(&mut out, result, style);
     groups(&mut out, result);
     circumstances::outages(&mut out, result, style);
     skipped(&mut out, result, style);
-    sparklines(&mut out, result);
+    sparklines::sparklines(&mut out, result);
     if let Some(failure) = failure {
         out.push('\n');
         out.push_str(failure);
@@ -67,18 +83,21 @@ fn write(result: &RunResult, failure: Option<&str>, style: Style, never: bool) -
     }
     out.push('\n');
     judged::crashes(&mut out, result, style);
-    judged::checks(&mut out, &result.checks, &result.usage.excused, style);
     judged::core(&mut out, result, style);
     judged::stuck(&mut out, result, style);
     notes::losses(&mut out, result);
     notes::unread(&mut out, result);
     circumstances::acks(&mut out, result);
-    judged::slos(&mut out, result, style);
-    judged::reached(&mut out, result, style);
+    judged::bound(&mut out, result, style);
     if style.verbose {
+        out.push('\n');
+        checks.list(&mut out, style);
         judged::sometimes(&mut out, result, never);
     }
-    judged::verdict(&mut out, result, style);
+    // A story pushes the first line off the screen.
+    if result.verdict != Verdict::Pass {
+        judged::verdict(&mut out, result.verdict, &headline.reason, style);
+    }
     // Sections without content leave empty lines.
     while out.contains("\n\n\n") {
         out = out.replace("\n\n\n", "\n\n");
@@ -136,7 +155,23 @@ fn head(out: &mut String, result: &RunResult, style: Style) {
         }
         push(out, &format!("{indent}{line}"));
     }
-    circumstances::conditions(out, result, style);
+}
+
+fn key_figures(out: &mut String, figures: &[KeyFigure], style: Style) {
+    out.push('\n');
+    let width = figures.iter().map(|figure| figure.value.width()).max().unwrap_or(0);
+    for figure in figures {
+        let value = format!("{:>width$}", figure.value);
+        let painted = if figure.is_bad { style.bad(&value) } else { style.bold(&value) };
+        for line in wrap(&format!("  {:<10}  {value}  ", figure.name), &words_of(&figure.note), " ", WIDTH) {
+            push(out, &line.replacen(&format!("  {value}  "), &format!("  {painted}  "), 1));
+        }
+    }
+    out.push('\n');
+}
+
+/// The phases, each with its length and a mark that tells whether something went wrong in it.
+fn timeline(out: &mut String, result: &RunResult, style: Style) {
     let wrong: Vec<u64> = first_wrong_times(result);
     let mut words: Vec<String> = result
         .windows
@@ -181,7 +216,7 @@ fn phases(out: &mut String, result: &RunResult, style: Style) {
     if several {
         head.push("load");
     }
-    head.extend(["offered", "throughput", "errors", "p50", "p99", "p99.9", "max"]);
+    head.extend(["offered", "throughput", "MB/s", "errors", "p50", "p99", "p99.9", "max"]);
     if style.verbose {
         head.extend(["service p99", "late p99"]);
     }
@@ -196,8 +231,10 @@ fn phases(out: &mut String, result: &RunResult, style: Style) {
                 cells.push(row.load.clone());
             }
             let seconds = row.seconds();
-            cells.push(rate(if seconds > 0.0 { row.offered as f64 / seconds } else { 0.0 }));
+            let per_second = |number: u64| if seconds > 0.0 { number as f64 / seconds } else { 0.0 };
+            cells.push(rate(per_second(row.offered)));
             cells.push(rate(row.throughput()));
+            cells.push(megabytes(per_second(row.bytes_within)));
             cells.push(count(row.errors()));
             let latency = &row.latency;
             for value in [latency.p50_us, latency.p99_us, latency.p999_us, latency.max_us] {
@@ -220,8 +257,32 @@ fn phases(out: &mut String, result: &RunResult, style: Style) {
     if censored > 0 {
         push(out, &format!("  {} operations had not ended: they count at their age", grouped(censored.cast_signed())));
     }
-    notes::phases(out, result, several);
     out.push('\n');
+}
+
+/// How many hot partitions are shown.
+const HOT: usize = 5;
+
+fn hot_partitions(out: &mut String, result: &RunResult) {
+    let seconds = Totals::of(result.measured.phases.iter().filter(|row| row.measured)).seconds;
+    let share = |part: u64, whole: u64| format!("{:.1} %", 100.0 * part as f64 / whole as f64);
+    let hot = result.usage.delivery.partitions.iter().filter(|row| row.is_hot).take(HOT);
+    let rows = hot.map(|row| {
+        vec![
+            row.partition.clone(),
+            rate(row.records as f64 / seconds),
+            megabytes(row.bytes as f64 / seconds),
+            share(row.records, row.topic_records),
+            share(1, row.topic_partitions),
+            duration(row.p99_us * 1_000),
+            row.e2e_p99_us.map_or("-".to_owned(), |micros| duration(micros * 1_000)),
+        ]
+    });
+    let rows: Vec<Vec<String>> = rows.collect();
+    if !rows.is_empty() {
+        table(out, &["hot partition", "throughput", "MB/s", "share", "if even", "p99", "e2e p99"], &rows, 1);
+        out.push('\n');
+    }
 }
 
 fn faults(out: &mut String, result: &RunResult, style: Style) {
@@ -338,37 +399,4 @@ fn fault_cells(row: &FaultRow, no_progress_ns: Option<u64>) -> Vec<String> {
         grouped(i64::try_from(row.delayed).unwrap_or(i64::MAX)),
     ]);
     cells
-}
-
-fn sparklines(out: &mut String, result: &RunResult) {
-    let bins = &result.measured.bins;
-    let mut acked: std::collections::BTreeMap<u64, (u64, u64)> = std::collections::BTreeMap::new();
-    let mut offered: std::collections::BTreeMap<u64, u64> = std::collections::BTreeMap::new();
-    for bin in bins {
-        let entry = acked.entry(bin.at_ns).or_default();
-        entry.0 += bin.acked;
-        entry.1 = entry.1.max(bin.latency.p99_us);
-        *offered.entry(bin.at_ns).or_default() += bin.offered;
-    }
-    let rates: Vec<f64> = acked.values().map(|(acked, _)| *acked as f64 * 4.0).collect();
-    // Latencies span decades, so the sparkline shows their logarithm.
-    let p99: Vec<u64> = acked.values().map(|(_, p99)| *p99).collect();
-    let least = p99.iter().copied().filter(|value| *value > 0).min().unwrap_or(1);
-    let logs: Vec<f64> = p99
-        .iter()
-        .map(|value| if *value == 0 { 0.0 } else { libm::log10(*value as f64 / least as f64) + 0.05 })
-        .collect();
-    let most = p99.iter().copied().max().unwrap_or(0);
-    if rates.len() < 2 || rates.iter().all(|rate| *rate == 0.0) {
-        return;
-    }
-    // The burst after an outage would make everything else too small.
-    let most_offered = offered.values().copied().max().unwrap_or(0) as f64 * 4.0;
-    let burst = rates.iter().copied().fold(0.0, f64::max);
-    let top = beyond(burst, most_offered).unwrap_or(burst);
-    let rates: Vec<f64> = rates.iter().map(|rate| rate.min(top)).collect();
-    let peak = if top < burst { format!(", peak {}", rate(burst)) } else { String::new() };
-    push(out, &format!("  throughput {} 0..{}{peak}", sparkline(&rates, 60), rate(top)));
-    let range = format!("{}..{}", duration(least * 1_000), duration(most * 1_000));
-    push(out, &format!("  p99 (log)  {} {range}", sparkline(&logs, 60)));
 }

@@ -1,11 +1,10 @@
-//! Lines that keep a figure from being misread: values that come from another phase, and records that no consumer gets.
+//! Lines that keep a figure from being misread: warnings, and records that no consumer gets.
 
-use history::grouped;
+use history::{counted, grouped};
 
-use crate::format::{duration, words_of, wrap};
-use crate::measure::{PhaseRow, Spill, late_after};
+use crate::format::{words_of, wrap};
 use crate::result::{RunResult, Verdict};
-use crate::terminal::page::{WIDTH, push};
+use crate::terminal::page::{Style, WIDTH, push};
 
 fn say(out: &mut String, head: &str, text: &str) {
     let words = words_of(text);
@@ -16,47 +15,15 @@ fn say(out: &mut String, head: &str, text: &str) {
     wrap(head, &words, " ", WIDTH).iter().for_each(|line| push(out, line));
 }
 
-/// The figures of measured phases that come from an earlier or a later phase. `several`: whether to name the loads.
-pub(super) fn phases(out: &mut String, result: &RunResult, several: bool) {
-    let rows = result.measured.phases.iter().zip(&result.usage.delivery.phases);
-    for (row, more) in rows.filter(|(row, _)| row.measured && row.offered > 0) {
-        let head = if several { format!("  {}, {}: ", row.phase, row.load) } else { format!("  {}: ", row.phase) };
-        if let Some(backlog) = more.notable_backlog(row) {
-            let records = grouped(backlog.cast_signed());
-            say(out, &head, &format!("the throughput includes a backlog of {records} records of earlier phases"));
-        }
-        if let Some(text) = more.spill.as_ref().and_then(|spill| spilled(row, spill)) {
-            say(out, &head, &text);
-        }
+/// How many warnings are shown without `-v`.
+const WARNINGS: usize = 4;
+
+pub(super) fn warnings(out: &mut String, warnings: &[String], style: Style) {
+    let shown = if style.verbose { warnings.len() } else { warnings.len().min(WARNINGS) };
+    warnings[..shown].iter().for_each(|text| say(out, "  warning  ", text));
+    if shown < warnings.len() {
+        push(out, &format!("           and {} more (-v)", warnings.len() - shown));
     }
-}
-
-fn spilled(row: &PhaseRow, spill: &Spill) -> Option<String> {
-    let own = spill.own_max_us;
-    let own_e2e = spill.own_e2e_max_us;
-    let columns = [
-        ("p50", row.latency.p50_us, own),
-        ("p99", row.latency.p99_us, own),
-        ("p99.9", row.latency.p999_us, own),
-        ("max", row.latency.max_us, own),
-        ("e2e p50", row.e2e.p50_us, own_e2e),
-        ("e2e p99", row.e2e.p99_us, own_e2e),
-    ];
-    let raised = columns.iter().filter(|(_, value, own)| value * 1_000 > late_after(own * 1_000));
-    let names: Vec<&str> = (spill.errors > 0).then_some("errors").into_iter().chain(raised.map(|it| it.0)).collect();
-    (!names.is_empty()).then(|| {
-        format!(
-            "{} raised by the fault {} of a later phase, which caught {} on the way; max until then {}",
-            names.join(", "),
-            spill.fault,
-            records(spill.records),
-            duration(own * 1_000)
-        )
-    })
-}
-
-fn records(number: u64) -> String {
-    format!("{} record{}", grouped(number.cast_signed()), if number == 1 { "" } else { "s" })
 }
 
 /// The acknowledged records that a reader will never get.
@@ -70,7 +37,8 @@ pub(super) fn unread(out: &mut String, result: &RunResult) {
         terms.extend([(row.read, "read"), (row.lag, "still to be read")]);
         let terms: Vec<String> =
             terms.iter().map(|(it, what)| format!("{} {what}", grouped(it.cast_signed()))).collect();
-        let text = format!("{}: of {} of {}, {}", row.reader, records(row.acked), row.topic, terms.join(", "));
+        let text =
+            format!("{}: of {} of {}, {}", row.reader, counted(row.acked, "record"), row.topic, terms.join(", "));
         say(out, if row.expired > 0 { "  expired  " } else { "  unread   " }, &text);
     }
 }

@@ -10,7 +10,7 @@ use crate::measure::Latency;
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
 pub struct Style {
     pub colour: bool,
-    /// Whether to show service times and probes, too.
+    /// Whether to show service times, each check and probes, too.
     pub verbose: bool,
 }
 

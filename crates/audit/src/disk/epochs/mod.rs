@@ -18,7 +18,6 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};
 
 use check::{Excused, Judgement, Tally, Violation};
-use history::grouped;
 use history::topics::named;
 use protocol::{Chunks, LeaderEpoch, NodeId, Offset, TopicPartition};
 use runtime::observation::ReplicaRole;
@@ -146,7 +145,7 @@ impl Epochs {
         };
         self.tally.breach(|| {
             Violation::new("a batch was appended with an epoch that its log does not allow")
-                .with("batch", format!("{partition} offset {} epoch {epoch} on {}", grouped(base.0), event.host))
+                .with("batch", format!("{partition} offset {} epoch {epoch} on {}", base.0, event.host))
                 .with("but", claim)
                 .at(event)
         });
@@ -162,8 +161,8 @@ impl Epochs {
         if last >= epoch || certain && start != end {
             self.tally.breach(|| {
                 Violation::new("a leader's epoch does not begin at the end of its log, or is not the highest")
-                    .with("leader", format!("{partition} on {}: epoch {epoch} from {}", event.host, grouped(start.0)))
-                    .with("log", format!("ends at {} in epoch {last}", grouped(end.0)))
+                    .with("leader", format!("{partition} on {}: epoch {epoch} from {}", event.host, start.0))
+                    .with("log", format!("ends at {} in epoch {last}", end.0))
                     .at(event)
             });
         }
@@ -188,8 +187,8 @@ impl Epochs {
             self.tally.breach(|| {
                 Violation::new("a leader reports a wrong end of an epoch")
                     .with("request", format!("{partition} on {}: the end of epoch {asked}", event.host))
-                    .with("returned", format!("epoch {} ends at {}", reported.0, grouped(reported.1.0)))
-                    .with("log", format!("epoch {} ends at {}", truth.0, grouped(truth.1.0)))
+                    .with("returned", format!("epoch {} ends at {}", reported.0, reported.1.0))
+                    .with("log", format!("epoch {} ends at {}", truth.0, truth.1.0))
                     .at(event)
             });
         }
@@ -319,7 +318,7 @@ impl Epochs {
             self.tally.breach(|| {
                 Violation::new("a file of leader epochs does not match its log, and recovery would not correct it")
                     .with("log", whose())
-                    .with("recovery point", grouped(point.0))
+                    .with("recovery point", point.0.to_string())
                     .with("file", listed(&entries))
                     .with("recovered", why)
             });
@@ -328,8 +327,7 @@ impl Epochs {
 }
 
 fn listed(entries: &Entries) -> String {
-    let entries: Vec<String> =
-        entries.iter().map(|(epoch, start)| format!("{epoch} from {}", grouped(start.0))).collect();
+    let entries: Vec<String> = entries.iter().map(|(epoch, start)| format!("{epoch} from {}", start.0)).collect();
     format!("epoch {}", entries.join(", "))
 }
 
@@ -369,7 +367,7 @@ fn contradiction(entries: &Entries, log: &ReplicaLog) -> Option<String> {
         let said = entries.get(place).filter(|(_, start)| *start <= batch.base).map(|(epoch, _)| *epoch);
         if said != Some(batch.epoch) {
             let said = said.map_or("none".to_owned(), |epoch| epoch.to_string());
-            return Some(format!("offset {} is of epoch {}, the file says {said}", grouped(batch.base.0), batch.epoch));
+            return Some(format!("offset {} is of epoch {}, the file says {said}", batch.base.0, batch.epoch));
         }
     }
     if log.compacted {
@@ -381,7 +379,7 @@ fn contradiction(entries: &Entries, log: &ReplicaLog) -> Option<String> {
     };
     let stray = entries.iter().find(|(epoch, start)| *start > log.first && !begins(*epoch, *start));
     stray.map(|(epoch, start)| {
-        format!("the file says that epoch {epoch} begins at {}, but no batch of it does", grouped(start.0))
+        format!("the file says that epoch {epoch} begins at {}, but no batch of it does", start.0)
     })
 }
 

@@ -1,6 +1,7 @@
 //! Fetch: a response says what the replica had, and leaves when there is something to read or the time is over.
 
 use history::Seconds;
+use history::hosts::HostOf;
 use protocol::batch::Batches;
 use protocol::messages::FetchRequest;
 use protocol::messages::fetch_response::PartitionData;
@@ -115,7 +116,7 @@ impl Part<'_> {
                 Promise::State,
                 replica.isr.ever(x.read_ns, |isr| isr.contains(&NodeId(data.preferred_read_replica))),
                 "a consumer was sent to a replica outside the ISR",
-                format_args!("to node {}; the ISR is {:?}", data.preferred_read_replica, replica.isr.now()),
+                format_args!("to {}; the ISR is {:?}", HostOf(data.preferred_read_replica), replica.isr.now()),
             );
         }
     }

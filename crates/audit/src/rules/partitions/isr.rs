@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use history::Seconds;
+use history::hosts::HostOf;
 use protocol::messages::{AlterPartitionResponse, FetchRequest};
 use protocol::{ErrorCode, NodeId, Offset, PartitionEpoch, TopicPartition};
 use runtime::Observation;
@@ -136,7 +137,7 @@ impl Leaders {
                 Promise::Early,
                 highest >= needed,
                 "a leader adds a follower to the ISR that may lack committed records",
-                format_args!("node {id} has fetched at offset {highest}; it needs all below {needed}"),
+                format_args!("{} has fetched at offset {highest}; it needs all below {needed}", HostOf(id.0)),
             );
         }
         let lag = judge.node.limits?.replica_lag;
@@ -152,7 +153,12 @@ impl Leaders {
                 !has_all && !was_recent,
                 judge.why_untimely(caught_up_ns).filter(|_| !has_all),
                 "a leader removes a follower from the ISR that is caught up",
-                format_args!("node {id} was caught up at {}; the lag may be {}", Seconds(caught_up_ns), Seconds(lag)),
+                format_args!(
+                    "{} was caught up at {}; the lag may be {}",
+                    HostOf(id.0),
+                    Seconds(caught_up_ns),
+                    Seconds(lag)
+                ),
             );
         }
         Some(())
@@ -170,7 +176,7 @@ impl Leaders {
                 let has = asked.map(|(_, highest)| highest).or(replica.end.at(from_ns + 1).copied());
                 if let Some(behind_ns) = has.and_then(|has| replica.end.holds_since(from_ns, |end| *end > has)) {
                     let claim = "a leader keeps a follower in the ISR that lags";
-                    let detail = format_args!("node {id} has been behind since {}", Seconds(behind_ns));
+                    let detail = format_args!("{} has been behind since {}", HostOf(id.0), Seconds(behind_ns));
                     judge.on(&replica.partition).within(behind_ns, lag * 3 / 2, claim, detail);
                 }
             }

@@ -2,6 +2,7 @@
 
 use std::ops::RangeInclusive;
 
+use history::hosts::HostOf;
 use protocol::messages::{DeleteRecordsRequest, ListOffsetsRequest, MetadataRequest, OffsetForLeaderEpochRequest};
 use protocol::{ErrorCode, LeaderEpoch, Offset, TopicPartition};
 
@@ -182,7 +183,7 @@ pub fn delete_records(x: &Exchange<'_>, roles: &mut Roles) -> Option<()> {
                 Promise::Early,
                 behind.is_none(),
                 "DeleteRecords was answered before the replicas in sync had deleted",
-                format_args!("the log of node {behind:?} begins below {start}"),
+                format_args!("the log of {} begins below {start}", HostOf(behind.map_or(-1, |id| id.0))),
             );
         }
     }

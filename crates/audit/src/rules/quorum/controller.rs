@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use history::hosts::HostOf;
 use protocol::messages::{AllocateProducerIdsRequest, AlterPartitionRequest, BrokerRegistrationRequest};
 use protocol::{NodeId, Offset, TopicPartition, Uuid};
 use runtime::Observation;
@@ -137,8 +138,11 @@ impl Controller {
                 known.is_none_or(is_current) && result.leader_epoch >= asked.leader_epoch && matches!(steps, 0 | 1),
                 "the controller changed an ISR for a leader with old epochs",
                 format_args!(
-                    "node {} in leader epoch {} and partition epoch {} got partition epoch {}; it was {known:?}",
-                    request.broker_id, asked.leader_epoch, asked.partition_epoch, result.partition_epoch
+                    "{} in leader epoch {} and partition epoch {} got partition epoch {}; it was {known:?}",
+                    HostOf(request.broker_id),
+                    asked.leader_epoch,
+                    asked.partition_epoch,
+                    result.partition_epoch
                 ),
             );
             for member in asked.new_isr_with_epochs.iter().filter(|member| member.broker_epoch >= 0) {

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use history::Seconds;
+use history::hosts::HostOf;
 use protocol::messages::BrokerHeartbeatRequest;
 use protocol::{NodeId, Offset};
 
@@ -127,7 +128,7 @@ impl BrokerSessions {
                     heard_ns,
                     bound_ns,
                     claim,
-                    format_args!("node {id} was last heard at {}", Seconds(heard_ns)),
+                    format_args!("{} was last heard at {}", HostOf(id.0), Seconds(heard_ns)),
                 );
             }
         }
@@ -161,7 +162,7 @@ impl Term {
                 unaware.is_none(),
                 x.why_early(x.read_ns.saturating_sub(timeout)),
                 "a broker may shut down before the others know that its partitions have moved",
-                format_args!("node {node} has not read offset {from}"),
+                format_args!("{} has not read offset {from}", HostOf(node.0)),
             );
         } else {
             let knows = |session: &Session| session.offset.always(x.read_ns, |it| *it >= Some(moved_below.0 - 1));
@@ -171,7 +172,7 @@ impl Term {
                 Promise::Prompt,
                 !(others.all(|(_, session)| session.is_some_and(knows)) && heard.all(|(_, session)| knows(session))),
                 "a broker must wait with its shutdown although all others know that its partitions have moved",
-                format_args!("node {} had given them up below offset {moved_below}", key.0),
+                format_args!("{} had given them up below offset {moved_below}", HostOf(key.0.0)),
             );
         }
         Some(())

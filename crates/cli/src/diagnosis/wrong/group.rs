@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use history::Seconds;
+use history::{Seconds, counted};
 use protocol::{ApiKey, TopicPartition};
 use runtime::Observation;
 use transcript::{Exchange, Moment, Written};
@@ -107,7 +107,10 @@ impl<'a> Group<'a> {
             self.states.iter().rfind(|it| moment(it.0) < record.at).map_or(("Empty", 0), |it| (it.1, it.3));
         let age = Seconds(record.at.at_ns - last.at.at_ns);
         wrong(
-            format!("deletes an offset {age} after its commit, while the group is {state} with {members} members"),
+            format!(
+                "deletes an offset {age} after its commit, while the group is {state} with {}",
+                counted(members, "member")
+            ),
             Some(last),
         )
         .filter(|_| members > 0 || clues.is_of_offsets)

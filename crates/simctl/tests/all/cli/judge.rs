@@ -17,7 +17,11 @@ fn the_verdict_on_a_file_is_the_exit_code() {
     };
     let without = |word: &str| example().lines().filter(|line| !line.contains(word)).collect::<Vec<_>>().join("\n");
     judge(example(), 1, "acked-durable — an acknowledged record is gone");
-    judge(&without(r#""value": "b""#), 0, "acked-durable (1 acknowledged records)");
+    let held = judge(&without(r#""value": "b""#), 0, "PASS");
+    assert!(
+        held.lines().any(|it| it.split_whitespace().eq(["acked-durable", "acknowledged", "records", "1"])),
+        "{held}"
+    );
     judge(&without(r#""type": "re"#), 4, "orders/0: no complete `read_back`");
     judge(&without(r#""type": "end""#), 2, "history.jsonl:9:1: the file may be cut off");
     desk.run("judge nothing.jsonl", 2, "cannot read nothing.jsonl");

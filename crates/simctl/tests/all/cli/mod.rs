@@ -5,6 +5,7 @@ mod cluster;
 mod engines;
 mod judge;
 mod limits;
+mod reports;
 mod secrets;
 mod stories;
 mod study;

@@ -73,7 +73,7 @@ fn a_story_names_the_failed_sync_and_the_lost_answer() {
 #[test]
 fn a_panic_comes_before_the_promises_that_broke_after_it() {
     let printed = Desk::new().run("run coordinator-failover --seed 1 --plant no_session_after_load", 1, "  later    ");
-    assert!(printed.lines().find(|line| line.starts_with("FAIL")).unwrap().ends_with("panicked"), "{printed}");
+    assert!(printed.lines().skip(1).find(|line| line.starts_with("FAIL")).unwrap().ends_with("panicked"), "{printed}");
 }
 
 #[test]

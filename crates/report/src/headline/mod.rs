@@ -1,0 +1,138 @@
+//! The top of a run's report, in the terminal and on its page: the reason of the verdict, the key figures, and
+//! warnings.
+
+mod warnings;
+
+#[cfg(test)]
+mod tests;
+
+use history::{Seconds, counted};
+use serde::Serialize;
+
+use crate::format::{count, duration, megabytes, rate};
+use crate::measure::{Latency, PhaseRow, Totals, lag_max};
+use crate::result::{CheckOutcome, RunResult, SloVerdict, Verdict};
+
+#[derive(Clone, PartialEq, Eq, Debug, Serialize)]
+#[non_exhaustive]
+pub struct Headline {
+    /// Why the run has its verdict.
+    pub reason: String,
+    pub figures: Vec<KeyFigure>,
+    /// What would be misread without them.
+    pub warnings: Vec<String>,
+}
+
+#[derive(Clone, PartialEq, Eq, Debug, Serialize)]
+#[non_exhaustive]
+pub struct KeyFigure {
+    pub name: &'static str,
+    pub value: String,
+    /// Where the value is from, or what it is to be compared with.
+    pub note: String,
+    /// Whether records failed or were lost.
+    pub is_bad: bool,
+}
+
+impl KeyFigure {
+    const fn new(name: &'static str, value: String, note: String) -> Self {
+        Self { name, value, note, is_bad: false }
+    }
+
+    /// A number of records that should be 0.
+    fn harm(name: &'static str, records: u64, note: String) -> Self {
+        Self { is_bad: records > 0, ..Self::new(name, count(records), note) }
+    }
+}
+
+impl Headline {
+    pub fn of(result: &RunResult) -> Self {
+        let rows: Vec<&PhaseRow> = result.measured.phases.iter().filter(|row| row.measured).collect();
+        let figures = [
+            throughput(result, &rows),
+            worst_p99("p99", &rows, |row| &row.latency),
+            worst_p99("e2e p99", &rows, |row| &row.e2e),
+            lag(result, &rows),
+            outage(result),
+            errors(&rows),
+            lost(result),
+        ];
+        let figures = figures.into_iter().flatten().collect();
+        Self { reason: reason(result), figures, warnings: warnings::of(result) }
+    }
+}
+
+fn reason(result: &RunResult) -> String {
+    if !result.why.is_empty() {
+        return result.why.join(" ");
+    }
+    let met = result.slo.iter().filter(|row| row.verdict == SloVerdict::Met).count();
+    let held = result.checks.iter().filter(|row| matches!(row.outcome, CheckOutcome::Held { .. })).count();
+    format!("{} held, {} met", counted(held, "check"), counted(met, "objective"))
+}
+
+/// The mean over a ramp says nothing, so a ramp has its capacity instead.
+fn throughput(result: &RunResult, rows: &[&PhaseRow]) -> Option<KeyFigure> {
+    let totals = Totals::of(rows.iter().copied());
+    let acked_per_s = totals.throughput()?;
+    let bytes = rows.iter().map(|row| row.bytes_within).sum::<u64>() as f64;
+    let in_bytes = |per_s: f64| format!("{} MB/s", megabytes(per_s * bytes / totals.acked.max(1) as f64));
+    Some(match result.measured.ramps.last() {
+        Some(ramp) => {
+            let more = if ramp.is_saturated { "" } else { " or more" };
+            let note = format!("{}{more}, in {}", in_bytes(ramp.capacity_per_s), ramp.phase);
+            KeyFigure::new("capacity", rate(ramp.capacity_per_s), note)
+        }
+        None => {
+            let note = format!("{}; {} offered", in_bytes(acked_per_s), rate(totals.offered as f64 / totals.seconds));
+            KeyFigure::new("throughput", rate(acked_per_s), note)
+        }
+    })
+}
+
+fn worst_p99(name: &'static str, rows: &[&PhaseRow], of: fn(&PhaseRow) -> &Latency) -> Option<KeyFigure> {
+    let row = rows.iter().filter(|row| of(row).samples > 0).rev().max_by_key(|row| of(row).p99_us)?;
+    let load =
+        if rows.iter().any(|other| other.load != row.load) { format!("of {} ", row.load) } else { String::new() };
+    let note = format!("{load}in {}, where p50 is {}", row.phase, duration(of(row).p50_us * 1_000));
+    Some(KeyFigure::new(name, duration(of(row).p99_us * 1_000), note))
+}
+
+fn lag(result: &RunResult, rows: &[&PhaseRow]) -> Option<KeyFigure> {
+    rows.iter().find(|row| row.e2e.samples > 0)?;
+    let bins = &result.measured.bins;
+    let end_ns = result.windows.last()?.end_ns;
+    let of_phases = result.windows.iter().filter(|window| window.measured).filter_map(|window| {
+        Some((lag_max(bins.iter().filter(|bin| bin.has_lag_of(window.start_ns..window.end_ns, end_ns)))?, &window.name))
+    });
+    let (most, phase) = of_phases.rev().max_by_key(|(most, _)| *most)?;
+    let last_ns = bins.last()?.at_ns;
+    let left = lag_max(bins.iter().filter(|bin| bin.at_ns == last_ns))?;
+    Some(KeyFigure::new("lag max", count(most), format!("in {phase}; {} at the end", count(left))))
+}
+
+fn outage(result: &RunResult) -> Option<KeyFigure> {
+    let Some(outage) = result.outages.iter().max_by_key(|outage| outage.longest_ns) else {
+        let none = KeyFigure::new("outage", "none".to_owned(), "of more than 500ms".to_owned());
+        return (!result.measured.faults.is_empty() && !result.measured.bins.is_empty()).then_some(none);
+    };
+    let partitions = counted(outage.of, "partition");
+    let note = format!("from {:.1}, {} of {partitions}", Seconds(outage.from_ns), outage.partitions);
+    Some(KeyFigure::new("outage", duration(outage.longest_ns), note))
+}
+
+fn errors(rows: &[&PhaseRow]) -> Option<KeyFigure> {
+    let totals = Totals::of(rows.iter().copied());
+    (totals.offered > 0)
+        .then(|| KeyFigure::harm("errors", totals.errors, format!("of {} offered", count(totals.offered))))
+}
+
+fn lost(result: &RunResult) -> Option<KeyFigure> {
+    let has_records = result.measured.phases.iter().any(|row| row.acked > 0);
+    let lost = result.measured.lost;
+    // A cluster that is broken or stuck may not have been read to its end, and then 0 would claim too much.
+    let is_known = lost > 0 || result.verdict != Verdict::Safety && result.stuck.is_empty();
+    let has_logs = result.conditions.timers.is_some();
+    let note = "acknowledged records of topics without compaction".to_owned();
+    (is_known && has_logs && has_records).then(|| KeyFigure::harm("lost", lost, note))
+}

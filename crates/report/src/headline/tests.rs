@@ -1,0 +1,58 @@
+//! The key figures and warnings of a run that is made by hand.
+
+use super::*;
+use crate::measure::made_up::S;
+use crate::measure::{GroupRow, Rebalance};
+use crate::tests::result;
+
+fn figure(result: &RunResult, name: &str) -> Option<(String, String)> {
+    Headline::of(result).figures.into_iter().find(|it| it.name == name).map(|it| (it.value, it.note))
+}
+
+#[test]
+fn key_figures_are_those_of_the_measured_phases() {
+    let mut result = result();
+    result.measured.phases[0].latency.p99_us = 9_000_000;
+    assert_eq!(figure(&result, "p99").unwrap(), ("1.88s".into(), "in failover, where p50 is 2.0ms".into()));
+    result.measured.phases.iter_mut().for_each(|row| row.bytes_within = row.acked_within * 2_000);
+    assert_eq!(figure(&result, "throughput").unwrap(), ("1.0k/s".into(), "2.00 MB/s; 1.0k/s offered".into()));
+}
+
+#[test]
+fn a_broken_run_does_not_claim_that_nothing_was_lost() {
+    let mut result = result();
+    assert_eq!(figure(&result, "lost").unwrap().0, "0");
+    result.verdict = Verdict::Safety;
+    assert_eq!(figure(&result, "lost"), None);
+    result.measured.lost = 15;
+    assert_eq!(figure(&result, "lost").unwrap().0, "15");
+}
+
+#[test]
+fn only_a_first_rebalance_within_a_measured_phase_is_a_warning() {
+    let warnings = |first_end_ns| {
+        let mut result = result();
+        let rebalance = |start_ns, end_ns| Rebalance { start_ns, end_ns, generation: 1, members: 2 };
+        let rebalances = vec![rebalance(0, first_end_ns), rebalance(11 * S, 13 * S)];
+        result.measured.groups.push(GroupRow { group: "feed".into(), rebalances, ..GroupRow::default() });
+        Headline::of(&result).warnings
+    };
+    assert_eq!(warnings(4 * S), [""; 0]);
+    let [only] = &warnings(6 * S)[..] else { panic!("{:?}", warnings(6 * S)) };
+    assert!(only.starts_with("steady: the first rebalance of feed takes 2.00s of this phase"), "{only}");
+}
+
+#[test]
+fn a_fault_reaches_into_the_next_phase_until_it_ends_or_the_service_recovers() {
+    // The fault begins at 15 s, and the phase `after` lasts from 16 s to 20 s.
+    let warnings = |hits, end_ns, recover_ns| {
+        let mut result = result();
+        let row = &mut result.measured.faults[1];
+        (row.span.hits, row.span.end_ns, row.recover_ns) = (hits, end_ns, Some(recover_ns));
+        Headline::of(&result).warnings
+    };
+    assert_eq!(warnings(1, 17 * S, 0), ["after: the fault cut of an earlier phase reaches 1.00s into this one"]);
+    assert_eq!(warnings(1, 16 * S, 4 * S), ["after: the fault cut of an earlier phase reaches 3.00s into this one"]);
+    assert_eq!(warnings(1, 20 * S, 0), [""; 0], "the phase measures the cluster under this fault");
+    assert_eq!(warnings(0, 17 * S, 0), [""; 0], "it had no effect");
+}

@@ -1,0 +1,91 @@
+//! Sentences that keep a run from being misread: figures of a measured phase that have their cause outside of it, and
+//! a planted bug that had no part in the run.
+
+use history::{Seconds, counted};
+
+use crate::format::duration;
+use crate::measure::{FaultRow, PhaseRow, Spill, Window, late_after};
+use crate::result::RunResult;
+
+/// What reaches less far into a phase is not worth a warning.
+const REACH_NS: u64 = 100_000_000;
+
+pub(super) fn of(result: &RunResult) -> Vec<String> {
+    let plant = result.plant.iter().filter(|_| result.usage.is_plant_unreached);
+    let mut warnings: Vec<String> = plant
+        .map(|plant| format!("the code of the planted bug {plant} never ran, so this run says nothing about it"))
+        .collect();
+    let rows = &result.measured.phases;
+    let several = rows.iter().any(|row| row.load != rows[0].load);
+    for window in result.windows.iter().filter(|window| window.measured) {
+        let is_own = |row: &PhaseRow| row.phase == window.name && row.offered > 0;
+        if !rows.iter().any(is_own) {
+            continue;
+        }
+        let texts = first_rebalances(result, window).chain(earlier_fault(result, window));
+        warnings.extend(texts.map(|text| format!("{}: {text}", window.name)));
+        for (row, more) in rows.iter().zip(&result.usage.delivery.phases).filter(|(row, _)| is_own(row)) {
+            let head = if several { format!("{}, {}", row.phase, row.load) } else { row.phase.clone() };
+            let backlog = more.notable_backlog(row).map(|backlog| {
+                format!("the throughput includes a backlog of {} of earlier phases", counted(backlog, "record"))
+            });
+            let spill = more.spill.as_ref().and_then(|spill| later_fault(row, spill));
+            warnings.extend(backlog.into_iter().chain(spill).map(|text| format!("{head}: {text}")));
+        }
+    }
+    warnings
+}
+
+fn first_rebalances<'a>(result: &'a RunResult, window: &'a Window) -> impl Iterator<Item = String> + 'a {
+    result.measured.groups.iter().filter_map(|group| {
+        let first = group.rebalances.first()?;
+        let within = first.end_ns.min(window.end_ns).checked_sub(first.start_ns.max(window.start_ns))?;
+        (within >= REACH_NS).then(|| {
+            format!(
+                "the first rebalance of {} takes {} of this phase, which raises e2e and lag; to leave it out, measure \
+                 from after {:.1}",
+                group.group,
+                duration(within),
+                Seconds(first.end_ns)
+            )
+        })
+    })
+}
+
+/// The fault of an earlier phase that reaches furthest into this one. A fault that lasts for the whole phase is what
+/// that phase measures, once the service has recovered.
+fn earlier_fault(result: &RunResult, window: &Window) -> Option<String> {
+    let reach = |row: &FaultRow| {
+        let span = &row.span;
+        let recovered_ns = span.start_ns + row.recover_ns.or(row.recover_after_ns).unwrap_or(0);
+        let ended_ns = if span.end_ns < window.end_ns { span.end_ns } else { 0 };
+        recovered_ns.max(ended_ns).min(window.end_ns).saturating_sub(window.start_ns)
+    };
+    let earlier = result.measured.faults.iter().filter(|row| row.span.hits > 0 && row.span.start_ns < window.start_ns);
+    let row = earlier.max_by_key(|row| reach(row)).filter(|row| reach(row) >= REACH_NS)?;
+    Some(format!("the fault {} of an earlier phase reaches {} into this one", row.span.label, duration(reach(row))))
+}
+
+fn later_fault(row: &PhaseRow, spill: &Spill) -> Option<String> {
+    let own = spill.own_max_us;
+    let own_e2e = spill.own_e2e_max_us;
+    let columns = [
+        ("p50", row.latency.p50_us, own),
+        ("p99", row.latency.p99_us, own),
+        ("p99.9", row.latency.p999_us, own),
+        ("max", row.latency.max_us, own),
+        ("e2e p50", row.e2e.p50_us, own_e2e),
+        ("e2e p99", row.e2e.p99_us, own_e2e),
+    ];
+    let raised = columns.iter().filter(|(_, value, own)| value * 1_000 > late_after(own * 1_000));
+    let names: Vec<&str> = (spill.errors > 0).then_some("errors").into_iter().chain(raised.map(|it| it.0)).collect();
+    (!names.is_empty()).then(|| {
+        format!(
+            "{} raised by the fault {} of a later phase, which caught {} on the way; max until then {}",
+            names.join(", "),
+            spill.fault,
+            counted(spill.records, "record"),
+            duration(own * 1_000)
+        )
+    })
+}

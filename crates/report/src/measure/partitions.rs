@@ -1,0 +1,84 @@
+//! How the records of the measured phases are spread over the partitions of their topics.
+
+use std::cmp::Reverse;
+use std::collections::BTreeMap;
+
+use history::SendOutcome;
+use protocol::TopicPartition;
+use serde::Serialize;
+
+use crate::measure::input::Input;
+use crate::measure::latency::{Samples, Times};
+
+/// The most rows.
+const BUSIEST: usize = 24;
+
+/// The acknowledged records of one partition that were to be sent in a measured phase.
+#[derive(Clone, PartialEq, Eq, Debug, Serialize)]
+#[non_exhaustive]
+pub struct PartitionRow {
+    pub partition: String,
+    pub records: u64,
+    /// Bytes of their values.
+    pub bytes: u64,
+    /// The records of all partitions of its topic.
+    pub topic_records: u64,
+    pub topic_partitions: u64,
+    /// Whether it got more than 150 % of an even share, by more than chance explains.
+    pub is_hot: bool,
+    pub p99_us: u64,
+    /// `None` if the topic has no consumer.
+    pub e2e_p99_us: Option<u64>,
+}
+
+#[derive(Default)]
+struct Tally {
+    records: u64,
+    bytes: u64,
+    latency: Samples,
+    e2e: Samples,
+}
+
+/// The hot partitions, and then the others with the most records.
+pub(super) fn busiest(input: &Input<'_>, first_read: &[u64]) -> Vec<PartitionRow> {
+    let history = input.history;
+    let mut tallies: BTreeMap<&TopicPartition, Tally> =
+        history.partitions.iter().map(|partition| (partition, Tally::default())).collect();
+    let is_consumed: Vec<bool> = history.loads.iter().map(|load| input.is_consumed(&load.topic)).collect();
+    for (send, read_ns) in history.sends.iter().zip(first_read) {
+        if matches!(send.outcome, SendOutcome::Ok(_)) && input.is_measured(send.intended_ns) {
+            let times = Times::of(send, is_consumed[usize::from(send.load)].then_some(*read_ns), input.end_ns);
+            let tally = tallies.entry(&send.partition).or_default();
+            tally.records += 1;
+            tally.bytes += u64::from(send.size);
+            tally.latency.add(times.latency.0, times.latency.1);
+            times.e2e.into_iter().for_each(|(nanos, censored)| tally.e2e.add(nanos, censored));
+        }
+    }
+    let mut topics: BTreeMap<&str, (u64, u64)> = BTreeMap::new();
+    for (partition, tally) in &tallies {
+        let (records, partitions) = topics.entry(&partition.topic).or_default();
+        *records += tally.records;
+        *partitions += 1;
+    }
+    let rows = tallies.into_iter().filter(|(_, tally)| tally.records > 0).map(|(partition, tally)| {
+        let (topic_records, topic_partitions) = topics[&*partition.topic];
+        let even = topic_records as f64 / topic_partitions as f64;
+        let e2e = tally.e2e.summary();
+        PartitionRow {
+            partition: partition.to_string(),
+            records: tally.records,
+            bytes: tally.bytes,
+            topic_records,
+            topic_partitions,
+            // With random keys the standard deviation is at most the root of the even share.
+            is_hot: tally.records as f64 > (1.5 * even).max(even + 5.0 * even.sqrt() + 5.0),
+            p99_us: tally.latency.summary().p99_us,
+            e2e_p99_us: (e2e.samples > 0).then_some(e2e.p99_us),
+        }
+    });
+    let mut rows: Vec<PartitionRow> = rows.collect();
+    rows.sort_by_key(|row| Reverse((row.is_hot, row.records)));
+    rows.truncate(BUSIEST);
+    rows
+}

@@ -1,0 +1,172 @@
+//! What all plots share: the colours of the pages, a drawing area of plotters that becomes SVG, texts and a legend.
+//!
+//! A plot is drawn in the light colours, and a style sheet in it replaces them if the reader prefers dark ones. Plots
+//! are narrow, so that their texts can be read on a phone.
+
+use plotters::coord::Shift;
+use plotters::prelude::*;
+use plotters::style::text_anchor::{HPos, Pos, VPos};
+use unicode_width::UnicodeWidthStr;
+
+use crate::markup::legal;
+
+pub type Area<'a> = DrawingArea<SVGBackend<'a>, Shift>;
+pub type DrawResult = Result<(), DrawingAreaErrorKind<std::io::Error>>;
+
+const fn rgb(hex: u32) -> RGBColor {
+    let [_, red, green, blue] = hex.to_be_bytes();
+    RGBColor(red, green, blue)
+}
+
+const CARD: RGBColor = rgb(0xffffff);
+pub const TEXT: RGBColor = rgb(0x1b2230);
+pub const DIM: RGBColor = rgb(0x596377);
+pub const GRID: RGBColor = rgb(0xdde1e8);
+pub const WARN: RGBColor = rgb(0xa36200);
+pub const BAD: RGBColor = rgb(0xc2252d);
+pub const IDLE: RGBColor = rgb(0x9aa3b3);
+/// The colours of curves, in the order in which they are given out.
+pub const SERIES: [RGBColor; 6] =
+    [rgb(0x0b6bcb), rgb(0xc2408f), rgb(0x008a8a), rgb(0x7a7a00), rgb(0x8a4fd3), rgb(0x8c5a3c)];
+
+/// Each colour: its name in a page's style sheet, its light value and its dark one.
+const PALETTE: [(&str, RGBColor, RGBColor); 15] = [
+    ("page", rgb(0xf5f6f8), rgb(0x10141b)),
+    ("card", CARD, rgb(0x191f29)),
+    ("text", TEXT, rgb(0xe3e8f0)),
+    ("dim", DIM, rgb(0x9ba6b8)),
+    ("line", GRID, rgb(0x303948)),
+    ("good", rgb(0x17753c), rgb(0x56c983)),
+    ("warn", WARN, rgb(0xeeb04a)),
+    ("bad", BAD, rgb(0xff7b80)),
+    ("idle", IDLE, rgb(0x667085)),
+    ("c0", SERIES[0], rgb(0x62aeff)),
+    ("c1", SERIES[1], rgb(0xf78acb)),
+    ("c2", SERIES[2], rgb(0x3fd0c9)),
+    ("c3", SERIES[3], rgb(0xc9c95a)),
+    ("c4", SERIES[4], rgb(0xbf95ff)),
+    ("c5", SERIES[5], rgb(0xd6a283)),
+];
+
+const DARK: &str = "@media (prefers-color-scheme: dark)";
+
+/// The font of labels. In SVG it has some 12 pixels.
+const FONT: (&str, i32) = ("system-ui, sans-serif", 15);
+/// The width of a letter in a wide font, in pixels.
+pub const LETTER: i32 = 7;
+/// The height of a line of text, in pixels.
+pub const LINE: i32 = 18;
+/// The space between the edge of a plot and its texts, in pixels.
+pub const MARGIN: i32 = 10;
+
+/// A colour as plotters writes it.
+fn hex(RGBColor(red, green, blue): RGBColor) -> String {
+    format!("#{red:02X}{green:02X}{blue:02X}")
+}
+
+/// The colours as variables for the style sheet of a page.
+pub fn css_variables() -> String {
+    let light = PALETTE.map(|(name, light, _)| format!("--{name}: {};", hex(light))).join(" ");
+    let dark = PALETTE.map(|(name, _, dark)| format!("--{name}: {};", hex(dark))).join(" ");
+    format!(":root {{ {light} }}\n{DARK} {{ :root {{ {dark} }} }}\n")
+}
+
+/// The SVG of a plot with this width, height and title.
+pub fn render(size: (u32, u32), title: &str, draw: &dyn Fn(&Area<'_>) -> DrawResult) -> String {
+    let mut svg = String::new();
+    let area = SVGBackend::with_string(&mut svg, size).into_drawing_area();
+    let font = (FONT.0, 17).into_font().style(FontStyle::Bold).color(&TEXT);
+    area.fill(&CARD)
+        .and_then(|()| draw(&area))
+        .and_then(|()| area.draw(&Text::new(legal(title), (MARGIN, MARGIN), font)))
+        .and_then(|()| area.present())
+        .expect("a String takes everything");
+    drop(area);
+    let mut rules = String::new();
+    for (_, light, dark) in PALETTE {
+        for property in ["fill", "stroke"] {
+            let attribute = format!("{property}=\"{}\"", hex(light));
+            if svg.contains(&attribute) {
+                rules.push_str(&format!("[{attribute}] {{ {property}: {} }} ", hex(dark)));
+            }
+        }
+    }
+    svg.replacen('\n', &format!("\n<style>{DARK} {{ {rules}}}</style>\n"), 1)
+}
+
+/// The style of labels in a colour.
+pub fn font(colour: RGBColor) -> TextStyle<'static> {
+    FONT.into_font().color(&colour)
+}
+
+/// The width of a label in pixels.
+pub fn width_of(text: &str) -> i32 {
+    LETTER * text.width() as i32
+}
+
+/// Writes a label whose middle line passes through `at`.
+pub fn label(area: &Area<'_>, text: &str, at: (i32, i32), anchor: HPos) -> DrawResult {
+    label_in(TEXT, area, text, at, anchor)
+}
+
+/// Like [`label`], in another colour.
+pub fn label_in(colour: RGBColor, area: &Area<'_>, text: &str, at: (i32, i32), anchor: HPos) -> DrawResult {
+    area.draw(&Text::new(legal(text), at, font(colour).pos(Pos::new(anchor, VPos::Center))))
+}
+
+/// Names with their colours, in as many rows as they need.
+pub struct Legend<'a> {
+    /// Each with its distance from the left edge and from the first row.
+    entries: Vec<(&'a str, RGBAColor, (i32, i32))>,
+}
+
+impl<'a> Legend<'a> {
+    /// `width` is that of the plot.
+    pub fn new(entries: impl Iterator<Item = (&'a str, RGBAColor)>, width: i32) -> Self {
+        let (mut x, mut y) = (MARGIN, 0);
+        let place = |(name, colour)| {
+            let needed = width_of(name) + 28;
+            if x > MARGIN && x + needed > width {
+                (x, y) = (MARGIN, y + LINE);
+            }
+            x += needed;
+            (name, colour, (x - needed, y))
+        };
+        Self { entries: entries.map(place).collect() }
+    }
+
+    pub fn height(&self) -> i32 {
+        self.entries.last().map_or(0, |(.., (_, y))| y + LINE)
+    }
+
+    pub fn draw(&self, area: &Area<'_>, top: i32) -> DrawResult {
+        for &(name, colour, (x, y)) in &self.entries {
+            let middle = top + y + LINE / 2;
+            area.draw(&Circle::new((x + 5, middle), 5, colour.filled()))?;
+            label(area, name, (x + 14, middle), HPos::Left)?;
+        }
+        Ok(())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn every_colour_of_a_plot_has_a_dark_one() {
+        let svg = render((100, 100), "title", &|area| area.draw(&PathElement::new([(0, 0), (9, 9)], SERIES[0])));
+        let style = svg.lines().nth(1).unwrap();
+        for rule in [r##"[fill="#FFFFFF"] { fill: #191F29 }"##, r##"[stroke="#0B6BCB"] { stroke: #62AEFF }"##] {
+            assert!(style.starts_with("<style>@media") && style.contains(rule), "{style}");
+        }
+        assert!(css_variables().contains("--c0: #0B6BCB;") && css_variables().contains("--c0: #62AEFF;"));
+    }
+
+    #[test]
+    fn a_legend_that_is_too_wide_takes_more_rows() {
+        let height =
+            |width| Legend::new(["offered", "acknowledged"].map(|it| (it, DIM.into())).into_iter(), width).height();
+        assert_eq!([height(400), height(150)], [LINE, 2 * LINE]);
+    }
+}

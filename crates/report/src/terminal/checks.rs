@@ -1,0 +1,98 @@
+//! The checks of a run or of a history: in one line, and one by one.
+
+use std::collections::BTreeMap;
+
+use crate::format::{count, words_of, wrap};
+use crate::result::{CheckOutcome, CheckRow};
+use crate::terminal::page::{Style, WIDTH, push, table};
+
+/// The slug of a check that judged no item, and the reason.
+type Idle<'a> = (&'a str, &'a str);
+
+pub(super) struct Checks<'a> {
+    pub rows: &'a [CheckRow],
+    /// The slug, the number of items, and the reason.
+    pub excused: &'a [(&'a str, u64, &'a str)],
+}
+
+impl Checks<'_> {
+    /// Those that held: the slug, the number of judged items, and what these are.
+    fn held(&self) -> impl Iterator<Item = (&str, u64, &str)> {
+        self.rows.iter().filter_map(|row| match &row.outcome {
+            CheckOutcome::Held { judged, unit } => Some((row.slug.as_str(), *judged, unit.as_str())),
+            _ => None,
+        })
+    }
+
+    /// Those that excused all their items, and those that had none.
+    fn idle(&self) -> (Vec<Idle<'_>>, Vec<Idle<'_>>) {
+        let idle = self.rows.iter().filter_map(|row| match &row.outcome {
+            CheckOutcome::NothingToJudge { why } => Some((row.slug.as_str(), why.as_str())),
+            _ => None,
+        });
+        idle.partition(|(slug, _)| self.excused.iter().any(|(of, ..)| of == slug))
+    }
+
+    /// The counts in a line, and the broken promises. `is_listed`: whether [`Self::list`] follows.
+    pub(super) fn brief(&self, out: &mut String, style: Style, is_listed: bool) {
+        let violations = self.rows.iter().filter_map(|row| match &row.outcome {
+            CheckOutcome::Violated(violation) => Some((&row.slug, violation)),
+            _ => None,
+        });
+        let held = self.held().count();
+        let mut text = match held + violations.clone().count() {
+            0 => "none judged".to_owned(),
+            all => format!("{held}/{all} held, items judged {}", count(self.held().map(|it| it.1).sum())),
+        };
+        text.push_str(&format!(", excused {}", count(self.excused.iter().map(|it| it.1).sum())));
+        let (all_excused, empty) = self.idle();
+        for (checks, what) in [(&all_excused, "excused every item"), (&empty, "had nothing to judge")] {
+            text.extend((!checks.is_empty()).then(|| format!("; {} {what}", checks.len())));
+        }
+        text.push_str(if is_listed { "" } else { " (-v lists all)" });
+        wrap("  checks   ", &words_of(&text), " ", WIDTH).iter().for_each(|line| push(out, line));
+        for (slug, violation) in violations {
+            let allowed = if violation.allowed { " (allowed)" } else { "" };
+            for line in wrap("  broken   ", &words_of(&format!("{slug} — {}{allowed}", violation.claim)), " ", WIDTH)
+            {
+                push(out, &style.bad(&line));
+            }
+        }
+        if is_listed || self.excused.is_empty() {
+            return;
+        }
+        let mut by_check: BTreeMap<&str, u64> = BTreeMap::new();
+        self.excused.iter().for_each(|(slug, items, _)| *by_check.entry(slug).or_default() += items);
+        let words = by_check.into_iter().map(|(slug, items)| match self.held().find(|it| it.0 == slug) {
+            Some((_, judged, _)) => format!("{slug} {} of {}", count(items), count(items + judged)),
+            None if all_excused.iter().any(|it| it.0 == slug) => format!("{slug} all {}", count(items)),
+            None => format!("{slug} {}", count(items)),
+        });
+        wrap("  excused  ", &words.collect::<Vec<_>>(), " · ", WIDTH).iter().for_each(|line| push(out, line));
+    }
+
+    /// What each check judged and excused.
+    pub(super) fn list(&self, out: &mut String, style: Style) {
+        let rows: Vec<Vec<String>> =
+            self.held().map(|(slug, judged, unit)| vec![slug.to_owned(), unit.to_owned(), count(judged)]).collect();
+        if !rows.is_empty() {
+            table(out, &["held", "items", "judged"], &rows, 2);
+        }
+        for (slug, items, why) in self.excused {
+            for line in wrap("  excused  ", &words_of(&format!("{slug}: {}, as {why}", count(*items))), " ", WIDTH) {
+                push(out, &line);
+            }
+        }
+        let (mut told, empty) = self.idle();
+        let mut last = None;
+        if style.verbose {
+            told.extend(empty);
+        } else if !empty.is_empty() {
+            let slugs: Vec<&str> = empty.iter().map(|(slug, _)| *slug).collect();
+            last = Some(format!("{} had nothing to judge (-v says why)", slugs.join(", ")));
+        }
+        for text in told.iter().map(|(slug, why)| format!("{slug}: {why}")).chain(last) {
+            wrap("  idle     ", &words_of(&text), " ", WIDTH).iter().for_each(|line| push(out, &style.dim(line)));
+        }
+    }
+}
