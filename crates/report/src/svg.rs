@@ -125,7 +125,7 @@ impl<'a> Legend<'a> {
     pub fn new(entries: impl Iterator<Item = (&'a str, RGBAColor)>, width: i32) -> Self {
         let (mut x, mut y) = (MARGIN, 0);
         let place = |(name, colour)| {
-            let needed = width_of(name) + 28;
+            let needed = width_of(name) + 32;
             if x > MARGIN && x + needed > width {
                 (x, y) = (MARGIN, y + LINE);
             }

@@ -49,7 +49,8 @@ function distributions(scenario, failed) {
     const title = runs === 1 ? `seed ${first}` : `seeds ${first} to ${last}: ${bad} of ${runs} did not pass`;
     return runLink((bad > 0 && own.find((run) => first <= run.seed && run.seed <= last)) || {}, "", { title, "data-tone": bad > 0 ? "bad" : "good" });
   });
-  const curves = spreads(scenario).map(([name, figure, show]) => curve(name,
+  const curves = spreads(scenario).map(([name, figure, show]) => curve(
+    `${name}: median ${show(figure.median)}, worst ${show(figure.worst)} (seed ${figure.seed})`,
     Array.from(figure.percentiles, (value, index) => [value, index + 1]), [show, (share) => `${share} %`]));
   return [html("div", { class: "strip" }, strip), html("div", { class: "columns" }, curves), note("Each curve shows the share of the runs with at most this value.")];
 }

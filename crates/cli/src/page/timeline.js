@@ -13,8 +13,8 @@ const fitted = (text, pixels) => {
   return text.length <= room ? text : room < 5 ? (word.length <= room ? word : "") : `${text.slice(0, room - 1)}…`;
 };
 
-/** The colour of a tone; a host has one of its own. @type {(tone: string) => string} */
-const colourOf = (tone) => (/\d/.test(tone) ? `c${(parseInt(tone.slice(1)) + COLOURS - 1) % COLOURS}` : tone);
+/** The colour of a tone; a host has one of its own, and the reddish one comes last. @type {(tone: string) => string} */
+const colourOf = (tone) => (/\d/.test(tone) ? `c${[1, 0, 4, 2, 3, 5][parseInt(tone.slice(1)) % COLOURS]}` : tone);
 
 /** From 0 to a round number. @type {(most: number, show: Scale["show"]) => Scale} */
 const linearScale = (most, show) => {
@@ -122,7 +122,7 @@ class Drawing {
     this.heading(title);
     let x = Math.max(this.left, 8.4 * title.length + 14);
     for (const [name, colour] of entries) {
-      const width = LETTER * name.length + 24;
+      const width = LETTER * name.length + 28;
       if (x + width > this.width) [x, this.y] = [0, this.y + 17];
       if (colour) this.names.append(svg("circle", { cx: x + 5, cy: this.y + 18, r: 4.5, fill: `var(--${colour})` }));
       this.names.append(label(x + (colour ? 14 : 0), this.y + 22, fitted(name, this.width - 14), { class: colour ? "halo" : "dim halo" }));
@@ -173,7 +173,9 @@ class Drawing {
     /** @type {Curve[]} */
     const counts = [[series.offered_per_s, "offered", "idle"], [series.consumed_per_s, "consumed", "c2"], [series.errors_per_s, "errors", "bad"], [series.acked_per_s, "acknowledged", "c0"]];
     this.chart("Throughput", counts.filter(([values]) => values.some(Boolean)), faults, rates(series.offered_per_s));
-    this.chart("MB/s", [[series.bytes_per_s, "acknowledged", "c0"]], faults, linearScale(usualTop(this.visible(series.bytes_per_s)), megabytes));
+    const [bytes, records] = [series.bytes_per_s, series.acked_per_s].map((values) => this.visible(values).reduce((sum, value) => sum + value, 0));
+    const offeredBytes = (usualTop(this.visible(series.offered_per_s)) * bytes) / (records || 1);
+    this.chart("MB/s", [[series.bytes_per_s, "acknowledged", "c0"]], faults, linearScale(offeredBytes, megabytes));
     latencies("Latency", [[series.e2e_p99_us, "e2e p99", "c2"], [series.max_us, "max", "idle"], [series.p99_us, "p99", "c1"], [series.p50_us, "p50", "c0"]]);
     if (readers.length > 0) {
       this.chart("Consumer lag", each(readers, "lag"), faults, linearScale(Math.max(0, ...this.visible(...readers.map((row) => row.lag))), brief));

@@ -9,6 +9,7 @@ mod tests;
 use history::{Seconds, counted};
 use serde::Serialize;
 
+use crate::circumstances::OutageRow;
 use crate::format::{count, duration, megabytes, rate};
 use crate::measure::{Latency, PhaseRow, Totals, lag_max};
 use crate::result::{CheckOutcome, RunResult, SloVerdict, Verdict};
@@ -112,9 +113,11 @@ fn lag(result: &RunResult, rows: &[&PhaseRow]) -> Option<KeyFigure> {
 }
 
 fn outage(result: &RunResult) -> Option<KeyFigure> {
-    let Some(outage) = result.outages.iter().max_by_key(|outage| outage.longest_ns) else {
-        let none = KeyFigure::new("outage", "none".to_owned(), "of more than 500ms".to_owned());
-        return (!result.measured.faults.is_empty() && !result.measured.bins.is_empty()).then_some(none);
+    let measured = || result.windows.iter().filter(|window| window.measured);
+    let counts = |outage: &&OutageRow| measured().any(|it| outage.from_ns < it.end_ns && it.start_ns < outage.to_ns);
+    let Some(outage) = result.outages.iter().filter(counts).max_by_key(|outage| outage.longest_ns) else {
+        let none = KeyFigure::new("outage", "none".to_owned(), "of more than 500ms in a measured phase".to_owned());
+        return (!result.measured.faults.is_empty() && result.measured.overall.samples > 0).then_some(none);
     };
     let partitions = counted(outage.of, "partition");
     let note = format!("from {:.1}, {} of {partitions}", Seconds(outage.from_ns), outage.partitions);
@@ -133,6 +136,6 @@ fn lost(result: &RunResult) -> Option<KeyFigure> {
     // A cluster that is broken or stuck may not have been read to its end, and then 0 would claim too much.
     let is_known = lost > 0 || result.verdict != Verdict::Safety && result.stuck.is_empty();
     let has_logs = result.conditions.timers.is_some();
-    let note = "acknowledged records of topics without compaction".to_owned();
+    let note = "acknowledged records, compacted topics aside".to_owned();
     (is_known && has_logs && has_records).then(|| KeyFigure::harm("lost", lost, note))
 }

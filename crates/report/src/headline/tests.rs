@@ -16,6 +16,9 @@ fn key_figures_are_those_of_the_measured_phases() {
     assert_eq!(figure(&result, "p99").unwrap(), ("1.88s".into(), "in failover, where p50 is 2.0ms".into()));
     result.measured.phases.iter_mut().for_each(|row| row.bytes_within = row.acked_within * 2_000);
     assert_eq!(figure(&result, "throughput").unwrap(), ("1.0k/s".into(), "2.00 MB/s; 1.0k/s offered".into()));
+    assert_eq!(figure(&result, "outage").unwrap().0, "2.00s");
+    result.windows[2].measured = false;
+    assert_eq!(figure(&result, "outage").unwrap().0, "none");
 }
 
 #[test]

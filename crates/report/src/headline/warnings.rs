@@ -42,8 +42,8 @@ fn first_rebalances<'a>(result: &'a RunResult, window: &'a Window) -> impl Itera
         let within = first.end_ns.min(window.end_ns).checked_sub(first.start_ns.max(window.start_ns))?;
         (within >= REACH_NS).then(|| {
             format!(
-                "the first rebalance of {} takes {} of this phase, which raises e2e and lag; to leave it out, measure \
-                 from after {:.1}",
+                "the first rebalance of {} takes {} of this phase, which raises latencies and lag; it ends at {:.1}, \
+                 and a longer warm-up would leave it out",
                 group.group,
                 duration(within),
                 Seconds(first.end_ns)

@@ -212,6 +212,8 @@ fn phases(out: &mut String, result: &RunResult, style: Style) {
     }
     let several = rows.iter().any(|row| row.load != rows[0].load);
     let consumed = rows.iter().any(|row| row.e2e.samples > 0);
+    // The names of the loads take the room of one column.
+    let has_e2e_p50 = consumed && (!several || style.verbose);
     let mut head = vec!["phase"];
     if several {
         head.push("load");
@@ -220,8 +222,9 @@ fn phases(out: &mut String, result: &RunResult, style: Style) {
     if style.verbose {
         head.extend(["service p99", "late p99"]);
     }
+    head.extend(has_e2e_p50.then_some("e2e p50"));
     if consumed {
-        head.extend(["e2e p50", "e2e p99", "lag max"]);
+        head.extend(["e2e p99", "lag max"]);
     }
     let body: Vec<Vec<String>> = rows
         .iter()
@@ -244,8 +247,8 @@ fn phases(out: &mut String, result: &RunResult, style: Style) {
                 cells.push(micros(row.service.p99_us, &row.service));
                 cells.push(micros(row.schedule_lag.p99_us, &row.schedule_lag));
             }
+            cells.extend(has_e2e_p50.then(|| micros(row.e2e.p50_us, &row.e2e)));
             if consumed {
-                cells.push(micros(row.e2e.p50_us, &row.e2e));
                 cells.push(micros(row.e2e.p99_us, &row.e2e));
                 cells.push(count(row.lag_max));
             }
