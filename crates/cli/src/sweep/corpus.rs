@@ -1,4 +1,5 @@
-//! Coverage-guided seeds: a folder of plans that reached something new, from which half of the seeds get a changed plan.
+//! Coverage-guided seeds: a folder of plans that reached something new, from which half of the seeds get a
+//! changed plan.
 //!
 //! A plan is new if its run had a branch, a pair of branches or a pair of faults that no earlier one had. Its file is
 //! an ordinary scenario whose first line lists what it reached.

@@ -6,6 +6,8 @@ mod warnings;
 #[cfg(test)]
 mod tests;
 
+use std::collections::BTreeSet;
+
 use history::{Seconds, counted};
 use serde::Serialize;
 
@@ -52,7 +54,7 @@ impl Headline {
         let figures = [
             throughput(result, &rows),
             worst_p99("p99", &rows, |row| &row.latency),
-            worst_p99("e2e p99", &rows, |row| &row.e2e),
+            e2e(result, &rows),
             lag(result, &rows),
             outage(result),
             errors(&rows),
@@ -97,6 +99,16 @@ fn worst_p99(name: &'static str, rows: &[&PhaseRow], of: fn(&PhaseRow) -> &Laten
         if rows.iter().any(|other| other.load != row.load) { format!("of {} ", row.load) } else { String::new() };
     let note = format!("{load}in {}, where p50 is {}", row.phase, duration(of(row).p50_us * 1_000));
     Some(KeyFigure::new(name, duration(of(row).p99_us * 1_000), note))
+}
+
+/// A record has arrived once any reader has it, so a fast reader hides a slow one.
+fn e2e(result: &RunResult, rows: &[&PhaseRow]) -> Option<KeyFigure> {
+    let mut figure = worst_p99("e2e p99", rows, |row| &row.e2e)?;
+    let readers = &result.usage.delivery.readers;
+    if readers.iter().map(|row| &row.topic).collect::<BTreeSet<_>>().len() < readers.len() {
+        figure.note.push_str("; to the first of several readers");
+    }
+    Some(figure)
 }
 
 fn lag(result: &RunResult, rows: &[&PhaseRow]) -> Option<KeyFigure> {

@@ -29,6 +29,9 @@ consume = "likes"
 [timeline]
 phases = [{ name = "warmup", for = "1s", measure = false }, { name = "viral", for = "6s" }]
 
+[expect]
+safety = "all"
+
 [themes.pair]
 share = "100%"
 load.feed.clients = 2
@@ -41,7 +44,9 @@ fn a_run_begins_with_its_verdict_and_names_what_would_be_misread() {
     let printed = desk.run("run skewed.toml --seed 1 --out .", 0, "");
     let said = printed.split_whitespace().collect::<Vec<_>>().join(" ");
     assert!(said.starts_with("PASS "), "{printed}");
-    for words in ["0.10 MB/s", "warning viral: the first rebalance of feed", "hot partition", "themes pair"] {
+    for words in
+        ["0.10 MB/s", "warning viral: the first rebalance of feed", "hot partition", "themes pair", "first of several"]
+    {
         assert!(said.contains(words), "no `{words}` in\n{printed}");
     }
     let series = &desk.json("latest/timeline.json")["series"];
@@ -62,7 +67,9 @@ fn a_planted_bug_whose_code_never_ran_is_named() {
 
 #[test]
 fn a_client_that_is_killed_has_led_no_partitions() {
-    let fault = "--set timeline.faults=[{at='1s',kill='writers-1',restart_after='1s'}]";
-    let printed = Desk::new().run(&format!("run canary --seed 1 {fault}"), 0, "kill writers-1");
+    let desk = Desk::new();
+    desk.write("skewed.toml", SKEWED);
+    let fault = "--set timeline.faults=[{at='5s',kill='feed-1',restart_after='1s'}]";
+    let printed = desk.run(&format!("run skewed.toml --seed 1 {fault}"), 0, "kill feed-1");
     assert!(!printed.contains("(led "), "{printed}");
 }
