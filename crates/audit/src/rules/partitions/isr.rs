@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use history::Seconds;
+use history::hosts::HostOf;
 use protocol::messages::{AlterPartitionResponse, FetchRequest};
 use protocol::{ErrorCode, NodeId, Offset, PartitionEpoch, TopicPartition};
 use runtime::Observation;
@@ -140,7 +141,7 @@ impl Leaders {
                 Promise::Early,
                 highest >= needed,
                 "a leader adds a follower to the ISR that may lack committed records",
-                format_args!("node {id} has fetched at offset {highest}; it needs all below {needed}"),
+                format_args!("{} has fetched at offset {highest}; it needs all below {needed}", HostOf(id.0)),
             );
         }
         let lag = judge.node.limits?.replica_lag;
@@ -156,7 +157,12 @@ impl Leaders {
                 !has_all && !was_recent,
                 judge.why_untimely(caught_up_ns).filter(|_| !has_all),
                 "a leader removes a follower from the ISR that is caught up",
-                format_args!("node {id} was caught up at {}; the lag may be {}", Seconds(caught_up_ns), Seconds(lag)),
+                format_args!(
+                    "{} was caught up at {}; the lag may be {}",
+                    HostOf(id.0),
+                    Seconds(caught_up_ns),
+                    Seconds(lag)
+                ),
             );
         }
         Some(())
@@ -174,7 +180,7 @@ impl Leaders {
                 let has = asked.map(|(_, highest)| highest).or(replica.end.at(from_ns + 1).copied());
                 if let Some(behind_ns) = has.and_then(|has| replica.end.holds_since(from_ns, |end| *end > has)) {
                     let claim = "a leader keeps a follower in the ISR that lags";
-                    let detail = format_args!("node {id} has been behind since {}", Seconds(behind_ns));
+                    let detail = format_args!("{} has been behind since {}", HostOf(id.0), Seconds(behind_ns));
                     // It looks for such followers twice within the lag.
                     let since_ns = behind_ns.max(leader.gave_up_ns.saturating_sub(lag));
                     judge.on(&replica.partition).within(since_ns, lag * 3 / 2, claim, detail);
@@ -215,7 +221,7 @@ pub fn judge_broker_epoch(x: &Exchange<'_>, request: &FetchRequest, fetched: &Fe
             x.read_ns <= since_ns + SLACK,
             x.why_untimely(since_ns),
             "a leader served a follower with an old broker epoch",
-            format_args!("epoch {epoch} of node {replica}; it has known a later one since {}", Seconds(since_ns)),
+            format_args!("epoch {epoch} of {}; a later one is known since {}", HostOf(replica.0), Seconds(since_ns)),
         );
     }
 }
