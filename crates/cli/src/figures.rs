@@ -70,14 +70,14 @@ const KINDS: &[(&str, Unit, &str)] = &[
     ("leader-changes", Unit::Count, "How often a partition got another leader"),
     ("isr-shrinks", Unit::Count, "How often an ISR lost a member"),
     ("elections", Unit::Count, "How often the active controller changed"),
-    ("syncs", Unit::Count, "Syncs for each acknowledged record"),
+    ("syncs", Unit::Count, "Fsyncs for each acknowledged record"),
     ("requests", Unit::Count, "Requests of all hosts for each acknowledged record"),
     ("network-bytes", Unit::Count, "Bytes on the network for each acknowledged record"),
     ("disk-bytes", Unit::Count, "Bytes written to files for each acknowledged record"),
     ("events", Unit::Count, "Events of the simulated world for each acknowledged record"),
     ("cpu", Unit::Micros, "CPU time of all nodes for each acknowledged record"),
     ("client-cpu", Unit::Micros, "CPU time of all clients for each acknowledged record"),
-    ("sync-time", Unit::Micros, "The mean time of a sync, with its wait"),
+    ("sync-time", Unit::Micros, "The mean time of an fsync, with its wait"),
 ];
 
 /// All kinds, in the order of reports.

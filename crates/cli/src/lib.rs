@@ -20,6 +20,7 @@ mod explain;
 mod figures;
 mod focus;
 mod folder;
+mod generated;
 mod hunt;
 mod init;
 mod interrupt;
@@ -101,6 +102,7 @@ pub fn main(
         Command::Compare(arguments) => answers::run(answers::compare, &arguments, &mut terminal),
         Command::Whatif(arguments) => answers::run(answers::whatif, &arguments, &mut terminal),
         Command::Survive(arguments) => answers::run(answers::survive, &arguments, &mut terminal),
+        Command::Size(arguments) => answers::run(answers::size, &arguments, &mut terminal),
         Command::Bench(arguments) => answers::run(answers::bench, &arguments, &mut terminal),
         Command::Calibrate(arguments) => answers::run(calibrate::calibrate, &arguments, &mut terminal),
 
@@ -114,6 +116,8 @@ pub fn main(
         Command::Explain(arguments) => explain::explain(&arguments, &mut terminal),
         Command::List(arguments) => list::list(&arguments, &mut terminal),
         Command::Init(arguments) => init::init(&arguments, &mut terminal),
+        Command::Schema => generated::schema(&mut terminal),
+        Command::Completions(arguments) => generated::completions(&arguments, &mut terminal),
         Command::Serve(_) => unreachable!("served above"),
     }));
     let code = match outcome {

@@ -5,7 +5,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use report::{CheckOutcome, Cost, RunResult, SloVerdict, Verdict};
+use report::{CheckOutcome, Cost, RunResult, SloRow, SloVerdict, Verdict};
 use serde::{Deserialize, Serialize};
 use sim::{Outcome, Recorded};
 
@@ -24,6 +24,35 @@ pub struct Struck {
     pub hosts: Vec<String>,
     /// How often it had an effect.
     pub hits: u64,
+}
+
+/// An objective with its figure, in the unit of its metric.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct Objective {
+    /// As written in the scenario.
+    pub text: String,
+    /// The figure for people.
+    pub shown: String,
+    /// `None` without samples, or for a time that never ended.
+    pub value: Option<f64>,
+    pub limit: Option<f64>,
+    pub is_missed: bool,
+}
+
+impl Objective {
+    fn of(row: &SloRow) -> Self {
+        // With few digits a number reads back from JSON exactly.
+        let short = |value: Option<f64>| {
+            value.filter(|it| it.is_finite()).map(|it| if it < 1e6 { (it * 1e6).round() / 1e6 } else { it.round() })
+        };
+        Self {
+            text: row.expr.clone(),
+            shown: row.value.clone(),
+            value: short(row.value_raw),
+            limit: short(row.limit_raw),
+            is_missed: row.verdict == SloVerdict::Missed,
+        }
+    }
 }
 
 /// The result of one run.
@@ -70,6 +99,8 @@ pub struct Line {
     pub figures: Figures,
     #[serde(default)]
     pub checks: JudgedItems,
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub objectives: Vec<Objective>,
     /// The partitions that served no writes when the loads ended.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub unserved: Vec<String>,
@@ -125,6 +156,7 @@ impl Line {
             stuck: result.stuck.first().map(|row| row.class.clone()),
             figures: figures::of(measured, Some(&result.usage)),
             checks: JudgedItems::of(result),
+            objectives: result.slo.iter().map(Objective::of).collect(),
             unserved: measured.unserved.clone(),
             cpu_s: cost.cpu_s,
             peak_bytes: cost.peak_bytes,
@@ -172,7 +204,7 @@ fn failure(result: &RunResult, crashed_first: bool) -> (String, String) {
     }
     let missed: Vec<_> = result.slo.iter().filter(|row| row.verdict == SloVerdict::Missed).collect();
     if let Some(first) = missed.first() {
-        let describe = |row: &&report::SloRow| {
+        let describe = |row: &&SloRow| {
             let why = row.why.as_ref().map_or(String::new(), |why| format!(" ({why})"));
             format!("{}: {}{why}", row.expr, row.value)
         };

@@ -1,9 +1,11 @@
 //! `simctl list`: the scenarios, the bugs that can be planted, and the branches worth reaching.
 
+use std::collections::BTreeMap;
 use std::io;
 use std::path::{Path, PathBuf};
 
 use report::Verdict;
+use scenario::Scenario;
 
 use crate::arguments::ListArguments;
 use crate::exit::USAGE;
@@ -11,7 +13,39 @@ use crate::load::load;
 use crate::shipped;
 use crate::terminal::Terminal;
 
-/// Every `.toml` file in a folder and its subfolders, sorted by path.
+/// The folder that is listed first.
+const FIRST: &str = "applications";
+
+/// The subjects of scenarios outside of subfolders in their order, each with its tags.
+const SUBJECTS: &[(&str, &[&str])] = &[
+    ("Capacity and speed", &["capacity", "speed"]),
+    ("Failover and restarts", &["failover", "process", "availability"]),
+    ("Consumer groups", &["groups"]),
+    ("Transactions", &["transactions"]),
+    ("Replication", &["isr", "truncation", "acks"]),
+    ("Controller quorum", &["quorum"]),
+    ("Network", &["network", "partition", "grey"]),
+    ("Disks", &["disk"]),
+    ("Topics, retention and compaction", &["topics", "storage"]),
+    ("Clocks", &["clocks"]),
+    ("Random clusters and faults", &["swarm", "chaos"]),
+];
+
+/// The rank and the heading of a scenario's group: its subfolder, or else the subject of the first tag that has one.
+/// `path` begins within the folder that is listed.
+fn group(path: &Path, scenario: &Scenario) -> (usize, String) {
+    let folder = path.parent().unwrap_or(path).display().to_string();
+    let mut letters = folder.chars();
+    if let Some(first) = letters.next() {
+        let rank = if folder == FIRST { 0 } else { usize::MAX };
+        return (rank, first.to_uppercase().chain(letters).collect());
+    }
+    let subject = |tag: &String| SUBJECTS.iter().position(|(_, tags)| tags.contains(&tag.as_str()));
+    let index = scenario.tags.iter().find_map(subject).unwrap_or(SUBJECTS.len());
+    (1 + index, SUBJECTS.get(index).map_or("Other", |(heading, _)| heading).to_owned())
+}
+
+/// Every `.toml` file in a folder and its subfolders, sorted by path without the extension.
 fn files(folder: &Path) -> io::Result<Vec<PathBuf>> {
     let mut list = Vec::new();
     for entry in std::fs::read_dir(folder)? {
@@ -22,7 +56,7 @@ fn files(folder: &Path) -> io::Result<Vec<PathBuf>> {
             list.push(path);
         }
     }
-    list.sort();
+    list.sort_by_key(|path| path.with_extension(""));
     Ok(list)
 }
 
@@ -54,7 +88,7 @@ pub fn list(arguments: &ListArguments, terminal: &mut Terminal) -> io::Result<u8
             return Ok(USAGE);
         }
     };
-    let mut shown = 0;
+    let mut groups: BTreeMap<(usize, String), String> = BTreeMap::new();
     for path in &found {
         let Ok(reading) = load(path, &[]) else {
             terminal.error(&format!("{0} has errors; `simctl check {0}` shows them", path.display()));
@@ -64,17 +98,18 @@ pub fn list(arguments: &ListArguments, terminal: &mut Terminal) -> io::Result<u8
         if arguments.tag.as_ref().is_some_and(|tag| !scenario.tags.contains(tag)) {
             continue;
         }
-        shown += 1;
         let tags = if scenario.tags.is_empty() { String::new() } else { format!("  [{}]", scenario.tags.join(", ")) };
-        terminal.print(&format!("{}{tags}\n    {}", path.display(), scenario.about))?;
+        let lines = groups.entry(group(path.strip_prefix(&arguments.folder).unwrap_or(path), &scenario)).or_default();
+        lines.push_str(&format!("{}{tags}\n    {}\n", path.display(), scenario.about));
     }
-    if shown == 0 {
+    if groups.is_empty() {
         let what =
             arguments.tag.as_ref().map_or("scenarios".to_owned(), |tag| format!("scenarios with the tag `{tag}`"));
         terminal.error(&format!("no {what} in {}", arguments.folder.display()));
         return Ok(Verdict::Inconclusive.exit_code());
     }
-    Ok(0)
+    let groups: Vec<String> = groups.iter().map(|((_, heading), lines)| format!("# {heading}\n{lines}")).collect();
+    terminal.print(&groups.join("\n")).map(|()| 0)
 }
 
 /// Prints a scenario as it is written.

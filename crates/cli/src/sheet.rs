@@ -72,6 +72,12 @@ pub struct Table {
     pub texts: usize,
     /// So many of the last columns are only in the files.
     pub hidden: usize,
+    /// Whether the first column names groups of rows, so that each name is shown once.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub is_grouped: bool,
+    /// Whether it is only in the JSON and CSV files.
+    #[serde(skip)]
+    pub is_hidden: bool,
     pub rows: Vec<Vec<Cell>>,
     /// Lines below it, which are not wrapped.
     pub below: Vec<String>,
@@ -81,6 +87,31 @@ impl Table {
     pub fn new(name: &str, title: &str, texts: usize, columns: &[(&str, &str)]) -> Self {
         let columns = columns.iter().map(|(name, meaning)| ((*name).to_owned(), (*meaning).to_owned())).collect();
         Self { name: name.to_owned(), title: title.to_owned(), columns, texts, ..Self::default() }
+    }
+
+    /// The head, the rows and the lines below them.
+    fn text(&self) -> String {
+        let shown = usize::from(self.is_grouped)..self.columns.len() - self.hidden;
+        let mut plain = String::new();
+        if !self.rows.is_empty() {
+            let head: Vec<&str> = self.columns[shown.clone()].iter().map(|(name, _)| name.as_str()).collect();
+            let texts = |row: &Vec<Cell>| row[shown.clone()].iter().map(|cell| cell.text.clone()).collect();
+            table(&mut plain, &head, &self.rows.iter().map(texts).collect::<Vec<_>>(), self.texts - shown.start);
+        }
+        let mut out = if self.is_grouped { self.with_headings(&plain) } else { plain };
+        out.extend(self.below.iter().map(|line| format!("  {line}\n")));
+        out
+    }
+
+    /// Puts the first cell of each group of rows above its lines.
+    fn with_headings(&self, plain: &str) -> String {
+        let mut lines = plain.lines().map(|line| format!("  {line}\n"));
+        let mut out = lines.next().unwrap_or_default();
+        for group in self.rows.chunk_by(|one, other| one[0].text == other[0].text) {
+            out.push_str(&format!("  {}\n", group[0][0].text));
+            out.extend(lines.by_ref().take(group.len()));
+        }
+        out
     }
 
     fn csv(&self) -> String {
@@ -123,23 +154,16 @@ impl Sheet {
 
     fn text(&self) -> String {
         let wrapped = |head: &str, text: &str| wrap(head, &words_of(text), " ", WIDTH).join("\n") + "\n";
-        let mut out = wrapped("", &self.title);
-        out.extend(self.notes.iter().map(|note| wrapped("  ", note)));
-        for it in &self.tables {
-            out.push('\n');
-            out.push_str(&wrapped("", &it.title));
-            let head: Vec<&str> =
-                it.columns[..it.columns.len() - it.hidden].iter().map(|(name, _)| name.as_str()).collect();
-            let rows: Vec<Vec<String>> =
-                it.rows.iter().map(|row| row.iter().map(|cell| cell.text.clone()).collect()).collect();
-            if !rows.is_empty() {
-                table(&mut out, &head, &rows, it.texts);
-            }
-            out.extend(it.below.iter().map(|line| format!("  {line}\n")));
-        }
-        out.push_str(&format!("\n{}\n", self.verdict));
+        let mut out = wrapped("", &self.title) + &format!("\n{}\n", self.verdict);
         out.extend(self.answer.iter().map(|sentence| wrapped("  ", sentence)));
+        out.extend(self.shown().map(|it| format!("\n{}{}", wrapped("", &it.title), it.text())));
+        out.push('\n');
+        out.extend(self.notes.iter().map(|note| wrapped("  ", note)));
         out
+    }
+
+    fn shown(&self) -> impl Iterator<Item = &Table> {
+        self.tables.iter().filter(|it| !it.is_hidden)
     }
 
     /// Prints the sheet, and writes its files into a folder.
@@ -150,7 +174,9 @@ impl Sheet {
         json["schema_version"] = 1.into();
         json["build"] = serde_json::json!(program::build());
         terminal.event("report", json.clone());
-        let page = page::of_sheet(&json, self.plots.iter().map(|(_, svg)| svg.as_str()).collect(), &text);
+        let mut shown = json.clone();
+        shown["tables"] = serde_json::json!(self.shown().collect::<Vec<_>>());
+        let page = page::of_sheet(&shown, self.plots.iter().map(|(_, svg)| svg.as_str()).collect(), &text);
         let own = [("summary.txt", text), ("report.json", format!("{json:#}\n")), ("report.html", page)];
         let tables =
             self.tables.iter().filter(|it| !it.columns.is_empty()).map(|it| (format!("{}.csv", it.name), it.csv()));

@@ -7,6 +7,7 @@ use std::ops::Range;
 use problem::{Decoded, toml_error};
 use toml::de::{DeTable, DeValue};
 
+use crate::asked::{Asked, Expected, Listener};
 use crate::diagnostic::{Problems, Source, Spanned, Suggest, code};
 use crate::units::{self, Refusal};
 
@@ -29,6 +30,7 @@ pub enum TomlValue {
     /// The TOML type of a value that no scenario uses (a date) or that has no representation (a number beyond 64
     /// bits).
     Other(&'static str),
+    Listener(Listener),
 }
 
 #[derive(Clone, PartialEq, Debug)]
@@ -50,6 +52,7 @@ impl TomlValue {
             Self::List(_) => "a list",
             Self::Table(_) => "a table",
             Self::Other(kind) => kind,
+            Self::Listener(_) => "no value",
         }
     }
 
@@ -157,8 +160,20 @@ impl<'a> Fields<'a> {
         self.hints.push((key, instead));
     }
 
+    /// Tells the table's listener, if it has one. A listener is the last entry.
+    fn tell(&self, note: impl FnOnce(&mut Asked)) {
+        if let Some(TomlValue::Listener(listener)) = self.entries.last().map(|entry| &entry.node.value) {
+            note(&mut listener.borrow_mut());
+        }
+    }
+
     /// The entry of a key.
     pub fn get(&mut self, key: &'static str) -> Option<&'a Entry> {
+        self.expecting(key, Expected::Any)
+    }
+
+    fn expecting(&mut self, key: &'static str, expected: Expected) -> Option<&'a Entry> {
+        self.tell(|asked| asked.add(key, expected));
         self.taken.push(key);
         self.entries.iter().find(|entry| entry.key == key)
     }
@@ -178,12 +193,13 @@ impl<'a> Fields<'a> {
 
     /// All entries whose key has not been asked for and that `take` accepts.
     pub fn rest(&self, mut take: impl FnMut(&str) -> bool) -> Vec<&'a Entry> {
+        self.tell(|asked| asked.takes_more = true);
         self.entries.iter().filter(|entry| !self.taken.contains(&entry.key.as_str()) && take(&entry.key)).collect()
     }
 
     /// The text of a key.
     pub fn text(&mut self, key: &'static str, problems: &mut Problems) -> Option<Spanned<&'a str>> {
-        let entry = self.get(key)?;
+        let entry = self.expecting(key, Expected::Text)?;
         text(&entry.node, key, problems)
     }
 
@@ -195,7 +211,7 @@ impl<'a> Fields<'a> {
         source: &Source,
         read: impl FnOnce(&str) -> Result<T, Refusal>,
     ) -> Option<Spanned<T>> {
-        let entry = self.get(key)?;
+        let entry = self.expecting(key, Expected::Text)?;
         let found = text(&entry.node, key, problems)?;
         read_at(found.value, found.span, problems, source, read)
     }
@@ -207,7 +223,7 @@ impl<'a> Fields<'a> {
         range: std::ops::RangeInclusive<i64>,
         problems: &mut Problems,
     ) -> Option<Spanned<i64>> {
-        let entry = self.get(key)?;
+        let entry = self.expecting(key, Expected::Integer(range.clone()))?;
         match entry.node.value {
             TomlValue::Integer(number) if range.contains(&number) => {
                 Some(Spanned::new(number, entry.node.span.clone()))
@@ -227,7 +243,7 @@ impl<'a> Fields<'a> {
 
     /// The boolean of a key.
     pub fn boolean(&mut self, key: &'static str, problems: &mut Problems) -> Option<Spanned<bool>> {
-        let entry = self.get(key)?;
+        let entry = self.expecting(key, Expected::Boolean)?;
         match entry.node.value {
             TomlValue::Boolean(value) => Some(Spanned::new(value, entry.node.span.clone())),
             ref other => {
@@ -239,7 +255,7 @@ impl<'a> Fields<'a> {
 
     /// The list of a key.
     pub fn list(&mut self, key: &'static str, problems: &mut Problems) -> Option<&'a [TomlNode]> {
-        let entry = self.get(key)?;
+        let entry = self.expecting(key, Expected::List)?;
         match &entry.node.value {
             TomlValue::List(list) => Some(list),
             other => {
@@ -260,7 +276,7 @@ impl<'a> Fields<'a> {
 
     /// The table of a key.
     pub fn table(&mut self, key: &'static str, problems: &mut Problems) -> Option<(&'a Entry, &'a [Entry])> {
-        let entry = self.get(key)?;
+        let entry = self.expecting(key, Expected::Table)?;
         table(&entry.node, key, problems).map(|entries| (entry, entries))
     }
 
@@ -272,6 +288,7 @@ impl<'a> Fields<'a> {
         later: &[&str],
         problems: &mut Problems,
     ) -> Option<Spanned<T>> {
+        self.tell(|asked| asked.add(key, Expected::Word(words.iter().map(|(word, _)| *word).collect())));
         let found = self.text(key, problems)?;
         if let Some((_, value)) = words.iter().find(|(word, _)| *word == found.value) {
             return Some(Spanned::new(*value, found.span));

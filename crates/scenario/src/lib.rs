@@ -8,6 +8,7 @@
 
 #![doc(hidden)]
 
+mod asked;
 mod chaos;
 mod client_properties;
 mod configs;
@@ -29,6 +30,7 @@ mod property;
 pub mod reach;
 mod reader;
 mod resolved;
+mod schema;
 mod set;
 pub mod setup;
 pub mod slo;
@@ -65,6 +67,7 @@ pub use model::{
     Pace, Phase, Produce, Reach, Scenario, Timers, Topic, Work, client_host,
 };
 pub use reach::{EventTerm, ReachKind};
+pub use schema::json_schema;
 pub use slo::{Limit, Metric, Op, Placed, Slo, Statistic, When};
 pub use term::{LinkTerm, NodeTerm, Sides};
 pub use toml_text::quoted;

@@ -167,7 +167,7 @@ fn lines(entries: &[Entry], prefix: &str) -> String {
 fn written(value: &TomlValue) -> String {
     match value {
         TomlValue::Text(text) => toml_text::quoted(text),
-        TomlValue::Other(kind) => toml_text::quoted(kind),
+        TomlValue::Other(_) | TomlValue::Listener(_) => toml_text::quoted(value.kind()),
         TomlValue::Integer(number) => number.to_string(),
         TomlValue::Float(number) => format!("{number:?}"),
         TomlValue::Boolean(value) => value.to_string(),

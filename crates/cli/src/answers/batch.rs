@@ -41,12 +41,17 @@ impl From<Box<Rejection>> for CommandError {
 /// A run that has ended.
 pub struct FinishedRun {
     pub line: Line,
-    /// Whether a promise broke or a process crashed.
-    pub is_unsafe: bool,
+    /// Its exit code.
+    pub code: u8,
     pub child: ChildRun,
 }
 
 impl FinishedRun {
+    /// Whether a guarantee was broken or a process crashed.
+    pub const fn is_unsafe(&self) -> bool {
+        self.code == Verdict::Safety.exit_code()
+    }
+
     /// The command that repeats the run. A scenario that was made for it is written to its file.
     pub fn keep(&self) -> io::Result<String> {
         self.child.text.iter().try_for_each(|text| folder::save(&self.child.file, text.as_bytes()))?;
@@ -61,13 +66,13 @@ pub fn publish(
     out: &Path,
     terminal: &mut Terminal,
 ) -> Result<u8, CommandError> {
-    let broken: Vec<&FinishedRun> = runs.iter().filter(|run| run.is_unsafe).collect();
+    let broken: Vec<&FinishedRun> = runs.iter().filter(|run| run.is_unsafe()).collect();
     if let Some(first) = broken.first() {
         let count = broken.len();
         let why = &first.line.why;
         let command = first.keep()?;
         sheet.set_verdict("FAIL", "bad");
-        sheet.answer.insert(0, format!("A promise broke in {count} of the runs, first {why}: {command}"));
+        sheet.answer.insert(0, format!("A guarantee was broken in {count} of the runs, first {why}: {command}"));
     }
     sheet.publish(out, terminal)?;
     Ok(if broken.is_empty() { 0 } else { Verdict::Safety.exit_code() })
@@ -124,18 +129,17 @@ impl BatchArguments {
             &mut |index, outcome| {
                 terminal.progress(&format!("  {} of {} runs", index + 1, children.len()));
                 why = if outcome.hung { "it took longer than --timeout".to_owned() } else { outcome.last_line };
-                let is_unsafe = outcome.code == Verdict::Safety.exit_code();
                 let mut line = outcome.line;
                 // Figures that break a law are no result.
                 if let Some(broken) = line.take_if(|_| outcome.code == Verdict::Bug.exit_code()) {
                     why = broken.why;
                 }
-                runs.extend(line.map(|line| FinishedRun { line, is_unsafe, child: children[index].clone() }));
+                runs.extend(line.map(|line| FinishedRun { line, code: outcome.code, child: children[index].clone() }));
                 runs.len() > index && !interrupt::is_requested()
             },
         )?;
         let Some(child) = children.get(runs.len()).cloned() else { return Ok(runs) };
-        let command = FinishedRun { line: Line::default(), is_unsafe: false, child }.keep()?;
+        let command = FinishedRun { line: Line::default(), code: 0, child }.keep()?;
         Err(io::Error::other(format!("a run has no result: {why}\n  {command}")).into())
     }
 }

@@ -18,7 +18,7 @@ expect = {}
 "#;
 
 /// Reads a scenario that this program has made. Nobody wrote its lines, so no problem points at one.
-fn made(name: &str, text: &str, sets: &[String], are_users: bool) -> Result<Reading, CommandError> {
+pub fn made(name: &str, text: &str, sets: &[String], are_users: bool) -> Result<Reading, CommandError> {
     let unplace = |problems: &mut Problems, source: &Source| {
         for problem in &mut problems.list {
             problem.place.take_if(|place| source.path == name && (place.start() < source.sets_from || !are_users));
@@ -98,9 +98,12 @@ pub fn describe(scenario: &Scenario) -> String {
             topic.partitions, topic.replicas.value
         )
     });
-    let controllers =
-        if cluster.controllers == 0 { "which are the".to_owned() } else { cluster.controllers.to_string() };
-    format!("{} brokers, {controllers} controllers{}", cluster.brokers, topics.collect::<String>())
+    let controllers = match cluster.controllers {
+        0 => "which are the controllers".to_owned(),
+        1 => "1 controller".to_owned(),
+        several => format!("{several} controllers"),
+    };
+    format!("{} brokers, {controllers}{}", cluster.brokers, topics.collect::<String>())
 }
 
 /// The cluster, topics and loads of a scenario with another timeline: a warm-up, and a phase `hurt` of `length_ms` with

@@ -3,6 +3,7 @@
 use report::Verdict;
 
 use super::batch::{self, CommandError};
+use super::overview::{self, Compared, Words};
 use super::pairs::{self, Call, Difference, Pair};
 use super::side::{Run, Side};
 use crate::arguments::CompareArguments;
@@ -16,6 +17,9 @@ use crate::terminal::Terminal;
 /// By how much a figure may get worse unless `--allow` says otherwise.
 const ALLOWED: f64 = 0.01;
 const SIDES: [&str; 2] = ["A", "B"];
+const WORDS: Words = Words { subject: "scenario", sides: SIDES, when: ["in A", "in B"] };
+/// The figures that are shown even if they are the same.
+const MAIN: &[&str] = &["throughput", "p50", "p99", "e2e-p99", "outage"];
 
 pub fn compare(arguments: &CompareArguments, terminal: &mut Terminal) -> Result<u8, CommandError> {
     let a = Side::read(&arguments.a).map_err(CommandError::Usage)?;
@@ -32,10 +36,10 @@ pub fn compare(arguments: &CompareArguments, terminal: &mut Terminal) -> Result<
     };
     sheet.notes = vec![format!("A: {}", a.about), format!("B: {}", b.about)];
     sheet.notes.push("syncs, requests, bytes, events and cpu are those for an acknowledged record".to_owned());
-    let mut calls = Vec::new();
-    for of_scenario in pairs.chunk_by(|one, other| one[0].scenario == other[0].scenario) {
-        calls.extend(add_scenario(&mut sheet, of_scenario, arguments));
-    }
+    let scenarios = || pairs.chunk_by(|one, other| one[0].scenario == other[0].scenario);
+    let all: Vec<Compared> = scenarios().map(|runs| add_scenario(&mut sheet, runs, arguments)).collect();
+    overview::add(&mut sheet, &all, &WORDS);
+    sheet.answer.extend(scenarios().flat_map(one_sided));
     let has_begun_to_fail = |[a, b]: &&[&Run; 2]| a.has_passed && !b.has_passed || !a.has_failed && b.has_failed;
     let failing: Vec<&Run> = pairs.iter().filter(has_begun_to_fail).map(|[_, b]| *b).collect();
     sheet.answer.extend(failing.first().map(|first| {
@@ -53,11 +57,11 @@ pub fn compare(arguments: &CompareArguments, terminal: &mut Terminal) -> Result<
         terminal.progress("  both runs are repeated, to find the first event that differs");
         sheet.tables.push(first_event(*pair, arguments)?);
     }
-    let is_worse = calls.contains(&Call::Worse) || !failing.is_empty();
+    let is_worse = overview::has(&all, Call::Worse) || !failing.is_empty();
     let (verdict, tone, sentence) = match differing {
         _ if is_worse => ("WORSE", "bad", None),
         _ if is_incomplete => ("INCOMPLETE", "warn", None),
-        _ if calls.contains(&Call::Better) => ("BETTER", "good", None),
+        _ if overview::has(&all, Call::Better) => ("BETTER", "good", None),
         None => ("EQUAL", "good", Some("Every pair has one trace: the difference is exactly 0.")),
         Some(_) => {
             ("SAME", "good", Some("The runs differ, but no figure does by more than is allowed or chance explains."))
@@ -106,14 +110,22 @@ fn only_in(side: usize, runs: &[[&Run; 2]]) -> Vec<String> {
     figures::kinds().map(|kind| kind.key).filter(|key| has(side, key) && !has(1 - side, key)).collect()
 }
 
+/// The figures of a scenario that only one side has, in sentences.
+fn one_sided(runs: &[[&Run; 2]]) -> impl Iterator<Item = String> {
+    SIDES.iter().enumerate().filter_map(|(side, word)| {
+        let only = only_in(side, runs);
+        (!only.is_empty()).then(|| format!("In {} only {word} has: {}.", runs[0][0].scenario, only.join(", ")))
+    })
+}
+
 /// The share by which `--allow` lets a figure get worse.
 fn allowed(arguments: &CompareArguments, key: &str) -> Option<f64> {
     let of = |key: Option<&str>| arguments.allow.iter().rfind(|(of, _)| of.as_deref() == key).map(|(_, share)| *share);
     of(Some(key)).or(of(None))
 }
 
-/// Adds the table and the sentences of one scenario, and the plot of the first. Returns the calls of its figures.
-fn add_scenario(sheet: &mut Sheet, runs: &[[&Run; 2]], arguments: &CompareArguments) -> Vec<Call> {
+/// Compares one scenario. Adds its table, and the plot of the first.
+fn add_scenario(sheet: &mut Sheet, runs: &[[&Run; 2]], arguments: &CompareArguments) -> Compared {
     let name = &runs[0][0].scenario;
     let pairs: Vec<Pair<'_>> = runs.iter().map(|pair| pair.map(|run| &run.figures)).collect();
     let differences = figures::kinds().filter(|kind| kind.key != "offered").filter_map(|kind| {
@@ -128,20 +140,13 @@ fn add_scenario(sheet: &mut Sheet, runs: &[[&Run; 2]], arguments: &CompareArgume
 
     let file: String = name.chars().filter(|letter| letter.is_ascii_alphanumeric() || "-_".contains(*letter)).collect();
     let mut table = pairs::table(&file, &pairs::title(name, runs.len(), runs[0][0].child.seed), SIDES);
+    let mut worst = Vec::new();
     for difference in &differences {
-        let worst = difference.worst.map(|index| &runs[index][1].child);
-        table.rows.push(
-            difference.row(worst.map(|child| Cell::text(child.seed).of_run(&child.command())).unwrap_or_default()),
-        );
+        let child = difference.worst.map(|index| &runs[index][1].child);
+        let cell = child.map(|child| Cell::text(child.seed).of_run(&child.command())).unwrap_or_default();
+        worst.push(cell.command.clone());
+        table.rows.push(difference.row(cell));
         sheet.explain(&difference.kind);
-    }
-    for (call, word) in [(Call::Worse, "Worse"), (Call::Better, "Better")] {
-        let phrases: Vec<String> = differences.iter().filter(|it| it.call == call).map(Difference::phrase).collect();
-        sheet.answer.extend((!phrases.is_empty()).then(|| format!("{word} in {name}: {}.", phrases.join(", "))));
-    }
-    for (side, word) in SIDES.iter().enumerate() {
-        let only = only_in(side, runs);
-        sheet.answer.extend((!only.is_empty()).then(|| format!("In {name} only {word} has: {}.", only.join(", "))));
     }
     let latencies: Vec<&Difference> = differences.iter().filter(|it| it.kind.key.starts_with('p')).collect();
     if sheet.plots.is_empty() && !latencies.is_empty() {
@@ -150,7 +155,8 @@ fn add_scenario(sheet: &mut Sheet, runs: &[[&Run; 2]], arguments: &CompareArgume
         sheet.plots.push(("latency", axis.plot("Latency", Unit::Micros, &series)));
     }
     sheet.tables.push(table);
-    differences.iter().map(|it| it.call).collect()
+    let main = figures::kinds().map(|kind| kind.key).filter(|key| arguments.verbose || MAIN.contains(&key.as_str()));
+    Compared { name: name.clone(), differences, main: main.collect(), worst }
 }
 
 /// The first lines that only one of two scenarios has, each with its table.

@@ -20,13 +20,16 @@ pub enum Call {
     Better,
     Worse,
     /// Seeds differ, and chance explains that or their mean is as allowed.
-    Mixed,
+    Inconclusive,
 }
 
 pub struct Difference {
     pub kind: Kind,
     /// The means before and after.
     pub means: [f64; 2],
+    /// Of after less before: that of the mean with the confidence of [`t`], or with too few seeds for that their
+    /// least and largest. One seed has none.
+    pub interval: Option<[f64; 2]>,
     pub seeds: usize,
     pub better: usize,
     pub worse: usize,
@@ -87,34 +90,45 @@ impl Difference {
         let means = [0, 1].map(|side| values.iter().map(|(_, pair)| pair[side]).sum::<f64>() / count);
         let variance = values.iter().map(|(_, pair)| (loss(*pair) - loss(means)).powi(2)).sum::<f64>() / (count - 1.0);
         let agree = better.max(worse) == seeds && values.iter().all(|(_, pair)| loss(*pair).abs() > chance * pair[0]);
-        let is_clear = agree || loss(means).abs() > t(seeds) * (variance / count).sqrt();
+        let margin = t(seeds) * (variance / count).sqrt();
+        let is_clear = agree || loss(means).abs() > margin;
+        let interval = if margin.is_finite() {
+            [-margin, margin].map(|margin| means[1] - means[0] + margin)
+        } else {
+            [f64::min, f64::max].map(|end| values.iter().map(|(_, [a, b])| b - a).fold(f64::NAN, end))
+        };
+        let interval = (seeds > 1).then_some(interval);
         let begins_to_lose = LOSSES.contains(&kind.key.as_str()) && with(Call::Worse).any(|(_, [a, _])| *a == 0.0);
         let call = match call(means) {
             _ if better + worse == 0 => Call::Same,
             _ if begins_to_lose && better == 0 => Call::Worse,
             clear @ (Call::Better | Call::Worse) if is_clear => clear,
-            _ => Call::Mixed,
+            _ => Call::Inconclusive,
         };
-        (seeds > 0).then_some(Self { kind, means, seeds, better, worse, worst, call })
+        (seeds > 0).then_some(Self { kind, means, interval, seeds, better, worse, worst, call })
     }
 
-    /// `outage 9.1s -> 3.2s in 30 of 33 seeds`.
-    pub fn phrase(&self) -> String {
-        let [a, b] = self.means.map(|mean| self.kind.unit.show(mean));
-        let change = Cell::change(self.means[0], self.means[1]).text;
-        let seeds = if self.call == Call::Better { self.better } else { self.worse };
-        let how = if self.seeds > 1 { format!("{change}, {seeds} of {} seeds", self.seeds) } else { change };
-        format!("{} {a} -> {b} ({how})", self.kind.key)
+    /// Whether this counts lost records, and a side has some.
+    pub fn is_loss_of_records(&self) -> bool {
+        self.kind.key == "lost" && self.means != [0.0; 2]
     }
 
-    /// The row in a [`table`]. `worst` is the cell of the worst seed.
-    pub fn row(&self, worst: Cell) -> Vec<Cell> {
+    pub fn is_mean_worse(&self) -> bool {
+        (self.means[1] > self.means[0]) != (self.kind.unit == Unit::PerSecond)
+    }
+
+    pub fn verdict(&self) -> Cell {
         let (word, tone) = match self.call {
             Call::Same => ("same", "dim"),
             Call::Better => ("better", "good"),
             Call::Worse => ("WORSE", "bad"),
-            Call::Mixed => ("no call", "dim"),
+            Call::Inconclusive => ("inconclusive", "dim"),
         };
+        Cell::text(word).toned(tone)
+    }
+
+    /// The row in a [`table`]. `worst` is the cell of the worst seed.
+    pub fn row(&self, worst: Cell) -> Vec<Cell> {
         let [a, b] = self.means.map(|mean| Cell::number(Some(mean), self.kind.unit));
         let change = Cell::change(self.means[0], self.means[1]);
         let command = Cell::text(worst.command.as_deref().unwrap_or_default());
@@ -126,7 +140,7 @@ impl Difference {
             change,
             better,
             worse,
-            Cell::text(word).toned(tone),
+            self.verdict(),
             worst,
             Cell::text(self.kind.unit.word()),
             command,
@@ -139,7 +153,7 @@ pub fn title(name: &str, seeds: usize, first: u64) -> String {
     if seeds == 1 { format!("{name}, seed {first}") } else { format!("{name}, {seeds} seeds") }
 }
 
-/// An empty table of differences between these sides.
+/// An empty table of the differences of one case or scenario, for the JSON and CSV files.
 pub fn table(name: &str, title: &str, [a, b]: [&str; 2]) -> Table {
     let columns = [
         ("figure", "What is compared, in the measured phases"),
@@ -153,7 +167,7 @@ pub fn table(name: &str, title: &str, [a, b]: [&str; 2]) -> Table {
         ("unit", "Of both means"),
         ("command", "Repeats the worst seed after the change"),
     ];
-    Table { hidden: 2, ..Table::new(name, title, 1, &columns) }
+    Table { hidden: 2, is_hidden: true, ..Table::new(name, title, 1, &columns) }
 }
 
 #[cfg(test)]
@@ -161,12 +175,17 @@ mod tests {
     use super::*;
     use crate::figures;
 
-    fn call_from(key: &str, before: &[f64], after: &[f64], allowed: f64) -> (Call, Option<usize>) {
+    fn difference(key: &str, before: &[f64], after: &[f64], allowed: f64) -> Difference {
         let runs = |values: &[f64]| Vec::from_iter(values.iter().map(|it| Figures::from([(key.to_owned(), *it)])));
         let before = runs(before);
         let after = runs(after);
         let pairs: Vec<Pair<'_>> = before.iter().cycle().zip(&after).map(Into::into).collect();
-        Difference::of(figures::some(&[key]).remove(0), &pairs, allowed, 0.015).map(|it| (it.call, it.worst)).unwrap()
+        Difference::of(figures::some(&[key]).remove(0), &pairs, allowed, 0.015).unwrap()
+    }
+
+    fn call_from(key: &str, before: &[f64], after: &[f64], allowed: f64) -> (Call, Option<usize>) {
+        let Difference { call, worst, .. } = difference(key, before, after, allowed);
+        (call, worst)
     }
 
     fn call(key: &str, after: &[f64], allowed: f64) -> (Call, Option<usize>) {
@@ -183,13 +202,27 @@ mod tests {
     }
 
     #[test]
+    fn an_interval_is_that_of_the_mean_or_of_few_seeds() {
+        let interval = |after: &[f64]| difference("p99", &[100.0], after, 0.01).interval;
+        assert_eq!(interval(&[110.0]), None);
+        assert_eq!(interval(&[110.0, 95.0]), Some([-5.0, 10.0]));
+        // The mean difference is 10, and its standard error the root of 0.5.
+        let [from, to] = interval(&[108.0, 109.0, 110.0, 111.0, 112.0]).unwrap();
+        assert!((from - 3.912).abs() < 0.01 && (to - 16.088).abs() < 0.01, "{from} to {to}");
+    }
+
+    #[test]
     fn a_loss_that_rises_from_zero_is_worse_in_however_few_seeds() {
         let once = [0.0, 0.0, 3.0, 0.0, 0.0, 0.0];
         assert_eq!(call_from("lost", &[0.0], &once, 0.5), (Call::Worse, Some(2)));
         assert_eq!(call_from("errors", &[0.0], &once, 0.01), (Call::Worse, Some(2)));
         assert_eq!(call_from("lost", &[0.0], &once, f64::INFINITY), (Call::Same, None));
-        assert_eq!(call_from("elections", &[0.0], &once, 0.01), (Call::Mixed, Some(2)));
-        assert_eq!(call_from("lost", &[4.0, 0.0, 0.0, 0.0, 0.0, 0.0], &once, 0.01), (Call::Mixed, Some(2)), "it moved");
+        assert_eq!(call_from("elections", &[0.0], &once, 0.01), (Call::Inconclusive, Some(2)));
+        assert_eq!(
+            call_from("lost", &[4.0, 0.0, 0.0, 0.0, 0.0, 0.0], &once, 0.01),
+            (Call::Inconclusive, Some(2)),
+            "it moved"
+        );
     }
 
     #[test]
@@ -197,9 +230,9 @@ mod tests {
         assert_eq!(call("p99", &[100.0], 0.0), (Call::Same, None));
         assert_eq!(call("p99", &[102.0], 0.02), (Call::Same, None));
         assert_eq!(call("p99", &[102.0], 0.01), (Call::Worse, Some(0)));
-        assert_eq!(call("p99", &[101.2], 0.01), (Call::Mixed, Some(0)));
+        assert_eq!(call("p99", &[101.2], 0.01), (Call::Inconclusive, Some(0)));
         assert_eq!(call("throughput", &[102.0], 0.01), (Call::Better, None));
-        assert_eq!(call("p99", &[80.0, 150.0, 120.0, 90.0, 110.0, 130.0], 0.01), (Call::Mixed, Some(1)));
+        assert_eq!(call("p99", &[80.0, 150.0, 120.0, 90.0, 110.0, 130.0], 0.01), (Call::Inconclusive, Some(1)));
         assert_eq!(call("p99", &[100.0, 104.0, 105.0, 103.0].repeat(5), 0.01), (Call::Worse, Some(2)));
     }
 }

@@ -1,4 +1,4 @@
-//! `simctl survive`: which failures of one host, of two and of a rack a cluster bears.
+//! `simctl survive`: which failures of one host, of two and of a rack a cluster survives.
 
 use std::path::Path;
 
@@ -111,7 +111,7 @@ fn try_whole(
     let run = batch.run(&[batch.child(&out.join("no-host.toml"), &plan, 1)], terminal)?.remove(0);
     let why = match run.line.unserved.first() {
         Some(partition) => format!("{partition} takes no records"),
-        None if run.is_unsafe => run.line.why.clone(),
+        None if run.is_unsafe() => run.line.why.clone(),
         None => return Ok(()),
     };
     Err(CommandError::Usage(format!(
@@ -150,35 +150,35 @@ pub fn survive(arguments: &SurviveArguments, terminal: &mut Terminal) -> Result<
         children.extend(seeds.iter().map(|seed| batch.child(&file, &plan, seed)));
     }
     let runs = batch.run(&children, terminal)?;
-    let worst = runs
-        .chunks(each)
-        .filter_map(|runs| runs.iter().max_by_key(|it| (it.is_unsafe, it.line.unserved.len(), it.line.unavailable_ns)));
+    let worst = runs.chunks(each).filter_map(|runs| {
+        runs.iter().max_by_key(|it| (it.is_unsafe(), it.line.unserved.len(), it.line.unavailable_ns))
+    });
     let cases: Vec<(&Failure, &FinishedRun)> = failures.iter().zip(worst).collect();
 
     let notes = vec![
         describe(&scenario),
         batch::conditions(&scenario),
-        format!("hosts fail by `{fault}` and stay away; every partition is written to"),
+        format!("hosts fail by {fault} and stay away; every partition is written to"),
     ];
     let mut sheet = Sheet { title: format!("what {} survives", scenario.name), notes, ..Sheet::default() };
-    let mut borne = Vec::new();
+    let mut survived = Vec::new();
     for of_kind in cases.chunk_by(|one, other| one.0.kind == other.0.kind) {
-        borne.push(add_kind(&mut sheet, &scenario, of_kind)?);
+        survived.push(add_kind(&mut sheet, &scenario, of_kind)?);
     }
     if scenario.cluster.racks().is_empty() {
-        sheet.answer.push("The cluster has no racks; `racks` of [cluster] names them.".to_owned());
+        sheet.answer.push("The cluster has no racks; the key racks of [cluster] names them.".to_owned());
     }
-    let (verdict, tone) = match borne[..] {
-        [true, _, false] => ("BEARS ANY ONE HOST, BUT NOT EVERY RACK", "warn"),
-        [true, true, ..] => ("BEARS ANY TWO HOSTS", "good"),
-        [true, ..] => ("BEARS ANY ONE HOST", "good"),
+    let (verdict, tone) = match survived[..] {
+        [true, _, false] => ("SURVIVES THE LOSS OF ANY ONE HOST, BUT NOT OF EVERY RACK", "warn"),
+        [true, true, ..] => ("SURVIVES THE LOSS OF ANY TWO HOSTS", "good"),
+        [true, ..] => ("SURVIVES THE LOSS OF ANY ONE HOST", "good"),
         _ => ("ONE HOST CAN STOP IT", "bad"),
     };
     sheet.set_verdict(verdict, tone);
     batch::publish(sheet, &runs, &out, terminal)
 }
 
-/// Adds the table and the sentence of one kind of failure. Returns whether the cluster bears all of them.
+/// Adds the table and the sentence of one kind of failure. Returns whether the cluster survives all of them.
 fn add_kind(sheet: &mut Sheet, scenario: &Scenario, cases: &[(&Failure, &FinishedRun)]) -> Result<bool, CommandError> {
     let columns = [
         ("fails", "The hosts, or the rack"),
@@ -195,7 +195,7 @@ fn add_kind(sheet: &mut Sheet, scenario: &Scenario, cases: &[(&Failure, &Finishe
     let kind = cases[0].0.kind;
     let voters = scenario.cluster.controller_hosts();
     let mut table = Table { hidden: 1, ..Table::new(&kind.to_lowercase().replace(' ', "-"), kind, 4, &columns) };
-    let mut borne = 0;
+    let mut survived = 0;
     for (failure, run) in cases {
         let stopped = scenario.topics.iter().filter_map(|topic| {
             let own = run
@@ -213,12 +213,12 @@ fn add_kind(sheet: &mut Sheet, scenario: &Scenario, cases: &[(&Failure, &Finishe
         let stopped = stopped.chain(internal.map(|(_, word)| word.to_owned())).collect::<Vec<_>>().join(", ");
         let command = run.keep()?;
         let has_quorum = 2 * voters.iter().filter(|voter| !failure.hosts.contains(voter)).count() > voters.len();
-        let goes_on = run.line.unserved.is_empty() && !run.is_unsafe;
-        borne += usize::from(goes_on && has_quorum);
+        let goes_on = run.line.unserved.is_empty() && !run.is_unsafe();
+        survived += usize::from(goes_on && has_quorum);
         let writes = if goes_on {
             Cell::text("go on").toned("good")
         } else {
-            Cell::text(if run.is_unsafe { "UNSAFE" } else { "STOP" }).toned("bad")
+            Cell::text(if run.is_unsafe() { "UNSAFE" } else { "STOP" }).toned("bad")
         };
         let quorum = if has_quorum { Cell::text("holds") } else { Cell::text("LOST").toned("bad") };
         let outage = Cell::number(outage(run).filter(|_| goes_on), Unit::Micros);
@@ -233,7 +233,7 @@ fn add_kind(sheet: &mut Sheet, scenario: &Scenario, cases: &[(&Failure, &Finishe
         ]);
         table.below.push(command);
     }
-    sheet.answer.push(format!("{kind}: writes and quorum go on in {borne} of {} cases.", cases.len()));
+    sheet.answer.push(format!("{kind}: writes and quorum go on in {survived} of {} cases.", cases.len()));
     sheet.tables.push(table);
-    Ok(borne == cases.len())
+    Ok(survived == cases.len())
 }

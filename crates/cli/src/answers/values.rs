@@ -1,6 +1,7 @@
 //! `simctl sweep --set KEY=A,B,C`: figures over the values of one key.
 
 use super::batch::{self, CommandError, FinishedRun};
+use super::knee::{self, knee};
 use crate::arguments::{BatchArguments, MessageFormat, SweepArguments};
 use crate::child::{ChildRun, Report};
 use crate::figures::{self, Figures, Unit};
@@ -11,8 +12,6 @@ use crate::sheet::{Cell, Sheet, Table};
 use crate::terminal::Terminal;
 
 const FIGURES: &[&str] = &["offered", "throughput", "capacity", "p50", "p99", "p99.9", "outage", "errors"];
-/// With a lower p99, records that a short phase lacks are only on their way.
-const WAITING_US: f64 = 500_000.0;
 const VALUES_MAX: usize = 200;
 
 /// Splits a value at the commas outside of brackets and quotation marks.
@@ -44,19 +43,6 @@ fn lists(sets: &[String]) -> impl Iterator<Item = (usize, &str, Vec<&str>)> {
 pub fn has_values(arguments: &SweepArguments) -> bool {
     lists(&arguments.sets).next().is_some()
         && (arguments.seeds.is_none() || load(&arguments.files[0], &arguments.sets).is_err())
-}
-
-/// The last value before the first one at which the cluster does not keep up, or p99 is twice its lowest so far.
-/// `Err` if that is the first value.
-fn knee(points: &[Figures]) -> Result<Option<usize>, ()> {
-    let mut lowest = f64::INFINITY;
-    let bend = points.iter().position(|point| {
-        let [offered, acked, p99] =
-            ["offered", "throughput", "p99"].map(|key| point.get(key).copied().unwrap_or(f64::NAN));
-        lowest = lowest.min(p99);
-        p99.is_nan() || acked < 0.97 * offered && (p99 > WAITING_US || acked < 0.5 * offered) || p99 > 2.0 * lowest
-    });
-    bend.map(|index| index.checked_sub(1).ok_or(())).transpose()
 }
 
 pub fn values(arguments: &SweepArguments, terminal: &mut Terminal) -> Result<u8, CommandError> {
@@ -129,6 +115,10 @@ fn fill(sheet: &mut Sheet, key: &str, values: &[&str], runs: &[&[FinishedRun]]) 
     };
     let points: Vec<Figures> =
         runs.iter().map(|runs| FIGURES.iter().filter_map(|key| median(runs, key)).collect()).collect();
+    let order = knee::order(values, &points);
+    let values: Vec<&str> = order.iter().map(|index| values[*index]).collect();
+    let runs: Vec<&[FinishedRun]> = order.iter().map(|index| runs[*index]).collect();
+    let points: Vec<Figures> = order.iter().map(|index| points[*index].clone()).collect();
     let (verdict, answer, knee) = match knee(&points) {
         Ok(Some(at)) => (
             format!("KNEE AT {}", values[at]),
@@ -140,11 +130,9 @@ fn fill(sheet: &mut Sheet, key: &str, values: &[&str], runs: &[&[FinishedRun]]) 
             "The cluster keeps up at every value, and p99 does not double on the way.".to_owned(),
             None,
         ),
-        Err(()) => (
-            "NO KNEE".to_owned(),
-            "The cluster does not keep up at the first value; begin with an easier one.".to_owned(),
-            None,
-        ),
+        Err(()) => {
+            ("NO KNEE".to_owned(), format!("The cluster does not keep up at {}; add an easier value.", values[0]), None)
+        }
     };
     sheet.set_verdict(&verdict, "warn");
     sheet.answer = vec![answer];

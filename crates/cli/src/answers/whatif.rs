@@ -4,6 +4,7 @@ use scenario::{Scenario, timers};
 
 use super::batch::{self, CommandError, FinishedRun};
 use super::cluster::{describe, refuse_staged, staged};
+use super::overview::{self, Compared, Words};
 use super::pairs::{self, Call, Difference, Pair};
 use crate::arguments::WhatifArguments;
 use crate::figures;
@@ -13,6 +14,7 @@ use crate::sheet::{Cell, Sheet};
 use crate::terminal::Terminal;
 
 const SIDES: [&str; 2] = ["before", "after"];
+const WORDS: Words = Words { subject: "case", sides: SIDES, when: ["before the change", "after it"] };
 const FIGURES: &[&str] = &[
     "throughput",
     "p50",
@@ -41,28 +43,35 @@ enum Case {
     Kill,
     Pause,
     SlowDisk,
+    StuckFollower,
     Roll,
     Rack,
     /// The only in-sync replica ends by this fault.
     Alone(&'static str),
+    /// No replica that may lead is left until the leader is back.
+    Unclean,
     Dark,
 }
 
-const CASES: [(&str, Case); 9] = [
-    ("no fault", Case::Calm),
-    ("leader killed", Case::Kill),
-    ("long pause", Case::Pause),
-    ("slow disk", Case::SlowDisk),
-    ("rolling restart", Case::Roll),
-    ("rack cut off", Case::Rack),
-    ("lone kill", Case::Alone("kill")),
-    ("lone power cut", Case::Alone("power_off")),
-    ("power cut", Case::Dark),
+/// The name of each case, and that of its files.
+const CASES: [(&str, &str, Case); 11] = [
+    ("no fault", "no-fault", Case::Calm),
+    ("leader killed", "leader-killed", Case::Kill),
+    ("long pause", "long-pause", Case::Pause),
+    ("slow disk", "slow-disk", Case::SlowDisk),
+    ("rolling restart", "rolling-restart", Case::Roll),
+    ("rack cut off", "rack-cut-off", Case::Rack),
+    ("last in-sync replica killed", "lone-kill", Case::Alone("kill")),
+    ("last in-sync replica loses power", "lone-power-cut", Case::Alone("power_off")),
+    ("power cut", "power-cut", Case::Dark),
+    ("stuck follower", "stuck-follower", Case::StuckFollower),
+    ("unclean election possible", "unclean-election", Case::Unclean),
 ];
 
 /// What both sides have in common, so that a seed has the same fault in both.
 struct FaultTimes {
-    leader: String,
+    /// `orders/0`.
+    partition: String,
     /// The longer of the two sessions of brokers.
     session_ms: u64,
     /// The longer of the two times for which a follower may lag.
@@ -77,22 +86,32 @@ impl FaultTimes {
         let spread = |by: u64, below: u64| ((u128::from(seed.wrapping_mul(by)) * u128::from(below)) >> 64) as u64;
         let at = 1_000 + spread(0x6a09_e667_f3bc_c909, 2_000);
         let drawn = |below| spread(0x9e37_79b9_7f4a_7c15, below);
-        let leader = &self.leader;
+        let leader = format!("leader({})", self.partition);
         let long = self.session_ms * 5 / 3;
         let line = |at: u64, fault: &str| format!(r#"{{ at = "hurt + {at}ms", {fault} }}"#);
+        let stuck =
+            |who: &str, ms: u64| format!(r#"lost_message = "Fetch requests {who} -> {leader}", for = "{ms}ms""#);
+        let others = format!("except({leader})");
+        // After this time a follower that cannot fetch has left the ISR.
+        let alone = self.lag_ms * 3 / 2 + 3_000;
         let mut faults = Vec::new();
         let (fault, length) = match case {
             Case::Dark => (format!(r#"power_off = {:?}, restart_after = "2s""#, side.cluster.hosts()), long + 5_000),
             Case::Alone(end) => {
-                let alone = self.lag_ms * 3 / 2 + 3_000;
                 // The wait for a killed leader is longer than that for the ISR, so that it is the outage.
                 let long = if end == "kill" { alone.max(long) } else { long };
 
                 faults.push(line(at + alone, &format!(r#"{end} = "{leader}", restart_after = "{long}ms""#)));
-                (
-                    format!(r#"lost_message = "Fetch requests except({leader}) -> {leader}", for = "{}ms""#, alone + 1),
-                    alone + long,
-                )
+                (stuck(&others, alone + 1), alone + long)
+            }
+            Case::StuckFollower => (stuck(&format!("follower({})", self.partition), alone), alone),
+            Case::Unclean => {
+                // After a power cut the followers are neither in sync nor eligible, once they have registered again.
+                let back = 2 * self.session_ms + 7_000;
+                let away = 2 * long;
+                faults.push(line(at + 1, &format!(r#"power_off = "{others}", restart_after = "2s""#)));
+                faults.push(line(at + back, &format!(r#"kill = "{leader}", restart_after = "{away}ms""#)));
+                (stuck(&others, back + 1), back + away)
             }
             Case::Calm => return staged(side, 10_000, &[], &[]),
             Case::Kill => (format!(r#"kill = "{leader}", restart_after = "{long}ms""#), long),
@@ -129,7 +148,7 @@ impl FaultTimes {
             }
         };
         faults.insert(0, line(at, &fault));
-        let keep = if matches!(case, Case::Alone(_) | Case::Dark) { "nothing" } else { "committed" };
+        let keep = if matches!(case, Case::Alone(_) | Case::Unclean | Case::Dark) { "nothing" } else { "committed" };
         staged(side, at + length + 5_000, &faults, &[format!("expect.keep={keep}")])
     }
 }
@@ -160,7 +179,7 @@ pub fn whatif(arguments: &WhatifArguments, terminal: &mut Terminal) -> Result<u8
         .ok_or_else(|| CommandError::Usage("no load produces".to_owned()))?;
     let most = |of: fn(&Scenario) -> u64| of(&sides[0]).max(of(&sides[1]));
     let times = FaultTimes {
-        leader: format!("leader({}/0)", topic.value),
+        partition: format!("{}/0", topic.value),
         session_ms: most(session_ms),
         lag_ms: most(|side| timers::number(side, "replica.lag.time.max.ms").unsigned_abs()).min(600_000),
         roll_ms: most(roll_ms),
@@ -170,10 +189,10 @@ pub fn whatif(arguments: &WhatifArguments, terminal: &mut Terminal) -> Result<u8
     let turns = (seeds.iter().count() / SEEDS_ENOUGH).clamp(1, CASES.len());
     let seeds_of = |case: usize| seeds.iter().skip(case % turns).step_by(turns);
     let mut children = Vec::new();
-    for (index, (name, case)) in CASES.into_iter().enumerate() {
+    for (index, (_, file, case)) in CASES.into_iter().enumerate() {
         for seed in seeds_of(index) {
             for (side, word) in sides.iter().zip(SIDES) {
-                let name = format!("{}-{seed}-{word}", name.replace(' ', "-"));
+                let name = format!("{file}-{seed}-{word}");
                 let file = out.join(format!("{name}.toml"));
                 children.push(batch.child(&file, &Scenario { name, ..times.plan(case, side, seed)? }, seed));
             }
@@ -186,14 +205,15 @@ pub fn whatif(arguments: &WhatifArguments, terminal: &mut Terminal) -> Result<u8
     let mut sheet = Sheet { title: format!("what if {}", sets.join(", ")), notes, ..Sheet::default() };
     let mut rest = runs.as_chunks::<2>().0;
     let mut all = Vec::new();
-    for (index, (name, case)) in CASES.into_iter().enumerate() {
+    let mut differing = Vec::new();
+    for (index, case) in CASES.into_iter().enumerate() {
         let own = rest.split_off(..seeds_of(index).count()).expect("each seed has two runs");
-        all.extend(add_case(&mut sheet, name, case, own)?.into_iter().map(|difference| (name, difference)));
+        all.push(add_case(&mut sheet, case, own)?);
+        differing.extend(own.iter().any(|[a, b]| a.line.figures != b.line.figures).then_some(case.0));
     }
-    conclude(&mut sheet, &all);
-    if runs.chunks(2).all(|pair| pair[0].line.figures == pair[1].line.figures) {
-        sheet.answer.push("Every figure is exactly the same: these short runs never use what was changed.".to_owned());
-    }
+    overview::add(&mut sheet, &all, &WORDS);
+    conclude(&mut sheet, &all, &differing);
+    add_plots(&mut sheet, &all[1..]);
     batch::publish(sheet, &runs, &out, terminal)
 }
 
@@ -208,13 +228,12 @@ fn refuse_idle(calm: &[FinishedRun]) -> Result<(), CommandError> {
     )))
 }
 
-/// Adds the table of a case: its main figures, and those that differ.
+/// Compares a case, and adds its table: its main figures, and those that differ.
 fn add_case(
     sheet: &mut Sheet,
-    name: &str,
-    case: Case,
+    (name, file, case): (&str, &str, Case),
     runs: &[[FinishedRun; 2]],
-) -> Result<Vec<Difference>, CommandError> {
+) -> Result<Compared, CommandError> {
     let pairs: Vec<Pair<'_>> = runs.iter().map(|[a, b]| [&a.line.figures, &b.line.figures]).collect();
     let (main, costs) =
         if case == Case::Calm { (["p50", "p99"], COSTS) } else { (["outage", "leader-changes"], &[][..]) };
@@ -224,46 +243,39 @@ fn add_case(
     // What happens on one side only matters even if it is rare, like the fencing of a broker that pauses for long.
     for difference in differences
         .iter_mut()
-        .filter(|it| it.call == Call::Mixed && it.better.max(it.worse) > 1 && it.means.contains(&0.0))
+        .filter(|it| it.call == Call::Inconclusive && it.better.max(it.worse) > 1 && it.means.contains(&0.0))
     {
         difference.call = if difference.worse > 0 { Call::Worse } else { Call::Better };
     }
     // A record that is refused gets its response quickly, which is no gain.
     let is_idle = runs.iter().any(|[_, after]| after.line.acked == 0);
     if is_idle || differences.iter().any(|it| it.kind.key == "errors" && it.call == Call::Worse) {
-        differences.retain(|it| it.call != Call::Better);
+        differences.retain(|it| it.call != Call::Better || it.is_loss_of_records());
     }
-    let mut table =
-        pairs::table(&name.replace(' ', "-"), &pairs::title(name, runs.len(), runs[0][0].child.seed), SIDES);
-    let mut most = 0;
-    for difference in differences.iter().filter(|it| it.call != Call::Same || main.contains(&it.kind.key.as_str())) {
-        let mut worst = Cell::default();
+    let mut table = pairs::table(file, &pairs::title(name, runs.len(), runs[0][0].child.seed), SIDES);
+    let mut worst = Vec::new();
+    for difference in &differences {
+        let mut cell = Cell::default();
         if let Some([before, after]) = difference.worst.map(|index| &runs[index]) {
-            let _ = before.keep()?;
-            let command = after.keep()?;
-            worst = Cell::text(after.child.seed).of_run(&command);
-            if difference.worse > most {
-                most = difference.worse;
-                table.below = vec![format!("worst  {command}")];
-            }
+            before.keep()?;
+            cell = Cell::text(after.child.seed).of_run(&after.keep()?);
         }
-        table.rows.push(difference.row(worst));
-        sheet.explain(&difference.kind);
+        worst.push(cell.command.clone());
+        if difference.call != Call::Same
+            || difference.is_loss_of_records()
+            || main.contains(&difference.kind.key.as_str())
+        {
+            table.rows.push(difference.row(cell));
+            sheet.explain(&difference.kind);
+        }
     }
     sheet.tables.push(table);
-    Ok(differences)
+    Ok(Compared { name: name.to_owned(), differences, main: vec![main[0].to_owned()], worst })
 }
 
-/// Adds the answer and the plots of all cases.
-fn conclude(sheet: &mut Sheet, all: &[(&str, Difference)]) {
-    let [better, worse] = [(Call::Better, "Better"), (Call::Worse, "Worse")].map(|(call, word)| {
-        let called: Vec<_> = all.iter().filter(|(_, it)| it.call == call).collect();
-        for of_case in called.chunk_by(|one, other| one.0 == other.0) {
-            let phrases: Vec<String> = of_case.iter().map(|(_, it)| it.phrase()).collect();
-            sheet.answer.push(format!("{word}, {}: {}.", of_case[0].0, phrases.join(", ")));
-        }
-        !called.is_empty()
-    });
+/// Adds the verdict. In all cases but the `differing` ones, both sides have exactly the same figures.
+fn conclude(sheet: &mut Sheet, all: &[Compared], differing: &[&str]) {
+    let [better, worse, open] = [Call::Better, Call::Worse, Call::Inconclusive].map(|call| overview::has(all, call));
     let (verdict, tone) = match (better, worse) {
         (true, true) => ("BETTER AND WORSE", "warn"),
         (true, false) => ("BETTER", "good"),
@@ -271,12 +283,24 @@ fn conclude(sheet: &mut Sheet, all: &[(&str, Difference)]) {
         (false, false) => ("NO CLEAR DIFFERENCE", "warn"),
     };
     sheet.set_verdict(verdict, tone);
-    if all.iter().any(|(_, it)| it.call == Call::Mixed) {
-        sheet.answer.push("Figures with `no call` differ in some seeds only; more seeds may decide them.".to_owned());
+    let advice = "That does not make it harmless: it may act after hours, or under another load or fault.";
+    if differing.is_empty() {
+        sheet.answer.push(format!("No case made this setting act: every figure is exactly the same. {advice}"));
+    } else if !(better || worse || open) {
+        let noticed = NOTICED * 100.0;
+        sheet.answer.push(format!("No case made this setting move a figure by more than {noticed} %. {advice}"));
+    } else if differing.len() < all.len() {
+        sheet.notes.push(format!("the setting did not act in any case but: {}", differing.join(", ")));
     }
+}
+
+fn add_plots(sheet: &mut Sheet, with_faults: &[Compared]) {
     for (key, title) in [("outage", "Mean outage"), ("leader-changes", "Mean changes of leaders")] {
-        let cases: Vec<_> = all.iter().filter(|(name, it)| it.kind.key == key && *name != CASES[0].0).collect();
-        let axis = Axis { name: "", values: cases.iter().map(|(name, _)| (*name).to_owned()).collect(), mark: None };
+        let cases: Vec<(&String, &Difference)> = with_faults
+            .iter()
+            .filter_map(|case| Some((&case.name, case.differences.iter().find(|it| it.kind.key == key)?)))
+            .collect();
+        let axis = Axis { name: "", values: cases.iter().map(|(name, _)| (*name).clone()).collect(), mark: None };
         let series = [0, 1].map(|side| (SIDES[side], cases.iter().map(|(_, it)| Some(it.means[side])).collect()));
         sheet.plots.extend(cases.first().map(|(_, first)| (key, axis.bars(title, first.kind.unit, &series))));
     }

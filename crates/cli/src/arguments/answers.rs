@@ -63,7 +63,7 @@ pub struct CompareArguments {
     /// The build of simctl that made B, if it is not this one
     #[arg(long, value_name = "FILE", value_parser = typed())]
     pub program_b: Option<PathBuf>,
-    /// Also show the service times that have not changed
+    /// Also show the figures that have not changed
     #[arg(short, long)]
     pub verbose: bool,
     /// The folder for reports
@@ -78,9 +78,10 @@ pub struct CompareArguments {
   simctl whatif --config server.properties --set log.flush.interval.messages=1 --profile hdd
   simctl whatif mine.toml --set topics.orders.replicas=2      a value of a scenario
 
-The cases: no fault, a killed leader, a long pause, a slow disk, a rolling restart, a rack that
-is cut off, a leader that loses its followers and then its power, a power cut of all nodes.
-From 40 seeds on, the cases share the seeds. The exit code is 1 if a promise broke.")]
+The cases: no fault, a killed leader, a long pause, a slow disk, a stuck follower, a rolling
+restart, a rack that is cut off, the last in-sync replica killed or without power, an outage that
+only an unclean election can shorten, a power cut of all nodes.
+From 40 seeds on, the cases share the seeds. The exit code is 1 if a guarantee was broken.")]
 pub struct WhatifArguments {
     #[command(flatten)]
     pub cluster: ClusterArguments,
@@ -101,7 +102,7 @@ pub struct WhatifArguments {
   simctl survive --config server.properties --brokers 5   with the file's defaults for a topic
   simctl survive mine.toml --fault isolate                hosts fall silent instead
 
-The exit code is 1 if a promise broke. A cluster that stops serving breaks none.")]
+The exit code is 1 if a guarantee was broken. A cluster that stops serving breaks none.")]
 pub struct SurviveArguments {
     #[command(flatten)]
     pub cluster: ClusterArguments,
@@ -114,6 +115,55 @@ pub struct SurviveArguments {
     /// The seeds of each case; the worst one counts
     #[arg(long, value_name = "N|A..B", value_parser = Seeds::read_many, default_value = "1")]
     pub seeds: Seeds,
+    #[command(flatten)]
+    pub batch: BatchArguments,
+}
+
+/// What `simctl size` counts.
+#[derive(ValueEnum, Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Resource {
+    Consumers,
+    Partitions,
+    Brokers,
+}
+
+/// `simctl size`.
+#[derive(Args, Debug)]
+#[command(after_help = "Examples:
+  simctl size mine.toml                                the consumers of its only consuming load
+  simctl size mine.toml --load scorers                 those of this group or pipeline
+  simctl size mine.toml --of partitions --topic clicks
+  simctl size mine.toml --of brokers --broker-down     also while any one of them is down
+
+A size is enough if every run meets the objectives in `slo` of [expect].
+Exit codes: 0 a size is enough, 1 a guarantee was broken, 3 none is enough, 4 inconclusive.")]
+pub struct SizeArguments {
+    /// A scenario with objectives, or a name that `simctl list` shows
+    #[arg(value_name = "FILE", value_parser = typed())]
+    pub file: PathBuf,
+    /// What to size: consumers (the default), partitions or brokers
+    #[arg(long, value_name = "WORD", hide_possible_values = true)]
+    pub of: Option<Resource>,
+    /// The load whose consumers are sized, if several consume
+    #[arg(long, value_name = "NAME")]
+    pub load: Option<String>,
+    /// The topic whose partitions are sized, if there are several
+    #[arg(long, value_name = "NAME")]
+    pub topic: Option<String>,
+    /// The objectives must also be met while one broker is down
+    #[arg(long)]
+    pub broker_down: bool,
+    /// The largest number to try; by default 64, or 12 brokers
+    #[arg(long, value_name = "N", value_parser = clap::value_parser!(u32).range(1..=10_000))]
+    pub max: Option<u32>,
+    /// The seeds of each size; all must pass
+    #[arg(long, value_name = "N|A..B", value_parser = Seeds::read_many, default_value = "3")]
+    pub seeds: Seeds,
+    #[command(flatten)]
+    pub cluster: ClusterOptions,
+    /// Set a property of all nodes, or a value of the scenario by its path
+    #[arg(long = "set", value_name = "KEY=VALUE", value_parser = set)]
+    pub sets: Vec<String>,
     #[command(flatten)]
     pub batch: BatchArguments,
 }

@@ -17,8 +17,8 @@ use server::paths::typed;
 use crate::seeds::Seeds;
 
 pub use answers::{
-    BatchArguments, BenchArguments, CalibrateArguments, ClusterArguments, CompareArguments, SurviveArguments, Target,
-    WhatifArguments,
+    BatchArguments, BenchArguments, CalibrateArguments, ClusterArguments, CompareArguments, Resource, SizeArguments,
+    SurviveArguments, Target, WhatifArguments,
 };
 use cluster::ClusterOptions;
 pub use hunt::HuntArguments;
@@ -40,6 +40,7 @@ use values::{instant, set, time, trace_prefix, window};
   simctl run scenarios/kip-101.toml --plant trunc_to_hw watch a historical bug lose a record
   simctl shrink results/runs/latest                     the smallest scenario that fails like it
   simctl whatif --set broker.session.timeout.ms=3000    what a setting makes better and worse
+  simctl size mine.toml                                 how many consumers meet its objectives
   simctl check scenarios/*.toml                         find the mistakes in scenario files
   simctl explain scenarios/swarm.toml --seed 7          the cluster and the faults of seed 7
   simctl list                                           the scenarios to run
@@ -83,8 +84,10 @@ pub enum Command {
     Compare(CompareArguments),
     /// Show what a change of a setting makes better and worse under ordinary faults
     Whatif(WhatifArguments),
-    /// Show which failures of hosts and racks a cluster bears
+    /// Show which failures of hosts and racks a cluster survives
     Survive(SurviveArguments),
+    /// Find the least number of consumers, partitions or brokers that meets the objectives
+    Size(SizeArguments),
     /// Measure a scenario on simulated hardware, on real brokers, or on both
     Bench(BenchArguments),
     /// Measure this machine, and write its hardware profile
@@ -97,10 +100,18 @@ pub enum Command {
     Check(CheckArguments),
     /// Show why a run failed; or print a scenario with its defaults, or the plan of a seed
     Explain(ExplainArguments),
-    /// List the scenarios, each with its description
+    /// List the scenarios by subject, each with its description
     List(ListArguments),
     /// Write a first scenario with comments, as a template
     Init(InitArguments),
+    /// Print the JSON schema of scenario files, for editors
+    #[command(after_help = "Examples:
+  simctl schema > scenario.schema.json
+
+Taplo and Even Better TOML use it for a file that begins with: #:schema ./scenario.schema.json")]
+    Schema,
+    /// Print the script with which a shell completes commands and options
+    Completions(CompletionsArguments),
     /// Start a real broker on this machine, or several (--brokers 3), like `wavetank-broker`
     Serve(server::Arguments),
 }
@@ -112,6 +123,7 @@ impl Command {
             Self::Run(RunArguments { cluster, sets, .. })
             | Self::Sweep(SweepArguments { cluster, sets, .. })
             | Self::Bench(BenchArguments { cluster, sets, .. })
+            | Self::Size(SizeArguments { cluster, sets, .. })
             | Self::Hunt(HuntArguments { cluster, sets, .. })
             | Self::Check(CheckArguments { cluster, sets, .. })
             | Self::Explain(ExplainArguments { cluster, sets, .. }) => (cluster, sets),
@@ -306,6 +318,17 @@ pub struct InitArguments {
     /// The file to write; an existing file is not changed
     #[arg(value_name = "FILE", value_parser = typed())]
     pub file: PathBuf,
+}
+
+/// `simctl completions`.
+#[derive(Args, Debug)]
+#[command(after_help = "Examples:
+  simctl completions bash > ~/.local/share/bash-completion/completions/simctl
+  simctl completions zsh > ~/.zfunc/_simctl               a folder of your fpath
+  simctl completions fish > ~/.config/fish/completions/simctl.fish")]
+pub struct CompletionsArguments {
+    /// The shell
+    pub shell: clap_complete::Shell,
 }
 
 #[cfg(test)]

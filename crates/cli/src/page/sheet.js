@@ -1,4 +1,4 @@
-// The page of a comparison, of whatif, survive and bench, and of a sweep over values.
+// The page of a comparison, of whatif, survive, size and bench, and of a sweep over values.
 
 /** A table. A cell with a run is a button, which shows its command below. @param {Row} it @returns {Child[]} */
 function sheetTable(it) {
@@ -8,15 +8,18 @@ function sheetTable(it) {
   const show = (cell) => cell.command
     ? fill(button(cell.text, () => chosen.replaceChildren(command(cell.command))), { class: cell.tone ?? "", title: cell.command }, [])
     : html("span", { class: cell.tone ?? "", title: meanings.get(cell.text) ?? "" }, cell.text);
+  // The name of a group of rows stands in the first of them.
+  const rows = Array.from(it.rows, (/** @type {Row[]} */ row, index) =>
+    it.is_grouped && it.rows[index - 1]?.[0].text === row[0].text ? [{}, ...row.slice(1)] : row);
   /** @type {Column[]} */
   const columns = Array.from(it.columns, ([name, meaning], index) => [name, meaning, (row) => show(row[index])]);
-  return [table("", it.rows, it.texts, columns.slice(0, columns.length - it.hidden)), chosen, it.below.length > 0 && html("pre", {}, it.below.join("\n"))];
+  return [table("", rows, it.texts, columns.slice(0, columns.length - it.hidden)), chosen, it.below.length > 0 && html("pre", {}, it.below.join("\n"))];
 }
 
 verdict(data.title,
-  Array.from(data.answer, (sentence) => html("p", {}, html("strong", {}, sentence))),
-  Array.from(data.notes, note),
-  note(`simctl ${data.build.version} (${data.build.commit}) · Every number of this page is in the JSON and CSV files beside it.`));
-section("Plots", plots());
+  Array.from(data.answer, (sentence) => html("p", {}, sentence)),
+  note("Every number of this page is in the JSON and CSV files beside it."));
 for (const it of data.tables) section(it.title, sheetTable(it));
+section("Plots", plots());
+section("Conditions", Array.from(data.notes, note), note(`simctl ${data.build.version} (${data.build.commit})`));
 section("What the figures mean", data.meanings.length > 0 && facts(data.meanings));

@@ -32,6 +32,8 @@ pub struct StepRow {
     pub due: u64,
     /// The acknowledgements that came in it.
     pub acked: u64,
+    /// The bytes of their values.
+    pub acked_bytes: u64,
 }
 
 #[derive(Debug, Clone, PartialEq, Serialize, Default)]
@@ -55,11 +57,15 @@ impl RampRow {
     /// Adds the step that has just ended. `sends` has at least those that were pending in it.
     pub fn add<'a>(&mut self, time: Range<u64>, offered_per_s: f64, sends: impl Iterator<Item = &'a Send>) {
         let mut acked = 0;
+        let mut acked_bytes = 0;
         let mut latency = Samples::default();
         let mut lag = Samples::default();
         let mut last = time.start;
         for send in sends {
-            acked += u64::from(matches!(send.outcome, SendOutcome::Ok(_)) && time.contains(&send.done_ns));
+            if matches!(send.outcome, SendOutcome::Ok(_)) && time.contains(&send.done_ns) {
+                acked += 1;
+                acked_bytes += u64::from(send.size);
+            }
             if time.contains(&send.intended_ns) {
                 last = last.max(send.intended_ns);
                 let (end, censored) = ended(send, time.end);
@@ -101,6 +107,7 @@ impl RampRow {
             busiest: None,
             due,
             acked,
+            acked_bytes,
         });
     }
 }

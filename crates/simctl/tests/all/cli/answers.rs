@@ -1,6 +1,6 @@
 //! `compare`, `whatif`, `survive`, sweeps over values, `bench` and `calibrate`, and the files that scenarios name.
 
-use crate::cli::support::Desk;
+use crate::cli::support::{Desk, folder, words};
 
 fn desk() -> Desk {
     let desk = Desk::new();
@@ -17,14 +17,15 @@ expect = {}
     desk
 }
 
-/// The folder of the report that a command has named.
-fn folder(printed: &str) -> &str {
-    printed.lines().find_map(|line| line.strip_prefix("page   ")?.strip_suffix("/report.html")).expect("a page")
+/// The cells of a figure in the table of all cases or scenarios.
+fn row(desk: &Desk, printed: &str, case: &str, figure: &str) -> Vec<String> {
+    let table = desk.read(&format!("{}/all.figures.csv", folder(printed)));
+    let row = table.lines().find_map(|row| row.strip_prefix(&format!("{case},{figure},")));
+    row.unwrap_or_else(|| panic!("no {figure} in {case}\n{printed}")).split(',').map(str::to_owned).collect()
 }
 
-fn words(text: &str) -> String {
-    text.split_whitespace().collect::<Vec<_>>().join(" ")
-}
+/// The place of the verdict in a [`row`].
+const VERDICT: usize = 5;
 
 #[test]
 fn compare_finds_nothing_in_a_repetition_and_names_a_sync_and_a_longer_service() {
@@ -47,10 +48,10 @@ fn compare_finds_nothing_in_a_repetition_and_names_a_sync_and_a_longer_service()
             desk.read("results/runs/compare/small.csv").lines().skip(1).all(|row| row.split(',').nth(3) == Some("0"))
         );
         let printed = desk.run(&format!("compare a{side} sync{side} --gate"), 3, "two runs differ at event");
-        assert!(printed.lines().any(|line| line.starts_with("  syncs ") && line.contains("WORSE")), "{printed}");
+        assert!(printed.lines().any(|line| line.starts_with("    syncs ") && line.contains("WORSE")), "{printed}");
         let printed = desk.run(&format!("compare a{side} slow{side} --gate --no-event"), 3, "WORSE");
         assert!(
-            printed.lines().any(|line| line.starts_with("  service-append") && line.contains("+2.0%")),
+            printed.lines().any(|line| line.starts_with("    service-append") && line.contains("+2.0%")),
             "{printed}"
         );
     }
@@ -76,13 +77,10 @@ fn whatif_shows_both_sides_of_a_shorter_session() {
         0,
         "BETTER AND WORSE",
     );
-    let answer = |head: &str| {
-        words(&printed).split(". ").find(|it| it.contains(head)).unwrap_or_else(|| panic!("{printed}")).to_owned()
-    };
-    assert!(
-        answer("Better, leader killed:").contains("outage") && answer("Worse, long pause:").contains("fencings 0 -> 1"),
-        "{printed}"
-    );
+    assert_eq!(row(&desk, &printed, "leader killed", "outage")[VERDICT], "better");
+    let fencings = row(&desk, &printed, "long pause", "fencings");
+    assert_eq!([&fencings[0], &fencings[1], &fencings[VERDICT]], ["0", "1", "WORSE"]);
+    assert!(!printed.contains('`'), "{printed}");
     let plan = format!("{}/long-pause-1-after.toml", folder(&printed));
     assert!(printed.contains(&plan) && !desk.read(&plan).contains("hidden"));
     desk.run(&format!("run {plan} --seed 1 --set expect.reach=[\"fenced\"]"), 0, "PASS");
@@ -95,9 +93,8 @@ fn whatif_has_kafkas_conduct_unless_one_is_named() {
     let desk = desk();
     let ask =
         |file: &str| words(&desk.run(&format!("whatif {file} --set broker.session.timeout.ms=3000 --seeds 1"), 0, ""));
-    let slows_the_roll = |printed: &str| {
-        printed.split(". ").any(|it| it.contains("Worse, rolling restart:") && it.contains("roll-time"))
-    };
+    let slows_the_roll =
+        |printed: &str| printed.split(". ").any(|it| it.contains("Worse: ") && it.contains("roll-time"));
     let printed = ask("small.toml");
     assert!(printed.contains("conduct: that of Apache Kafka") && slows_the_roll(&printed), "{printed}");
     desk.write("own.toml", &desk.read("small.toml").replace("brokers = 3", "brokers = 3, conduct = \"wavetank\""));
@@ -120,16 +117,38 @@ fn sweeps_and_their_comparison_say_whose_conduct_they_have() {
 #[test]
 fn whatif_shows_what_a_setting_loses() {
     let printed = desk().run("whatif small.toml --set topics.orders.config.\"min.insync.replicas\"=1 --seeds 1", 0, "");
-    assert!(
-        words(&printed).split(". ").any(|it| it.contains("Worse, lone power cut:") && it.contains("lost 0 -> ")),
-        "{printed}"
-    );
+    let loss = "records are lost in \"last in-sync replica loses power\": none before the change and ";
+    assert!(words(&printed).contains(loss), "{printed}");
+    assert!(words(&printed).contains("records are lost on both sides in \"power cut\""), "{printed}");
+}
+
+#[test]
+fn whatif_says_if_no_case_made_a_setting_act() {
+    desk().run("whatif small.toml --set log.retention.hours=100 --seeds 1", 0, "No case made this setting act");
+}
+
+#[test]
+fn whatif_shows_how_long_a_stuck_follower_stops_writes() {
+    let desk = desk();
+    let printed = desk.run("whatif small.toml --set replica.lag.time.max.ms=6000 --seeds 1", 0, "");
+    let outage = row(&desk, &printed, "stuck follower", "outage");
+    let [before, after] = [0, 1].map(|side| outage[side].parse::<f64>().unwrap() / 1e6);
+    // A leader looks for lagging followers twice in each `replica.lag.time.max.ms`.
+    assert!((2.4..4.5).contains(&before) && (5.9..9.7).contains(&after), "{printed}");
+}
+
+#[test]
+fn whatif_shows_both_sides_of_unclean_elections_with_two_replicas_in_sync() {
+    let desk = desk();
+    let printed = desk.run("whatif small.toml --set unclean.leader.election.enable=true --seeds 1", 0, "");
+    let [lost, outage] = ["lost", "outage"].map(|figure| row(&desk, &printed, "unclean election possible", figure));
+    assert_eq!([&lost[0], &lost[VERDICT], &outage[VERDICT]], ["0", "WORSE", "better"], "{printed}");
 }
 
 #[test]
 fn survive_tells_hosts_from_racks_and_its_report_repeats() {
     let desk = desk();
-    let printed = desk.run("survive small.toml", 0, "BEARS ANY ONE HOST, BUT NOT EVERY RACK");
+    let printed = desk.run("survive small.toml", 0, "SURVIVES THE LOSS OF ANY ONE HOST, BUT NOT OF EVERY RACK");
     assert!(words(&printed).contains("=<b> STOP LOST orders 3 of 3, groups 1 west go on holds"), "{printed}");
     let file = |name: &str| desk.read(&format!("{}/{name}", folder(&printed)));
     let page = file("report.html");
@@ -166,10 +185,8 @@ fn whatif_counts_what_an_allowed_unclean_election_loses() {
     desk.write("server.properties", "replica.lag.time.max.ms=2000\nbroker.session.timeout.ms=6000\n");
     let printed =
         desk.run("whatif --config server.properties --set unclean.leader.election.enable=true --seeds 2..3", 0, "");
-    assert!(
-        words(&printed).split(". ").any(|it| it.contains("Worse, lone kill:") && it.contains("lost 0 -> ")),
-        "{printed}"
-    );
+    let lost = row(&desk, &printed, "last in-sync replica killed", "lost");
+    assert_eq!([&lost[0], &lost[VERDICT]], ["0", "WORSE"]);
 }
 
 #[test]
@@ -196,13 +213,16 @@ fn a_ramp_ends_where_its_client_falls_behind() {
     );
     let printed = desk.run(&format!("bench small.toml --target sim --repeat 1 {sets}"), 0, "");
     assert!(words(&printed).contains("capacity 9.5k/s"), "one record takes 100 µs\n{printed}");
+    let printed = words(&desk.run(&format!("run small.toml --seed 1 {sets}"), 0, ""));
+    assert!(printed.contains("capacity between 9.5k/s and 11.0k/s (0.152 to 0.176 MB/s)"), "{printed}");
+    assert!(printed.contains("limit one core of the CPU (a single task) of the client writers-1"), "{printed}");
 }
 
 #[test]
 fn a_sweep_over_values_marks_the_knee() {
     let desk = desk();
     let printed = desk.run(
-        "sweep small.toml --set hardware.cpu.append=2ms/record --set load.writers.rate=100/s,200/s,2k/s",
+        "sweep small.toml --set hardware.cpu.append=2ms/record --set load.writers.rate=2k/s,100/s,200/s",
         0,
         "KNEE AT 200/s",
     );

@@ -3,9 +3,11 @@
 mod answers;
 mod cluster;
 mod engines;
+mod generated;
 mod judge;
 mod limits;
 mod secrets;
+mod size;
 mod stories;
 mod study;
 mod support;
@@ -387,6 +389,9 @@ fn help_teaches_by_examples() {
         "compare",
         "whatif",
         "survive",
+        "size",
+        "schema",
+        "completions",
         "bench",
         "calibrate",
         "",

@@ -41,3 +41,13 @@ impl Desk {
         std::fs::write(self.path(name), text).unwrap();
     }
 }
+
+/// The folder of the report that a command has named.
+pub fn folder(printed: &str) -> &str {
+    printed.lines().find_map(|line| line.strip_prefix("page   ")?.strip_suffix("/report.html")).expect("a page")
+}
+
+/// A text with one blank between its words.
+pub fn words(text: &str) -> String {
+    text.split_whitespace().collect::<Vec<_>>().join(" ")
+}
