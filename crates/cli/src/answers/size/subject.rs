@@ -93,7 +93,11 @@ impl Subject {
 
     /// `3 consumers and 3 partitions`.
     pub fn show(&self, Size { adds_partitions, count }: Size) -> String {
-        let more = if adds_partitions { format!(" and {count} partitions") } else { String::new() };
+        let more = match self {
+            _ if adds_partitions => format!(" and {count} partitions"),
+            Self::Consumers { partitions, .. } if count > *partitions => format!(" ({} idle)", count - partitions),
+            _ => String::new(),
+        };
         format!("{count} {}{}{more}", self.noun(), if count == 1 { "" } else { "s" })
     }
 

@@ -84,7 +84,8 @@ impl Planner<'_> {
     }
 
     fn file(&self, size: Size, host: &str) -> PathBuf {
-        self.out.join(format!("{}-without-{host}.toml", self.subject.show(size).replace(' ', "-")))
+        let more = if size.adds_partitions { "-and-partitions" } else { "" };
+        self.out.join(format!("{}-{}s{more}-without-{host}.toml", size.count, self.subject.noun()))
     }
 }
 

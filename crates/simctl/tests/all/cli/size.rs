@@ -40,7 +40,7 @@ fn three_consumers_take_1200_records_a_second_at_2_ms_each() {
 fn consumers_beyond_the_partitions_do_not_help_but_partitions_do() {
     let command = format!("size clicks.toml {SLOW} --seeds 1 --set topics.clicks.partitions=2");
     let printed = words(&desk().run(&command, 0, "3 CONSUMERS AND 3 PARTITIONS"));
-    assert!(printed.contains("With 3 consumers an objective is missed"), "{printed}");
+    assert!(printed.contains("With 3 consumers (1 idle) an objective is missed"), "{printed}");
     desk().run(&format!("{command} --max 2"), 3, "NO NUMBER OF CONSUMERS THAT WAS TRIED IS ENOUGH");
 }
 
