@@ -42,8 +42,10 @@ fn load_with(read: Read, path: &Path, sets: &[String]) -> Result<Reading, Box<Re
     }
     let bytes = std::fs::read(path).map_err(|error| match error.kind() {
         ErrorKind::NotFound => {
-            let known: Vec<&str> = shipped::names().collect();
+            let stem = |name: &'static str| name.rsplit('/').next().unwrap_or(name);
+            let known: Vec<&str> = shipped::names().map(stem).collect();
             let best = path.file_stem().and_then(|stem| scenario::closest(stem.to_str()?, &known));
+            let best = shipped::names().find(|name| Some(stem(name)) == best);
             let meant = best.map_or(String::new(), |best| format!("did you mean `{best}`? "));
             Rejection::unreadable(
                 &name,

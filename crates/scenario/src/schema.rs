@@ -6,6 +6,7 @@
 use serde_json::{Map, Value, json};
 
 use crate::asked::{Asked, Expected, Listener};
+use crate::client_properties::PROPERTIES;
 use crate::diagnostic::{Problems, Source};
 use crate::document::{self, Entry, TomlNode, TomlValue};
 use crate::model::chaos::ChaosWord;
@@ -137,6 +138,7 @@ fn of_names(path: &[&str]) -> Option<Value> {
     Some(match path {
         ["cluster", "config"] => properties(PropertyOf::Node),
         ["topics", ANY, "config"] | ["timeline", "faults", ANY, "config"] => properties(PropertyOf::Topic),
+        ["load", ANY, "config"] => closed(PROPERTIES.iter().map(|(name, ..)| (*name, json!({})))),
         ["chaos", "menu"] => closed(ChaosWord::ALL.iter().map(|it| (it.word(), json!({ "type": "integer" })))),
         ["swarm"] => of_draws(PLACES),
         ["themes"] => {
@@ -199,6 +201,7 @@ mod tests {
         }
         assert_eq!(load["additionalProperties"], false, "keys that are taken by their form need a pattern");
         assert_eq!(load["properties"]["clients"], json!({ "type": "integer", "minimum": 1, "maximum": 1_000 }));
+        assert_eq!(load["properties"]["slow_record"]["properties"]["takes"], json!({ "type": "string" }));
         assert_eq!(load["properties"]["protocol"], json!({ "enum": ["classic", "consumer"] }));
     }
 }

@@ -23,6 +23,7 @@ fn the_schema_has_the_keys_of_nested_tables() {
 #[test]
 fn a_list_begins_with_applications_and_groups_the_rest_by_subject() {
     let desk = Desk::new();
+    desk.run("check live-analytics", 2, "did you mean `applications/live-analytics`?");
     let text = desk.run("list --show leader-failover", 0, "");
     for folder in ["scenarios/applications", "scenarios/a-team"] {
         std::fs::create_dir_all(desk.path(folder)).unwrap();

@@ -2,9 +2,6 @@
 
 use crate::cli::support::{Desk, folder, words};
 
-/// A consumer takes 500 records a second.
-const SLOW: &str = "--set hardware.cpu.consume=2ms/record";
-
 fn desk() -> Desk {
     let desk = Desk::new();
     let text = r#"schema = 2
@@ -13,7 +10,7 @@ about = "A dashboard reads 1,200 records a second."
 cluster = { brokers = 3, timers = "fast" }
 topics.clicks = { partitions = 6, replicas = 3 }
 load.web = { produce = "clicks", rate = "1200/s", record = "100B", partitioner = "round-robin" }
-load.dashboard = { consume = "clicks", group = "dash" }
+load.dashboard = { consume = "clicks", group = "dash", process = "2ms" }
 timeline.phases = [{ name = "warmup", for = "3s", measure = false }, { name = "steady", for = "4s" }]
 expect.slo = ["e2e.p99 <= 500ms"]
 "#;
@@ -24,7 +21,7 @@ expect.slo = ["e2e.p99 <= 500ms"]
 #[test]
 fn three_consumers_take_1200_records_a_second_at_2_ms_each() {
     let desk = desk();
-    let printed = desk.run(&format!("size clicks.toml {SLOW} --seeds 2"), 0, "\n3 CONSUMERS\n");
+    let printed = desk.run("size clicks.toml --seeds 2", 0, "\n3 CONSUMERS\n");
     for claim in [
         "With 3 consumers every objective is met in 2 of 2 runs.",
         "With 2 consumers an objective is missed in 2 of 2 runs: e2e.p99 <= 500ms",
@@ -38,23 +35,24 @@ fn three_consumers_take_1200_records_a_second_at_2_ms_each() {
 
 #[test]
 fn consumers_beyond_the_partitions_do_not_help_but_partitions_do() {
-    let command = format!("size clicks.toml {SLOW} --seeds 1 --set topics.clicks.partitions=2");
-    let printed = words(&desk().run(&command, 0, "3 CONSUMERS AND 3 PARTITIONS"));
+    let command = "size clicks.toml --seeds 1 --set topics.clicks.partitions=2";
+    let printed = words(&desk().run(command, 0, "3 CONSUMERS AND 3 PARTITIONS"));
     assert!(printed.contains("With 3 consumers (1 idle) an objective is missed"), "{printed}");
     desk().run(&format!("{command} --max 2"), 3, "NO NUMBER OF CONSUMERS THAT WAS TRIED IS ENOUGH");
 }
 
 #[test]
 fn partitions_are_sized_for_the_consumers_that_there_are() {
-    let command = format!("size clicks.toml {SLOW} --seeds 1 --of partitions --set load.dashboard.clients=8");
-    desk().run(&command, 0, "\n3 PARTITIONS\n");
+    let command = "size clicks.toml --seeds 1 --of partitions --set load.dashboard.clients=8";
+    desk().run(command, 0, "\n3 PARTITIONS\n");
 }
 
 #[test]
 fn a_broker_that_is_down_takes_one_more() {
     // A broker checks 1,000 records a second as their leader, so 1,200 need two brokers that are up.
     let command = "size clicks.toml --of brokers --seeds 1 --set hardware.cpu.check=1ms/record \
-                   --set hardware.cpu.cores=1 --set topics.clicks.replicas=2 --set cluster.controllers=1";
+                   --set hardware.cpu.cores=1 --set topics.clicks.replicas=2 --set cluster.controllers=1 \
+                   --set load.dashboard.process=10us";
     let printed = words(&desk().run(&format!("{command} --broker-down"), 0, "\n3 BROKERS\n"));
     assert!(printed.contains("2 of 3 runs, only while one broker is down"), "{printed}");
     desk().run(command, 0, "Fewer cannot be run: topic clicks has 2 replicas");
@@ -62,7 +60,7 @@ fn a_broker_that_is_down_takes_one_more() {
 
 #[test]
 fn an_inconclusive_run_is_not_taken_for_too_few() {
-    let command = r#"size clicks.toml --seeds 1 --max 2 --set expect.reach=["fenced"]"#;
+    let command = r#"size clicks.toml --seeds 1 --max 2 --set load.web.rate=50/s --set expect.reach=["fenced"]"#;
     let printed = words(&desk().run(command, 4, "INCONCLUSIVE"));
     assert!(printed.contains("does not mean too few") && !printed.contains("MISSED"), "{printed}");
 }
@@ -75,6 +73,7 @@ fn a_question_without_an_answer_is_refused() {
         ("--set expect.slo=[]", "has no objectives"),
         (r#"--set expect.allow=[{what="slo",why="test"}]"#, "allows its objectives to be missed"),
         (second, "say which with --load NAME: dashboard, audit"),
+        ("--set load.dashboard.members=steps(0s:1,2s:2)", "`members` changes the number"),
         ("--load dashbord", "did you mean `dashboard`?"),
         ("--of brokers --load dashboard", "--load goes with --of consumers"),
         ("--of brokers --brokers 5", "is what this command varies"),
