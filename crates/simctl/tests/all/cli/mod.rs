@@ -3,10 +3,12 @@
 mod answers;
 mod cluster;
 mod engines;
+mod generated;
 mod judge;
 mod limits;
 mod reports;
 mod secrets;
+mod size;
 mod stories;
 mod study;
 mod support;
@@ -388,6 +390,9 @@ fn help_teaches_by_examples() {
         "compare",
         "whatif",
         "survive",
+        "size",
+        "schema",
+        "completions",
         "bench",
         "calibrate",
         "",
