@@ -23,6 +23,12 @@ pub enum Scale {
     ProducerIdsBlock,
     /// The epoch with which a new transactional id begins.
     FirstProducerEpoch,
+    /// The time between two searches for unclean leaders.
+    UncleanElectionMs,
+    /// How long a broker tries to forward a request.
+    ForwardMs,
+    /// The most partitions of a fetch session. All sessions of consumers together have twice as many.
+    SessionPartitions,
 }
 
 type Values = [Option<u32>; Scale::ALL.len()];
@@ -40,6 +46,9 @@ impl Scale {
         (Self::OffsetsRetentionMs, "wavetank.world.offsets.retention.ms", 100..=86_400_000),
         (Self::ProducerIdsBlock, "wavetank.world.producer.ids.block", 1..=1_000_000),
         (Self::FirstProducerEpoch, "wavetank.world.first.producer.epoch", 0..=32_766),
+        (Self::UncleanElectionMs, "wavetank.world.unclean.election.ms", 100..=300_000),
+        (Self::ForwardMs, "wavetank.world.forward.ms", 100..=60_000),
+        (Self::SessionPartitions, "wavetank.world.session.partitions", 1..=50_000),
     ];
 
     /// Its property in a scenario.

@@ -6,6 +6,7 @@ use std::net::IpAddr;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
+use hooks::Scale;
 use metadata::controller::Request;
 use protocol::messages::create_topics_request::{CreatableTopic, CreateTopicsRequest};
 use protocol::messages::{DescribeQuorumResponse, EnvelopeRequest, ResponseHeader};
@@ -65,7 +66,7 @@ impl Forward {
             // In the simulated world the host is a name.
             Err(_) => vec![0; 4],
         };
-        let give_up = context.arrival + GIVE_UP;
+        let give_up = context.arrival + Scale::ForwardMs.limit_time(GIVE_UP);
         Self {
             api_key: context.api_key,
             api_version: context.api_version,

@@ -48,6 +48,7 @@ mod topics;
 use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
 
+use hooks::Scale;
 use protocol::messages::abort_transaction_record::AbortTransactionRecord;
 use protocol::messages::no_op_record::NoOpRecord;
 use protocol::{ErrorCode, LeaderEpoch, MetadataRecord as Record, Monotonic, NodeId, Now, Offset, Str};
@@ -197,7 +198,7 @@ impl Controller {
             next_check: self.is_like_kafka.then(|| now.mono + session::check_interval(self.config.session_timeout)),
             next_idle: later(self.config.idle_interval),
             next_balance: later(self.config.leader_imbalance_check_interval),
-            next_unclean: later(Some(self.config.unclean_election_interval)),
+            next_unclean: later(Some(Scale::UncleanElectionMs.limit_time(self.config.unclean_election_interval))),
         });
         let mut work = self.work(now).expect("active since just now");
         if work.state.in_transaction() {
@@ -415,7 +416,7 @@ impl Work<'_> {
         if now >= self.active.next_unclean {
             self.elect_missing_leaders();
             self.finish(None, out);
-            self.active.next_unclean = now + self.config.unclean_election_interval;
+            self.active.next_unclean = now + Scale::UncleanElectionMs.limit_time(self.config.unclean_election_interval);
         }
     }
 }

@@ -1,5 +1,6 @@
 //! [`SessionCache`]: all fetch sessions of a broker.
 
+use hooks::Scale;
 use protocol::{BrokerEpoch, ErrorCode, Monotonic, Offset};
 
 use super::held::Session;
@@ -12,10 +13,12 @@ use super::shard::Shard;
 const SHARDS: usize = 8;
 /// The number of ids in each shard.
 const IDS: i32 = i32::MAX / SHARDS as i32;
-/// The most partitions in all sessions together. Followers may add as many again, so consumers cannot keep them out.
-const PARTITIONS_MAX: usize = 100_000;
-/// The most partitions in one session.
-const SESSION_PARTITIONS_MAX: usize = 50_000;
+
+/// The most partitions in one session. All sessions together have twice as many. Followers may add as many again, so
+/// consumers cannot keep them out.
+fn partitions_max() -> usize {
+    Scale::SessionPartitions.limit(50_000)
+}
 
 /// The fetch sessions of a broker. `K` names a partition in the same way as the client.
 #[derive(Clone, Debug)]
@@ -87,7 +90,7 @@ impl<K: Clone + Ord> SessionCache<K> {
         let size = session.len();
         let is_follower = session.is_follower;
         self.shard(request.id).touch(request.id, now);
-        if size > before && (size > SESSION_PARTITIONS_MAX || !self.has_room(now, is_follower, 0)) {
+        if size > before && (size > partitions_max() || !self.has_room(now, is_follower, 0)) {
             self.close(request.id);
             return Begun::Refused(ErrorCode::FetchSessionIdNotFound);
         }
@@ -96,7 +99,7 @@ impl<K: Clone + Ord> SessionCache<K> {
 
     /// Whether the sessions may have `more` partitions than they have, if necessary without those that are not used.
     fn has_room(&mut self, now: Monotonic, is_follower: bool, more: usize) -> bool {
-        let max = if is_follower { 2 * PARTITIONS_MAX } else { PARTITIONS_MAX };
+        let max = partitions_max() * if is_follower { 4 } else { 2 };
         while self.shards.iter().map(|shard| shard.partitions).sum::<usize>() + more > max {
             if !self.shards.iter_mut().any(|shard| shard.evict_unused(now)) {
                 return false;
@@ -109,7 +112,7 @@ impl<K: Clone + Ord> SessionCache<K> {
         let index = (self.opened % SHARDS as u64) as usize;
         self.opened += 1;
         let size = request.listed.len();
-        let has_room = size <= SESSION_PARTITIONS_MAX && self.has_room(now, request.is_follower, size);
+        let has_room = size <= partitions_max() && self.has_room(now, request.is_follower, size);
         let shard = &mut self.shards[index];
         if !has_room || !shard.make_room(now, request.is_follower, size) {
             hooks::sometimes!("fetch_session_refused");

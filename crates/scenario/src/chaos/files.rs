@@ -35,6 +35,25 @@ pub(super) const READ: &[&str] = &[
     "__cluster_metadata-0/*",
 ];
 
+/// Files that a start reads, by their kind.
+pub(super) const DAMAGED: &[&str] = &[
+    "*.log",
+    "*.log",
+    "*.index",
+    "*.index",
+    "*.timeindex",
+    "*.txnindex",
+    "*.snapshot",
+    "*.snapshot",
+    "*.checkpoint",
+    "*-offset-checkpoint",
+    "leader-epoch-checkpoint",
+    "partition.metadata",
+    "meta.properties",
+    ".kafka_cleanshutdown",
+    "quorum-state",
+];
+
 /// Files that get few of all writes.
 pub(super) const WRITTEN: &[&str] = &[
     "*.cleaned",

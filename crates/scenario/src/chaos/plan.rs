@@ -2,11 +2,11 @@
 
 use crate::chaos::chains::{self, Step};
 use crate::chaos::dice::Dice;
-use crate::chaos::drawn::DrawnFault;
+use crate::chaos::drawn::{DrawnFault, MS, at_once};
 use crate::chaos::targets::Targets;
 use crate::chaos::{events, service, swarm};
 use crate::diagnostic::Spanned;
-use crate::fault::{Action, At, Details, FaultLine, Heal, Trigger, TriggerEvent};
+use crate::fault::{Action, At, Details, FaultLine, Heal, Trigger, TriggerEvent, Upgrade};
 use crate::model::Scenario;
 use crate::model::chaos::{Chaos, ChaosWord};
 use crate::units::Distribution;
@@ -147,6 +147,9 @@ fn storm(lines: &mut Lines<'_>, plan: &Plan, weights: &[u64], dice: &dyn Fn(&str
             lines.add(at, Some(on), hit);
         }
     }
+    if targets.topic(&mut dice("voters")).is_some() {
+        lines.name_voters(&mut dice("voters"));
+    }
 }
 
 /// The faults of a plan.
@@ -160,6 +163,17 @@ struct Lines<'a> {
 impl Lines<'_> {
     fn next_label(&self, word: ChaosWord) -> String {
         format!("chaos-{:02}-{}", self.drawn.len() + 1, word.word())
+    }
+
+    /// In some seeds the metadata log begins to name the voters. Then a voter is known by its directory, and would be
+    /// lost for ever with it. So this needs a plan in which no disk is replaced.
+    fn name_voters(&mut self, dice: &mut Dice) {
+        use ChaosWord::{BitRot, FsyncLie, MisdirectedWrite, Wipe};
+        let mut words = self.drawn.iter().filter_map(|(line, _)| ChaosWord::of(&line.action));
+        let keeps_disks = !words.any(|word| matches!(word, BitRot | FsyncLie | MisdirectedWrite | Wipe));
+        if let Some(upgrade) = Upgrade::highest("kraft.version").filter(|_| keeps_disks && dice.one_in(5)) {
+            self.add(dice.even(0, self.length / 2) / MS * MS, None, at_once(Action::Upgrade(upgrade)));
+        }
     }
 
     fn add_steps(&mut self, at: u64, steps: Vec<Step>) {

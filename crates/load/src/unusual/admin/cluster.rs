@@ -4,9 +4,9 @@ use protocol::messages::describe_quorum_request::{PartitionData, TopicData};
 use protocol::messages::metadata_request::MetadataRequestTopic;
 use protocol::messages::update_features_request::FeatureUpdateKey;
 use protocol::messages::{
-    AddRaftVoterRequest, ApiVersionsRequest, CreateAclsRequest, DeleteAclsRequest, DescribeAclsRequest,
-    DescribeClusterRequest, DescribeQuorumRequest, DescribeQuorumResponse, FindCoordinatorRequest, MetadataRequest,
-    RemoveRaftVoterRequest, SaslAuthenticateRequest, SaslHandshakeRequest, UnregisterBrokerRequest,
+    AddRaftVoterRequest, ApiVersionsRequest, ApiVersionsResponse, CreateAclsRequest, DeleteAclsRequest,
+    DescribeAclsRequest, DescribeClusterRequest, DescribeQuorumRequest, DescribeQuorumResponse, FindCoordinatorRequest,
+    MetadataRequest, RemoveRaftVoterRequest, SaslAuthenticateRequest, SaslHandshakeRequest, UnregisterBrokerRequest,
     UpdateFeaturesRequest,
 };
 use protocol::topics::METADATA_TOPIC;
@@ -68,15 +68,21 @@ async fn describe_quorum(caller: &mut Caller, to: To<'_>) -> Option<DescribeQuor
     Some(response)
 }
 
-/// Describes the cluster and its quorum at a broker, and then at a controller that the broker names.
-pub async fn describe(caller: &mut Caller) -> Option<()> {
-    describe_cluster(caller, To::Anybody, BROKERS).await;
+/// A controller that a broker names, and a caller with a connection to its listener.
+pub async fn controller(caller: &mut Caller) -> Option<(Caller, NodeId)> {
     let nodes = describe_quorum(caller, To::Anybody).await?.nodes;
     let node = (!nodes.is_empty()).then(|| caller.pick(&nodes))?;
     let listener = node.listeners.first()?;
-    let to = To::Node(NodeId(node.node_id));
     let mut direct = caller.fork();
     direct.connect(NodeId(node.node_id), Some(Address::new(&*listener.host, listener.port))).await?;
+    Some((direct, NodeId(node.node_id)))
+}
+
+/// Describes the cluster and its quorum at a broker, and then at a controller.
+pub async fn describe(caller: &mut Caller) -> Option<()> {
+    describe_cluster(caller, To::Anybody, BROKERS).await;
+    let (mut direct, node) = controller(caller).await?;
+    let to = To::Node(node);
     if caller.one_in(2) {
         describe_cluster(&mut direct, to, CONTROLLERS).await
     } else {
@@ -84,14 +90,18 @@ pub async fn describe(caller: &mut Caller) -> Option<()> {
     }
 }
 
-/// Asks for the level that a feature has, or for one that it cannot have.
-pub async fn update_features(caller: &mut Caller) -> Option<()> {
+pub async fn api_versions(caller: &mut Caller, to: To<'_>) -> Option<ApiVersionsResponse> {
     let request = ApiVersionsRequest {
         client_software_name: "wavetank".into(),
         client_software_version: "1".into(),
         ..default()
     };
-    let finalized = caller.ask(To::Anybody, request).await?.finalized_features;
+    caller.ask(to, request).await
+}
+
+/// Asks for the level that a feature has, or for one that it cannot have.
+pub async fn update_features(caller: &mut Caller) -> Option<()> {
+    let finalized = api_versions(caller, To::Anybody).await?.finalized_features;
     let present = finalized.first().map(|_| caller.pick(&finalized))?;
     let (feature, level) = (&*present.name, present.max_version_level);
     let (feature, max_version_level, may_pass) = caller.pick(&[
@@ -201,9 +211,9 @@ pub async fn ask_for_unknown(caller: &mut Caller) -> Option<()> {
     caller.expect(code, &[error], CLAIM)
 }
 
-/// Sends what a broker cannot read or does not serve. It must close the connection without a response.
+/// Sends what a broker cannot read or does not serve.
 pub async fn send_garbage(caller: &mut Caller) -> Option<()> {
-    let (api_key, api_version) = caller.pick(&[
+    let unreadable = caller.pick(&[
         (ApiKey::Produce, 2),
         (ApiKey::Metadata, 99),
         (ApiKey::Vote, 0),
@@ -212,6 +222,11 @@ pub async fn send_garbage(caller: &mut Caller) -> Option<()> {
         (ApiKey::CreateTopics, 4),
     ]);
     let node = caller.route(To::Anybody).await?;
+    send_unreadable(caller, node, unreadable).await
+}
+
+/// The node must close the connection without a response.
+pub async fn send_unreadable(caller: &mut Caller, node: NodeId, (api_key, api_version): (ApiKey, i16)) -> Option<()> {
     let request = EncodedRequest { api_key, api_version, body: vec![0x7f; 3].into(), answered: true };
     let outcome = caller.connect(node, None).await?.send_encoded(request).await;
     let claim = "a request that cannot be read gets a response";

@@ -17,11 +17,11 @@ use crate::unusual::topics::Topic;
 use crate::unusual::verdict::{among, default, demand};
 
 /// The types of resources.
-const TOPIC: i8 = 2;
-const BROKER: i8 = 4;
-const BROKER_LOGGER: i8 = 8;
+pub const TOPIC: i8 = 2;
+pub const BROKER: i8 = 4;
+pub const BROKER_LOGGER: i8 = 8;
 const CLIENT_METRICS: i8 = 16;
-const GROUP: i8 = 32;
+pub const GROUP: i8 = 32;
 
 /// The source of a value that the topic sets itself.
 const OF_TOPIC: i8 = 1;
@@ -44,7 +44,7 @@ const LIST: &str = "follower.replication.throttled.replicas";
 type Resource<'a> = (i8, &'a Str, &'a [Change]);
 
 /// Changes resources, and returns the code of each. The old API replaces all their properties.
-async fn alter(
+pub async fn alter(
     caller: &mut Caller,
     to: To<'_>,
     resources: &[Resource<'_>],
@@ -92,7 +92,7 @@ async fn alter(
     resources.iter().map(code).collect()
 }
 
-async fn describe(
+pub async fn describe(
     caller: &mut Caller,
     to: To<'_>,
     (resource_type, name): (i8, &Str),

@@ -1,9 +1,11 @@
-//! An administrator that uses every administrative and describing API, on one topic after the other.
+//! An administrator that uses every administrative and describing API, on one topic after the other. Every second
+//! client of a load sends the [`rare`] requests instead.
 
 mod cluster;
 mod configs;
 mod invalid;
 mod model;
+mod rare;
 mod replicas;
 mod topic;
 
@@ -54,6 +56,9 @@ const ACTS: &[Act] = &[
 ];
 
 pub async fn run(mut caller: Caller) {
+    if caller.recorder().1.client % 2 == 1 {
+        return rare::run(caller).await;
+    }
     caller.subject.partitions = vec![TopicPartition::new(METADATA_TOPIC, 0)];
     let acts = caller.acts(&[Act::Describe], ACTS);
     let mut managed = None;

@@ -177,14 +177,22 @@ pub fn restart(chain: &mut Chain<'_>) -> Option<()> {
         let fsync = Some(Slower::Takes(chain.dice.log(5 * MS, 200 * MS)));
         chain.push(None, lasting(DiskAction::Slow { host: host.clone(), read: None, write: None, fsync }, WAIT / 2));
     }
-    let (on, host) = match chain.dice.below(3) {
-        0 => {
+    let (on, host) = match chain.dice.below(4) {
+        0 | 1 => {
             let end = chain.pick(&[ProcessAction::Stop, ProcessAction::Kill]);
             let back = chain.dice.log(300 * MS, 2 * S);
-            chain.push(None, returning(end(vec![host]), back));
+            chain.push(None, returning(end(vec![host.clone()]), back));
+            if chain.dice.one_in(2) {
+                // It is asked to stop while it opens its logs, or registers.
+                let read = Some(Slower::Takes(chain.dice.log(MS, 50 * MS)));
+                chain.push(None, lasting(DiskAction::Slow { host, read, write: None, fsync: None }, WAIT / 2));
+                let on = Trigger { delay: chain.dice.log(MS, 2 * S), ..chain.on(&[ReachKind::Started]) };
+                chain.push(Some(on), returning(ProcessAction::Stop(vec![placeless(NodeTerm::There)]), back));
+                return Some(());
+            }
             (Trigger { delay: chain.dice.log(10 * MS, 2 * S), ..chain.on(&[ReachKind::Started]) }, NodeTerm::There)
         }
-        1 => (chain.on(&[ReachKind::Compacted]), NodeTerm::There),
+        2 => (chain.on(&[ReachKind::Compacted]), NodeTerm::There),
         _ => (
             chain.on(&["log_rolled", "checkpoint_written", "quorum_snapshot_written"].map(ReachKind::Probe)),
             host.value,

@@ -8,6 +8,7 @@
 
 mod chain;
 mod cluster;
+mod disks;
 mod held;
 mod requests;
 mod roles;
@@ -21,6 +22,7 @@ use crate::model::chaos::Chaos;
 use chain::Chain;
 pub(super) use chain::{Step, between, messages};
 use cluster::{absence, election, failover, rebalance, rejoin, restart};
+use disks::{damaged_files, failing_files};
 use held::{outdated, outdated_transaction};
 use requests::{late_transaction, paused_transaction, straggler, unreplicated, unreplicated_transaction};
 use roles::{controller_failover, coordinator_failover, wrong_clock};
@@ -36,7 +38,7 @@ const KINDS: &[(u64, Kind, bool)] = &[
     (3, absence, false),
     (5, rebalance, false),
     (3, election, false),
-    (2, restart, false),
+    (3, restart, false),
     (3, unreplicated, false),
     (2, straggler, false),
     (10, outdated, false),
@@ -46,6 +48,8 @@ const KINDS: &[(u64, Kind, bool)] = &[
     (2, partial_cut, false),
     (2, slow_background, false),
     (2, last_replica, false),
+    (6, damaged_files, false),
+    (6, failing_files, false),
     (9, outdated_transaction, true),
     (9, late_transaction, true),
     (3, paused_transaction, true),

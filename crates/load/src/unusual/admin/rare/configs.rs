@@ -1,0 +1,118 @@
+//! Changes of configurations with an unusual form or value.
+
+use ErrorCode::{BrokerIdNotRegistered, InvalidConfig, InvalidRequest, UnsupportedVersion};
+use protocol::messages::IncrementalAlterConfigsRequest;
+use protocol::messages::incremental_alter_configs_request::{AlterConfigsResource, AlterableConfig};
+use protocol::{ErrorCode, Str};
+use rand::RngExt;
+
+use super::Outcome;
+use crate::unusual::admin::configs::{self, BROKER, BROKER_LOGGER, GROUP, TOPIC};
+use crate::unusual::admin::model::{APPEND, DELETE, SET};
+use crate::unusual::caller::{Caller, To};
+use crate::unusual::topics::Topic;
+use crate::unusual::verdict::default;
+
+/// A type of resource, its name, its changes, and the errors that they may get.
+type Row = (i8, &'static str, &'static [(&'static str, i8, &'static str)], &'static [ErrorCode]);
+
+/// It stands for the client's topic, or for the broker that is asked.
+const OWN: &str = "own";
+/// These stand for the value null, and for one that is too long.
+const NULL: &str = "null";
+const LONG: &str = "long";
+
+const VALID: &[ErrorCode] = &[ErrorCode::None];
+/// The outcome depends on the cluster's features.
+const UNLESS_ELIGIBLE: &[ErrorCode] = &[ErrorCode::None, InvalidConfig];
+
+const AT_BROKERS: &[Row] = &[
+    (TOPIC, OWN, &[("flush.ms", SET, "1"), ("flush.ms", SET, "2")], &[InvalidRequest]),
+    (TOPIC, OWN, &[("flush.ms", SET, NULL)], &[InvalidRequest]),
+    (TOPIC, OWN, &[("flush.ms", 9, "1")], &[InvalidRequest]),
+    (TOPIC, OWN, &[("cleanup.policy", SET, LONG)], &[InvalidConfig]),
+    (TOPIC, OWN, &[("min.compaction.lag.ms", SET, "9"), ("max.compaction.lag.ms", SET, "8")], &[InvalidConfig]),
+    (TOPIC, OWN, &[("remote.storage.enable", SET, "true")], &[InvalidConfig]),
+    (TOPIC, OWN, &[("min.cleanable.dirty.ratio", SET, "Infinity")], &[InvalidConfig]),
+    (TOPIC, OWN, &[("compression.gzip.level", SET, "-1")], VALID),
+    (TOPIC, "", &[("flush.ms", SET, "1")], &[InvalidRequest]),
+    (BROKER, OWN, &[("log.retention.ms", APPEND, "1")], &[InvalidConfig]),
+    (BROKER, OWN, &[("log.retention.ms", SET, "0")], &[InvalidRequest]),
+    (BROKER, OWN, &[("max.connections", SET, "0")], &[InvalidRequest]),
+    (BROKER, OWN, &[("compression.lz4.level", SET, "18")], &[InvalidRequest]),
+    (BROKER, OWN, &[("compression.gzip.level", SET, "-1"), ("log.preallocate", SET, "true")], VALID),
+    (BROKER, OWN, &[("min.insync.replicas", SET, "1")], UNLESS_ELIGIBLE),
+    (BROKER, "", &[("min.insync.replicas", DELETE, NULL)], UNLESS_ELIGIBLE),
+    (BROKER, "", &[("min.insync.replicas", SET, "1")], VALID),
+    (BROKER, "", &[("log.cleanup.policy", APPEND, "compact")], VALID),
+    (BROKER, "", &[("sasl.enabled.mechanisms", SET, "PLAIN")], &[InvalidRequest]),
+    (GROUP, OWN, &[("share.auto.offset.reset", SET, "earliest")], VALID),
+];
+
+/// A broker would refuse these itself.
+const AT_CONTROLLERS: &[Row] = &[
+    (77, OWN, &[], &[UnsupportedVersion]),
+    (BROKER, "9999", &[], &[BrokerIdNotRegistered]),
+    (BROKER, "one", &[], &[InvalidRequest]),
+    (
+        GROUP,
+        OWN,
+        &[("consumer.session.timeout.ms", SET, "5000"), ("consumer.heartbeat.interval.ms", SET, "5000")],
+        &[InvalidConfig],
+    ),
+];
+
+/// Lets a broker validate a change.
+pub async fn validate(caller: &mut Caller, topic: &Topic) -> Outcome {
+    let node = caller.route(To::Anybody).await?;
+    let row = caller.pick(AT_BROKERS);
+    let own = if row.0 == BROKER { node.to_string().into() } else { topic.name.clone() };
+    validate_row(caller, To::Node(node), row, own).await
+}
+
+/// Lets a controller validate a change.
+pub async fn validate_at_controller(caller: &mut Caller, to: To<'_>) -> Outcome {
+    let row = caller.pick(AT_CONTROLLERS);
+    validate_row(caller, to, row, caller.name(OWN)).await
+}
+
+/// Now and then the request names its resource twice, which no node accepts.
+async fn validate_row(caller: &mut Caller, to: To<'_>, (kind, name, changes, errors): Row, own: Str) -> Outcome {
+    let config = |&(name, config_operation, value): &(&str, i8, &str)| {
+        let value = match value {
+            NULL => None,
+            LONG => Some("x".repeat(1 << 15).into()),
+            _ => Some(value.into()),
+        };
+        AlterableConfig { name: name.into(), config_operation, value, ..default() }
+    };
+    let resource = AlterConfigsResource {
+        resource_type: kind,
+        resource_name: if name == OWN { own } else { name.into() },
+        configs: changes.iter().map(config).collect(),
+        ..default()
+    };
+    let (times, errors) = if caller.one_in(8) { (2, &[InvalidRequest][..]) } else { (1, errors) };
+    let request = IncrementalAlterConfigsRequest { resources: vec![resource; times], validate_only: true, ..default() };
+    Some((caller.ask(to, request).await?.responses.pop()?.error_code, errors.to_vec()))
+}
+
+/// Changes what does no harm, or asks for loggers in a wrong way.
+pub async fn change(caller: &mut Caller) -> Outcome {
+    let to = To::Anybody;
+    let (kind, key, errors) = match caller.rng.random_range(0..5) {
+        0 => {
+            let described = configs::describe(caller, to, (BROKER_LOGGER, &Str::EMPTY), None).await?;
+            return Some((described.error_code, vec![InvalidRequest]));
+        }
+        1 => (BROKER_LOGGER, "root", vec![InvalidRequest]),
+        // It is kept, and described like a secret.
+        2 => (BROKER, "no.such.key", vec![ErrorCode::None]),
+        // It may be halved or doubled at once.
+        _ => (BROKER, "log.cleaner.threads", vec![ErrorCode::None, InvalidRequest]),
+    };
+    let changes = [(key, SET, caller.rng.random_range(1..=3).to_string())];
+    let code = configs::alter(caller, to, &[(kind, &Str::EMPTY, &changes)], kind == BROKER_LOGGER, false).await?[0];
+    caller.expect(code, &errors, super::CLAIM)?;
+    Some((configs::describe(caller, to, (BROKER, &Str::EMPTY), None).await?.error_code, vec![ErrorCode::None]))
+}

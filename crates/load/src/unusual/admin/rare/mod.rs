@@ -1,0 +1,48 @@
+//! An administrator that sends the requests which nobody else sends. Each stands alone, so it needs no model: most are
+//! invalid, and get the same error whatever has happened before.
+
+mod configs;
+mod controllers;
+mod groups;
+mod records;
+mod topics;
+mod transactions;
+
+use protocol::ErrorCode;
+use rand::RngExt;
+
+use crate::unusual::caller::Caller;
+use crate::unusual::topics::{Topic, create};
+
+const CLAIM: &str = "a rare request does not get its error";
+
+/// The error code of a response, and the permitted ones. `None` if there is nothing more to judge.
+type Outcome = Option<(i16, Vec<ErrorCode>)>;
+
+pub async fn run(mut caller: Caller) {
+    let Some(topic) = create(&mut caller, "rare", 2, &[]).await else { return };
+    while !caller.is_ended() {
+        caller.pace().await;
+        (caller.subject.group, caller.subject.partitions) = (None, vec![topic.partition(0)]);
+        if let Some((code, permitted)) = ask(&mut caller, &topic).await {
+            caller.expect(code, &permitted, CLAIM);
+        }
+        caller.takes_surprise();
+    }
+}
+
+async fn ask(caller: &mut Caller, topic: &Topic) -> Outcome {
+    match caller.rng.random_range(0..16) {
+        0..=2 => configs::validate(caller, topic).await,
+        3 => configs::change(caller).await,
+        4 | 5 => topics::change(caller, topic).await,
+        6 => topics::describe(caller, topic).await,
+        7 => records::write(caller, topic).await,
+        8 => records::read(caller, topic).await,
+        9 => records::delete_all(caller, topic).await,
+        10 | 11 => groups::ask(caller, topic).await,
+        12 => transactions::ask(caller, topic).await,
+        13 => controllers::update_features(caller).await,
+        _ => controllers::ask(caller).await,
+    }
+}
