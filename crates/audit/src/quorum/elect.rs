@@ -114,7 +114,10 @@ impl Checker for OneLeader {
     }
 
     fn observe(&mut self, event: &Stamped) {
-        if let Some(violation) = self.pre_votes.observe(event).or(self.ballots.observe(event)) {
+        if let Some((violation, excuse)) = self.pre_votes.observe(event) {
+            self.tally.count_breach(excuse, || violation);
+        }
+        if let Some(violation) = self.ballots.observe(event) {
             self.tally.breach(|| violation);
         }
         match event.what {

@@ -9,7 +9,21 @@ use runtime::observation::{Observation, QuorumRole};
 use crate::event::Stamped;
 
 #[derive(Debug, Default)]
-pub struct PreVotes(Vec<Voter>);
+pub struct PreVotes {
+    voters: Vec<Voter>,
+    naming: Naming,
+}
+
+/// A leader that is ordered to name the voters in the log begins a new epoch with their names.
+#[derive(Debug, Default, PartialEq)]
+enum Naming {
+    #[default]
+    NotOrdered,
+    Ordered,
+    /// This leader has given up its epoch for that. If it commits nothing more, its successor does the same.
+    Begun(NodeId),
+    Done,
+}
 
 #[derive(Debug)]
 struct Voter {
@@ -24,12 +38,21 @@ struct Voter {
 
 impl PreVotes {
     pub fn new(voters: &[NodeId]) -> Self {
-        Self(voters.iter().map(|id| Voter { id: *id, role: None, is_attached: false, since_ns: 0 }).collect())
+        let voter = |id: &NodeId| Voter { id: *id, role: None, is_attached: false, since_ns: 0 };
+        Self { voters: voters.iter().map(voter).collect(), naming: Naming::NotOrdered }
     }
 
-    /// Takes an event, and returns the violation if it is one.
-    pub fn observe(&mut self, event: &Stamped) -> Option<Violation> {
-        let voter = self.0.iter_mut().find(|voter| voter.id == event.node)?;
+    /// Takes an event. Returns the violation if it is one, and its excuse if it has one.
+    pub fn observe(&mut self, event: &Stamped) -> Option<(Violation, Option<&'static str>)> {
+        let is_order = matches!(&event.what, Observation::FaultBegan { what, .. } if what == "upgrade kraft.version");
+        if is_order && self.naming == Naming::NotOrdered {
+            self.naming = Naming::Ordered;
+        }
+        let voter = self.voters.iter_mut().find(|voter| voter.id == event.node)?;
+        let commits = matches!(event.what, Observation::QuorumHighWatermark { .. });
+        if commits && voter.role == Some(QuorumRole::Leader) && self.naming == Naming::Begun(voter.id) {
+            self.naming = Naming::Done;
+        }
         let (role, is_attached) = match event.what {
             Observation::QuorumState { role, .. } => (Some(role), role == QuorumRole::Leader),
             // A follower learns the high watermark from its leader only.
@@ -47,13 +70,18 @@ impl PreVotes {
         if role != Some(QuorumRole::Candidate) || before.is_none() {
             return None;
         }
+        let names = before == Some(QuorumRole::Leader) && matches!(self.naming, Naming::Ordered | Naming::Begun(_));
+        if names {
+            self.naming = Naming::Begun(event.node);
+        }
         let attached: Vec<NodeId> =
-            self.0.iter().filter(|it| it.is_attached && it.since_ns < lost_ns).map(|it| it.id).collect();
-        (2 * attached.len() >= self.0.len()).then(|| {
-            Violation::new("a voter began a new epoch although no majority had lost the leader")
+            self.voters.iter().filter(|it| it.is_attached && it.since_ns < lost_ns).map(|it| it.id).collect();
+        (2 * attached.len() >= self.voters.len()).then(|| {
+            let violation = Violation::new("a voter began a new epoch although no majority had lost the leader")
                 .with("voter", format!("{} lost it at {}", event.host, Seconds(lost_ns)))
                 .with("others", format!("nodes {attached:?} have had it all the time"))
-                .at(event)
+                .at(event);
+            (violation, names.then_some("the leader was ordered to name the voters in the log"))
         })
     }
 }

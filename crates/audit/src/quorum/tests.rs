@@ -136,6 +136,25 @@ fn a_leader_may_drop_its_own_vote() {
 }
 
 #[test]
+fn a_leader_may_begin_one_epoch_to_name_the_voters() {
+    let is_found = |order: &str, epochs: i32| {
+        let mut fixture = QuorumFixture::new();
+        fixture.emit(-1, Observation::FaultBegan { label: "f".into(), what: order.into() });
+        for epoch in 1..=epochs {
+            for node in [2, 3] {
+                fixture.state(node, QuorumRole::Follower, epoch, 1, 1).high_watermark(node, 0);
+            }
+            fixture.state(1, QuorumRole::Leader, epoch, 1, 1).high_watermark(1, 0);
+            fixture.state(1, QuorumRole::Candidate, epoch + 1, -1, 1);
+        }
+        fixture.verdicts().iter().any(|(_, claim)| claim.contains("no majority had lost the leader"))
+    };
+    assert!(!is_found("upgrade kraft.version", 1));
+    assert!(is_found("upgrade kraft.version", 2));
+    assert!(is_found("upgrade metadata.version", 1));
+}
+
+#[test]
 fn a_decreasing_epoch_is_found() {
     let mut fixture = QuorumFixture::new();
     fixture.state(1, QuorumRole::Follower, 3, 2, -1).state(1, QuorumRole::Unattached, 2, -1, -1);

@@ -172,6 +172,22 @@ fn a_repeat_is_stored_only_after_a_due_expiry_on_the_leader() {
 }
 
 #[test]
+fn a_former_leader_may_count_only_what_an_unclean_election_took_from_a_member() {
+    let advance = |is_unclean, member_epoch| {
+        let mut fixture = two_records(Setup::default(), is_unclean);
+        fixture.commit(3, 2, &[3]);
+        fixture.role(3, ReplicaRole::Leader, 3, 1);
+        fixture.role(2, ReplicaRole::Follower, member_epoch, 2);
+        fixture.append(1, 2, 1, 0xcc);
+        fixture.high_watermark(1, ReplicaRole::Leader, 1, 3, &[1, 2]);
+        excuses(fixture, "C-HWSAFE")
+    };
+    assert_eq!(advance(true, 3), Some(vec![UNCLEAN]));
+    assert_eq!(advance(true, 1), None, "the member still follows the former leader");
+    assert_eq!(advance(false, 3), None, "the topic forbids the election");
+}
+
+#[test]
 fn a_former_leader_commits_nothing_that_an_unclean_one_owes() {
     let mut fixture = two_records(Setup::default(), true);
     fixture.commit(3, 2, &[3]);

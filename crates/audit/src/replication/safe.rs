@@ -40,7 +40,10 @@ impl Memory {
                 replica.is_none() && (is_removed || self.deleted.contains(&partition.topic))
             };
             (end < to).then(|| {
-                let lost = replica.is_some_and(|replica| replica.has_lost(to)).then_some(LOST);
+                // A former leader counts what a member had fetched before a lossy election made it cut its log.
+                let is_ahead = replica.is_some_and(|replica| replica.leader_epoch > epoch);
+                let replaced = known.filter(|_| is_ahead).and_then(|known| known.replaced(epoch, end));
+                let lost = replica.is_some_and(|replica| replica.has_lost(to)).then_some(LOST).or(replaced);
                 (lost.or(has_left().then_some("the member's replica was removed")), *node, end)
             })
         });

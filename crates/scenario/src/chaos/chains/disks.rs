@@ -22,7 +22,7 @@ pub fn damaged_files(chain: &mut Chain<'_>) -> Option<()> {
     }
     let host = chain.end_a_node();
     chain.pass(700 * MS, S);
-    for _ in 0..chain.dice.even(1, 3) {
+    for _ in 0..chain.dice.even(2, 4) {
         let files = chain.pick(files::DAMAGED);
         // A vote that rots may become another vote, which no quorum can handle.
         if files != "quorum-state" || !chain.targets.all_voters().contains(&host) {
