@@ -15,6 +15,11 @@ use crate::unusual::verdict::{COMMITTED, Unless, among, default, demand};
 pub const LEAVES: i32 = -1;
 pub const PAUSES: i32 = -2;
 
+/// A group that is full says so to whoever is no member, before it looks at the epoch.
+fn meaning(code: ErrorCode, epoch: i32) -> ErrorCode {
+    if code == ErrorCode::GroupMaxSizeReached && epoch > 0 { ErrorCode::UnknownMemberId } else { code }
+}
+
 impl Member {
     /// A heartbeat without news.
     pub fn bare_heartbeat(&self, who: &Identity) -> ConsumerGroupHeartbeatRequest {
@@ -45,7 +50,8 @@ impl Member {
     }
 
     pub async fn consumer_heartbeat_as(&mut self, who: &Identity) -> Option<ErrorCode> {
-        Some(self.ask(ANY_VERSION, self.bare_heartbeat(who), |it| it.error_code).await?.0)
+        let code = self.ask(ANY_VERSION, self.bare_heartbeat(who), |it| it.error_code).await?.0;
+        Some(meaning(code, who.epoch))
     }
 
     /// Sends a heartbeat, with which it joins if its epoch is 0. If it is deaf, it acts as if no response had come.
@@ -68,7 +74,7 @@ impl Member {
         self.life.missed += 1;
         let (code, response) = self.ask(versions, request, |it| it.error_code).await?;
         if !code.is_ok() {
-            return self.refused_heartbeat(code);
+            return self.refused_heartbeat(meaning(code, self.life.who.epoch));
         }
         if is_deaf {
             return None;

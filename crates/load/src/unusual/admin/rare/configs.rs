@@ -18,7 +18,7 @@ type Row = (i8, &'static str, &'static [(&'static str, i8, &'static str)], &'sta
 
 /// It stands for the client's topic, or for the broker that is asked.
 const OWN: &str = "own";
-/// These stand for the value null, and for one that is too long.
+/// These stand for the value null, and for the longest string.
 const NULL: &str = "null";
 const LONG: &str = "long";
 
@@ -30,7 +30,7 @@ const AT_BROKERS: &[Row] = &[
     (TOPIC, OWN, &[("flush.ms", SET, "1"), ("flush.ms", SET, "2")], &[InvalidRequest]),
     (TOPIC, OWN, &[("flush.ms", SET, NULL)], &[InvalidRequest]),
     (TOPIC, OWN, &[("flush.ms", 9, "1")], &[InvalidRequest]),
-    (TOPIC, OWN, &[("cleanup.policy", SET, LONG)], &[InvalidConfig]),
+    (TOPIC, OWN, &[("cleanup.policy", APPEND, LONG)], &[InvalidConfig]),
     (TOPIC, OWN, &[("min.compaction.lag.ms", SET, "9"), ("max.compaction.lag.ms", SET, "8")], &[InvalidConfig]),
     (TOPIC, OWN, &[("remote.storage.enable", SET, "true")], &[InvalidConfig]),
     (TOPIC, OWN, &[("min.cleanable.dirty.ratio", SET, "Infinity")], &[InvalidConfig]),
@@ -81,7 +81,7 @@ async fn validate_row(caller: &mut Caller, to: To<'_>, (kind, name, changes, err
     let config = |&(name, config_operation, value): &(&str, i8, &str)| {
         let value = match value {
             NULL => None,
-            LONG => Some("x".repeat(1 << 15).into()),
+            LONG => Some("x".repeat(i16::MAX as usize).into()),
             _ => Some(value.into()),
         };
         AlterableConfig { name: name.into(), config_operation, value, ..default() }
