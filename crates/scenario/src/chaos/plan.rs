@@ -147,7 +147,7 @@ fn storm(lines: &mut Lines<'_>, plan: &Plan, weights: &[u64], dice: &dyn Fn(&str
             lines.add(at, Some(on), hit);
         }
     }
-    if targets.topic(&mut dice("voters")).is_some() {
+    if plan.taken.contains(&ChaosWord::Upgrade) && targets.topic(&mut dice("voters")).is_some() {
         lines.name_voters(&mut dice("voters"));
     }
 }
@@ -171,7 +171,7 @@ impl Lines<'_> {
         use ChaosWord::{BitRot, FsyncLie, MisdirectedWrite, Wipe};
         let mut words = self.drawn.iter().filter_map(|(line, _)| ChaosWord::of(&line.action));
         let keeps_disks = !words.any(|word| matches!(word, BitRot | FsyncLie | MisdirectedWrite | Wipe));
-        if let Some(upgrade) = Upgrade::highest("kraft.version").filter(|_| keeps_disks && dice.one_in(5)) {
+        if let Some(upgrade) = Upgrade::highest("kraft.version").filter(|_| keeps_disks && dice.one_in(3)) {
             self.add(dice.even(0, self.length / 2) / MS * MS, None, at_once(Action::Upgrade(upgrade)));
         }
     }

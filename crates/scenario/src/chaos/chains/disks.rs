@@ -115,13 +115,13 @@ impl Chain<'_> {
     /// One of the next operations on these files fails, or the disk is full.
     fn fail(&mut self, host: NodeTerm, files: &str) {
         let (host, which) = (placeless(host), Which::Nth(self.dice.log(1, 5)));
+        let lasts = 4_500 * MS;
         let action = match self.dice.below(4) {
             0 => DiskAction::ReadError(host, which),
             1 => DiskAction::WriteError(host, which),
             2 => DiskAction::SyncError(host, which),
-            _ => DiskAction::Full(host, 0),
+            _ => return self.push(None, lasting(DiskAction::Full(host, 0), lasts)),
         };
-        let files = Some(files).filter(|_| !matches!(action, DiskAction::Full(..)));
-        self.push(None, DrawnFault { restart_after: Some(5 * S), ..lasting(action, 4_500 * MS) }.of_files(files));
+        self.push(None, DrawnFault { restart_after: Some(5 * S), ..lasting(action, lasts) }.of_files(Some(files)));
     }
 }

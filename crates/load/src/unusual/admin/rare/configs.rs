@@ -6,7 +6,7 @@ use protocol::messages::incremental_alter_configs_request::{AlterConfigsResource
 use protocol::{ErrorCode, Str};
 use rand::RngExt;
 
-use super::Outcome;
+use super::outcome::{CLAIM, Outcome};
 use crate::unusual::admin::configs::{self, BROKER, BROKER_LOGGER, GROUP, TOPIC};
 use crate::unusual::admin::model::{APPEND, DELETE, SET};
 use crate::unusual::caller::{Caller, To};
@@ -113,6 +113,6 @@ pub async fn change(caller: &mut Caller) -> Outcome {
     };
     let changes = [(key, SET, caller.rng.random_range(1..=3).to_string())];
     let code = configs::alter(caller, to, &[(kind, &Str::EMPTY, &changes)], kind == BROKER_LOGGER, false).await?[0];
-    caller.expect(code, &errors, super::CLAIM)?;
+    caller.expect(code, &errors, CLAIM)?;
     Some((configs::describe(caller, to, (BROKER, &Str::EMPTY), None).await?.error_code, vec![ErrorCode::None]))
 }

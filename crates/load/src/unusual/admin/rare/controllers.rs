@@ -13,7 +13,8 @@ use protocol::topics::METADATA_TOPIC;
 use protocol::{ApiKey, Bytes, ErrorCode, NodeId, Str, Uuid};
 use rand::RngExt;
 
-use super::{CLAIM, Outcome, configs};
+use super::configs;
+use super::outcome::{CLAIM, Outcome};
 use crate::unusual::admin::cluster::{api_versions, controller, send_unreadable};
 use crate::unusual::admin::topic::NO_BROKER;
 use crate::unusual::batches::fetch_topic;

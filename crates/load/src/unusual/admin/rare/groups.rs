@@ -18,7 +18,7 @@ use rand::RngExt;
 use runtime::surprise::Excuse;
 use scenario::{node, timers};
 
-use super::{CLAIM, Outcome};
+use super::outcome::{CLAIM, Outcome};
 use crate::unusual::caller::{Caller, To};
 use crate::unusual::topics::Topic;
 use crate::unusual::verdict::{COMMITTED, IN_MEMORY, Unless, among, default};

@@ -4,20 +4,16 @@
 mod configs;
 mod controllers;
 mod groups;
+mod outcome;
 mod records;
 mod topics;
 mod transactions;
 
-use protocol::ErrorCode;
 use rand::RngExt;
 
 use crate::unusual::caller::Caller;
 use crate::unusual::topics::{Topic, create};
-
-const CLAIM: &str = "a rare request does not get its error";
-
-/// The error code of a response, and the permitted ones. `None` if there is nothing more to judge.
-type Outcome = Option<(i16, Vec<ErrorCode>)>;
+use outcome::{CLAIM, Outcome};
 
 pub async fn run(mut caller: Caller) {
     let Some(topic) = create(&mut caller, "rare", 2, &[]).await else { return };

@@ -13,7 +13,7 @@ use rand::RngExt;
 use runtime::surprise::Excuse;
 use scenario::timers;
 
-use super::Outcome;
+use super::outcome::{CLAIM, Outcome};
 use crate::unusual::admin::topic::NO_BROKER;
 use crate::unusual::batches::{fetch_topic, produce, produced};
 use crate::unusual::caller::{Caller, To};
@@ -101,12 +101,12 @@ pub async fn delete_all(caller: &mut Caller, topic: &Topic) -> Outcome {
     let (to, since) = (To::Leader(&topic.name, 0), caller.now());
     let response = caller.ask(to, produce(vec![(topic, 0, zeros(caller, Codec::None, 1))])).await?;
     let written = produced(caller, &response, topic, 0)?;
-    caller.expect(written.error_code, &[E::None], super::CLAIM)?;
+    caller.expect(written.error_code, &[E::None], CLAIM)?;
     let partitions = vec![DeleteRecordsPartition { offset: -1, ..default() }];
     let topics = vec![DeleteRecordsTopic { name: topic.name.clone(), partitions, ..default() }];
     let mut response = caller.ask(to, DeleteRecordsRequest { topics, timeout_ms: TIMEOUT_MS, ..default() }).await?;
     let deleted = response.topics.pop()?.partitions.pop()?;
-    caller.expect(deleted.error_code, &[E::None], super::CLAIM)?;
+    caller.expect(deleted.error_code, &[E::None], CLAIM)?;
     let (start, offset) = (deleted.low_watermark, written.base_offset);
     let verdict =
         demand(start > offset, "a deletion of all records leaves one", format_args!("a start above {offset}"));

@@ -16,7 +16,7 @@ use protocol::messages::{
 use protocol::topics::OFFSETS_TOPIC;
 use rand::RngExt;
 
-use super::Outcome;
+use super::outcome::Outcome;
 use crate::unusual::caller::{Caller, To};
 use crate::unusual::topics::{TIMEOUT_MS, Topic, creatable, placed, replicas};
 use crate::unusual::verdict::{default, same};

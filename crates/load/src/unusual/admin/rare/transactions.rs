@@ -9,7 +9,7 @@ use protocol::messages::{
 };
 use rand::RngExt;
 
-use super::Outcome;
+use super::outcome::Outcome;
 use crate::unusual::caller::{Caller, To};
 use crate::unusual::topics::Topic;
 use crate::unusual::verdict::default;
