@@ -2,6 +2,7 @@
 
 mod way;
 
+use std::collections::BTreeSet;
 use std::io;
 
 use history::{Read, Send, SendOutcome};
@@ -70,10 +71,13 @@ pub fn why(arguments: &WhyArguments, terminal: &mut Terminal) -> io::Result<u8> 
 fn choose(played: &Played, arguments: &WhyArguments) -> Option<(Send, Option<Read>, u64)> {
     let history = &played.evidence.history;
     let result = &played.outcome.result;
-    let mut first_reads: Vec<Option<&Read>> = vec![None; history.sends.len()];
+    // By send: the first read of the reader that came last.
+    let mut arrivals: Vec<Option<&Read>> = vec![None; history.sends.len()];
+    let mut seen = BTreeSet::new();
     for read in history.reads.iter().filter(|_| arguments.slowest == Slowest::E2e) {
-        if let Some(send) = history.send_of(read.value) {
-            first_reads[send.id as usize].get_or_insert(read);
+        let reader = history.group_of(read.load).map(|group| &group.name).ok_or(read.load);
+        if let Some(send) = history.send_of(read.value).filter(|send| seen.insert((send.id, reader))) {
+            arrivals[send.id as usize] = Some(read);
         }
     }
     let is_meant = |send: &Send| match (&arguments.record, send.outcome) {
@@ -84,7 +88,7 @@ fn choose(played: &Played, arguments: &WhyArguments) -> Option<(Send, Option<Rea
             is_asked && (window.start_ns..window.end_ns).contains(&send.intended_ns)
         }),
     };
-    let meant = history.sends.iter().zip(first_reads).filter(|(send, _)| is_meant(send));
+    let meant = history.sends.iter().zip(arrivals).filter(|(send, _)| is_meant(send));
     let ended = meant.filter_map(|(send, read)| match arguments.slowest {
         Slowest::Produce => Some((send, None, send.done_ns.min(result.virtual_ns))),
         Slowest::E2e => Some((send, read, read?.at_ns)),

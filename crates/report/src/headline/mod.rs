@@ -6,14 +6,12 @@ mod warnings;
 #[cfg(test)]
 mod tests;
 
-use std::collections::BTreeSet;
-
 use history::{Seconds, counted};
 use serde::Serialize;
 
 use crate::circumstances::OutageRow;
 use crate::format::{count, duration, megabytes, rate};
-use crate::measure::{Latency, PhaseRow, Totals, lag_max};
+use crate::measure::{Latency, PhaseRow, ReaderRow, Totals, lag_max};
 use crate::result::{CheckOutcome, RunResult, SloVerdict, Verdict};
 
 #[derive(Clone, PartialEq, Eq, Debug, Serialize)]
@@ -54,8 +52,10 @@ impl Headline {
         let figures = [
             throughput(result, &rows),
             worst_p99("p99", &rows, |row| &row.latency),
-            e2e(result, &rows),
+            worst_p99("e2e p99", &rows, |row| &row.e2e),
             lag(result, &rows),
+            of_groups(result, "evicted", |row| row.evictions, "for polls longer than max.poll.interval.ms"),
+            of_groups(result, "repeated", |row| row.repeated, "records that the group had processed before"),
             outage(result),
             errors(&rows),
             lost(result),
@@ -101,16 +101,6 @@ fn worst_p99(name: &'static str, rows: &[&PhaseRow], of: fn(&PhaseRow) -> &Laten
     Some(KeyFigure::new(name, duration(of(row).p99_us * 1_000), note))
 }
 
-/// A record has arrived once any reader has it, so a fast reader hides a slow one.
-fn e2e(result: &RunResult, rows: &[&PhaseRow]) -> Option<KeyFigure> {
-    let mut figure = worst_p99("e2e p99", rows, |row| &row.e2e)?;
-    let readers = &result.usage.delivery.readers;
-    if readers.iter().map(|row| &row.topic).collect::<BTreeSet<_>>().len() < readers.len() {
-        figure.note.push_str("; to the first of several readers");
-    }
-    Some(figure)
-}
-
 fn lag(result: &RunResult, rows: &[&PhaseRow]) -> Option<KeyFigure> {
     rows.iter().find(|row| row.e2e.samples > 0)?;
     let bins = &result.measured.bins;
@@ -122,6 +112,15 @@ fn lag(result: &RunResult, rows: &[&PhaseRow]) -> Option<KeyFigure> {
     let last_ns = bins.last()?.at_ns;
     let left = lag_max(bins.iter().filter(|bin| bin.at_ns == last_ns))?;
     Some(KeyFigure::new("lag max", count(most), format!("in {phase}; {} at the end", count(left))))
+}
+
+/// A count of all groups, if it is not 0, with the name of the worst one.
+fn of_groups(result: &RunResult, name: &'static str, of: fn(&ReaderRow) -> u64, what: &str) -> Option<KeyFigure> {
+    let readers = &result.usage.delivery.readers;
+    let worst = readers.iter().max_by_key(|row| of(row)).filter(|row| of(row) > 0)?;
+    let all: u64 = readers.iter().map(of).sum();
+    let most = if all > of(worst) { "most " } else { "" };
+    Some(KeyFigure::new(name, count(all), format!("{most}in {}; {what}", worst.reader)))
 }
 
 fn outage(result: &RunResult) -> Option<KeyFigure> {

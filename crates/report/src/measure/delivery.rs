@@ -1,9 +1,12 @@
 //! The figures that follow records beyond their phase and up to their consumers.
 
 use std::cmp::Reverse;
+use std::collections::{BTreeMap, BTreeSet};
 
+use history::{ClientId, GroupAct};
 use serde::Serialize;
 
+use crate::measure::input::Input;
 use crate::measure::ledger::{Fate, Reader};
 use crate::measure::partitions::PartitionRow;
 use crate::measure::rows::PhaseRow;
@@ -97,15 +100,22 @@ pub struct ReaderRow {
     pub skipped: u64,
     /// They were still to be read.
     pub lag: u64,
+    /// Of a group: how often a member had a record that the group had read before.
+    pub repeated: u64,
+    /// How often a member left with its partitions, because a poll took longer than `max.poll.interval.ms`.
+    pub evictions: u64,
     /// Its lag at the end of each bin.
     #[serde(skip)]
     pub lag_by_bin: Vec<u64>,
 }
 
 impl ReaderRow {
-    pub(super) fn of(reader: &Reader, bins: usize) -> Self {
+    pub(super) fn of(reader: &Reader, input: &Input<'_>) -> Self {
         let mut row = Self { reader: reader.name.clone(), topic: reader.topic.clone(), ..Self::default() };
-        row.lag_by_bin = (0..bins).map(|bin| reader.lag_in(bin)).collect();
+        row.lag_by_bin = (0..input.bins()).map(|bin| reader.lag_in(bin)).collect();
+        if reader.is_group {
+            (row.repeated, row.evictions) = (repeated(reader, input), evictions(reader, input));
+        }
         for wait in reader.waits.values().flatten() {
             row.acked += 1;
             match wait.fate {
@@ -137,4 +147,29 @@ impl ReaderRow {
             (self.skipped, "written below its position"),
         ]
     }
+}
+
+fn repeated(reader: &Reader, input: &Input<'_>) -> u64 {
+    let mut is_read = vec![false; input.history.sends.len()];
+    let own =
+        input.history.reads.iter().filter(|it| it.at_ns <= input.end_ns && reader.loads.contains(&it.load.into()));
+    let sends = own.filter_map(|read| input.history.index_of(read.value));
+    sends.filter(|send| std::mem::replace(&mut is_read[*send], true)).count() as u64
+}
+
+fn evictions(reader: &Reader, input: &Input<'_>) -> u64 {
+    let mut owned: BTreeMap<ClientId, BTreeSet<u32>> = BTreeMap::new();
+    let mut evictions = 0;
+    let steps = input.history.groups.iter().take_while(|step| step.at_ns <= input.end_ns);
+    for step in steps.filter(|step| reader.loads.contains(&step.load.into())) {
+        let owned = owned.entry(step.client_id()).or_default();
+        match &step.what {
+            GroupAct::Assigned { partitions, .. } => owned.extend(partitions.iter().map(|(partition, _)| partition)),
+            GroupAct::Revoked(list) | GroupAct::Lost(list) => list.iter().for_each(|it| _ = owned.remove(it)),
+            GroupAct::Started => owned.clear(),
+            GroupAct::Left => evictions += u64::from(!std::mem::take(owned).is_empty()),
+            _ => {}
+        }
+    }
+    evictions
 }

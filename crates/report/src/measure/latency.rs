@@ -57,7 +57,7 @@ pub(super) struct Times {
     pub latency: (u64, bool),
     /// From the actual send to the outcome, if it was sent.
     pub service: Option<(u64, bool)>,
-    /// From the intended send to the first arrival at a consumer, if one should get it.
+    /// From the intended send to the arrival at the last reader, if one should get it.
     pub e2e: Option<(u64, bool)>,
 }
 

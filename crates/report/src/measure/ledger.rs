@@ -128,6 +128,21 @@ impl Ledger {
         Self { readers: readers.collect() }
     }
 
+    /// By send: when its record had arrived at every reader that could get it, also after the loads. It is `u64::MAX` if
+    /// none got it, or if one never came to it.
+    pub(super) fn arrivals(&self, history: &History) -> Vec<u64> {
+        let mut last: Vec<Option<u64>> = vec![None; history.sends.len()];
+        for reader in &self.readers {
+            let Progress { read_ns, .. } = Progress::of(history, &reader.loads, u64::MAX);
+            let waiting = reader.waits.values().flatten().filter(|wait| wait.fate == Fate::Waiting);
+            let read = (0..).zip(&read_ns).filter(|(_, at)| **at != u64::MAX).map(|(send, _)| send);
+            for send in read.chain(waiting.map(|wait| wait.send)) {
+                last[send] = last[send].max(Some(read_ns[send]));
+            }
+        }
+        last.into_iter().map(|at| at.unwrap_or(u64::MAX)).collect()
+    }
+
     /// The share of a producing load in the lag of its topic, which is that of the topic's slowest reader.
     pub(crate) fn lag_of(&self, topic: &str, load: u16, bin: usize) -> u64 {
         let slowest = self.readers.iter().filter(|it| it.topic == topic).max_by_key(|reader| reader.lag_in(bin));

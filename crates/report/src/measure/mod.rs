@@ -23,7 +23,7 @@ mod totals;
 
 use std::collections::BTreeSet;
 
-use history::{History, ReadBack, Send, SendOutcome};
+use history::{ReadBack, Send, SendOutcome};
 use serde::Serialize;
 
 use latency::{LatencyHistogram, ended};
@@ -85,21 +85,21 @@ pub fn measure(input: &Input<'_>) -> Measured {
 }
 
 pub fn measure_with(input: &Input<'_>, ledger: &Ledger) -> (Measured, Delivery) {
-    let first_read = &first_reads(input.history);
-    let bins = series::bins(input, first_read, ledger);
+    let arrived = &ledger.arrivals(input.history);
+    let bins = series::bins(input, arrived, ledger);
     let mut expired_ns = vec![u64::MAX; input.history.sends.len()];
     let waits = ledger.readers.iter().flat_map(|reader| reader.waits.values().flatten());
     for wait in waits.filter(|wait| wait.fate == Fate::Expired) {
         expired_ns[wait.send] = wait.until_ns.min(input.end_ns - 1);
     }
-    let context = &phase_row::PhaseContext { input, first_read, expired_ns: &expired_ns, bins: &bins };
+    let context = &phase_row::PhaseContext { input, arrived, expired_ns: &expired_ns, bins: &bins };
     let producing = || input.history.loads.iter().enumerate().filter(|(_, load)| load.produces);
     let rows = input.windows.iter().flat_map(|window| producing().map(move |(load, _)| context.row(window, load)));
     let (phases, of_phases) = rows.unzip();
     let context = fault_row::FaultContext::of(input, ledger);
     let (faults, of_faults) = context.iter().flat_map(|it| (0..input.faults.len()).map(|index| it.row(index))).unzip();
-    let readers = ledger.readers.iter().map(|reader| ReaderRow::of(reader, input.bins())).collect();
-    let partitions = partitions::busiest(input, first_read);
+    let readers = ledger.readers.iter().map(|reader| ReaderRow::of(reader, input)).collect();
+    let partitions = partitions::busiest(input, arrived);
     (
         Measured { phases, faults, bins, overall: overall(input), unserved: unserved(input), ..Measured::default() },
         Delivery { phases: of_phases, faults: of_faults, readers, partitions },
@@ -128,15 +128,4 @@ fn overall(input: &Input<'_>) -> Latency {
         latency.add(end - send.intended_ns, censored);
     }
     latency.summary()
-}
-
-/// When each send's record first arrived at a consumer; `u64::MAX` if it never did.
-pub(crate) fn first_reads(history: &History) -> Vec<u64> {
-    let mut first = vec![u64::MAX; history.sends.len()];
-    for read in &history.reads {
-        if let Some(send) = history.index_of(read.value) {
-            first[send] = first[send].min(read.at_ns);
-        }
-    }
-    first
 }

@@ -40,12 +40,12 @@ struct Tally {
 }
 
 /// The hot partitions, and then the others with the most records.
-pub(super) fn busiest(input: &Input<'_>, first_read: &[u64]) -> Vec<PartitionRow> {
+pub(super) fn busiest(input: &Input<'_>, arrived: &[u64]) -> Vec<PartitionRow> {
     let history = input.history;
     let mut tallies: BTreeMap<&TopicPartition, Tally> =
         history.partitions.iter().map(|partition| (partition, Tally::default())).collect();
     let is_consumed: Vec<bool> = history.loads.iter().map(|load| input.is_consumed(&load.topic)).collect();
-    for (send, read_ns) in history.sends.iter().zip(first_read) {
+    for (send, read_ns) in history.sends.iter().zip(arrived) {
         if matches!(send.outcome, SendOutcome::Ok(_)) && input.is_measured(send.intended_ns) {
             let times = Times::of(send, is_consumed[usize::from(send.load)].then_some(*read_ns), input.end_ns);
             let tally = tallies.entry(&send.partition).or_default();

@@ -14,7 +14,7 @@ use crate::measure::sources::is_owed;
 pub(super) struct PhaseContext<'a> {
     pub input: &'a Input<'a>,
     /// By send: when its record first arrived at a consumer.
-    pub first_read: &'a [u64],
+    pub arrived: &'a [u64],
     /// By send: when its record expired unread.
     pub expired_ns: &'a [u64],
     pub bins: &'a [Bin],
@@ -50,7 +50,7 @@ impl PhaseContext<'_> {
             if !within(send.intended_ns) {
                 continue;
             }
-            let times = Times::of(send, is_consumed.then_some(self.first_read[id]), input.end_ns);
+            let times = Times::of(send, is_consumed.then_some(self.arrived[id]), input.end_ns);
             latency.add(times.latency.0, times.latency.1);
             times.e2e.into_iter().for_each(|(nanos, censored)| e2e.add(nanos, censored));
             spill.iter_mut().for_each(|spill| spill.add(send, &times));

@@ -75,7 +75,7 @@ pub struct PhaseRow {
     pub latency: Latency,
     /// From the real send to the outcome.
     pub service: Latency,
-    /// From the intended send to the first arrival at a consumer.
+    /// From the intended send to the arrival at the last reader.
     pub e2e: Latency,
     /// From the intended send to the actual send: how late the load generator was.
     pub schedule_lag: Latency,

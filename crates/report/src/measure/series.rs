@@ -32,7 +32,7 @@ pub struct Bin {
     pub latency: Latency,
     /// From the actual send to the outcome.
     pub service: Latency,
-    /// From the intended send to the first arrival at a consumer.
+    /// From the intended send to the arrival at the last reader.
     pub e2e: Latency,
     /// Records of the load that the slowest reader of the topic has still to read at the end of the bin.
     pub lag: u64,
@@ -68,11 +68,11 @@ struct Column {
 }
 
 /// All bins, load by load.
-pub(super) fn bins(input: &Input<'_>, first_read: &[u64], ledger: &Ledger) -> Vec<Bin> {
+pub(super) fn bins(input: &Input<'_>, arrived: &[u64], ledger: &Ledger) -> Vec<Bin> {
     let mut bins = Vec::new();
     for (load, index) in input.history.loads.iter().zip(0u16..).filter(|(load, _)| load.produces) {
         let mut in_flight = 0u64;
-        for (number, column) in columns(input, index, first_read).into_iter().enumerate() {
+        for (number, column) in columns(input, index, arrived).into_iter().enumerate() {
             let at_ns = input.bin_start_ns(number);
             in_flight = (in_flight + column.sent).saturating_sub(column.ended);
             let gauge = worst(input.gauges, at_ns, at_ns + BIN_NS);
@@ -106,7 +106,7 @@ pub(crate) fn lag_max<'a>(bins: impl Iterator<Item = &'a Bin>) -> Option<u64> {
     sums.into_values().max()
 }
 
-fn columns(input: &Input<'_>, load: u16, first_read: &[u64]) -> Vec<Column> {
+fn columns(input: &Input<'_>, load: u16, arrived: &[u64]) -> Vec<Column> {
     let mut columns: Vec<Column> = (0..input.bins()).map(|_| Column::default()).collect();
     let is_consumed = input.is_consumed(&input.history.loads[usize::from(load)].topic);
     let mut on = |at: u64, change: &mut dyn FnMut(&mut Column)| {
@@ -114,7 +114,7 @@ fn columns(input: &Input<'_>, load: u16, first_read: &[u64]) -> Vec<Column> {
             change(&mut columns[bin]);
         }
     };
-    for (send, read_ns) in input.history.sends.iter().zip(first_read).filter(|(send, _)| send.load == load) {
+    for (send, read_ns) in input.history.sends.iter().zip(arrived).filter(|(send, _)| send.load == load) {
         let times = Times::of(send, is_consumed.then_some(*read_ns), input.end_ns);
         on(send.intended_ns, &mut |column| {
             column.latency.add(times.latency.0, times.latency.1);

@@ -218,7 +218,7 @@ fn a_partition_is_hot_if_chance_does_not_explain_its_share() {
         let windows = [Window { name: "all".into(), start_ns: 0, end_ns: 20 * S, measured: true }];
         let gaps = &gaps(&history, 20 * S);
         let input = Input { history: &history, gaps, windows: &windows, faults: &[], gauges: &[], end_ns: 20 * S };
-        let rows = partitions::busiest(&input, &first_reads(&history));
+        let rows = partitions::busiest(&input, &vec![u64::MAX; history.sends.len()]);
         rows.into_iter().map(|row| (row.records, row.is_hot)).collect::<Vec<_>>()
     };
     assert_eq!(busiest(1_000, 10), [(900, true), (100, false)]);

@@ -99,7 +99,8 @@ impl Cluster {
 
     /// Since when the metadata of a node have had a later registration of a broker than that with this epoch.
     pub fn superseded_since(&self, node: &Node, broker: NodeId, epoch: i64) -> Option<u64> {
-        let (_, later) = self.registrations.range((Excluded((broker, epoch)), Unbounded)).next().filter(|it| it.0 == broker)?;
+        let (_, later) =
+            self.registrations.range((Excluded((broker, epoch)), Unbounded)).next().filter(|it| it.0 == broker)?;
         node.image.holds_since(0, |image| image.0 > *later)
     }
 

@@ -236,7 +236,8 @@ fn a_former_process_of_a_follower_is_not_served() {
         lab.event(Observation::ImageApplied { offset: Offset(8), digest: 0 });
         lab.wait(51);
         let mut fetch = Fetch::new(|_, _| {});
-        fetch.request.replica_state = m!(fetch_request::ReplicaState { replica_id: 2, replica_epoch: pick(wrong, 6, 7) });
+        fetch.request.replica_state =
+            m!(fetch_request::ReplicaState { replica_id: 2, replica_epoch: pick(wrong, 6, 7) });
         fetch.play(lab);
     });
 }

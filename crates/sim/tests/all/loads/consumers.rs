@@ -23,9 +23,10 @@ fn lag_grows_by_the_difference_and_drains_at_500_a_second() {
 }
 
 #[test]
-fn a_consumer_without_a_group_and_a_distribution_obey_the_same_law() {
+fn a_consumer_without_a_group_obeys_the_same_law_and_a_fast_reader_does_not_hide_it() {
     let result = passed(&[r#"load.other={ consume = "orders", process = "uniform(1ms..3ms)" }"#]);
     assert_near(row(&result, "drain").seconds(), 4.0, 0.04);
+    assert_near(row(&result, "steady").e2e.max_us as f64, 4e6, 0.04);
 }
 
 #[test]
@@ -65,6 +66,14 @@ fn a_slow_record_evicts_one_member_after_the_other_unless_the_interval_covers_it
             let covered = with("load.readers.config.max.poll.interval.ms=5500");
             assert!(row(&covered, "drain").seconds() < 3.0, "heartbeats keep the session of 3 s");
             let storm = with("load.readers.config.max.poll.interval.ms=1000");
+            let harm =
+                |result: &RunResult| result.usage.delivery.readers.iter().map(|it| (it.evictions, it.repeated)).max();
+            assert_eq!(harm(&covered), Some((0, 0)));
+            assert!(
+                harm(&storm).is_some_and(|(evictions, repeated)| evictions > 2 && repeated > 2),
+                "{:?}",
+                harm(&storm)
+            );
             assert!(rebalances(&storm) >= rebalances(&covered) + 2, "{protocol} {is_static}: {}", rebalances(&storm));
         }
     }

@@ -1,4 +1,4 @@
-//! `docs/scenarios.md` and the reader of scenarios.
+//! The pages about scenarios and the reader of scenarios.
 //!
 //! The reader is asked as a user would ask it: its refusal of a key or word that cannot be names all that can.
 
@@ -15,7 +15,13 @@ use toml::{Table, Value};
 
 use crate::manual::page::{self, Section, assert_same, codes, first_column, section, sections};
 
-const PAGE: &str = include_str!("../../../../../docs/scenarios.md");
+const PAGE: &str = concat!(
+    include_str!("../../../../../docs/scenarios.md"),
+    include_str!("../../../../../docs/cluster.md"),
+    include_str!("../../../../../docs/loads.md"),
+    include_str!("../../../../../docs/faults.md"),
+    include_str!("../../../../../docs/chaos.md"),
+);
 
 /// What stands around an example that is a part of a scenario.
 const REST: &str = r#"

@@ -1,6 +1,7 @@
 //! The program as its user sees it: its output, its files, its exit codes.
 
 mod answers;
+mod applications;
 mod cluster;
 mod engines;
 mod generated;

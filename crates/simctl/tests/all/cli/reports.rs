@@ -44,9 +44,7 @@ fn a_run_begins_with_its_verdict_and_names_what_would_be_misread() {
     let printed = desk.run("run skewed.toml --seed 1 --out .", 0, "");
     let said = printed.split_whitespace().collect::<Vec<_>>().join(" ");
     assert!(said.starts_with("PASS "), "{printed}");
-    for words in
-        ["0.10 MB/s", "warning viral: the first rebalance of feed", "hot partition", "themes pair", "first of several"]
-    {
+    for words in ["0.10 MB/s", "warning viral: the first rebalance of feed", "hot partition", "themes pair"] {
         assert!(said.contains(words), "no `{words}` in\n{printed}");
     }
     let series = &desk.json("latest/timeline.json")["series"];
