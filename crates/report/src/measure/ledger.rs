@@ -128,8 +128,8 @@ impl Ledger {
         Self { readers: readers.collect() }
     }
 
-    /// By send: when its record had arrived at every reader that could get it, also after the loads. It is `u64::MAX` if
-    /// none got it, or if one never came to it.
+    /// By send: when its record had arrived at every reader that could get it, also after the loads. It is `u64::MAX`
+    /// if none got it, or if one never came to it.
     pub(super) fn arrivals(&self, history: &History) -> Vec<u64> {
         let mut last: Vec<Option<u64>> = vec![None; history.sends.len()];
         for reader in &self.readers {

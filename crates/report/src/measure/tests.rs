@@ -1,6 +1,6 @@
 //! Numbers of runs that are made by hand.
 
-use history::{LoadInfo, Value};
+use history::{History, LoadInfo, Value};
 use protocol::{Offset, Timestamp, TopicPartition};
 
 use super::*;

@@ -22,9 +22,8 @@ pub(super) fn read(fields: &mut Fields<'_>, load: &mut Load, clients: Option<Spa
     if !has_group {
         cx.problems.error(code::NOT_TOGETHER, members.span, "`members` is about a group").label("name the `group`");
     } else if let Some(clients) = clients.filter(|clients| clients.value != i64::from(load.clients)) {
-        cx.problems
-            .error(code::NOT_TOGETHER, clients.span, format!("`members` needs {} clients", load.clients))
-            .label("take `clients` or `members` out");
+        let title = format!("`members` decides the number of clients: {}", load.clients);
+        cx.problems.error(code::NOT_TOGETHER, clients.span, title).label("take `clients` or `members` out");
     }
     handling.members = members.value;
 }

@@ -59,7 +59,7 @@ fn sentence(subject: &Subject, trial: &Trial) -> io::Result<String> {
             let is_down = has_down && Outcome::of_all(&trial.runs[..trial.whole]) == Outcome::Met;
             let down = if is_down { ", only while one broker is down" } else { "" };
             let missed = run.line.objectives.iter().filter(|it| it.is_missed);
-            let missed: Vec<String> = missed.map(|it| format!("{} (it is {})", it.text, it.shown)).collect();
+            let missed: Vec<String> = missed.map(|it| format!("{} (one has {})", it.text, it.shown)).collect();
             format!("With {size} an objective is missed in {runs}{down}: {}.", missed.join("; "))
         }
         Outcome::Inconclusive | Outcome::Unsafe => format!(

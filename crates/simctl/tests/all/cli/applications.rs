@@ -1,11 +1,11 @@
 //! Each application meets its objectives, and misses one in the variant that its head names.
 
-use super::{repository, simctl, text};
+use super::{simctl, text};
 
 fn answers(name: &str) {
     let out = tempfile::tempdir().unwrap();
     let scenario = format!("applications/{name}");
-    let file = std::fs::read_to_string(repository().join(format!("scenarios/{scenario}.toml"))).unwrap();
+    let file = text(&simctl(&["list", "--show", &scenario]).stdout);
     let variant = file.lines().find_map(|line| line.strip_prefix("# Fails with: --set ")).expect("a variant");
     for (more, code) in [(&[][..], 0), (&["--set", variant.trim_matches('"')], 3)] {
         let run = simctl(&[&["run", &scenario, "--seed", "42", "--out", out.path().to_str().unwrap()], more].concat());
