@@ -28,6 +28,8 @@ pub struct GroupFacts {
     /// When a coordinator read a heartbeat (KIP-848) behind a later one of the same client.
     pub late_heartbeats: Vec<(u64, ClientId)>,
     pub rollbacks: Vec<Rollback>,
+    /// The shortest rebalance timeout of its members, in ns, and when one first named it.
+    pub rebalance_timeout: Option<(u64, u64)>,
 }
 
 /// A group went back to an earlier state because its log lost committed records.

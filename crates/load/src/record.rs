@@ -260,6 +260,7 @@ impl Recorder {
             let group = state.reads_as[usize::from(step.load)];
             let own = |partition: &u32| (group, PartitionIndex(*partition), step.client_id());
             match &step.what {
+                GroupAct::Left => state.owned.retain(|(_, _, owner)| *owner != step.client_id()),
                 GroupAct::Started => {
                     state.owned.retain(|(_, _, owner)| *owner != step.client_id());
                     state.give_up_commit(step.client_id(), step.at_ns);

@@ -20,7 +20,11 @@ pub(super) async fn end(
     if scenario.groups().next().is_none() {
         return (Vec::new(), world.now().0);
     }
-    recorder.stop_work();
+    if scenario.loads.iter().any(|load| load.habits.shape.handling.works()) {
+        // Members need a moment to notice.
+        recorder.stop_work();
+        driver.wait_until(world.now().0 + timers::SECOND / 2).await;
+    }
     let due = world.now().0 + timers::group_bound(scenario);
     while world.now().0 < due && !recorder.are_groups_whole(world.now().0) {
         driver.wait_until(due.min(world.now().0 + timers::SECOND / 2)).await;

@@ -38,6 +38,8 @@ pub struct Requests {
     pub upsets: Vec<Upset>,
     /// By group: when a heartbeat was read behind a later one, and the host that wrote both.
     pub late_heartbeats: BTreeMap<Str, Vec<(u64, Arc<str>)>>,
+    /// By group: the shortest rebalance timeout in ns, and when it was first read.
+    pub rebalance_timeouts: BTreeMap<Str, (u64, u64)>,
     /// By the host of a client: when it wrote the latest EndTxn of version 1 that has arrived, and for which producer.
     ends: BTreeMap<Arc<str>, (u64, i64)>,
     /// The same for heartbeats.
@@ -90,6 +92,13 @@ impl Requests {
         }
     }
 
+    fn has_timeout(&mut self, group: &Str, timeout_ms: i32, at_ns: u64) {
+        if let Ok(timeout_ms) = u64::try_from(timeout_ms) {
+            let own = (timeout_ms * 1_000_000, at_ns);
+            self.rebalance_timeouts.entry(group.clone()).and_modify(|known| *known = own.min(*known)).or_insert(own);
+        }
+    }
+
     fn arrived(&mut self, request: &WireMessage, at_ns: u64, begun: &Begun) -> Option<()> {
         let client = &request.route.from;
         let written_ns = request.written_ns;
@@ -120,15 +129,18 @@ impl Requests {
                 }
             }
             ApiKey::ConsumerGroupHeartbeat => {
+                let heartbeat: &ConsumerGroupHeartbeatRequest = request.decode()?;
+                self.has_timeout(&heartbeat.group_id, heartbeat.rebalance_timeout_ms, at_ns);
                 let latest_ns = self.heartbeats.entry(Arc::clone(client)).or_default();
                 *latest_ns = written_ns.max(*latest_ns);
                 if written_ns < *latest_ns {
-                    let group = request.decode::<ConsumerGroupHeartbeatRequest>()?.group_id.clone();
+                    let group = heartbeat.group_id.clone();
                     self.late_heartbeats.entry(group).or_default().push((at_ns, Arc::clone(client)));
                 }
             }
             ApiKey::JoinGroup => {
                 let join: &JoinGroupRequest = request.decode()?;
+                self.has_timeout(&join.group_id, join.rebalance_timeout_ms, at_ns);
                 // The coordinator's clock may be slow.
                 let kept_ns = 2 * u64::try_from(join.session_timeout_ms).ok()? * 1_000_000;
                 let until_ns = self.joining.entry(join.group_id.clone()).or_default();

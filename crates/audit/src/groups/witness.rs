@@ -193,6 +193,7 @@ impl Witness {
             if has_load {
                 facts.clone_from(&self.successions[partition].facts);
                 facts.removed.clone_from(&own.removed);
+                facts.rebalance_timeout = self.requests.rebalance_timeouts.get(name).copied();
                 let late = self.requests.late_heartbeats.get(name).into_iter().flatten();
                 let member = |host: &str| members.iter().copied().find(|member| history.host(*member) == host);
                 facts.late_heartbeats = late.filter_map(|(at_ns, host)| Some((*at_ns, member(host)?))).collect();

@@ -10,6 +10,7 @@
 //! gone back since. The leader that confirmed the deletion does not forget it in a crash.
 
 use std::collections::BTreeMap;
+use std::ops::RangeInclusive;
 
 use check::Violation;
 use history::hosts::host_of;
@@ -115,8 +116,10 @@ impl Memory {
             tally.judged += 1;
             let broken = deletions.iter().filter(|it| it.answered_ns < asked_ns && offset < it.deletion.below);
             let excused = broken.map(|it| {
-                let mut sources = self.sources(partition, offset, at_ns, at_ns == run.ended_ns);
-                (sources.find_map(|node| self.unaware(node, it, at_ns)), it)
+                let sources = |from_ns| self.sources(partition, offset, from_ns..=at_ns, at_ns == run.ended_ns);
+                let is_buffered = it.leader.is_some() && sources(it.answered_ns).next().is_none();
+                let buffered = is_buffered.then_some("the consumer had fetched the record before it was deleted");
+                (sources(0).find_map(|node| self.unaware(node, it, at_ns)).or(buffered), it)
             });
             if let Some((excuse, confirmed)) = excused.min_by_key(|(excuse, _)| *excuse) {
                 tally.breach_unless(excuse, || Violation {
@@ -127,8 +130,8 @@ impl Memory {
                 });
             }
         };
-        // A consumer asks for more once it has handled what it got. So it asked between the last time it got
-        // something and now.
+        // A consumer that takes no time asks for more once it has handled what it got. So it asked between the last
+        // time it got something and now.
         let mut given: BTreeMap<(ClientId, PartitionIndex), (u64, u64)> = BTreeMap::new();
         for read in &run.history.reads {
             let (before, last) = given.entry(read.reader()).or_default();
@@ -144,17 +147,17 @@ impl Memory {
         self.log_start = tally;
     }
 
-    /// The nodes that served this offset, after another had deleted it, up to a time. At the end of the run the last
+    /// The nodes that served this offset, after another had deleted it, within a time. At the end of the run the last
     /// leader is among them.
     fn sources(
         &self,
         partition: &TopicPartition,
         offset: Offset,
-        until_ns: u64,
+        within: RangeInclusive<u64>,
         is_end: bool,
     ) -> impl Iterator<Item = NodeId> {
         let served = self.starts.moves.get(partition).into_iter().flat_map(|moves| &moves.served);
-        let served = served.filter(move |(at_ns, _, offsets)| *at_ns <= until_ns && offsets.contains(&offset));
+        let served = served.filter(move |(at_ns, _, offsets)| within.contains(at_ns) && offsets.contains(&offset));
         let leader = self.partitions.get(partition).filter(|_| is_end).and_then(|known| known.led.last_key_value());
         served.map(|(_, node, _)| *node).chain(leader.map(|(_, (leader, _))| *leader))
     }

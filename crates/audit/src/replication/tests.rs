@@ -350,6 +350,26 @@ fn deleted_records_are_not_served_later() {
 }
 
 #[test]
+fn a_slow_consumer_may_process_deleted_records_that_nobody_served_since() {
+    let served = |at_ns| {
+        deleted(|fixture| {
+            fixture.append(1, 1, 1, 0xbb);
+            fixture.high_watermark(1, ReplicaRole::Leader, 1, 2, &[1, 2]);
+            fixture.emit(1, Observation::LogStart { partition: orders(), from: Offset(0), to: Offset(2) });
+            fixture.next = at_ns;
+            let (from, to, leader_epoch) = (Offset(0), Offset(2), LeaderEpoch(1));
+            fixture.emit(1, Observation::Served { partition: orders(), from, to, high_watermark: to, leader_epoch });
+            for (offset, at_ns) in [(0, 70), (1, 71)] {
+                fixture.read(offset, offset.cast_unsigned());
+                fixture.run.history.reads.last_mut().expect("just read").at_ns = at_ns;
+            }
+        })
+    };
+    assert_eq!(served(48), None);
+    assert_eq!(served(51).as_deref(), Some("records that were deleted are there again"));
+}
+
+#[test]
 fn only_a_replica_that_missed_or_forgot_a_deletion_may_undo_it() {
     // Nodes 1 and 2 delete. Then one node is killed and opens its log from offset 0, and one leads.
     let back = |killed: Option<i32>, leader: i32| {

@@ -50,6 +50,11 @@ fn excuse(
     if one.heard_ns + session_ns <= two.from_ns.saturating_add(gained_ns) {
         return Some("the coordinator's clock had gained the rest of the session");
     }
+    // A member that does not hear of a rebalance is removed when that times out, which may be before its session ends.
+    let timeout = facts.rebalance_timeout.filter(|(_, named_ns)| *named_ns <= two.from_ns);
+    if timeout.is_some_and(|(it, _)| one.heard_ns.saturating_add(it) <= two.from_ns.saturating_add(gained_ns)) {
+        return Some("the rebalance timeout had passed since the first owner was heard");
+    }
     // A coordinator that lacks an assignment does not know what the member owns, until that member has reached it.
     let forgets = |rollback: &Rollback, ownership: &Ownership| {
         rollback.took(ownership.granted_ns, ownership.from_ns)

@@ -199,11 +199,13 @@ fn two_owners(change: impl FnOnce(&mut GroupFacts)) -> Option<u64> {
 }
 
 #[test]
-fn two_owners_need_a_late_heartbeat_a_fast_clock_or_a_rollback() {
+fn two_owners_need_a_late_heartbeat_a_fast_clock_a_short_timeout_or_a_rollback() {
     let late = |at_ns, client| two_owners(|facts| facts.late_heartbeats.push((at_ns, ClientId::new(0, client))));
     assert_eq!((late(50, 0), late(91, 0), late(50, 1)), (Some(1), None, None));
     let fast = |time, gained_ns| two_owners(|facts| facts.fast_clocks.push((time, gained_ns)));
     assert_eq!((fast(20..80, 20), fast(20..80, 19), fast(0..10, 20)), (Some(1), None, None));
+    let timeout = |timeout_ns| two_owners(|facts| facts.rebalance_timeout = Some((timeout_ns, 0)));
+    assert_eq!((timeout(80), timeout(81)), (Some(1), None));
     let back = |it| two_owners(|facts| facts.rollbacks.push(it));
     assert_eq!((back(rollback(8, 50)), back(rollback(11, 50)), back(rollback(8, 91))), (Some(1), None, None));
     let steps = vec![(10, 0, assigned(None, 9)), (60, 0, committed(1, 55)), (90, 1, assigned(None, 89))];

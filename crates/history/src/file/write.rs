@@ -365,6 +365,9 @@ impl Writer<'_> {
             self.group_fact("fast_clock", group, time.start).maybe("until_ns", finite(time.end));
             self.field("gained_ns", *gained_ns).done()?;
         }
+        if let Some((timeout_ns, at_ns)) = facts.rebalance_timeout {
+            self.group_fact("rebalance_timeout", group, at_ns).field("timeout_ns", timeout_ns).done()?;
+        }
         for (at_ns, client) in &facts.late_heartbeats {
             self.group_fact("late_heartbeat", group, *at_ns).client(*client).done()?;
         }

@@ -69,6 +69,13 @@ pub fn fast_clock(reader: &mut Reader, fields: &Fields<'_>) -> Read<()> {
     Ok(())
 }
 
+pub fn rebalance_timeout(reader: &mut Reader, fields: &Fields<'_>) -> Read<()> {
+    let (facts, at_ns) = facts(reader, fields)?;
+    let own = (fields.need("timeout_ns")?.amount()?, at_ns);
+    facts.rebalance_timeout = facts.rebalance_timeout.into_iter().chain([own]).min();
+    Ok(())
+}
+
 pub fn late_heartbeat(reader: &mut Reader, fields: &Fields<'_>) -> Read<()> {
     let client = reader.client(fields)?;
     let (facts, at_ns) = facts(reader, fields)?;

@@ -52,6 +52,7 @@ pub(super) const TYPES: &[(&str, Line)] = &[
     ("two_coordinators", coordinators::two_coordinators),
     ("sole_coordinator", coordinators::sole_coordinator),
     ("fast_clock", coordinators::fast_clock),
+    ("rebalance_timeout", coordinators::rebalance_timeout),
     ("late_heartbeat", coordinators::late_heartbeat),
     ("rollback", coordinators::rollback),
     ("upset", coordinators::upset),
