@@ -154,7 +154,7 @@ pub enum SloVerdict {
     Missed,
     /// The objective was missed, which the scenario allows.
     Allowed,
-    /// There was nothing to measure.
+    /// There was nothing to measure, or only a lower bound below the limit.
     NoSamples,
     /// A promise was broken, so objectives have no meaning.
     NotJudged,

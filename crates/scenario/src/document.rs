@@ -8,7 +8,7 @@ use problem::{Decoded, toml_error};
 use toml::de::{DeTable, DeValue};
 
 use crate::asked::{Asked, Expected, Listener};
-use crate::diagnostic::{Problems, Source, Spanned, Suggest, code};
+use crate::diagnostic::{Problem, Problems, Source, Spanned, Suggest, code};
 use crate::units::{self, Refusal};
 
 /// A value with its place.
@@ -212,6 +212,11 @@ impl<'a> Fields<'a> {
         read: impl FnOnce(&str) -> Result<T, Refusal>,
     ) -> Option<Spanned<T>> {
         let entry = self.expecting(key, Expected::Text)?;
+        if let TomlValue::Integer(_) | TomlValue::Float(_) = entry.node.value {
+            let problem = wrong_type(problems, &entry.node, key, "a string", entry.node.value.kind());
+            problem.note("a quantity is written in quotes with its unit: \"80ms\", \"2KB\", \"500/s\"");
+            return None;
+        }
         let found = text(&entry.node, key, problems)?;
         read_at(found.value, found.span, problems, source, read)
     }
@@ -338,6 +343,10 @@ impl<'a> Fields<'a> {
             if let Some((_, instead)) = self.hints.iter().find(|(word, _)| *word == key) {
                 problem.label(format!("did you mean `{instead}`?"));
             }
+            if self.taken.contains(&"config") && (key.contains('.') || matches!(entry.node.value, TomlValue::Table(_)))
+            {
+                problem.note("a property with Kafka's name belongs in `config`: config = { \"NAME\" = VALUE }");
+            }
         }
     }
 }
@@ -369,10 +378,16 @@ pub fn table<'a>(node: &'a TomlNode, key: &str, problems: &mut Problems) -> Opti
     }
 }
 
-fn wrong_type(problems: &mut Problems, node: &TomlNode, key: &str, wanted: &str, found: &str) {
+fn wrong_type<'a>(
+    problems: &'a mut Problems,
+    node: &TomlNode,
+    key: &str,
+    wanted: &str,
+    found: &str,
+) -> &'a mut Problem {
     problems
         .error(code::WRONG_TYPE, node.span.clone(), format!("`{key}` must be {wanted}"))
-        .label(format!("this is {found}"));
+        .label(format!("this is {found}"))
 }
 
 /// Parses the string at `span`. A refusal is reported at its place within the string.

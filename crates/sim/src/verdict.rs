@@ -189,7 +189,7 @@ fn decide(result: &mut RunResult, broken: usize, misses: Vec<String>) {
         result.verdict = Verdict::Slo;
     } else {
         if unsampled > 0 {
-            why.push(plural(unsampled, "objective without samples", "objectives without samples"));
+            why.push(plural(unsampled, "objective could not be judged", "objectives could not be judged"));
         }
         if unreached > 0 {
             why.push(format!("{unreached} of {} not reached", result.reached.len()));

@@ -65,6 +65,11 @@ pub(super) const PLANTS: &[Plant] = &[
         about: "a classic member is removed after three fifths of its session",
     },
     Plant {
+        name: "join_phase_ends_early",
+        source: "the excuse for a short rebalance timeout",
+        about: "a join phase ends after a quarter of the rebalance timeout",
+    },
+    Plant {
         name: "full_heartbeat_releases",
         source: "the excuse for a late heartbeat",
         about: "a heartbeat with every field releases the partitions that its member is giving up",

@@ -87,7 +87,9 @@ fn throughput(result: &RunResult, rows: &[&PhaseRow]) -> Option<KeyFigure> {
             KeyFigure::new("capacity", rate(ramp.capacity_per_s), note)
         }
         None => {
-            let note = format!("{}; {} offered", in_bytes(acked_per_s), rate(totals.offered as f64 / totals.seconds));
+            let offered = rate(totals.offered as f64 / totals.seconds);
+            let of = if rows.iter().any(|row| row.load != rows[0].load) { ", by all loads together" } else { "" };
+            let note = format!("{}; {offered} offered{of}", in_bytes(acked_per_s));
             KeyFigure::new("throughput", rate(acked_per_s), note)
         }
     })

@@ -1,10 +1,11 @@
-//! Sentences that keep a run from being misread: figures of a measured phase that have their cause outside of it, and
-//! a planted bug that had no part in the run.
+//! Sentences that keep a run from being misread: figures of a measured phase that have their cause outside of it,
+//! lower bounds, and a planted bug that had no part in the run.
 
 use history::{Seconds, counted};
+use scenario::Statistic;
 
 use crate::format::duration;
-use crate::measure::{FaultRow, PhaseRow, Spill, Window, late_after};
+use crate::measure::{FaultRow, GroupRow, OUTAGE_NS, PhaseRow, Spill, Window, late_after};
 use crate::result::RunResult;
 
 /// What reaches less far into a phase is not worth a warning.
@@ -30,10 +31,29 @@ pub(super) fn of(result: &RunResult) -> Vec<String> {
                 format!("the throughput includes a backlog of {} of earlier phases", counted(backlog, "record"))
             });
             let spill = more.spill.as_ref().and_then(|spill| later_fault(row, spill));
-            warnings.extend(backlog.into_iter().chain(spill).map(|text| format!("{head}: {text}")));
+            let unfinished = more.unfinished(row, true, Statistic::Quantile(990)).map(|records| {
+                format!(
+                    "e2e is only a lower bound: {} had not reached every reader in the end",
+                    counted(records, "record")
+                )
+            });
+            warnings.extend([backlog, spill, unfinished].into_iter().flatten().map(|text| format!("{head}: {text}")));
         }
     }
+    warnings.extend(result.measured.groups.iter().filter_map(|group| open_stall(result, group)));
     warnings
+}
+
+/// A group that had read nothing of a partition for a while when the loads ended.
+fn open_stall(result: &RunResult, group: &GroupRow) -> Option<String> {
+    let end_ns = result.windows.last()?.end_ns;
+    let stall = group.stall().filter(|it| it.length_ns > OUTAGE_NS && it.start_ns + it.length_ns >= end_ns)?;
+    Some(format!(
+        "{} read nothing of {} from {:.1} until the loads ended, so its `no progress` is only a lower bound",
+        group.group,
+        stall.partition,
+        Seconds(stall.start_ns)
+    ))
 }
 
 fn first_rebalances<'a>(result: &'a RunResult, window: &'a Window) -> impl Iterator<Item = String> + 'a {

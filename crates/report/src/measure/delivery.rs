@@ -4,8 +4,10 @@ use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 
 use history::{ClientId, GroupAct};
+use scenario::Statistic;
 use serde::Serialize;
 
+use crate::measure::gaps::OUTAGE_NS;
 use crate::measure::input::Input;
 use crate::measure::ledger::{Fate, Reader};
 use crate::measure::partitions::PartitionRow;
@@ -43,9 +45,25 @@ pub struct PhaseDelivery {
     /// Acknowledgements in the phase for records that had waited for more than 500 ms when it began.
     pub backlog: u64,
     pub spill: Option<Spill>,
+    /// The age of the oldest record of the phase that had no outcome in the end.
+    pub oldest_censored_us: u64,
+    /// The same for the way to a consumer.
+    pub oldest_censored_e2e_us: u64,
 }
 
 impl PhaseDelivery {
+    /// The records without an outcome, or with `is_e2e` without an arrival, if a statistic is only a lower bound
+    /// because of them: they are more than it leaves out, and the oldest has waited for more than 500 ms.
+    pub(crate) fn unfinished(&self, row: &PhaseRow, is_e2e: bool, statistic: Statistic) -> Option<u64> {
+        let (latency, oldest_us) =
+            if is_e2e { (&row.e2e, self.oldest_censored_e2e_us) } else { (&row.latency, self.oldest_censored_us) };
+        let left_out = match statistic {
+            Statistic::Quantile(thousandths) => latency.samples * (1_000 - u64::from(thousandths)) / 1_000,
+            Statistic::Max | Statistic::Mean => 0,
+        };
+        (latency.censored > left_out && oldest_us * 1_000 > OUTAGE_NS).then_some(latency.censored)
+    }
+
     /// The backlog, if it raises the throughput of the phase by more than a hundredth.
     pub(crate) fn notable_backlog(&self, row: &PhaseRow) -> Option<u64> {
         Some(self.backlog).filter(|backlog| backlog * 100 > row.acked_within)

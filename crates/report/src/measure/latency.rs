@@ -80,6 +80,8 @@ impl Times {
 pub(crate) struct LatencyHistogram {
     histogram: Histogram<u64>,
     censored: u64,
+    /// The age of the oldest operation that had not ended, in µs.
+    pub(super) oldest_censored_us: u64,
     /// The exact maximum, since the histogram knows only its bucket.
     max_us: u64,
 }
@@ -88,7 +90,7 @@ impl Default for LatencyHistogram {
     fn default() -> Self {
         // It grows with its largest value.
         let histogram = Histogram::new(3).expect("the precision is good");
-        Self { histogram, censored: 0, max_us: 0 }
+        Self { histogram, censored: 0, oldest_censored_us: 0, max_us: 0 }
     }
 }
 
@@ -98,7 +100,10 @@ impl LatencyHistogram {
         let micros = nanos.div_ceil(1_000);
         self.histogram.record(micros.max(1)).expect("it grows");
         self.max_us = self.max_us.max(micros);
-        self.censored += u64::from(censored);
+        if censored {
+            self.censored += 1;
+            self.oldest_censored_us = self.oldest_censored_us.max(micros);
+        }
     }
 
     pub(crate) fn summary(&self) -> Latency {

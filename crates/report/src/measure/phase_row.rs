@@ -13,7 +13,7 @@ use crate::measure::sources::is_owed;
 /// What the rows of all phases are computed from.
 pub(super) struct PhaseContext<'a> {
     pub input: &'a Input<'a>,
-    /// By send: when its record first arrived at a consumer.
+    /// By send: when its record had arrived at every reader.
     pub arrived: &'a [u64],
     /// By send: when its record expired unread.
     pub expired_ns: &'a [u64],
@@ -69,6 +69,8 @@ impl PhaseContext<'_> {
         row.service = service.summary();
         row.e2e = e2e.summary();
         row.schedule_lag = schedule_lag.summary();
+        more.oldest_censored_us = latency.oldest_censored_us;
+        more.oldest_censored_e2e_us = e2e.oldest_censored_us;
         more.spill = spill.map(|it| it.spill).filter(|spill| spill.records > 0);
         (row, more)
     }

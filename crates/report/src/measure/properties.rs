@@ -110,6 +110,9 @@ fn a_pipeline_that_stops_for_good_has_the_age_of_its_oldest_source() {
     let row = measured.phases.last().unwrap();
     assert_eq!((row.offered, row.errors(), row.latency.censored, row.latency.max_us), (0, 0, 450, 45_000_000));
     assert_eq!((measured.faults[0].unavailable_ns, measured.faults[0].recover_ns), (45 * S, None));
+    run.pipeline("alarm", "scores", "alerts", 0..0);
+    let behind = run.measure().measured.phases.pop().unwrap();
+    assert_eq!((&*behind.load, behind.latency.censored, behind.latency.max_us), ("alarm", 450, 45_000_000));
 }
 
 #[test]

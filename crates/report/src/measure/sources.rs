@@ -34,7 +34,12 @@ pub fn from_sources<'a>(history: &'a History, logs: &Logs, end_ns: u64) -> Cow<'
             }
         }
     }
-    for (reads, writes) in pipelines(history) {
+    // What a pipeline owes, those behind it owe too, so it comes before them.
+    let mut left: Vec<(usize, usize)> = pipelines(history).collect();
+    while !left.is_empty() {
+        let is_fed = |reads: usize| left.iter().any(|(_, it)| history.loads[*it].topic == history.loads[reads].topic);
+        let first = left.iter().position(|(reads, _)| !is_fed(*reads));
+        let (reads, writes) = left.remove(first.unwrap_or(0));
         add_owed(timed.to_mut(), logs, reads, writes, end_ns);
     }
     timed
@@ -49,16 +54,17 @@ fn add_owed(history: &mut History, logs: &Logs, reads: usize, writes: usize, end
         *below = input.offset.plus(1).max(*below);
     }
     let transactions = history.transaction_of_sends();
-    let is_uncopied = |send: &&Send| {
+    let is_uncopied = |send: &Send| {
         let (SendOutcome::Ok(offset), Some(place)) = (send.outcome, logs.place(send.id as usize)) else { return false };
         send.done_ns < end_ns
             && transactions[send.id as usize].is_none_or(|index| history.transactions[index].committed_ns.is_some())
             && offset >= copied_below[place as usize]
             && logs.removed[place as usize].deleted_ns.is_none()
-            && send.partition.topic == history.loads[reads].topic.as_str()
     };
     let targets = targets(history, writes);
-    let owed = history.sends.iter().filter(is_uncopied).zip(targets.iter().cycle()).zip(history.sends.len() as u64..);
+    let sources = history.sends.iter().filter(|send| send.partition.topic == history.loads[reads].topic.as_str());
+    let owed = sources.filter(|send| is_owed(send) || is_uncopied(send));
+    let owed = owed.zip(targets.iter().cycle()).zip(history.sends.len() as u64..);
     let owed = owed.map(|((source, target), id)| Send {
         id,
         load: u16::try_from(writes).expect("fewer loads than that"),

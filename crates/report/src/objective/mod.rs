@@ -1,6 +1,6 @@
 //! Judges objectives: the value, the limit, the number of samples, and the reason if an objective was missed.
 
-use history::{History, Keep, Send, SendOutcome};
+use history::{History, Keep, Send, SendOutcome, counted};
 use protocol::TopicPartition;
 use scenario::timers::{self, Bound};
 use scenario::{Limit, Metric, Op, Scenario, Slo, Statistic, When};
@@ -113,12 +113,30 @@ impl ObjectiveInput<'_> {
         let good_side = if matches!(slo.op, Op::AtLeast | Op::Above) { value - limit } else { limit - value };
         row.margin = (limit != 0.0).then_some(good_side / limit);
         row.verdict = self.verdict(met);
-        if !met && slo.metric == Metric::Unavailable {
+        if let Some(records) = self.unfinished(slo).filter(|_| met && !matches!(slo.op, Op::AtLeast | Op::Above)) {
+            (row.verdict, row.margin) = (SloVerdict::NoSamples, None);
+            row.value = format!("> {}", row.value);
+            row.why = Some(format!(
+                "only a lower bound: {} had not finished in the end; add a last phase with `measure = false` that \
+                 gives them time",
+                counted(records, "record")
+            ));
+        } else if !met && slo.metric == Metric::Unavailable {
             row.why = Some(self.overrun(slo));
         } else {
             row.why = self.other_phase(slo, value);
         }
         row
+    }
+
+    /// The records that make the latency of an objective a lower bound, if any do.
+    fn unfinished(&self, slo: &Slo) -> Option<u64> {
+        let (Metric::Produce(statistic) | Metric::Echo(statistic) | Metric::EndToEnd(statistic)) = slo.metric else {
+            return None;
+        };
+        let is_e2e = matches!(slo.metric, Metric::EndToEnd(_));
+        let rows = self.rows(&slo.when, slo.scope.as_ref().map(|scope| scope.value.as_str()));
+        rows.filter_map(|(row, more)| more.unfinished(row, is_e2e, statistic)).max()
     }
 
     /// Says so if the value of a phase comes from the backlog of an earlier one, or from a fault of a later one.

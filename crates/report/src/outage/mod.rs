@@ -149,7 +149,8 @@ impl<'a> RunPast<'a> {
         for (gap, partition) in by_name {
             let is_longest = (gap, partition) == longest;
             let known = self.reason(&gap, partition);
-            let Some((reason, until)) = known.or_else(|| is_longest.then(|| (self.no_reason(&gap), 0))) else {
+            let Some((reason, until)) = known.or_else(|| is_longest.then(|| (self.no_reason(&gap, partition), 0)))
+            else {
                 continue;
             };
             let cause = reasons.entry(reason).or_default();
@@ -214,13 +215,17 @@ impl<'a> RunPast<'a> {
     }
 
     /// What can be said of a gap that no state of the cluster explains.
-    fn no_reason(&self, gap: &Gap) -> String {
+    fn no_reason(&self, gap: &Gap, partition: &TopicPartition) -> String {
         let during = self.scene.faults.iter().filter(|span| gap.within(span.start_ns, span.end_ns) > 0);
         let labels: Vec<String> = during.map(|span| span.label.clone()).collect();
+        let what = match self.scene.pipelines.writers.get(&*partition.topic) {
+            Some(pipeline) => format!("the pipeline {pipeline} had read records and committed no copy"),
+            None => "its clients waited".to_owned(),
+        };
         if labels.is_empty() {
-            return "its clients waited, and no fault was active".to_owned();
+            return format!("{what}, and no fault was active");
         }
-        format!("its clients waited; faults then: {}", few(&labels))
+        format!("{what}; faults then: {}", few(&labels))
     }
 
     /// Why a partition was unavailable. If the reason was its leader, also when another leader took over.

@@ -30,7 +30,8 @@ const UNUSUAL_RATE: u64 = 10_000;
 /// The time between two transactions of a pipeline if nothing is said, as in Kafka Streams.
 const TRANSACTION_EVERY: u64 = 100_000_000;
 
-pub(super) fn load(entry: &Entry, conduct: Conduct, cx: &mut Context<'_>) -> Option<Load> {
+/// Reads one of `all` loads.
+pub(super) fn load(entry: &Entry, all: &[Entry], conduct: Conduct, cx: &mut Context<'_>) -> Option<Load> {
     let entries = table(&entry.node, &entry.key, cx.problems)?;
     let title = format!("[load.{}]", entry.key);
     let mut fields = Fields::new(title.clone(), entry.key_span.clone(), entries);
@@ -69,9 +70,13 @@ pub(super) fn load(entry: &Entry, conduct: Conduct, cx: &mut Context<'_>) -> Opt
         Some(_) => echo(&mut fields, cx),
         None => {
             if !fields.has("admin") {
-                cx.problems
-                    .error(code::MISSING_KEY, entry.key_span.clone(), format!("{title} does nothing"))
-                    .label("it needs `produce`, `consume`, `transact`, `echo` or `unusual`");
+                let others: Vec<&str> = all.iter().map(|it| it.key.as_str()).filter(|it| *it != entry.key).collect();
+                let problem =
+                    cx.problems.error(code::MISSING_KEY, entry.key_span.clone(), format!("{title} does nothing"));
+                problem.label("it needs `produce`, `consume`, `transact`, `echo` or `unusual`");
+                if let Some(other) = crate::closest(&entry.key, &others) {
+                    problem.note(format!("did you mean `{other}`?"));
+                }
             }
             for kind in KINDS {
                 fields.get(kind);

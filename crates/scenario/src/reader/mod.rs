@@ -55,7 +55,7 @@ pub(super) fn read(root: &[Entry], problems: &mut Problems, source: &Source) -> 
     };
     let conduct = cluster.as_ref().map(Cluster::conduct).unwrap_or_default();
     let mut loads: Vec<Load> = match top.table("load", cx.problems) {
-        Some((_, entries)) => entries.iter().filter_map(|entry| load(entry, conduct, &mut cx)).collect(),
+        Some((_, entries)) => entries.iter().filter_map(|entry| load(entry, entries, conduct, &mut cx)).collect(),
         None => Vec::new(),
     };
     let timeline = top.table("timeline", cx.problems).map(|(entry, entries)| timeline(entry, entries, &mut cx));

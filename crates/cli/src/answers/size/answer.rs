@@ -35,6 +35,15 @@ pub fn add(sheet: &mut Sheet, subject: &Subject, trials: &[Trial], obstacle: Opt
     }
     sheet.answer.extend(partitions(subject, below, enough));
     if enough.is_none() && !is_open {
+        if let Subject::Consumers { others, .. } = subject
+            && !others.is_empty()
+        {
+            sheet.answer.push(format!(
+                "Lag and e2e are those of the slowest reader, which may be another load: {}. Give it enough \
+                 consumers first, with --set load.NAME.clients=N.",
+                others.join(", ")
+            ));
+        }
         sheet.answer.push(what_else(subject).to_owned());
     }
     sheet.answer.extend(skipped(subject, &trials[..trials.len().min(below.len() + 1)]));

@@ -15,6 +15,8 @@ pub enum Subject {
         load: String,
         topic: String,
         partitions: u32,
+        /// The other loads that consume.
+        others: Vec<String>,
     },
     Partitions {
         topic: String,
@@ -74,7 +76,11 @@ impl Subject {
                     return Err(CommandError::Usage(why));
                 }
                 let partitions = most_partitions(scenario, &topic.value);
-                Ok((Self::Consumers { load: name.to_owned(), topic: topic.value.clone(), partitions }, load.clients))
+                let others = names.iter().filter(|it| **it != name).map(|it| (*it).to_owned()).collect();
+                Ok((
+                    Self::Consumers { load: name.to_owned(), topic: topic.value.clone(), partitions, others },
+                    load.clients,
+                ))
             }
             (Resource::Partitions, None, name) => {
                 let names: Vec<&str> = scenario.topics.iter().map(|topic| topic.name.value.as_str()).collect();

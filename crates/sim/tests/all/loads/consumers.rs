@@ -117,9 +117,35 @@ fn mistakes_are_named() {
         ("load.readers.members=steps(0s: 0)", "1 to 1,000 members"),
         (r#"load.readers.slow_record={ takes = "1s" }"#, "either `at` or `every`"),
         ("load.readers.commit=after", "`after work` or `before work`"),
+        ("load.reader.clients=2", "did you mean `readers`?"),
+        ("load.readers.max.poll.records=5", "belongs in `config`"),
+        ("load.readers.process=80", "with its unit"),
         ("load.writers.process=2ms", "unknown key `process`"),
     ] {
         let refused = read(&[set]).expect_err(set);
         assert!(refused.contains(expected), "{refused}");
     }
+}
+
+#[test]
+fn a_lower_bound_meets_no_objective() {
+    let verdict = |slo: &str, last: &str| {
+        let phases = format!(r#"timeline.phases=[{{ name = "steady", for = "6s" }}{last}]"#);
+        let copiers = r#"load.copiers={ transact = { from = "orders", to = "copies" }, process = "2ms" }"#;
+        played(&[
+            "topics.copies={}",
+            "topics.other={}",
+            "load.readers.consume=other",
+            copiers,
+            &phases,
+            &format!(r#"expect.slo=["{slo}"]"#),
+        ])
+        .verdict
+    };
+    // Half of the records are not copied when the loads end; the last one would take 4 s.
+    assert_eq!(verdict("produce.p99(copies) <= 3500ms", ""), Verdict::Inconclusive);
+    assert_eq!(verdict("produce.p99(copies) <= 1s", ""), Verdict::Slo);
+    let drain = r#", { name = "drain", for = "8s", measure = false, pause = ["writers"] }"#;
+    assert_eq!(verdict("produce.p99(copies) <= 3500ms", drain), Verdict::Slo);
+    assert_eq!(verdict("produce.p99(copies) <= 6s", drain), Verdict::Pass);
 }
