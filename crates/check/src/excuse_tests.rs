@@ -132,8 +132,9 @@ fn a_duplicate_needs_a_leader_that_forgot_its_producer_between_the_copies() {
         fixture.facts().forgotten.push(fact);
         fixture.outcome(id)
     };
-    for id in ["C-DUP", "C-ORD"] {
-        assert_eq!(twice(id, 0, 2, 3, 5), excused(3, "the producer had expired on the leader"));
+    // C-DUP counts records, of which one is excused; C-ORD counts their copies.
+    for (id, judged) in [("C-DUP", 2), ("C-ORD", 3)] {
+        assert_eq!(twice(id, 0, 2, 3, 5), excused(judged, "the producer had expired on the leader"));
         assert_eq!(twice(id, 1, 2, 3, 5), None, "it forgot another producer");
         assert_eq!(twice(id, 0, 2, 4, 5), None, "it forgot it later");
         assert_eq!(twice(id, 0, 2, 3, 0), None, "the record did not exist yet");

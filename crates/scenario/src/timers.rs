@@ -9,10 +9,11 @@ use client::{ClientConfig, GroupProtocol};
 use runtime::Address;
 use serde::Serialize;
 
+use crate::fault::{Action, FaultLine, NetworkAction};
 use crate::hardware::{machine_of, world_config};
-use crate::model::{Group, Load, Work};
+use crate::model::{Group, Load, Scenario, Timers, Work};
+use crate::node;
 pub use crate::node::{FAST, properties};
-use crate::{Action, FaultLine, NetworkAction, Scenario, Timers, node};
 
 /// The longest unavailability that the configuration explains, and its terms.
 #[derive(Clone, PartialEq, Eq, Debug, Default, Serialize)]

@@ -5,7 +5,7 @@ use config::Conduct;
 use protocol::ApiKey;
 use protocol::batch::Codec;
 
-use crate::diagnostic::{Spanned, code};
+use crate::diagnostic::{Spanned, closest, code};
 use crate::document::{Entry, Fields, TomlValue, duration, table};
 use crate::model::handling::CommitAt;
 use crate::model::load_options::{LoadOption, LoadOptions};
@@ -74,7 +74,7 @@ pub(super) fn load(entry: &Entry, all: &[Entry], conduct: Conduct, cx: &mut Cont
                 let problem =
                     cx.problems.error(code::MISSING_KEY, entry.key_span.clone(), format!("{title} does nothing"));
                 problem.label("it needs `produce`, `consume`, `transact`, `echo` or `unusual`");
-                if let Some(other) = crate::closest(&entry.key, &others) {
+                if let Some(other) = closest(&entry.key, &others) {
                     problem.note(format!("did you mean `{other}`?"));
                 }
             }
