@@ -87,5 +87,6 @@ expect.safety = "all"
 "#;
     desk.write("killed.toml", text);
     let printed = desk.run("bench killed.toml --target local --repeat 1", 0, "PASS   real brokers, run 1");
-    assert!(printed.contains("acked-durable (") && printed.contains("no-duplicate ("), "{printed}");
+    let held = printed.split("\n  idle").next().expect("a first part");
+    assert!(held.contains("\n  acked-durable ") && held.contains("\n  no-duplicate "), "{printed}");
 }
