@@ -20,6 +20,7 @@ mod explain;
 mod figures;
 mod focus;
 mod folder;
+mod gateway;
 mod generated;
 mod hunt;
 mod init;
@@ -48,6 +49,7 @@ mod subject;
 mod sweep;
 mod symptom;
 mod terminal;
+mod test;
 mod times;
 mod token;
 mod why;
@@ -71,6 +73,10 @@ pub fn main(
     profile: &'static str,
     scenarios: &'static [(&'static str, &'static str)],
 ) -> ExitCode {
+    let words: Vec<_> = std::env::args_os().collect();
+    if words.get(1).is_some_and(|word| word == gateway::keeper::ARGUMENT) {
+        return gateway::keeper::keep(&words[2..]).map_or(ExitCode::from(BUG), |()| ExitCode::SUCCESS);
+    }
     Program { commit, profile, scenarios }.install();
     let mut cli = match server::parse_arguments::<Cli>() {
         Ok(cli) => cli,
@@ -97,6 +103,7 @@ pub fn main(
             answers::run(answers::values, &arguments, &mut terminal)
         }
         Command::Sweep(arguments) => sweep::sweep(&arguments, &mut terminal),
+        Command::Test(arguments) => test::test(&arguments, &mut terminal),
         Command::Compare(arguments) => answers::run(answers::compare, &arguments, &mut terminal),
         Command::Whatif(arguments) => answers::run(answers::whatif, &arguments, &mut terminal),
         Command::Survive(arguments) => answers::run(answers::survive, &arguments, &mut terminal),

@@ -60,6 +60,7 @@ pub use model::handling::{CommitAt, Handling, SlowRecord};
 pub use model::load_options::LoadOptions;
 #[doc(hidden)]
 pub use model::load_options::LoadOptions as Habits;
+pub use model::program::{Copies, Identity, Life, Pattern, Program, Promise, Says};
 pub use model::shape::{Pacing, PhaseRate, Ramp, RateSource, RateStep, Rise, Shape, Unusual};
 pub use model::swarm::SwarmLine;
 pub use model::{

@@ -63,7 +63,8 @@ pub fn properties(scenario: &Scenario, host: &str) -> BTreeMap<String, String> {
     }
     let replicas = scenario.cluster.brokers.min(OFFSETS_REPLICAS);
     let has = |kind| scenario.unusual().any(|unusual| unusual == kind);
-    let transacts = scenario.transacting().next().is_some() || has(Unusual::Transactions);
+    let transacts =
+        scenario.transacting().next().is_some() || has(Unusual::Transactions) || !scenario.programs().is_empty();
     if transacts {
         for (name, value) in
             [("num.partitions", TRANSACTION_PARTITIONS), ("replication.factor", replicas), ("min.isr", replicas.min(2))]

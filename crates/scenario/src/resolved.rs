@@ -8,6 +8,7 @@ use crate::fault::{Action, At, Details, FaultLine, Heal, Target, Trigger};
 use crate::formula::{show_distribution, show_factor, show_phase_rate, show_price, show_steps};
 use crate::load_options;
 use crate::model::costs::{Figure, IDEAL};
+use crate::model::program::{Copies, Life, Program};
 use crate::model::shape::{RateSource, Shape};
 use crate::model::{Arrivals, DiskSpec, GROUP_PROTOCOLS, Keys, LinkSpec, Load, Pace, Phase, Scenario, Work};
 use crate::toml_text::{key, list, properties, quoted, table};
@@ -73,6 +74,9 @@ impl Scenario {
         for load in &self.loads {
             write_load(out, load)?;
         }
+        for program in self.programs() {
+            write_program(out, program)?;
+        }
 
         writeln!(out, "\n[timeline]")?;
         writeln!(out, "phases = [")?;
@@ -131,6 +135,30 @@ impl Scenario {
         let allow = allow.map(|allow| format!("{{ what = {}, why = {} }}", quoted(&allow.what), quoted(&allow.why)));
         writeln!(out, "allow = {}", list(allow))
     }
+}
+
+fn write_program(out: &mut String, program: &Program) -> std::fmt::Result {
+    writeln!(out, "\n[program.{}]", key(&program.name.value))?;
+    writeln!(out, "instances = {}", program.instances)?;
+    match program.life {
+        Life::Service => {}
+        Life::Once => writeln!(out, "once = true")?,
+        Life::AtEnd => writeln!(out, "at_end = true")?,
+    }
+    let env: Vec<_> = program.env.iter().map(|(name, value)| format!("{} = {}", key(name), quoted(value))).collect();
+    writeln!(out, "env = {}", table(&env))?;
+    out.extend(program.group.as_ref().map(|group| format!("group = {}\n", quoted(group))));
+    if let Some(Copies { from, to, by }) = &program.copies {
+        let [from, to, by] = [&from.value, &to.value, &by.to_string()].map(|text| quoted(text));
+        writeln!(out, "copies = {{ from = {from}, to = {to}, match = {by} }}")?;
+        writeln!(out, "promise = {}", list(program.promises.iter().map(|promise| quoted(promise.word()))))?;
+        writeln!(out, "filters = {}", program.filters)?;
+    }
+    let says = [("accepted", &program.says.accepted), ("done", &program.says.done)];
+    let says = says.iter().filter_map(|(key, it)| Some(format!("{key} = {}", quoted(it.as_ref()?.regex().as_str()))));
+    writeln!(out, "says = {}", table(&says.collect::<Vec<_>>()))?;
+    writeln!(out, "startup = \"{}\"", show_duration(program.startup))?;
+    writeln!(out, "patience = \"{}\"", show_duration(program.patience))
 }
 
 fn hardware(out: &mut String, link: &LinkSpec, disk: &DiskSpec, figures: &[(&str, &str, Figure)]) -> std::fmt::Result {

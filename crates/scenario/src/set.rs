@@ -14,8 +14,8 @@ use crate::document::{self, Entry, TomlNode, TomlValue};
 use crate::model::swarm::PLACES;
 use crate::{toml_text, tree};
 
-pub(super) const TABLES: [&str; 9] =
-    ["cluster", "hardware", "topics", "load", "timeline", "expect", "chaos", "swarm", "themes"];
+pub(super) const TABLES: [&str; 10] =
+    ["cluster", "hardware", "topics", "load", "program", "timeline", "expect", "chaos", "swarm", "themes"];
 
 /// One value that the command line has set.
 #[derive(Debug)]

@@ -10,6 +10,7 @@ use audit::HostDisk;
 use history::hosts::{DEVICE, node_id, twin_of};
 use load::echo;
 use load::start::ClientHosts;
+use outside::Instance;
 use protocol::NodeId;
 use runtime::Env;
 use scenario::Scenario;
@@ -36,6 +37,8 @@ pub struct SimulatedCluster {
     program: Box<dyn Program>,
     /// What clients do when they are started again, by host.
     clients_do: BTreeMap<String, ClientProgram>,
+    /// The instances of programs, by host.
+    instances: BTreeMap<String, Instance>,
     before_start: Box<dyn FnMut(&HostDisk)>,
 }
 
@@ -101,6 +104,7 @@ impl SimulatedCluster {
             envs: BTreeMap::new(),
             program,
             clients_do: BTreeMap::new(),
+            instances: BTreeMap::new(),
             before_start: Box::new(|_| {}),
         };
         cluster.hardware(scenario);
@@ -179,6 +183,13 @@ impl SimulatedCluster {
         self.clients_do.insert(host.to_owned(), program);
     }
 
+    /// The same for the instance of a program.
+    pub(crate) fn run_instance(&mut self, instance: &Instance) {
+        let own = instance.clone();
+        self.run_client(instance.host(), Box::new(move |env| own.run(env)));
+        self.instances.insert(instance.host().to_owned(), instance.clone());
+    }
+
     pub fn is_up(&self, host: &str) -> bool {
         self.id(host).is_some_and(|id| self.world.is_running(id))
     }
@@ -198,12 +209,16 @@ impl SimulatedCluster {
 
     /// Asks a process to stop cleanly.
     pub fn ask_to_stop(&mut self, host: &str) {
-        self.program.stop(host);
+        match self.instances.get(host) {
+            Some(instance) => instance.stop(),
+            None => self.program.stop(host),
+        }
     }
 
     /// Whether a process has stopped cleanly, so that the next one can start on its host.
     pub fn has_stopped(&self, host: &str) -> bool {
-        !self.is_up(host) || self.program.has_stopped(host)
+        !self.is_up(host)
+            || self.instances.get(host).map_or_else(|| self.program.has_stopped(host), Instance::has_stopped)
     }
 }
 

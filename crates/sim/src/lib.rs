@@ -4,6 +4,8 @@
 //! a whole second, once the cluster has formed; reports call the time before that the phase `setup`. After the last
 //! phase everything is healed, and the cluster gets the time that it may take to recover, which follows from its
 //! timeouts. Then a new consumer reads every partition.
+//!
+//! With an [`Outside`], the run is also a function of its inputs.
 
 #![doc(hidden)]
 
@@ -23,6 +25,7 @@ mod groups;
 mod holds;
 mod outcome;
 mod overload;
+mod programs;
 mod stages;
 mod start;
 mod stuck;
@@ -32,9 +35,10 @@ mod twins;
 mod verdict;
 mod watch;
 
+use outside::{Bridge, Outside};
 use scenario::{Scenario, hardware};
 use transcript::{Recorder, Transcript};
-use world::World;
+use world::{Pace, World};
 
 pub use evidence::{Detail, Evidence};
 pub use outcome::{Options, Outcome, Recorded};
@@ -89,31 +93,60 @@ pub fn carry_out(
     keeps_history: bool,
     progress: &mut dyn FnMut(u64),
 ) -> Result<Finished, RunError> {
-    play(scenario, options, detail, keeps_history, None, progress)
+    carry_out_with(scenario, options, Extras { detail, keeps_history, ..Extras::default() }, progress)
 }
 
 /// Like [`run_with_evidence`], and also returns what messages, records and log lines said. That takes longer.
 pub fn transcribe(scenario: &Scenario, options: &Options, detail: Detail) -> Result<(Finished, Transcript), RunError> {
     let recorder = Recorder::new(detail.most, detail.until_ns);
-    let finished = play(scenario, options, detail, false, Some(&recorder), &mut |_| {})?;
+    let extras = Extras { detail, transcript: Some(&recorder), ..Extras::default() };
+    let finished = carry_out_with(scenario, options, extras, &mut |_| {})?;
     Ok((finished, recorder.finish()))
 }
 
-fn play(
+/// What a run keeps, and what takes part in it, beyond its scenario.
+#[derive(Default)]
+#[non_exhaustive]
+pub struct Extras<'a> {
+    pub detail: Detail,
+    /// Whether to keep a copy of the history.
+    pub keeps_history: bool,
+    /// Gets what messages, records and log lines say.
+    pub transcript: Option<&'a Recorder>,
+    /// Runs the scenario's programs.
+    pub outside: Option<&'a mut dyn Outside>,
+}
+
+/// The most general form of [`run`].
+pub fn carry_out_with(
     scenario: &Scenario,
     options: &Options,
-    detail: Detail,
-    keeps_history: bool,
-    transcript: Option<&Recorder>,
+    extras: Extras<'_>,
     progress: &mut dyn FnMut(u64),
 ) -> Result<Finished, RunError> {
+    let Extras { detail, keeps_history, transcript, mut outside } = extras;
+    if outside.is_none() && !scenario.programs().is_empty() {
+        return Err(RunError::Configuration(
+            "it has a program, so run it with `simctl test FILE -- COMMAND`".to_owned(),
+        ));
+    }
     let plan = scenario.plan(options.seed);
     let scenario = &plan.scenario;
     let config = hardware::world_config(scenario);
     let _scaled = probe::Scaled::new(|scale| scenario::node::scaled(scenario, scale));
+    let date_ms = outside.as_mut().map(|outside| outside.date_ms());
+    let bridge = outside.is_some().then(|| Bridge::new(PORT));
+    let mut pace = outside
+        .zip(bridge.clone())
+        .map(|(outside, bridge)| move |world: &World, next| bridge.exchange(outside, world, next));
     let collected = delayed_plants::during(|| {
-        World::run_with(options.seed, config, |world| {
-            stages::carry_out(world, scenario, options, detail, keeps_history, transcript, progress)
+        World::run_paced(options.seed, config, pace.as_mut().map(|pace| pace as Pace<'_>), |world| {
+            // The cluster forms in no time. It begins so much earlier, that its clocks never have to go back.
+            date_ms
+                .into_iter()
+                .for_each(|date_ms| world.set_date(date_ms - (start::FORM_NS / 1_000_000).cast_signed()));
+            let kept = stages::Kept { detail, history: keeps_history, transcript };
+            stages::carry_out(world, scenario, options, kept, bridge, progress)
         })
     });
     let mut collected = collected.map_err(RunError::Stalled)?.map_err(RunError::Configuration)?;

@@ -15,6 +15,7 @@ use load::record::Recorder;
 use load::start::READER;
 use load::start::{Loads, echo_partition, load_infos};
 use load::{read_back, refusals};
+use outside::Bridge;
 use protocol::TopicPartition;
 use protocol::topics::{METADATA_TOPIC, OFFSETS_TOPIC, TRANSACTIONS_TOPIC};
 use report::controllers::ActiveControllers;
@@ -32,6 +33,7 @@ use crate::evidence::{self, Detail, Evidence};
 use crate::fail_fast::FailFast;
 use crate::outcome::{Options, Recorded};
 use crate::overload::{self, Busy};
+use crate::programs::{Programs, until_over};
 use crate::timeline::Driver;
 use crate::watch::Watch;
 use crate::{core, ending, groups, start, stuck};
@@ -80,17 +82,23 @@ pub(super) struct Collected {
     pub(super) without_coordinator: Vec<String>,
 }
 
+/// What a run keeps beyond its result.
+pub(super) struct Kept<'a> {
+    pub(super) detail: Detail,
+    pub(super) history: bool,
+    pub(super) transcript: Option<&'a transcript::Recorder>,
+}
+
 /// Carries a scenario out in a new world.
 pub(super) async fn carry_out(
     world: World,
     scenario: &Scenario,
     options: &Options,
-    detail: Detail,
-    keeps_history: bool,
-    transcript: Option<&transcript::Recorder>,
+    Kept { detail, history: keeps_history, transcript }: Kept<'_>,
+    bridge: Option<Bridge>,
     progress: &mut dyn FnMut(u64),
 ) -> Result<Collected, String> {
-    let mut stage = Stage::build(&world, scenario, options, progress)?;
+    let mut stage = Stage::build(&world, scenario, options, bridge, progress)?;
     world.record_frames(Tape::new(detail.most, detail.until_ns));
     lock(&stage.watch).traffic = Tape::new(detail.most, detail.until_ns);
     lock(&stage.watch).transcript = transcript.cloned();
@@ -113,6 +121,7 @@ struct Stage<'a> {
     recorder: Recorder,
     watch: Arc<Mutex<Watch>>,
     fail_fast: FailFast,
+    programs: Option<Programs<'a>>,
 }
 
 /// How the forming of the cluster ended.
@@ -158,6 +167,7 @@ impl<'a> Stage<'a> {
         world: &World,
         scenario: &'a Scenario,
         options: &Options,
+        bridge: Option<Bridge>,
         progress: &'a mut dyn FnMut(u64),
     ) -> Result<Self, String> {
         if let Some(window) = &options.record {
@@ -223,15 +233,19 @@ impl<'a> Stage<'a> {
         for name in scenario.cluster.hosts().iter().chain(&clients) {
             hosts.start(name);
         }
+        let programs = bridge.map(|bridge| Programs::new(world, scenario, bridge, &hosts));
         let driver = Driver::new(world, scenario, Arc::clone(&watch), recorder.clone(), hosts, progress);
         let producers = RunningProducers::default();
-        Ok(Self { world: world.clone(), scenario, setup, producers, driver, recorder, watch, fail_fast })
+        Ok(Self { world: world.clone(), scenario, setup, producers, driver, recorder, watch, fail_fast, programs })
     }
 
-    /// Waits until the cluster serves, and then for the next whole second, at which the phases begin.
+    /// Waits until the cluster serves and the programs have begun, and then for the next whole second, at which the phases begin.
     async fn form(&mut self) -> Formed {
         let busy = Busy::now(&self.world, self.scenario);
         let result = start::form(&self.world, self.scenario, &self.setup, &self.watch, &mut self.driver).await;
+        if let Some(programs) = self.programs.as_ref().filter(|_| result.is_ok()) {
+            programs.start(self.driver.cluster()).await;
+        }
         let origin = (self.world.now().0 / SECOND + 1) * SECOND;
         self.world.sleep_until(Time(origin)).await;
         lock(&self.watch).goals.count_from(origin);
@@ -249,6 +263,7 @@ impl<'a> Stage<'a> {
         let Formed { mut busy, origin, result } = formed;
         let mut stopped = false;
         match result {
+            Ok(()) if self.programs.as_ref().is_some_and(|programs| programs.silent().is_some()) => {}
             Ok(()) => {
                 busy = Busy::now(&self.world, self.scenario);
                 let of_phases = &self.driver.timeline.rate();
@@ -269,7 +284,8 @@ impl<'a> Stage<'a> {
                 };
                 loads.start_echo(hosts);
                 loads.start(hosts);
-                stopped = self.fail_fast.unless_failed(player::phases::play(&mut self.driver)).await.is_none();
+                let phases = until_over(self.programs.as_ref(), player::phases::play(&mut self.driver));
+                stopped = self.fail_fast.unless_failed(phases).await.is_none();
                 player::phases::end_phase(&mut self.driver);
             }
             Err(message) => {
@@ -305,7 +321,7 @@ impl<'a> Stage<'a> {
 
     /// Heals everything, gives the cluster the time that it may take to recover, and reads every partition.
     async fn end(&mut self) -> Ended {
-        let Self { world, scenario, setup, driver, recorder, watch, .. } = self;
+        let Self { world, scenario, setup, driver, recorder, watch, programs, .. } = self;
         let mut core = None;
         if scenario.core_first && scenario.needs_cluster() {
             core = core::phase(world, scenario, setup, watch, driver, recorder).await;
@@ -317,6 +333,11 @@ impl<'a> Stage<'a> {
             ending::replace_disks(world, watch, driver, setup, &bound).await;
         }
         let healed_ns = world.now().0;
+        if let Some(programs) = programs {
+            let has_played = driver.timeline.windows.len() > 1;
+            let obstacle = programs.end(watch, driver, has_played).await;
+            driver.timeline.misses.extend(obstacle);
+        }
         let mut timeout = Duration::from_secs(60);
         if scenario.needs_cluster() && (scenario.early_end || bound.total_ns > RECOVERY_MAX_NS) {
             if !ending::await_whole(world, watch, driver, healed_ns + bound.total_ns.min(RECOVERY_MAX_NS)).await {

@@ -75,7 +75,7 @@ pub(super) async fn form(
 }
 
 /// How long the cluster may take to form.
-const FORM_NS: u64 = 60 * SECOND;
+pub(super) const FORM_NS: u64 = 60 * SECOND;
 
 #[cfg(test)]
 mod tests {

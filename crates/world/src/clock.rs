@@ -15,19 +15,21 @@ pub struct ClockSetting {
     pub frozen: bool,
 }
 
-/// 2026-01-01T00:00:00Z in ms since 1970. Every world begins at this time.
+/// 2026-01-01T00:00:00Z in ms since 1970. A world begins at this time unless its date is set.
 pub(crate) const EPOCH_MS: i64 = 1_767_225_600_000;
 
 const NOT_FROZEN: i64 = i64::MIN;
 
 /// The clocks of one host. A world has one thread. The atomics only allow reading the clocks without the world's lock.
 pub(crate) struct HostClock {
+    /// The date at the true time 0, in ms since 1970.
+    pub epoch_ms: AtomicI64,
     /// True time and the monotonic clock at the moment of the last change of the drift.
     true_base: AtomicU64,
     mono_base: AtomicU64,
     drift_ppm: AtomicI64,
     offset: AtomicI64,
-    /// The time that a frozen wall clock shows, in ns since [`EPOCH_MS`].
+    /// The time that a frozen wall clock shows, in ns since `epoch_ms`.
     frozen: AtomicI64,
     /// Whether readings are counted.
     counts: AtomicBool,
@@ -38,8 +40,9 @@ pub(crate) struct HostClock {
 }
 
 impl HostClock {
-    pub fn new() -> Self {
+    pub fn new(epoch_ms: i64) -> Self {
         Self {
+            epoch_ms: AtomicI64::new(epoch_ms),
             true_base: AtomicU64::new(0),
             mono_base: AtomicU64::new(0),
             drift_ppm: AtomicI64::new(0),
@@ -82,7 +85,8 @@ impl HostClock {
     pub fn now(&self, now: u64) -> Now {
         self.count(&self.wall_reads);
         let mono = self.mono(now);
-        Now { mono: Monotonic(mono), wall: Timestamp(EPOCH_MS + self.wall_ns(mono).div_euclid(1_000_000)) }
+        let wall = self.epoch_ms.load(Relaxed) + self.wall_ns(mono).div_euclid(1_000_000);
+        Now { mono: Monotonic(mono), wall: Timestamp(wall) }
     }
 
     /// How far the wall clock is ahead of true time.
@@ -145,7 +149,7 @@ mod tests {
 
     #[test]
     fn changing_the_drift_moves_no_clock_at_once() {
-        let clock = HostClock::new();
+        let clock = HostClock::new(EPOCH_MS);
         clock.set(1_000, ClockSetting { drift_ppm: 500_000, ..ClockSetting::default() });
         assert_eq!(clock.now(1_000).mono, Monotonic(1_000));
         assert_eq!(clock.now(3_000).mono, Monotonic(4_000));
@@ -157,7 +161,7 @@ mod tests {
     #[test]
     fn timers_follow_a_drifting_clock_exactly() {
         for drift_ppm in [-300_000, -7, 0, 11, 250_000] {
-            let clock = HostClock::new();
+            let clock = HostClock::new(EPOCH_MS);
             clock.set(0, ClockSetting { drift_ppm, ..ClockSetting::default() });
             for mono in [1, 999, 1_000_003, 123_456_789_123] {
                 let at = clock.true_time(mono);
@@ -169,7 +173,7 @@ mod tests {
 
     #[test]
     fn a_frozen_wall_clock_can_be_set() {
-        let clock = HostClock::new();
+        let clock = HostClock::new(EPOCH_MS);
         clock.set(5_000_000, ClockSetting { frozen: true, ..ClockSetting::default() });
         clock.set(8_000_000, ClockSetting { frozen: true, offset: 2_000_000, drift_ppm: 10 });
         assert_eq!(clock.now(9_000_000_000).wall, Timestamp(EPOCH_MS + 7));
@@ -179,7 +183,7 @@ mod tests {
 
     #[test]
     fn a_frozen_wall_clock_stands_still() {
-        let clock = HostClock::new();
+        let clock = HostClock::new(EPOCH_MS);
         clock.set(5_000_000, ClockSetting { frozen: true, ..ClockSetting::default() });
         assert_eq!(clock.now(9_000_000_000).wall, Timestamp(EPOCH_MS + 5));
         assert_eq!(clock.error_ns(9_000_000_000), -8_995_000_000);

@@ -91,6 +91,8 @@ impl Out {
 
 pub(crate) struct Inner {
     pub now: u64,
+    /// The date at the true time 0, in ms since 1970.
+    pub epoch_ms: i64,
     pub heap: Heap,
     pub hosts: Vec<HostState>,
     pub by_name: BTreeMap<Arc<str>, HostId>,

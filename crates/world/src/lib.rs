@@ -7,7 +7,7 @@
 //!
 //! A world has one list of future events and one clock. Time moves only when no task is ready, and then exactly to the
 //! next event. If a library reads the clock, takes entropy or starts a thread without an `Env`, the world intercepts
-//! that (`strays`).
+//! that (`strays`). With [`World::run_paced`] time waits for something outside, which may also bring inputs.
 //!
 //! The world deliberately has no packets, kernels or real threads.
 
@@ -28,6 +28,7 @@ mod inner;
 mod inspect;
 mod kernel;
 mod net;
+mod outside;
 mod process;
 mod strays;
 mod streams;
@@ -68,9 +69,10 @@ pub use crate::{
     inner::Counters,
     kernel::Kernel,
     net::{link::LinkProfile, state::TcpProfile},
+    outside::PortState,
     streams::{below, stream},
     tape::{SentFrame, Tape},
     time::Time,
     trace::{CHECKPOINT_EVERY, Checkpoint, Recorded, TraceHash},
-    world::{Config, Stalled, World},
+    world::{Config, Pace, Stalled, World},
 };

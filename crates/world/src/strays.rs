@@ -18,13 +18,22 @@ thread_local! {
 
 /// Calls `f` inside a world with this seed.
 pub(crate) fn within<R>(seed: u64, f: impl FnOnce() -> R) -> R {
+    with(Some(seed), f)
+}
+
+/// Calls `f` with the C library's own functions, although a world is running.
+pub(crate) fn outside<R>(f: impl FnOnce() -> R) -> R {
+    with(None, f)
+}
+
+fn with<R>(inside: Option<u64>, f: impl FnOnce() -> R) -> R {
     struct Before(Option<u64>);
     impl Drop for Before {
         fn drop(&mut self) {
             INSIDE.set(self.0);
         }
     }
-    let _before = Before(INSIDE.replace(Some(seed)));
+    let _before = Before(INSIDE.replace(inside));
     f()
 }
 

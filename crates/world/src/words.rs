@@ -23,13 +23,14 @@ pub(crate) enum Kind {
     Healed,
     PowerLoss,
     Wiped,
+    Input,
 }
 
 /// The host in the trace of an event that belongs to no host.
 pub(crate) const NO_HOST: u32 = u16::MAX as u32;
 
 /// The words for each [`Kind`].
-const EVENTS: [&str; 20] = [
+const EVENTS: [&str; 21] = [
     "",
     "a timer ends",
     "data arrives",
@@ -50,6 +51,7 @@ const EVENTS: [&str; 20] = [
     "a fault is healed",
     "power is lost",
     "disks are replaced",
+    "an input comes from outside",
 ];
 
 /// The words for each code of a disk operation in the trace.

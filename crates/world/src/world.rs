@@ -14,7 +14,7 @@ use rand_chacha::ChaCha8Rng;
 use runtime::cause::{self, Cause};
 use runtime::{Observation, lock};
 
-use crate::clock::{ClockSetting, HostClock};
+use crate::clock::{ClockSetting, EPOCH_MS, HostClock};
 use crate::disk::profile::DiskProfile;
 use crate::event::{Event, FactEvent};
 use crate::executor::{Executor, Node, quietly};
@@ -28,6 +28,8 @@ use crate::kernel::Kernel;
 use crate::net::link::LinkProfile;
 use crate::net::ports::HostNet;
 use crate::net::state::{Net, TcpProfile};
+use crate::outside::PortState;
+use crate::strays;
 use crate::streams::Streams;
 use crate::time::Time;
 use crate::trace::Trace;
@@ -56,6 +58,10 @@ pub struct Stalled {
 /// A world. Clones are handles of the same world.
 #[derive(Clone)]
 pub struct World(Arc<Shared>);
+
+/// Is called whenever no task is ready, with the time of the next event, and has real clocks and threads. It returns
+/// `false` when that event is due, or `true` after an input that came sooner ([`World::arrive`]).
+pub type Pace<'a> = &'a mut dyn FnMut(&World, Option<Time>) -> bool;
 
 type Subscriber = Box<dyn FnMut(&Event) + Send>;
 type FactSubscriber = Box<dyn FnMut(FactEvent) + Send>;
@@ -92,6 +98,16 @@ impl World {
 
     /// Like [`World::run`], with settings, and with [`Stalled`] as an error instead of a panic.
     pub fn run_with<F: Future>(seed: u64, config: Config, f: impl FnOnce(Self) -> F) -> Result<F::Output, Stalled> {
+        Self::run_paced(seed, config, None, f)
+    }
+
+    /// Like [`World::run_with`]. Time moves only as `pace` lets it, if there is one.
+    pub fn run_paced<F: Future>(
+        seed: u64,
+        config: Config,
+        pace: Option<Pace<'_>>,
+        f: impl FnOnce(Self) -> F,
+    ) -> Result<F::Output, Stalled> {
         assert!(
             tokio::runtime::Handle::try_current().is_err(),
             "a world must not run inside a tokio runtime: its timers would end at once"
@@ -100,12 +116,17 @@ impl World {
         let world = Self::new(streams, config);
         let mut output = None;
         let main = Box::pin(async { output = Some(f(world.clone()).await) });
-        world.drive(streams, main)?;
+        world.drive(streams, pace, main)?;
         Ok(output.expect("the future has ended"))
     }
 
     /// Runs the world until `main` ends. It takes any future, so that the compiler makes this once.
-    fn drive(&self, streams: Streams, main: Pin<Box<dyn Future<Output = ()> + '_>>) -> Result<(), Stalled> {
+    fn drive(
+        &self,
+        streams: Streams,
+        mut pace: Option<Pace<'_>>,
+        main: Pin<Box<dyn Future<Output = ()> + '_>>,
+    ) -> Result<(), Stalled> {
         let main = async move {
             let mut future = pin!(catching(main));
             let output = poll_fn(|cx| {
@@ -120,7 +141,7 @@ impl World {
             output
         };
         let mut out = Out::default();
-        let output = self.0.executor.block_on(streams.get("scheduler"), || self.idle(&mut out), main);
+        let output = self.0.executor.block_on(streams.get("scheduler"), || self.idle(&mut out, &mut pace), main);
         self.clear();
         match output {
             Ok(Ok(())) => Ok(()),
@@ -133,6 +154,7 @@ impl World {
         Self(Arc::new(Shared {
             inner: Mutex::new(Inner {
                 now: 0,
+                epoch_ms: EPOCH_MS,
                 heap: Heap::default(),
                 hosts: Vec::new(),
                 by_name: BTreeMap::new(),
@@ -177,7 +199,7 @@ impl World {
                 process: None,
                 last_end: None,
                 end_waiters: Vec::new(),
-                clock: Arc::new(HostClock::new()),
+                clock: Arc::new(HostClock::new(inner.epoch_ms)),
                 clock_setting: ClockSetting::default(),
                 net: HostNet::default(),
                 devices: BTreeMap::new(),
@@ -240,6 +262,28 @@ impl World {
     /// Ends one [`World::pause`].
     pub fn resume(&self, host: HostId) {
         self.with(|inner| inner.resume(host));
+    }
+
+    /// For a [`Pace`]: moves the time to an input, which comes before the next event. `digest` stands for its content
+    /// in the trace. Tasks are to be woken only after this.
+    pub fn arrive(&self, at: Time, digest: u64) {
+        cause::set(Cause(self.with(|inner| inner.arrive(at, digest))));
+        self.0.now.store(at.0, Relaxed);
+    }
+
+    /// Whether the process on `host` is paused.
+    pub fn is_paused(&self, host: HostId) -> bool {
+        self.with(|inner| inner.host(host).paused > 0)
+    }
+
+    /// What a connection from one host to a port of another would meet now.
+    pub fn port_state(&self, from: HostId, to: HostId, port: u16) -> PortState {
+        self.with(|inner| inner.port_state(from, to, port))
+    }
+
+    /// Makes this the true date, in ms since 1970. All wall clocks move with it.
+    pub fn set_date(&self, date_ms: i64) {
+        self.with(|inner| inner.set_date(date_ms));
     }
 
     /// Sets the clocks of `host`. Faults of clocks add to this setting. The monotonic clock does not jump.
@@ -334,8 +378,14 @@ impl World {
     }
 
     /// Moves time until an event wakes a task or completes an operation. `out` is empty and only provides its memory.
-    fn idle(&self, out: &mut Out) {
+    fn idle(&self, out: &mut Out, pace: &mut Option<Pace<'_>>) {
         loop {
+            if let Some(pace) = pace {
+                let next = self.with(|inner| inner.heap.next()).map(Time);
+                if strays::outside(|| pace(self, next)) {
+                    return;
+                }
+            }
             let mut inner = lock(&self.0.inner);
             let moved = inner.advance();
             self.0.now.store(inner.now, Relaxed);

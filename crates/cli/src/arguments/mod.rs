@@ -6,6 +6,7 @@ mod hunt;
 mod limits;
 mod study;
 mod sweep;
+mod test;
 mod values;
 
 use std::path::PathBuf;
@@ -25,6 +26,7 @@ pub use hunt::HuntArguments;
 pub use limits::Limits;
 pub use study::{ReplayArguments, ShrinkArguments, Slowest, SubjectArguments, WhyArguments};
 pub use sweep::{MergeArguments, MessageFormat, ReportCommand, SweepArguments};
+pub use test::TestArguments;
 use values::{instant, set, time, trace_prefix, window};
 
 /// The program.
@@ -71,6 +73,8 @@ pub enum Command {
     Run(RunArguments),
     /// Run scenarios with many seeds, each in its own process, and sum up the results
     Sweep(SweepArguments),
+    /// Run your own program against a cluster with faults, and name its mistakes
+    Test(TestArguments),
     /// Work with the reports of sweeps: `report merge` joins shards
     #[command(subcommand)]
     Report(ReportCommand),

@@ -5,6 +5,7 @@ use protocol::topics::TRANSACTIONS_TOPIC;
 
 use crate::chaos::dice::Dice;
 use crate::diagnostic::Spanned;
+use crate::model::program::{Life, Promise};
 use crate::model::{Load, Scenario, Timers, Work, client_host};
 use crate::node;
 use crate::term::{LinkTerm, NodeTerm};
@@ -35,6 +36,19 @@ pub(super) struct Targets {
 impl Targets {
     /// The targets in a scenario whose values of `[swarm]` are already drawn.
     pub fn new(scenario: &Scenario) -> Self {
+        let mut groups = hosts_by(scenario, |load| Some(load.group()?.name.clone()));
+        let mut producers = hosts_by(scenario, |load| match &load.work {
+            Work::Produce(produce) => Some(produce.topic.value.clone()),
+            _ => None,
+        });
+        let transactors = hosts_by(scenario, |load| load.habits.transacts().then(String::new));
+        let mut transactors: Vec<String> = transactors.into_iter().flat_map(|(_, hosts)| hosts).collect();
+        for program in scenario.programs().iter().filter(|program| program.life == Life::Service) {
+            let of = |name: &String| (name.clone(), program.hosts().collect());
+            groups.extend(program.group.as_ref().map(of));
+            producers.extend(program.copies.as_ref().map(|copies| of(&copies.to.value)));
+            transactors.extend(program.hosts().filter(|_| program.promises.contains(&Promise::ExactlyOnce)));
+        }
         Self {
             hosts: scenario.cluster.hosts(),
             brokers: scenario.cluster.brokers,
@@ -45,15 +59,9 @@ impl Targets {
                 .collect(),
             clients: scenario.client_hosts(),
             members: scenario.member_hosts(),
-            groups: hosts_by(scenario, |load| Some(load.group()?.name.clone())),
-            producers: hosts_by(scenario, |load| match &load.work {
-                Work::Produce(produce) => Some(produce.topic.value.clone()),
-                _ => None,
-            }),
-            transactors: hosts_by(scenario, |load| load.habits.transacts().then(String::new))
-                .into_iter()
-                .flat_map(|(_, hosts)| hosts)
-                .collect(),
+            groups,
+            producers,
+            transactors,
             needs_cluster: scenario.needs_cluster(),
             transaction_partitions: node::internal_partitions(scenario, TRANSACTIONS_TOPIC).unwrap_or(0),
             keep: scenario.expect.keep,

@@ -37,6 +37,7 @@ impl Lint<'_> {
                     Action::Network(_) | Action::Process(ProcessAction::Pause(_)) => self.scenario.client_hosts(),
                     // Other clients cannot begin anew.
                     Action::Process(ProcessAction::Kill(_)) => self.scenario.member_hosts(),
+                    Action::Process(ProcessAction::Stop(_)) => self.scenario.service_hosts(),
                     _ => Vec::new(),
                 };
                 self.term(term, span, clients);
@@ -126,7 +127,8 @@ impl Lint<'_> {
 
     /// Checks the host of a client that is to do something.
     fn client(&mut self, term: &NodeTerm, span: Range<usize>) {
-        let clients = self.scenario.client_hosts();
+        let mut clients = self.scenario.client_hosts();
+        clients.retain(|host| self.scenario.client_on(host).is_some());
         let name = term.to_string();
         if !clients.contains(&name) {
             let title = format!("`{name}` is no client of a load");
@@ -159,7 +161,9 @@ impl Lint<'_> {
                 .error(code::NO_SUCH_HOST, place, format!("`racks` of [cluster] has no rack `{rack}`"))
                 .suggest(rack, "racks", known.keys().map(String::as_str));
         }
+        // The groups of a program are known only when it runs.
         if let Some(group) = term.group()
+            && self.scenario.programs().is_empty()
             && !self.scenario.groups().any(|known| known.name == group)
         {
             let place = self.inside(&span, group);

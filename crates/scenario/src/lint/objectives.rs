@@ -102,6 +102,7 @@ impl Lint<'_> {
             if let Work::Consume { topic, .. } = &load.work
                 && self.scenario.topic(&topic.value).is_some()
                 && !written(&topic.value)
+                && self.scenario.programs().is_empty()
             {
                 found.push((topic.span.clone(), load.name.value.clone(), topic.value.clone()));
             }

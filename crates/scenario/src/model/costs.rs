@@ -6,6 +6,7 @@ use world::{Kernel, Price, Quantiles};
 
 use crate::diagnostic::Spanned;
 use crate::fault::Details;
+use crate::model::program::Program;
 
 /// The profile without costs.
 pub const IDEAL: &str = "ideal";
@@ -29,6 +30,8 @@ pub struct Costs {
     pub kernel: Kernel,
     /// What `Scenario::details` gives. It is no hardware, but no other part of a scenario can get further fields.
     pub(crate) details_of_faults: BTreeMap<String, Details>,
+    /// What `Scenario::programs` gives, here for the same reason.
+    pub(crate) programs: Vec<Program>,
 }
 
 /// The figures that are set, each with its table and its key.

@@ -8,6 +8,7 @@ pub mod content;
 pub mod costs;
 pub mod handling;
 pub mod load_options;
+pub mod program;
 pub mod shape;
 pub mod swarm;
 
@@ -23,6 +24,7 @@ use crate::reach::ReachKind;
 use crate::slo::Slo;
 use chaos::Chaos;
 use load_options::LoadOptions;
+use program::{Life, Program};
 use swarm::SwarmLine;
 
 /// A valid scenario file.
@@ -466,9 +468,31 @@ impl Scenario {
         }
     }
 
-    /// The hosts of all clients. Echo loads run on hosts of the cluster.
+    /// `[program.NAME]`, in order of the file.
+    pub fn programs(&self) -> &[Program] {
+        &self.hardware.costs.programs
+    }
+
+    /// Whoever replaces the hardware must set them again.
+    pub const fn programs_mut(&mut self) -> &mut Vec<Program> {
+        &mut self.hardware.costs.programs
+    }
+
+    /// The program of which this host is an instance.
+    pub fn program_on(&self, host: &str) -> Option<&Program> {
+        self.programs().iter().find(|program| program.hosts().any(|own| own == host))
+    }
+
+    /// The hosts of all clients, of loads and of programs. Echo loads run on hosts of the cluster.
     pub fn client_hosts(&self) -> Vec<String> {
-        self.hosts_of(|load| !matches!(load.work, Work::Echo { .. }))
+        let mut hosts = self.hosts_of(|load| !matches!(load.work, Work::Echo { .. }));
+        hosts.extend(self.programs().iter().flat_map(Program::hosts));
+        hosts
+    }
+
+    /// The instances of the programs that are started again when they end.
+    pub fn service_hosts(&self) -> Vec<String> {
+        self.programs().iter().filter(|program| program.life == Life::Service).flat_map(Program::hosts).collect()
     }
 
     /// The indexes of a load and of its client on this host.
@@ -478,9 +502,9 @@ impl Scenario {
         Some((u16::try_from(index).ok()?, client.parse::<u16>().ok()?.checked_sub(1)?))
     }
 
-    /// The hosts of clients that a coordinator knows: members of groups, and transactional producers.
+    /// The hosts of clients that can begin anew: members of groups, transactional producers, and services.
     pub fn member_hosts(&self) -> Vec<String> {
-        self.hosts_of(|load| load.group().is_some() || load.habits.transacts())
+        [self.hosts_of(|load| load.group().is_some() || load.habits.transacts()), self.service_hosts()].concat()
     }
 
     fn hosts_of(&self, wanted: impl Fn(&&Load) -> bool) -> Vec<String> {

@@ -6,6 +6,7 @@ mod context;
 mod handling;
 pub(super) mod hardware;
 mod load;
+mod program;
 mod swarm;
 mod timeline;
 
@@ -58,6 +59,10 @@ pub(super) fn read(root: &[Entry], problems: &mut Problems, source: &Source) -> 
         Some((_, entries)) => entries.iter().filter_map(|entry| load(entry, entries, conduct, &mut cx)).collect(),
         None => Vec::new(),
     };
+    let programs = match top.table("program", cx.problems) {
+        Some((_, entries)) => entries.iter().filter_map(|entry| program::read(entry, &mut cx)).collect(),
+        None => Vec::new(),
+    };
     let timeline = top.table("timeline", cx.problems).map(|(entry, entries)| timeline(entry, entries, &mut cx));
     let timeline = top.require("timeline", timeline, cx.problems);
     let (chaos, chaos_keep) = match top.table("chaos", cx.problems) {
@@ -103,6 +108,7 @@ pub(super) fn read(root: &[Entry], problems: &mut Problems, source: &Source) -> 
         swarm,
         expect: expect?,
     };
+    *scenario.programs_mut() = programs;
     for (index, details) in details.into_iter().enumerate() {
         scenario.set_details(scenario.faults[index].label.clone(), details);
     }

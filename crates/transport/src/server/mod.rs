@@ -37,6 +37,7 @@ pub use quota::{Quota, TooMany};
 #[doc(hidden)]
 pub use service::ServiceResponse as Answer;
 pub use service::{ConnectionId, Reply, RequestContext, RequestFrame, Service, ServiceResponse, response_body};
+pub use stranger::other_protocol;
 
 use self::quota::Taken;
 use self::shared::{Entry, Shared};

@@ -62,10 +62,14 @@ impl Opening {
 
     /// The protocol of the peer, if it is another one than Kafka's.
     pub(super) fn stranger(&self) -> Option<&'static str> {
-        let bytes = &self.bytes[..self.len];
-        let (_, what) = OPENINGS.iter().find(|(opening, _)| bytes.starts_with(opening))?;
-        Some(what)
+        other_protocol(&self.bytes[..self.len])
     }
+}
+
+/// What the first bytes of a connection are, if they belong to another protocol than Kafka's.
+pub fn other_protocol(bytes: &[u8]) -> Option<&'static str> {
+    let (_, what) = OPENINGS.iter().find(|(opening, _)| bytes.starts_with(opening))?;
+    Some(what)
 }
 
 /// The probable cause of a request that a listener with these `apis` does not serve.

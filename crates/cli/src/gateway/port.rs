@@ -1,0 +1,142 @@
+//! A port on loopback that can refuse connections, or be silent, and keeps its number meanwhile.
+//!
+//! That needs Linux. Elsewhere it always accepts, and the relay then resets or holds the connection.
+
+use std::io;
+use std::net::{Ipv4Addr, SocketAddr, TcpListener};
+use std::os::fd::{AsFd, BorrowedFd};
+
+use outside::PortState;
+use runtime::Address;
+use socket2::{Domain, Socket, Type};
+
+const BACKLOG: i32 = 128;
+
+pub struct Port {
+    socket: Socket,
+    number: u16,
+    state: PortState,
+}
+
+impl Port {
+    pub fn open() -> io::Result<Self> {
+        let mut attempts = 0;
+        loop {
+            // A socket keeps its port after `shutdown` only if it has asked for that very number.
+            let free: SocketAddr = TcpListener::bind((Ipv4Addr::LOCALHOST, 0))?.local_addr()?;
+            let socket = Socket::new(Domain::IPV4, Type::STREAM, None)?;
+            attempts += 1;
+            match socket.bind(&free.into()).and_then(|()| listen(&socket)) {
+                Err(error) if error.kind() == io::ErrorKind::AddrInUse && attempts < 100 => continue,
+                bound => bound?,
+            }
+            socket.set_nonblocking(true)?;
+            return Ok(Self { socket, number: free.port(), state: PortState::Open });
+        }
+    }
+
+    pub fn address(&self) -> Address {
+        Address::new(Ipv4Addr::LOCALHOST.to_string(), self.number)
+    }
+
+    pub fn is_listening(&self) -> bool {
+        self.state != PortState::Refusing
+    }
+
+    /// The next connection, if one is there.
+    pub fn accept(&self) -> io::Result<Option<Socket>> {
+        let socket = match self.socket.accept() {
+            Ok((socket, _)) => socket,
+            Err(error) if matches!(error.kind(), io::ErrorKind::WouldBlock | io::ErrorKind::ConnectionAborted) => {
+                return Ok(None);
+            }
+            Err(error) => return Err(error),
+        };
+        socket.set_nonblocking(true)?;
+        socket.set_tcp_nodelay(true)?;
+        Ok(Some(socket))
+    }
+
+    #[cfg(target_os = "linux")]
+    pub fn set(&mut self, state: PortState) -> io::Result<()> {
+        if state == self.state {
+            return Ok(());
+        }
+        match self.state {
+            PortState::Refusing => listen(&self.socket)?,
+            PortState::Silent => self.socket.detach_filter()?,
+            _ => {}
+        }
+        match state {
+            PortState::Refusing => {
+                self.socket.set_reuse_address(false)?;
+                self.socket.shutdown(std::net::Shutdown::Read)?;
+            }
+            PortState::Silent => self.socket.attach_filter(&DROP_SYN)?,
+            _ => {}
+        }
+        self.state = state;
+        Ok(())
+    }
+
+    #[cfg(not(target_os = "linux"))]
+    pub fn set(&mut self, _state: PortState) -> io::Result<()> {
+        Ok(())
+    }
+}
+
+/// Without `SO_REUSEADDR` the connections that it has accepted earlier would keep a socket from listening again.
+fn listen(socket: &Socket) -> io::Result<()> {
+    socket.set_reuse_address(true)?;
+    socket.listen(BACKLOG)
+}
+
+/// A socket filter that drops SYNs. It keeps all else, since a connection may inherit it from the listener.
+#[cfg(target_os = "linux")]
+const DROP_SYN: [socket2::SockFilter; 4] = {
+    use socket2::SockFilter;
+    const LOAD_BYTE: u16 = 0x30;
+    const JUMP_IF_SET: u16 = 0x45;
+    const KEEP_BYTES: u16 = 0x06;
+    const TCP_FLAGS: u32 = 13;
+    const SYN: u32 = 0x02;
+    [
+        SockFilter::new(LOAD_BYTE, 0, 0, TCP_FLAGS),
+        SockFilter::new(JUMP_IF_SET, 0, 1, SYN),
+        SockFilter::new(KEEP_BYTES, 0, 0, 0),
+        SockFilter::new(KEEP_BYTES, 0, 0, u32::MAX),
+    ]
+};
+
+impl AsFd for Port {
+    fn as_fd(&self) -> BorrowedFd<'_> {
+        self.socket.as_fd()
+    }
+}
+
+#[cfg(all(test, target_os = "linux"))]
+mod tests {
+    use std::net::TcpStream;
+    use std::time::Duration;
+
+    use super::*;
+
+    #[test]
+    fn a_port_refuses_or_is_silent_and_keeps_its_number() {
+        let mut port = Port::open().expect("a port");
+        let address = SocketAddr::from((Ipv4Addr::LOCALHOST, port.number));
+        let attempt =
+            |wait_ms| TcpStream::connect_timeout(&address, Duration::from_millis(wait_ms)).map_err(|it| it.kind());
+        for _ in 0..3 {
+            port.set(PortState::Refusing).expect("it refuses");
+            assert_eq!(attempt(10_000).err(), Some(io::ErrorKind::ConnectionRefused));
+            assert!(TcpListener::bind(address).is_err(), "nobody else gets the number");
+            port.set(PortState::Silent).expect("it is silent");
+            assert_eq!(attempt(50).err(), Some(io::ErrorKind::TimedOut));
+            port.set(PortState::Open).expect("it listens");
+            let _client = attempt(10_000).expect("a connection");
+            // The server's end closes first, and so stays in the kernel.
+            assert!(port.accept().expect("no error").is_some());
+        }
+    }
+}

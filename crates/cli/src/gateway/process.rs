@@ -1,0 +1,164 @@
+//! One process of an instance, under its [`keeper`], and the lines that it prints.
+
+use std::collections::{BTreeMap, VecDeque};
+use std::ffi::OsString;
+use std::fs::File;
+use std::io::{self, Read, Write};
+use std::os::fd::{AsFd, BorrowedFd, OwnedFd};
+use std::os::unix::net::UnixStream;
+use std::os::unix::process::CommandExt;
+use std::process::{Child, Command, Stdio};
+
+use outside::{Input, Signal};
+use scenario::Says;
+
+use crate::gateway::keeper;
+
+/// The rest of a longer line is dropped.
+const LINE_MAX: usize = 16 << 10;
+/// So many lines, each with so many characters, are kept for the message about the end of a process.
+const LAST_LINES: (usize, usize) = (5, 300);
+
+/// How the processes of an instance are started.
+#[derive(Clone, Debug)]
+pub struct Launch {
+    pub command: Vec<OsString>,
+    /// Added to the environment of `simctl`. Values may have `{bootstrap}` and `{instance}`.
+    pub env: BTreeMap<String, String>,
+    pub says: Says,
+}
+
+/// Standard output or standard error.
+struct Stream {
+    pipe: File,
+    /// The line that has not ended yet.
+    line: Vec<u8>,
+}
+
+pub struct Process {
+    host: String,
+    start: u32,
+    says: Says,
+    keeper: Child,
+    socket: UnixStream,
+    /// `None` after its end.
+    streams: [Option<Stream>; 2],
+    last_lines: VecDeque<String>,
+    has_ended: bool,
+}
+
+impl Process {
+    pub fn start(launch: &Launch, host: &str, start: u32, bootstrap: &str) -> io::Result<Self> {
+        let instance = host.rsplit('-').next().unwrap_or_default();
+        let fill = |value: &String| value.replace("{bootstrap}", bootstrap).replace("{instance}", instance);
+        let (socket, theirs) = UnixStream::pair()?;
+        let mut keeper = Command::new(std::env::current_exe()?)
+            .arg0(keeper::NAME)
+            .arg(keeper::ARGUMENT)
+            .args(&launch.command)
+            .env("KAFKA_BOOTSTRAP_SERVERS", bootstrap)
+            .env("WAVETANK_INSTANCE", instance)
+            // A line that waits in a buffer claims nothing.
+            .env("PYTHONUNBUFFERED", "1")
+            .envs(launch.env.iter().map(|(name, value)| (name, fill(value))))
+            .stdin(OwnedFd::from(theirs))
+            .stdout(Stdio::piped())
+            .stderr(Stdio::piped())
+            // Ctrl-C is for `simctl`, which then stops the programs.
+            .process_group(0)
+            .spawn()?;
+        let pipes = [keeper.stdout.take().map(OwnedFd::from), keeper.stderr.take().map(OwnedFd::from)];
+        for pipe in pipes.iter().flatten() {
+            rustix::io::ioctl_fionbio(pipe, true)?;
+        }
+        let streams = pipes.map(|pipe| Some(Stream { pipe: pipe?.into(), line: Vec::new() }));
+        let (host, says) = (host.to_owned(), launch.says.clone());
+        Ok(Self { host, start, says, keeper, socket, streams, last_lines: VecDeque::new(), has_ended: false })
+    }
+
+    pub fn is(&self, host: &str, start: u32) -> bool {
+        self.host == host && self.start == start
+    }
+
+    pub const fn has_ended(&self) -> bool {
+        self.has_ended
+    }
+
+    pub fn signal(&mut self, signal: Signal) {
+        use rustix::process::Signal as Posix;
+        let signal = match signal {
+            Signal::Terminate => Posix::TERM,
+            Signal::Pause => Posix::STOP,
+            Signal::Resume => Posix::CONT,
+            _ => Posix::KILL,
+        };
+        // If the keeper has ended, its report is on the way.
+        drop(self.socket.write_all(&[signal.as_raw() as u8]));
+    }
+
+    /// What is to be polled, each with its number for [`Self::read`]: the streams, and then the keeper's socket.
+    pub fn descriptors(&self) -> impl Iterator<Item = (usize, BorrowedFd<'_>)> {
+        let streams = self.streams.iter().map(|stream| Some(stream.as_ref()?.pipe.as_fd()));
+        streams.chain([Some(self.socket.as_fd())]).enumerate().filter_map(|(which, it)| Some((which, it?)))
+    }
+
+    pub fn read(&mut self, which: usize, inputs: &mut Vec<Input>) {
+        if which < self.streams.len() {
+            self.read_lines(which, inputs);
+            return;
+        }
+        // The keeper closes its socket right after its report, or resets it if a signal was left unread.
+        let mut report = Vec::new();
+        drop(self.socket.read_to_end(&mut report));
+        drop(self.keeper.wait());
+        for which in 0..self.streams.len() {
+            // A pipe holds no more than one read takes. The second one finds its end.
+            (0..2).for_each(|_| self.read_lines(which, inputs));
+        }
+        let (host, exit) = (self.host.clone(), keeper::exit_of(&String::from_utf8_lossy(&report)));
+        let last_lines = self.last_lines.make_contiguous().join("\n");
+        inputs.push(Input::Exited { host, start: self.start, exit, last_lines });
+        self.has_ended = true;
+    }
+
+    fn read_lines(&mut self, which: usize, inputs: &mut Vec<Input>) {
+        let Some(mut stream) = self.streams[which].take() else { return };
+        let mut buffer = [0; 64 << 10];
+        let length = match stream.pipe.read(&mut buffer) {
+            // A line without its end may have been cut by a kill, so it claims nothing.
+            Ok(0) => return self.remember(&String::from_utf8_lossy(&stream.line)),
+            Ok(length) => length,
+            Err(_) => 0,
+        };
+        for piece in buffer[..length].split_inclusive(|byte| *byte == b'\n') {
+            stream.line.extend(piece.iter().take(LINE_MAX - stream.line.len()));
+            if piece.ends_with(b"\n") {
+                let line = String::from_utf8_lossy(&stream.line);
+                let line = line.trim_end_matches(['\n', '\r']);
+                if self.says.is_claim(line) {
+                    inputs.push(Input::Line { host: self.host.clone(), start: self.start, text: line.to_owned() });
+                }
+                self.remember(line);
+                stream.line.clear();
+            }
+        }
+        self.streams[which] = Some(stream);
+    }
+
+    fn remember(&mut self, line: &str) {
+        if line.trim().is_empty() {
+            return;
+        }
+        if self.last_lines.len() == LAST_LINES.0 {
+            self.last_lines.pop_front();
+        }
+        self.last_lines.push_back(line.chars().take(LAST_LINES.1).collect());
+    }
+}
+
+impl Drop for Process {
+    fn drop(&mut self) {
+        self.signal(Signal::Kill);
+        drop(self.keeper.wait());
+    }
+}

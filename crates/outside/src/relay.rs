@@ -1,0 +1,154 @@
+//! Carries the real connections of an instance over simulated ones, frame by frame.
+//!
+//! Each request is announced to the network, so that faults can aim at it and checks can read it.
+
+use std::collections::VecDeque;
+use std::pin::pin;
+use std::sync::Mutex;
+
+use futures_util::future::{Either, select};
+use protocol::messages::ProduceRequest;
+use protocol::{ApiKey, Bytes, Chunks, Decoder, Message};
+use runtime::{Address, Connection, Env, Frame, Outgoing, ReadHalf, WriteHalf, lock};
+use tokio::sync::mpsc::UnboundedReceiver;
+use transport::frame::SIZE_LEN;
+use transport::{FRAME_BYTES_MAX, FrameDecoder, RequestHeader};
+use world::World;
+
+use crate::bridge::{Accepted, Bridge, Happening};
+use crate::response::Response;
+use crate::seam::Output;
+
+/// The connections of one start of an instance's host.
+pub(crate) struct Relay {
+    bridge: Bridge,
+    world: World,
+    host: String,
+    accepted: UnboundedReceiver<Accepted>,
+}
+
+impl Relay {
+    pub fn new(bridge: &Bridge, world: &World, host: &str, accepted: UnboundedReceiver<Accepted>) -> Self {
+        Self { bridge: bridge.clone(), world: world.clone(), host: host.to_owned(), accepted }
+    }
+
+    pub async fn accept(mut self, env: Env) {
+        while let Some(Accepted { connection, server, bytes }) = self.accepted.recv().await {
+            let to = Address::new(server, self.bridge.state().port);
+            env.spawn_detached("relay", self.link(connection).carry(env.clone(), to, bytes));
+        }
+    }
+
+    fn link(&self, connection: u64) -> Link {
+        let Self { bridge, world, host, .. } = self;
+        Link {
+            bridge: bridge.clone(),
+            world: world.clone(),
+            host: host.clone(),
+            connection,
+            asked: Mutex::default(),
+            reset: true,
+        }
+    }
+}
+
+impl Drop for Relay {
+    /// Resets the connections that were never taken, since the host was paused.
+    fn drop(&mut self) {
+        while let Ok(accepted) = self.accepted.try_recv() {
+            drop(self.link(accepted.connection));
+        }
+    }
+}
+
+/// One connection. Dropping it closes the real one.
+struct Link {
+    bridge: Bridge,
+    world: World,
+    host: String,
+    connection: u64,
+    /// The API and the version of each request that waits for its response.
+    asked: Mutex<VecDeque<(ApiKey, i16)>>,
+    reset: bool,
+}
+
+impl Link {
+    async fn carry(mut self, env: Env, to: Address, bytes: UnboundedReceiver<Bytes>) {
+        let Ok(Connection { reader, writer, .. }) = env.connect(to).await else { return };
+        let ended = match select(pin!(self.responses(reader)), pin!(self.requests(bytes, writer))).await {
+            Either::Left((is_closed, _)) => Ok(is_closed),
+            Either::Right((sent, _)) => sent.map(|()| false),
+        };
+        match ended {
+            Ok(is_closed) => self.reset = !is_closed,
+            Err(why) => {
+                let mut state = self.bridge.state();
+                state.now = self.world.now();
+                state.note(&self.host, Happening::SentNoRequest(why));
+            }
+        }
+    }
+
+    /// Sends requests until either side has ended the connection. `Err` says why bytes are no request.
+    async fn requests(&self, mut bytes: UnboundedReceiver<Bytes>, mut writer: WriteHalf) -> Result<(), String> {
+        let mut frames = FrameDecoder::new(FRAME_BYTES_MAX);
+        while let Some(piece) = bytes.recv().await {
+            self.put(Output::Taken { connection: self.connection, bytes: piece.len() });
+            let stranger = transport::server::other_protocol(&piece).filter(|_| !frames.inside_frame());
+            let why = |error: &dyn ToString| stranger.map_or_else(|| error.to_string(), str::to_owned);
+            frames.push(piece);
+            while let Some(frame) = frames.next_frame().map_err(|error| why(&error))? {
+                let (header, header_len) = RequestHeader::parse(&frame).map_err(|error| why(&error))?;
+                self.announce(&mut writer, &header, &frame.slice(header_len, frame.len()), SIZE_LEN + frame.len());
+                let mut whole = Chunks::from((frame.len() as u32).to_be_bytes().to_vec());
+                whole.append(frame);
+                if writer.write_chunks(whole).await.is_err() {
+                    return Ok(());
+                }
+            }
+        }
+        Ok(())
+    }
+
+    fn announce(&self, writer: &mut WriteHalf, header: &RequestHeader, body: &Chunks, bytes: usize) {
+        let RequestHeader { api_key: api, api_version: version, correlation_id, .. } = *header;
+        let produce = || ProduceRequest::decode(&mut Decoder::from(body.clone()), version);
+        let mut outgoing = Outgoing::new(Frame { api, is_answer: false, bytes }, version, correlation_id, body);
+        outgoing.expects_response = api != ApiKey::Produce || !produce().is_ok_and(|request| request.acks == 0);
+        lock(&self.asked).extend(outgoing.expects_response.then_some((api, version)));
+        writer.0.announce_message(&outgoing);
+        if !std::mem::replace(&mut self.bridge.state().guest(&self.host).has_sent_request, true) {
+            self.bridge.bell.notify_one();
+        }
+    }
+
+    /// Passes responses on. Returns whether the broker has closed the connection, rather than reset it.
+    async fn responses(&self, mut reader: ReadHalf) -> bool {
+        let mut frames = FrameDecoder::new(i32::MAX as usize);
+        let mut pieces = VecDeque::new();
+        loop {
+            match reader.read(&mut pieces, usize::MAX).await {
+                Ok(0) => return true,
+                Ok(_) => pieces.drain(..).for_each(|piece| frames.push(piece)),
+                Err(_) => return false,
+            }
+            while let Some(frame) = frames.next_frame().expect("a broker sends frames") {
+                let (api, version) = lock(&self.asked).pop_front().expect("a broker responds to requests");
+                self.put(Output::Response { connection: self.connection, response: Response { api, version, frame } });
+            }
+        }
+    }
+
+    fn put(&self, output: Output) {
+        self.bridge.state().outputs.push(output);
+    }
+}
+
+impl Drop for Link {
+    fn drop(&mut self) {
+        let mut state = self.bridge.state();
+        if state.connections.remove(&self.connection).is_some() {
+            state.outputs.push(Output::Close { connection: self.connection, reset: self.reset });
+        }
+    }
+}

@@ -1,0 +1,117 @@
+//! What passes between a world and the things outside it.
+//!
+//! `host` is the name of an instance's host, `server` that of a broker's. `start` counts the processes of an instance.
+
+use std::fmt;
+
+use protocol::Bytes;
+use world::{PortState, Time};
+
+use crate::response::Response;
+
+/// The sockets, processes and clock outside a world; or a record of them.
+pub trait Outside {
+    /// The date, in ms since 1970.
+    fn date_ms(&mut self) -> i64;
+
+    /// Waits until the world's next event is due, and returns `None`; or returns an input that comes sooner, at a time
+    /// from `now` on and before `next`. The first call ties the world's time to the clock outside.
+    fn wait(&mut self, now: Time, next: Option<Time>) -> Option<(Time, Input)>;
+
+    fn put(&mut self, output: Output);
+}
+
+/// What comes into the world.
+#[derive(Clone, PartialEq, Eq, Hash, Debug)]
+#[non_exhaustive]
+pub enum Input {
+    /// An instance has connected to its port for a broker. No two connections have the same number.
+    Connected { connection: u64, host: String, server: String },
+    /// The instance has sent these.
+    Bytes { connection: u64, bytes: Bytes },
+    /// The instance has closed the connection.
+    Closed { connection: u64 },
+    /// A line of its output that claims something.
+    Line { host: String, start: u32, text: String },
+    /// The process has ended. `last_lines` is the end of its output.
+    Exited { host: String, start: u32, exit: Exit, last_lines: String },
+    /// A request to the control port.
+    Command { id: u64, text: String },
+    /// The world is so far behind the wall clock.
+    Behind { ns: u64 },
+    /// The run is to end at once.
+    Interrupted { why: String },
+}
+
+/// How a process has ended.
+#[derive(Clone, PartialEq, Eq, Hash, Debug)]
+#[non_exhaustive]
+pub enum Exit {
+    Code(i32),
+    Signal(i32),
+    /// It could not be started, for this reason.
+    NotStarted(String),
+}
+
+impl fmt::Display for Exit {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Code(code) => write!(f, "exited with code {code}"),
+            Self::Signal(signal) => write!(f, "was ended by signal {signal}"),
+            Self::NotStarted(why) => write!(f, "could not be started: {why}"),
+        }
+    }
+}
+
+/// What leaves the world.
+#[derive(Debug)]
+#[non_exhaustive]
+pub enum Output {
+    /// The port of an instance for a broker is in this state from now on. It is opened when it is first named.
+    Port {
+        host: String,
+        server: String,
+        state: PortState,
+    },
+    /// Start the process of an instance.
+    Start {
+        host: String,
+        start: u32,
+    },
+    /// Signal that process and its children. An instance without a command answers with [`Input::Exited`].
+    Signal {
+        host: String,
+        start: u32,
+        signal: Signal,
+    },
+    Response {
+        connection: u64,
+        response: Response,
+    },
+    /// The relay has taken so many more bytes of the connection, so more may be read.
+    Taken {
+        connection: u64,
+        bytes: usize,
+    },
+    /// Close the connection after all responses, or with `reset` at once.
+    Close {
+        connection: u64,
+        reset: bool,
+    },
+    /// The answer to a command, or a part of it.
+    Reply {
+        id: u64,
+        text: String,
+        is_last: bool,
+    },
+}
+
+/// SIGTERM, SIGKILL, SIGSTOP and SIGCONT.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+#[non_exhaustive]
+pub enum Signal {
+    Terminate,
+    Kill,
+    Pause,
+    Resume,
+}
