@@ -21,6 +21,7 @@ pub mod meters;
 pub mod objective;
 pub mod outage;
 mod plot;
+mod programs;
 pub mod removals;
 mod result;
 mod story;
@@ -35,6 +36,7 @@ pub use csv::{as_text, csv_line};
 pub use files::{env_json, files, seconds, trace_line};
 pub use format::{bytes, count, duration, percent, rate, words_of, wrap};
 pub use headline::{Headline, KeyFigure};
+pub use programs::{Activity, Commits, GroupProtocol, GroupUsed, ProcessExit, ProgramRow, TopicRead, TopicWritten};
 pub use result::{
     Build, CheckOutcome, CheckRow, CoreRow, Cost, Crash, LossRow, ReachRow, RunResult, SkippedRow, SloRow, SloVerdict,
     StoryRow, StuckRow, Verdict, ViolationRow,

@@ -8,6 +8,7 @@ use serde::Serialize;
 
 use crate::format::duration;
 use crate::measure::Delivery;
+use crate::programs::ProgramRow;
 use crate::whose::Whose;
 
 /// Counts and times that are exact for a seed.
@@ -40,6 +41,9 @@ pub struct Usage {
     /// Whether a bug is planted at a place that the run never came to.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub is_plant_unreached: bool,
+    /// The programs of the user.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub programs: Vec<ProgramRow>,
     pub work: Vec<WorkRow>,
     pub resources: Vec<ResourceRow>,
 }

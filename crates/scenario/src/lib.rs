@@ -61,6 +61,7 @@ pub use model::load_options::LoadOptions;
 #[doc(hidden)]
 pub use model::load_options::LoadOptions as Habits;
 pub use model::program::{Copies, Identity, Life, Pattern, Program, Promise, Says};
+pub use model::program_checks::{PROGRAM_CHECKS, ProgramCheck};
 pub use model::shape::{Pacing, PhaseRate, Ramp, RateSource, RateStep, Rise, Shape, Unusual};
 pub use model::swarm::SwarmLine;
 pub use model::{

@@ -219,7 +219,7 @@ pub fn read(text: &str) -> Result<Slo, Refusal> {
     };
     let name_at = head.at.start..head.at.start + name.len();
     let metric = metric(name, name_at.clone())?;
-    if scope.is_some() && matches!(metric, Metric::Echo(_) | Metric::Recover | Metric::Capacity | Metric::DrainTime) {
+    if scope.is_some() && matches!(metric, Metric::Echo(_) | Metric::Capacity | Metric::DrainTime) {
         return Err(refuse(head.at, format!("`{name}` has no scope")));
     }
     let when = match words.next() {

@@ -42,7 +42,13 @@ type SampledValue = Option<(f64, u64)>;
 impl ObjectiveInput<'_> {
     /// Judges every objective. If a promise was broken (`safe` is false), objectives have no meaning.
     pub fn judge(&self, safe: bool) -> Vec<SloRow> {
-        self.scenario.expect.slo.iter().map(|slo| self.row(slo, safe)).collect()
+        self.scenario.expect.slo.iter().map(|slo| self.row(slo, safe, self.value(slo, &slo.when))).collect()
+    }
+
+    /// Judges `recover(PROGRAM)` by the time in ns that the judge of programs has found. `Err` says why there is none.
+    pub fn judge_recovery(&self, slo: &Slo, safe: bool, took: Result<f64, String>) -> SloRow {
+        let row = self.row(slo, safe, took.as_ref().ok().map(|nanos| (*nanos, 1)));
+        SloRow { why: took.err().filter(|_| safe).or(row.why), ..row }
     }
 
     /// The bound in the report: the one that the first objective with a bound uses, or else the one that every send
@@ -66,8 +72,7 @@ impl ObjectiveInput<'_> {
         timers::bound(self.scenario, lost)
     }
 
-    fn row(&self, slo: &Slo, safe: bool) -> SloRow {
-        let value = self.value(slo, &slo.when);
+    fn row(&self, slo: &Slo, safe: bool, value: SampledValue) -> SloRow {
         let (limit, limit_text) = self.limit(slo);
         let mut row = SloRow {
             expr: slo.text.value.clone(),
@@ -174,7 +179,7 @@ impl ObjectiveInput<'_> {
     /// The fault whose recovery the objective is about.
     fn recovery(&self, slo: &Slo) -> Option<&FaultRow> {
         match (&slo.metric, &slo.when) {
-            (Metric::Recover, When::After(label)) => {
+            (Metric::Recover, When::After(label)) if slo.scope.is_none() => {
                 self.measured.faults.iter().find(|row| row.span.label == label.value)
             }
             _ => None,

@@ -1,13 +1,16 @@
 //! Objectives that have no samples.
 
-use crate::diagnostic::code;
+use crate::diagnostic::{Suggest, code};
 use crate::lint::context::Lint;
 use crate::model::{Load, Work};
 use crate::slo::{Limit, Metric, Placed, Slo, When};
 
 impl Lint<'_> {
     pub(super) fn slo(&mut self, slo: &Slo) {
-        if let Some(scope) = &slo.scope
+        let program = slo.scope.as_ref().filter(|_| slo.metric == Metric::Recover);
+        if let Some(program) = program {
+            self.slo_program(slo, program);
+        } else if let Some(scope) = &slo.scope
             && self.scenario.topic(&scope.value).is_none()
         {
             let place = self.place(slo, &scope.at);
@@ -69,7 +72,7 @@ impl Lint<'_> {
             }
         };
         let scope_known = scope.is_none_or(|topic| self.scenario.topic(topic).is_some());
-        if !fed && scope_known {
+        if !fed && scope_known && program.is_none() {
             self.problems
                 .error(
                     code::VACUOUS_SLO,
@@ -81,6 +84,16 @@ impl Lint<'_> {
                     Metric::DrainTime => "it needs a phase with `until`",
                     _ => "an objective without samples is never met",
                 });
+        }
+    }
+
+    /// The scope of `recover` is a program.
+    fn slo_program(&mut self, slo: &Slo, program: &Placed<String>) {
+        let known = || self.scenario.programs().iter().map(|known| known.name.value.as_str());
+        if known().all(|name| name != program.value) {
+            let (place, names) = (self.place(slo, &program.at), known().collect::<Vec<_>>());
+            let title = format!("`recover({0})`: there is no program `{0}`", program.value);
+            self.problems.error(code::VACUOUS_SLO, place, title).suggest(&program.value, "programs", names);
         }
     }
 

@@ -9,6 +9,7 @@ pub mod costs;
 pub mod handling;
 pub mod load_options;
 pub mod program;
+pub mod program_checks;
 pub mod shape;
 pub mod swarm;
 

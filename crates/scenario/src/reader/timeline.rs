@@ -7,6 +7,7 @@ use history::Keep;
 
 use crate::diagnostic::{Spanned, Suggest, code};
 use crate::document::{Entry, Fields, TomlNode, TomlValue, read_at, table, text};
+use crate::model::program_checks::PROGRAM_CHECKS;
 use crate::model::shape::Pacing;
 use crate::model::{Allow, Expect, Phase, Reach};
 use crate::reach::{self, EventTerm};
@@ -169,15 +170,16 @@ fn safety(fields: &mut Fields<'_>, cx: &mut Context<'_>) -> Vec<String> {
 }
 
 fn check_name(word: &str, span: Range<usize>, cx: &mut Context<'_>) -> Option<String> {
-    let known = NAMES.iter().find(|(id, slug)| *id == word || *slug == word);
+    let names = || NAMES.iter().copied().chain(PROGRAM_CHECKS.iter().map(|check| (check.id, check.slug)));
+    let known = names().find(|(id, slug)| *id == word || *slug == word);
     if known.is_none() {
         cx.problems.error(code::NOT_A_CHECK, span, format!("no check is called `{word}`")).suggest(
             word,
             "checks",
-            NAMES.iter().map(|(_, slug)| *slug),
+            names().map(|(_, slug)| slug),
         );
     }
-    known.map(|(_, slug)| (*slug).to_owned())
+    known.map(|(_, slug)| slug.to_owned())
 }
 
 fn reach_line(node: &TomlNode, cx: &mut Context<'_>) -> Option<Reach> {

@@ -1,0 +1,129 @@
+//! What the programs of a run did, and what their judge says beside the rows of its checks.
+
+use serde::{Deserialize, Serialize};
+
+use crate::result::CheckRow;
+
+/// One program of the user.
+#[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct ProgramRow {
+    pub name: String,
+    pub hosts: Vec<String>,
+    pub activity: Activity,
+    /// The checks that held for it: the slug, and the number of judged items.
+    pub held: Vec<(String, u64)>,
+    /// The slugs of the checks that it broke.
+    pub broken: Vec<String>,
+    /// What is no mistake and worth knowing, each with its number: duplicates under `at-least-once`.
+    pub counts: Vec<(String, u64)>,
+    /// Dangers that did no harm in this run, and harm that is not the program's fault.
+    pub warnings: Vec<String>,
+    /// What could not be judged, and what would change that.
+    pub unjudged: Vec<String>,
+}
+
+/// What a program has asked of the cluster.
+#[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct Activity {
+    pub requests: u64,
+    pub first_request_ns: Option<u64>,
+    /// A topic has one row for each way in which it is written.
+    pub writes: Vec<TopicWritten>,
+    pub reads: Vec<TopicRead>,
+    pub groups: Vec<GroupUsed>,
+    pub transactional_ids: Vec<String>,
+    /// The topics that it has created with CreateTopics.
+    pub created: Vec<String>,
+    /// The topics that it has asked for by name, and that never came to exist.
+    pub missing: Vec<String>,
+    /// Its processes that ended without being asked to.
+    pub exits: Vec<ProcessExit>,
+}
+
+#[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct ProcessExit {
+    pub at_ns: u64,
+    pub host: String,
+    /// `exited with code 1`.
+    pub how: String,
+    pub is_success: bool,
+    /// The end of its output.
+    pub last_lines: String,
+}
+
+#[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct TopicWritten {
+    pub topic: String,
+    /// In ascending order.
+    pub partitions: Vec<i32>,
+    /// 0, 1, or -1 for all.
+    pub acks: i16,
+    pub is_idempotent: bool,
+    pub is_transactional: bool,
+    /// Sent, with retries.
+    pub records: u64,
+}
+
+#[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct TopicRead {
+    pub topic: String,
+    /// In ascending order.
+    pub partitions: Vec<i32>,
+    /// Whether every Fetch asked for committed records only.
+    pub is_read_committed: bool,
+    /// Fetched, with repetitions.
+    pub records: u64,
+}
+
+#[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct GroupUsed {
+    pub name: String,
+    pub protocol: GroupProtocol,
+    /// Whether members have a `group.instance.id`.
+    pub is_static: bool,
+    /// 0 without members.
+    pub session_ms: u64,
+    pub commits: Commits,
+    /// Those that it was assigned, or has committed offsets for.
+    pub topics: Vec<String>,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+#[non_exhaustive]
+pub enum GroupProtocol {
+    /// No member joins: the program chooses its partitions.
+    #[default]
+    Manual,
+    Classic,
+    /// KIP-848.
+    Consumer,
+    /// A classic group that shares out something else than partitions, like the workers of Kafka Connect.
+    Other,
+}
+
+/// How a group commits offsets.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug, Default, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+#[non_exhaustive]
+pub enum Commits {
+    #[default]
+    Never,
+    /// With OffsetCommit.
+    Directly,
+    /// With TxnOffsetCommit.
+    InTransactions,
+}
+
+impl CheckRow {
+    /// Whether it judges a program, and not the cluster.
+    pub fn is_of_programs(&self) -> bool {
+        scenario::PROGRAM_CHECKS.iter().any(|check| check.id == self.id)
+    }
+}
