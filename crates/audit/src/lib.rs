@@ -19,6 +19,7 @@ mod known;
 mod metadata;
 mod of_clients;
 mod producer_id;
+mod program_records;
 mod progress;
 mod quorum;
 mod released;
@@ -39,6 +40,7 @@ use protocol::NodeId;
 
 pub use checker::Checker;
 pub use crashes::Crashes;
+pub use program_records::ProgramRecords;
 #[doc(hidden)]
 pub use released::Today;
 pub use rules::Limits;

@@ -13,7 +13,7 @@ use protocol::{Offset, TopicPartition};
 
 use crate::age::{Due, WRONG_CLOCK};
 use crate::judgement::{Judgement, Violation};
-use crate::keyed::Keyed;
+use crate::keyed::{Keyed, REPLACED_BY_PROGRAM};
 use crate::tally::Tally;
 
 pub const NO_KEY: &str = "no record with a key was acknowledged in a compacted topic";
@@ -95,7 +95,8 @@ impl<'a> Judge<'a> {
             if there.is_some_and(|(at, _)| at >= offset) {
                 continue;
             }
-            let lost = keyed.lost(send, offset);
+            let replaced = keyed.may_be_replaced_by_program(partition, offset).then_some(REPLACED_BY_PROGRAM);
+            let lost = keyed.lost(send, offset).or(replaced);
             let (claim, excuse) = match keyed.deleted(send, offset, run.ended_ns) {
                 None if send.is_tombstone => ("a tombstone is gone before its time", lost),
                 None => ("the last record of a key is gone", lost),

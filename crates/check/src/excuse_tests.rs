@@ -11,7 +11,7 @@ use crate::age::WRONG_CLOCK;
 use crate::fate::UNSEEN;
 use crate::judge::judge_of;
 use crate::judgement::Judgement;
-use crate::keyed::COMPACTED;
+use crate::keyed::{COMPACTED, REPLACED_BY_PROGRAM};
 use crate::lost::{FROM_DISK, UNCLEAN};
 use crate::tally::Tally;
 use crate::tests::Fixture;
@@ -252,4 +252,29 @@ fn an_overload_excuses_only_partitions_that_got_records() {
     };
     assert_eq!(unread(1), excused(0, "its records met links or machines that were full before any fault"));
     assert_eq!(unread(0), None);
+}
+
+#[test]
+fn only_the_offsets_of_a_program_may_hold_its_records() {
+    let outcome = |of_program: i64, value: Value| {
+        let mut fixture = Fixture::watched(Keep::Committed, 1);
+        fixture.sent(1, -1, SendOutcome::Failed(2));
+        fixture.left(0, 2, &[(0, 0)]);
+        fixture.run.read_back.to_mut().partitions.values_mut().for_each(|read| read.records.push((Offset(1), value)));
+        fixture.facts().of_programs.push(Offset(of_program)..Offset(of_program + 1));
+        fixture.outcome("C-PHANTOM")
+    };
+    assert_eq!(outcome(1, Value::Foreign), excused(1, "a program sent the record at this offset"));
+    assert_eq!([outcome(0, Value::Foreign), outcome(2, Value::Foreign), outcome(1, Value::Of(1))], [None, None, None]);
+}
+
+#[test]
+fn only_a_later_record_of_a_program_may_replace_the_last_one_of_a_key() {
+    let outcome = |of_program: i64, cleaned_to: i64| {
+        let mut fixture = compacted(false, S, cleaned_to, &[]);
+        fixture.facts().of_programs.push(Offset(of_program)..Offset(of_program + 1));
+        fixture.outcome("C-CMP-KEY")
+    };
+    assert_eq!(outcome(2, 2), excused(0, REPLACED_BY_PROGRAM));
+    assert_eq!([outcome(0, 2), outcome(2, 1)], [None, None]);
 }

@@ -10,6 +10,7 @@ use crate::age::{Due, is_due};
 use crate::lost::taken;
 
 pub(crate) const COMPACTED: &str = "compaction passed it after a later record had its key";
+pub(crate) const REPLACED_BY_PROGRAM: &str = "compaction passed it, and a program had written behind it";
 
 pub struct Keyed<'a> {
     run: &'a Run<'a>,
@@ -78,11 +79,18 @@ impl<'a> Keyed<'a> {
     pub fn may_be_gone(&self, send: &Send, offset: Offset, by_ns: u64) -> bool {
         self.cleaned_ns(&send.partition, offset, by_ns).is_some_and(|at_ns| {
             self.may_be_aborted(send)
+                || self.may_be_replaced_by_program(&send.partition, offset)
                 || self
                     .of_key(send)
                     .any(|other| other.sent_ns < at_ns && self.may_follow(other, &send.partition, offset))
                 || self.deleted(send, offset, by_ns).is_some()
         })
+    }
+
+    /// Whether compaction has passed this offset, and a program has written there or behind it. Its keys are not known.
+    pub(crate) fn may_be_replaced_by_program(&self, partition: &TopicPartition, offset: Offset) -> bool {
+        self.run.log_facts.of(partition).of_programs.last().is_some_and(|offsets| offset < offsets.end)
+            && self.cleaned_ns(partition, offset, self.run.ended_ns).is_some()
     }
 
     /// The last time up to `by_ns` at which a compaction may have passed this offset.

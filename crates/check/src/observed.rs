@@ -161,7 +161,8 @@ pub fn no_phantom(run: &Run<'_>, tally: &mut Tally) -> Judgement {
             },
         };
         if let Some(why) = wrong {
-            tally.breach(|| {
+            let is_of_program = value == Value::Foreign && run.log_facts.of(partition).is_of_program(offset);
+            tally.breach_unless(is_of_program.then_some("a program sent the record at this offset"), || {
                 let mut violation = Violation::new("a record was read that must not be there")
                     .with("record", format!("{partition} offset {}: {}", offset.0, run.show(value)))
                     .with("why", why);

@@ -4,7 +4,7 @@ use history::{Run, Seconds};
 
 use crate::fate::{TOPIC_DELETED, UNREAD, UNSEEN, is_beyond};
 use crate::judgement::{Judgement, Violation};
-use crate::keyed::{COMPACTED, Keyed};
+use crate::keyed::{COMPACTED, Keyed, REPLACED_BY_PROGRAM};
 use crate::lost::taken;
 use crate::tally::Tally;
 
@@ -31,6 +31,7 @@ pub fn judge(run: &Run<'_>, tally: &mut Tally) -> Judgement {
                 .or_else(|| {
                     (read.offset < end && keyed.may_be_gone_elsewhere(read.value, read.offset)).then_some(COMPACTED)
                 })
+                .or_else(|| keyed.may_be_replaced_by_program(partition, read.offset).then_some(REPLACED_BY_PROGRAM))
                 .or((read.offset < last.start).then_some(UNSEEN));
             tally.breach_unless(excuse, || {
                 let client = history.client(read.load, read.client);

@@ -11,6 +11,9 @@ use protocol::{CommitOutcome, ErrorCode, LeaderEpoch, NodeId, Offset, Str, Times
 use crate::ids::{ClientId, PartitionIndex};
 use crate::topics::{name_of, named};
 
+/// The header that has the number of a record's send, if its value cannot begin with that.
+pub const SEND_HEADER: &[u8] = b"wavetank-send";
+
 /// The value of a record, by the send that wrote it.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug)]
 pub enum Value {

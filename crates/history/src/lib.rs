@@ -22,8 +22,8 @@ mod text;
 pub mod topics;
 
 pub use clients::{
-    Bookmark, Deletion, GroupAct, GroupInfo, GroupStep, History, Input, Latest, LoadInfo, Read, Send, SendOutcome,
-    Takeover, Transaction, Value,
+    Bookmark, Deletion, GroupAct, GroupInfo, GroupStep, History, Input, Latest, LoadInfo, Read, SEND_HEADER, Send,
+    SendOutcome, Takeover, Transaction, Value,
 };
 pub use coordinators::{GroupFacts, Rollback, Upset, UpsetBy};
 pub use ending::{CoreEnd, GroupAnswer, GroupEnd, Loss, Stuck, StuckClass};

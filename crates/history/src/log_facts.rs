@@ -35,6 +35,8 @@ pub struct PartitionFacts {
     pub cleanings: Vec<(u64, Offset)>,
     /// The records that a log held when its start passed them, in order.
     pub deleted: Vec<(Offset, Value)>,
+    /// The offsets at which a leader wrote records that a user's program had sent, in order.
+    pub of_programs: Vec<Range<Offset>>,
 }
 
 /// A leader was elected that lacked committed records.
@@ -129,6 +131,7 @@ impl LogFacts {
             starts: Vec::new(),
             cleanings: Vec::new(),
             deleted: Vec::new(),
+            of_programs: Vec::new(),
         };
         self.partitions.get(partition).unwrap_or(&NONE)
     }
@@ -145,6 +148,11 @@ impl LogFacts {
 }
 
 impl PartitionFacts {
+    pub fn is_of_program(&self, offset: Offset) -> bool {
+        let next = self.of_programs.partition_point(|offsets| offsets.end <= offset);
+        self.of_programs.get(next).is_some_and(|offsets| offsets.contains(&offset))
+    }
+
     /// The record that a log held at this offset when its start passed it.
     pub fn deleted_at(&self, offset: Offset) -> Option<Value> {
         self.deleted.binary_search_by_key(&offset, |(at, _)| *at).ok().map(|index| self.deleted[index].1)

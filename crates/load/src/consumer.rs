@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use client::{ClientConfig, Consumer, ConsumerEvent, Start};
+use history::SEND_HEADER;
 use protocol::TopicPartition;
 use protocol::batch::Record;
 use runtime::Env;
@@ -14,10 +15,16 @@ use crate::record::Recorder;
 use crate::rhythm::Rhythm;
 use crate::worker::Worker;
 
-/// What tells the send of a record: its value, or the header of a tombstone.
+/// What tells the send of a record: its value, the header of a tombstone, or both if the value is a plain text.
 pub(crate) fn written(record: &Record) -> Bytes {
-    let header = || record.headers.first()?.value.clone();
-    record.value.clone().or_else(header).unwrap_or_default()
+    let header = record.headers.first();
+    let number = header.and_then(|header| header.value.as_ref());
+    match (&record.value, number) {
+        (Some(text), Some(number)) if header.is_some_and(|it| it.key == SEND_HEADER) => {
+            [&number[..], text].concat().into()
+        }
+        (value, number) => value.as_ref().or(number).cloned().unwrap_or_default(),
+    }
 }
 
 /// Charges the CPU time of the records that a consumer has returned.

@@ -1,6 +1,7 @@
 //! Values that are not random bytes, and headers.
 //!
 //! Each value begins with the number of its send, as in [`value`]. The recorder keeps a checksum of the whole.
+//! Where programs read the records, the number of a text travels in a header.
 
 use bytes::Bytes;
 use protocol::batch::RecordHeader;
@@ -11,13 +12,14 @@ use scenario::{Shape, Template, Values};
 use crate::value;
 
 /// The size of the number of a send.
-const ID: usize = size_of::<u64>();
+pub const ID: usize = size_of::<u64>();
 
 /// Repeated, it costs every codec almost nothing. With zeros a simple codec would refer to the short runs in numbers.
 const FILLER: &[u8] = b"wavetank";
 
-/// What fills the fields of a template: the count of the client's records, the number of the key, and the timestamp.
-pub type Fields = (u64, u64, i64);
+/// What fills the fields of a template: the record's number in its load and at its client, the number of the key, and
+/// the timestamp.
+pub type Fields = (u64, u64, u64, i64);
 
 /// Makes the values and headers of one client.
 #[derive(Clone)]
@@ -65,7 +67,7 @@ impl Contents {
                 Draft::Text(text)
             }
             Values::Lines(lines) => {
-                let line = &lines[(self.first_line + fields.0 as usize) % lines.len()];
+                let line = &lines[(self.first_line + fields.1 as usize) % lines.len()];
                 Draft::Text([&[0; ID], line.as_bytes()].concat())
             }
             _ => Draft::Random(size),

@@ -5,16 +5,16 @@
 
 use bytes::Bytes;
 use client::{Delivered, ProducerRecord, SendError, partition_of_key};
-use history::{Send, SendOutcome};
+use history::{SEND_HEADER, Send, SendOutcome};
 use protocol::batch::{BatchBuilder, Codec, RecordHeader};
 use protocol::{Str, Timestamp, TopicPartition};
 use rand::RngExt;
 use rand_chacha::ChaCha8Rng;
 use rand_distr::{Distribution, Zipf};
 use runtime::Env;
-use scenario::{Conduct, Effective, Keys, Load, LoadOptions, Topic, Values, Work};
+use scenario::{Conduct, Effective, Keys, Load, LoadOptions, Program, Topic, Values, Work};
 
-use crate::content::{Contents, Draft, Fields};
+use crate::content::{Contents, Draft, Fields, ID};
 use crate::curve::Curve;
 use crate::record::Recorder;
 use crate::stamper::Stamper;
@@ -46,6 +46,10 @@ pub struct Records {
     count: u64,
     /// The random stream of keys and timestamps.
     rng: ChaCha8Rng,
+    /// How many clients the load has.
+    clients: u32,
+    /// Whether a value that is a text has nothing before it.
+    has_plain_texts: bool,
 }
 
 impl Records {
@@ -68,6 +72,8 @@ impl Records {
         Self {
             load: index,
             client,
+            clients: load.clients,
+            has_plain_texts: false,
             topic: Str::from(topic.name.value.as_str()),
             options: load.habits.clone(),
             partitions: topic.partitions.min(used.unwrap_or(u32::MAX)),
@@ -91,6 +97,11 @@ impl Records {
     /// The same with the partitioner of this conduct, unless the load names one.
     pub fn under(self, conduct: Conduct) -> Self {
         Self { is_sticky: self.options.shape.is_sticky.unwrap_or(conduct.is_kafka()), ..self }
+    }
+
+    /// The same with values that a program can parse, if the scenario has one.
+    pub(crate) fn beside(self, programs: &[Program]) -> Self {
+        Self { has_plain_texts: !programs.is_empty(), ..self }
     }
 
     /// Finds how the load's values compress in full batches of this size, with this codec.
@@ -187,7 +198,8 @@ impl Records {
     /// Counts the next record.
     fn fields(&mut self, key: Option<u64>, timestamp: Timestamp) -> Fields {
         self.count += 1;
-        (self.count - 1, key.unwrap_or(0), timestamp.0)
+        let seq = self.count - 1;
+        (seq * u64::from(self.clients) + u64::from(self.client), seq, key.unwrap_or(0), timestamp.0)
     }
 
     /// The size of the next record's value.
@@ -222,6 +234,7 @@ impl Records {
             self.contents.draft(size, fields, &mut self.rng)
         };
         let size = draft.size();
+        let is_plain = self.has_plain_texts && matches!(draft, Draft::Text(_));
         let partition = match key {
             Some(number) => partition_of_key(&self::key(number), self.partitions.cast_signed()),
             None if self.is_sticky => sticky(&self.topic, size, self.partitions.cast_signed()),
@@ -254,6 +267,10 @@ impl Records {
         }
         if is_tombstone {
             record.headers = vec![RecordHeader { key: Bytes::from_static(b"id"), value: record.value.take() }];
+        }
+        if is_plain {
+            let number = record.value.as_mut().map(|value| value.split_to(ID));
+            record.headers = vec![RecordHeader { key: Bytes::from_static(SEND_HEADER), value: number }];
         }
         record.headers.extend(self.contents.headers(fields, &mut self.rng));
         (record, id)

@@ -202,7 +202,7 @@ impl Loads<'_> {
         let index = writes_as(self.scenario, client.id.load);
         let keys = self.rng(client, "keys");
         let records = Records::new(index, client.id.client, client.load, topic, effective, client.curve.clone(), keys);
-        Some(records.under(self.scenario.cluster.conduct()))
+        Some(records.under(self.scenario.cluster.conduct()).beside(self.scenario.programs()))
     }
 
     /// Consumers have fetch sessions with Kafka's conduct.

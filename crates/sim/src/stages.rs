@@ -5,15 +5,13 @@
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-use audit::RunEnd;
+use audit::{ProgramRecords, RunEnd};
 use check::{Finding, Judgement};
-use history::Run;
 use history::hosts::{DEVICE, host_of};
-use history::{CoreEnd, GroupEnd, ReadBack, Setup, Stuck};
+use history::{CoreEnd, GroupEnd, ReadBack, Run, Setup, Stuck};
 use load::producer::RunningProducers;
 use load::record::Recorder;
-use load::start::READER;
-use load::start::{Loads, echo_partition, load_infos};
+use load::start::{Loads, READER, echo_partition, load_infos};
 use load::{read_back, refusals};
 use outside::Bridge;
 use protocol::TopicPartition;
@@ -186,6 +184,10 @@ impl<'a> Stage<'a> {
         )));
         let watched = || lock(&watch);
         watched().ends_when_full = scenario.cluster.conduct().is_kafka();
+        if !scenario.programs().is_empty() {
+            let own = start::client_hosts(scenario).into_iter().filter(|host| scenario.program_on(host).is_none());
+            watched().program_records = Some(ProgramRecords::new(own.collect()));
+        }
         let fail_fast = FailFast::new(scenario, &watched());
         world.on_event(Box::new({
             let watch = Arc::clone(&watch);
@@ -412,6 +414,7 @@ impl<'a> Stage<'a> {
         watch.topics().rename_run_end(&mut end);
         let mut checkers = watch.take_checkers();
         audit::gather_facts(&mut checkers, &mut end);
+        watch.program_records.take().into_iter().for_each(|records| records.add_to(&mut end));
         let mut findings = match &mut checkers {
             // Without a cluster there is nothing to judge.
             _ if self.setup.nodes.is_empty() => Vec::new(),
@@ -428,7 +431,7 @@ impl<'a> Stage<'a> {
             scenario.groups().next().is_some() || !it.id.starts_with("C-GRP-") || asked(it.slug) || is_broken
         });
         findings.retain(|it| {
-            !end.setup.transacted.is_empty() || !check::transactions::is_of_transactions(it.id) || asked(it.slug)
+            !self.setup.transacted.is_empty() || !check::transactions::is_of_transactions(it.id) || asked(it.slug)
         });
         let logs = watch.removals.logs(&end, &self.recorder.deleted_ns());
         let history = keeps_history.then(|| audit::history_of(&end, &checkers).into_owned());

@@ -9,7 +9,7 @@ use std::sync::Arc;
 
 use audit::event::{Stamped, StampedFact, is_milestone, is_of_records};
 use audit::topics::{PresentEvent, Topics};
-use audit::{Checker, Crashes, HostDisk};
+use audit::{Checker, Crashes, HostDisk, ProgramRecords};
 use history::hosts::{partition_of_file, twin_of};
 use history::{Loss, Setup};
 use player::{Placement, Roles};
@@ -94,6 +94,8 @@ pub struct Watch {
     pub traffic: world::Tape<Stamped>,
     /// Gets the facts of a run that is played again.
     pub transcript: Option<transcript::Recorder>,
+    /// In a run with programs.
+    pub(crate) program_records: Option<ProgramRecords>,
     /// Processes that ended by themselves.
     pub crashes: Vec<Crash>,
     /// Processes that stopped because their disk failed, as they should.
@@ -151,6 +153,7 @@ impl Watch {
             milestones: Vec::new(),
             traffic: world::Tape::default(),
             transcript: None,
+            program_records: None,
             crashes: Vec::new(),
             stops: Vec::new(),
             given_up_by_disk: BTreeSet::new(),
@@ -344,6 +347,7 @@ impl Watch {
             self.topics.rename_fact(&mut stamped);
             self.checkers.iter_mut().for_each(|checker| checker.observe_fact(&stamped));
         }
+        self.program_records.iter_mut().for_each(|records| records.observe(&stamped.what));
     }
 
     /// The name of a topic now belongs to another one, or to none.

@@ -9,6 +9,7 @@
 
 use std::collections::BTreeMap;
 
+use history::SEND_HEADER;
 use protocol::batch::{Attributes, Codec, EXPANDED_MAX, HEADER_SIZE, decompress};
 use protocol::{Bytes, Chunks, Offset};
 
@@ -58,12 +59,12 @@ fn record(fields: &mut Fields<'_>) -> Option<(i64, u64)> {
     let delta = fields.varint()?;
     fields.bytes()?;
     let value = fields.bytes()?;
-    // A tombstone has the number of its send in a header.
+    // A tombstone and a plain text have the number of their send in a header.
     let mut written = value;
     for _ in 0..fields.varint()? {
-        fields.bytes()?;
+        let name = fields.bytes()?;
         let header = fields.bytes()?;
-        written = written.or(header);
+        written = if name == Some(SEND_HEADER) { header } else { written.or(header) };
     }
     let send = written?.first_chunk::<8>()?;
     Some((delta, u64::from_be_bytes(*send)))

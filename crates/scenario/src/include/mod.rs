@@ -134,6 +134,10 @@ impl Includer<'_> {
     }
 
     fn lines(&mut self, load: &mut [Entry]) -> Result<(), Refused> {
+        let names_file = text(load, "value").is_some_and(|(value, _)| value.starts_with(FILE));
+        if names_file && load.iter().all(|entry| entry.key != "lines") {
+            load.iter_mut().filter(|entry| entry.key == "value").for_each(|entry| "lines".clone_into(&mut entry.key));
+        }
         let Some((name, span)) = text(load, "lines") else { return Ok(()) };
         let lines = self.read(name.strip_prefix(FILE).unwrap_or(name), &span, |_, source, problems| {
             let mut size = 0;

@@ -42,6 +42,7 @@ pub struct Template {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) enum Piece {
     Text(String),
+    Id,
     Seq,
     Key,
     Time,
@@ -52,11 +53,12 @@ pub(crate) enum Piece {
 }
 
 impl Template {
-    /// Appends the text for a record: the `seq`-th of its client, with the number of its key and its timestamp.
-    pub fn write(&self, out: &mut Vec<u8>, (seq, key, time_ms): (u64, u64, i64), rng: &mut ChaCha8Rng) {
+    /// Appends the text for a record: its number in its load and at its client, the number of its key, its timestamp.
+    pub fn write(&self, out: &mut Vec<u8>, (id, seq, key, time_ms): (u64, u64, u64, i64), rng: &mut ChaCha8Rng) {
         for piece in &self.pieces {
             let written = match piece {
                 Piece::Text(text) => out.write_all(text.as_bytes()),
+                Piece::Id => write!(out, "{id}"),
                 Piece::Seq => write!(out, "{seq}"),
                 Piece::Key => write!(out, "{key}"),
                 Piece::Time => write!(out, "{time_ms}"),
@@ -76,7 +78,7 @@ impl Template {
     pub fn size(&self) -> usize {
         let of_piece = |piece: &Piece| match piece {
             Piece::Text(text) => text.len(),
-            Piece::Seq | Piece::Key => 6,
+            Piece::Id | Piece::Seq | Piece::Key => 6,
             Piece::Time => 13,
             Piece::Uuid => 36,
             Piece::Int(least, most) => least.to_string().len().max(most.to_string().len()),

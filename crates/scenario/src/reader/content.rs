@@ -1,4 +1,4 @@
-//! Reads what the records of a load contain: `compressible`, `template`, `lines` and `headers`.
+//! Reads what the records of a load contain: `compressible`, `template`, `value`, `lines` and `headers`.
 
 use crate::diagnostic::{Spanned, code};
 use crate::document::{self, Fields};
@@ -9,12 +9,12 @@ use crate::model::{Load, Work};
 use crate::reader::context::Context;
 use crate::units::{self, Refusal};
 
-pub(super) const KEYS: [&str; 5] = ["compressible", "template", "lines", "headers", "record"];
+pub(super) const KEYS: [&str; 6] = ["compressible", "template", "value", "lines", "headers", "record"];
 
 /// The size of the longest value, as for `record`.
 const TEXT_MAX: usize = 1 << 20;
 
-const FIELDS: [&str; 7] = ["seq", "key", "time", "uuid", "int", "pick", "letters"];
+const FIELDS: [&str; 8] = ["id", "seq", "key", "time", "uuid", "int", "pick", "letters"];
 
 pub(super) fn read(fields: &mut Fields<'_>, load: &mut Load, cx: &mut Context<'_>) {
     let shape = &mut load.habits.shape;
@@ -25,6 +25,7 @@ pub(super) fn read(fields: &mut Fields<'_>, load: &mut Load, cx: &mut Context<'_
     let given = [
         fields.read("compressible", cx.problems, cx.source, |text| ratio(text).map(Values::Compressible)),
         fields.read("template", cx.problems, cx.source, |text| template(text).map(Values::Template)),
+        fields.read("value", cx.problems, cx.source, |text| value(text).map(Values::Template)),
         lines(fields, cx),
     ];
     let mut given = given.into_iter().flatten();
@@ -32,7 +33,7 @@ pub(super) fn read(fields: &mut Fields<'_>, load: &mut Load, cx: &mut Context<'_
         if let Some(second) = given.next() {
             cx.problems
                 .error(code::NOT_TOGETHER, second.span, "this load has two kinds of values")
-                .label("it takes one of `compressible`, `template` and `lines`");
+                .label("it takes one of `compressible`, `template`, `value` and `lines`");
         }
         if let Some(size) = content.size() {
             let is_sized =
@@ -80,6 +81,13 @@ fn lines(fields: &mut Fields<'_>, cx: &mut Context<'_>) -> Option<Spanned<Values
     Some(Spanned::new(Values::Lines(lines.into()), span))
 }
 
+/// A template in which `{id}` needs no `$`. A `value` that names a file has become `lines` before.
+fn value(text: &str) -> Result<Template, Refusal> {
+    // The first reading has the right places for its mistakes.
+    template(text)?;
+    template(&text.replace("${id}", "{id}").replace("{id}", "${id}"))
+}
+
 /// A text with fields like `${int(1..100)}`.
 fn template(text: &str) -> Result<Template, Refusal> {
     let mut pieces = Vec::new();
@@ -104,6 +112,7 @@ fn field(text: &str) -> Result<Piece, Refusal> {
     let (name, argument) = text.split_once('(').map_or((text, None), |(name, rest)| (name, rest.strip_suffix(')')));
     let number = |text: &str| text.trim().replace('_', "").parse::<i64>().ok();
     let (piece, form) = match name.trim() {
+        "id" => (Some(Piece::Id), ""),
         "seq" => (Some(Piece::Seq), ""),
         "key" => (Some(Piece::Key), ""),
         "time" => (Some(Piece::Time), ""),

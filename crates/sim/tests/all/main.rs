@@ -8,4 +8,5 @@ mod loads;
 mod manual;
 mod quorum;
 mod quorum_cluster;
+mod scripted;
 mod three_brokers;
