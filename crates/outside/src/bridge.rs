@@ -102,6 +102,8 @@ pub(crate) struct State {
     pacing: Pacing,
     ports_seen: Time,
     commands: VecDeque<(u64, String)>,
+    /// The reply to every command, once none is carried out any more.
+    refusal: Option<String>,
     interrupted: Option<String>,
     subscriber: Option<Box<dyn FnMut(Note) + Send>>,
 }
@@ -165,6 +167,15 @@ impl Bridge {
 
     pub fn reply(&self, id: u64, text: String, is_last: bool) {
         self.state().outputs.push(Output::Reply { id, text, is_last });
+    }
+
+    /// Gives this reply to the commands that were not taken, and to all further ones.
+    pub fn refuse_commands(&self, reply: String) {
+        let mut state = self.state();
+        state.refusal = Some(reply);
+        for (id, text) in std::mem::take(&mut state.commands) {
+            state.take(Input::Command { id, text });
+        }
     }
 
     /// The [`world::Pace`] of the world: sends the outputs, and waits for an input or the next event.
@@ -274,7 +285,10 @@ impl State {
                 self.note(&host, Happening::Exited { exit, was_asked, last_lines });
             }
             Input::Behind { ns } => self.note("", Happening::Behind(ns)),
-            Input::Command { id, text } => self.commands.push_back((id, text)),
+            Input::Command { id, text } => match self.refusal.clone() {
+                Some(text) => self.outputs.push(Output::Reply { id, text, is_last: true }),
+                None => self.commands.push_back((id, text)),
+            },
             Input::Interrupted { why } => self.interrupted = self.interrupted.take().or(Some(why)),
         }
     }

@@ -19,6 +19,12 @@ pub const TICK: Duration = Duration::from_millis(50);
 /// The faults that `heal` ends on a link.
 const OF_LINKS: &[&str] = &["cut", "slow_link", "loss", "flap", "delay_messages", "late_message", "lost_message"];
 
+/// Begins the fault in this line, or lets it wait for its event.
+pub async fn begin_line<'a>(target: &mut impl Target<'a>, index: usize) {
+    let line = target.timeline().grown.faults[index].clone();
+    if line.on.is_some() { target.await_event(index) } else { begin(target, &line, None).await }
+}
+
 /// Begins a fault, with the event that it follows if it follows one.
 pub(crate) async fn begin<'a>(target: &mut impl Target<'a>, line: &FaultLine, cue: Option<&Cue>) {
     let rng = match cue {
@@ -151,10 +157,10 @@ fn heal<'a>(target: &mut impl Target<'a>, which: &Heal, sides: Option<&Sides>) {
         Heal::Label(meant) => label == meant.value,
         Heal::Link(_) => false,
     };
-    let lines = &target.timeline().scenario.faults;
-    target.forget_events(&|line| has_label(&lines[line].label));
+    let is_meant: Vec<bool> = target.timeline().grown.faults.iter().map(|line| has_label(&line.label)).collect();
+    target.forget_events(&|line| is_meant[line]);
     let Timeline { todo, cues, .. } = target.timeline();
-    todo.retain(|_, todo| !matches!(todo, Todo::Follow(cue) if has_label(&lines[cues[*cue].line].label)));
+    todo.retain(|_, todo| !matches!(todo, Todo::Follow(cue) if is_meant[cues[*cue].line]));
 
     let is_on_link = |span: &FaultSpan| {
         let Some((from, to)) = sides.filter(|_| matches!(which, Heal::Link(_))) else { return false };

@@ -88,14 +88,13 @@ async fn do_what_is_due<'a>(target: &mut impl Target<'a>) {
     loop {
         let now = target.now();
         let timeline = target.timeline();
-        let lines = &timeline.scenario.faults;
         let Some(due) = timeline.todo.first_entry().filter(|first| first.key().0 <= now) else { return };
         match due.remove() {
-            Todo::Begin(line) if lines[line].on.is_some() => target.await_event(line),
-            Todo::Begin(line) => faults::begin(target, &lines[line], None).await,
+            Todo::Begin(line) => faults::begin_line(target, line).await,
             Todo::Follow(cue) => {
                 let cue = timeline.cues[cue].clone();
-                faults::begin(target, &lines[cue.line], Some(&cue)).await;
+                let line = timeline.grown.faults[cue.line].clone();
+                faults::begin(target, &line, Some(&cue)).await;
             }
             Todo::End(index) if target.outlasts(index) => {}
             Todo::End(index) => faults::end(target, index),

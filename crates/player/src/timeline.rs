@@ -1,5 +1,6 @@
 //! What the player has planned, and what has happened.
 
+use std::borrow::Cow;
 use std::collections::BTreeMap;
 
 use load::curve::Curve;
@@ -47,6 +48,8 @@ pub struct Active {
 
 pub struct Timeline<'a> {
     pub(crate) scenario: &'a Scenario,
+    /// The scenario with the faults that were added while it ran, and with the topics and clients that these may name.
+    pub grown: Cow<'a, Scenario>,
     pub(crate) pacer: Pacer<'a>,
     /// By time and order of planning.
     pub(crate) todo: BTreeMap<(u64, usize), Todo>,
@@ -73,6 +76,7 @@ impl<'a> Timeline<'a> {
     pub fn new(scenario: &'a Scenario, recorder: Recorder) -> Self {
         Self {
             scenario,
+            grown: Cow::Borrowed(scenario),
             pacer: Pacer::new(scenario, recorder),
             todo: BTreeMap::new(),
             planned: 0,
@@ -94,7 +98,7 @@ impl<'a> Timeline<'a> {
 
     /// Plans the fault whose event has come.
     pub fn follow(&mut self, cue: Cue) {
-        let delay = self.scenario.faults[cue.line].on.as_ref().map_or(0, |trigger| trigger.delay);
+        let delay = self.grown.faults[cue.line].on.as_ref().map_or(0, |trigger| trigger.delay);
         self.plan(cue.at_ns.saturating_add(delay), Todo::Follow(self.cues.len()));
         self.cues.push(cue);
     }

@@ -115,16 +115,15 @@ impl SimulatedCluster {
     fn hardware(&self, scenario: &Scenario) {
         let costs = &scenario.hardware.costs;
         self.world.set_kernel(costs.kernel);
-        for (name, host) in self.nodes.iter().chain(&self.clients).filter(|_| !costs.are_none()) {
-            self.world.place(*host, costs.machine_of(name), machine_of(scenario, name));
+        for (name, host) in self.nodes.iter().chain(&self.clients) {
+            self.place(scenario, name, *host);
         }
         let all = link(&scenario.hardware.link, LinkProfile::default());
         for (name, (spec, _)) in &scenario.hardware.hosts {
             let Some(host) = self.nodes.get(name) else { continue };
             let profile = link(spec, all);
             for other in self.nodes.values().chain(self.clients.values()).filter(|other| *other != host) {
-                self.world.set_link(*host, *other, profile);
-                self.world.set_link(*other, *host, profile);
+                self.join(*host, *other, profile);
             }
             if disk_of(scenario, name) != disk_of(scenario, "") {
                 self.world.set_disk(*host, DEVICE, disk_of(scenario, name));
@@ -137,10 +136,33 @@ impl SimulatedCluster {
                 .chain(&self.clients)
                 .filter(|(other, _)| costs.machine_of(other) == costs.machine_of(name));
             for (_, other) in beside {
-                self.world.set_link(*host, *other, WITHIN_MACHINE);
-                self.world.set_link(*other, *host, WITHIN_MACHINE);
+                self.join(*host, *other, WITHIN_MACHINE);
             }
         }
+    }
+
+    /// Adds the host of a further client.
+    pub(crate) fn add_client(&mut self, scenario: &Scenario, name: &str) -> HostId {
+        let host = self.world.add_host(name);
+        self.clients.insert(name.to_owned(), host);
+        self.place(scenario, name, host);
+        let all = link(&scenario.hardware.link, LinkProfile::default());
+        for (node, (spec, _)) in &scenario.hardware.hosts {
+            self.nodes.get(node).into_iter().for_each(|node| self.join(*node, host, link(spec, all)));
+        }
+        host
+    }
+
+    fn place(&self, scenario: &Scenario, name: &str, host: HostId) {
+        let costs = &scenario.hardware.costs;
+        if !costs.are_none() {
+            self.world.place(host, costs.machine_of(name), machine_of(scenario, name));
+        }
+    }
+
+    fn join(&self, one: HostId, other: HostId, profile: LinkProfile) {
+        self.world.set_link(one, other, profile);
+        self.world.set_link(other, one, profile);
     }
 
     /// The world's number of a host.

@@ -13,6 +13,7 @@ mod brokers;
 pub mod budget;
 pub mod cluster;
 mod content;
+pub mod control;
 mod core;
 mod delayed_plants;
 mod ending;
@@ -39,6 +40,8 @@ use outside::{Bridge, Outside};
 use scenario::{Scenario, hardware};
 use transcript::{Recorder, Transcript};
 use world::{Pace, World};
+
+use control::desk::Desk;
 
 pub use evidence::{Detail, Evidence};
 pub use outcome::{Options, Outcome, Recorded};
@@ -115,6 +118,10 @@ pub struct Extras<'a> {
     pub transcript: Option<&'a Recorder>,
     /// Runs the scenario's programs.
     pub outside: Option<&'a mut dyn Outside>,
+    /// Gives commands from inside the world. The run lasts until it returns.
+    pub function: Option<control::Function<'a>>,
+    /// Whether the run goes on after its last phase, until a command asks for the verdict.
+    pub is_open: bool,
 }
 
 /// The most general form of [`run`].
@@ -124,18 +131,23 @@ pub fn carry_out_with(
     extras: Extras<'_>,
     progress: &mut dyn FnMut(u64),
 ) -> Result<Finished, RunError> {
-    let Extras { detail, keeps_history, transcript, mut outside } = extras;
+    let Extras { detail, keeps_history, transcript, mut outside, function, is_open } = extras;
     if outside.is_none() && !scenario.programs().is_empty() {
         return Err(RunError::Configuration(
             "it has a program, so run it with `simctl test FILE -- COMMAND`".to_owned(),
         ));
     }
-    let plan = scenario.plan(options.seed);
+    let mut plan = scenario.plan(options.seed);
+    let own_phases = plan.scenario.phases.len();
+    if is_open || function.is_some() {
+        control::open::add_phase(&mut plan.scenario, is_open);
+    }
     let scenario = &plan.scenario;
     let config = hardware::world_config(scenario);
     let _scaled = probe::Scaled::new(|scale| scenario::node::scaled(scenario, scale));
     let date_ms = outside.as_mut().map(|outside| outside.date_ms());
     let bridge = outside.is_some().then(|| Bridge::new(PORT));
+    let desk = (bridge.is_some() || function.is_some()).then(|| Desk::new(bridge.clone(), is_open, own_phases));
     let mut pace = outside
         .zip(bridge.clone())
         .map(|(outside, bridge)| move |world: &World, next| bridge.exchange(outside, world, next));
@@ -146,7 +158,7 @@ pub fn carry_out_with(
                 .into_iter()
                 .for_each(|date_ms| world.set_date(date_ms - (start::FORM_NS / 1_000_000).cast_signed()));
             let kept = stages::Kept { detail, history: keeps_history, transcript };
-            stages::carry_out(world, scenario, options, kept, bridge, progress)
+            stages::carry_out(world, scenario, options, kept, stages::Guests { bridge, desk, function }, progress)
         })
     });
     let mut collected = collected.map_err(RunError::Stalled)?.map_err(RunError::Configuration)?;

@@ -2,11 +2,13 @@
 //!
 //! Each stage leaves behind what the next one needs; [`carry_out`] shows their order.
 
+use std::pin::pin;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use audit::{ProgramRecords, RunEnd};
 use check::{Finding, Judgement};
+use futures_util::future::select;
 use history::hosts::{DEVICE, host_of};
 use history::{CoreEnd, GroupEnd, ReadBack, Run, Setup, Stuck};
 use load::producer::RunningProducers;
@@ -27,6 +29,8 @@ use world::{Tape, Time, TraceHash, World};
 use crate::brokers::{self, Brokers};
 use crate::budget::{self, Budget};
 use crate::cluster::{EchoServers, Program, SimulatedCluster};
+use crate::control::Function;
+use crate::control::desk::Desk;
 use crate::evidence::{self, Detail, Evidence};
 use crate::fail_fast::FailFast;
 use crate::outcome::{Options, Recorded};
@@ -87,22 +91,30 @@ pub(super) struct Kept<'a> {
     pub(super) transcript: Option<&'a transcript::Recorder>,
 }
 
+/// Who takes part in a run beside its scenario.
+pub(super) struct Guests<'a> {
+    pub(super) bridge: Option<Bridge>,
+    pub(super) desk: Option<Desk>,
+    pub(super) function: Option<Function<'a>>,
+}
+
 /// Carries a scenario out in a new world.
 pub(super) async fn carry_out(
     world: World,
     scenario: &Scenario,
     options: &Options,
     Kept { detail, history: keeps_history, transcript }: Kept<'_>,
-    bridge: Option<Bridge>,
+    Guests { bridge, desk, function }: Guests<'_>,
     progress: &mut dyn FnMut(u64),
 ) -> Result<Collected, String> {
     let mut stage = Stage::build(&world, scenario, options, bridge, progress)?;
+    desk.into_iter().for_each(|desk| stage.driver.open_desk(desk));
     world.record_frames(Tape::new(detail.most, detail.until_ns));
     lock(&stage.watch).traffic = Tape::new(detail.most, detail.until_ns);
     lock(&stage.watch).transcript = transcript.cloned();
     let _log = transcript.map(|recorder| evidence::transcribe(&world, recorder));
     let formed = stage.form().await;
-    let played = stage.play(formed).await;
+    let played = stage.play(formed, function).await;
     let fail_fast = stage.fail_fast.clone();
     let ended = if played.stopped { None } else { fail_fast.unless_failed(stage.end()).await };
     let ended = ended.unwrap_or_else(|| stage.stop());
@@ -246,6 +258,8 @@ impl<'a> Stage<'a> {
         let busy = Busy::now(&self.world, self.scenario);
         let result = start::form(&self.world, self.scenario, &self.setup, &self.watch, &mut self.driver).await;
         if let Some(programs) = self.programs.as_ref().filter(|_| result.is_ok()) {
+            // Time is still skipped, so that programs need not wait for the first phase.
+            self.world.sleep_until(Time((self.world.now().0 / SECOND + 1) * SECOND - 1)).await;
             programs.start(self.driver.cluster()).await;
         }
         let origin = (self.world.now().0 / SECOND + 1) * SECOND;
@@ -261,7 +275,7 @@ impl<'a> Stage<'a> {
     }
 
     /// Starts the loads and lets all phases pass. A cluster that has not formed gets neither.
-    async fn play(&mut self, formed: Formed) -> Played {
+    async fn play(&mut self, formed: Formed, function: Option<Function<'_>>) -> Played {
         let Formed { mut busy, origin, result } = formed;
         let mut stopped = false;
         match result {
@@ -286,7 +300,14 @@ impl<'a> Stage<'a> {
                 };
                 loads.start_echo(hosts);
                 loads.start(hosts);
+                let commands = self.driver.desk.as_ref().map(|desk| desk.until_over(function));
                 let phases = until_over(self.programs.as_ref(), player::phases::play(&mut self.driver));
+                let phases = async {
+                    match commands {
+                        Some(commands) => _ = select(pin!(phases), pin!(commands)).await,
+                        None => phases.await,
+                    }
+                };
                 stopped = self.fail_fast.unless_failed(phases).await.is_none();
                 player::phases::end_phase(&mut self.driver);
             }
@@ -294,6 +315,12 @@ impl<'a> Stage<'a> {
                 let crash = Crash { at_ns: origin, host: "cluster".to_owned(), message };
                 lock(&self.watch).crashes.push(crash);
             }
+        }
+        if let Some(desk) = self.driver.desk.take() {
+            desk.close();
+            // Commands may have set clocks, or changed how long records are kept.
+            let Setup { clocks_lie, kept, .. } = setup::setup(&self.driver.timeline.grown);
+            (self.setup.clocks_lie, self.setup.kept) = (clocks_lie, kept);
         }
         let loads_ended_ns = self.world.now().0;
         let struck = self.driver.busy_before.is_some();

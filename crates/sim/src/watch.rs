@@ -20,10 +20,11 @@ use report::removals::Removals;
 use report::{Crash, trace_line};
 use runtime::cause::Cause;
 use runtime::observation::{ProcessEnd, QuorumRole};
-use runtime::{Damage, Observation};
+use runtime::{Damage, Fact, Observation};
 use scenario::{Reach, ReachKind};
 
 use crate::budget::Budget;
+use crate::control::log::Log;
 use crate::delayed_plants;
 use crate::gauges::{Gauges, PartitionState};
 use crate::goals::Goals;
@@ -88,6 +89,8 @@ pub struct Watch {
     pub goals: Goals,
     /// Faults that wait for an event.
     pub triggers: Triggers,
+    /// What commands read, if the run takes any.
+    pub(crate) log: Option<Log>,
     /// Rare events, for the stories.
     pub milestones: Vec<Stamped>,
     /// The last of the other events.
@@ -150,6 +153,7 @@ impl Watch {
             removals: Removals::default(),
             goals: Goals::new(reach),
             triggers: Triggers::default(),
+            log: None,
             milestones: Vec::new(),
             traffic: world::Tape::default(),
             transcript: None,
@@ -337,6 +341,9 @@ impl Watch {
     /// Takes a fact of the world.
     pub fn fact(&mut self, fact: world::FactEvent) {
         self.triggers.fact(&fact.what, fact.at.0);
+        if let (Some(log), Fact::MessageWritten(message)) = (&mut self.log, &fact.what) {
+            log.offsets.written(message);
+        }
         let Some((host, node)) = self.hosts.get(&fact.host.0).cloned() else { return };
         self.transcript.iter().for_each(|recorder| recorder.fact(fact.at.0, &host, &fact.what));
         let node = self.twins.node_on(&host, node);
@@ -360,16 +367,19 @@ impl Watch {
         self.partitions.retain(|partition, _| partition.topic != topic);
         self.ends.retain(|(_, partition), _| partition.topic != topic);
         self.budget.forget(topic);
+        self.log.iter_mut().for_each(|log| log.forget(topic));
     }
 
     fn hit(&mut self, kind: ReachKind, partition: Option<&TopicPartition>, node: NodeId, at_ns: u64) {
         self.goals.hit(kind, partition, at_ns);
         self.triggers.hit(kind, partition, node, at_ns);
+        self.log.iter_mut().for_each(|log| log.hit(kind, partition, node, at_ns));
     }
 
     fn follow(&mut self, event: &Stamped) {
         self.active_controllers.observe(event);
         self.triggers.observe(event);
+        self.log.iter_mut().for_each(|log| log.observe(event));
         if let Some((kind, partition, node)) = event_of(event) {
             self.hit(kind, partition, node, event.at_ns);
         }

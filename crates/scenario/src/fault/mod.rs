@@ -36,6 +36,7 @@ pub use network::NetworkAction;
 pub use process::ProcessAction;
 pub use target::Target;
 pub use topic::{TopicAction, TopicOrder};
+pub(crate) use trigger::event;
 pub use trigger::{Trigger, TriggerEvent};
 pub use until::{Awaited, Until};
 pub use upgrade::{ELR_FEATURE, Upgrade};

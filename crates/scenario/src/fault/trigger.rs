@@ -95,7 +95,7 @@ pub(super) fn split_delay(text: &str) -> Result<(&str, u64), Refusal> {
 }
 
 /// Reads an event and the time after it.
-fn event(text: &str) -> Result<(TriggerEvent, u64), Refusal> {
+pub(crate) fn event(text: &str) -> Result<(TriggerEvent, u64), Refusal> {
     let (event, delay) = split_delay(text)?;
     let label = event.strip_prefix(STRUCK).and_then(|rest| rest.strip_prefix('(')?.strip_suffix(')'));
     let event = match label {

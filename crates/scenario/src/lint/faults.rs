@@ -16,41 +16,7 @@ impl Lint<'_> {
         let measured =
             self.scenario.phases.iter().rposition(|phase| phase.measure).map_or(0, |last| self.starts[last + 1]);
         for (index, fault) in self.scenario.faults.iter().enumerate() {
-            if self.scenario.faults[..index].iter().any(|other| other.label == fault.label) {
-                self.problems
-                    .error(code::NAMED_TWICE, fault.span.clone(), format!("there is a fault `{}` already", fault.label))
-                    .label("give it a `label` of its own");
-            }
-            if let At::Phase(phase, _) = &fault.at.value
-                && !self.scenario.phases.iter().any(|known| known.name.value == *phase)
-            {
-                let text = self.source.text[fault.at.span.clone()].trim_matches(['"', '\'']).to_owned();
-                let place = within(&fault.at.span, 0..phase.len(), &text, self.source);
-                self.no_such_phase(phase, place, "fault");
-            }
-            for (term, span) in terms(&fault.action) {
-                if let Action::Client(_) = fault.action {
-                    self.client(term, span);
-                    continue;
-                }
-                let clients = match fault.action {
-                    Action::Network(_) | Action::Process(ProcessAction::Pause(_)) => self.scenario.client_hosts(),
-                    // Other clients cannot begin anew.
-                    Action::Process(ProcessAction::Kill(_)) => self.scenario.member_hosts(),
-                    Action::Process(ProcessAction::Stop(_)) => self.scenario.service_hosts(),
-                    _ => Vec::new(),
-                };
-                self.term(term, span, clients);
-            }
-            if let Action::Heal(Heal::Label(label)) = &fault.action
-                && !self.scenario.faults.iter().any(|known| known.label == label.value)
-            {
-                self.no_such_label(label.value.as_str(), label.span.clone());
-            }
-            self.follows(fault);
-            self.details(fault);
-            self.identity(fault);
-            self.administered(fault);
+            self.fault(index);
             let word = fault.action.word();
             let Some(begins) = self.begins(fault) else { continue };
             let seconds = units::show_duration(begins);
@@ -71,11 +37,65 @@ impl Lint<'_> {
         }
     }
 
+    /// Checks what a fault names.
+    pub(super) fn fault(&mut self, index: usize) {
+        let fault = &self.scenario.faults[index];
+        if self.scenario.faults[..index].iter().any(|other| other.label == fault.label) {
+            self.problems
+                .error(code::NAMED_TWICE, fault.span.clone(), format!("there is a fault `{}` already", fault.label))
+                .label("give it a `label` of its own");
+        }
+        if let At::Phase(phase, _) = &fault.at.value
+            && !self.scenario.phases.iter().any(|known| known.name.value == *phase)
+        {
+            let text = self.source.text[fault.at.span.clone()].trim_matches(['"', '\'']).to_owned();
+            let place = within(&fault.at.span, 0..phase.len(), &text, self.source);
+            self.no_such_phase(phase, place, "fault");
+        }
+        for (term, span) in terms(&fault.action) {
+            if let Action::Client(_) = fault.action {
+                self.client(term, span);
+                continue;
+            }
+            let clients = match fault.action {
+                Action::Network(_) | Action::Process(ProcessAction::Pause(_)) => self.scenario.client_hosts(),
+                // Other clients cannot begin anew.
+                Action::Process(ProcessAction::Kill(_)) => self.scenario.member_hosts(),
+                Action::Process(ProcessAction::Stop(_)) => self.scenario.service_hosts(),
+                _ => Vec::new(),
+            };
+            self.term(term, span, clients);
+        }
+        if let Action::Heal(Heal::Label(label)) = &fault.action
+            && !self.scenario.faults.iter().any(|known| known.label == label.value)
+        {
+            self.no_such_label(label.value.as_str(), label.span.clone());
+        }
+        self.follows(fault);
+        self.details(fault);
+        self.identity(fault);
+        self.administered(fault);
+    }
+
     /// Checks the event that a fault follows, and who means its host.
     fn follows(&mut self, fault: &FaultLine) {
         let event = fault.on.as_ref().map(|on| &on.event);
-        match event.map(|event| (&event.value, &event.span)) {
-            Some((TriggerEvent::Struck(label), span)) => {
+        event.into_iter().for_each(|event| self.event(event));
+        let has_host = matches!(event, Some(Spanned { value: TriggerEvent::Reached(it), .. }) if it.kind.has_host());
+        if let Some((_, span)) = terms(&fault.action).into_iter().find(|(term, _)| term.is_there() && !has_host) {
+            self.problems
+                .error(
+                    code::NOT_TOGETHER,
+                    span,
+                    "`there` is the host of an event, and this fault follows none with a host",
+                )
+                .label("like `on = \"truncated(orders/0)\"`");
+        }
+    }
+
+    pub(super) fn event(&mut self, Spanned { value: event, span }: &Spanned<TriggerEvent>) {
+        match event {
+            TriggerEvent::Struck(label) => {
                 let other = self.scenario.faults.iter().find(|known| known.label == *label);
                 let place = self.inside(span, label);
                 match other {
@@ -88,21 +108,11 @@ impl Lint<'_> {
                     Some(_) => {}
                 }
             }
-            Some((TriggerEvent::Reached(EventTerm { topic: Some(topic), partition, .. }), span)) => {
+            TriggerEvent::Reached(EventTerm { topic: Some(topic), partition, .. }) => {
                 let place = self.inside(span, topic);
                 self.partition(topic, *partition, place);
             }
-            _ => {}
-        }
-        let has_host = matches!(event, Some(Spanned { value: TriggerEvent::Reached(it), .. }) if it.kind.has_host());
-        if let Some((_, span)) = terms(&fault.action).into_iter().find(|(term, _)| term.is_there() && !has_host) {
-            self.problems
-                .error(
-                    code::NOT_TOGETHER,
-                    span,
-                    "`there` is the host of an event, and this fault follows none with a host",
-                )
-                .label("like `on = \"truncated(orders/0)\"`");
+            TriggerEvent::Reached(_) => {}
         }
     }
 

@@ -19,6 +19,7 @@ use crate::chaos::swarm::least;
 use crate::diagnostic::{Problems, Source, Spanned, Suggest, code};
 use crate::document::Entry;
 use crate::effective::Effective;
+use crate::fault::TriggerEvent;
 use crate::model::{Load, Scenario, Work};
 use context::Lint;
 
@@ -40,6 +41,21 @@ pub(super) fn lint(scenario: &Scenario, root: &[Entry], problems: &mut Problems,
             problems.list.push(problem);
         }
     }
+}
+
+/// Reports what the last fault names and the scenario lacks.
+pub(super) fn last_fault(scenario: &Scenario, problems: &mut Problems, source: &Source) {
+    Lint { scenario, problems, source, starts: Vec::new() }.fault(scenario.faults.len() - 1);
+}
+
+/// The same for an event.
+pub(super) fn event(scenario: &Scenario, event: &Spanned<TriggerEvent>, problems: &mut Problems, source: &Source) {
+    Lint { scenario, problems, source, starts: Vec::new() }.event(event);
+}
+
+/// Reports programs that do not fit the rest of the scenario.
+pub(super) fn programs(scenario: &Scenario, problems: &mut Problems, source: &Source) {
+    Lint { scenario, problems, source, starts: Vec::new() }.programs();
 }
 
 fn once(scenario: &Scenario, problems: &mut Problems, source: &Source) {

@@ -1,5 +1,6 @@
 //! Turns a document into a [`Scenario`], table by table.
 
+mod added;
 pub(super) mod chaos;
 mod content;
 mod context;

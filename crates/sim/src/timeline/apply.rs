@@ -52,12 +52,12 @@ impl Driver<'_> {
             Action::Heal(_) => Vec::new(),
         };
         let apply = |fault| self.world.apply_refined(line.label.clone(), fault, self.refinement(line));
-        (Applied { ids: faults.into_iter().map(apply).collect(), resting, counted: false }, down)
+        (Applied { ids: faults.into_iter().map(apply).collect(), resting, counted: false, is_instant: false }, down)
     }
 
     /// The details of a fault, as the world takes them.
     fn refinement(&self, line: &FaultLine) -> Refinement {
-        let details = self.scenario.details(&line.label);
+        let details = self.timeline.grown.details(&line.label);
         let mut refinement = Refinement::default();
         refinement.chooses = self.chooser(details);
         refinement.files = details.files.as_deref().map(Glob::new);

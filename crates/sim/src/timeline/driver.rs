@@ -15,6 +15,7 @@ use scenario::Scenario;
 use world::{FaultId, Time, World};
 
 use crate::cluster::SimulatedCluster;
+use crate::control::desk::Desk;
 use crate::overload::Busy;
 use crate::timeline::state::{self, Applied};
 use crate::watch::Watch;
@@ -44,6 +45,8 @@ pub struct Driver<'a> {
     pub controller_lost: Vec<bool>,
     /// How busy the hardware was when the first fault began.
     pub busy_before: Option<Busy>,
+    /// Where commands come in, while the run takes any.
+    pub(crate) desk: Option<Desk>,
 }
 
 impl<'a> Driver<'a> {
@@ -74,6 +77,7 @@ impl<'a> Driver<'a> {
             step_began: None,
             controller_lost: Vec::new(),
             busy_before: None,
+            desk: None,
         }
     }
 
@@ -90,14 +94,21 @@ impl<'a> Driver<'a> {
         self.world.now().0
     }
 
-    /// Waits until this time, until a process cannot go on, or until an event comes that a fault follows.
+    /// Waits until this time, until a process cannot go on, or until an event comes that a fault follows. A
+    /// command, and what one waits for, end the wait too.
     pub(super) async fn rest_until(&self, at: u64) {
         let failures = self.cluster.failures();
         let events = self.with_watch(|watch| watch.triggers.bell());
         let failed = pin!(failures.notified());
         let come = pin!(events.notified());
+        let waits = self.desk.iter().flat_map(|desk| &desk.waits);
+        let at = waits.map(|(wait, _)| wait.deadline(self.now())).fold(at, u64::min);
         let slept = pin!(self.world.sleep_until(Time(at)));
-        select(select(failed, come), slept).await;
+        let rest = select(select(failed, come), slept);
+        match &self.desk {
+            Some(desk) => _ = select(pin!(desk.called()), rest).await,
+            None => _ = rest.await,
+        }
     }
 
     pub(super) fn with_watch<R>(&self, f: impl FnOnce(&mut Watch) -> R) -> R {

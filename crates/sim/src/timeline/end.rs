@@ -32,7 +32,7 @@ impl Driver<'_> {
     /// The timeline is over. Records which faults have waited in vain.
     pub(super) fn stop_waiting(&mut self) {
         for line in self.with_watch(|watch| watch.triggers.forget(|_| true)) {
-            let fault = &self.scenario.faults[line];
+            let fault = &self.timeline.grown.faults[line].clone();
             let event = fault.on.as_ref().map_or_else(String::new, |trigger| trigger.event.value.to_string());
             if fault.within_budget {
                 let refusal = Refusal { reason: "event", why: format!("`{event}` did not happen") };

@@ -4,12 +4,14 @@
 
 mod admit;
 mod apply;
+mod commands;
 mod driver;
 mod end;
 mod freeze;
 mod messages;
 mod process;
 mod state;
+mod status;
 mod target;
 mod topics;
 

@@ -14,6 +14,8 @@ pub(super) struct Applied {
     pub(super) resting: Vec<ClientId>,
     /// Whether the fault counts for `max_concurrent`.
     pub(super) counted: bool,
+    /// Whether the fault has no duration.
+    pub(super) is_instant: bool,
 }
 
 /// Faults of processes that take a while.

@@ -26,7 +26,10 @@ impl<'a> Target<'a> for Driver<'a> {
     }
 
     async fn wait(&mut self, until_ns: u64) -> Result<(), Infallible> {
-        self.rest_until(until_ns).await;
+        // A command may have planned something for an earlier time.
+        if !self.serve().await {
+            self.rest_until(until_ns).await;
+        }
         self.report_progress();
         Ok(())
     }
@@ -53,6 +56,7 @@ impl<'a> Target<'a> for Driver<'a> {
         let controller = self.with_watch(|watch| watch.controller());
         self.controller_lost.push(involved.iter().any(|host| Some(node_id(host)) == controller));
         self.busy_before.get_or_insert_with(|| Busy::now(&self.world, self.scenario));
+        self.with_watch(|watch| watch.log.iter_mut().for_each(|log| log.begins(&line.label)));
         // The budget must know the fault first, since events that it causes are reported while it is applied.
         self.with_watch(|watch| watch.budget.begin(start, index, &impact));
         let (mut applied, down) = self.apply(line, hosts, sides, index);
@@ -60,7 +64,8 @@ impl<'a> Target<'a> for Driver<'a> {
         let goes_on = matches!(&line.action, Action::Process(action) if action.goes_on());
         let instant = down.is_empty() && !line.action.has_length() && !goes_on;
         // A fault that holds messages must leave room for those that bring its state about.
-        applied.counted = line.within_budget && !instant && self.scenario.details(&line.label).until.is_none();
+        applied.counted = line.within_budget && !instant && self.timeline.grown.details(&line.label).until.is_none();
+        applied.is_instant = instant;
         if instant {
             let mattered = self.mattered(&applied);
             self.with_watch(|watch| watch.budget.end(start, index, mattered));
@@ -142,7 +147,7 @@ impl<'a> Target<'a> for Driver<'a> {
 
     fn await_event(&mut self, line: usize) {
         let now = self.now();
-        let trigger = self.scenario.faults[line].on.as_ref().expect("the fault follows an event");
+        let trigger = self.timeline.grown.faults[line].on.as_ref().expect("the fault follows an event");
         self.with_watch(|watch| watch.triggers.wait(line, trigger, now));
     }
 

@@ -50,13 +50,15 @@ impl Driver<'_> {
             TopicOrder::Delete => (JobKind::Delete, Some(JobKind::Create)),
             TopicOrder::Recreate => (JobKind::Recreate, None),
             TopicOrder::AlterConfig(config) => {
-                let own = self.scenario.topic(&topic).map(|topic| topic.config.clone()).unwrap_or_default();
+                let own = self.timeline.grown.topic(&topic).map(|topic| topic.config.clone()).unwrap_or_default();
                 let back = config.keys().map(|name| (name.clone(), own.get(name).cloned())).collect();
                 let set = config.iter().map(|(name, value)| (name.clone(), Some(value.clone()))).collect();
                 (JobKind::Alter(set), Some(JobKind::Alter(back)))
             }
             TopicOrder::DeleteRecords { leave } => (JobKind::DeleteRecords(*leave), None),
-            TopicOrder::ElectLeaders => (JobKind::Elect { unclean: self.scenario.details(&line.label).unclean }, None),
+            TopicOrder::ElectLeaders => {
+                (JobKind::Elect { unclean: self.timeline.grown.details(&line.label).unclean }, None)
+            }
             TopicOrder::Reassign => (JobKind::Reassign { replicas: None, cancel_after: None }, None),
             &TopicOrder::ReassignWith { replicas, cancel_after } => {
                 (JobKind::Reassign { replicas, cancel_after }, None)
@@ -177,7 +179,8 @@ impl Driver<'_> {
         let scenario = self.scenario;
         let new = || load::config::config(scenario, "administrator", brokers::bootstrap(scenario));
         let admin = Arc::clone(self.topics.admin.get_or_insert_with(|| Arc::new(Admin::new(&env, new()))));
-        let partitions = || (0..scenario.topic(&job.topic).map_or(0, |it| it.partitions.cast_signed())).collect();
+        let count = self.timeline.grown.topic(&job.topic).map_or(0, |it| it.partitions.cast_signed());
+        let partitions = || (0..count).collect();
         let delete = id.map(TopicRequest::Delete);
         let requests: Vec<TopicRequest> = match &job.order {
             JobKind::Create => vec![TopicRequest::Create(self.like_before(&job.topic))],
@@ -233,7 +236,7 @@ impl Driver<'_> {
 
     /// A topic of the scenario as it was first created, except for the placement of its replicas.
     fn like_before(&self, name: &str) -> NewTopic {
-        let topic = self.scenario.topic(name).expect("checked when the scenario was read");
+        let topic = self.timeline.grown.topic(name).expect("checked when the scenario was read");
         let new = self.placed(name, topic.partitions, topic.replicas.value);
         topic.config.iter().fold(new, |new, (name, value)| new.with_config(name, value))
     }
@@ -259,7 +262,7 @@ impl Driver<'_> {
     /// Other replicas for the partitions of a topic, with at least one new one if a broker can take it. Partitions
     /// without enough suitable brokers are left out. From now on the budget does not rely on replicas that leave.
     fn elsewhere(&self, name: &str, count: Option<u32>, will_cancel: bool) -> BTreeMap<i32, Vec<NodeId>> {
-        let topic = self.scenario.topic(name).expect("checked when the scenario was read");
+        let topic = self.timeline.grown.topic(name).expect("checked when the scenario was read");
         let count = count.unwrap_or(topic.replicas.value) as usize;
         let mut rng = self.world.rng(&format!("reassign/{name}/{}", self.now()));
         let brokers: Vec<NodeId> = self.scenario.cluster.broker_hosts().iter().map(|host| node_id(host)).collect();

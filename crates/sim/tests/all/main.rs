@@ -3,6 +3,7 @@
 mod chaos_plan;
 mod conduct;
 mod configuration;
+mod control;
 mod faults;
 mod loads;
 mod manual;

@@ -1,0 +1,87 @@
+//! The committed offsets of groups, as the responses of their coordinators show them.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use protocol::{ApiKey, Str, TopicPartition, Uuid, messages as m};
+use runtime::WireMessage;
+
+/// A group, a partition and an offset.
+type Commit = (Str, TopicPartition, i64);
+
+#[derive(Default)]
+pub(crate) struct Offsets {
+    /// By group.
+    pub committed: BTreeMap<Str, BTreeMap<TopicPartition, i64>>,
+    /// Those of open transactions, by transactional id, with the producer's epoch.
+    pending: BTreeMap<Str, (i16, Vec<Commit>)>,
+    names: BTreeMap<Uuid, Str>,
+}
+
+/// The commits of a request that its response has accepted. `$name` gives the name of a topic in either.
+macro_rules! accepted {
+    ($request:expr, $response:expr, |$topic:ident| $name:expr) => {{
+        let mut accepted = BTreeSet::new();
+        for $topic in &$response.topics {
+            let partitions = $topic.partitions.iter().filter(|it| it.error_code == 0);
+            accepted.extend(partitions.map(|it| TopicPartition::new($name.clone(), it.partition_index)));
+        }
+        let mut commits = Vec::new();
+        for $topic in &$request.topics {
+            for asked in &$topic.partitions {
+                let partition = accepted.take(&TopicPartition::new($name.clone(), asked.partition_index));
+                commits.extend(partition.map(|it| ($request.group_id.clone(), it, asked.committed_offset)));
+            }
+        }
+        commits
+    }};
+}
+
+impl Offsets {
+    pub fn name(&mut self, id: Uuid, topic: &Str) {
+        self.names.insert(id, topic.clone());
+    }
+
+    pub fn forget_topic(&mut self, topic: &str) {
+        self.committed.values_mut().for_each(|offsets| offsets.retain(|partition, _| partition.topic != topic));
+    }
+
+    pub fn forget_group(&mut self, group: &Str) {
+        self.committed.remove(group);
+    }
+
+    /// Takes a message that a host has written.
+    pub fn written(&mut self, message: &WireMessage) {
+        for (group, partition, offset) in self.commits(message).unwrap_or_default() {
+            self.committed.entry(group).or_default().insert(partition, offset);
+        }
+    }
+
+    /// The commits that a response completes.
+    fn commits(&mut self, response: &WireMessage) -> Option<Vec<Commit>> {
+        let request = response.request.as_ref()?;
+        match response.frame.api {
+            ApiKey::OffsetCommit => {
+                let request: &m::OffsetCommitRequest = request.decode()?;
+                let response: &m::OffsetCommitResponse = response.decode()?;
+                Some(accepted!(request, response, |topic| self.names.get(&topic.topic_id).unwrap_or(&topic.name)))
+            }
+            ApiKey::TxnOffsetCommit => {
+                let request: &m::TxnOffsetCommitRequest = request.decode()?;
+                let response: &m::TxnOffsetCommitResponse = response.decode()?;
+                let (epoch, pending) = self.pending.entry(request.transactional_id.clone()).or_default();
+                // The transaction of an earlier epoch was aborted.
+                if std::mem::replace(epoch, request.producer_epoch) != request.producer_epoch {
+                    pending.clear();
+                }
+                pending.extend(accepted!(request, response, |topic| topic.name));
+                None
+            }
+            ApiKey::EndTxn if response.decode::<m::EndTxnResponse>()?.error_code == 0 => {
+                let request: &m::EndTxnRequest = request.decode()?;
+                let (epoch, pending) = self.pending.remove(&request.transactional_id)?;
+                (request.committed && epoch == request.producer_epoch).then_some(pending)
+            }
+            _ => None,
+        }
+    }
+}

@@ -1,0 +1,143 @@
+//! Commands that wait for an event, or for a state of the cluster.
+
+use scenario::units::show_duration;
+use scenario::{EventTerm, ReachKind, Scenario, TriggerEvent, closest};
+
+use crate::control::log::{Log, Mark, WORLD};
+use crate::control::messages::{Error, ErrorKind, Event, Response, Since};
+
+const WHOLE: &str = "whole";
+const PHASES_ENDED: &str = "phases_ended";
+/// States and probes are looked at so often, in ns.
+const LOOK_EVERY: u64 = 10_000_000;
+/// The cluster must be whole for so many ns, so that the brokers have heard of the last change.
+const SETTLE: u64 = 100_000_000;
+/// The most events of one response.
+const EVENTS_MAX: usize = 1_000;
+
+/// What a wait needs to know of the run.
+#[derive(Clone, Copy)]
+pub(crate) struct Moment<'a> {
+    pub now: u64,
+    pub log: &'a Log,
+    pub is_whole: &'a dyn Fn() -> bool,
+    pub have_phases_ended: bool,
+}
+
+enum Awaited {
+    AnyEvent,
+    /// With the ns that are to pass after it.
+    Event(TriggerEvent, u64),
+    Whole,
+    PhasesEnded,
+}
+
+pub(crate) struct Wait {
+    text: String,
+    awaited: Awaited,
+    /// From where it looks on, or the label of a fault that has not begun yet.
+    from: Result<Mark, String>,
+    /// What it has found, and when it is over.
+    found: Option<(Event, u64)>,
+    timeout_ns: u64,
+    due: u64,
+}
+
+impl Wait {
+    /// A wait for an event or a state. A fault that `since` names must exist.
+    pub fn new(text: &str, since: Since, timeout_ns: u64, scenario: &Scenario, at: Moment<'_>) -> Result<Self, Error> {
+        let awaited = match text {
+            WHOLE => Awaited::Whole,
+            PHASES_ENDED => Awaited::PhasesEnded,
+            _ => {
+                let (event, delay) = scenario.read_event(text).map_err(|message| {
+                    let state = closest(text, &[WHOLE, PHASES_ENDED]);
+                    let hint = state.map(|state| format!("there is no event `{text}`: did you mean `{state}`?"));
+                    ErrorKind::Invalid.because(hint.unwrap_or(message))
+                })?;
+                Awaited::Event(event, delay)
+            }
+        };
+        let from = match since {
+            Since::Now => Ok(at.log.mark()),
+            Since::Fault(label) => Err(label),
+            Since::Event(_) if probe_of(&awaited).is_some() => {
+                return Err(ErrorKind::Invalid.because("probes have no numbers: let `since` name a fault"));
+            }
+            Since::Event(after) => Ok(Mark { after, ..at.log.mark() }),
+        };
+        Ok(Self {
+            text: text.to_owned(),
+            awaited,
+            from,
+            found: None,
+            timeout_ns,
+            due: at.now.saturating_add(timeout_ns),
+        })
+    }
+
+    /// A wait for the events after the one with this number. It never fails.
+    pub fn for_any(after: u64, timeout_ns: u64, at: Moment<'_>) -> Self {
+        let from = Ok(Mark { after, ..at.log.mark() });
+        let due = at.now.saturating_add(timeout_ns);
+        Self { text: String::new(), awaited: Awaited::AnyEvent, from, found: None, timeout_ns, due }
+    }
+
+    /// When [`Self::examine`] must be called at the latest, if no event comes.
+    pub fn deadline(&self, now: u64) -> u64 {
+        let looks = matches!(self.awaited, Awaited::Whole) || probe_of(&self.awaited).is_some();
+        let over = self.found.as_ref().map_or(u64::MAX, |(_, over)| *over);
+        self.due.min(over).min(if looks { now + LOOK_EVERY } else { u64::MAX })
+    }
+
+    /// The response, once the wait is over.
+    pub fn examine(&mut self, at: Moment<'_>) -> Option<Result<Response, Error>> {
+        if let Some(mark) = self.from.as_ref().err().and_then(|label| at.log.began.get(label)) {
+            self.from = Ok(mark.clone());
+        }
+        if let (Awaited::AnyEvent, Ok(from)) = (&self.awaited, &self.from) {
+            let events: Vec<Event> = at.log.after(from.after).take(EVENTS_MAX).cloned().collect();
+            return (!events.is_empty() || self.due <= at.now).then_some(Ok(Response::Events(events)));
+        }
+        if matches!(self.awaited, Awaited::Whole) && !(at.is_whole)() {
+            self.found = None;
+        } else if self.found.is_none() {
+            self.found = self.search(at);
+        }
+        if let Some((event, _)) = self.found.take_if(|(_, over)| *over <= at.now) {
+            return Some(Ok(Response::Event(event)));
+        }
+        (self.due <= at.now).then(|| {
+            let hint = self.from.as_ref().err().map(|label| format!(": the fault {label} has not begun"));
+            let (text, timeout) = (&self.text, show_duration(self.timeout_ns));
+            Err(ErrorKind::Timeout.because(format!("no `{text}` within {timeout}{}", hint.unwrap_or_default())))
+        })
+    }
+
+    fn search(&mut self, at: Moment<'_>) -> Option<(Event, u64)> {
+        let from = self.from.as_mut().ok()?;
+        let now = Event { number: at.log.last(), at_ns: at.now, host: WORLD.to_owned(), text: self.text.clone() };
+        let (event, delay) = match (&self.awaited, probe_of(&self.awaited)) {
+            (Awaited::Event(_, delay), Some(name)) => {
+                let before = from.probes.get(name).copied().unwrap_or(0);
+                (probe::times(name).filter(|times| *times > before).map(|_| now)?, *delay)
+            }
+            (Awaited::Event(meant, delay), None) => {
+                let found = at.log.find(from.after, meant);
+                from.after = from.after.max(at.log.last());
+                (found?.clone(), *delay)
+            }
+            (Awaited::Whole, _) => (now, SETTLE.min(self.due.saturating_sub(at.now))),
+            (Awaited::PhasesEnded | Awaited::AnyEvent, _) => (at.have_phases_ended.then_some(now)?, 0),
+        };
+        let over = event.at_ns.saturating_add(delay);
+        Some((event, over))
+    }
+}
+
+const fn probe_of(awaited: &Awaited) -> Option<&'static str> {
+    match awaited {
+        Awaited::Event(TriggerEvent::Reached(EventTerm { kind: ReachKind::Probe(name), .. }), _) => Some(name),
+        _ => None,
+    }
+}
