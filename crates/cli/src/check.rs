@@ -9,7 +9,7 @@ use scenario::{Reading, Rejection, Severity, property_names};
 use crate::arguments::CheckArguments;
 use crate::estimate::Estimate;
 use crate::exit::USAGE;
-use crate::load::load;
+use crate::load::{load, load_any};
 use crate::terminal::Terminal;
 
 /// Activates the planted bug `name`, if there is one. Returns `false` if this build has no such bug, and reports that.
@@ -75,7 +75,7 @@ pub fn check(arguments: &CheckArguments, terminal: &mut Terminal) -> io::Result<
         }
         return Ok(0);
     }
-    let Some(readings) = read_all(&arguments.files, &arguments.sets, terminal) else { return Ok(USAGE) };
+    let Some(readings) = read_all_with(load_any, &arguments.files, &arguments.sets, terminal) else { return Ok(USAGE) };
     for (file, reading) in arguments.files.iter().zip(&readings) {
         let scenario = &reading.scenario;
         let length = scenario.phase_starts().last().copied().unwrap_or(0);

@@ -2,7 +2,7 @@
 //! no other run if it crashes.
 //!
 //! [`ChildRun`] describes a run and carries it out, and [`ChildOutcome`] has the result. The process is `simctl run`
-//! with `--one-of-many`, which prints one [`Line`].
+//! or `simctl test` with `--one-of-many`, which prints one [`Line`].
 
 use std::io::{self, Read, Write};
 use std::ops::Range;
@@ -13,7 +13,7 @@ use std::time::Duration;
 
 use report::{Verdict, command_options, shell_word};
 
-use crate::arguments::RunArguments;
+use crate::arguments::{CommandArguments, RunArguments};
 use crate::interrupt;
 use crate::line::Line;
 use crate::machine::{self, Stopwatch};
@@ -27,7 +27,7 @@ pub enum Report {
 }
 
 /// A run in a process of its own.
-#[derive(Clone, Debug)]
+#[derive(Clone)]
 pub struct ChildRun {
     /// Another build of this program that makes the run.
     pub program: Option<PathBuf>,
@@ -48,6 +48,10 @@ pub struct ChildRun {
     pub second: bool,
     /// The events to report, together with all checkpoints.
     pub window: Option<Range<u64>>,
+    /// The commands of the scenario's programs, if it has any.
+    pub commands: Option<CommandArguments>,
+    /// Counts the runs of its seed, if there are several.
+    pub turn: Option<u32>,
     /// The limit on its CPU time. The limit on wall time is five times as much.
     pub limit: Duration,
 }
@@ -91,6 +95,8 @@ impl ChildRun {
             trace: None,
             second: false,
             window: None,
+            commands: None,
+            turn: None,
             limit,
         }
     }
@@ -120,12 +126,14 @@ impl ChildRun {
     /// The command that repeats the run, for a run that printed no result.
     pub fn command(&self) -> String {
         let file = shell_word(&self.file.display().to_string());
-        format!("simctl run {file} --seed {}{}", self.seed, command_options(&self.sets, self.plant.as_deref()))
+        let run = format!("{file} --seed {}{}", self.seed, command_options(&self.sets, self.plant.as_deref()));
+        if self.commands.is_some() { format!("simctl test {run} -- COMMAND") } else { format!("simctl run {run}") }
     }
 
     fn process(&self, program: &Path) -> Command {
         let mut command = Command::new(program);
-        command.arg("run").arg(&self.file).arg("--seed").arg(self.seed.to_string()).arg("--one-of-many");
+        command.arg(if self.commands.is_some() { "test" } else { "run" });
+        command.arg(&self.file).arg("--seed").arg(self.seed.to_string()).arg("--one-of-many");
         command.arg("--out").arg(&self.out);
         for set in &self.sets {
             command.arg("--set").arg(set);
@@ -147,6 +155,10 @@ impl ChildRun {
         }
         if let Some(window) = &self.window {
             command.arg(format!("--window={}..{}", window.start, window.end));
+        }
+        if let Some(commands) = &self.commands {
+            command.arg(format!("--parent={}", std::process::id()));
+            command.args(self.turn.map(|turn| format!("--turn={turn}"))).args(commands.words());
         }
         // The process has a group of its own, so that Ctrl-C in a terminal reaches only the sweep, which lets its runs
         // finish.

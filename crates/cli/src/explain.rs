@@ -8,9 +8,10 @@ use report::{command_options, shell_word, words_of, wrap};
 use scenario::{Plan, Scenario};
 
 use crate::arguments::{ExplainArguments, ReplayArguments, SubjectArguments};
-use crate::check::read_all;
+use crate::check::read_all_with;
 use crate::diagnosis::Diagnosis;
 use crate::exit::USAGE;
+use crate::load::load_any;
 use crate::played::USUAL;
 use crate::subject::{Subject, is_run};
 use crate::terminal::Terminal;
@@ -22,7 +23,7 @@ pub fn explain(arguments: &ExplainArguments, terminal: &mut Terminal) -> io::Res
     if is_run(file) || arguments.around.is_some() {
         return of_run(arguments, terminal);
     }
-    let readings = read_all(std::slice::from_ref(&arguments.file), &arguments.sets, terminal);
+    let readings = read_all_with(load_any, std::slice::from_ref(&arguments.file), &arguments.sets, terminal);
     let Some(reading) = readings.and_then(|list| list.into_iter().next()) else { return Ok(USAGE) };
     let scenario = &reading.scenario;
     let text = match arguments.seed {

@@ -27,13 +27,23 @@ pub fn marked(name: &str, sets: &[String], plant: Option<&str>) -> String {
     options_mark(sets, plant).map_or(name.to_owned(), |mark| format!("{name}-{mark}"))
 }
 
+/// The name of a run's folder. `turn` counts the runs of a seed, if there are several.
+pub fn run_name(seed: u64, turn: Option<u32>, sets: &[String], plant: Option<&str>) -> String {
+    marked(&turn.map_or(seed.to_string(), |turn| format!("{seed}.{turn}")), sets, plant)
+}
+
+/// Where the files of a run are until [`write()`] completes its folder.
+pub fn unfinished(out: &Path, scenario: &str, name: &str) -> PathBuf {
+    out.join(scenario).join(format!(".{name}-{}", std::process::id()))
+}
+
 /// Writes every file of a run, and returns the folder.
 #[expect(clippy::disallowed_methods, reason = "the command line writes its own files")]
-pub fn write(out: &Path, result: &RunResult, files: &[(&str, Vec<u8>)]) -> io::Result<PathBuf> {
+pub fn write(out: &Path, result: &RunResult, turn: Option<u32>, files: &[(&str, Vec<u8>)]) -> io::Result<PathBuf> {
     let parent = out.join(&result.scenario);
-    let name = marked(&result.seed.to_string(), &result.sets, result.plant.as_deref());
+    let name = run_name(result.seed, turn, &result.sets, result.plant.as_deref());
     let folder = parent.join(&name);
-    let new = parent.join(format!(".{name}-{}", std::process::id()));
+    let new = unfinished(out, &result.scenario, &name);
     let save = |name: &str, bytes: &[u8]| {
         let path = new.join(name);
         let parent = path.parent().unwrap_or(&new);

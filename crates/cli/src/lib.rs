@@ -25,6 +25,7 @@ mod generated;
 mod hunt;
 mod init;
 mod interrupt;
+mod journal;
 mod judge;
 mod judged;
 mod line;

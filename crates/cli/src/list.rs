@@ -9,7 +9,7 @@ use scenario::Scenario;
 
 use crate::arguments::ListArguments;
 use crate::exit::USAGE;
-use crate::load::load;
+use crate::load::load_any;
 use crate::shipped;
 use crate::terminal::Terminal;
 
@@ -90,7 +90,7 @@ pub fn list(arguments: &ListArguments, terminal: &mut Terminal) -> io::Result<u8
     };
     let mut groups: BTreeMap<(usize, String), String> = BTreeMap::new();
     for path in &found {
-        let Ok(reading) = load(path, &[]) else {
+        let Ok(reading) = load_any(path, &[]) else {
             terminal.error(&format!("{0} has errors; `simctl check {0}` shows them", path.display()));
             continue;
         };
@@ -114,7 +114,7 @@ pub fn list(arguments: &ListArguments, terminal: &mut Terminal) -> io::Result<u8
 
 /// Prints a scenario as it is written.
 fn show(name: &Path, terminal: &mut Terminal) -> io::Result<u8> {
-    match load(name, &[]) {
+    match load_any(name, &[]) {
         Ok(reading) => {
             terminal.print(server::secret::hide(&reading.source.text).trim_end())?;
             Ok(0)

@@ -3,7 +3,8 @@
 use std::io::ErrorKind;
 use std::path::Path;
 
-use scenario::{Files, Reading, Rejection, Scenario};
+use report::shell_word;
+use scenario::{Files, Reading, Rejection, Scenario, code};
 use wavetank::Beside;
 
 use crate::estimate::within_limits;
@@ -14,9 +15,23 @@ pub fn valid(text: &str) -> Option<Scenario> {
     scenario::read("plan.toml", text.as_bytes(), &[]).ok().map(|reading| reading.scenario)
 }
 
-/// Reads a scenario from a file or from the program.
+/// Reads a scenario from a file or from the program, for a command that runs it without programs.
 pub fn load(path: &Path, sets: &[String]) -> Result<Reading, Box<Rejection>> {
+    load_any(path, sets).and_then(without_programs)
+}
+
+/// Like [`load`], but it may have programs.
+pub fn load_any(path: &Path, sets: &[String]) -> Result<Reading, Box<Rejection>> {
     load_with(scenario::read_with, path, sets)
+}
+
+fn without_programs(mut reading: Reading) -> Result<Reading, Box<Rejection>> {
+    let Some(program) = reading.scenario.programs().first() else { return Ok(reading) };
+    reading
+        .problems
+        .error(code::NOT_TOGETHER, program.name.span.clone(), "this command cannot run a scenario with a program")
+        .label(format!("run it with `simctl test {} -- COMMAND`", shell_word(&reading.source.path)));
+    Err(Box::new(Rejection { problems: reading.problems, source: reading.source }))
 }
 
 /// Like [`load`], for one of many runs whose parent has accepted the scenario.
@@ -60,7 +75,7 @@ fn load_with(read: Read, path: &Path, sets: &[String]) -> Result<Reading, Box<Re
 
 /// Reads a scenario that is in no file.
 pub fn of_text(name: &str, text: &str, sets: &[String]) -> Result<Reading, Box<Rejection>> {
-    read_text(scenario::read_with, name, text, sets)
+    read_text(scenario::read_with, name, text, sets).and_then(without_programs)
 }
 
 fn read_text(read: Read, name: &str, text: &str, sets: &[String]) -> Result<Reading, Box<Rejection>> {
@@ -71,5 +86,5 @@ fn read_text(read: Read, name: &str, text: &str, sets: &[String]) -> Result<Read
 #[cfg(test)]
 pub fn of_project(name: &str) -> Scenario {
     let file = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../scenarios").join(name);
-    load(&file, &[]).expect("a good scenario").scenario
+    load_any(&file, &[]).expect("a good scenario").scenario
 }

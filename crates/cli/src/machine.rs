@@ -111,6 +111,11 @@ fn own_cpu() -> Duration {
     ticks(&read("/proc/self/stat"), 11).unwrap_or_default()
 }
 
+/// The memory that this process holds in bytes; 0 if the kernel does not report it.
+pub fn resident_bytes() -> u64 {
+    figure("/proc/self/status", "VmRSS:").unwrap_or(0) * 1_024
+}
+
 /// The most memory that this process used in bytes; 0 if the kernel does not report it.
 fn peak_bytes() -> u64 {
     figure("/proc/self/status", "VmHWM:").unwrap_or(0) * 1_024

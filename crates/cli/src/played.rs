@@ -3,9 +3,12 @@
 use std::ops::Range;
 
 use audit::event::Stamped;
+use outside::Outside;
 use scenario::Scenario;
-use sim::{Detail, Evidence, Options, Outcome, run_with_evidence};
-use transcript::Transcript;
+use sim::{Detail, Evidence, Extras, Options, Outcome};
+use transcript::{Recorder, Transcript};
+
+use crate::journal::Journal;
 
 /// What a run with a report keeps of its traffic. That is all of most runs, and some megabytes.
 pub const USUAL: Detail = Detail { most: 1 << 16, until_ns: u64::MAX };
@@ -24,6 +27,8 @@ pub struct Played {
     pub history: Option<history::Run<'static>>,
     /// What its messages, records and log lines said. It is empty until [`Self::transcribe`] makes it.
     pub transcript: Transcript,
+    /// Stands for its programs when it is run once more.
+    pub journal: Option<Journal>,
     options: Options,
     detail: Detail,
 }
@@ -33,40 +38,40 @@ impl Played {
     pub fn run(
         scenario: &Scenario,
         options: Options,
-        detail: Detail,
+        extras: Extras<'_>,
         progress: &mut dyn FnMut(u64),
     ) -> Result<Self, String> {
-        Self::run_keeping(scenario, options, detail, false, progress)
-    }
-
-    /// The same, with a copy of the history if `keeps_history` is set.
-    pub fn run_keeping(
-        scenario: &Scenario,
-        options: Options,
-        detail: Detail,
-        keeps_history: bool,
-        progress: &mut dyn FnMut(u64),
-    ) -> Result<Self, String> {
-        let seed = options.seed;
+        let detail = extras.detail;
         let sim::Finished { outcome, evidence, history, .. } =
-            sim::carry_out(scenario, &options, detail, keeps_history, progress)
+            sim::carry_out_with(scenario, &options, extras, progress)
                 .map_err(|why| did_not_end(scenario, &options, &why))?;
-        Ok(Self {
-            plan: scenario.derive(seed),
-            outcome,
-            evidence,
-            history,
-            transcript: Transcript::default(),
-            options,
-            detail,
-        })
+        let plan = scenario.derive(options.seed);
+        Ok(Self { plan, outcome, evidence, history, transcript: Transcript::default(), journal: None, options, detail })
     }
 
-    /// Runs a plan, and makes its transcript at once.
-    pub fn transcribed(plan: &Scenario, options: Options, detail: Detail) -> Result<Self, String> {
-        let (sim::Finished { outcome, evidence, .. }, transcript) =
-            sim::transcribe(plan, &options, detail).map_err(|why| did_not_end(plan, &options, &why))?;
-        Ok(Self { plan: plan.clone(), outcome, evidence, history: None, transcript, options, detail })
+    /// Runs a plan. The journal stands for its programs. `transcribes`: whether to make its transcript at once.
+    pub fn again(
+        plan: &Scenario,
+        options: Options,
+        journal: Option<&Journal>,
+        detail: Detail,
+        transcribes: bool,
+    ) -> Result<Self, String> {
+        let recorder = transcribes.then(|| Recorder::new(detail.most, detail.until_ns));
+        let mut replay = journal.map(Journal::replay).transpose()?;
+        let mut extras = Extras::default();
+        extras.detail = detail;
+        extras.transcript = recorder.as_ref();
+        extras.outside = replay.as_mut().map(|replay| replay as &mut dyn Outside);
+        let played = Self::run(plan, options, extras, &mut |_| {})?;
+        Ok(Self { transcript: recorder.map(|it| it.finish()).unwrap_or_default(), journal: journal.cloned(), ..played })
+    }
+
+    /// The same run once more, unless it takes another course.
+    fn once_more(&self, detail: Detail, transcribes: bool) -> Option<Self> {
+        let options = Options { trace: None, record: None, ..self.options.clone() };
+        let again = Self::again(&self.plan, options, self.journal.as_ref(), detail, transcribes).ok()?;
+        (again.outcome.result.trace_hash == self.outcome.result.trace_hash).then_some(again)
     }
 
     /// Runs it once more for its transcript, unless it has that. Of a long run it keeps what led up to `until_ns`.
@@ -76,15 +81,9 @@ impl Played {
         if self.detail == detail {
             return;
         }
-        if let Ok(again) = Self::transcribed(&self.plan, self.untraced(), detail)
-            && again.outcome.result.trace_hash == self.outcome.result.trace_hash
-        {
+        if let Some(again) = self.once_more(detail, true) {
             (self.evidence, self.transcript, self.detail) = (again.evidence, again.transcript, detail);
         }
-    }
-
-    fn untraced(&self) -> Options {
-        Options { trace: None, record: None, ..self.options.clone() }
     }
 
     /// The time from which on the evidence has all traffic.
@@ -106,10 +105,8 @@ impl Played {
             return;
         }
         let detail = Detail { most, until_ns: time.end };
-        if let Ok((outcome, evidence)) = run_with_evidence(&self.plan, &self.untraced(), detail, &mut |_| {})
-            && outcome.result.trace_hash == self.outcome.result.trace_hash
-        {
-            self.evidence = evidence;
+        if let Some(again) = self.once_more(detail, false) {
+            self.evidence = again.evidence;
             self.detail = detail;
         }
     }

@@ -73,6 +73,12 @@ pub fn replay(arguments: &ReplayArguments, terminal: &mut Terminal) -> io::Resul
         terminal.error(&format!("error: {why}"));
         return Ok(Verdict::Nondeterminism.exit_code());
     }
+    if subject.journal().is_some() {
+        terminal.print(&format!(
+            "note   the journal stood for the program, which did not run; the trace is {:.8}, as it was",
+            result.trace_hash
+        ))?;
+    }
     terminal.print(&format!("again  {}", result.command()))?;
     Ok(result.verdict.exit_code())
 }

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use report::{Cost, Verdict, closing, shell_word};
 use scenario::{Reading, Scenario, timers};
-use sim::{Detail, Options, Outcome, TraceOf, check_trace};
+use sim::{Detail, Extras, Options, Outcome, TraceOf, check_trace};
 
 use crate::arguments::RunArguments;
 use crate::check::{plant, read_all_with};
@@ -123,8 +123,10 @@ fn one(arguments: &RunArguments, reading: &Reading, file: &Path, seed: u64, term
                 terminal.progress(&line);
             }
         };
-        let detail = if arguments.no_report { Detail::default() } else { USUAL };
-        Played::run_keeping(scenario, options, detail, history_file.is_some(), &mut progress)
+        let mut extras = Extras::default();
+        extras.detail = if arguments.no_report { Detail::default() } else { USUAL };
+        extras.keeps_history = history_file.is_some();
+        Played::run(scenario, options, extras, &mut progress)
     };
     terminal.clear();
     let cost = meter.cost();

@@ -23,6 +23,15 @@ pub fn write(
     diagnosis: Option<&Diagnosis>,
     cost: &Cost,
 ) -> io::Result<PathBuf> {
+    let mut all = contents(played, diagnosis, cost);
+    all.extend(
+        arguments.trace.as_ref().map(|_| ("trace.jsonl", (played.outcome.trace.join("\n") + "\n").into_bytes())),
+    );
+    folder::write(&arguments.out, &played.outcome.result, None, &all)
+}
+
+/// The name and the bytes of each file that every run has.
+pub fn contents(played: &Played, diagnosis: Option<&Diagnosis>, cost: &Cost) -> Vec<(&'static str, Vec<u8>)> {
     let result = &played.outcome.result;
     let resolved = played.plan.resolved();
     let summary = summary(result, diagnosis, Style { colour: false, verbose: true }, false);
@@ -41,7 +50,6 @@ pub fn write(
         ("token.txt", token + "\n"),
     ];
     texts.extend(diagnosis.map(|diagnosis| ("failure.json", format!("{:#}\n", serde_json::json!(diagnosis)))));
-    texts.extend(arguments.trace.as_ref().map(|_| ("trace.jsonl", played.outcome.trace.join("\n") + "\n")));
     texts.extend(
         ["plots/ramp-throughput.svg", "plots/ramp-latency.svg"]
             .into_iter()
@@ -51,5 +59,5 @@ pub fn write(
     all.retain(|(name, _)| texts.iter().all(|(own, _)| own != name));
     all.extend(texts.into_iter().map(|(name, text)| (name, text.into_bytes())));
     all.push(("env.json", env_json(result, cost, std::env::consts::OS, std::env::consts::ARCH)));
-    folder::write(&arguments.out, result, &all)
+    all
 }

@@ -9,10 +9,14 @@ use sim::{Detail, Options};
 
 use crate::arguments::SubjectArguments;
 use crate::folder;
-use crate::load::load;
+use crate::journal::{Journal, run_name};
+use crate::load::load_any;
 use crate::played::Played;
 use crate::program::build;
 use crate::token::{PREFIX, Token, build_name, digest};
+
+const NEEDS_FOLDER: &str = "a run with a program is repeated from its journal, so name it by its folder; \
+                            `simctl test` makes a new run";
 
 /// A run that can be made again.
 pub struct Subject {
@@ -27,6 +31,8 @@ pub struct Subject {
     pub trace: Option<String>,
     /// The run's folder, if it was named by that.
     pub folder: Option<PathBuf>,
+    /// What its journal must call the run, if it has programs.
+    journal_name: String,
     /// What is not as it was when the run was made, each in a sentence.
     pub differences: Vec<String>,
 }
@@ -37,7 +43,7 @@ pub fn is_run(name: &Path) -> bool {
 }
 
 fn plan_of(path: &Path, sets: &[String], seed: u64) -> Result<Scenario, String> {
-    let reading = load(path, sets)
+    let reading = load_any(path, sets)
         .map_err(|it| format!("the scenario cannot be read\n{}", it.problems.render(&it.source, false)));
     Ok(reading?.scenario.derive(seed))
 }
@@ -62,6 +68,7 @@ impl Subject {
                 plan,
                 trace: None,
                 folder: None,
+                journal_name: String::new(),
                 differences: Vec::new(),
             });
         }
@@ -106,13 +113,18 @@ impl Subject {
             differences
                 .push(format!("the scenario differs: the run had the plan {}, and {file} gives {now}", token.plan));
         }
-        Ok(Self { path, seed, sets, plant, plan, trace: Some(token.trace), folder, differences })
+        let journal_name = run_name(&token.build, seed, &token.plan);
+        Ok(Self { path, seed, sets, plant, plan, trace: Some(token.trace), folder, journal_name, differences })
     }
 
     /// Finds the run and plants its bug in this process. Unless `force` is set, a run is refused if it would not be the
     /// same.
     pub fn to_play(arguments: &SubjectArguments, force: bool) -> Result<Self, String> {
         let subject = Self::find(arguments)?;
+        if subject.folder.is_none() && !subject.plan.programs().is_empty() {
+            return Err(NEEDS_FOLDER.to_owned());
+        }
+        subject.journal().map_or(Ok(()), |journal| journal.check(&subject.journal_name))?;
         if !force && !subject.differences.is_empty() {
             let list = subject.differences.join("\n       ");
             return Err(format!("{list}\n       nothing was run; --force runs it nevertheless"));
@@ -121,14 +133,19 @@ impl Subject {
         Ok(subject)
     }
 
+    /// The journal that stands for its programs.
+    pub fn journal(&self) -> Option<Journal> {
+        self.folder.as_deref().filter(|_| !self.plan.programs().is_empty()).map(Journal::in_folder)
+    }
+
     /// Makes the run in this process.
     pub fn play(&self, detail: Detail) -> io::Result<Played> {
-        Played::run(&self.plan, self.options(), detail, &mut |_| {}).map_err(io::Error::other)
+        Played::again(&self.plan, self.options(), self.journal().as_ref(), detail, false).map_err(io::Error::other)
     }
 
     /// The same, with a transcript.
     pub fn transcribe(&self, detail: Detail) -> io::Result<Played> {
-        Played::transcribed(&self.plan, self.options(), detail).map_err(io::Error::other)
+        Played::again(&self.plan, self.options(), self.journal().as_ref(), detail, true).map_err(io::Error::other)
     }
 
     fn options(&self) -> Options {

@@ -11,12 +11,14 @@
 
 mod bridge;
 mod instance;
+mod journal;
 mod relay;
 mod response;
 mod seam;
 
 pub use bridge::{Bridge, Happening, Note};
 pub use instance::{Instance, Status};
+pub use journal::{Recording, Replay, check_journal};
 pub use response::Response;
 pub use seam::{Exit, Input, Output, Outside, Signal};
 pub use world::{PortState, Time};

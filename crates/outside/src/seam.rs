@@ -5,6 +5,7 @@
 use std::fmt;
 
 use protocol::Bytes;
+use serde::{Deserialize, Deserializer, Serialize, Serializer};
 use world::{PortState, Time};
 
 use crate::response::Response;
@@ -22,13 +23,17 @@ pub trait Outside {
 }
 
 /// What comes into the world.
-#[derive(Clone, PartialEq, Eq, Hash, Debug)]
+#[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 #[non_exhaustive]
 pub enum Input {
     /// An instance has connected to its port for a broker. No two connections have the same number.
     Connected { connection: u64, host: String, server: String },
     /// The instance has sent these.
-    Bytes { connection: u64, bytes: Bytes },
+    Bytes {
+        connection: u64,
+        #[serde(serialize_with = "write_bytes", deserialize_with = "read_bytes")]
+        bytes: Bytes,
+    },
     /// The instance has closed the connection.
     Closed { connection: u64 },
     /// A line of its output that claims something.
@@ -43,8 +48,16 @@ pub enum Input {
     Interrupted { why: String },
 }
 
+fn write_bytes<S: Serializer>(bytes: &Bytes, serializer: S) -> Result<S::Ok, S::Error> {
+    serializer.serialize_bytes(bytes)
+}
+
+fn read_bytes<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Bytes, D::Error> {
+    <&[u8]>::deserialize(deserializer).map(Bytes::copy_from_slice)
+}
+
 /// How a process has ended.
-#[derive(Clone, PartialEq, Eq, Hash, Debug)]
+#[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 #[non_exhaustive]
 pub enum Exit {
     Code(i32),

@@ -1,9 +1,23 @@
 //! The command that repeats a run.
 
+use scenario::{Life, Scenario};
+
 /// `--set` and `--plant` of the command that repeats a run, each after a blank.
 pub fn command_options(sets: &[String], plant: Option<&str>) -> String {
     let sets = sets.iter().map(|set| format!(" --set {}", shell_word(set)));
     sets.chain(plant.map(|plant| format!(" --plant {plant}"))).collect()
+}
+
+/// The end of a `simctl test` for the programs of a scenario, after a blank. It has the word `COMMAND` in place of each
+/// command, since those may hold secrets. `None` if there are no programs.
+pub fn command_places(scenario: &Scenario) -> Option<String> {
+    let programs = scenario.programs();
+    let main = programs.iter().find(|program| program.life != Life::AtEnd);
+    let others = programs.iter().filter(|program| Some(*program) != main).map(|program| match &*program.name.value {
+        "verify" if program.life == Life::AtEnd => " --verify COMMAND".to_owned(),
+        name => format!(" --program {name}=COMMAND"),
+    });
+    (!programs.is_empty()).then(|| others.chain(main.map(|_| " -- COMMAND".to_owned())).collect())
 }
 
 /// Eight hexadecimal digits that identify the options that change a run. `None` if there are none.

@@ -31,7 +31,7 @@ mod usage;
 mod whose;
 
 pub use circumstances::{AcksRow, Conditions, OutageRow, OverloadRow};
-pub use command::{command_options, options_mark, shell_word};
+pub use command::{command_options, command_places, options_mark, shell_word};
 pub use csv::{as_text, csv_line};
 pub use files::{env_json, files, seconds, trace_line};
 pub use format::{bytes, count, duration, percent, rate, words_of, wrap};

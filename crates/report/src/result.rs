@@ -333,11 +333,12 @@ pub struct RunResult {
 impl RunResult {
     /// The command that repeats the run.
     pub fn command(&self) -> String {
-        let mut command = format!("simctl run {} --seed {}", shell_word(&self.path), self.seed);
-        command.push_str(&command_options(&self.sets, self.plant.as_deref()));
-        command.push_str(" --expect trace:");
-        command.push_str(&self.trace_hash[..self.trace_hash.len().min(8)]);
-        command
+        let options = command_options(&self.sets, self.plant.as_deref());
+        let run = format!("{} --seed {}{options}", shell_word(&self.path), self.seed);
+        match &self.usage.command_places {
+            Some(places) => format!("simctl test {run}{places}"),
+            None => format!("simctl run {run} --expect trace:{:.8}", self.trace_hash),
+        }
     }
 
     /// The violation that is reported first. Violations that follow from others come last: a quorum that broke its

@@ -6,6 +6,7 @@ use scenario::Scenario;
 use scenario::hardware::machine_of;
 use serde::Serialize;
 
+use crate::command::command_places;
 use crate::format::duration;
 use crate::measure::Delivery;
 use crate::programs::ProgramRow;
@@ -21,6 +22,9 @@ pub struct Usage {
     pub trust: String,
     /// Whose conduct and CPU prices the figures have; `None` without a cluster.
     pub whose: Option<Whose>,
+    /// See [`command_places`].
+    #[serde(skip)]
+    pub command_places: Option<String>,
     pub requests: u64,
     pub network_bytes: u64,
     pub disk_operations: u64,
@@ -71,6 +75,7 @@ impl Usage {
             machine: (!costs.are_none()).then(|| parts.join(", ")),
             trust,
             whose: Whose::of(scenario),
+            command_places: command_places(scenario),
             ..Self::default()
         }
     }

@@ -18,6 +18,6 @@ pub struct Limits {
     pub max_run_cpu: Duration,
 }
 
-fn size(text: &str) -> Result<u64, String> {
+pub(super) fn size(text: &str) -> Result<u64, String> {
     scenario::units::size(text).map_err(|why| format!("{}; a size is like 64GiB", why.title))
 }

@@ -26,7 +26,7 @@ pub use hunt::HuntArguments;
 pub use limits::Limits;
 pub use study::{ReplayArguments, ShrinkArguments, Slowest, SubjectArguments, WhyArguments};
 pub use sweep::{MergeArguments, MessageFormat, ReportCommand, SweepArguments};
-pub use test::TestArguments;
+pub use test::{CommandArguments, TestArguments};
 use values::{instant, set, time, trace_prefix, window};
 
 /// The program.
@@ -37,6 +37,7 @@ use values::{instant, set, time, trace_prefix, window};
     about = "Runs a Kafka-protocol cluster in a simulated world, injects faults, and checks its guarantees",
     after_help = "Examples:
   simctl run leader-failover --seed 42                  run one scenario, in any folder
+  simctl test -- python3 app.py                         your own program under ordinary faults
   simctl init first.toml                                write a first scenario of your own
   simctl sweep scenarios/swarm.toml --seeds 1..301      many seeds, and a table of them
   simctl run scenarios/kip-101.toml --plant trunc_to_hw watch a historical bug lose a record
@@ -126,6 +127,7 @@ impl Command {
         let (cluster, sets) = match self {
             Self::Run(RunArguments { cluster, sets, .. })
             | Self::Sweep(SweepArguments { cluster, sets, .. })
+            | Self::Test(TestArguments { cluster, sets, .. })
             | Self::Bench(BenchArguments { cluster, sets, .. })
             | Self::Size(SizeArguments { cluster, sets, .. })
             | Self::Hunt(HuntArguments { cluster, sets, .. })

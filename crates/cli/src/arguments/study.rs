@@ -7,6 +7,7 @@ use clap::{Args, ValueEnum};
 use server::paths::typed;
 
 use super::cluster::ClusterOptions;
+use super::test::CommandArguments;
 use super::values::{at_least_one, instant, record, set, time};
 
 /// Names one run.
@@ -34,6 +35,7 @@ pub struct SubjectArguments {
   simctl shrink results/runs/swarm/1337                   writes results/runs/swarm/1337.shrunk.toml
   simctl shrink swarm --seed 1337 -o small.toml           the same run, by scenario and seed
   simctl shrink results/runs/latest --budget 60s          at most a minute of CPU time
+  simctl shrink results/runs/latest -- python3 app.py     a run of `simctl test`
 
 Ctrl-C writes the smallest scenario so far. The exit code is 0 if a scenario was written and fails
 twice in the same way, and 4 if the run has no failure to shrink.")]
@@ -49,6 +51,8 @@ pub struct ShrinkArguments {
     /// How many runs are active at a time; by default one for each core
     #[arg(long, value_name = "N", value_parser = at_least_one)]
     pub jobs: Option<usize>,
+    #[command(flatten)]
+    pub commands: CommandArguments,
 }
 
 /// `simctl replay`.

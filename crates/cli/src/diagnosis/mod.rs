@@ -42,6 +42,9 @@ pub struct Diagnosis {
     /// The options with which `simctl replay` shows more, each behind a blank.
     #[serde(default)]
     pub replay: String,
+    /// What stands for the commands of programs in `simctl shrink`.
+    #[serde(default, skip_serializing_if = "String::is_empty")]
+    command_places: String,
 }
 
 impl Diagnosis {
@@ -73,7 +76,8 @@ impl Diagnosis {
         }
         root.at_ns = first.at_ns.or(root.at_ns);
         played.transcribe(root.at_ns.map_or(u64::MAX, |at_ns| at_ns.saturating_add(10 * SECOND)));
-        let mut diagnosis = Self { check, failure, replay: String::new() };
+        let command_places = played.outcome.result.usage.command_places.clone().unwrap_or_default();
+        let mut diagnosis = Self { check, failure, replay: String::new(), command_places };
         diagnosis.tell(&Scene::of(played), &first.check, root);
         if first.check == CRASH {
             let later = later.iter().map(|it| ("later".to_owned(), format!("{} — {}", it.check, it.claim)));
@@ -123,7 +127,8 @@ impl Diagnosis {
 
     /// The commands with which to go on. `run` names the run in them.
     pub fn next(&self, run: &str) -> String {
-        format!("next   simctl shrink {run}\n       simctl replay {run}{}", self.replay)
+        let places = &self.command_places;
+        format!("next   simctl shrink {run}{places}\n       simctl replay {run}{}", self.replay)
     }
 }
 

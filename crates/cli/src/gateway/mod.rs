@@ -6,6 +6,8 @@
 
 mod connection;
 pub mod keeper;
+mod limits;
+mod log;
 mod port;
 mod process;
 
@@ -14,12 +16,15 @@ use std::io;
 use std::os::fd::{AsFd, BorrowedFd};
 use std::time::{Duration, Instant, SystemTime};
 
-use outside::{Exit, Input, Output, Outside, Time};
+use outside::{Exit, Input, Output, Outside, Signal, Time};
 use runtime::Address;
 use rustix::event::{PollFd, PollFlags, Timespec, poll};
 
 use crate::interrupt;
 use connection::Connection;
+pub use limits::ADDRESS_IN_USE;
+use limits::{CONNECTIONS_MAX, Limits};
+pub use log::Log;
 use port::Port;
 pub use process::Launch;
 use process::Process;
@@ -30,8 +35,6 @@ const LONGEST_SLEEP: u64 = 50_000_000;
 const LOOK_EVERY: u64 = 200_000;
 /// A world that is so many ns behind the wall clock is told so.
 const BEHIND: u64 = 100_000_000;
-/// The most connections of all instances together. Further ones are reset.
-const CONNECTIONS_MAX: usize = 900;
 
 /// What a descriptor in the `poll` belongs to.
 enum Source {
@@ -57,7 +60,10 @@ pub struct Gateway {
     looked: Time,
     /// The most that the world was behind since it last kept pace.
     behind_ns: u64,
+    limits: Limits,
     is_interrupted: bool,
+    /// Whether it takes nothing more from the programs but their ends.
+    has_given_up: bool,
 }
 
 impl Gateway {
@@ -72,8 +78,15 @@ impl Gateway {
             origin: None,
             looked: Time(0),
             behind_ns: 0,
+            limits: Limits::new(u64::MAX),
             is_interrupted: false,
+            has_given_up: false,
         }
+    }
+
+    /// Ends the run once this process holds so many bytes, or its inputs have as many.
+    pub fn limit_memory(&mut self, bytes: u64) {
+        self.limits = Limits::new(bytes);
     }
 
     /// The addresses of the brokers for an instance, as `bootstrap.servers` takes them.
@@ -97,6 +110,12 @@ impl Gateway {
         }
     }
 
+    /// Ends a run that cannot go on. Its processes get no time to finish.
+    fn give_up(&mut self, why: String) {
+        self.interrupt(why);
+        self.has_given_up = true;
+    }
+
     /// The port of an instance for a broker, which is opened if need be.
     fn port(&mut self, host: &str, server: &str) -> io::Result<&mut Port> {
         use std::collections::btree_map::Entry;
@@ -108,7 +127,7 @@ impl Gateway {
 
     fn address(&mut self, host: &str, server: &str) -> Option<Address> {
         let address = self.port(host, server).map(|port| port.address());
-        address.map_err(|error| self.interrupt(format!("failed to open a port: {error}"))).ok()
+        address.map_err(|error| self.give_up(format!("failed to open a port: {error}"))).ok()
     }
 
     /// Sleeps until there is something to read or room to write, at most for `timeout`.
@@ -118,8 +137,12 @@ impl Gateway {
         wanted.extend(ports.map(|(index, port)| (Source::Port(index), port.as_fd(), PollFlags::IN)));
         let connections = self.connections.iter().filter(|(_, it)| !it.wants().is_empty());
         wanted.extend(connections.map(|(id, it)| (Source::Connection(*id), it.as_fd(), it.wants())));
+        if self.has_given_up {
+            wanted.clear();
+        }
         for (index, process) in self.processes.iter().enumerate() {
-            wanted.extend(process.descriptors().map(|(which, it)| (Source::Process(index, which), it, PollFlags::IN)));
+            let descriptors = process.descriptors(!self.has_given_up);
+            wanted.extend(descriptors.map(|(which, it)| (Source::Process(index, which), it, PollFlags::IN)));
         }
         let mut descriptors: Vec<_> =
             wanted.iter().map(|(_, it, flags)| PollFd::from_borrowed_fd(*it, *flags)).collect();
@@ -131,21 +154,31 @@ impl Gateway {
         Ok(ready.map(|((source, ..), _)| source).collect())
     }
 
+    /// Takes a connection from a port. `Err` says why the run cannot go on.
+    fn accept(&mut self, index: usize) -> Result<Option<Input>, String> {
+        let ((host, server), port) = self.ports.iter().nth(index).expect("a port that was polled");
+        let accepted = port.accept().map_err(|error| format!("failed to accept a connection of {host}: {error}"))?;
+        let Some(socket) = accepted else { return Ok(None) };
+        if self.connections.len() >= CONNECTIONS_MAX {
+            return Err(format!(
+                "{host} opens a connection beyond the limit of {CONNECTIONS_MAX} for all instances: does it close its clients?"
+            ));
+        }
+        self.last_connection += 1;
+        let connection = self.last_connection;
+        self.connections.insert(connection, Connection::new(socket, host));
+        Ok(Some(Input::Connected { connection, host: host.clone(), server: server.clone() }))
+    }
+
     /// Waits for at most `timeout`, and queues what has come.
     fn look(&mut self, timeout: Duration) -> io::Result<()> {
         let mut inputs = Vec::new();
         for source in self.ready(timeout)? {
             match source {
-                Source::Port(index) => {
-                    let ((host, server), port) = self.ports.iter().nth(index).expect("a port that was polled");
-                    let Some(socket) = port.accept()?.filter(|_| self.connections.len() < CONNECTIONS_MAX) else {
-                        continue;
-                    };
-                    self.last_connection += 1;
-                    let connection = self.last_connection;
-                    self.connections.insert(connection, Connection::new(socket, host));
-                    inputs.push(Input::Connected { connection, host: host.clone(), server: server.clone() });
-                }
+                Source::Port(index) => match self.accept(index) {
+                    Ok(input) => inputs.extend(input),
+                    Err(why) => self.give_up(why),
+                },
                 Source::Connection(id) => {
                     if !self.connections.get_mut(&id).is_some_and(|connection| connection.go_on(id, &mut inputs)) {
                         self.connections.remove(&id);
@@ -156,7 +189,9 @@ impl Gateway {
         }
         self.processes.retain(|process| !process.has_ended());
         self.looked = self.clock();
+        let verdict = self.limits.admit(&inputs, self.looked);
         self.inputs.extend(inputs.into_iter().map(|input| (self.looked, input)));
+        verdict.unwrap_or_else(|why| self.give_up(why));
         if interrupt::is_requested() {
             self.interrupt("interrupted".to_owned());
         }
@@ -210,7 +245,7 @@ impl Outside for Gateway {
                 return None;
             }
             if let Err(error) = self.look(Duration::from_nanos(next.0.saturating_sub(clock.0).min(LONGEST_SLEEP))) {
-                self.interrupt(format!("failed to serve the ports: {error}"));
+                self.give_up(format!("failed to serve the ports: {error}"));
             }
             if self.inputs.is_empty() && next <= self.looked {
                 return None;
@@ -222,14 +257,15 @@ impl Outside for Gateway {
         match output {
             Output::Port { host, server, state } => {
                 if let Err(error) = self.port(&host, &server).and_then(|port| port.set(state)) {
-                    self.interrupt(format!("the port of {host} for {server} failed: {error}"));
+                    self.give_up(format!("the port of {host} for {server} failed: {error}"));
                 }
             }
             Output::Start { host, start } => self.start(host, start),
             Output::Signal { host, start, signal } if self.launches.contains_key(&host) => {
+                let signal = if self.has_given_up && signal == Signal::Terminate { Signal::Kill } else { signal };
                 self.processes.iter_mut().filter(|process| process.is(&host, start)).for_each(|it| it.signal(signal));
             }
-            Output::Signal { host, start, signal: outside::Signal::Terminate | outside::Signal::Kill } => {
+            Output::Signal { host, start, signal: Signal::Terminate | Signal::Kill } => {
                 self.push(Input::Exited { host, start, exit: Exit::Code(0), last_lines: String::new() });
             }
             Output::Response { connection, response } => {

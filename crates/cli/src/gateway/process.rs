@@ -1,6 +1,7 @@
 //! One process of an instance, under its [`keeper`], and the lines that it prints.
 
-use std::collections::{BTreeMap, VecDeque};
+use std::cell::RefCell;
+use std::collections::BTreeMap;
 use std::ffi::OsString;
 use std::fs::File;
 use std::io::{self, Read, Write};
@@ -8,24 +9,28 @@ use std::os::fd::{AsFd, BorrowedFd, OwnedFd};
 use std::os::unix::net::UnixStream;
 use std::os::unix::process::CommandExt;
 use std::process::{Child, Command, Stdio};
+use std::rc::Rc;
 
 use outside::{Input, Signal};
 use scenario::Says;
 
 use crate::gateway::keeper;
+use crate::gateway::log::Log;
 
-/// The rest of a longer line is dropped.
+/// The rest of a longer line is dropped. No more is read at a time, so that the world is not held up.
 const LINE_MAX: usize = 16 << 10;
+/// A pipe holds no more than so many reads take.
+const PIPE_READS: usize = 65;
 /// So many lines, each with so many characters, are kept for the message about the end of a process.
 const LAST_LINES: (usize, usize) = (5, 300);
 
 /// How the processes of an instance are started.
-#[derive(Clone, Debug)]
 pub struct Launch {
     pub command: Vec<OsString>,
     /// Added to the environment of `simctl`. Values may have `{bootstrap}` and `{instance}`.
     pub env: BTreeMap<String, String>,
     pub says: Says,
+    pub log: Rc<RefCell<Log>>,
 }
 
 /// Standard output or standard error.
@@ -39,11 +44,13 @@ pub struct Process {
     host: String,
     start: u32,
     says: Says,
+    log: Rc<RefCell<Log>>,
     keeper: Child,
     socket: UnixStream,
     /// `None` after its end.
     streams: [Option<Stream>; 2],
-    last_lines: VecDeque<String>,
+    /// The latest first.
+    last_lines: Vec<String>,
     has_ended: bool,
 }
 
@@ -72,8 +79,9 @@ impl Process {
             rustix::io::ioctl_fionbio(pipe, true)?;
         }
         let streams = pipes.map(|pipe| Some(Stream { pipe: pipe?.into(), line: Vec::new() }));
-        let (host, says) = (host.to_owned(), launch.says.clone());
-        Ok(Self { host, start, says, keeper, socket, streams, last_lines: VecDeque::new(), has_ended: false })
+        let (host, says, log) = (host.to_owned(), launch.says.clone(), Rc::clone(&launch.log));
+        log.borrow_mut().add(format!("[simctl] process {start} starts\n").as_bytes());
+        Ok(Self { host, start, says, log, keeper, socket, streams, last_lines: Vec::new(), has_ended: false })
     }
 
     pub fn is(&self, host: &str, start: u32) -> bool {
@@ -97,8 +105,9 @@ impl Process {
     }
 
     /// What is to be polled, each with its number for [`Self::read`]: the streams, and then the keeper's socket.
-    pub fn descriptors(&self) -> impl Iterator<Item = (usize, BorrowedFd<'_>)> {
-        let streams = self.streams.iter().map(|stream| Some(stream.as_ref()?.pipe.as_fd()));
+    pub fn descriptors(&self, with_streams: bool) -> impl Iterator<Item = (usize, BorrowedFd<'_>)> {
+        let streams =
+            self.streams.iter().map(move |stream| Some(stream.as_ref().filter(|_| with_streams)?.pipe.as_fd()));
         streams.chain([Some(self.socket.as_fd())]).enumerate().filter_map(|(which, it)| Some((which, it?)))
     }
 
@@ -112,47 +121,51 @@ impl Process {
         drop(self.socket.read_to_end(&mut report));
         drop(self.keeper.wait());
         for which in 0..self.streams.len() {
-            // A pipe holds no more than one read takes. The second one finds its end.
-            (0..2).for_each(|_| self.read_lines(which, inputs));
+            (0..PIPE_READS).for_each(|_| self.read_lines(which, inputs));
         }
         let (host, exit) = (self.host.clone(), keeper::exit_of(&String::from_utf8_lossy(&report)));
-        let last_lines = self.last_lines.make_contiguous().join("\n");
+        self.log.borrow_mut().add(format!("[simctl] process {} {exit}\n", self.start).as_bytes());
+        self.last_lines.reverse();
+        let last_lines = self.last_lines.join("\n");
         inputs.push(Input::Exited { host, start: self.start, exit, last_lines });
         self.has_ended = true;
     }
 
     fn read_lines(&mut self, which: usize, inputs: &mut Vec<Input>) {
         let Some(mut stream) = self.streams[which].take() else { return };
-        let mut buffer = [0; 64 << 10];
-        let length = match stream.pipe.read(&mut buffer) {
+        let mut buffer = [0; LINE_MAX];
+        let read = match stream.pipe.read(&mut buffer) {
+            Ok(0) if stream.line.is_empty() => return,
             // A line without its end may have been cut by a kill, so it claims nothing.
-            Ok(0) => return self.remember(&String::from_utf8_lossy(&stream.line)),
-            Ok(length) => length,
-            Err(_) => 0,
+            Ok(0) => return self.remember(&[&stream.line[..], b"\n"].concat()),
+            Ok(length) => &buffer[..length],
+            Err(_) => &[],
         };
-        for piece in buffer[..length].split_inclusive(|byte| *byte == b'\n') {
-            stream.line.extend(piece.iter().take(LINE_MAX - stream.line.len()));
-            if piece.ends_with(b"\n") {
-                let line = String::from_utf8_lossy(&stream.line);
-                let line = line.trim_end_matches(['\n', '\r']);
-                if self.says.is_claim(line) {
-                    inputs.push(Input::Line { host: self.host.clone(), start: self.start, text: line.to_owned() });
-                }
-                self.remember(line);
-                stream.line.clear();
+        let is_end = |byte: &u8| *byte == b'\n';
+        let first = read.iter().position(is_end).unwrap_or(read.len());
+        stream.line.extend_from_slice(&read[..first.min(LINE_MAX - stream.line.len())]);
+        if let Some(last) = read.iter().rposition(is_end) {
+            let mut lines = std::mem::replace(&mut stream.line, read[last + 1..].to_vec());
+            lines.extend_from_slice(&read[first..=last]);
+            self.remember(&lines);
+            if self.says != Says::default() {
+                let lines = String::from_utf8_lossy(&lines);
+                let claim =
+                    |text: &str| Input::Line { host: self.host.clone(), start: self.start, text: text.to_owned() };
+                inputs.extend(lines.lines().filter(|line| self.says.is_claim(line)).map(claim));
             }
         }
         self.streams[which] = Some(stream);
     }
 
-    fn remember(&mut self, line: &str) {
-        if line.trim().is_empty() {
-            return;
-        }
-        if self.last_lines.len() == LAST_LINES.0 {
-            self.last_lines.pop_front();
-        }
-        self.last_lines.push_back(line.chars().take(LAST_LINES.1).collect());
+    /// Takes whole lines.
+    fn remember(&mut self, lines: &[u8]) {
+        self.log.borrow_mut().add(lines);
+        let lines = String::from_utf8_lossy(lines);
+        let shown = |line: &str| line.chars().take(LAST_LINES.1).collect::<String>().replace(char::is_control, " ");
+        let latest = lines.lines().rev().filter(|line| !line.trim().is_empty()).take(LAST_LINES.0);
+        self.last_lines.splice(..0, latest.map(shown));
+        self.last_lines.truncate(LAST_LINES.0);
     }
 }
 

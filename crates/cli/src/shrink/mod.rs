@@ -16,15 +16,19 @@ use report::{Verdict, duration, words_of, wrap};
 use serde::Serialize;
 
 use crate::arguments::ShrinkArguments;
-use crate::child::{ChildRun, Report};
+use crate::child::{ChildOutcome, ChildRun, Report};
 use crate::diagnosis::Diagnosis;
 use crate::exit::INTERRUPTED;
+use crate::line::Line;
 use crate::subject::Subject;
 use crate::symptom::OBJECTIVE;
 use crate::terminal::Terminal;
-use crate::{folder, interrupt, pool, shipped, times};
+use crate::{folder, interrupt, pool, shipped, test, times};
 use case::Case;
-use search::{Search, fails_like};
+use search::{Search, TRIES, fails_like};
+
+/// The number of runs that show how often a scenario with programs fails.
+const RATE_RUNS: usize = 10;
 
 /// A shrunk scenario that was written and verified.
 #[derive(Clone, Debug, Serialize)]
@@ -57,10 +61,27 @@ pub fn smallest(arguments: &ShrinkArguments, terminal: &mut Terminal) -> io::Res
         Ok(found) => found,
         Err(why) => return Ok(Err(terminal.refuse(&why))),
     };
+    let has_programs = !subject.plan.programs().is_empty();
+    if !has_programs && arguments.commands.are_given() {
+        return Ok(Err(terminal.refuse("this run has no program, so it takes no command")));
+    }
+    if let Err(why) = test::assign(&arguments.commands, &subject.plan) {
+        return Ok(Err(terminal.refuse(&why)));
+    }
     subject.differences.iter().for_each(|difference| terminal.error(&format!("note: {difference}")));
-    let child =
+    let mut child =
         ChildRun { plant: subject.plant.clone(), out, ..ChildRun::new(&file, subject.seed, Duration::from_secs(300)) };
-    let outcome = ChildRun { text: Some(subject.plan.resolved()), ..child.clone() }.run()?;
+    let (mut at_once, mut tries) = (pool::jobs(arguments.jobs), 1);
+    if has_programs {
+        (child.commands, child.limit) = (Some(arguments.commands.clone()), test::time_limit(&subject.plan));
+        (at_once, tries) = (test::at_once(arguments.jobs), TRIES);
+    }
+    let whole = ChildRun { text: Some(subject.plan.resolved()), ..child.clone() };
+    let mut outcome = ChildOutcome::default();
+    pool::in_order(tries as usize, at_once, &|_| whole.run(), &mut |_, next| {
+        outcome = next;
+        outcome.line.as_ref().is_none_or(|line| line.symptoms.is_empty())
+    })?;
     let why = if outcome.line.is_some() { "it breaks no promise and misses no objective" } else { &outcome.last_line };
     let Some(line) = outcome.line.clone().filter(|line| !line.symptoms.is_empty()) else {
         terminal.error(&format!("there is nothing to shrink in {}: {why}", subject.words()));
@@ -72,9 +93,10 @@ pub fn smallest(arguments: &ShrinkArguments, terminal: &mut Terminal) -> io::Res
     terminal.print_result(&row("", &first.sizes().map(|(name, _)| (name, name.to_owned()))));
     terminal.print_result(&row("before", &first.sizes()));
     // A smaller plan that takes much longer than the first one hangs.
-    let trial = ChildRun { limit: Duration::from_secs(10) + 5 * outcome.cpu(), ..child.clone() };
+    let limit = if has_programs { child.limit } else { Duration::from_secs(10) + 5 * outcome.cpu() };
+    let trial = ChildRun { limit, ..child.clone() };
     let mut on_smaller = |case: &Case| terminal.progress(&row("so far", &case.sizes()));
-    let mut search = Search::new(first.clone(), &trial, pool::jobs(arguments.jobs), &mut on_smaller);
+    let mut search = Search::new(first.clone(), &trial, at_once, &mut on_smaller);
     search.run(arguments.budget)?;
     let end = if search.is_out_of_time() { "stopped early; it can be shrunk again" } else { "nothing smaller failed" };
     let Search { best, runs, spent, .. } = search;
@@ -84,7 +106,19 @@ pub fn smallest(arguments: &ShrinkArguments, terminal: &mut Terminal) -> io::Res
     let scenario = text(&best, &subject, &child);
     folder::save(&file, scenario.as_bytes())?;
     terminal.print_result(&format!("wrote  {}", file.display()));
-    verify(&best, scenario, &child, terminal)
+    let Some(verified) = (if has_programs { rate(&best, &child, at_once)? } else { verify(&best, &child)? }) else {
+        let (why, verdict) = if has_programs {
+            (
+                format!("in the same way in {RATE_RUNS} runs; try {} with --repeat", child.command()),
+                Verdict::Inconclusive,
+            )
+        } else {
+            (format!("twice in the same way; try {} --twice", child.command()), Verdict::Nondeterminism)
+        };
+        terminal.error(&format!("error: the file did not fail {why}"));
+        return Ok(Err(verdict.exit_code()));
+    };
+    Ok(Ok(conclude(&best, scenario, verified, &child, terminal)))
 }
 
 fn row(head: &str, sizes: &[(&str, String)]) -> String {
@@ -144,15 +178,22 @@ fn text(case: &Case, subject: &Subject, child: &ChildRun) -> String {
         + "\n"
 }
 
+/// What the runs of the written file have shown.
+struct Verified {
+    /// A run that has failed and has a folder, with its turn.
+    line: Line,
+    turn: Option<u32>,
+    facts: Vec<String>,
+}
+
 /// Runs the file twice, once without the planted bug, and with other seeds.
-fn verify(case: &Case, scenario: String, child: &ChildRun, terminal: &mut Terminal) -> io::Result<Result<Shrunk, u8>> {
+fn verify(case: &Case, child: &ChildRun) -> io::Result<Option<Verified>> {
     let same = |child: ChildRun| {
         io::Result::Ok(child.run()?.line.filter(|it| fails_like(it, case) && it.trace == case.line.trace))
     };
     let (Some(line), Some(_)) = (same(ChildRun { report: Report::Always, ..child.clone() })?, same(child.again())?)
     else {
-        terminal.error(&format!("error: the file did not fail twice in the same way; try {} --twice", child.command()));
-        return Ok(Err(Verdict::Nondeterminism.exit_code()));
+        return Ok(None);
     };
     let mut facts = vec!["it fails twice with the same trace".to_owned()];
     if child.plant.is_some() {
@@ -167,11 +208,32 @@ fn verify(case: &Case, scenario: String, child: &ChildRun, terminal: &mut Termin
         }
         facts.push(format!("{failed} of 10 other seeds fail in the same way"));
     }
+    Ok(Some(Verified { line, turn: None, facts }))
+}
+
+/// Counts how often the file fails with its programs, which no seed decides.
+fn rate(case: &Case, child: &ChildRun, at_once: usize) -> io::Result<Option<Verified>> {
+    let turn = |index: usize| Some(index as u32 + 1);
+    let run = |index| ChildRun { turn: turn(index), report: Report::UnlessPassed, ..child.clone() }.run();
+    let (mut runs, mut failed) = (0, Vec::new());
+    pool::run(RATE_RUNS, at_once, &run, &mut |result| {
+        if let Some((index, outcome)) = result {
+            runs += 1;
+            failed.extend(outcome.line.filter(|line| fails_like(line, case)).map(|line| (line, turn(index))));
+        }
+        !interrupt::is_requested()
+    })?;
+    let facts = vec![format!("it failed {} of {runs} times in the same way", failed.len())];
+    Ok(failed.pop().map(|(line, turn)| Verified { line, turn, facts }))
+}
+
+fn conclude(case: &Case, scenario: String, verified: Verified, child: &ChildRun, terminal: &mut Terminal) -> Shrunk {
+    let Verified { line, turn, facts } = verified;
     terminal.print_result(&wrap("       ", &words_of(&facts.join("; ")), " ", 100).join("\n"));
     if let Some(diagnosis) = &line.diagnosis {
         terminal.print_result(&format!("\n{}\n", diagnosis.text(terminal.style(false))));
     }
-    let folder = format!("{}/{}", case.plan.name, folder::marked(&child.seed.to_string(), &[], child.plant.as_deref()));
+    let folder = format!("{}/{}", case.plan.name, folder::run_name(child.seed, turn, &[], child.plant.as_deref()));
     terminal.print_result(&format!(
         "page   {}\nrepro  {}",
         child.out.join(&folder).join("report.html").display(),
@@ -180,5 +242,5 @@ fn verify(case: &Case, scenario: String, child: &ChildRun, terminal: &mut Termin
     let faults = case.plan.faults.len();
     let brokers = case.plan.cluster.brokers;
     let size = format!("faults {faults}, brokers {brokers}, phases {}", duration(case::length(&case.plan)));
-    Ok(Ok(Shrunk { scenario, size, command: line.command, folder, diagnosis: line.diagnosis }))
+    Shrunk { scenario, size, command: line.command, folder, diagnosis: line.diagnosis }
 }

@@ -21,6 +21,9 @@ use crate::{interrupt, pool};
 /// A plan that was tried with so many seeds gets no more.
 const SEEDS_ENOUGH: u64 = 48;
 
+/// A plan with programs is tried so often, since no seed decides what they do.
+pub const TRIES: u64 = 3;
+
 /// Makes plans that are smaller than that of a case, the most promising one first.
 type Step<'a> = &'a dyn Fn(&Case) -> Vec<Scenario>;
 
@@ -70,6 +73,9 @@ impl<'a> Search<'a> {
     /// Searches until nothing smaller fails, or this much CPU time is spent.
     pub fn run(&mut self, budget: Duration) -> io::Result<()> {
         self.limit = budget;
+        if self.child.commands.is_some() {
+            return self.with_programs();
+        }
         // Less load, less time or another cluster would miss an objective for other reasons.
         if self.best.line.symptoms[0].check == OBJECTIVE {
             self.fewer_faults()?;
@@ -89,6 +95,17 @@ impl<'a> Search<'a> {
         self.outline()?;
         // Other timeouts and fewer clients may have made room for less time.
         self.with_more_seeds(4)
+    }
+
+    /// Runs with programs take wall time, and programs rely on their cluster and topics. So only faults and time go.
+    fn with_programs(&mut self) -> io::Result<()> {
+        self.seeds = TRIES;
+        self.fewer_faults()?;
+        if self.best.line.symptoms[0].check != OBJECTIVE {
+            self.apply(&time::earlier_end)?;
+            self.apply(&|case| time::closer(case).into_iter().take(2).collect())?;
+        }
+        Ok(())
     }
 
     /// Repeats the outline, each time with `factor` times the seeds, until the case is small or has had enough of them.
@@ -176,7 +193,9 @@ impl<'a> Search<'a> {
     /// Goes through the plans of a step once. After one that fails, it goes on at the same place among the new plans.
     fn apply(&mut self, step: Step<'_>) -> io::Result<()> {
         let short_ns = self.short_ns;
-        self.apply_if(step, &|case, before| !case.is_slower(before, short_ns))
+        // The length of a run with programs varies by itself.
+        let has_programs = self.child.commands.is_some();
+        self.apply_if(step, &|case, before| has_programs || !case.is_slower(before, short_ns))
     }
 
     fn apply_if(&mut self, step: Step<'_>, is_better: IsBetter<'_>) -> io::Result<()> {

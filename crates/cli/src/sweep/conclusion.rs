@@ -13,7 +13,7 @@ use super::overview::Overview;
 use super::part::Part;
 use super::table;
 use super::totals::{SweepCost, Totals, WIDTH, verdict_line, verdict_word};
-use crate::arguments::{ShrinkArguments, SubjectArguments};
+use crate::arguments::{CommandArguments, ShrinkArguments, SubjectArguments};
 use crate::exit::{BUG, INTERRUPTED};
 use crate::shrink::{self, Shrunk};
 use crate::terminal::Terminal;
@@ -105,7 +105,10 @@ impl Conclusion<'_> {
             return Ok(None);
         };
         let subject = SubjectArguments { run: self.out.join(group.simplest().folder()), ..SubjectArguments::default() };
-        let shrunk = shrink::smallest(&ShrinkArguments { subject, output: None, budget, jobs: self.jobs }, terminal)?;
+        let shrunk = shrink::smallest(
+            &ShrinkArguments { subject, output: None, budget, jobs: self.jobs, commands: CommandArguments::default() },
+            terminal,
+        )?;
         terminal.print_result("");
         Ok(shrunk.ok())
     }

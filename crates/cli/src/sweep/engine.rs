@@ -24,6 +24,7 @@ struct Job {
     /// The index of the scenario's part.
     part: usize,
     seed: u64,
+    turn: Option<u32>,
     /// Whether it runs twice, to compare the traces.
     twice: bool,
 }
@@ -33,11 +34,13 @@ fn jobs(parts: &[Part]) -> Vec<Job> {
     let order = &parts[0].head.order;
     // The jobs go through all scenarios for each seed, so that an interrupted sweep has covered each of them.
     let all = order.seeds.iter().flat_map(|seed| (0..parts.len()).map(move |part| (part, seed)));
+    let all = all.flat_map(|(part, seed)| order.turns().map(move |turn| (part, seed, turn)));
     // The runs with a repetition are evenly distributed, in the same way with and without shards.
     let twice_before = |number: u64| number * u64::from(order.double_run) / 1_000_000;
-    let all = all.zip(0..).map(|((part, seed), number)| Job {
+    let all = all.zip(0..).map(|((part, seed, turn), number)| Job {
         part,
         seed,
+        turn,
         twice: twice_before(number + 1) > twice_before(number),
     });
     all.filter(|job| {
@@ -78,8 +81,8 @@ impl Engine<'_> {
         let mut reported = Duration::ZERO;
         let has_failed = |not_passed: usize| self.max_fail.is_some_and(|most| not_passed >= most);
         let work = |index: usize| {
-            let Job { part, seed, twice } = jobs[index];
-            let child = (self.child)(part, seed);
+            let Job { part, seed, turn, twice } = jobs[index];
+            let child = ChildRun { turn, ..(self.child)(part, seed) };
             self.corpora.get(part).map_or_else(|| record::run(&child, twice), |corpus| corpus.run(&child, twice))
         };
         pool::run(total, self.at_once, &work, &mut |result| {
@@ -120,7 +123,8 @@ impl Engine<'_> {
                 (OUT_OF_TIME, format!("out of time after {ended} of {total} runs (--budget)"))
             };
             ending.code = code;
-            ending.notes.push(if files.is_empty() { note } else { note + "; --resume goes on" });
+            let can_resume = !files.is_empty() && parts[0].head.order.command_places.is_none();
+            ending.notes.push(if can_resume { note + "; --resume goes on" } else { note });
         }
         Ok(ending)
     }
@@ -136,7 +140,9 @@ impl Engine<'_> {
             return Ok(());
         }
         let trace = trace.filter(|_| !self.commands).map_or(String::new(), |trace| format!("  trace:{trace:.8}"));
-        terminal.print(format!("  {:<16} {name}  seed {seed}{trace}  {why}", verdict.shown()).trim_end())?;
+        terminal.print(
+            format!("  {:<16} {name}  {}{trace}  {why}", verdict.shown(), record::title(record.key())).trim_end(),
+        )?;
         for line in divergence.iter().flat_map(|divergence| divergence.story()) {
             terminal.print(&format!("  {line}"))?;
         }

@@ -5,10 +5,13 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use quick_junit::{NonSuccessKind, Report, TestCase, TestCaseStatus, TestSuite};
-use report::Build;
 use report::markup::legal;
+use report::{Build, Style};
 use serde::Serialize;
 use serde_json::{Map, Value};
+
+use super::record::Record;
+use super::verdict::SweepVerdict;
 
 /// The description of a sweep.
 #[derive(Clone, Debug, Serialize)]
@@ -38,9 +41,12 @@ pub struct Failure {
     pub why: String,
     /// The command that repeats the run.
     pub command: String,
-    /// The claim, the evidence and the story of a broken promise.
-    #[serde(skip)]
-    pub story: Option<String>,
+}
+
+impl Failure {
+    pub fn of(Record { seed, verdict, why, command, .. }: &Record) -> Self {
+        Self { seed: *seed, verdict: verdict.name().to_owned(), why: why.clone(), command: command.clone() }
+    }
 }
 
 /// The columns that are always text, even if they look like numbers.
@@ -93,33 +99,33 @@ fn not_passed(verdict: &str, message: &str, description: &str) -> TestCaseStatus
     status
 }
 
-/// Makes `junit.xml`, with a case for each run, and one for what the sweep lacks.
-pub fn junit(about: &About, table: &str, failures: &[Failure]) -> Vec<u8> {
-    let failures: BTreeMap<u64, &Failure> = failures.iter().map(|failure| (failure.seed, failure)).collect();
-    let mut suite = TestSuite::new(&about.scenario);
+/// Makes `junit.xml`, with a case for each named run. `incomplete` says what the runs of `command` lack.
+pub fn junit<'a>(
+    scenario: &str,
+    runs: impl IntoIterator<Item = (String, &'a Record)>,
+    incomplete: &[String],
+    command: &str,
+) -> Vec<u8> {
+    let mut suite = TestSuite::new(scenario);
     let mut total = Duration::ZERO;
     let mut add = |name: &str, time: Duration, status: TestCaseStatus| {
         let mut case = TestCase::new(name, status);
-        case.set_classname(&about.scenario).set_time(time);
+        case.set_classname(scenario).set_time(time);
         suite.add_test_case(case);
         total += time;
     };
-    for row in rows(table) {
-        let cell = |wanted: &str| row.iter().find(|(column, _)| column == wanted).map_or("", |(_, cell)| cell.as_str());
-        let failure = cell("seed").parse().ok().and_then(|seed: u64| failures.get(&seed));
-        let status = match (cell("verdict"), failure) {
-            ("pass", _) => TestCaseStatus::success(),
-            (verdict, None) => not_passed(verdict, "", ""),
-            (verdict, Some(Failure { why, command, story, .. })) => {
-                not_passed(verdict, why, &format!("{}\n{command}", story.as_ref().unwrap_or(why).trim_end()))
-            }
+    for (name, Record { verdict, why, command, wall_ms, line, .. }) in runs {
+        let diagnosis = line.as_ref().and_then(|line| line.diagnosis.as_ref());
+        let story = diagnosis.map_or(why.clone(), |it| it.text(Style { colour: false, verbose: false }));
+        let status = match verdict {
+            SweepVerdict::Pass => TestCaseStatus::success(),
+            _ => not_passed(verdict.name(), why, format!("{}\n{command}", story.trim_end()).trim()),
         };
-        let time = Duration::from_millis(cell("wall_ms").parse().unwrap_or(0));
-        add(&format!("seed {}", cell("seed")), time, status);
+        add(&name, Duration::from_millis(wall_ms.unwrap_or(0)), status);
     }
-    if !about.incomplete.is_empty() {
-        let message = about.incomplete.join("; ");
-        let description = format!("{message}\n{}", about.command);
+    if !incomplete.is_empty() {
+        let message = incomplete.join("; ");
+        let description = format!("{message}\n{command}");
         add("the whole sweep", Duration::ZERO, not_passed("incomplete", &message, &description));
     }
     suite.set_time(total);
@@ -131,6 +137,8 @@ pub fn junit(about: &About, table: &str, failures: &[Failure]) -> Vec<u8> {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::sweep::part::tests::part;
+    use crate::sweep::record::title;
 
     const TABLE: &str = "seed,verdict,signature,trace_hash,virtual_s,wall_ms\r\n\
                          1,pass,,12345678,63.500000000,1500\r\n\
@@ -154,13 +162,7 @@ mod tests {
 
     fn failures() -> Vec<Failure> {
         let why = "<gone> & \"lost\"\u{1}".to_owned();
-        vec![Failure {
-            seed: 2,
-            verdict: "fail".into(),
-            why,
-            command: "simctl run x --set 'a=\"b\"'".into(),
-            story: None,
-        }]
+        vec![Failure { seed: 2, verdict: "fail".into(), why, command: "simctl run x --set 'a=\"b\"'".into() }]
     }
 
     #[test]
@@ -176,7 +178,12 @@ mod tests {
 
     #[test]
     fn junit_has_a_case_for_each_seed() {
-        let xml = String::from_utf8(junit(&about(), TABLE, &failures())).unwrap();
+        let mut runs = part(vec![None; 3]).records;
+        let ends = [(SweepVerdict::Pass, 1_500), (SweepVerdict::Fail, 250), (SweepVerdict::Hung, 9_000)];
+        runs.iter_mut().zip(ends).for_each(|(run, (verdict, ms))| (run.verdict, run.wall_ms) = (verdict, Some(ms)));
+        Failure { why: runs[1].why, command: runs[1].command, .. } = failures().remove(0);
+        let cases = runs.iter().map(|run| (title(run.key()), run));
+        let xml = String::from_utf8(junit("echo", cases, &[], "")).unwrap();
         insta::assert_snapshot!(xml, @r#"
         <?xml version="1.0" encoding="UTF-8"?>
         <testsuites name="simctl" tests="3" skipped="0" failures="1" errors="1" time="10.750">

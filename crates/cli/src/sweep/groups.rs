@@ -26,7 +26,7 @@ impl<'a> Member<'a> {
 
     /// The run's folder, in the folder for reports.
     pub fn folder(self) -> String {
-        format!("{}/{}", self.part.head.scenario, self.part.run_name(self.record.seed))
+        format!("{}/{}", self.part.head.scenario, self.part.run_name(self.record))
     }
 
     fn symptoms(self) -> &'a [Symptom] {

@@ -31,7 +31,7 @@ pub fn merge(arguments: &MergeArguments, terminal: &mut Terminal) -> io::Result<
             return Ok(terminal.refuse(&format!("cannot write reports to {}: {error}", out.display())));
         }
         for record in &part.records {
-            let name = part.run_name(record.seed);
+            let name = part.run_name(record);
             let parent = out.join(&part.head.scenario);
             folder::copy(&path.with_file_name(&name), &parent.join(&name))?;
             if parent.join(&name).is_dir() && name != record.seed.to_string() {

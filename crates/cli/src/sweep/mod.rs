@@ -15,13 +15,14 @@ mod merge;
 mod mutation;
 mod overview;
 mod part;
+mod programs;
 mod record;
 mod table;
 mod totals;
 mod verdict;
 
 use std::io;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 
 use scenario::Reading;
 use scenario::units::show_share;
@@ -38,11 +39,15 @@ use canary::Canary;
 use conclusion::Conclusion;
 use corpus::Corpus;
 use engine::Engine;
+pub use export::junit;
 pub use merge::{journals, merge};
 use part::Order;
 pub use part::Part;
+pub use programs::of_programs;
+pub use record::{Record, run as record_of, title};
 use table::Appender;
 use totals::{SweepCost, Totals, verdict_line};
+pub use verdict::SweepVerdict;
 
 /// Runs `simctl sweep`.
 pub fn sweep(arguments: &SweepArguments, terminal: &mut Terminal) -> io::Result<u8> {
@@ -64,8 +69,7 @@ pub fn sweep(arguments: &SweepArguments, terminal: &mut Terminal) -> io::Result<
     };
     let plant = arguments.plant.clone();
     let corpus = arguments.corpus.as_ref().map(|root| root.display().to_string());
-    let order =
-        Order { files: names(files), seeds: seeds.clone(), shard, sets: sets.clone(), plant, double_run, corpus };
+    let order = Order { shard, plant, double_run, corpus, ..Order::new(files, seeds, sets) };
     let mut parts = parts(&order, &readings, terminal);
     interrupt::listen_for_sweep();
     let mut appenders = match open(&mut parts, out, arguments.resume) {
@@ -137,13 +141,9 @@ pub fn several(
     terminal: &mut Terminal,
 ) -> io::Result<u8> {
     let order = Order {
-        files: names(&arguments.files),
-        seeds: seeds.clone(),
-        shard: None,
-        corpus: None,
-        sets: arguments.sets.clone(),
         plant: arguments.plant.clone(),
         double_run: if arguments.twice { 1_000_000 } else { 0 },
+        ..Order::new(&arguments.files, seeds, &arguments.sets)
     };
     let mut parts = parts(&order, readings, terminal);
     interrupt::listen_for_sweep();
@@ -167,10 +167,6 @@ pub fn several(
     lines.push(format!("again  simctl run {} --seed {seeds}{}", order.file_words(), order.options()));
     terminal.print_result(&lines.join("\n"));
     Ok(ending.exit_code(&totals))
-}
-
-fn names(files: &[PathBuf]) -> Vec<String> {
-    files.iter().map(|file| file.display().to_string()).collect()
 }
 
 /// An empty part for each scenario. Warns if two have the same name, because their reports would be in one folder.

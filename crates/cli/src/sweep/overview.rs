@@ -121,7 +121,8 @@ impl<'a> Overview<'a> {
         let (group, shrunk) = self.groups.iter().zip(&self.shrunk).find(|(group, _)| group.is_judged())?;
         let (command, folder) =
             shrunk.as_ref().map_or(("shrink", group.simplest().folder()), |it| ("explain", it.folder.clone()));
-        Some(format!("simctl {command} {}", shell_word(&out.join(folder).display().to_string())))
+        let places = group.simplest().part.head.order.command_places.as_deref().unwrap_or_default();
+        Some(format!("simctl {command} {}{places}", shell_word(&out.join(folder).display().to_string())))
     }
 
     /// The content of `report.json`. `root` leads from its folder to the folder for reports.

@@ -32,9 +32,35 @@ pub struct Order {
     pub double_run: u32,
     /// The folder of the corpus.
     pub corpus: Option<String>,
+    /// What stands for the commands of programs, if these are runs of `simctl test`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub command_places: Option<String>,
+    /// The number of runs of each seed, if it is given.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub repeat: Option<u32>,
 }
 
 impl Order {
+    /// One run of each file with each seed.
+    pub fn new(files: &[PathBuf], seeds: &Seeds, sets: &[String]) -> Self {
+        Self {
+            files: files.iter().map(|file| file.display().to_string()).collect(),
+            seeds: seeds.clone(),
+            shard: None,
+            sets: sets.to_vec(),
+            plant: None,
+            double_run: 0,
+            corpus: None,
+            command_places: None,
+            repeat: None,
+        }
+    }
+
+    /// The turns of a seed.
+    pub fn turns(&self) -> impl Iterator<Item = Option<u32>> {
+        (1..=self.repeat.unwrap_or(1)).map(|turn| self.repeat.and(Some(turn)))
+    }
+
     pub fn has(&self, seed: u64) -> bool {
         self.seeds.contains(seed) && self.shard.is_none_or(|shard| shard.has(seed))
     }
@@ -51,10 +77,13 @@ impl Order {
 
     /// The command that repeats the sweep.
     pub fn command(&self) -> String {
-        let mut text = format!("simctl sweep {} --seeds {}{}", self.file_words(), self.seeds, self.options());
+        let word = if self.command_places.is_some() { "test" } else { "sweep" };
+        let mut text = format!("simctl {word} {} --seeds {}{}", self.file_words(), self.seeds, self.options());
         text.extend((self.double_run > 0).then(|| format!(" --double-run {}", show_share(self.double_run))));
         text.extend(self.corpus.as_ref().map(|corpus| format!(" --corpus {}", shell_word(corpus))));
         text.extend(self.shard.map(|shard| format!(" --shard {shard}")));
+        text.extend(self.repeat.map(|repeat| format!(" --repeat {repeat}")));
+        text.extend(self.command_places.as_deref());
         text
     }
 
@@ -156,7 +185,7 @@ impl Part {
     /// The number of runs of the complete part.
     pub fn planned(&self) -> usize {
         let Order { seeds, shard, .. } = &self.head.order;
-        seeds.iter().filter(|seed| shard.is_none_or(|shard| shard.has(*seed))).count()
+        seeds.iter().filter(|seed| shard.is_none_or(|shard| shard.has(*seed))).count() * self.head.order.turns().count()
     }
 
     /// Why a sorted part is less than a whole sweep, in sentences.
@@ -164,16 +193,20 @@ impl Part {
         let Head { scenario, order, canary, .. } = &self.head;
         let has_run = |seed: &u64| self.records.binary_search_by_key(seed, |record| record.seed).is_ok();
         let mut missing = order.seeds.iter().filter(|seed| order.has(*seed) && !has_run(seed));
-        let missing = missing.next().map(|first| {
-            format!("{} of {} seeds of {scenario} were not run, first {first}", missing.count() + 1, self.planned())
-        });
+        let (done, planned) = (self.records.len(), self.planned());
+        let missing = match order.repeat {
+            Some(_) => (done < planned).then(|| format!("only {done} of {planned} runs of {scenario} were made")),
+            None => missing.next().map(|first| {
+                format!("{} of {planned} seeds of {scenario} were not run, first {first}", missing.count() + 1)
+            }),
+        };
         let silent = canary.iter().filter(|canary| canary.is_silent());
         missing.into_iter().chain(silent.map(|canary| format!("the canary is {}", canary.sentence()))).collect()
     }
 
     /// Puts the runs in order of their seeds.
     pub fn sort(&mut self) {
-        self.records.sort_by_key(|record| record.seed);
+        self.records.sort_by_key(Record::key);
     }
 
     /// The path of one of the part's files.
@@ -182,8 +215,8 @@ impl Part {
     }
 
     /// The name of a run's folder, which lies beside the part's files.
-    pub fn run_name(&self, seed: u64) -> String {
-        marked(&seed.to_string(), &self.head.order.sets, self.head.order.plant.as_deref())
+    pub fn run_name(&self, record: &Record) -> String {
+        folder::run_name(record.seed, record.turn, &self.head.order.sets, self.head.order.plant.as_deref())
     }
 
     pub fn journal(&self) -> String {
@@ -243,13 +276,12 @@ pub mod tests {
     /// A part whose runs have failed with these lines, from seed 1 on.
     pub fn part(lines: Vec<Option<Line>>) -> Part {
         let seeds = Seeds::read("1..9").unwrap();
-        let order =
-            Order { files: Vec::new(), seeds, shard: None, sets: Vec::new(), plant: None, double_run: 0, corpus: None };
+        let order = Order::new(&[], &seeds, &[]);
         let record = |(seed, line)| {
             let verdict = SweepVerdict::Fail;
             let why = String::new();
             let command = String::new();
-            Record { seed, verdict, why, command, compared: false, mutated: false, wall_ms: None, line }
+            Record { seed, turn: None, verdict, why, command, compared: false, mutated: false, wall_ms: None, line }
         };
         let scenario = crate::load::of_project("echo");
         Part { records: (1..).zip(lines).map(record).collect(), ..Part::new(&scenario, 0, &order) }

@@ -14,6 +14,9 @@ use crate::times;
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct Record {
     pub seed: u64,
+    /// Counts the runs of its seed, if there are several.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub turn: Option<u32>,
     pub verdict: SweepVerdict,
     /// Why the run did not pass, in one line.
     pub why: String,
@@ -31,6 +34,18 @@ pub struct Record {
 }
 
 impl Record {
+    /// The record of a run in this process.
+    pub fn of(line: Line, verdict: SweepVerdict, turn: Option<u32>, wall_s: f64) -> Self {
+        let Line { seed, why, command, .. } = line.clone();
+        let wall_ms = Some((wall_s * 1e3).round() as u64);
+        Self { seed, turn, verdict, why, command, compared: false, mutated: false, wall_ms, line: Some(line) }
+    }
+
+    /// Its place among the runs of a scenario.
+    pub const fn key(&self) -> (u64, Option<u32>) {
+        (self.seed, self.turn)
+    }
+
     /// The broken check or the missed objective.
     pub fn signature(&self) -> &str {
         match (self.verdict, &self.line) {
@@ -45,6 +60,11 @@ impl Record {
         self.wall_ms = None;
         self.line.iter_mut().for_each(|line| (line.cpu_s, line.peak_bytes) = (0.0, 0));
     }
+}
+
+/// What a run is called in a line.
+pub fn title((seed, turn): (u64, Option<u32>)) -> String {
+    turn.map_or(format!("seed {seed}"), |turn| format!("seed {seed} run {turn}"))
 }
 
 /// A run that has ended.
@@ -74,6 +94,7 @@ pub fn run(child: &ChildRun, twice: bool) -> io::Result<Option<Done>> {
     let unwritten = outcome.last_line.strip_prefix("error: ").filter(|_| outcome.line.is_some()).map(str::to_owned);
     let record = Record {
         seed: child.seed,
+        turn: child.turn,
         verdict: if divergence.is_some() { SweepVerdict::Nondeterministic } else { SweepVerdict::of(&outcome) },
         why,
         command,

@@ -4,16 +4,14 @@
 use std::io::{self, Write};
 use std::path::Path;
 
-use report::{Style, csv_line, seconds};
+use report::{csv_line, seconds};
 
 use super::export::{self, About, Failure};
 use super::groups::Group;
 use super::part::{Part, json_line};
-use super::record::Record;
+use super::record::{Record, title};
 use super::verdict::SweepVerdict;
 use crate::folder;
-
-const PLAIN: Style = Style { colour: false, verbose: false };
 
 /// The faults that have a column: all that scenarios can use.
 pub fn fault_words() -> impl Iterator<Item = &'static str> {
@@ -49,19 +47,12 @@ pub fn finish(out: &Path, part: &Part, groups: &[Group<'_>], gaps: &[String]) ->
     let mut ids = vec![""; part.records.len()];
     for group in groups {
         for member in group.members.iter().filter(|member| std::ptr::eq(member.part, part)) {
-            ids[part.records.partition_point(|record| record.seed < member.record.seed)] = &group.id;
+            ids[part.records.partition_point(|record| record.key() < member.record.key())] = &group.id;
         }
     }
     let table = head() + &part.records.iter().zip(ids).map(|(record, group)| row(record, group)).collect::<String>();
-    let failure = |it: &Record| Failure {
-        seed: it.seed,
-        verdict: it.verdict.name().to_owned(),
-        why: it.why.clone(),
-        command: it.command.clone(),
-        story: it.line.as_ref().and_then(|line| line.diagnosis.as_ref()).map(|diagnosis| diagnosis.text(PLAIN)),
-    };
     let failures: Vec<Failure> =
-        part.records.iter().filter(|it| it.verdict != SweepVerdict::Pass).map(failure).collect();
+        part.records.iter().filter(|it| it.verdict != SweepVerdict::Pass).map(Failure::of).collect();
     let about = About {
         schema_version: 1,
         scenario: part.head.scenario.clone(),
@@ -75,7 +66,8 @@ pub fn finish(out: &Path, part: &Part, groups: &[Group<'_>], gaps: &[String]) ->
     folder::save(&part.path(out, "sweep.jsonl"), part.journal().as_bytes())?;
     save("sweep.csv", table.as_bytes())?;
     save("sweep.json", &export::json(&about, &table, &failures))?;
-    save("junit.xml", &export::junit(&about, &table, &failures))
+    let cases = part.records.iter().map(|record| (title(record.key()), record));
+    save("junit.xml", &export::junit(&about.scenario, cases, &about.incomplete, &about.command))
 }
 
 fn head() -> String {

@@ -32,7 +32,15 @@ impl SweepVerdict {
     pub fn of(outcome: &ChildOutcome) -> Self {
         match outcome.code {
             _ if outcome.hung => Self::Hung,
-            0 if outcome.line.is_some() => Self::Pass,
+            0 if outcome.line.is_none() => Self::Bug,
+            code => Self::of_code(code),
+        }
+    }
+
+    /// The verdict on a run that has ended with this exit code.
+    pub const fn of_code(code: u8) -> Self {
+        match code {
+            0 => Self::Pass,
             1 => Self::Fail,
             3 => Self::Slo,
             4 => Self::Inconclusive,

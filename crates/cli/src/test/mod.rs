@@ -1,34 +1,50 @@
-//! `simctl test`: a program of the user runs beside a simulated cluster.
+//! `simctl test`: programs of the user run beside a simulated cluster.
+
+mod commands;
+mod executable;
+mod one;
+mod prepare;
 
 use std::io;
-
-use sim::{Extras, Options};
+use std::time::Duration;
 
 use crate::arguments::TestArguments;
-use crate::check::read_all;
-use crate::exit::USAGE;
-use crate::gateway::{Gateway, Launch};
-use crate::program::build;
+use crate::exit::{INTERRUPTED, USAGE};
+use crate::seeds::Seeds;
 use crate::terminal::Terminal;
-use crate::{interrupt, run_report};
+use crate::{interrupt, sweep};
+pub use commands::assign;
+pub use prepare::{at_once, time_limit};
+use prepare::{child, prepare};
 
 /// Runs the command.
 pub fn test(arguments: &TestArguments, terminal: &mut Terminal) -> io::Result<u8> {
-    let TestArguments { file, seed, sets, verbose, command } = arguments;
-    let Some(readings) = read_all(std::slice::from_ref(file), sets, terminal) else { return Ok(USAGE) };
-    let scenario = &readings[0].scenario;
-    let launches = scenario.programs().iter().flat_map(|program| {
-        let launch = Launch { command: command.clone(), env: program.env.clone(), says: program.says.clone() };
-        program.hosts().map(move |host| (host, launch.clone()))
-    });
-    let mut gateway = Gateway::new(launches.collect());
-    interrupt::listen();
-    let path = file.display().to_string();
-    let options = Options { path, sets: sets.clone(), seed: *seed, trace: None, build: build(), record: None };
-    let mut extras = Extras::default();
-    extras.outside = Some(&mut gateway);
-    let finished = sim::carry_out_with(scenario, &options, extras, &mut |_| {}).map_err(io::Error::other)?;
-    let result = &finished.outcome.result;
-    terminal.print_result(&run_report::summary(result, None, terminal.style(*verbose), false));
-    Ok(result.verdict.exit_code())
+    let &TestArguments { seed, repeat, jobs, verbose, .. } = arguments;
+    if !arguments.commands.are_given() {
+        return Ok(
+            terminal.refuse("there is no program to test; its command follows `--`: simctl test -- python3 app.py")
+        );
+    }
+    arguments.parent.map(end_with_parent).transpose()?;
+    let Some(file) = &arguments.file else { return Ok(terminal.refuse("name a scenario, like programs/writer")) };
+    let Some(test) = prepare(arguments, file, terminal) else { return Ok(USAGE) };
+    if arguments.seeds.is_none() && repeat.is_none() {
+        interrupt::listen();
+        return Ok(test.run(terminal)?.print(arguments, terminal));
+    }
+    interrupt::listen_for_sweep();
+    let seeds = arguments.seeds.clone().unwrap_or(Seeds::one(seed));
+    sweep::of_programs(&test.scenario, &child(&test), (&seeds, repeat), at_once(jobs), verbose, terminal)
+}
+
+/// Ends this process, and with it its programs, when the `simctl` that has started it is gone.
+#[expect(clippy::disallowed_methods, reason = "this thread is outside the world")]
+fn end_with_parent(parent: u32) -> io::Result<()> {
+    let watch = move || {
+        while std::os::unix::process::parent_id() == parent {
+            std::thread::sleep(Duration::from_millis(200));
+        }
+        std::process::exit(INTERRUPTED.into())
+    };
+    std::thread::Builder::new().name("parent".to_owned()).spawn(watch).map(drop)
 }

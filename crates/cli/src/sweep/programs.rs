@@ -1,0 +1,48 @@
+//! `simctl test` with several seeds, or several runs of one.
+
+use std::io;
+
+use report::command_places;
+use scenario::Scenario;
+
+use super::conclusion::Conclusion;
+use super::engine::Engine;
+use super::part::{Order, Part};
+use super::table::Appender;
+use super::verdict::SweepVerdict;
+use crate::child::ChildRun;
+use crate::seeds::Seeds;
+use crate::terminal::Terminal;
+
+/// Makes runs like `child` with each seed, `repeat` times if that is given.
+pub fn of_programs(
+    scenario: &Scenario,
+    child: &ChildRun,
+    (seeds, repeat): (&Seeds, Option<u32>),
+    at_once: usize,
+    verbose: bool,
+    terminal: &mut Terminal,
+) -> io::Result<u8> {
+    let ChildRun { file, sets, out, .. } = child;
+    let order = Order::new(std::slice::from_ref(file), seeds, sets);
+    let order = Order { command_places: command_places(scenario), repeat, ..order };
+    let mut parts = [Part::new(scenario, 0, &order)];
+    let mut appenders = [Appender::begin(out, &parts[0])?];
+    let planned = parts[0].planned();
+    terminal.print_result(&format!("test {}  {planned} runs, {} at a time", scenario.name, at_once.min(planned)));
+    let engine = Engine {
+        corpora: &[],
+        child: &|_, seed| ChildRun { seed, ..child.clone() },
+        at_once,
+        max_fail: None,
+        budget: None,
+        no_cost: false,
+        show_passing: verbose,
+        commands: repeat.is_none(),
+    };
+    let mut ending = engine.run(&mut parts, &mut appenders, terminal)?;
+    let records = &parts[0].records;
+    let failed = records.iter().filter(|record| record.verdict == SweepVerdict::Fail).count();
+    ending.notes.insert(0, format!("failed {failed} of {}", records.len()));
+    Ok(Conclusion { out, shrink: None, jobs: None, verbose }.draw(&parts, &ending, terminal))
+}

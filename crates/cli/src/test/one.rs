@@ -1,0 +1,162 @@
+//! One run with programs, in this process.
+
+use std::cell::RefCell;
+use std::collections::BTreeMap;
+use std::io;
+use std::path::{Path, PathBuf};
+use std::rc::Rc;
+
+use report::{Cost, Verdict, closing, duration, shell_word};
+use scenario::{Program, Scenario};
+use sim::{Detail, Extras, Options};
+
+use super::commands::Commands;
+use crate::arguments::TestArguments;
+use crate::diagnosis::Diagnosis;
+use crate::exit::{BUG, INTERRUPTED};
+use crate::gateway::{Gateway, Launch, Log};
+use crate::journal::{self, Journal};
+use crate::line::Line;
+use crate::machine::Meter;
+use crate::played::{Played, USUAL};
+use crate::program::build;
+use crate::sweep::{self, Record, SweepVerdict};
+use crate::terminal::Terminal;
+use crate::token::{build_name, digest};
+use crate::{folder, interrupt, run_report};
+
+/// A scenario whose programs all have commands.
+pub struct Test<'a> {
+    pub arguments: &'a TestArguments,
+    pub file: &'a Path,
+    pub scenario: Scenario,
+    pub commands: Commands,
+}
+
+/// A run that has ended.
+pub struct Tested {
+    pub played: Played,
+    pub record: Record,
+    diagnosis: Option<Diagnosis>,
+    cost: Cost,
+    /// `None` if it is to have none, or that could not be written.
+    pub folder: Option<PathBuf>,
+    /// What could not be written.
+    errors: Vec<io::Error>,
+}
+
+impl Test<'_> {
+    /// Makes the run, and writes its folder.
+    pub fn run(&self, terminal: &mut Terminal) -> io::Result<Tested> {
+        let &TestArguments { seed, turn, one_of_many, keep, no_report, ref out, ref sets, .. } = self.arguments;
+        let name = folder::run_name(seed, turn, sets, None);
+        let unfinished = (!no_report).then(|| folder::unfinished(out, &self.scenario.name, &name));
+        unfinished.iter().try_for_each(std::fs::create_dir_all)?;
+        let meter = Meter::start();
+        let mut errors = Vec::new();
+        let mut played = self.play(unfinished.as_deref(), &mut errors, terminal)?;
+        let cost = meter.cost();
+        let has_folder = !no_report && (keep || !one_of_many || played.outcome.result.verdict != Verdict::Pass);
+        let diagnosis = has_folder.then(|| Diagnosis::of(&mut played)).flatten();
+        let result = &played.outcome.result;
+        let line = Line { diagnosis: diagnosis.clone(), ..Line::of(result, &cost) };
+        let record = Record::of(line, SweepVerdict::of_code(result.verdict.exit_code()), turn, cost.wall_s);
+        let mut folder = None;
+        if has_folder {
+            let mut files = run_report::contents(&played, diagnosis.as_ref(), &cost);
+            files.push(("junit.xml", sweep::junit(&result.scenario, [(sweep::title(record.key()), &record)], &[], "")));
+            folder = folder::write(out, result, turn, &files).map_err(|error| errors.push(error)).ok();
+        } else {
+            drop(unfinished.map(std::fs::remove_dir_all));
+        }
+        Ok(Tested { played, record, diagnosis, cost, folder, errors })
+    }
+
+    /// Lets the programs and the cluster run. Their output and the journal go into `folder`.
+    fn play(&self, folder: Option<&Path>, errors: &mut Vec<io::Error>, terminal: &mut Terminal) -> io::Result<Played> {
+        let &TestArguments { seed, one_of_many, show_output, ref sets, .. } = self.arguments;
+        let plan = self.scenario.derive(seed);
+        let length = duration(plan.phase_starts().last().copied().unwrap_or(0));
+        if !one_of_many {
+            terminal.error(&format!(
+                "test {}  seed {seed}  the phases take {length}, from the first request on",
+                plan.name
+            ));
+        }
+        let mut shown = 0;
+        let mut progress = |at_ns: u64| {
+            let second = at_ns / 1_000_000_000;
+            if std::mem::replace(&mut shown, second) != second && !show_output {
+                terminal.progress(&format!("  {}  {second}s", plan.name));
+            }
+        };
+        let path = self.file.display().to_string();
+        let options = Options { path, sets: sets.clone(), seed, trace: None, build: build(), record: None };
+        let mut gateway = self.gateway(folder)?;
+        let mut extras = Extras::default();
+        extras.detail = if folder.is_some() { USUAL } else { Detail::default() };
+        let played = match folder.map(Journal::in_folder) {
+            Some(journal) => {
+                let run = journal::run_name(build_name(&options.build), seed, &digest(&plan.resolved()));
+                let mut recording = journal.record(&mut gateway, &run)?;
+                extras.outside = Some(&mut recording);
+                let mut played = Played::run(&self.scenario, options, extras, &mut progress);
+                match (recording.finish(), &mut played) {
+                    (Ok(()), Ok(played)) => played.journal = Some(journal),
+                    (written, _) => errors.extend(written.err()),
+                }
+                played
+            }
+            None => {
+                extras.outside = Some(&mut gateway);
+                Played::run(&self.scenario, options, extras, &mut progress)
+            }
+        };
+        terminal.clear();
+        played.map_err(io::Error::other)
+    }
+
+    fn gateway(&self, folder: Option<&Path>) -> io::Result<Gateway> {
+        let mut launches = BTreeMap::new();
+        for program @ Program { name, env, says, .. } in self.scenario.programs() {
+            for host in program.hosts() {
+                let file = folder.map(|folder| folder.join(format!("{host}.log")));
+                let log = Rc::new(RefCell::new(Log::new(&host, file.as_deref(), self.arguments.show_output)?));
+                let command = self.commands[&name.value].clone();
+                launches.insert(host, Launch { command, env: env.clone(), says: says.clone(), log });
+            }
+        }
+        let mut gateway = Gateway::new(launches);
+        gateway.limit_memory(self.arguments.commands.memory);
+        Ok(gateway)
+    }
+}
+
+impl Tested {
+    /// Prints the result, and returns the exit code.
+    pub fn print(&self, arguments: &TestArguments, terminal: &mut Terminal) -> u8 {
+        if let (true, Some(line)) = (arguments.one_of_many, &self.record.line) {
+            terminal.print_result(&line.to_json());
+        } else {
+            self.print_summary(arguments.verbose, terminal);
+        }
+        self.errors.iter().for_each(|error| terminal.error(&format!("error: the report is incomplete: {error}")));
+        match self.played.outcome.result.verdict.exit_code() {
+            _ if interrupt::is_requested() => INTERRUPTED,
+            0 if !self.errors.is_empty() => BUG,
+            code => code,
+        }
+    }
+
+    fn print_summary(&self, verbose: bool, terminal: &mut Terminal) {
+        let (result, style) = (&self.played.outcome.result, terminal.style(verbose));
+        terminal.print_result(&run_report::summary(result, self.diagnosis.as_ref(), style, verbose));
+        if let Some(folder) = &self.folder {
+            let run = shell_word(&folder.display().to_string());
+            self.diagnosis.iter().for_each(|diagnosis| terminal.print_result(&diagnosis.next(&run)));
+            terminal.print_result(&format!("output {run}/*.log\npage   {}", folder.join("report.html").display()));
+        }
+        let summary = self.folder.as_ref().map(|folder| folder.join("summary.txt").display().to_string());
+        terminal.print_result(&closing(result, summary.as_deref(), Some(&self.cost), style));
+    }
+}

@@ -1,0 +1,72 @@
+//! From the arguments to a test that can run, here or in a process of its own.
+
+use std::io;
+use std::path::Path;
+use std::time::Duration;
+
+use scenario::{Reading, Rejection, Scenario};
+
+use super::commands::{additions, assign};
+use super::one::Test;
+use crate::arguments::TestArguments;
+use crate::check::read_all_with;
+use crate::child::{ChildRun, Report};
+use crate::load::load_any;
+use crate::terminal::Terminal;
+use crate::{folder, pool};
+
+/// Runs mostly sleep, so a core serves so many.
+const RUNS_PER_CORE: usize = 8;
+/// Beyond the times in its scenario, a run gets so long to stop its programs and to judge.
+const ENDING: Duration = Duration::from_secs(120);
+
+/// The number of runs with programs at a time.
+pub fn at_once(wanted: Option<usize>) -> usize {
+    wanted.unwrap_or_else(|| RUNS_PER_CORE * pool::jobs(None))
+}
+
+/// The time after which a run of this scenario hangs.
+pub fn time_limit(scenario: &Scenario) -> Duration {
+    let waits = scenario.programs().iter().map(|program| program.startup.saturating_add(program.patience));
+    ENDING + Duration::from_nanos(waits.chain(scenario.phase_starts().pop()).fold(0, u64::saturating_add))
+}
+
+/// Reads the scenario, and checks the commands and the folder for reports. `None` after a problem was reported.
+pub fn prepare<'a>(arguments: &'a TestArguments, file: &'a Path, terminal: &mut Terminal) -> Option<Test<'a>> {
+    let load = if arguments.piped { load_piped } else { load_any };
+    // A scenario that cannot be read may name the hosts of a program that it lacks.
+    let written = (!arguments.piped).then(|| load(file, &arguments.sets).map(|reading| reading.scenario));
+    let added = match &written {
+        Some(Ok(scenario)) => additions(&arguments.commands, scenario.programs()),
+        Some(Err(_)) => additions(&arguments.commands, &[]).map(|added| {
+            let helps = load(file, &[&added[..], &arguments.sets].concat()).is_ok();
+            if helps { added } else { Vec::new() }
+        }),
+        None => Ok(Vec::new()),
+    };
+    let sets = [&added.map_err(|why| terminal.refuse(&why)).ok()?[..], &arguments.sets].concat();
+    let scenario = read_all_with(load, &[file.to_owned()], &sets, terminal)?.pop()?.scenario;
+    let commands = assign(&arguments.commands, &scenario).map_err(|why| terminal.refuse(&why)).ok()?;
+    if !arguments.no_report
+        && let Err(error) = folder::prepare(&arguments.out, &scenario.name, None)
+    {
+        terminal.refuse(&format!("cannot write reports to {}: {error}", arguments.out.display()));
+        return None;
+    }
+    Some(Test { arguments, file, scenario, commands })
+}
+
+fn load_piped(file: &Path, sets: &[String]) -> Result<Reading, Box<Rejection>> {
+    scenario::read(&file.display().to_string(), io::read_to_string(io::stdin()).unwrap_or_default().as_bytes(), sets)
+}
+
+/// The same run in a process of its own.
+pub fn child(Test { arguments, file, scenario, .. }: &Test<'_>) -> ChildRun {
+    ChildRun {
+        sets: arguments.sets.clone(),
+        out: arguments.out.clone(),
+        report: if arguments.keep { Report::Always } else { Report::UnlessPassed },
+        commands: Some(arguments.commands.clone()),
+        ..ChildRun::new(file, arguments.seed, time_limit(scenario))
+    }
+}
