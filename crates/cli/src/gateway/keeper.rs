@@ -14,7 +14,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 
 use outside::Exit;
-use rustix::process::{Pid, Signal, WaitOptions, kill_process, kill_process_group, wait};
+use rustix::process::{Pid, Signal, WaitOptions, kill_process, kill_process_group, test_kill_process_group, wait};
 
 /// The first argument that makes this program a keeper. The command follows.
 pub const ARGUMENT: &str = "--keep-process";
@@ -66,7 +66,8 @@ fn run(command: &[OsString], socket: UnixStream) -> io::Result<String> {
             Ok(_) | Err(rustix::io::Errno::INTR) => {}
             Err(_) => return Ok(report.unwrap_or_default()),
         }
-        if report.is_some() && !is_stopping.load(Relaxed) {
+        // Those that have left the group got no SIGTERM, so nobody waits for them.
+        if report.is_some() && (!is_stopping.load(Relaxed) || test_kill_process_group(child).is_err()) {
             kill_all(child);
         }
     }

@@ -44,9 +44,10 @@ pub use merge::{journals, merge};
 use part::Order;
 pub use part::Part;
 pub use programs::of_programs;
-pub use record::{Record, run as record_of, title};
+pub use record::{Record, run as run_child, title};
 use table::Appender;
-use totals::{SweepCost, Totals, verdict_line};
+use totals::{SweepCost, Totals};
+pub use totals::{verdict_line, worse};
 pub use verdict::SweepVerdict;
 
 /// Runs `simctl sweep`.

@@ -18,7 +18,7 @@ use crate::times::{self, clock};
 /// The exit codes from the worst to the best.
 const WORST_FIRST: [u8; 7] = [70, 5, 1, 6, 4, 3, 0];
 
-fn worse(one: u8, two: u8) -> u8 {
+pub fn worse(one: u8, two: u8) -> u8 {
     let rank = |code: u8| WORST_FIRST.iter().position(|known| *known == code).unwrap_or(0);
     if rank(one) <= rank(two) { one } else { two }
 }

@@ -4,6 +4,7 @@ mod commands;
 mod executable;
 mod one;
 mod prepare;
+mod tour;
 
 use std::io;
 use std::time::Duration;
@@ -26,7 +27,7 @@ pub fn test(arguments: &TestArguments, terminal: &mut Terminal) -> io::Result<u8
         );
     }
     arguments.parent.map(end_with_parent).transpose()?;
-    let Some(file) = &arguments.file else { return Ok(terminal.refuse("name a scenario, like programs/writer")) };
+    let Some(file) = &arguments.file else { return tour::tour(arguments, terminal) };
     let Some(test) = prepare(arguments, file, terminal) else { return Ok(USAGE) };
     if arguments.seeds.is_none() && repeat.is_none() {
         interrupt::listen();

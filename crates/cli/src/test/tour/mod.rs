@@ -1,0 +1,174 @@
+//! `simctl test` without a scenario: watches a program on a calm cluster, then tries the misfortunes that fit.
+
+mod misfortunes;
+mod seen;
+
+use std::io;
+use std::path::PathBuf;
+
+use report::{Verdict, command_options, shell_word};
+
+use super::commands::APP;
+use super::prepare::{at_once, child, prepare};
+use crate::arguments::TestArguments;
+use crate::child::ChildRun;
+use crate::exit::{INTERRUPTED, USAGE};
+use crate::gateway::ADDRESS_IN_USE;
+use crate::sweep::{self, Record, SweepVerdict};
+use crate::terminal::Terminal;
+use crate::{folder, interrupt, pool};
+use misfortunes::Misfortune;
+use seen::Seen;
+
+/// A calm run may show what the program lacks, and the next one that it lacks something else.
+const CALM_RUNS_MAX: usize = 4;
+const CALM_SECONDS: u64 = 4;
+
+/// Runs the command.
+pub fn tour(arguments: &TestArguments, terminal: &mut Terminal) -> io::Result<u8> {
+    if arguments.commands.command.is_empty() {
+        return Ok(terminal.refuse("without a scenario, the program to watch follows `--`"));
+    }
+    if let Err(error) = folder::prepare(&arguments.out, "scenarios", None) {
+        return Ok(terminal.refuse(&format!("cannot write reports to {}: {error}", arguments.out.display())));
+    }
+    interrupt::listen();
+    let (seen, calm) = match watch(arguments, terminal)? {
+        Ok(watched) => watched,
+        Err(code) => return Ok(code),
+    };
+    terminal.print_result(&seen.sentences().iter().map(|it| format!("{APP} {it}\n")).collect::<String>());
+    let mut trials = Vec::new();
+    for misfortune in misfortunes::fitting(&seen) {
+        let file = save(arguments, misfortune.name, &misfortune.scenario(&seen))?;
+        let Some(test) = prepare(arguments, &file, terminal) else { return Ok(USAGE) };
+        trials.push((misfortune, child(&test)));
+    }
+    // A check at the end looks at something that all runs would share.
+    let at_once = at_once(arguments.jobs.or(arguments.commands.verify.as_ref().map(|_| 1)));
+    terminal.print_result(&format!("\n{} misfortunes, {} at a time", trials.len(), at_once.min(trials.len())));
+    let mut runs = vec![("calm", calm)];
+    let again = try_all(trials.iter().collect(), at_once, &mut runs, terminal)?;
+    if !again.is_empty() {
+        terminal.print_result(&format!("{} gave no verdict beside other runs, so each runs again alone", again.len()));
+        try_all(again, 1, &mut runs, terminal)?;
+    }
+    conclude(arguments, &seen, &runs, terminal)
+}
+
+fn save(arguments: &TestArguments, name: &str, text: &str) -> io::Result<PathBuf> {
+    let file = arguments.out.join(format!("scenarios/{name}.toml"));
+    folder::save(&file, text.as_bytes()).map(|()| file)
+}
+
+/// Makes calm runs until the program has what it needs. The inner error is the exit code if it does not get through.
+fn watch(arguments: &TestArguments, terminal: &mut Terminal) -> io::Result<Result<(Seen, Record), u8>> {
+    let mut seen = Seen::default();
+    let mut runs = 0;
+    loop {
+        let file = save(arguments, "calm", &seen.scenario("calm", "Nothing goes wrong", 1, &[], CALM_SECONDS))?;
+        let Some(test) = prepare(arguments, &file, terminal) else { return Ok(Err(USAGE)) };
+        let tested = test.run(terminal)?;
+        let result = &tested.played.outcome.result;
+        let row = result.usage.programs.iter().find(|row| row.name == APP);
+        runs += 1;
+        let needs_more = seen.add(row.map(|row| row.activity.clone()).unwrap_or_default());
+        if needs_more && runs < CALM_RUNS_MAX && !interrupt::is_requested() {
+            continue;
+        }
+        let has_crashed = seen.activity.exits.iter().any(|exit| !exit.is_success);
+        let has_worked = !seen.activity.writes.is_empty() || !seen.activity.reads.is_empty();
+        if result.verdict == Verdict::Pass && has_worked && !has_crashed && !interrupt::is_requested() {
+            return Ok(Ok((seen, tested.record)));
+        }
+        let code = tested.print(arguments, terminal);
+        let why = if has_crashed {
+            "it ends with an error"
+        } else if has_worked {
+            "it does not pass"
+        } else {
+            "it neither writes nor reads"
+        };
+        terminal.print_result(&format!(
+            "\nno fault was tried: {why} on a calm cluster.\nIf it needs other topics, records or variables, \
+             copy {} and put them there.",
+            file.display()
+        ));
+        return Ok(Err(if code == 0 { Verdict::Inconclusive.exit_code() } else { code }));
+    }
+}
+
+type Trial = (Misfortune, ChildRun);
+
+/// Adds a run of each trial, and prints its line. Returns the trials that other runs may have disturbed instead.
+fn try_all<'a>(
+    trials: Vec<&'a Trial>,
+    at_once: usize,
+    runs: &mut Vec<(&'static str, Record)>,
+    terminal: &mut Terminal,
+) -> io::Result<Vec<&'a Trial>> {
+    let mut again = Vec::new();
+    let mut ended = 0;
+    pool::run(trials.len(), at_once, &|index| sweep::run_child(&trials[index].1, false), &mut |result| {
+        if let Some((index, Some(done))) = result {
+            let (Misfortune { name, about, instances, .. }, record) = (&trials[index].0, done.record);
+            ended += 1;
+            if record.verdict == SweepVerdict::Inconclusive && at_once > 1 && !interrupt::is_requested() {
+                again.push(trials[index]);
+            } else if *instances > 1 && record.why.contains(ADDRESS_IN_USE) {
+                terminal.print_result(&format!(
+                    "  {:<12} {name:<19} It {ADDRESS_IN_USE}, so it cannot run twice",
+                    "left out"
+                ));
+            } else {
+                let is_idle = record.line.as_ref().is_some_and(|line| line.faults.values().all(|hits| *hits == 0));
+                let end = match &*record.why {
+                    "" if is_idle => " (the fault met nothing)".to_owned(),
+                    "" => String::new(),
+                    why => format!(": {why}"),
+                };
+                terminal.print_result(&format!("  {:<12} {name:<19} {about}{end}", record.verdict.shown()));
+                runs.push((name, record));
+            }
+        }
+        terminal.progress(&format!("  {ended} of {}", trials.len()));
+        !interrupt::is_requested()
+    })?;
+    Ok(again)
+}
+
+/// Tells the first failure and how to go on, and returns the exit code.
+fn conclude(
+    arguments: &TestArguments,
+    seen: &Seen,
+    runs: &[(&str, Record)],
+    terminal: &mut Terminal,
+) -> io::Result<u8> {
+    let TestArguments { out, sets, .. } = arguments;
+    let worst = runs.iter().map(|(_, record)| record.verdict.exit_code()).fold(0, sweep::worse);
+    let code = if interrupt::is_requested() { INTERRUPTED } else { worst };
+    let gaps = Vec::from_iter((code == INTERRUPTED).then(|| "interrupted".to_owned()));
+    let again = format!("simctl test{} -- COMMAND", command_options(sets, None));
+    let cases = runs.iter().map(|(name, record)| ((*name).to_owned(), record));
+    folder::save(&out.join("junit.xml"), &sweep::junit(APP, cases, &gaps, &again))?;
+    let mut lines = vec![String::new()];
+    if let Some((name, record)) = runs.iter().find(|(_, record)| worst > 0 && record.verdict.exit_code() == worst) {
+        let diagnosis = record.line.as_ref().and_then(|line| line.diagnosis.as_ref());
+        lines.extend(diagnosis.map(|diagnosis| diagnosis.text(terminal.style(false))));
+        let run = out.join(name).join(folder::run_name(record.seed, None, sets, None));
+        lines.push(format!("page   {}\nrepro  {}", run.join("report.html").display(), record.command));
+    }
+    let scenarios = shell_word(&out.join("scenarios").display().to_string());
+    lines.push(format!(
+        "files  {scenarios}/*.toml are these scenarios, to copy and change; {}",
+        out.join("junit.xml").display()
+    ));
+    lines.extend(
+        seen.hints()
+            .iter()
+            .map(|(key, when)| format!("hint   more is judged with this in [program.app], {when}:\n       {key}")),
+    );
+    lines.push(sweep::verdict_line(code));
+    terminal.print_result(&lines.join("\n"));
+    Ok(code)
+}
