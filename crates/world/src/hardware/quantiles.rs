@@ -7,18 +7,11 @@ use crate::streams::below;
 /// All values, in parts per million.
 const ALL: u32 = 1_000_000;
 
-/// The quantiles of the standard normal distribution from the median on.
-const NORMAL: [(u32, f64); 8] = [
-    (500_000, 0.0),
-    (700_000, 0.524_401),
-    (800_000, 0.841_621),
-    (900_000, 1.281_552),
-    (950_000, 1.644_854),
-    (990_000, P99),
-    (999_000, 3.090_232),
-    (999_900, 3.719_016),
-];
+/// The 99th percentile of the standard normal distribution.
 const P99: f64 = 2.326_348;
+/// The points of a log-normal table from its median to its p99, and to either end. Fewer would raise its mean.
+const STEPS_TO_P99: f64 = 16.0;
+const STEPS_TO_END: i32 = 26;
 
 /// A distribution of times or sizes. Between two quantiles the logarithm of the value is interpolated, and no value
 /// lies outside the first and the last one.
@@ -42,9 +35,13 @@ impl Quantiles {
 
     /// A log-normal distribution without its outer ten-thousandths. `None` unless `0 < p50 <= p99`.
     pub fn lognormal(p50: u64, p99: u64) -> Option<Self> {
-        let value = |z: f64| libm::round(p50 as f64 * libm::pow(p99 as f64 / p50 as f64, z / P99)) as u64;
-        let low = NORMAL[1..].iter().rev().map(|(share, z)| (ALL - share, value(-z)));
-        Self::new(low.chain(NORMAL.map(|(share, z)| (share, value(z)))).collect()).filter(|_| p50 > 0)
+        let point = |step: i32| {
+            let part = f64::from(step) / STEPS_TO_P99;
+            let share = libm::erfc(-part * P99 / std::f64::consts::SQRT_2) / 2.0;
+            let value = p50 as f64 * libm::pow(p99 as f64 / p50 as f64, part);
+            (libm::round(share * f64::from(ALL)) as u32, libm::round(value) as u64)
+        };
+        Self::new((-STEPS_TO_END..=STEPS_TO_END).map(point).collect()).filter(|_| p50 > 0)
     }
 
     /// The shares in parts per million, and their values.
@@ -89,5 +86,18 @@ mod tests {
         let table = Quantiles::new(vec![(200_000, 10), (600_000, 1_000)]).unwrap();
         assert_eq!([0, 200_000, 400_000, ALL].map(|share| table.at(share)), [10, 10, 100, 1_000]);
         assert_eq!(Quantiles::lognormal(9, 3), None);
+    }
+
+    #[test]
+    fn a_lognormal_table_has_its_percentiles_and_the_mean_of_the_formula() {
+        let p50 = 1_000_000;
+        for (times, allowed) in [(1, 0.0), (2, 0.001), (10, 0.005), (40, 0.01)] {
+            let table = Quantiles::lognormal(p50, times * p50).unwrap();
+            assert_eq!((table.median(), table.at(990_000)), (p50, times * p50));
+            let sigma = libm::log(times as f64) / P99;
+            let expected = p50 as f64 * libm::exp(sigma * sigma / 2.0);
+            let mean = (5..ALL).step_by(10).map(|share| table.at(share)).sum::<u64>() as f64 / f64::from(ALL / 10);
+            assert!((mean / expected - 1.0).abs() <= allowed, "{times}: {mean} instead of {expected}");
+        }
     }
 }
