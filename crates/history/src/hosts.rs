@@ -17,7 +17,8 @@ pub const DEVICE: &str = "data";
 
 /// The node id of a host of the cluster: b2 is 2, c1 is 101. Clients have none.
 pub fn node_id(host: &str) -> NodeId {
-    let number = |text: &str| text.parse::<i32>().ok();
+    // `c-1` is a client of the load `c`.
+    let number = |text: &str| text.parse::<i32>().ok().filter(|_| !text.starts_with('-'));
     match (host.strip_prefix('b').and_then(number), host.strip_prefix('c').and_then(number)) {
         (Some(broker), _) => NodeId(broker),
         (_, Some(controller)) => NodeId(CONTROLLERS_FROM + controller),
@@ -82,5 +83,6 @@ mod tests {
         }
         assert!(node_id("writers-1").is_none());
         assert!(node_id("clients").is_none());
+        assert!(node_id("c-1").is_none() && node_id("b-2").is_none());
     }
 }
