@@ -5,7 +5,7 @@ use plotters::element::DashedPathElement;
 use plotters::prelude::*;
 use plotters::style::text_anchor::HPos;
 use report::measure::{RampRow, StepRow};
-use report::svg::{self, Area, BAD, DIM, DrawResult, GRID, LINE, Legend, MARGIN, SERIES, width_of};
+use report::svg::{self, Area, DIM, DrawResult, GRID, LINE, Legend, MARGIN, SERIES, TEXT, width_of};
 
 use crate::figures::Unit;
 
@@ -143,9 +143,9 @@ impl Plot<'_> {
         if let Some((index, word)) = *mark {
             let (x, y) = foot(index);
             let text = format!("{word}: {}", values[index]);
-            area.draw(&DashedPathElement::new([(x, 22), (x, y)], 4, 4, BAD))?;
+            area.draw(&DashedPathElement::new([(x, 22), (x, y)], 4, 4, TEXT))?;
             let left = (x - width_of(&text) / 2).min(WIDTH - MARGIN - width_of(&text)).max(MARGIN);
-            svg::label_in(BAD, area, &text, (left, 12), HPos::Left)?;
+            svg::label(area, &text, (left, 12), HPos::Left)?;
         }
         svg::label_in(DIM, area, name, ((FIGURE + WIDTH) / 2, CURVES - 12), HPos::Center)
     }
@@ -162,7 +162,7 @@ pub fn of_ramp(ramp: &RampRow) -> [String; 2] {
         axis.plot(
             "Throughput",
             Unit::PerSecond,
-            &[line("offered", |it| it.offered_per_s), line("acked", |it| it.acked_per_s)],
+            &[line("offered", |it| it.offered_per_s), line("acknowledged", |it| it.acked_per_s)],
         ),
         axis.plot(
             "Latency",

@@ -93,15 +93,17 @@ impl Consuming {
                         continue;
                     };
                     let index = recorder.index_of(*index, topic_id);
-                    let mut done_at = env.mono();
+                    let mut now = env.mono();
+                    let mut done_at = now;
                     let client = reset.get(&partition).copied().unwrap_or(client);
                     for record in records {
                         if self.worker.handling.works() {
+                            // A timer that is late adds nothing to the time of the next record.
                             done_at = done_at + self.worker.time(&partition, record.offset, done_at, &mut rng);
                             env.sleep_until(done_at).await;
-                            done_at = done_at.max(env.mono());
+                            now = env.mono();
                         }
-                        recorder.read(self.load, client, index, record.offset, &written(&record), done_at.0);
+                        recorder.read(self.load, client, index, record.offset, &written(&record), now.0);
                     }
                 }
                 ConsumerEvent::OutOfRange { partition, .. } | ConsumerEvent::Truncated { partition, .. } => {

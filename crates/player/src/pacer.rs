@@ -3,6 +3,7 @@
 use history::SendOutcome;
 use load::curve::Curve;
 use load::record::Recorder;
+use report::ResourceRow;
 use report::measure::RampRow;
 use scenario::{Phase, PhaseRate, RateSource, Scenario};
 
@@ -89,10 +90,11 @@ impl<'a> Pacer<'a> {
     }
 
     /// Names the busiest resource of the step that has just ended.
-    pub fn set_busiest(&mut self, busiest: Option<String>) {
-        if let Some(step) = self.ramps.last_mut().and_then(|ramp| ramp.steps.last_mut()) {
-            step.busiest = busiest;
-        }
+    pub fn set_busiest(&mut self, busiest: &ResourceRow) {
+        let ramp = self.ramps.last_mut().expect("the phase has begun");
+        ramp.steps.last_mut().expect("a step has ended").busiest = Some(busiest.to_string());
+        let is_client = self.scenario.client_hosts().contains(&busiest.machine);
+        ramp.limit = ramp.is_saturated.then(|| busiest.as_limit(is_client));
     }
 
     /// Whether the phase ends before its time.

@@ -51,9 +51,10 @@ async fn pass<'a, T: Target<'a>>(target: &mut T, phase: &Phase, end: u64) -> Res
     loop {
         do_what_is_due(target).await;
         let now = target.now();
-        if target.timeline().pacer.go_on(phase, now) {
-            let busiest = target.step_ends();
-            target.timeline().pacer.set_busiest(busiest);
+        if target.timeline().pacer.go_on(phase, now)
+            && let Some(busiest) = target.step_ends()
+        {
+            target.timeline().pacer.set_busiest(&busiest);
         }
         if phase.until_no_lag {
             target.update_lag();

@@ -2,6 +2,7 @@
 
 use protocol::{NodeId, TopicPartition};
 use rand_chacha::ChaCha8Rng;
+use report::ResourceRow;
 use report::measure::Window;
 use scenario::{FaultLine, Sides};
 
@@ -78,7 +79,7 @@ pub trait Target<'a> {
     fn phase_begins(&mut self) {}
 
     /// A step of a ramp is over. Returns the busiest resource in it.
-    fn step_ends(&mut self) -> Option<String> {
+    fn step_ends(&mut self) -> Option<ResourceRow> {
         None
     }
 

@@ -31,6 +31,7 @@ pub mod reach;
 mod reader;
 mod resolved;
 mod schema;
+mod scope;
 mod set;
 pub mod setup;
 pub mod slo;
@@ -68,6 +69,7 @@ pub use model::{
 };
 pub use reach::{EventTerm, ReachKind};
 pub use schema::json_schema;
+pub use scope::Scope;
 pub use slo::{Limit, Metric, Op, Placed, Slo, Statistic, When};
 pub use term::{LinkTerm, NodeTerm, Sides};
 pub use toml_text::quoted;

@@ -10,7 +10,7 @@ pub struct Slo {
     /// As written.
     pub text: Spanned<String>,
     pub metric: Metric,
-    /// The topic, with its place in the text.
+    /// The name of a topic, a group or a load, with its place in the text.
     pub scope: Option<Placed<String>>,
     pub when: When,
     pub op: Op,
@@ -209,11 +209,14 @@ pub fn read(text: &str) -> Result<Slo, Refusal> {
     };
     let (name, scope) = match head.value.split_once('(') {
         Some((name, rest)) => {
-            let Some(topic) = rest.strip_suffix(')').filter(|topic| !topic.is_empty()) else {
-                return Err(refuse(head.at, format!("`{}` needs a topic in parentheses", head.value)));
+            let Some(scope) = rest.strip_suffix(')').filter(|scope| !scope.is_empty()) else {
+                return Err(refuse(
+                    head.at,
+                    format!("`{}` needs a topic, a group or a load in parentheses", head.value),
+                ));
             };
             let start = head.at.start + name.len() + 1;
-            (name, Some(Placed { value: topic.to_owned(), at: start..start + topic.len() }))
+            (name, Some(Placed { value: scope.to_owned(), at: start..start + scope.len() }))
         }
         None => (head.value, None),
     };

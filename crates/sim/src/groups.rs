@@ -22,7 +22,7 @@ pub(super) async fn end(
     }
     if scenario.loads.iter().any(|load| load.habits.shape.handling.works()) {
         // Members need a moment to notice.
-        recorder.stop_work();
+        recorder.stop_work(world.now().0);
         driver.wait_until(world.now().0 + timers::SECOND / 2).await;
     }
     let due = world.now().0 + timers::group_bound(scenario);

@@ -409,7 +409,8 @@ impl<'a> Stage<'a> {
         findings.retain(|it| {
             !end.setup.transacted.is_empty() || !check::transactions::is_of_transactions(it.id) || asked(it.slug)
         });
-        let logs = watch.removals.logs(&end, &self.recorder.deleted_ns());
+        let mut logs = watch.removals.logs(&end, &self.recorder.deleted_ns());
+        logs.work_stopped_ns = self.recorder.work_stopped_ns();
         let history = keeps_history.then(|| audit::history_of(&end, &checkers).into_owned());
         end.history.name();
         let reached = watch.goals.reached().map(|(reach, reached)| ReachRow {

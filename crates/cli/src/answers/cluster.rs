@@ -1,5 +1,6 @@
 //! The cluster that `whatif` and `survive` test, from a scenario, a broker's properties and options.
 
+use history::counted;
 use scenario::{Allow, Effective, PhaseRate, Problems, RateSource, RateStep, Reading, Scenario, Source, code};
 
 use super::batch::CommandError;
@@ -93,17 +94,14 @@ pub fn describe(scenario: &Scenario) -> String {
     let topics = topics.map(|topic| {
         let name = &topic.name.value;
         let least = effective.min_isr(topic);
-        format!(
-            "; {name}: {} partitions, {} replicas, min.insync.replicas {least}",
-            topic.partitions, topic.replicas.value
-        )
+        let partitions = counted(topic.partitions, "partition");
+        format!("; {name}: {partitions}, {}, min.insync.replicas {least}", counted(topic.replicas.value, "replica"))
     });
     let controllers = match cluster.controllers {
         0 => "which are the controllers".to_owned(),
-        1 => "1 controller".to_owned(),
-        several => format!("{several} controllers"),
+        own => counted(own, "controller"),
     };
-    format!("{} brokers, {controllers}{}", cluster.brokers, topics.collect::<String>())
+    format!("{}, {controllers}{}", counted(cluster.brokers, "broker"), topics.collect::<String>())
 }
 
 /// The cluster, topics and loads of a scenario with another timeline: a warm-up, and a phase `hurt` of `length_ms` with

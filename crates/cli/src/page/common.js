@@ -79,7 +79,7 @@ const facts = (pairs) => html("dl", {}, pairs.flatMap(([name, text]) => (text ? 
 
 /** Key figures, for the head of a page. @type {(figures: Row[]) => Child} */
 const tiles = (figures) => figures.length > 0 && html("div", { class: "tiles" }, figures.map((it) =>
-  html("div", {}, toned(it.name, "dim"), html("strong", { class: it.is_bad ? "bad" : "" }, it.value), html("small", {}, it.note))));
+  html("div", it.is_bad ? { "data-tone": "bad" } : {}, toned(it.name, "dim"), html("strong", {}, it.value), html("small", {}, it.note))));
 
 /** @type {(text: string, onclick: () => void) => HTMLElement} */
 const button = (text, onclick) => Object.assign(html("button", { type: "button" }, text), { onclick });
@@ -125,8 +125,10 @@ const section = (title, ...children) => {
 /** Adds the head of the page. @type {(title: string, ...children: (Child | Child[])[]) => void} */
 const verdict = (title, ...children) => {
   const tone = data.tone ?? (data.verdict === "PASS" ? "good" : data.verdict === "FAIL" ? "bad" : "warn");
+  // A narrow page breaks a setting before its value, and not within it.
+  const words = title.split(/(?<==)/).flatMap((part) => [part, html("wbr")]);
   const cut = data.is_cut && note("Long lists are cut here. The JSON files beside this page have all rows.");
-  document.body.append(html("section", { "data-tone": tone }, html("h1", {}, toned(data.verdict, "badge"), title), ...children, cut, links));
+  document.body.append(html("section", { "data-tone": tone }, html("h1", {}, toned(data.verdict, "badge"), words), ...children, cut, links));
 };
 
 /** The evidence and the story of a failure. @type {(failure: Row, time: (ns: number) => Child) => Child[]} */

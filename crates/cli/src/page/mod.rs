@@ -7,6 +7,7 @@ mod lanes;
 mod timeline;
 
 use report::markup::escape;
+use report::measure::RampRow;
 use report::{Headline, RunResult, svg};
 use serde_json::{Value, json};
 
@@ -45,6 +46,7 @@ pub fn of_run(result: &RunResult, failure: Option<&Diagnosis>, timeline: &Value,
     });
     data["is_cut"] = cut(&mut data["result"]).into();
     data["timeline"] = timeline.clone();
+    data["capacities"] = result.measured.ramps.iter().map(RampRow::range).collect();
     data["plots"] = result.measured.ramps.last().into_iter().flat_map(plot::of_ramp).collect();
     let title = format!("{} {} seed {}", result.verdict.word(), result.scenario, result.seed);
     let script = concat!(include_str!("timeline.js"), include_str!("percentiles.js"), include_str!("run.js"));

@@ -2,6 +2,8 @@
 
 /** The most rows of the table of partitions. */
 const PARTITIONS = 8;
+/** The most missed objectives in the head. */
+const MISSED = 6;
 
 /** @param {Row} result @returns {Child[]} */
 function numbers(result) {
@@ -80,6 +82,7 @@ function numbers(result) {
       ["expired", "Retention or DeleteRecords removed them unread", (row) => toned(count(row.expired), row.expired > 0 ? "bad" : "")],
       ["otherwise unread", "Compacted, lost, deleted with their topic, or written below its position", (row) => count(row.compacted + row.lost + row.deleted + row.skipped)],
       ["lag", "It had still to read them", (row) => count(row.lag)],
+      ["e2e p99", "It had processed 99 % of the records within this time, in its worst measured phase", latency("e2e", "p99_us")],
     ]),
     table("Consumer groups", data.timeline.groups, 1, [
       ["group", "Its group.id", (row) => row.group],
@@ -98,7 +101,7 @@ function expectations(result) {
       ["objective", "As the scenario has it", (row) => row.expr],
       ["verdict", "Objectives are not judged if a promise broke", (row) =>
         toned(row.verdict + (row.why ? `: ${row.why}` : ""), row.verdict === "met" ? "good" : row.verdict === "missed" ? "bad" : "dim")],
-      ["value", "What was measured", (row) => row.value],
+      ["value", "What was measured", (row) => toned(row.value, row.verdict === "missed" ? "bad" : "")],
       ["limit", "What was asked for", (row) => `${row.op} ${row.limit}`],
       ["margin", "The distance to the limit as a share of it; negative if it was missed", (row) => (row.margin === null ? "-" : `${Math.round(row.margin * 100)} %`)],
       ["samples", "The number of values behind the figure", (row) => count(row.samples)],
@@ -140,17 +143,29 @@ function checks(result) {
   ];
 }
 
+/** The capacity of each ramp, and what has limited it. @param {Row[]} ramps @returns {Child[]} */
+function capacities(ramps) {
+  return ramps.map((ramp, index) => facts([[ramp.phase, html("strong", {}, data.capacities[index])], ["limit", ramp.limit]]));
+}
+
 /** @param {Row} ramp @returns {Child} */
 function steps(ramp) {
-  return table(`${ramp.phase}: capacity ${rate(ramp.capacity_per_s)}${ramp.is_saturated ? "" : " or more"}`, ramp.steps, 0, [
+  return table(`Steps of ${ramp.phase}`, ramp.steps, 0, [
     ["offered", "The rate of the step", (row) => rate(row.offered_per_s)],
     ["throughput", "Records a second that were acknowledged within it", (row) => rate(row.acked_per_s)],
+    ["MB/s", "Millions of bytes of their values a second, before compression", (row) => megabytes((row.acked_bytes * 1e9) / (row.end_ns - row.start_ns))],
     ["of due", "Its acknowledgements as a share of the records that were to be sent in it", (row) => (row.due > 0 ? `${Math.floor((row.acked * 1e3) / row.due) / 10} %` : "-")],
     ["p50", "Half of its records took at most this long; those without a response at its end count with their age", (row) => duration(row.latency.p50_us * 1e3)],
     ["p99", "99 % of its records took at most this long", (row) => duration(row.latency.p99_us * 1e3)],
     ["busiest", "The resource that worked for the largest share of the time", (row) => row.busiest],
     ["saturated", "Why the step was too much; two such steps in a row decide", (row) => toned(row.saturated, "bad")],
   ]);
+}
+
+/** The figures of the first missed objectives, as key figures. @param {Row[]} objectives @returns {Row[]} */
+function missed(objectives) {
+  return objectives.filter((row) => row.verdict === "missed").slice(0, MISSED).map((row) =>
+    ({ name: row.expr.split(row.op)[0], value: row.value, note: `missed: it must be ${row.op} ${row.limit}`, is_bad: true }));
 }
 
 function runPage() {
@@ -161,6 +176,7 @@ function runPage() {
   verdict(`${result.scenario}, seed ${result.seed}`,
     html("p", {}, html("strong", {}, headline.reason)),
     html("p", {}, result.about),
+    tiles(missed(result.slo)),
     tiles(headline.figures),
     warnings.slice(0, 4), warnings.length > 4 && folded(plural(warnings.length - 4, "more warning"), ...warnings.slice(4)),
     note([result.plant && `planted bug ${result.plant}`, usage.themes && `themes ${usage.themes.join(", ")}`, conditions.timers && `timeouts ${conditions.timers}`,
@@ -179,7 +195,7 @@ function runPage() {
     section("Failure", html("p", { class: "bad" }, html("strong", {}, `${data.failure.check} — ${failure.claim}`)), account(failure, link));
   }
   if (!failure) section("Objectives", expectations(result));
-  section("Capacity", plots(), result.measured.ramps.map(steps));
+  section("Capacity", capacities(result.measured.ramps), plots(), result.measured.ramps.map(steps));
   section("Timeline", parts);
   if (failure?.at_ns) show(...aroundFailure(failure));
   else show(0, windows[windows.length - 1].end_ns);

@@ -16,10 +16,9 @@ function sheetTable(it) {
   return [table("", rows, it.texts, columns.slice(0, columns.length - it.hidden)), chosen, it.below.length > 0 && html("pre", {}, it.below.join("\n"))];
 }
 
-verdict(data.title,
-  Array.from(data.answer, (sentence) => html("p", {}, sentence)),
-  note("Every number of this page is in the JSON and CSV files beside it."));
-for (const it of data.tables) section(it.title, sheetTable(it));
+verdict(data.title, Array.from(data.answer, (sentence) => html("p", {}, sentence)));
 section("Plots", plots());
-section("Conditions", Array.from(data.notes, note), note(`simctl ${data.build.version} (${data.build.commit})`));
+for (const it of data.tables) section(it.title, sheetTable(it));
+section("Conditions", Array.from(data.notes, note), note(`simctl ${data.build.version} (${data.build.commit})`),
+  note("Every number of this page is in the JSON and CSV files beside it."));
 section("What the figures mean", data.meanings.length > 0 && facts(data.meanings));

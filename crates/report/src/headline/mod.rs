@@ -7,11 +7,12 @@ mod warnings;
 mod tests;
 
 use history::{Seconds, counted};
+use scenario::Statistic;
 use serde::Serialize;
 
 use crate::circumstances::OutageRow;
 use crate::format::{count, duration, megabytes, rate};
-use crate::measure::{Latency, PhaseRow, ReaderRow, Totals, lag_max};
+use crate::measure::{PhaseDelivery, PhaseRow, ReaderRow, Totals, lag_max};
 use crate::result::{CheckOutcome, RunResult, SloVerdict, Verdict};
 
 #[derive(Clone, PartialEq, Eq, Debug, Serialize)]
@@ -51,8 +52,8 @@ impl Headline {
         let rows: Vec<&PhaseRow> = result.measured.phases.iter().filter(|row| row.measured).collect();
         let figures = [
             throughput(result, &rows),
-            worst_p99("p99", &rows, |row| &row.latency),
-            worst_p99("e2e p99", &rows, |row| &row.e2e),
+            worst_p99(result, &rows, false),
+            worst_p99(result, &rows, true),
             lag(result, &rows),
             of_groups(result, "evicted", |row| row.evictions, "for polls longer than max.poll.interval.ms"),
             of_groups(result, "repeated", |row| row.repeated, "records that the group had processed before"),
@@ -78,29 +79,31 @@ fn reason(result: &RunResult) -> String {
 fn throughput(result: &RunResult, rows: &[&PhaseRow]) -> Option<KeyFigure> {
     let totals = Totals::of(rows.iter().copied());
     let acked_per_s = totals.throughput()?;
-    let bytes = rows.iter().map(|row| row.bytes_within).sum::<u64>() as f64;
-    let in_bytes = |per_s: f64| format!("{} MB/s", megabytes(per_s * bytes / totals.acked.max(1) as f64));
-    Some(match result.measured.ramps.last() {
-        Some(ramp) => {
-            let more = if ramp.is_saturated { "" } else { " or more" };
-            let note = format!("{}{more}, in {}", in_bytes(ramp.capacity_per_s), ramp.phase);
-            KeyFigure::new("capacity", rate(ramp.capacity_per_s), note)
-        }
-        None => {
-            let offered = rate(totals.offered as f64 / totals.seconds);
-            let of = if rows.iter().any(|row| row.load != rows[0].load) { ", by all loads together" } else { "" };
-            let note = format!("{}; {offered} offered{of}", in_bytes(acked_per_s));
-            KeyFigure::new("throughput", rate(acked_per_s), note)
-        }
-    })
+    if let Some(ramp) = result.measured.ramps.last() {
+        let note = format!("in {}: {}", ramp.phase, ramp.range());
+        return Some(KeyFigure::new("capacity", rate(ramp.capacity_per_s), note));
+    }
+    let bytes_per_s = rows.iter().map(|row| row.bytes_within).sum::<u64>() as f64 / totals.seconds;
+    let offered = rate(totals.offered as f64 / totals.seconds);
+    let of = if rows.iter().any(|row| row.load != rows[0].load) { ", by all loads together" } else { "" };
+    let note = format!("{} MB/s; {offered} offered{of}", megabytes(bytes_per_s));
+    Some(KeyFigure::new("throughput", rate(acked_per_s), note))
 }
 
-fn worst_p99(name: &'static str, rows: &[&PhaseRow], of: fn(&PhaseRow) -> &Latency) -> Option<KeyFigure> {
-    let row = rows.iter().filter(|row| of(row).samples > 0).rev().max_by_key(|row| of(row).p99_us)?;
+fn worst_p99(result: &RunResult, rows: &[&PhaseRow], is_e2e: bool) -> Option<KeyFigure> {
+    let of = |row: &PhaseRow| if is_e2e { row.e2e } else { row.latency };
+    let row = *rows.iter().filter(|row| of(row).samples > 0).rev().max_by_key(|row| of(row).p99_us)?;
+    let all = || result.measured.phases.iter().zip(&result.usage.delivery.phases).filter(|(it, _)| it.measured);
+    let is_open =
+        |(it, more): (_, &PhaseDelivery), share| more.unfinished(it, is_e2e, Statistic::Quantile(share)).is_some();
+    let shown = |micros: u64, is_open| format!("{}{}", if is_open { "> " } else { "" }, duration(micros * 1_000));
+    // Any row that is only a lower bound may be the worst one.
+    let p99 = shown(of(row).p99_us, all().any(|it| is_open(it, 990)));
+    let p50 = shown(of(row).p50_us, all().any(|it| it.0 == row && is_open(it, 500)));
     let load =
         if rows.iter().any(|other| other.load != row.load) { format!("of {} ", row.load) } else { String::new() };
-    let note = format!("{load}in {}, where p50 is {}", row.phase, duration(of(row).p50_us * 1_000));
-    Some(KeyFigure::new(name, duration(of(row).p99_us * 1_000), note))
+    let note = format!("{load}in {}, where p50 is {p50}", row.phase);
+    Some(KeyFigure::new(if is_e2e { "e2e p99" } else { "p99" }, p99, note))
 }
 
 fn lag(result: &RunResult, rows: &[&PhaseRow]) -> Option<KeyFigure> {

@@ -5,7 +5,6 @@ use scenario::{Metric, Slo, Statistic, When};
 
 use crate::laws::books::Books;
 use crate::measure::{Bin, Latency, PhaseRow, is_owed};
-use crate::objective::statistic_us;
 
 fn equal(what: &str, (one, first): (&str, u64), (other, second): (&str, u64)) -> Result<(), String> {
     if first == second { Ok(()) } else { Err(format!("{what}: {first} {one}, {second} {other}")) }
@@ -21,10 +20,11 @@ fn loads<'a>(books: &Books<'a>) -> impl Iterator<Item = (u16, &'a str, Vec<&'a P
 }
 
 pub(super) fn sends_add_up(books: &Books<'_>) -> Result<(), String> {
-    let sends = || books.history.sends.iter().filter(|send| !is_owed(send));
+    let sends = || books.history.sends.iter();
     for (index, name, rows, bins) in loads(books) {
         let sent = rows.iter().map(|row| row.offered).sum();
-        let outcomes = rows.iter().map(|row| row.acked + row.errors()).sum();
+        let owed = sends().filter(|send| send.load == index && is_owed(send)).count() as u64;
+        let outcomes = rows.iter().map(|row| row.acked + row.errors()).sum::<u64>() + owed;
         equal(name, ("sent", sent), ("outcomes in its rows", outcomes))?;
         let acked: u64 = bins.iter().map(|bin| bin.acked).sum();
         let failed: u64 = bins.iter().map(|bin| bin.errors).sum();
@@ -32,7 +32,7 @@ pub(super) fn sends_add_up(books: &Books<'_>) -> Result<(), String> {
         let open = open.count() as u64;
         equal(name, ("sent", sent), (&format!("= {acked} + {failed} + {open}"), acked + failed + open))?;
     }
-    let unresolved = sends().filter(|send| send.outcome == SendOutcome::Unresolved).count() as u64;
+    let unresolved = sends().filter(|send| send.outcome == SendOutcome::Unresolved && !is_owed(send)).count() as u64;
     equal("open sends", ("in the history", unresolved), ("counted during the run", books.pending))
 }
 
@@ -79,7 +79,15 @@ pub(super) fn percentiles_are_ordered(books: &Books<'_>) -> Result<(), String> {
 
 pub(super) fn objectives_match(books: &Books<'_>) -> Result<(), String> {
     for (slo, row) in books.objectives.iter().zip(books.judged) {
-        if let (Some(value), Some((least, most))) = (row.value_raw, in_tables(books, slo))
+        let scope = slo.scope.as_ref().map(|scope| scope.value.as_str());
+        let allowed = match scope.filter(|name| books.history.loads.iter().all(|load| load.topic != *name)) {
+            None => in_tables(books, slo, scope),
+            // A record that one reader has may count with a lower bound for all.
+            Some(_) if matches!(slo.metric, Metric::EndToEnd(_)) => None,
+            // A group or a load has no more than all together.
+            Some(_) => in_tables(books, slo, None).map(|(_, most)| (0.0, most)),
+        };
+        if let (Some(value), Some((least, most))) = (row.value_raw, allowed)
             && !(least * (1.0 - 1e-9)..=most * (1.0 + 1e-9)).contains(&value)
         {
             let shown = if least == most { least.to_string() } else { format!("{least} to {most}") };
@@ -90,19 +98,22 @@ pub(super) fn objectives_match(books: &Books<'_>) -> Result<(), String> {
 }
 
 /// The least and the most that the tables allow for the value of an objective; `None` if they do not show it.
-fn in_tables(books: &Books<'_>, slo: &Slo) -> Option<(f64, f64)> {
+fn in_tables(books: &Books<'_>, slo: &Slo, topic: Option<&str>) -> Option<(f64, f64)> {
     let is_meant = |name: &str, measured: bool| match &slo.when {
         When::Phase(phase) => phase.value == name,
         When::Run | When::After(_) => measured,
     };
-    let rows = books.measured.phases.iter().zip(&books.delivery.phases).filter(|(row, _)| {
-        is_meant(&row.phase, row.measured) && slo.scope.as_ref().is_none_or(|topic| topic.value == row.topic)
-    });
+    let rows = books
+        .measured
+        .phases
+        .iter()
+        .zip(&books.delivery.phases)
+        .filter(|(row, _)| is_meant(&row.phase, row.measured) && topic.is_none_or(|topic| topic == row.topic));
     let cells = |of: &dyn Fn(&PhaseRow) -> f64| rows.clone().map(|(row, _)| of(row)).collect::<Vec<f64>>();
     let sum = |cells: Vec<f64>| cells.into_iter().sum::<f64>();
     let most = |cells: Vec<f64>| cells.into_iter().fold(0.0, f64::max);
     let exactly = |value: f64| Some((value, value));
-    let nanos = |statistic: Statistic, latency: &Latency| statistic_us(statistic, latency) as f64 * 1e3;
+    let nanos = |statistic: Statistic, latency: &Latency| latency.us(statistic) as f64 * 1e3;
     match slo.metric {
         Metric::Produce(it) | Metric::Echo(it) => exactly(most(cells(&|row| nanos(it, &row.latency)))),
         Metric::EndToEnd(it) => exactly(most(cells(&|row| nanos(it, &row.e2e)))),
@@ -125,7 +136,7 @@ fn in_tables(books: &Books<'_>, slo: &Slo) -> Option<(f64, f64)> {
             exactly(row.recover_ns.or(row.recover_after_ns)? as f64)
         }
         // The outage of the whole run is at least that of each fault in it.
-        Metric::Unavailable if slo.when == When::Run && slo.scope.is_none() => {
+        Metric::Unavailable if slo.when == When::Run && topic.is_none() => {
             let from_ns = books.windows.iter().find(|window| window.measured)?.start_ns;
             let is_to_the_end = books.windows.last()?.measured;
             let faults = books

@@ -9,9 +9,11 @@ use serde::Serialize;
 
 use crate::measure::gaps::OUTAGE_NS;
 use crate::measure::input::Input;
+use crate::measure::latency::Latency;
 use crate::measure::ledger::{Fate, Reader};
 use crate::measure::partitions::PartitionRow;
 use crate::measure::rows::PhaseRow;
+use crate::measure::totals::Totals;
 
 /// What the rows of [`Measured`](super::Measured) do not have.
 #[derive(Clone, PartialEq, Eq, Debug, Default, Serialize)]
@@ -45,23 +47,20 @@ pub struct PhaseDelivery {
     /// Acknowledgements in the phase for records that had waited for more than 500 ms when it began.
     pub backlog: u64,
     pub spill: Option<Spill>,
-    /// The age of the oldest record of the phase that had no outcome in the end.
-    pub oldest_censored_us: u64,
+    /// The ages of the youngest and the oldest record of the phase that had no outcome in the end.
+    pub censored_us: Option<(u64, u64)>,
     /// The same for the way to a consumer.
-    pub oldest_censored_e2e_us: u64,
+    pub censored_e2e_us: Option<(u64, u64)>,
 }
 
 impl PhaseDelivery {
     /// The records without an outcome, or with `is_e2e` without an arrival, if a statistic is only a lower bound
-    /// because of them: they are more than it leaves out, and the oldest has waited for more than 500 ms.
+    /// because of them: one counts with an age that is not above it, and the oldest has waited for more than 500 ms.
     pub(crate) fn unfinished(&self, row: &PhaseRow, is_e2e: bool, statistic: Statistic) -> Option<u64> {
-        let (latency, oldest_us) =
-            if is_e2e { (&row.e2e, self.oldest_censored_e2e_us) } else { (&row.latency, self.oldest_censored_us) };
-        let left_out = match statistic {
-            Statistic::Quantile(thousandths) => latency.samples * (1_000 - u64::from(thousandths)) / 1_000,
-            Statistic::Max | Statistic::Mean => 0,
-        };
-        (latency.censored > left_out && oldest_us * 1_000 > OUTAGE_NS).then_some(latency.censored)
+        let (latency, ages) = if is_e2e { (&row.e2e, self.censored_e2e_us) } else { (&row.latency, self.censored_us) };
+        let (youngest_us, oldest_us) = ages?;
+        let may_rise = statistic == Statistic::Mean || youngest_us <= latency.us(statistic);
+        (may_rise && oldest_us * 1_000 > OUTAGE_NS).then_some(latency.censored)
     }
 
     /// The backlog, if it raises the throughput of the phase by more than a hundredth.
@@ -125,11 +124,17 @@ pub struct ReaderRow {
     /// Its lag at the end of each bin.
     #[serde(skip)]
     pub lag_by_bin: Vec<u64>,
+    /// From the intended send until it had processed the record, in the worst measured phase and load.
+    pub e2e: Latency,
+    /// The rows of its topic if it were the only reader, without their lag.
+    #[serde(skip)]
+    pub(crate) phases: Vec<(PhaseRow, PhaseDelivery)>,
 }
 
 impl ReaderRow {
-    pub(super) fn of(reader: &Reader, input: &Input<'_>) -> Self {
-        let mut row = Self { reader: reader.name.clone(), topic: reader.topic.clone(), ..Self::default() };
+    pub(super) fn of(reader: &Reader, input: &Input<'_>, phases: Vec<(PhaseRow, PhaseDelivery)>) -> Self {
+        let e2e = Totals::of(phases.iter().map(|(row, _)| row).filter(|row| row.measured)).e2e;
+        let mut row = Self { reader: reader.name.clone(), topic: reader.topic.clone(), e2e, phases, ..Self::default() };
         row.lag_by_bin = (0..input.bins()).map(|bin| reader.lag_in(bin)).collect();
         if reader.is_group {
             (row.repeated, row.evictions) = (repeated(reader, input), evictions(reader, input));

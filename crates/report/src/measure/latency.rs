@@ -2,6 +2,7 @@
 
 use hdrhistogram::Histogram;
 use history::{Send, SendOutcome};
+use scenario::Statistic;
 use serde::{Deserialize, Serialize};
 
 use crate::measure::sources::is_owed;
@@ -15,7 +16,7 @@ pub(crate) fn late_after(slowest_ns: u64) -> u64 {
 }
 
 /// Latencies in µs.
-#[derive(Clone, Copy, PartialEq, Debug, Default, Serialize, Deserialize)]
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
 #[serde(default)]
 pub struct Latency {
     /// The number of operations.
@@ -34,6 +35,18 @@ pub struct Latency {
 }
 
 impl Latency {
+    pub(crate) const fn us(&self, statistic: Statistic) -> u64 {
+        match statistic {
+            Statistic::Quantile(500) => self.p50_us,
+            Statistic::Quantile(900) => self.p90_us,
+            Statistic::Quantile(950) => self.p95_us,
+            Statistic::Quantile(999) => self.p999_us,
+            Statistic::Quantile(_) => self.p99_us,
+            Statistic::Max => self.max_us,
+            Statistic::Mean => self.mean_us,
+        }
+    }
+
     /// The samples of both, with the higher value of each statistic.
     pub(super) fn worse(&self, other: &Self) -> Self {
         Self {
@@ -80,8 +93,8 @@ impl Times {
 pub(crate) struct LatencyHistogram {
     histogram: Histogram<u64>,
     censored: u64,
-    /// The age of the oldest operation that had not ended, in µs.
-    pub(super) oldest_censored_us: u64,
+    /// The ages of the youngest and the oldest operation that had not ended.
+    pub(super) censored_us: Option<(u64, u64)>,
     /// The exact maximum, since the histogram knows only its bucket.
     max_us: u64,
 }
@@ -90,7 +103,7 @@ impl Default for LatencyHistogram {
     fn default() -> Self {
         // It grows with its largest value.
         let histogram = Histogram::new(3).expect("the precision is good");
-        Self { histogram, censored: 0, oldest_censored_us: 0, max_us: 0 }
+        Self { histogram, censored: 0, censored_us: None, max_us: 0 }
     }
 }
 
@@ -102,7 +115,8 @@ impl LatencyHistogram {
         self.max_us = self.max_us.max(micros);
         if censored {
             self.censored += 1;
-            self.oldest_censored_us = self.oldest_censored_us.max(micros);
+            let (youngest, oldest) = self.censored_us.unwrap_or((micros, micros));
+            self.censored_us = Some((youngest.min(micros), oldest.max(micros)));
         }
     }
 

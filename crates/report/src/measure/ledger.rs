@@ -98,6 +98,8 @@ impl Reader {
 #[derive(Debug)]
 pub struct Ledger {
     pub(crate) readers: Vec<Reader>,
+    /// The last time at which a read means that its record was processed.
+    last_arrival_ns: u64,
 }
 
 impl Ledger {
@@ -125,15 +127,15 @@ impl Ledger {
                 loads,
             }
         });
-        Self { readers: readers.collect() }
+        Self { readers: readers.collect(), last_arrival_ns: logs.work_stopped_ns.map_or(u64::MAX, |at| at - 1) }
     }
 
-    /// By send: when its record had arrived at every reader that could get it, also after the loads. It is `u64::MAX`
-    /// if none got it, or if one never came to it.
-    pub(super) fn arrivals(&self, history: &History) -> Vec<u64> {
+    /// By send: when its record had arrived at each of these readers that could get it, also after the loads. It is
+    /// `u64::MAX` if none got it, or if one never came to it.
+    pub(super) fn arrivals(&self, readers: &[Reader], history: &History) -> Vec<u64> {
         let mut last: Vec<Option<u64>> = vec![None; history.sends.len()];
-        for reader in &self.readers {
-            let Progress { read_ns, .. } = Progress::of(history, &reader.loads, u64::MAX);
+        for reader in readers {
+            let Progress { read_ns, .. } = Progress::of(history, &reader.loads, self.last_arrival_ns);
             let waiting = reader.waits.values().flatten().filter(|wait| wait.fate == Fate::Waiting);
             let read = (0..).zip(&read_ns).filter(|(_, at)| **at != u64::MAX).map(|(send, _)| send);
             for send in read.chain(waiting.map(|wait| wait.send)) {

@@ -80,6 +80,8 @@ pub struct Logs {
     kept_from: Vec<Offset>,
     /// By partition.
     pub(crate) removed: Vec<Removed>,
+    /// When the end of the run made consumers drop their work. What they read from then on was not processed.
+    pub work_stopped_ns: Option<u64>,
 }
 
 impl Logs {
@@ -103,6 +105,7 @@ impl Logs {
             kept,
             kept_from: finals.iter().map(|read| read.map_or(Offset(0), |read| read.start)).collect(),
             removed: removed.collect(),
+            work_stopped_ns: None,
         }
     }
 

@@ -27,6 +27,7 @@ use history::{ReadBack, Send, SendOutcome};
 use serde::Serialize;
 
 use latency::{LatencyHistogram, ended};
+use phase_row::PhaseContext;
 
 pub use delivery::{Delivery, FaultDelivery, PhaseDelivery, ReaderRow, Spill};
 pub use gaps::{Gap, Gaps, OUTAGE_NS, gaps};
@@ -85,20 +86,19 @@ pub fn measure(input: &Input<'_>) -> Measured {
 }
 
 pub fn measure_with(input: &Input<'_>, ledger: &Ledger) -> (Measured, Delivery) {
-    let arrived = &ledger.arrivals(input.history);
+    let arrived = &ledger.arrivals(&ledger.readers, input.history);
     let bins = series::bins(input, arrived, ledger);
-    let mut expired_ns = vec![u64::MAX; input.history.sends.len()];
-    let waits = ledger.readers.iter().flat_map(|reader| reader.waits.values().flatten());
-    for wait in waits.filter(|wait| wait.fate == Fate::Expired) {
-        expired_ns[wait.send] = wait.until_ns.min(input.end_ns - 1);
-    }
-    let context = &phase_row::PhaseContext { input, arrived, expired_ns: &expired_ns, bins: &bins };
-    let producing = || input.history.loads.iter().enumerate().filter(|(_, load)| load.produces);
-    let rows = input.windows.iter().flat_map(|window| producing().map(move |(load, _)| context.row(window, load)));
-    let (phases, of_phases) = rows.unzip();
+    let context = PhaseContext::new(input, &ledger.readers, arrived, &bins);
+    let (phases, of_phases) = context.rows(None).unzip();
     let context = fault_row::FaultContext::of(input, ledger);
     let (faults, of_faults) = context.iter().flat_map(|it| (0..input.faults.len()).map(|index| it.row(index))).unzip();
-    let readers = ledger.readers.iter().map(|reader| ReaderRow::of(reader, input)).collect();
+    let readers = ledger.readers.iter().map(|reader| {
+        let alone = std::slice::from_ref(reader);
+        let arrived = &ledger.arrivals(alone, input.history);
+        let phases = PhaseContext::new(input, alone, arrived, &[]).rows(Some(&reader.topic)).collect();
+        ReaderRow::of(reader, input, phases)
+    });
+    let readers = readers.collect();
     let partitions = partitions::busiest(input, arrived);
     (
         Measured { phases, faults, bins, overall: overall(input), unserved: unserved(input), ..Measured::default() },

@@ -6,22 +6,40 @@ use crate::measure::delivery::{PhaseDelivery, Spill};
 use crate::measure::gaps::OUTAGE_NS;
 use crate::measure::input::Input;
 use crate::measure::latency::{LatencyHistogram, Times};
+use crate::measure::ledger::{Fate, Reader};
 use crate::measure::rows::{FaultSpan, PhaseRow, Window};
 use crate::measure::series::{Bin, lag_max};
 use crate::measure::sources::is_owed;
 
 /// What the rows of all phases are computed from.
 pub(super) struct PhaseContext<'a> {
-    pub input: &'a Input<'a>,
+    input: &'a Input<'a>,
     /// By send: when its record had arrived at every reader.
-    pub arrived: &'a [u64],
+    arrived: &'a [u64],
     /// By send: when its record expired unread.
-    pub expired_ns: &'a [u64],
-    pub bins: &'a [Bin],
+    expired_ns: Vec<u64>,
+    bins: &'a [Bin],
 }
 
-impl PhaseContext<'_> {
-    pub(super) fn row(&self, window: &Window, load: usize) -> (PhaseRow, PhaseDelivery) {
+impl<'a> PhaseContext<'a> {
+    /// Only these readers count. Without `bins` the rows have no lag.
+    pub(super) fn new(input: &'a Input<'a>, readers: &[Reader], arrived: &'a [u64], bins: &'a [Bin]) -> Self {
+        let mut expired_ns = vec![u64::MAX; input.history.sends.len()];
+        let waits = readers.iter().flat_map(|reader| reader.waits.values().flatten());
+        for wait in waits.filter(|wait| wait.fate == Fate::Expired) {
+            expired_ns[wait.send] = wait.until_ns.min(input.end_ns - 1);
+        }
+        Self { input, arrived, expired_ns, bins }
+    }
+
+    /// For each phase, a row of each load that writes to this topic, or to any.
+    pub(super) fn rows(&self, topic: Option<&str>) -> impl Iterator<Item = (PhaseRow, PhaseDelivery)> {
+        let loads = self.input.history.loads.iter().enumerate();
+        let loads = loads.filter(move |(_, load)| load.produces && topic.is_none_or(|topic| load.topic == topic));
+        self.input.windows.iter().flat_map(move |window| loads.clone().map(move |(load, _)| self.row(window, load)))
+    }
+
+    fn row(&self, window: &Window, load: usize) -> (PhaseRow, PhaseDelivery) {
         let input = self.input;
         let info = &input.history.loads[load];
         let within = |at: u64| (window.start_ns..window.end_ns).contains(&at);
@@ -54,10 +72,10 @@ impl PhaseContext<'_> {
             latency.add(times.latency.0, times.latency.1);
             times.e2e.into_iter().for_each(|(nanos, censored)| e2e.add(nanos, censored));
             spill.iter_mut().for_each(|spill| spill.add(send, &times));
+            row.offered += 1;
             let Some((nanos, censored)) = times.service else { continue };
             service.add(nanos, censored);
             schedule_lag.add(send.sent_ns.saturating_sub(send.intended_ns), false);
-            row.offered += 1;
             match send.outcome {
                 SendOutcome::Ok(_) => row.acked += 1,
                 SendOutcome::Failed(_) => row.failed += 1,
@@ -69,8 +87,8 @@ impl PhaseContext<'_> {
         row.service = service.summary();
         row.e2e = e2e.summary();
         row.schedule_lag = schedule_lag.summary();
-        more.oldest_censored_us = latency.oldest_censored_us;
-        more.oldest_censored_e2e_us = e2e.oldest_censored_us;
+        more.censored_us = latency.censored_us;
+        more.censored_e2e_us = e2e.censored_us;
         more.spill = spill.map(|it| it.spill).filter(|spill| spill.records > 0);
         (row, more)
     }

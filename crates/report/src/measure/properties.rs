@@ -1,10 +1,13 @@
 //! The figures of made-up runs with steady, sparse and bursty loads are those that the runs were built to have.
 
+use std::ops::Range;
+
 use history::{PartitionRead, ReadBack, SendOutcome, Value};
 use proptest::prelude::*;
 use protocol::Offset;
+use scenario::Statistic;
 
-use crate::measure::made_up::{ACK, END, FAULT, MS, MadeUp, READ, S, after, arrivals, offset_of, steady};
+use crate::measure::made_up::{ACK, END, FAULT, Figures, MS, MadeUp, READ, S, after, arrivals, offset_of, steady};
 use crate::measure::{BIN_NS, FaultRow, Logs, RampRow, Totals, gaps};
 
 /// The time of recovery, or the time for which there certainly was none.
@@ -108,7 +111,7 @@ fn a_pipeline_that_stops_for_good_has_the_age_of_its_oldest_source() {
     run.pipeline("scorer", "orders", "scores", FAULT..END);
     let measured = run.measure().measured;
     let row = measured.phases.last().unwrap();
-    assert_eq!((row.offered, row.errors(), row.latency.censored, row.latency.max_us), (0, 0, 450, 45_000_000));
+    assert_eq!((row.offered, row.errors(), row.latency.censored, row.latency.max_us), (450, 0, 450, 45_000_000));
     assert_eq!((measured.faults[0].unavailable_ns, measured.faults[0].recover_ns), (45 * S, None));
     run.pipeline("alarm", "scores", "alerts", 0..0);
     let behind = run.measure().measured.phases.pop().unwrap();
@@ -227,4 +230,18 @@ fn a_step_is_saturated_below_97_percent_if_more_than_ten_records_are_missing() {
         [saturated(1_000, 30), saturated(1_000, 31), saturated(100, 10), saturated(100, 11)],
         [false, true, false, true]
     );
+}
+
+#[test]
+fn a_percentile_is_a_lower_bound_if_an_unfinished_record_is_not_older() {
+    // The records of the last 9 s are never read: 45 of the 225 of a load. The others take 3 ms, or wait.
+    let unfinished = |waits: Range<u64>| {
+        let mut run = MadeUp::new(&steady(), 0..0);
+        run.group("billing", "orders", waits);
+        run.history.reads.retain(|read| read.offset < Offset(170));
+        let Figures { measured, delivery, .. } = run.measure();
+        delivery.phases[2].unfinished(&measured.phases[2], true, Statistic::Quantile(500))
+    };
+    assert_eq!(unfinished(0..0), None);
+    assert_eq!(unfinished(FAULT..55 * S), Some(45));
 }

@@ -5,6 +5,7 @@ use std::ops::Range;
 use history::{Send, SendOutcome};
 use serde::Serialize;
 
+use crate::format::{megabytes, rate};
 use crate::measure::latency::{Latency, Samples, ended};
 
 /// So many records may be on their way at the end of a step by chance, however few it has.
@@ -46,6 +47,12 @@ pub struct RampRow {
     /// Whether two steps in a row were saturated. A single one may be a hiccup. Without that the capacity may be
     /// higher.
     pub is_saturated: bool,
+    /// If the ramp is saturated: the lowest rate above the capacity that it has tried. The true capacity lies between.
+    pub saturated_per_s: Option<f64>,
+    /// The mean size of the acknowledged values.
+    pub record_bytes: f64,
+    /// If the ramp is saturated and the hardware has costs: what has limited it, in words.
+    pub limit: Option<String>,
 }
 
 impl RampRow {
@@ -109,5 +116,23 @@ impl RampRow {
             acked,
             acked_bytes,
         });
+        let mut rates = self.steps.iter().map(|step| step.offered_per_s);
+        self.saturated_per_s = rates.find(|rate| self.is_saturated && *rate > self.capacity_per_s);
+        let sum = |of: fn(&StepRow) -> u64| self.steps.iter().map(of).sum::<u64>() as f64;
+        self.record_bytes = sum(|step| step.acked_bytes) / sum(|step| step.acked).max(1.0);
+    }
+
+    /// The range in which the capacity lies, in records and in bytes of their values.
+    pub fn range(&self) -> String {
+        let volume = |per_s: f64| megabytes(per_s * self.record_bytes);
+        let least = self.capacity_per_s;
+        let one = format!("{} ({} MB/s)", rate(least), volume(least));
+        match self.saturated_per_s {
+            Some(most) => {
+                format!("between {} and {} ({} to {} MB/s)", rate(least), rate(most), volume(least), volume(most))
+            }
+            None if self.is_saturated => format!("{one} for a while only"),
+            None => format!("{one} or more: the ramp ended before two steps in a row were saturated"),
+        }
     }
 }

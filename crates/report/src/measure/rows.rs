@@ -47,7 +47,7 @@ pub struct Gauge {
 }
 
 /// One load in one phase.
-#[derive(Clone, PartialEq, Debug, Default, Serialize, Deserialize)]
+#[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
 #[serde(default)]
 pub struct PhaseRow {
     pub phase: String,
@@ -57,7 +57,7 @@ pub struct PhaseRow {
     pub measured: bool,
     pub start_ns: u64,
     pub end_ns: u64,
-    /// Operations that were intended in the phase.
+    /// Operations that were intended in the phase, with the copies that a pipeline still owed in the end.
     pub offered: u64,
     /// How many of these were acknowledged at any time.
     pub acked: u64,

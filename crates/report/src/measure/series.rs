@@ -117,9 +117,9 @@ fn columns(input: &Input<'_>, load: u16, arrived: &[u64]) -> Vec<Column> {
     for (send, read_ns) in input.history.sends.iter().zip(arrived).filter(|(send, _)| send.load == load) {
         let times = Times::of(send, is_consumed.then_some(*read_ns), input.end_ns);
         on(send.intended_ns, &mut |column| {
+            column.offered += 1;
             column.latency.add(times.latency.0, times.latency.1);
             if let Some((nanos, censored)) = times.service {
-                column.offered += 1;
                 column.service.add(nanos, censored);
             }
             if let Some((nanos, censored)) = times.e2e {

@@ -17,7 +17,8 @@ pub(crate) fn pipelines(history: &History) -> impl Iterator<Item = (usize, usize
     })
 }
 
-/// Whether a send stands for a copy that a pipeline had still to make. It has a latency, but is no operation.
+/// Whether a send stands for a copy that a pipeline had still to make. It was offered and has a latency, but has no
+/// outcome and is no error.
 pub(crate) const fn is_owed(send: &Send) -> bool {
     send.sent_ns == u64::MAX
 }

@@ -3,11 +3,11 @@
 use history::{History, Keep, Send, SendOutcome, counted};
 use protocol::TopicPartition;
 use scenario::timers::{self, Bound};
-use scenario::{Limit, Metric, Op, Scenario, Slo, Statistic, When};
+use scenario::{Limit, Metric, Op, Scenario, Scope, Slo, Statistic, When};
 
 use crate::measure::{
-    Delivery, FaultRow, FaultSpan, Gap, Gaps, Latency, Measured, OUTAGE_NS, PhaseDelivery, PhaseRow, Stretch, Totals,
-    Window, lag_max, late_after,
+    BIN_NS, Bin, Delivery, FaultRow, FaultSpan, Gap, Gaps, Latency, Measured, OUTAGE_NS, PhaseDelivery, PhaseRow,
+    ReaderRow, Stretch, Totals, Window, lag_max, late_after,
 };
 use crate::{SloRow, SloVerdict, count, duration, percent, rate};
 
@@ -118,7 +118,7 @@ impl ObjectiveInput<'_> {
             row.value = format!("> {}", row.value);
             row.why = Some(format!(
                 "only a lower bound: {} had not finished in the end; add a last phase with `measure = false` that \
-                 gives them time",
+                 pauses the producers, so that they get time",
                 counted(records, "record")
             ));
         } else if !met && slo.metric == Metric::Unavailable {
@@ -135,14 +135,14 @@ impl ObjectiveInput<'_> {
             return None;
         };
         let is_e2e = matches!(slo.metric, Metric::EndToEnd(_));
-        let rows = self.rows(&slo.when, slo.scope.as_ref().map(|scope| scope.value.as_str()));
+        let rows = self.rows(&slo.when, Scope::of(slo, self.scenario)?);
         rows.filter_map(|(row, more)| more.unfinished(row, is_e2e, statistic)).max()
     }
 
     /// Says so if the value of a phase comes from the backlog of an earlier one, or from a fault of a later one.
     fn other_phase(&self, slo: &Slo, value: f64) -> Option<String> {
         let When::Phase(_) = slo.when else { return None };
-        let scope = slo.scope.as_ref().map(|scope| scope.value.as_str());
+        let scope = Scope::of(slo, self.scenario)?;
         let rows = || self.rows(&slo.when, scope);
         if slo.metric == Metric::Throughput {
             let backlog: u64 = rows().filter_map(|(row, more)| more.notable_backlog(row)).sum();
@@ -151,7 +151,7 @@ impl ObjectiveInput<'_> {
         let spill = rows().find_map(|(row, more)| {
             let spill = more.spill.as_ref()?;
             let is_theirs = |nanos: f64, own_us: u64| nanos == value && value > late_after(own_us * 1_000) as f64;
-            let nanos = |statistic, latency| statistic_us(statistic, latency) as f64 * 1e3;
+            let nanos = |statistic, latency: &Latency| latency.us(statistic) as f64 * 1e3;
             let is_theirs = match slo.metric {
                 Metric::Produce(it) | Metric::Echo(it) => is_theirs(nanos(it, &row.latency), spill.own_max_us),
                 Metric::EndToEnd(it) => is_theirs(nanos(it, &row.e2e), spill.own_e2e_max_us),
@@ -250,17 +250,17 @@ impl ObjectiveInput<'_> {
     }
 
     fn value(&self, slo: &Slo, when: &When) -> SampledValue {
-        let scope = slo.scope.as_ref().map(|scope| scope.value.as_str());
+        let scope = Scope::of(slo, self.scenario)?;
         let totals = Totals::of(self.rows(when, scope).map(|(row, _)| row));
         let of = |statistic: Statistic, latency: &Latency| {
-            (latency.samples > 0).then(|| (statistic_us(statistic, latency) as f64 * 1e3, latency.samples))
+            (latency.samples > 0).then(|| (latency.us(statistic) as f64 * 1e3, latency.samples))
         };
         match slo.metric {
             Metric::Produce(statistic) | Metric::Echo(statistic) => of(statistic, &totals.latency),
             Metric::EndToEnd(statistic) => of(statistic, &totals.e2e),
             Metric::Throughput => Some((totals.throughput()?, totals.acked)),
             Metric::Errors => (totals.offered > 0).then_some((totals.errors as f64, totals.offered)),
-            Metric::Unavailable => self.unavailable(when, scope),
+            Metric::Unavailable => self.unavailable(when, scope.topic),
             Metric::Lag => {
                 let is_read = |topic: &str| self.delivery.readers.iter().any(|reader| reader.topic == topic);
                 let rows: Vec<_> = self.rows(when, scope).filter(|(row, _)| is_read(&row.topic)).collect();
@@ -272,7 +272,7 @@ impl ObjectiveInput<'_> {
                             bin.has_lag_of(row.start_ns..row.end_ns, self.end_ns) && row.load == bin.load
                         })
                     });
-                    lag_max(bins).unwrap_or(0)
+                    if scope.reader.is_some() { self.reader_lag_max(scope, bins) } else { lag_max(bins) }.unwrap_or(0)
                 };
                 (!rows.is_empty()).then_some((records as f64, 1))
             }
@@ -286,7 +286,7 @@ impl ObjectiveInput<'_> {
                 let took = self.phase(&phase.name.value).map(|window| window.end_ns - window.start_ns)?;
                 Some((if took < phase.length { took as f64 } else { f64::INFINITY }, 1))
             }
-            Metric::Availability => self.availability(when, scope),
+            Metric::Availability => self.availability(when, scope.topic),
             Metric::Recover => {
                 let recovery = self.recovery(slo).filter(|_| matches!(when, When::After(_)))?;
                 Some((recovery.recover_ns? as f64, 1))
@@ -294,18 +294,28 @@ impl ObjectiveInput<'_> {
         }
     }
 
-    fn rows<'s>(
-        &'s self,
-        when: &'s When,
-        scope: Option<&'s str>,
-    ) -> impl Iterator<Item = (&'s PhaseRow, &'s PhaseDelivery)> + 's {
-        self.measured.phases.iter().zip(&self.delivery.phases).filter(move |(row, _)| {
+    /// The group or load that an objective names, once for each of its topics.
+    fn readers<'s>(&'s self, scope: Scope<'s>) -> impl Iterator<Item = &'s ReaderRow> {
+        self.delivery.readers.iter().filter(move |row| Some(row.reader.as_str()) == scope.reader)
+    }
+
+    /// Its highest lag at the ends of these bins.
+    fn reader_lag_max<'s>(&self, scope: Scope<'_>, bins: impl Iterator<Item = &'s Bin>) -> Option<u64> {
+        let begin_ns = self.windows.first()?.start_ns;
+        let indexes = bins.map(|bin| ((bin.at_ns - begin_ns) / BIN_NS) as usize);
+        indexes.map(|index| self.readers(scope).map(|row| row.lag_by_bin[index]).sum()).max()
+    }
+
+    fn rows<'s>(&'s self, when: &'s When, scope: Scope<'s>) -> impl Iterator<Item = (&'s PhaseRow, &'s PhaseDelivery)> {
+        let of_all = self.measured.phases.iter().zip(&self.delivery.phases).filter(move |_| scope.reader.is_none());
+        let of_reader = self.readers(scope).flat_map(|reader| &reader.phases).map(|(row, more)| (row, more));
+        of_all.chain(of_reader).filter(move |(row, _)| {
             let here = match when {
                 When::Run => row.measured,
                 When::Phase(name) => row.phase == name.value,
                 When::After(_) => false,
             };
-            here && scope.is_none_or(|topic| row.topic == topic)
+            here && scope.has_writer(&row.load, &row.topic)
         })
     }
 
@@ -339,18 +349,6 @@ impl ObjectiveInput<'_> {
         let samples = sends.filter(|send| matches!(send.outcome, SendOutcome::Ok(_))).count() as u64;
         let offered = self.history.sends.iter().filter(within).count();
         (offered > 0).then_some((worst as f64, samples))
-    }
-}
-
-pub(crate) const fn statistic_us(statistic: Statistic, latency: &Latency) -> u64 {
-    match statistic {
-        Statistic::Quantile(500) => latency.p50_us,
-        Statistic::Quantile(900) => latency.p90_us,
-        Statistic::Quantile(950) => latency.p95_us,
-        Statistic::Quantile(999) => latency.p999_us,
-        Statistic::Quantile(_) => latency.p99_us,
-        Statistic::Max => latency.max_us,
-        Statistic::Mean => latency.mean_us,
     }
 }
 

@@ -7,6 +7,7 @@
 mod capacity;
 mod checks;
 mod circumstances;
+mod faults;
 pub mod findings;
 mod judged;
 mod notes;
@@ -20,7 +21,7 @@ use unicode_width::UnicodeWidthStr;
 
 use crate::format::{self, bytes, count, duration, megabytes, rate, words_of, wrap};
 use crate::headline::{Headline, KeyFigure};
-use crate::measure::{FaultRow, GroupRow, PhaseRow, Rebalance, Totals};
+use crate::measure::{GroupRow, PhaseRow, Rebalance, Totals};
 use crate::result::{CheckOutcome, Cost, RunResult, Verdict, ViolationRow};
 use checks::Checks;
 use page::{WIDTH, micros, push, seconds};
@@ -69,10 +70,10 @@ fn write(result: &RunResult, failure: Option<&str>, style: Style, never: bool) -
     hot_partitions(&mut out, result);
     capacity::ramps(&mut out, result);
     capacity::resources(&mut out, result);
-    faults(&mut out, result, style);
+    faults::faults(&mut out, result, style);
     groups(&mut out, result);
     circumstances::outages(&mut out, result, style);
-    skipped(&mut out, result, style);
+    faults::skipped(&mut out, result, style);
     sparklines::sparklines(&mut out, result);
     if let Some(failure) = failure {
         out.push('\n');
@@ -288,40 +289,6 @@ fn hot_partitions(out: &mut String, result: &RunResult) {
     }
 }
 
-fn faults(out: &mut String, result: &RunResult, style: Style) {
-    if result.measured.faults.is_empty() {
-        return;
-    }
-    let stall = |index: usize| result.usage.delivery.faults.get(index)?.no_progress_ns;
-    let rows = result.measured.faults.iter().enumerate().map(|(index, row)| fault_cells(row, stall(index)));
-    let mut head = vec!["fault", "at", "what", "hits", "outage"];
-    head.extend(stall(0).map(|_| "no progress"));
-    head.extend(["recovered", "dip", "late records"]);
-    table(out, &head, &rows.collect::<Vec<_>>(), 3);
-    for row in &result.measured.faults {
-        if row.span.what.width() > WHAT_WIDTH {
-            for line in wrap(&format!("  {} = ", row.span.label), &words_of(&row.span.what), " ", WIDTH) {
-                push(out, &line);
-            }
-        }
-    }
-    let unknown = || result.measured.faults.iter().filter_map(|row| Some((row, row.recover_why_not.as_ref()?)));
-    if style.verbose || unknown().count() <= UNKNOWN {
-        for (row, why) in unknown() {
-            let head = format!("  recovered from {}: ", row.span.label);
-            wrap(&head, &words_of(why), " ", WIDTH).iter().for_each(|line| push(out, line));
-        }
-    }
-    let idle: Vec<String> =
-        result.measured.faults.iter().filter(|row| row.span.hits == 0).map(|row| row.span.label.clone()).collect();
-    if !idle.is_empty() {
-        for line in wrap("  without effect: ", &idle, ", ", WIDTH) {
-            push(out, &line);
-        }
-    }
-    out.push('\n');
-}
-
 /// How far each consumer group was behind, and why.
 fn groups(out: &mut String, result: &RunResult) {
     if result.measured.groups.is_empty() {
@@ -330,9 +297,12 @@ fn groups(out: &mut String, result: &RunResult) {
     let row = |row: &GroupRow| {
         let lengths = row.rebalances.iter().map(Rebalance::length_ns);
         let stall = row.stall().filter(|stall| stall.length_ns > 0);
+        let own = result.usage.delivery.readers.iter().filter(|reader| reader.reader == row.group);
+        let e2e = own.map(|reader| reader.e2e).max_by_key(|e2e| e2e.p99_us).unwrap_or_default();
         vec![
             row.group.clone(),
             count(row.lag_max()),
+            micros(e2e.p99_us, &e2e),
             count(row.rebalances.len() as u64),
             duration(lengths.clone().max().unwrap_or(0)),
             duration(lengths.sum()),
@@ -341,65 +311,6 @@ fn groups(out: &mut String, result: &RunResult) {
         ]
     };
     let rows: Vec<Vec<String>> = result.measured.groups.iter().map(row).collect();
-    table(out, &["group", "lag max", "rebalances", "longest", "in all", "no progress", "of"], &rows, 1);
+    table(out, &["group", "lag max", "e2e p99", "rebalances", "longest", "in all", "no progress", "of"], &rows, 1);
     out.push('\n');
-}
-
-/// The faults of a random plan that were left out, counted by reason; with `-v` also one by one.
-fn skipped(out: &mut String, result: &RunResult, style: Style) {
-    if result.skipped.is_empty() {
-        return;
-    }
-    let count = |reason: &str| result.skipped.iter().filter(|row| row.reason == reason).count();
-    let reasons =
-        [("budget", "budget"), ("concurrent", "too many at once"), ("nobody", "no host to hit"), ("event", "no event")];
-    let words: Vec<String> = reasons
-        .iter()
-        .map(|(reason, shown)| (count(reason), shown))
-        .filter(|(times, _)| *times > 0)
-        .map(|(times, shown)| format!("{times} {shown}"))
-        .collect();
-    push(out, &format!("  left out {} planned faults: {}", result.skipped.len(), words.join(", ")));
-    if style.verbose {
-        for row in &result.skipped {
-            let head = format!("    {:>9}  {} ", story_time(row.at_ns), row.label);
-            for line in wrap(&head, &words_of(&format!("{} — {}: {}", row.what, row.reason, row.why)), " ", WIDTH) {
-                push(out, &style.dim(&line));
-            }
-        }
-    }
-    out.push('\n');
-}
-
-const WHAT_WIDTH: usize = 24;
-
-/// For how many faults the summary explains without `-v` why their recovery could not be determined.
-const UNKNOWN: usize = 3;
-
-fn fault_cells(row: &FaultRow, no_progress_ns: Option<u64>) -> Vec<String> {
-    let what = if row.span.what.width() > WHAT_WIDTH {
-        let what = &row.span.what;
-        let mut beginnings = what.char_indices().rev().map(|(at, _)| &what[..at]);
-        format!("{}…", beginnings.find(|text| text.width() < WHAT_WIDTH).unwrap_or_default())
-    } else {
-        row.span.what.clone()
-    };
-    let mut cells = vec![
-        row.span.label.clone(),
-        seconds(row.span.start_ns),
-        what,
-        count(row.span.hits),
-        duration(row.unavailable_ns),
-    ];
-    cells.extend(no_progress_ns.map(duration));
-    cells.extend([
-        match (row.recover_ns, row.recover_after_ns) {
-            (Some(nanos), _) => duration(nanos),
-            (None, Some(nanos @ 1..)) => format!("> {}", duration(nanos)),
-            (None, _) => "-".to_owned(),
-        },
-        format!("{:.0} %", row.dip_bp as f64 / 100.0),
-        grouped(i64::try_from(row.delayed).unwrap_or(i64::MAX)),
-    ]);
-    cells
 }

@@ -6,6 +6,7 @@ use crate::fault::Action;
 use crate::lint::context::Lint;
 use crate::model::shape::RateSource;
 use crate::model::{DiskSpec, Work};
+use crate::scope::Scope;
 use crate::slo::{Limit, Metric, Op, Slo, When};
 use crate::units::{show_duration, show_rate};
 
@@ -45,15 +46,21 @@ impl Lint<'_> {
                 }
             }
             (Metric::Throughput, Limit::Rate(limit)) if !matches!(slo.op, Op::AtMost | Op::Below) => {
+                let scope = Scope::of(slo, self.scenario);
                 let rates = self.scenario.loads.iter().filter_map(|load| match &load.work {
                     Work::Produce(produce) => {
-                        let meant = slo.scope.as_ref().is_none_or(|scope| scope.value == produce.topic.value);
+                        let meant = scope.is_some_and(|it| it.has_writer(&load.name.value, &produce.topic.value));
                         meant.then_some(produce.pace.rate)
                     }
                     Work::Echo { pace, .. } => Some(pace.rate),
                     Work::Consume { .. } => None,
                 });
                 let offered: u64 = rates.sum();
+                // A pipeline has no rate of its own.
+                let has_copies = self.scenario.loads.iter().any(|load| {
+                    let copies_to = load.habits.copies_to.as_ref();
+                    copies_to.zip(scope).is_some_and(|(topic, it)| it.has_writer(&load.name.value, &topic.value))
+                });
                 // Random arrivals may exceed the rate a little.
                 let is_fixed = self
                     .scenario
@@ -61,7 +68,7 @@ impl Lint<'_> {
                     .iter()
                     .map(|load| &load.habits.shape)
                     .all(|it| it.rate == RateSource::Fixed && it.bursts.is_none());
-                if is_fixed && *limit > offered.saturating_add(offered / 10) {
+                if is_fixed && !has_copies && *limit > offered.saturating_add(offered / 10) {
                     let title = format!("`{}` can never be met", slo.text.value);
                     let why = format!("the loads offer {}", show_rate(offered));
                     self.problems.warning(code::NEVER_MET, span, title).label(why);

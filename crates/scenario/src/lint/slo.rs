@@ -1,17 +1,18 @@
 //! Objectives that have no samples.
 
-use crate::diagnostic::code;
+use std::collections::BTreeSet;
+
+use crate::diagnostic::{Suggest, code};
 use crate::lint::context::Lint;
-use crate::model::{Load, Work};
+use crate::model::Load;
+use crate::scope::Scope;
 use crate::slo::{Limit, Metric, Placed, Slo, When};
 
 impl Lint<'_> {
     pub(super) fn slo(&mut self, slo: &Slo) {
-        if let Some(scope) = &slo.scope
-            && self.scenario.topic(&scope.value).is_none()
-        {
-            let place = self.place(slo, &scope.at);
-            self.no_such_topic(&scope.value, place, &format!("`{}({})`: ", slo.metric, scope.value));
+        let scope = Scope::of(slo, self.scenario);
+        if let (Some(name), None) = (&slo.scope, scope) {
+            self.no_such_scope(slo, name);
         }
         match &slo.when {
             When::Phase(phase) => self.slo_phase(slo, phase),
@@ -38,38 +39,28 @@ impl Lint<'_> {
             When::After(_) | When::Run => None,
         };
         let awake = |load: &&Load| phase.is_none_or(|phase| !self.scenario.pauses(&load.name.value, phase));
-        let produced = |topic: Option<&str>| {
-            self.scenario
-                .loads
-                .iter()
-                .filter(awake)
-                .filter_map(Load::written)
-                .any(|written| topic.is_none_or(|topic| written.value == topic))
+        let Some(scope) = scope else { return };
+        let loads = &self.scenario.loads;
+        let written = || {
+            let written = loads.iter().filter(awake).filter_map(|load| Some((load, load.written()?)));
+            written.filter(|(load, topic)| scope.has_writer(&load.name.value, &topic.value)).map(|(_, topic)| topic)
         };
-        let consumed = |topic: Option<&str>| {
-            self.scenario.loads.iter().any(|load| match &load.work {
-                Work::Consume { topic: consumed, .. } => {
-                    topic.is_none_or(|topic| consumed.value == topic) && produced(Some(&consumed.value))
-                }
-                _ => false,
-            })
-        };
-        let scope = slo.scope.as_ref().map(|scope| scope.value.as_str());
+        let is_produced = written().next().is_some();
+        let mut consumed = loads.iter().filter(|load| scope.has_reader(load)).filter_map(Load::consumed);
         let echoes = !self.scenario.needs_cluster();
         let mut phases = self.scenario.phases.iter().filter(|it| phase.is_none_or(|name| it.name.value == name));
         let fed = match slo.metric {
             Metric::Capacity => phases.any(|it| it.pacing.ramp().is_some()),
             Metric::DrainTime => phases.any(|it| it.until_no_lag),
-            Metric::Lag => self.scenario.loads.iter().any(|load| load.consumed().is_some()),
-            Metric::Produce(_) => produced(scope),
-            Metric::EndToEnd(_) => consumed(scope),
+            Metric::Lag => consumed.next().is_some(),
+            Metric::Produce(_) => is_produced,
+            Metric::EndToEnd(_) => consumed.any(|topic| written().any(|written| written.value == topic.value)),
             Metric::Echo(_) => echoes,
             Metric::Throughput | Metric::Unavailable | Metric::Availability | Metric::Recover | Metric::Errors => {
-                produced(scope) || echoes
+                is_produced || echoes
             }
         };
-        let scope_known = scope.is_none_or(|topic| self.scenario.topic(topic).is_some());
-        if !fed && scope_known {
+        if !fed {
             self.problems
                 .error(
                     code::VACUOUS_SLO,
@@ -82,6 +73,14 @@ impl Lint<'_> {
                     _ => "an objective without samples is never met",
                 });
         }
+    }
+
+    fn no_such_scope(&mut self, slo: &Slo, name: &Placed<String>) {
+        let (noun, heading) = Scope::nouns(slo.metric);
+        let known: BTreeSet<&str> = Scope::named(slo.metric, self.scenario).into_iter().map(|(name, _)| name).collect();
+        let place = self.place(slo, &name.at);
+        let title = format!("`{}({1})`: no {noun} `{1}`", slo.metric, name.value);
+        self.problems.error(code::NO_SUCH_TOPIC, place, title).suggest(&name.value, heading, known);
     }
 
     pub(super) fn slo_phase(&mut self, slo: &Slo, phase: &Placed<String>) {

@@ -5,6 +5,7 @@ use std::convert::Infallible;
 use history::hosts::node_id;
 use player::{Begun, Fault, Refusal, Roles, Target, Timeline, faults};
 use rand_chacha::ChaCha8Rng;
+use report::ResourceRow;
 use report::measure::Window;
 use report::meters::Meters;
 use runtime::{Observation, lock};
@@ -160,9 +161,9 @@ impl<'a> Target<'a> for Driver<'a> {
         self.phase_began = Some(meters);
     }
 
-    fn step_ends(&mut self) -> Option<String> {
+    fn step_ends(&mut self) -> Option<ResourceRow> {
         let meters = Meters::read(&self.world, self.scenario);
-        let busiest = meters.busiest(self.step_began.as_ref()?).map(|row| row.to_string());
+        let busiest = meters.busiest(self.step_began.as_ref()?);
         self.step_began = Some(meters);
         busiest
     }

@@ -2,6 +2,7 @@
 
 use std::io;
 
+use history::counted;
 use report::Verdict;
 
 use super::subject::Subject;
@@ -35,12 +36,12 @@ pub fn add(sheet: &mut Sheet, subject: &Subject, trials: &[Trial], obstacle: Opt
     }
     sheet.answer.extend(partitions(subject, below, enough));
     if enough.is_none() && !is_open {
-        if let Subject::Consumers { others, .. } = subject
+        if let Subject::Consumers { load, others, .. } = subject
             && !others.is_empty()
         {
             sheet.answer.push(format!(
                 "Lag and e2e are those of the slowest reader, which may be another load: {}. Give it enough \
-                 consumers first, with --set load.NAME.clients=N.",
+                 consumers first, with --set load.NAME.clients=N, or name the load in the objective: lag({load}).",
                 others.join(", ")
             ));
         }
@@ -56,7 +57,7 @@ fn sentence(subject: &Subject, trial: &Trial) -> io::Result<String> {
     let all = trial.runs.len();
     let outcome = trial.outcome();
     let some = trial.runs.iter().filter(|run| Outcome::of(run) == outcome).count();
-    let runs = format!("{some} of {all} {}", if all == 1 { "run" } else { "runs" });
+    let runs = format!("{some} of {}", counted(all, "run"));
     let has_down = trial.whole < all;
     let run = deciding(&trial.runs);
     Ok(match outcome {

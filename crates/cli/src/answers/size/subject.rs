@@ -1,5 +1,6 @@
 //! What `simctl size` varies in a scenario.
 
+use history::counted;
 use scenario::{Action, Scenario, TopicOrder, closest, quoted};
 
 use crate::answers::batch::CommandError;
@@ -108,7 +109,7 @@ impl Subject {
             Self::Consumers { partitions, .. } if count > *partitions => format!(" ({} idle)", count - partitions),
             _ => String::new(),
         };
-        format!("{count} {}{}{more}", self.noun(), if count == 1 { "" } else { "s" })
+        counted(count, self.noun()) + &more
     }
 
     /// `the consumers of dashboard`.

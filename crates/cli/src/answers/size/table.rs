@@ -96,6 +96,7 @@ fn add_plots(sheet: &mut Sheet, head: &str, slos: &[Slo], trials: &[Trial]) {
     let label = |trial: &Trial| format!("{}{}", trial.size.count, if trial.size.adds_partitions { "*" } else { "" });
     let adds_partitions = trials.iter().any(|trial| trial.size.adds_partitions);
     let name = format!("{head}{}", if adds_partitions { " (* with as many partitions)" } else { "" });
+    let has_down = trials.iter().any(|trial| trial.whole < trial.runs.len());
     let enough = trials.iter().position(|trial| trial.outcome() == Outcome::Met);
     let axis = Axis { name: &name, values: trials.iter().map(label).collect(), mark: enough.map(|at| (at, "enough")) };
     for ((index, slo), file) in slos.iter().enumerate().zip(PLOTS) {
@@ -104,7 +105,7 @@ fn add_plots(sheet: &mut Sheet, head: &str, slos: &[Slo], trials: &[Trial]) {
             trials.iter().map(|trial| Some(of(worst(halves(trial)[half].1, index, slo)?)? * factor)).collect()
         };
         let mut series = vec![
-            ("all up", line(0, |it| it.value)),
+            (if has_down { "all up" } else { "worst run" }, line(0, |it| it.value)),
             ("limit", line(0, |it| it.limit)),
             ("one down", line(1, |it| it.value)),
         ];

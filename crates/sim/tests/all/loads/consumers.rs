@@ -1,6 +1,6 @@
 //! Consumers that take time for a record.
 
-use report::{CheckOutcome, RunResult, Verdict};
+use report::{CheckOutcome, Headline, RunResult, SloVerdict, Verdict};
 
 use super::{assert_near, passed, played, read, row};
 
@@ -27,6 +27,16 @@ fn a_consumer_without_a_group_obeys_the_same_law_and_a_fast_reader_does_not_hide
     let result = passed(&[r#"load.other={ consume = "orders", process = "uniform(1ms..3ms)" }"#]);
     assert_near(row(&result, "drain").seconds(), 4.0, 0.04);
     assert_near(row(&result, "steady").e2e.max_us as f64, 4e6, 0.04);
+}
+
+#[test]
+fn a_timer_that_is_coarser_than_the_time_for_a_record_slows_nobody() {
+    let result = passed(&[
+        "hardware.profile=nvme-plp",
+        "load.readers.process=700us",
+        r#"load.other={ consume = "orders", process = "700us" }"#,
+    ]);
+    assert!(row(&result, "steady").lag_max < 50, "{:?}", row(&result, "steady"));
 }
 
 #[test]
@@ -153,4 +163,68 @@ fn a_lower_bound_meets_no_objective() {
     let drain = r#", { name = "drain", for = "8s", measure = false, pause = ["writers"] }"#;
     assert_eq!(verdict("produce.p99(copies) <= 3500ms", drain), Verdict::Slo);
     assert_eq!(verdict("produce.p99(copies) <= 6s", drain), Verdict::Pass);
+}
+
+#[test]
+fn an_objective_that_names_a_group_or_a_load_has_only_its_figures() {
+    let slo = [
+        "lag(orders) in steady <= 100",
+        "lag(archive) in steady <= 100",
+        "lag(slow) in steady <= 100",
+        "lag(billing) in steady <= 100",
+        "e2e.max(archive) in steady <= 100ms",
+        "e2e.max(readers) in steady <= 100ms",
+        "throughput(extra) in steady >= 1/s",
+    ];
+    let result = played(&[
+        r#"load.slow={ consume = "orders", group = "archive", process = "2ms" }"#,
+        "topics.other={}",
+        r#"load.extra={ produce = "other", rate = "50/s" }"#,
+        &format!("expect.slo={slo:?}"),
+    ]);
+    assert_eq!(result.verdict, Verdict::Slo, "{:?}", result.why);
+    let values: Vec<f64> = result.slo.iter().map(|row| row.value_raw.expect("a value")).collect();
+    let [topic, group, load, quick, e2e, quick_e2e, extra] = values[..] else { panic!("{values:?}") };
+    assert_near(group, 4.0 * (1_000.0 - 500.0), 0.02);
+    assert_eq!((topic, load), (group, group));
+    assert_near(e2e, 4e9, 0.02);
+    assert!(quick < 20.0 && quick_e2e < 20e6, "{values:?}");
+    assert_near(extra, 50.0, 0.02);
+}
+
+#[test]
+fn a_name_that_lacks_the_metric_is_refused() {
+    let refusal = |slo: &str| read(&[&format!("expect.slo=[{slo:?}]")]).expect_err(slo);
+    assert!(refusal("lag(biling) <= 1").contains("did you mean `billing`?"));
+    assert!(refusal("lag(writers) <= 1").contains("no topic, group or consuming load `writers`"));
+    assert!(refusal("errors(billing) == 0").contains("no topic or producing load `billing`"));
+    assert!(refusal("outage(writers) <= 1s").contains("no topic `writers`"));
+}
+
+#[test]
+fn work_that_the_end_of_the_run_cuts_short_meets_no_objective() {
+    // One poll has all records but the first. The last of them would be done after 250 s.
+    let result = played(&[
+        "topics.orders.partitions=1",
+        "load.writers.rate=steps(0s: 0/s, 2s: 500/s, 2.5s: 0/s)",
+        "load.readers.process=1s",
+        r#"timeline.phases=[{ name = "warmup", for = "2s", measure = false }, { name = "steady", for = "2s" }]"#,
+        r#"expect.slo=["e2e.max <= 240s", "e2e.p50 <= 120s"]"#,
+    ]);
+    assert!(result.slo.iter().all(|row| row.verdict == SloVerdict::NoSamples), "{:?}", result.slo);
+    assert_eq!(result.verdict, Verdict::Inconclusive, "{:?}", result.slo);
+    let figures = Headline::of(&result).figures;
+    assert!(figures.iter().any(|it| it.name == "e2e p99" && it.value.starts_with("> ")), "{figures:?}");
+}
+
+#[test]
+fn a_slow_pipeline_is_offered_all_that_its_source_has() {
+    let result = passed(&[
+        "topics.copies={}",
+        r#"load.copiers={ transact = { from = "orders", to = "copies" }, process = "4ms" }"#,
+        r#"timeline.phases=[{ name = "warmup", for = "2s", measure = false }, { name = "steady", for = "4s" }]"#,
+    ]);
+    let copies = result.measured.phases.iter().rfind(|row| row.load == "copiers").expect("a row");
+    assert_near(copies.offered as f64, 4_000.0, 0.01);
+    assert!(copies.acked <= 1_500 && copies.errors() == 0, "{copies:?}");
 }

@@ -1,0 +1,69 @@
+//! What the run tells its clients: to pause, to rest and to end.
+
+use std::collections::BTreeSet;
+
+use history::ClientId;
+
+use crate::record::state::Recorder;
+
+impl Recorder {
+    /// Pauses or resumes a load.
+    pub fn set_paused(&self, load: usize, paused: bool) {
+        self.with(|state| state.paused[load] = paused);
+    }
+
+    /// Makes exactly these clients rest.
+    pub fn set_resting(&self, clients: BTreeSet<ClientId>) {
+        self.with(|state| state.resting = clients);
+    }
+
+    /// Whether a client has to pause, with its load or by itself.
+    pub fn is_paused(&self, load: u16, client: u16) -> bool {
+        self.with(|state| state.paused[usize::from(load)] || state.resting.contains(&ClientId::new(load, client)))
+    }
+
+    /// Whether the loads have ended, or the first one that writes to this topic pauses.
+    pub(crate) fn is_draining(&self, topic: &str) -> bool {
+        self.with(|state| {
+            let writer = state.history.loads.iter().position(|load| load.produces && load.topic == topic);
+            state.ended_ns.is_some() || writer.is_some_and(|writer| state.paused[writer])
+        })
+    }
+
+    /// Ends the loads: none starts another operation.
+    pub fn end(&self, now_ns: u64) {
+        self.with(|state| state.ended_ns = Some(now_ns));
+    }
+
+    /// When the loads ended, if they have.
+    pub fn ended_ns(&self) -> Option<u64> {
+        self.with(|state| state.ended_ns)
+    }
+
+    pub(crate) fn is_ended(&self) -> bool {
+        self.ended_ns().is_some()
+    }
+
+    /// The members of all groups end their work at once, and take no more records for it. So none is evicted any more.
+    pub fn stop_work(&self, now_ns: u64) {
+        self.with(|state| state.work_stopped_ns = Some(now_ns));
+    }
+
+    /// From this time on, a read of the history may be of a record whose work was cut short.
+    pub fn work_stopped_ns(&self) -> Option<u64> {
+        self.with(|state| state.work_stopped_ns)
+    }
+
+    pub(crate) fn is_work_stopped(&self) -> bool {
+        self.work_stopped_ns().is_some()
+    }
+
+    /// The members of all groups stop without leaving them.
+    pub fn end_groups(&self) {
+        self.with(|state| state.groups_ended = true);
+    }
+
+    pub(crate) fn are_groups_ended(&self) -> bool {
+        self.with(|state| state.groups_ended)
+    }
+}

@@ -1,0 +1,85 @@
+//! What the members of groups do, and whether their groups are whole.
+
+use history::{ClientId, GroupAct, GroupStep, History, PartitionIndex};
+
+use crate::record::state::Recorder;
+
+impl Recorder {
+    /// A member is about to send this commit. It stays without an outcome unless a step follows that has one.
+    pub(crate) fn committing(&self, member: ClientId, epoch: i32, commit: GroupAct) {
+        self.with(|state| state.committing.insert(member, (epoch, commit)));
+    }
+
+    /// A member of a group heard from its coordinator.
+    pub fn step(&self, step: GroupStep) {
+        self.with(|state| {
+            let group = state.reads_as[usize::from(step.load)];
+            let own = |partition: &u32| (group, PartitionIndex(*partition), step.client_id());
+            match &step.what {
+                GroupAct::Left => state.owned.retain(|(_, _, owner)| *owner != step.client_id()),
+                GroupAct::Started => {
+                    state.owned.retain(|(_, _, owner)| *owner != step.client_id());
+                    state.give_up_commit(step.client_id(), step.at_ns);
+                }
+                GroupAct::Committed { sent_ns, .. } => {
+                    if let Some((_, GroupAct::Committed { sent_ns: last_ns, .. })) =
+                        state.committing.get(&step.client_id())
+                        && last_ns == sent_ns
+                    {
+                        state.committing.remove(&step.client_id());
+                    }
+                }
+                GroupAct::Assigned { partitions, .. } => {
+                    state.owned.extend(partitions.iter().map(|(partition, _)| own(partition)));
+                }
+                GroupAct::Revoked(list) | GroupAct::Lost(list) => {
+                    for partition in list {
+                        state.owned.remove(&own(partition));
+                    }
+                }
+                _ => {}
+            }
+            state.heard.insert(step.client_id(), step.heard_ns);
+            state.history.groups.push(step);
+        });
+    }
+
+    /// Whether every partition of each group has an owner, and every member has been heard lately.
+    pub fn are_groups_whole(&self, now_ns: u64) -> bool {
+        self.with(|state| {
+            let History { loads, partitions, .. } = &state.history;
+            let all_heard = state.heard.iter().all(|(member, at)| {
+                let load = usize::from(member.load);
+                let session_ns = loads[load].group.as_ref().map_or(0, |group| group.session_ns);
+                state.paused[load] || state.absent.contains(member) || at + session_ns / 2 > now_ns
+            });
+            let mut groups =
+                loads.iter().enumerate().filter(|(index, load)| load.group.is_some() && !state.paused[*index]);
+            all_heard
+                && groups.all(|(index, load)| {
+                    let own = (0u32..).zip(partitions).zip(&state.gone);
+                    let mut own = own.filter(|((_, it), gone)| gone.is_none() && it.topic == load.topic.as_str());
+                    own.all(|((partition, _), _)| {
+                        let first = (state.reads_as[index], PartitionIndex(partition), ClientId::new(0, 0));
+                        let last =
+                            (state.reads_as[index], PartitionIndex(partition), ClientId::new(u16::MAX, u16::MAX));
+                        state.owned.range(first..=last).next().is_some()
+                    })
+                })
+        })
+    }
+
+    /// A number that no client of the load has had, for a client that begins anew.
+    pub(crate) fn new_reader(&self, load: u16) -> u16 {
+        self.with(|state| {
+            let readers = &mut state.readers[usize::from(load)];
+            *readers = readers.saturating_add(1);
+            *readers
+        })
+    }
+
+    /// Notes whether a group is to have a client.
+    pub(crate) fn set_absent(&self, client: ClientId, is_absent: bool) {
+        self.with(|state| if is_absent { state.absent.insert(client) } else { state.absent.remove(&client) });
+    }
+}

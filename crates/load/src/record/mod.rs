@@ -1,0 +1,12 @@
+//! Records the history. The clients of all loads share the recorder; they run on one thread.
+
+mod control;
+mod groups;
+mod lag;
+mod records;
+mod state;
+mod topics;
+mod transactions;
+
+pub use records::Outcome;
+pub use state::Recorder;

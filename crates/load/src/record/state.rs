@@ -1,0 +1,130 @@
+//! What the recorder knows, and the history that is taken from it.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::{Arc, Mutex};
+
+use history::topics::TopicNames;
+use history::{ClientId, GroupAct, GroupStep, History, LoadInfo, PartitionIndex, SendOutcome};
+use protocol::{Offset, TopicPartition};
+use runtime::lock;
+
+#[derive(Clone, Debug, Default)]
+pub struct Recorder(Arc<Mutex<RecorderState>>);
+
+#[derive(Debug, Default)]
+pub(super) struct RecorderState {
+    pub history: History,
+    pub topics: Option<Box<dyn TopicNames>>,
+    /// By partition index: since when the topic is deleted, or is about to be. Its records no longer count as lag.
+    pub gone: Vec<Option<u64>>,
+    /// By send: the checksum of a value that does not follow from its number.
+    pub checksums: Vec<Option<u32>>,
+    /// Sends without an outcome.
+    pub pending: u64,
+    /// By partition index: the offset after the last acknowledged one.
+    pub acked_end: Vec<i64>,
+    /// By load and partition index: the next offset to read. Loads of one group share those of the first.
+    pub positions: Vec<Vec<i64>>,
+    /// By partition index: the log start offset. Records below it no longer count as lag.
+    pub starts: Vec<Offset>,
+    /// By partition index: where the acknowledged records end, if some were lost. Those no longer count as lag.
+    pub surviving_ends: Vec<Option<Offset>>,
+    /// By load: whether it has sent records with acks=0, whose offsets it does not learn.
+    pub has_acks_0: Vec<bool>,
+    /// By load: the load that has its positions.
+    pub reads_as: Vec<usize>,
+    /// By load.
+    pub paused: Vec<bool>,
+    /// Clients that rest.
+    pub resting: BTreeSet<ClientId>,
+    /// Clients that their group is not to have at present.
+    pub absent: BTreeSet<ClientId>,
+    pub ended_ns: Option<u64>,
+    /// Since when the members of groups take no more records to work on.
+    pub work_stopped_ns: Option<u64>,
+    /// By load: the last number that a reader of a group got.
+    pub readers: Vec<u16>,
+    /// The loads whose sends are in transactions. Readers lag behind these only after their commit.
+    pub in_transactions: Vec<u16>,
+    /// The transactional clients that have not finished.
+    pub transacting: BTreeSet<ClientId>,
+    /// The members of groups stop without a word.
+    pub groups_ended: bool,
+    /// When each member was last certainly in its group.
+    pub heard: BTreeMap<ClientId, u64>,
+    /// By member: the commit that has no outcome yet, with its generation.
+    pub committing: BTreeMap<ClientId, (i32, GroupAct)>,
+    /// The partitions that members of a group have, by the load that stands for the group.
+    pub owned: BTreeSet<(usize, PartitionIndex, ClientId)>,
+}
+
+impl RecorderState {
+    /// A member will never learn the outcome of its last commit.
+    pub(super) fn give_up_commit(&mut self, member: ClientId, at_ns: u64) {
+        if let Some((epoch, what)) = self.committing.remove(&member) {
+            let heard_ns = self.heard.get(&member).copied().unwrap_or(0);
+            let step = GroupStep { load: member.load, client: member.client, at_ns, heard_ns, epoch, what };
+            self.history.groups.push(step);
+        }
+    }
+
+    /// Readers have a send's record to read, if it was acknowledged.
+    pub(super) fn readable(&mut self, id: u64) {
+        let send = &self.history.sends[id as usize];
+        if let SendOutcome::Ok(offset) = send.outcome
+            && let Some(index) = self.history.partitions.iter().position(|known| *known == send.partition)
+        {
+            self.acked_end[index] = self.acked_end[index].max(offset.0 + 1);
+        }
+    }
+}
+
+impl Recorder {
+    /// An empty history of these loads and partitions. Without `topics` no topic may be created again.
+    pub fn new(loads: Vec<LoadInfo>, partitions: Vec<TopicPartition>, topics: Option<Box<dyn TopicNames>>) -> Self {
+        let count = loads.len();
+        let width = partitions.len();
+        let reads_as = (0..count).map(|index| {
+            let same = |other: &LoadInfo| {
+                other.group.is_some() && (&other.group, &other.topic) == (&loads[index].group, &loads[index].topic)
+            };
+            loads.iter().position(same).unwrap_or(index)
+        });
+        let reads_as = reads_as.collect();
+        Self(Arc::new(Mutex::new(RecorderState {
+            history: History { loads, partitions, ..History::default() },
+            topics,
+            gone: vec![None; width],
+            acked_end: vec![0; width],
+            positions: vec![vec![0; width]; count],
+            reads_as,
+            has_acks_0: vec![false; count],
+            paused: vec![false; count],
+            resting: BTreeSet::new(),
+            readers: vec![0; count],
+            ..RecorderState::default()
+        })))
+    }
+
+    pub(super) fn with<R>(&self, f: impl FnOnce(&mut RecorderState) -> R) -> R {
+        f(&mut lock(&self.0))
+    }
+
+    /// The history so far, while clients may still add to it.
+    pub fn copy(&self) -> History {
+        self.with(|state| state.history.clone())
+    }
+
+    /// Takes the history out.
+    pub fn take(&self) -> History {
+        self.with(|state| {
+            while let Some((&member, (_, GroupAct::Committed { sent_ns, .. }))) = state.committing.first_key_value() {
+                let last_ns = state.history.groups.last().map_or(0, |step| step.at_ns);
+                state.give_up_commit(member, last_ns.max(*sent_ns));
+            }
+            let paused = state.paused.clone();
+            let gone = state.gone.iter().map(Option::is_some).collect();
+            History { paused, gone, ..std::mem::take(&mut state.history) }
+        })
+    }
+}

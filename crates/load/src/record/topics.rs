@@ -1,0 +1,106 @@
+//! Topics that are deleted and created again, and records that are deleted.
+
+use history::topics::name_of;
+use history::{Deletion, History};
+use protocol::{Offset, TopicPartition, Uuid};
+
+use crate::record::state::{Recorder, RecorderState};
+
+impl Recorder {
+    /// The topic with this id took a send.
+    pub fn taken_by(&self, id: u64, topic_id: Uuid) {
+        self.with(|state| {
+            let partition = state.history.sends[id as usize].partition.clone();
+            if let Some(partition) = state.of_topic(&partition, topic_id) {
+                state.history.sends[id as usize].partition = partition;
+            }
+        });
+    }
+
+    /// The index of a partition of the topic with this id, given the index for the first topic of its name.
+    pub fn index_of(&self, partition: u32, topic_id: Uuid) -> u32 {
+        self.with(|state| {
+            let first = state.history.partitions[partition as usize].clone();
+            let found = state.of_topic(&first, topic_id)?;
+            state.history.partitions.iter().position(|known| *known == found)
+        })
+        .map_or(partition, |index| u32::try_from(index).expect("fewer partitions than that"))
+    }
+
+    /// A topic is about to be deleted. From now on its name may belong to another one.
+    pub fn forget(&self, topic: &str, at_ns: u64) {
+        self.with(|state| {
+            let partitions = state.gone.iter_mut().zip(&state.history.partitions);
+            for (gone, _) in partitions.filter(|(_, it)| name_of(&it.topic) == topic) {
+                gone.get_or_insert(at_ns);
+            }
+        });
+    }
+
+    /// Whether the name of a partition's topic may belong to another topic since the beginning.
+    pub fn is_gone(&self, partition: u32) -> bool {
+        self.with(|state| state.gone[partition as usize].is_some())
+    }
+
+    /// The same at an earlier time.
+    pub(crate) fn was_gone(&self, partition: u32, at_ns: u64) -> bool {
+        self.with(|state| state.gone[partition as usize].is_some_and(|since| since <= at_ns))
+    }
+
+    /// Whether the topic of a send is gone. A response without a topic id does not say then where the record is.
+    pub(crate) fn is_topic_gone(&self, send: u64) -> bool {
+        self.with(|state| {
+            let History { sends, partitions, .. } = &state.history;
+            partitions.iter().zip(&state.gone).any(|(it, gone)| gone.is_some() && *it == sends[send as usize].partition)
+        })
+    }
+
+    /// By partition index: since when its topic is deleted.
+    pub fn deleted_ns(&self) -> Vec<Option<u64>> {
+        self.with(|state| state.gone.clone())
+    }
+
+    /// Records below these offsets are about to be deleted.
+    pub fn deleting(&self, below: &[(TopicPartition, Offset)]) {
+        self.with(|state| {
+            let asked = below.iter().cloned();
+            let asked = asked.map(|(partition, below)| Deletion { partition, below, answered_ns: None });
+            state.history.deletions.extend(asked);
+        });
+    }
+
+    /// The cluster has confirmed a deletion.
+    pub fn deleted(&self, below: &[(TopicPartition, Offset)], at_ns: u64) {
+        self.with(|state| {
+            let RecorderState { history, gone, .. } = state;
+            for (partition, below) in below {
+                // A response names the topic but not its id.
+                let index = history.partitions.iter().position(|known| known == partition);
+                let certain = index.is_some_and(|index| gone[index].is_none());
+                let asked = history.deletions.iter_mut().rev().find(|it| it.partition == *partition);
+                if let Some(asked) = asked.filter(|asked| certain && asked.below == *below) {
+                    asked.answered_ns = Some(at_ns);
+                }
+            }
+        });
+    }
+}
+
+impl RecorderState {
+    /// The partition of the topic with this id, given that of the first topic of its name. `None` if the id is that
+    /// of the first topic. A new partition is added to the history.
+    fn of_topic(&mut self, first: &TopicPartition, topic_id: Uuid) -> Option<TopicPartition> {
+        let topic = self.topics.as_ref()?.name_in_history(&first.topic, topic_id);
+        if topic == first.topic {
+            return None;
+        }
+        let called = TopicPartition { topic, partition: first.partition };
+        if !self.history.partitions.contains(&called) {
+            self.history.partitions.push(called.clone());
+            self.gone.push(None);
+            self.acked_end.push(0);
+            self.positions.iter_mut().for_each(|positions| positions.push(0));
+        }
+        Some(called)
+    }
+}

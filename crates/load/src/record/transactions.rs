@@ -1,0 +1,82 @@
+//! Transactions and their clients.
+
+use history::{Bookmark, ClientId, History, SendOutcome, Takeover, Transaction};
+
+use crate::record::state::Recorder;
+
+impl Recorder {
+    /// A load reads only what is committed.
+    pub fn reads_committed(&self, load: u16) {
+        self.with(|state| state.history.reading_committed.push(load));
+    }
+
+    /// The process of a transactional client starts, whose sends count for the load `writes_as`. What its last process
+    /// has sent will get no response.
+    pub(crate) fn transactor_started(&self, load: u16, client: u16, writes_as: u16, at_ns: u64) {
+        self.with(|state| {
+            state.transacting.insert(ClientId::new(load, client));
+            if !state.in_transactions.contains(&writes_as) {
+                state.in_transactions.push(writes_as);
+            }
+            let History { transactions, sends, .. } = &mut state.history;
+            let last = transactions.iter().rfind(|it| (it.load, it.client) == (load, client));
+            for id in last.iter().flat_map(|it| &it.sends) {
+                let send = &mut sends[*id as usize];
+                if send.outcome == SendOutcome::Unresolved {
+                    send.done_ns = at_ns;
+                    send.outcome = SendOutcome::Unknown(-1);
+                    state.pending -= 1;
+                }
+            }
+        });
+    }
+
+    /// A transactional client has ended its last transaction.
+    pub(crate) fn transactor_finished(&self, load: u16, client: u16) {
+        self.with(|state| state.transacting.remove(&ClientId::new(load, client)));
+    }
+
+    /// Whether a transactional client has not finished.
+    pub(crate) fn is_transacting(&self) -> bool {
+        self.with(|state| !state.transacting.is_empty())
+    }
+
+    pub(crate) fn took_over(&self, takeover: Takeover) {
+        self.with(|state| state.history.takeovers.push(takeover));
+    }
+
+    /// Adds a transaction, and returns its index.
+    pub fn begin(&self, transaction: Transaction) -> usize {
+        self.with(|state| {
+            state.history.transactions.push(transaction);
+            state.history.transactions.len() - 1
+        })
+    }
+
+    /// The bookmarks, with the indexes of their transactions.
+    pub(crate) fn bookmarks(&self) -> Vec<(usize, Bookmark)> {
+        self.with(|state| {
+            state
+                .history
+                .transactions
+                .iter()
+                .enumerate()
+                .filter_map(|(index, it)| Some((index, it.bookmark.clone()?)))
+                .collect()
+        })
+    }
+
+    /// Notes a step of a transaction.
+    pub fn amend(&self, transaction: usize, change: impl FnOnce(&mut Transaction)) {
+        self.with(|state| change(&mut state.history.transactions[transaction]));
+    }
+
+    /// The producer has heard that its transaction is committed.
+    pub fn committed(&self, transaction: usize, at_ns: u64) {
+        self.with(|state| {
+            let transaction = &mut state.history.transactions[transaction];
+            transaction.committed_ns = Some(at_ns);
+            transaction.sends.clone().into_iter().for_each(|id| state.readable(id));
+        });
+    }
+}
