@@ -338,7 +338,7 @@ impl World {
                     assert!(!is_same || before.producer_epoch <= next.producer_epoch, "the epoch of {id} went down");
                 }
                 if next.phase.is_prepared() {
-                    self.check_decided(&id, next);
+                    self.check_decided(&id, next, &all);
                 }
                 before = Some(next);
             }
@@ -346,17 +346,38 @@ impl World {
         }
     }
 
-    /// A committed decision reached all partitions that exist. The other outcome reached none, if the epoch is that of
-    /// one transaction only.
-    fn check_decided(&self, id: &str, transaction: &Transaction) {
+    /// A committed decision reached all partitions that exist. The other outcome reached one of them only if another
+    /// transaction among `all` records of the id has decided so with the same epoch. That needs one of version 1: its
+    /// markers have the epoch of its data, which the markers of the transaction before it may have as well.
+    fn check_decided(&self, id: &str, transaction: &Transaction, all: &[Option<Transaction>]) {
         let outcome = transaction.phase == Phase::PrepareCommit;
+        let producer = |it: &Transaction| (it.producer_id, it.producer_epoch);
+        let is_contrary = |other: &&Transaction| {
+            other.phase.is_prepared()
+                && other.phase != transaction.phase
+                && producer(other) == producer(transaction)
+                && other.version.min(transaction.version) < 2
+        };
         for partition in transaction.partitions.iter().filter(|partition| *partition.topic == *"a") {
             let marker = |outcome| (partition.clone(), transaction.producer_id, transaction.producer_epoch, outcome);
             assert!(self.markers.contains(&marker(outcome)), "{partition} has no marker of {id}: {transaction:?}");
-            let has_own_epoch = transaction.version == 2;
-            assert!(!has_own_epoch || !self.markers.contains(&marker(!outcome)), "{partition} has both outcomes");
+            let is_shared = all.iter().flatten().filter(is_contrary).any(|other| other.partitions.contains(partition));
+            assert_eq!(self.markers.contains(&marker(!outcome)), is_shared, "the other outcome in {partition}");
         }
     }
+}
+
+#[test]
+fn an_end_of_version_1_shares_its_epoch_with_the_markers_of_version_2_before_it() {
+    let mut world = World::new(2);
+    let add = || Op::Add { producer: 0, partition: 1 };
+    let end = |committed, epoch_each| Op::End { producer: 0, committed, epoch_each };
+    for op in [Op::Init { id: 0, goes_on: false }, add(), end(true, true), add(), end(false, false)] {
+        world.apply(op);
+        world.heal();
+    }
+    let markers = Vec::from_iter(world.markers.iter().map(|(_, _, epoch, committed)| (*epoch, *committed)));
+    assert_eq!(markers, [(1, false), (1, true)]);
 }
 
 proptest! {
