@@ -22,6 +22,11 @@ pub fn observe(event: &Observation) {
         Observation::FaultBegan { what, .. } if planted!(dirty_visible_after_twin) && what.starts_with("twin") => {
             "dirty_visible"
         }
+        Observation::FaultBegan { what, .. }
+            if planted!(no_prevote_after_naming) && what == "upgrade kraft.version" =>
+        {
+            "no_prevote"
+        }
         Observation::TopicDeleted { .. } if planted!(aborted_offsets_kept_after_deletion) => "aborted_offsets_kept",
         Observation::Truncated { partition, from, to, .. }
             if planted!(fence_abort_no_bump_after_cut) && partition.topic == TRANSACTIONS_TOPIC && to < from =>

@@ -104,7 +104,8 @@ impl Shard {
                 return 0;
             }
             Some(Slot::Open(hosted, waiting)) if hosted.is_about_to_lead() => {
-                waiting.push(Waiting::Fetch(Fetch { parts: vec![*part], ..fetch.clone() }));
+                let may_wait = fetch.may_wait && !hooks::planted!(held_fetch_never_wakes);
+                waiting.push(Waiting::Fetch(Fetch { parts: vec![*part], may_wait, ..fetch.clone() }));
                 return 0;
             }
             Some(Slot::Open(hosted, _)) => {

@@ -186,8 +186,12 @@ impl Group {
     /// Gives a member its rebalance timeout to give up partitions, if it must. Classic members do it when they join.
     pub fn await_revocation(&mut self, core: &mut Core, id: &Str) {
         let (Some(member), Some(assignment)) = (self.member(core, id), self.assignment(core, id)) else { return };
-        let must = MemberState::of(assignment) == MemberState::Unrevoked && member.classic_member_metadata.is_none();
+        // A static member that has left keeps its state, and has nothing more to give up.
+        let must = MemberState::of(assignment) == MemberState::Unrevoked
+            && !assignment.partitions_pending_revocation.is_empty()
+            && member.classic_member_metadata.is_none();
         let time = crate::classic::milliseconds(member.rebalance_timeout_ms);
+        let time = if hooks::planted!(revocation_ends_early) { time / 4 } else { time };
         let until = if must { core.now.mono + time } else { Monotonic::NEVER };
         self.set_clock(core, id, |clock| clock.revocation = until);
     }

@@ -48,4 +48,9 @@ pub(super) const PLANTS: &[Plant] = &[
         source: "the excuse for lost producer epochs",
         about: "`fence_abort_no_bump`, from the moment when a log of transactions is cut",
     },
+    Plant {
+        name: "no_prevote_after_naming",
+        source: "the excuse for naming the voters",
+        about: "`no_prevote`, from the moment when the leader is ordered to name the voters",
+    },
 ];

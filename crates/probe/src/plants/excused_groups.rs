@@ -94,4 +94,9 @@ pub(super) const PLANTS: &[Plant] = &[
         source: "the excuse for the markers of a deleted topic",
         about: "once a topic was deleted, transactions are completed without their markers",
     },
+    Plant {
+        name: "revocation_ends_early",
+        source: "the excuse for a missed revocation",
+        about: "a member has a quarter of its rebalance timeout to give up partitions",
+    },
 ];

@@ -88,4 +88,14 @@ pub(super) const PLANTS: &[Plant] = &[
         source: "the excuse for a failing disk",
         about: "after an error of its disk, a shard no longer wakes the fetch sessions that wait",
     },
+    Plant {
+        name: "no_shrink_after_refusal",
+        source: "the excuse for a refused change of the ISR",
+        about: "after a change of the ISR was refused, a leader no longer looks for followers that lag",
+    },
+    Plant {
+        name: "held_fetch_never_wakes",
+        source: "the excuse for a replica that is not ready",
+        about: "records do not wake a Fetch that has waited for its leader to begin an epoch",
+    },
 ];

@@ -123,4 +123,9 @@ pub(super) const PLANTS: &[Plant] = &[
         source: "KAFKA-14616",
         about: "a broker that was down keeps the log of a deleted topic for a new topic of the same name",
     },
+    Plant {
+        name: "idle_follower_never_joins",
+        source: "Kafka's rule for the ISR",
+        about: "a leader adds a follower to the ISR only when its offset has moved",
+    },
 ];

@@ -209,7 +209,9 @@ impl Leader {
         follower.broker_epoch = Some(fetch.broker_epoch);
         follower.log_start_offset = Some(fetch.log_start_offset);
         let moved = follower.log_end_offset.replace(fetch.offset) != Some(fetch.offset);
-        self.maybe_expand(replica, fetch.replica, out);
+        if moved || !hooks::planted!(idle_follower_never_joins) {
+            self.maybe_expand(replica, fetch.replica, out);
+        }
         if moved {
             self.maybe_increment_high_watermark(replica, now, out);
         }
@@ -257,6 +259,9 @@ impl Leader {
             }
             AlterResponse::NotDone => {
                 hooks::sometimes!("isr_change_refused");
+                if hooks::planted!(no_shrink_after_refusal) {
+                    self.next_isr_check = Monotonic::NEVER;
+                }
                 self.pending = None;
                 self.isr_changed(replica);
                 self.maybe_increment_high_watermark(replica, now, out);

@@ -77,6 +77,7 @@ impl HostedPartition {
             *M::of(self) = Some(Box::new(Hosted {
                 machine,
                 effects: Vec::new(),
+                held: Vec::new(),
                 replies: BTreeMap::new(),
                 next_token: 0,
                 load_from,
@@ -199,6 +200,9 @@ impl HostedPartition {
     }
 
     fn apply_elected<M: Hostable>(&mut self, ctx: &mut Context) {
+        for append in M::of(self).as_mut().map(|hosted| std::mem::take(&mut hosted.held)).unwrap_or_default() {
+            self.carry_out_for::<M>(ctx, append);
+        }
         let epoch = self.view.leader_epoch;
         let start = self.view.next_offset;
         let high_watermark = self.view.high_watermark;
@@ -229,32 +233,44 @@ impl HostedPartition {
                 "a change of one of these {what} is refused: its records are too large; raise max.message.bytes of the topic"
             );
         }
-        for effect in effects {
-            let effect = M::effect(effect);
-            let point = point(&effect);
-            point.inspect(|point| ctx.env.before(*point));
-            match effect {
-                Effect::Append { base, end, batch } => {
-                    if self.view.next_offset != base {
-                        continue; // an append has failed, or another writer has appended: see `coordinate`
-                    }
-                    let records = u32::try_from(end.0 - base.0).expect("a batch has at most 2^31 records");
-                    let epoch = self.view.leader_epoch;
-                    self.report_step(ctx, || CoordinatorStep::Wrote { base, epoch, batch: batch.clone() });
-                    let token = ctx.token();
-                    let event = PartitionEvent::Produce { token, acks: M::ACKS, records };
-                    self.run_with(ctx, event, Incoming::Produced(batch));
-                }
-                Effect::Reply(token, response) => {
-                    if let Some(reply) = M::of(self).as_mut().and_then(|hosted| hosted.replies.remove(&token)) {
-                        // The client may have disconnected.
-                        drop(reply.send(response));
-                    }
-                }
-                Effect::Own(effect) => M::act(self, ctx, effect),
+        for effect in effects.into_iter().map(M::effect) {
+            // A leader that is elected again takes no records until its epoch has begun. If it refused them, all its
+            // groups would begin again with what the log has.
+            if matches!(effect, Effect::Append { .. })
+                && self.is_about_to_lead()
+                && let Some(hosted) = M::of(self)
+            {
+                hosted.held.push(effect);
+            } else {
+                self.carry_out_for::<M>(ctx, effect);
             }
-            point.inspect(|point| ctx.env.after(*point));
         }
+    }
+
+    fn carry_out_for<M: Hostable>(&mut self, ctx: &mut Context, effect: Effect<M>) {
+        let point = point(&effect);
+        point.inspect(|point| ctx.env.before(*point));
+        match effect {
+            Effect::Append { base, end, batch } => {
+                if self.view.next_offset != base {
+                    return; // an append has failed, or another writer has appended: see `coordinate`
+                }
+                let records = u32::try_from(end.0 - base.0).expect("a batch has at most 2^31 records");
+                let epoch = self.view.leader_epoch;
+                self.report_step(ctx, || CoordinatorStep::Wrote { base, epoch, batch: batch.clone() });
+                let token = ctx.token();
+                let event = PartitionEvent::Produce { token, acks: M::ACKS, records };
+                self.run_with(ctx, event, Incoming::Produced(batch));
+            }
+            Effect::Reply(token, response) => {
+                if let Some(reply) = M::of(self).as_mut().and_then(|hosted| hosted.replies.remove(&token)) {
+                    // The client may have disconnected.
+                    drop(reply.send(response));
+                }
+            }
+            Effect::Own(effect) => M::act(self, ctx, effect),
+        }
+        point.inspect(|point| ctx.env.after(*point));
     }
 
     /// Passes a request to the coordinator.

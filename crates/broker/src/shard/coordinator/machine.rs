@@ -91,6 +91,8 @@ pub struct View {
 pub struct Hosted<M: Machine> {
     pub machine: M,
     pub(super) effects: Vec<M::Effect>,
+    /// Its appends that wait until the leader has begun a new epoch.
+    pub(super) held: Vec<Effect<M>>,
     /// Where the responses go.
     pub(super) replies: BTreeMap<Token, oneshot::Sender<M::Response>>,
     pub(super) next_token: u64,

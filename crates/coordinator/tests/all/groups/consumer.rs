@@ -186,6 +186,30 @@ fn a_static_member_returns_without_a_rebalance() {
 }
 
 #[test]
+fn a_static_member_that_leaves_while_it_revokes_stays_for_its_session() {
+    let mut host = Host::new(Config::default());
+    let mut a = Client::fixed("a", "one", &["t0"]);
+    let mut b = Client::new("b", &["t0"]);
+    let joined = host.heartbeat(ConsumerGroupHeartbeatRequest { rebalance_timeout_ms: 5_000, ..a.request() });
+    a.receive(&joined);
+    a.adopt();
+    host.pass(SECOND);
+    host.round(&mut b);
+    let told = host.heartbeat(ConsumerGroupHeartbeatRequest { rebalance_timeout_ms: -1, ..a.request() });
+    a.receive(&told);
+    assert_eq!(a.wanted.len(), 2, "it must give up two");
+    host.heartbeat(ConsumerGroupHeartbeatRequest { member_epoch: -2, ..a.request() });
+    let mut owned_after = |seconds: u32| {
+        for _ in 0..seconds {
+            host.pass(SECOND);
+            host.round(&mut b);
+        }
+        b.owned.len()
+    };
+    assert_eq!([owned_after(44), owned_after(3)], [2, 4]);
+}
+
+#[test]
 fn a_member_that_missed_a_response_may_repeat_its_request() {
     let mut host = Host::new(Config::default());
     let mut a = Client::new("a", &["t0"]);

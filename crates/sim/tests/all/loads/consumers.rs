@@ -75,10 +75,6 @@ fn a_slow_record_evicts_one_member_after_the_other_unless_the_interval_covers_it
             };
             let covered = with("load.readers.config.max.poll.interval.ms=5500");
             assert!(row(&covered, "drain").seconds() < 3.0, "heartbeats keep the session of 3 s");
-            // This storm raises an alarm, which `open/1-static-eviction.toml` among the plans of simctl keeps.
-            if protocol.ends_with("consumer") && is_static.ends_with("true") {
-                continue;
-            }
             let storm = with("load.readers.config.max.poll.interval.ms=1000");
             let harm =
                 |result: &RunResult| result.usage.delivery.readers.iter().map(|it| (it.evictions, it.repeated)).max();
