@@ -58,6 +58,8 @@ pub struct LostEnd {
 pub struct Replica {
     /// Batches with their base offsets. Invariant: they are in order, do not overlap and end below `end`.
     batches: Vec<(Offset, HeldBatch)>,
+    /// Those that it had on the disk of the node's other host, when a twin or the original last took over.
+    other_disk: Vec<(Offset, HeldBatch)>,
     /// Ranges that were there when the log was opened, without a reported append.
     unseen: Vec<(Offset, Offset)>,
     /// For each idempotent producer: those of its last five batches whose appends were reported, with their offsets.
@@ -94,6 +96,7 @@ impl Default for Replica {
     fn default() -> Self {
         Self {
             batches: Vec::new(),
+            other_disk: Vec::new(),
             unseen: Vec::new(),
             writers: BTreeMap::new(),
             cleaned: Offset::ZERO,
@@ -260,6 +263,18 @@ impl Shadow {
         }
     }
 
+    /// The process on the node's other host takes over. Its logs lack all from the first batch on that it was seen to
+    /// hold in another epoch.
+    pub(crate) fn change_disk(&mut self, node: NodeId) {
+        for (_, replica) in self.of_node(node) {
+            let seen = std::mem::replace(&mut replica.other_disk, replica.batches.clone());
+            let differs = |base, epoch| matches!(replica.held(base), Held::Batch(held) if held.epoch != epoch);
+            if let Some((base, _)) = seen.iter().find(|(base, own)| differs(*base, own.epoch)) {
+                replica.found(*base);
+            }
+        }
+    }
+
     /// A replica has let a producer expire when its log ended at `next`.
     pub fn expired(&mut self, partition: &TopicPartition, node: NodeId, id: i64, next: Offset) {
         self.at(partition, node).expired.entry(id).or_default().push(next);
@@ -398,6 +413,20 @@ mod tests {
         let begun = emit(Observation::Truncated { partition: at(), from, to, leader_epoch });
         assert_eq!(begun, Some((Offset(20), Held::Unseen, Held::Nothing)));
         assert_eq!(emit(appended(20)), Some((Offset(25), Held::Unseen, Held::Batch(mark(24)))));
+    }
+
+    #[test]
+    fn a_process_that_takes_over_again_lacks_what_replaced_its_batches() {
+        let mut shadow = Shadow::default();
+        let (partition, node) = (TopicPartition::new("t", 0), NodeId(1));
+        (0..2).for_each(|offset| shadow.at(&partition, node).append(Offset(offset), mark(offset)));
+        shadow.change_disk(node);
+        let later = |last| HeldBatch { epoch: LeaderEpoch(2), ..mark(last) };
+        (1..3).for_each(|offset| shadow.at(&partition, node).append(Offset(offset), later(offset)));
+        shadow.change_disk(node);
+        let replica = shadow.at(&partition, node);
+        replica.found(Offset(2));
+        assert_eq!([0, 1].map(|offset| replica.held(Offset(offset))), [Held::Batch(mark(0)), Held::Unseen]);
     }
 
     #[test]

@@ -242,14 +242,19 @@ fn a_lookup_may_find_only_a_marker_that_is_new_enough() {
 }
 
 #[test]
-fn an_overload_excuses_only_partitions_that_got_records() {
-    let unread = |sends: u64| {
+fn an_overload_excuses_only_partitions_that_it_reached_and_that_got_records() {
+    let unread = |sends: u64, reached: i32, are_complete: bool| {
         let mut fixture = Fixture::watched(Keep::Committed, 0);
         fixture.run.recovery = Some(Recovery::new(0, S, 0));
         fixture.run.overloaded = true;
+        let facts = fixture.run.log_facts.to_mut();
+        facts.are_complete = are_complete;
+        facts.overloaded.insert(protocol::TopicPartition::new("orders", reached));
         (0..sends).for_each(|id| fixture.sent(id, -1, SendOutcome::Unresolved));
         fixture.outcome("C-LIVE")
     };
-    assert_eq!(unread(1), excused(0, "its records met links or machines that were full before any fault"));
-    assert_eq!(unread(0), None);
+    let overloaded = excused(0, "it depends on a link or machine that was full before any fault");
+    assert_eq!(unread(1, 0, true), overloaded);
+    assert_eq!(unread(1, 1, false), overloaded, "the history does not say what it reached");
+    assert_eq!((unread(0, 0, true), unread(1, 1, true)), (None, None));
 }

@@ -6,12 +6,13 @@ use protocol::TopicPartition;
 /// The excuse for something that has not ended, and that `needs` some partitions to take records.
 pub fn obstacle(run: &Run<'_>, needs: impl Fn(&TopicPartition) -> bool) -> Option<&'static str> {
     let stuck = || run.stuck.iter().filter(|stuck| !stuck.in_core);
-    if stuck().filter_map(|stuck| stuck.partition.as_ref()).chain(&run.halted).any(needs) {
+    if stuck().filter_map(|stuck| stuck.partition.as_ref()).chain(&run.halted).any(&needs) {
         Some("a partition that it needs had not recovered")
     } else if stuck().any(|stuck| stuck.partition.is_none() || stuck.class == StuckClass::NoQuorum) {
         Some("the controllers had not recovered")
     } else {
-        run.overloaded.then_some("links were full before the first fault")
+        let is_overloaded = run.may_be_overloaded_anywhere() || run.log_facts.overloaded.iter().any(needs);
+        is_overloaded.then_some("a partition that it needs was overloaded before any fault")
     }
 }
 

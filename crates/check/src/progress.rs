@@ -13,7 +13,7 @@ use protocol::TopicPartition;
 use crate::judgement::{Judgement, Violation};
 use crate::tally::Tally;
 
-const OVERLOAD: &str = "its records met links or machines that were full before any fault";
+const OVERLOAD: &str = "it depends on a link or machine that was full before any fault";
 
 pub fn judge(run: &Run<'_>, tally: &mut Tally) -> Judgement {
     judge_with(run, tally, |_| None)
@@ -26,7 +26,10 @@ pub fn judge_with(run: &Run<'_>, tally: &mut Tally, problem: impl Fn(&TopicParti
     };
     // The time that requests wait has no bound where records have piled up.
     let loaded: BTreeSet<_> = run.history.sends.iter().filter(|_| run.overloaded).map(|send| &send.partition).collect();
-    let overload = |partition: &TopicPartition| loaded.contains(partition).then_some(OVERLOAD);
+    let overload = |partition: &TopicPartition| {
+        let is_reached = run.may_be_overloaded_anywhere() || run.log_facts.overloaded.contains(partition);
+        (is_reached && loaded.contains(partition)).then_some(OVERLOAD)
+    };
     let class = |partition: &TopicPartition| run.stuck.iter().find(|it| it.partition.as_ref() == Some(partition));
     service(run, tally, recovery.service_bound_ns, &overload);
     run.core.iter().for_each(|core| judge_core(core, tally, &overload));

@@ -9,6 +9,7 @@ use history::{Lookup, PartitionRead, Run, Send, SendOutcome};
 use protocol::{Offset, Timestamp, TopicPartition};
 
 use crate::judgement::{Judgement, Violation};
+use crate::lost::taken;
 use crate::tally::Tally;
 
 pub fn judge(run: &Run<'_>, tally: &mut Tally) -> Judgement {
@@ -27,7 +28,9 @@ pub fn judge(run: &Run<'_>, tally: &mut Tally) -> Judgement {
             }
             tally.judged += 1;
             if *time != stamped {
-                tally.breach(|| {
+                // If the acknowledged copy was lost, this may be an earlier one that a former leader had kept.
+                let excuse = taken(run, partition, *offset..=*offset, run.history.sent_ns(*value));
+                tally.breach_unless(excuse, || {
                     let mut violation = Violation::new("a record does not have the timestamp that it was given")
                         .with("record", format!("{partition} offset {}: {}", offset.0, run.show(*value)))
                         .with("given", format!("{} ms", stamped.0))
@@ -103,8 +106,9 @@ fn wrong_lookup(partition: &TopicPartition, lookup: &Lookup, right: (Offset, Tim
 
 #[cfg(test)]
 mod tests {
-    use history::Keep;
     use history::sample::orders;
+    use history::{Keep, LossyElection};
+    use protocol::LeaderEpoch;
 
     use super::*;
     use crate::tests::Fixture;
@@ -129,6 +133,21 @@ mod tests {
         assert_eq!(judge([5, 9, 7], None, 1, 9), None);
         let claim = judge([5, 9, 8], None, 1, 9);
         assert_eq!(claim.as_deref(), Some("a record does not have the timestamp that it was given"));
+    }
+
+    #[test]
+    fn another_copy_stands_only_at_an_offset_that_an_election_took() {
+        let excused = |lost_from: i64| {
+            let mut fixture = Fixture::new(Keep::Committed);
+            fixture.acknowledged(0, 0);
+            fixture.run.history.to_mut().sends[0].timestamp = Timestamp(9);
+            fixture.read_back(&[0]);
+            fixture.run.read_back.to_mut().partitions.get_mut(&orders()).expect("read back").times = vec![Timestamp(5)];
+            let election = LossyElection::new(LeaderEpoch(2), Offset(lost_from)..Offset(2), u64::MAX, true);
+            fixture.run.log_facts.to_mut().of_mut(&orders()).elections.push(election);
+            fixture.excused("C-TIME")
+        };
+        assert_eq!([excused(0), excused(1)], [Some(1), None]);
     }
 
     #[test]

@@ -27,6 +27,8 @@ pub struct GroupFacts {
     pub fast_clocks: Vec<(Range<u64>, u64)>,
     /// When a coordinator read a heartbeat (KIP-848) behind a later one of the same client.
     pub late_heartbeats: Vec<(u64, ClientId)>,
+    /// When a coordinator removed a member (KIP-848) that had not given up partitions for its rebalance timeout.
+    pub missed_revocations: Vec<(u64, ClientId)>,
     pub rollbacks: Vec<Rollback>,
     /// The shortest rebalance timeout of its members, in ns, and when one first named it.
     pub rebalance_timeout: Option<(u64, u64)>,

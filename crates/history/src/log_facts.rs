@@ -1,6 +1,6 @@
 //! What was seen of logs and clocks apart from the clients: the events that excuse a record.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::ops::{Range, RangeInclusive};
 
 use protocol::{LeaderEpoch, NodeId, Offset, TopicPartition};
@@ -19,6 +19,8 @@ pub struct LogFacts {
     pub clocks: Vec<WrongClock>,
     /// What has upset single transactions.
     pub upsets: Vec<Upset>,
+    /// The partitions that depend on a link or a machine which was full before the first fault.
+    pub overloaded: BTreeSet<TopicPartition>,
 }
 
 /// The facts of one partition.

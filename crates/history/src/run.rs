@@ -170,6 +170,11 @@ impl Run<'_> {
         crashed_since(&self.crashes, at_ns)
     }
 
+    /// Whether there was an overload, and it is not known which partitions it has reached.
+    pub fn may_be_overloaded_anywhere(&self) -> bool {
+        self.overloaded && !self.log_facts.are_complete
+    }
+
     /// Whether the cluster had not recovered in the end, so that its groups need not have either.
     pub fn is_stuck(&self) -> bool {
         self.overloaded || self.stuck.iter().any(|stuck| !stuck.in_core)

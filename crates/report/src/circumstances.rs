@@ -117,14 +117,14 @@ pub struct OverloadRow {
     pub resource: Option<ResourceRow>,
 }
 
-/// From this share of the time on, in hundredths of a percent, a resource is the reason for an overload.
-const FULL_BP: u64 = 7_000;
-
 impl OverloadRow {
+    /// From this share of the time on, in hundredths of a percent, a resource is the reason for an overload.
+    pub const FULL_BP: u64 = 7_000;
+
     /// Whether a resource was busy for most of the time, which is a sufficient reason. A full link is never busy all
     /// the time, since clients and brokers wait for late responses.
     pub const fn is_certain(&self) -> bool {
-        self.link_busy_bp >= FULL_BP || matches!(&self.resource, Some(row) if row.busy_bp >= FULL_BP)
+        self.link_busy_bp >= Self::FULL_BP || matches!(&self.resource, Some(row) if row.busy_bp >= Self::FULL_BP)
     }
 
     /// The overload as a sentence with its figures.
@@ -132,7 +132,7 @@ impl OverloadRow {
         let offered = rate(self.offered_per_s);
         let acked = rate(self.acked_per_s);
         let mut text = format!("overloaded: {offered} offered, {acked} acknowledged, and no fault");
-        if let Some(link) = self.link.as_ref().filter(|_| self.link_busy_bp >= FULL_BP) {
+        if let Some(link) = self.link.as_ref().filter(|_| self.link_busy_bp >= Self::FULL_BP) {
             let width = self.link_mbit_s.map_or(String::new(), |mbit_s| format!(" of {mbit_s} Mbit/s"));
             text.push_str(&format!("; the link {link}{width} was busy {}% of the time", self.link_busy_bp / 100));
         }

@@ -1,5 +1,7 @@
 //! Reads the accounts of the world. The difference of two readings is what was used between them.
 
+use std::collections::BTreeSet;
+
 use runtime::Work;
 use scenario::Scenario;
 use world::{Account, Counters, Totals, WorkDone, World};
@@ -36,8 +38,8 @@ impl Meters {
         }
     }
 
-    /// The resources that were used since `before`, the busiest first.
-    fn resources(&self, phase: &str, before: &Self) -> Vec<ResourceRow> {
+    /// The use since `before` of each part of a machine, and of each task.
+    fn used(&self, phase: &str, before: &Self) -> [Vec<ResourceRow>; 2] {
         let row = |machine: &str, resource: String, now: &Account, then: Account| {
             let jobs = now.jobs - then.jobs;
             let whole = u128::from(self.at_ns - before.at_ns) * u128::from(now.servers);
@@ -61,8 +63,14 @@ impl Meters {
             .iter()
             .zip(&before.accounts)
             .map(|((machine, resource, now), then)| row(machine, (*resource).to_owned(), now, then.2));
-        let mut rows: Vec<_> =
-            rows.chain(tasks.max_by_key(|row| row.busy_bp)).filter(|row| row.jobs + row.busy_bp > 0).collect();
+        [rows.collect(), tasks.collect()]
+    }
+
+    /// The resources that were used since `before`, the busiest first.
+    fn resources(&self, phase: &str, before: &Self) -> Vec<ResourceRow> {
+        let [mut rows, tasks] = self.used(phase, before);
+        rows.extend(tasks.into_iter().max_by_key(|row| row.busy_bp));
+        rows.retain(|row| row.jobs + row.busy_bp > 0);
         rows.sort_by_key(|row| std::cmp::Reverse(row.busy_bp));
         rows.truncate(ROWS);
         rows
@@ -70,6 +78,16 @@ impl Meters {
 
     pub fn busiest(&self, before: &Self) -> Option<ResourceRow> {
         self.resources("", before).into_iter().next()
+    }
+
+    /// The machines with a part, and the hosts with a task, that was busy for this share of the time since `before`.
+    pub fn as_busy_as(&self, before: &Self, share_bp: u64) -> BTreeSet<String> {
+        self.used("", before)
+            .into_iter()
+            .flatten()
+            .filter(|row| row.busy_bp >= share_bp)
+            .map(|row| row.machine)
+            .collect()
     }
 
     /// Adds what a phase has used that began at `before`.

@@ -1,16 +1,22 @@
-//! Finds out whether a cluster was offered more than it could handle before any fault.
+//! Finds out whether a cluster was offered more than it could handle before any fault, and which partitions
+//! that has reached.
 //!
 //! There may be many reasons why fewer operations were acknowledged than intended. A resource that was busy nearly all
 //! the time is a certain one, and then the time that requests wait has no bound.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
-use history::{History, Seconds, SendOutcome};
+use history::hosts::host_of;
+use history::{ClientId, History, Seconds, SendOutcome};
+use protocol::TopicPartition;
 use report::OverloadRow;
 use report::meters::Meters;
+use runtime::Observation;
 use scenario::Scenario;
 use scenario::timers::SECOND;
 use world::{HostId, World};
+
+use crate::watch::Watch;
 
 /// How long each link and each part of a machine has been busy up to a time.
 #[derive(Clone, Debug)]
@@ -24,6 +30,15 @@ impl Busy {
     /// Up to now.
     pub(super) fn now(world: &World, scenario: &Scenario) -> Self {
         Self { at_ns: world.now().0, links: world.busy_links(), meters: Meters::read(world, scenario) }
+    }
+
+    /// Each link with the share of the time since `before` in which it was busy, in hundredths of a percent.
+    fn links_since<'a>(&'a self, before: &'a Self) -> impl Iterator<Item = (u64, (HostId, HostId))> + 'a {
+        let whole = u128::from(self.at_ns.saturating_sub(before.at_ns)).max(1);
+        self.links.iter().map(move |(link, busy_ns)| {
+            let busy_ns = busy_ns.saturating_sub(before.links.get(link).copied().unwrap_or(0));
+            ((u128::from(busy_ns) * 10_000 / whole) as u64, *link)
+        })
     }
 }
 
@@ -50,8 +65,7 @@ pub(super) fn find(
     if to_ns - from_ns < SECOND || offered < ENOUGH || acked * 100 >= offered * 95 {
         return None;
     }
-    let busy = |link: &(HostId, HostId)| to.links[link].saturating_sub(from.links.get(link).copied().unwrap_or(0));
-    let busiest = to.links.keys().map(|link| (busy(link), *link)).max();
+    let busiest = to.links_since(from).max();
     let seconds = Seconds(to_ns - from_ns).as_f64();
     let row = OverloadRow {
         from_ns,
@@ -59,10 +73,92 @@ pub(super) fn find(
         offered_per_s: offered as f64 / seconds,
         acked_per_s: acked as f64 / seconds,
         link: busiest.map(|(_, (from, to))| format!("{} -> {}", world.name(from), world.name(to))),
-        link_busy_bp: busiest.map_or(0, |(busy, _)| (u128::from(busy) * 10_000 / u128::from(whole)) as u64),
+        link_busy_bp: busiest.map_or(0, |(busy_bp, _)| busy_bp),
         link_mbit_s: scenario.hardware.link.mbit_s,
         resource: to.meters.busiest(&from.meters),
     };
     // Requests that a fault left without a response are no overload.
     (row.is_certain() || !struck).then_some(row)
+}
+
+/// The hosts that one partition's records pass.
+#[derive(Default)]
+struct Users {
+    /// Those of its replicas, its producers and its consumers; for a partition of groups, those of their members.
+    hosts: BTreeSet<String>,
+    producers: BTreeSet<ClientId>,
+}
+
+/// The partitions that depend on a link or a machine which was full between `from` and `to`.
+pub(super) fn partitions(
+    world: &World,
+    scenario: &Scenario,
+    (history, watch): (&History, &Watch),
+    (from, to): (&Busy, &Busy),
+) -> BTreeSet<TopicPartition> {
+    let links = to.links_since(from).filter(|(busy_bp, _)| *busy_bp >= OverloadRow::FULL_BP);
+    let links = Vec::from_iter(links.map(|(_, (from, to))| [from, to].map(|host| world.name(host).to_string())));
+    let full = to.meters.as_busy_as(&from.meters, OverloadRow::FULL_BP);
+    let is_full = |host: &str| full.contains(host) || full.contains(scenario.hardware.costs.machine_of(host));
+    reached(&users(history, watch), &links, is_full)
+}
+
+fn users(history: &History, watch: &Watch) -> BTreeMap<TopicPartition, Users> {
+    let mut users: BTreeMap<TopicPartition, Users> = BTreeMap::new();
+    for event in &watch.milestones {
+        if let Observation::PartitionCommitted { partition, replicas, .. } = &event.what {
+            users.entry(partition.clone()).or_default().hosts.extend(replicas.iter().map(|id| host_of(*id)));
+        }
+    }
+    let producers = history.sends.iter().map(|send| (&send.partition, send.client_id(), true));
+    let consumers = history.reads.iter().map(|read| (history.partition_of(read), read.client_id(), false));
+    let members = history.groups.iter().filter_map(|step| {
+        Some((watch.groups.get(history.group_of(step.load)?.name.as_str())?, step.client_id(), false))
+    });
+    let mut known = BTreeSet::new();
+    for (partition, client, produces) in producers.chain(consumers).chain(members).filter(|it| known.insert(*it)) {
+        let users = users.entry(partition.clone()).or_default();
+        users.hosts.insert(history.host(client));
+        users.producers.extend(produces.then_some(client));
+    }
+    users
+}
+
+/// The partitions with a host on a full machine, or with both ends of a full link. Their producers hold up all that
+/// they write, because the partitions of a producer share its buffer.
+fn reached(
+    users: &BTreeMap<TopicPartition, Users>,
+    full_links: &[[String; 2]],
+    is_full: impl Fn(&str) -> bool,
+) -> BTreeSet<TopicPartition> {
+    let is_hit = |users: &Users| {
+        users.hosts.iter().any(|host| is_full(host))
+            || full_links.iter().any(|ends| ends.iter().all(|end| users.hosts.contains(end)))
+    };
+    let held: BTreeSet<ClientId> =
+        users.values().filter(|it| is_hit(it)).flat_map(|it| &it.producers).copied().collect();
+    let reached = users.iter().filter(|(_, users)| is_hit(users) || !users.producers.is_disjoint(&held));
+    reached.map(|(partition, _)| partition.clone()).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_overload_reaches_the_partitions_of_its_hosts_and_of_their_producers() {
+        let users = [(["b1", "b2"], 0), (["b3", "b4"], 0), (["b1", "b3"], 1)];
+        let users = BTreeMap::from_iter((0..).zip(users).map(|(number, (hosts, client))| {
+            let users = Users { hosts: hosts.map(str::to_owned).into(), producers: [ClientId::new(0, client)].into() };
+            (TopicPartition::new("orders", number), users)
+        }));
+        let numbers = |link: [&str; 2], machine: &str| {
+            let reached = reached(&users, &[link.map(str::to_owned)], |host| host == machine);
+            Vec::from_iter(reached.iter().map(|it| it.partition))
+        };
+        assert_eq!(numbers(["b1", "b2"], "c1"), [0, 1], "the third has only one end of the link");
+        assert_eq!(numbers(["b3", "b1"], "c1"), [2]);
+        assert_eq!(numbers(["b2", "b3"], "b4"), [0, 1]);
+        assert!(numbers(["b2", "b3"], "c1").is_empty());
+    }
 }

@@ -365,9 +365,11 @@ impl<'a> Stage<'a> {
         let history = self.recorder.take();
         driver.timeline.misses.extend(refusals::find(&history));
         let overload = overload::find(world, scenario, &history, (&busy.0, &busy.1), struck);
-        if let Some(overload) = overload.as_ref().filter(|overload| overload.is_certain()) {
-            stuck::for_overload(&mut stuck, &history, &overload.sentence());
-        }
+        let overloaded = overload.as_ref().filter(|overload| overload.is_certain()).map(|overload| {
+            let reached = overload::partitions(world, scenario, (&history, &watch), (&busy.0, &busy.1));
+            stuck::for_overload(&mut stuck, &history, &reached, &overload.sentence());
+            reached
+        });
         let mut end = RunEnd {
             setup: self.setup.clone(),
             topics: watch.topics(),
@@ -382,7 +384,7 @@ impl<'a> Stage<'a> {
             service_bound_ns: timers::service_bound(scenario),
             core,
             stuck,
-            overloaded: overload.as_ref().is_some_and(OverloadRow::is_certain),
+            overloaded: overloaded.is_some(),
             groups,
             groups_ended_ns,
             loads_ended_ns,
@@ -391,6 +393,7 @@ impl<'a> Stage<'a> {
         watch.topics().rename_run_end(&mut end);
         let mut checkers = watch.take_checkers();
         audit::gather_facts(&mut checkers, &mut end);
+        end.set_overloaded(overloaded.unwrap_or_default());
         let mut findings = match &mut checkers {
             // Without a cluster there is nothing to judge.
             _ if self.setup.nodes.is_empty() => Vec::new(),

@@ -2,14 +2,16 @@
 //!
 //! The original is the node until its twin opens or removes a log or serves, which a broker does only after it has
 //! registered. From then on the twin is the node, with its own disk, until the original is started again and does the
-//! same. Observations of the other process go into the trace, but to no checker.
+//! same. A process does not take over from one that has registered after it. Observations of the other process go into
+//! the trace, but to no checker.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use audit::HostDisk;
-use protocol::NodeId;
-use runtime::Observation;
+use protocol::messages::BrokerRegistrationResponse;
+use protocol::{ApiKey, NodeId};
+use runtime::{Fact, Observation};
 
 #[derive(Default)]
 pub struct Twins {
@@ -17,6 +19,8 @@ pub struct Twins {
     /// The disks of processes without a twin, as they found them, until they have registered. A process may get a
     /// twin before that.
     starting: BTreeMap<String, HostDisk>,
+    /// By host: the broker epoch that a controller has given to its present process.
+    epochs: BTreeMap<String, i64>,
 }
 
 struct Pair {
@@ -63,12 +67,31 @@ impl Twins {
         self.pairs.iter().any(|pair| pair.hosts.iter().any(|name| name == host))
     }
 
+    /// Takes a fact of any host.
+    pub fn fact(&mut self, fact: &Fact) {
+        if let Fact::MessageWritten(message) = fact
+            && message.frame.is_answer
+            && message.frame.api == ApiKey::BrokerRegistration
+            && let Some(response) = message.decode::<BrokerRegistrationResponse>().filter(|it| it.error_code == 0)
+        {
+            self.epochs.insert(message.route.to.to_string(), response.broker_epoch);
+        }
+    }
+
+    /// Whether the other process with its id has registered after the one on this host.
+    fn is_superseded(&self, host: &str) -> bool {
+        let hosts = self.pairs.iter().map(|pair| &pair.hosts).filter(|hosts| hosts.iter().any(|name| name == host));
+        let latest = hosts.flatten().filter_map(|name| self.epochs.get(name)).max();
+        self.epochs.get(host).is_some_and(|own| Some(own) < latest)
+    }
+
     /// Tells which process an observation comes from.
     pub fn voice(&mut self, host: &Arc<str>, node: NodeId, what: &Observation) -> Origin {
         let registered = matches!(
             what,
             Observation::LogOpened { .. } | Observation::LogRemoved { .. } | Observation::BrokerRunning { .. }
         );
+        let is_superseded = registered && self.is_superseded(host);
         let Some((pair, which)) = self.pair(host) else {
             if registered {
                 self.starting.remove(&**host);
@@ -78,11 +101,11 @@ impl Twins {
         let found = pair.found[which].take_if(|_| registered);
         match found {
             _ if which == pair.is_node => Origin::Node(pair.node),
-            Some(disk) => {
+            Some(disk) if !is_superseded => {
                 pair.is_node = which;
                 Origin::TakesOver(pair.node, disk)
             }
-            None => Origin::Other,
+            _ => Origin::Other,
         }
     }
 
@@ -97,6 +120,7 @@ impl Twins {
 
     /// A process is about to start on this disk. Returns whether it is the node.
     pub fn starts(&mut self, disk: &HostDisk) -> bool {
+        self.epochs.remove(&*disk.host);
         let Some((pair, which)) = self.pair(&disk.host) else {
             self.starting.insert(disk.host.to_string(), disk.clone());
             return true;
@@ -142,6 +166,19 @@ mod tests {
         assert_eq!(says(&mut twins, "b3", &SERVES), "takes over", "now it was let in");
         assert_eq!(says(&mut twins, "b3-twin", &Observation::ProcessStarted), "other");
         assert_eq!(says(&mut twins, "b1", &SERVES), "another process");
+    }
+
+    #[test]
+    fn a_process_that_opens_its_logs_late_takes_over_only_with_the_later_epoch() {
+        for (epoch, origin) in [(70, "other"), (90, "takes over")] {
+            let mut twins = Twins::default();
+            twins.starts(&disk("b3"));
+            twins.add(9, "b3", "b3-twin".to_owned(), NodeId(3));
+            twins.starts(&disk("b3-twin"));
+            twins.epochs.extend([("b3".to_owned(), epoch), ("b3-twin".to_owned(), 80)]);
+            twins.pairs[0].is_node = 1;
+            assert_eq!(says(&mut twins, "b3", &SERVES), origin);
+        }
     }
 
     #[test]

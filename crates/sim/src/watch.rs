@@ -336,6 +336,7 @@ impl Watch {
         self.triggers.fact(&fact.what, fact.at.0);
         let Some((host, node)) = self.hosts.get(&fact.host.0).cloned() else { return };
         self.transcript.iter().for_each(|recorder| recorder.fact(fact.at.0, &host, &fact.what));
+        self.twins.fact(&fact.what);
         let node = self.twins.node_on(&host, node);
         let mut stamped = StampedFact::new(fact.after, fact.at.0, host, node, fact.what);
         if stamped.what.message().is_some() {

@@ -16,6 +16,7 @@ use crate::event::StampedFact;
 use crate::groups::due::{Group, due};
 use crate::groups::log::{LogRecord, batch_records};
 use crate::groups::requests::Requests;
+use crate::groups::revocations::Revocations;
 use crate::groups::table::{Item, Key, Table, value};
 
 /// Something is overdue if it was due at the ends of so many intervals in a row.
@@ -29,6 +30,8 @@ pub enum Change {
     Transaction(Str),
     OffsetRemoved(Str, TopicPartition, Offset),
     GroupRemoved(Str),
+    /// This member of this group is removed, and has not given up partitions for its rebalance timeout.
+    MissedRevocation(Str, Str),
     /// An offset of this group, or this transactional id, was due and has expired.
     Expired(Str),
     /// The state of a producer with this id and epoch, and whether a transaction begins with it.
@@ -44,6 +47,7 @@ pub struct Coordinator {
     pub serves: bool,
     /// The classic groups in a rebalance, and since when.
     rebalancing: BTreeMap<Str, u64>,
+    revocations: Revocations,
     /// The offsets of topics that it knows to be deleted.
     deleted: BTreeSet<Key>,
     /// Its wall clock when it last woke. It decides then what to remove.
@@ -62,7 +66,7 @@ fn records(batch: &Batch) -> Vec<LogRecord> {
 }
 
 impl Coordinator {
-    pub fn new(partition: TopicPartition, lifetime: Duration, interval: Duration) -> Self {
+    pub fn new(partition: TopicPartition, lifetime: Duration, interval: Duration, now: Monotonic) -> Self {
         Self {
             partition,
             lifetime_ms: i64::try_from(lifetime.as_millis()).unwrap_or(i64::MAX),
@@ -70,6 +74,7 @@ impl Coordinator {
             table: Table::default(),
             serves: false,
             rebalancing: BTreeMap::new(),
+            revocations: Revocations::new(now),
             deleted: BTreeSet::new(),
             woke_ms: i64::MIN,
             earliest_ms: i64::MAX,
@@ -122,6 +127,8 @@ impl Coordinator {
             record.offset += base.0 - batch.header.base_offset.0;
             if let Some(key) = Key::read(&self.partition.topic, &record).filter(|_| !record.is_control) {
                 self.changes(&key, &record, &mut changes);
+                let missed = self.revocations.wrote(&self.table, &key, &record, step.now.mono);
+                changes.extend(missed.map(|member| Change::MissedRevocation(key.name.clone(), member)));
                 if matches!(key.item, Item::Offset(_)) {
                     self.overdue.remove(&key);
                 } else {

@@ -9,6 +9,7 @@
 //! | `witness` | the facts that excuse an item, gathered with the files below |
 //! | `succession` | who coordinates when |
 //! | `coordinator`, `due` | whether each expiry was due, and what is due expires: C-GRP-EXP, C-TXN-EXP |
+//! | `revocations` | members that are removed because they give up no partitions |
 //! | `requests` | requests that arrive late |
 //! | `lost` | committed batches that a log has lost |
 //! | `table`, `log` | the records of coordinators |
@@ -20,6 +21,7 @@ pub mod log;
 mod lost;
 mod rebalance;
 mod requests;
+mod revocations;
 mod state;
 mod succession;
 pub mod table;

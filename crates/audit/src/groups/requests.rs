@@ -38,6 +38,8 @@ pub struct Requests {
     pub upsets: Vec<Upset>,
     /// By group: when a heartbeat was read behind a later one, and the host that wrote both.
     pub late_heartbeats: BTreeMap<Str, Vec<(u64, Arc<str>)>>,
+    /// By group and member id (KIP-848): the host that sends its heartbeats.
+    pub hosts: BTreeMap<(Str, Str), Arc<str>>,
     /// By group: the shortest rebalance timeout in ns, and when it was first read.
     pub rebalance_timeouts: BTreeMap<Str, (u64, u64)>,
     /// By the host of a client: when it wrote the latest EndTxn of version 1 that has arrived, and for which producer.
@@ -131,6 +133,8 @@ impl Requests {
             ApiKey::ConsumerGroupHeartbeat => {
                 let heartbeat: &ConsumerGroupHeartbeatRequest = request.decode()?;
                 self.has_timeout(&heartbeat.group_id, heartbeat.rebalance_timeout_ms, at_ns);
+                let member = (heartbeat.group_id.clone(), heartbeat.member_id.clone());
+                self.hosts.entry(member).or_insert_with(|| Arc::clone(client));
                 let latest_ns = self.heartbeats.entry(Arc::clone(client)).or_default();
                 *latest_ns = written_ns.max(*latest_ns);
                 if written_ns < *latest_ns {

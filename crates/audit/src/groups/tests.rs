@@ -10,6 +10,7 @@ use protocol::batch::{BatchBuilder, Codec};
 use protocol::messages::describe_groups_response::DescribedGroup;
 use protocol::messages::write_txn_markers_request::WritableTxnMarker;
 use protocol::messages::{
+    ConsumerGroupCurrentMemberAssignmentValue, ConsumerGroupHeartbeatRequest, ConsumerGroupMemberMetadataValue,
     DeleteGroupsRequest, EndTxnRequest, GroupMetadataValue, OffsetCommitValue, TransactionLogValue,
     WriteTxnMarkersRequest,
 };
@@ -109,6 +110,7 @@ impl Scene {
         let body = body.finish();
         let outgoing = Outgoing::new(Frame { api: R::KEY, is_answer: false, bytes: 0 }, version, 0, &body);
         let mut route = Route::default();
+        route.from = self.end.history.client(0, 0).into();
         route.to = "b1".into();
         self.fact(read_ms, Fact::MessageRead(Arc::new(WireMessage::new(&outgoing, route, written_ms * MS))));
     }
@@ -324,4 +326,24 @@ fn a_response_is_compared_with_the_log_but_for_what_was_removed_after_it() {
         (judge(false, &|it| it.write(200, OFFSET, None)), judge(false, &|it| it.write(199, OFFSET, None))),
         (Some(1), None)
     );
+}
+
+#[test]
+fn a_revocation_is_missed_only_after_the_rebalance_timeout() {
+    let missed = |revoking: usize, removed_ms: u64| {
+        const ASSIGNMENT: &[u8] = b"\0\x08\0\x07billing\0\x01a";
+        let mut scene = Scene::new(OFFSETS_TOPIC);
+        scene.end.history = sample::group(vec![(1, 0, history::GroupAct::Started)]);
+        let (group_id, member_id) = ("billing".into(), "a".into());
+        scene.arrives(&ConsumerGroupHeartbeatRequest { group_id, member_id, ..Default::default() }, 1, 9, 10);
+        let member = ConsumerGroupMemberMetadataValue { rebalance_timeout_ms: 50, ..Default::default() };
+        scene.write(10, b"\0\x05\0\x07billing\0\x01a", versioned::write(&member, 0).ok());
+        let mut assignment = ConsumerGroupCurrentMemberAssignmentValue::default();
+        assignment.partitions_pending_revocation.resize_with(revoking, Default::default);
+        scene.write(20, ASSIGNMENT, versioned::write(&assignment, 0).ok());
+        scene.write(removed_ms, ASSIGNMENT, None);
+        scene.history().group_facts["billing"].missed_revocations.clone()
+    };
+    assert_eq!(missed(1, 70), [(70 * MS, history::ClientId::new(0, 0))]);
+    assert_eq!((missed(1, 68), missed(0, 70)), (vec![], vec![]));
 }

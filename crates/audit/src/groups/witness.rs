@@ -64,6 +64,8 @@ pub struct Witness {
     /// Each group with the partition of its records, and its expiries.
     groups: BTreeMap<Str, (TopicPartition, GroupFacts)>,
     written: BTreeMap<(TopicPartition, BatchId), Written>,
+    /// By group: when a member was removed that had not given up partitions in time, and its host.
+    missed_revocations: BTreeMap<Str, Vec<(u64, Arc<str>)>>,
     /// The groups and transactional ids of each partition.
     homes: BTreeSet<(TopicPartition, Str)>,
     begun: Begun,
@@ -113,7 +115,7 @@ impl Witness {
         if let CoordinatorStep::Began { epoch, lifetime, interval } = step {
             let configured = self.setup.kept.get(&*partition.topic).and_then(|kept| kept.ms).unwrap_or(0);
             let lifetime = Duration::from_millis(configured).max(*lifetime);
-            let coordinator = Coordinator::new(partition.clone(), lifetime, *interval);
+            let coordinator = Coordinator::new(partition.clone(), lifetime, *interval, now.mono);
             let believer = Believer { coordinator, epoch: *epoch, clock: (fact.at_ns, now.mono) };
             succession.begin(&fact.host, believer);
         }
@@ -168,6 +170,10 @@ impl Witness {
                     self.group(partition, &group).expired.entry(of).or_default().push((at_ns, offset));
                 }
                 Change::GroupRemoved(group) => self.group(partition, &group).removed.push(at_ns),
+                Change::MissedRevocation(group, member) => {
+                    let host = self.requests.hosts.get(&(group.clone(), member)).cloned();
+                    self.missed_revocations.entry(group).or_default().extend(host.map(|host| (at_ns, host)));
+                }
                 Change::Expired(name) => _ = self.expired.insert(name, at_ns),
                 Change::Producer(producer, begins) => {
                     written.producers.insert(producer);
@@ -187,6 +193,10 @@ impl Witness {
     pub fn add_to_history(&self, end: &RunEnd, run: &mut Run<'_>) {
         let history = &end.history;
         let members: BTreeSet<_> = history.groups.iter().map(history::GroupStep::client_id).collect();
+        let member = |host: &str| members.iter().copied().find(|member| history.host(*member) == host);
+        let of_members = |events: Option<&Vec<(u64, Arc<str>)>>| {
+            events.into_iter().flatten().filter_map(|(at_ns, host)| Some((*at_ns, member(host)?))).collect()
+        };
         for (name, (partition, own)) in &self.groups {
             let has_load = history.loads.iter().any(|load| load.group.as_ref().is_some_and(|it| *name == *it.name));
             let mut facts = GroupFacts::default();
@@ -194,9 +204,8 @@ impl Witness {
                 facts.clone_from(&self.successions[partition].facts);
                 facts.removed.clone_from(&own.removed);
                 facts.rebalance_timeout = self.requests.rebalance_timeouts.get(name).copied();
-                let late = self.requests.late_heartbeats.get(name).into_iter().flatten();
-                let member = |host: &str| members.iter().copied().find(|member| history.host(*member) == host);
-                facts.late_heartbeats = late.filter_map(|(at_ns, host)| Some((*at_ns, member(host)?))).collect();
+                facts.late_heartbeats = of_members(self.requests.late_heartbeats.get(name));
+                facts.missed_revocations = of_members(self.missed_revocations.get(name));
             }
             facts.expired.clone_from(&own.expired);
             run.group_facts.insert(name.to_string(), facts);

@@ -208,6 +208,7 @@ impl Memory {
             _ => {}
         }
         if self.takeovers.observe(event) {
+            self.shadow.change_disk(event.node);
             for known in self.partitions.values_mut() {
                 let led = known.led.last_key_value().filter(|(_, (leader, _))| *leader == event.node);
                 known.unwatched = led.map(|(epoch, _)| *epoch).or(known.unwatched);

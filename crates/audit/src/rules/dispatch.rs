@@ -305,7 +305,7 @@ impl Rules {
         let replica = Reader::of(request, x.request.version).replica;
         if !replica.is_none() {
             isr::judge_broker_epoch(x, request, &fetched);
-            self.leaders.fetch_answered(x, replica, &fetched);
+            self.leaders.fetch_answered(x, replica, request.replica_state.replica_epoch, &fetched);
         }
         Some(())
     }

@@ -96,10 +96,25 @@ impl<'a> Judge<'a> {
     /// at the right speed again, and does not end while the node is hindered.
     #[track_caller]
     pub fn within(&self, since_ns: u64, bound_ns: u64, claim: &str, detail: Arguments<'_>) {
+        self.within_unless(since_ns, bound_ns, None, claim, detail);
+    }
+
+    /// Like [`Self::within`]. `later` is a time until which an observed event excuses the node, and that event.
+    #[track_caller]
+    pub fn within_unless(
+        &self,
+        since_ns: u64,
+        bound_ns: u64,
+        later: Option<(u64, &'static str)>,
+        claim: &str,
+        detail: Arguments<'_>,
+    ) {
         let due_ns = since_ns + bound_ns;
         let is_by = |at_ns: u64| self.now_ns <= at_ns + SLACK;
         let excuse = if is_by(due_ns) {
             None
+        } else if let Some((_, why)) = later.filter(|(until_ns, _)| is_by(*until_ns)) {
+            Some(why)
         } else if is_by(self.delays().slow_until()) {
             Some(SLOW)
         } else {
@@ -116,8 +131,12 @@ impl<'a> Judge<'a> {
 
     /// Like [`Self::why_early`], for a decision that rests on what a slow node may have handled or shown late.
     pub fn why_untimely(&self, since_ns: u64) -> Option<&'static str> {
-        let was_slow = self.delays().slow_until() > since_ns.saturating_sub(SLACK);
-        self.why_early(since_ns).or(was_slow.then_some(SLOW))
+        self.why_early(since_ns).or(self.why_slow(since_ns))
+    }
+
+    /// Why the node may have handled late what reached it shortly before this time, or afterwards.
+    pub fn why_slow(&self, since_ns: u64) -> Option<&'static str> {
+        (self.delays().slow_until() > since_ns.saturating_sub(SLACK)).then_some(SLOW)
     }
 
     /// Describes a breach. Only a later step may prove it: see [`Self::breach`].

@@ -45,6 +45,10 @@ fn excuse(
     if facts.late_heartbeats.iter().any(|(at_ns, client)| *client == one.owner && since.contains(at_ns)) {
         return Some("a heartbeat of the first owner arrived behind a later one");
     }
+    let owned = one.granted_ns..=two.from_ns;
+    if facts.missed_revocations.iter().any(|(at_ns, client)| *client == one.owner && owned.contains(at_ns)) {
+        return Some("the first owner was removed, since it had not given up partitions in time");
+    }
     let fast = facts.fast_clocks.iter().filter(|(time, _)| one.heard_ns < time.end && time.start < two.from_ns);
     let gained_ns = fast.fold(0, |sum: u64, (_, gained_ns)| sum.saturating_add(*gained_ns));
     if one.heard_ns + session_ns <= two.from_ns.saturating_add(gained_ns) {

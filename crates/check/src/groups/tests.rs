@@ -206,11 +206,31 @@ fn two_owners_need_a_late_heartbeat_a_fast_clock_a_short_timeout_or_a_rollback()
     assert_eq!((fast(20..80, 20), fast(20..80, 19), fast(0..10, 20)), (Some(1), None, None));
     let timeout = |timeout_ns| two_owners(|facts| facts.rebalance_timeout = Some((timeout_ns, 0)));
     assert_eq!((timeout(80), timeout(81)), (Some(1), None));
+    assert_eq!(two_owners(|facts| facts.rebalance_timeout = Some((80, 91))), None, "nobody had named it yet");
     let back = |it| two_owners(|facts| facts.rollbacks.push(it));
     assert_eq!((back(rollback(8, 50)), back(rollback(11, 50)), back(rollback(8, 91))), (Some(1), None, None));
     let steps = vec![(10, 0, assigned(None, 9)), (60, 0, committed(1, 55)), (90, 1, assigned(None, 89))];
     let known = excused("C-GRP-EXCL", group(steps), |facts| facts.rollbacks.push(rollback(8, 50)));
     assert_eq!(known, None, "the new coordinator knew the member");
+}
+
+#[test]
+fn a_missed_revocation_excuses_only_what_that_member_owned_then() {
+    let missed = |at_ns, client| two_owners(|facts| facts.missed_revocations.push((at_ns, ClientId::new(0, client))));
+    assert_eq!([missed(50, 0), missed(8, 0), missed(91, 0), missed(50, 1)], [Some(1), None, None, None]);
+}
+
+#[test]
+fn a_group_is_excused_only_by_the_overload_of_a_partition_that_it_needs() {
+    let judge = |topic: &str| {
+        let mut fixture = group(vec![(1, 0, GroupAct::Started)]);
+        fixture.run.overloaded = true;
+        let facts = fixture.run.log_facts.to_mut();
+        facts.are_complete = true;
+        facts.overloaded.insert(TopicPartition::new(topic, 0));
+        fixture.excused("C-GRP-LIVE")
+    };
+    assert_eq!([judge(OFFSETS_TOPIC), judge("orders")], [Some(1), None]);
 }
 
 #[test]

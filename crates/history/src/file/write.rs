@@ -332,6 +332,9 @@ impl Writer<'_> {
         for (name, partition) in &run.homes {
             self.begin("home").field("name", name.as_str()).partition(partition).done()?;
         }
+        for partition in &run.log_facts.overloaded {
+            self.begin("overload").partition(partition).done()?;
+        }
         run.halted.iter().try_for_each(|partition| self.begin("halted").partition(partition).done())
     }
 
@@ -368,8 +371,12 @@ impl Writer<'_> {
         if let Some((timeout_ns, at_ns)) = facts.rebalance_timeout {
             self.group_fact("rebalance_timeout", group, at_ns).field("timeout_ns", timeout_ns).done()?;
         }
-        for (at_ns, client) in &facts.late_heartbeats {
-            self.group_fact("late_heartbeat", group, *at_ns).client(*client).done()?;
+        for (kind, events) in
+            [("late_heartbeat", &facts.late_heartbeats), ("missed_revocation", &facts.missed_revocations)]
+        {
+            for (at_ns, client) in events {
+                self.group_fact(kind, group, *at_ns).client(*client).done()?;
+            }
         }
         for rollback in &facts.rollbacks {
             self.group_fact("rollback", group, rollback.elected_ns).field("written_ns", rollback.written_ns);

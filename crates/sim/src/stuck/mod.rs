@@ -3,8 +3,8 @@
 //!
 //! A class follows from facts about the nodes. `no quorum`: fewer voters than a majority can act. `no eligible
 //! leader`: every member of the last in-sync replicas is frozen, down, or lost its data. `rotten data`: bytes on a
-//! disk have changed where they are needed. `overload`: a link was full before any fault. If none of these applies,
-//! the class is `bug`.
+//! disk have changed where they are needed. `overload`: a link or machine that it depends on was full before any
+//! fault. If none of these applies, the class is `bug`.
 
 use std::collections::BTreeSet;
 
@@ -166,9 +166,10 @@ impl StuckFacts<'_> {
     }
 }
 
-/// Where links were full, an unexplained wait of a partition that got records is no bug, since it has no bound.
-pub(super) fn for_overload(stuck: &mut [Stuck], history: &History, why: &str) {
-    let loaded: BTreeSet<_> = history.sends.iter().map(|send| named(&send.partition)).collect();
+/// An unexplained wait of a partition that got records is no bug if an overload has `reached` it: it has no bound.
+pub(super) fn for_overload(stuck: &mut [Stuck], history: &History, reached: &BTreeSet<TopicPartition>, why: &str) {
+    let loaded: BTreeSet<_> =
+        history.sends.iter().map(|send| &send.partition).filter(|it| reached.contains(it)).map(named).collect();
     let is_loaded = |stuck: &Stuck| stuck.partition.as_ref().is_some_and(|partition| loaded.contains(partition));
     for stuck in stuck.iter_mut().filter(|stuck| stuck.class == StuckClass::Bug && is_loaded(stuck)) {
         stuck.class = StuckClass::Overload;

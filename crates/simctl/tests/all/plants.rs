@@ -5,11 +5,17 @@ use std::path::Path;
 use std::process::{Command, Output};
 
 fn run(scenario: &str, seed: &str, plant: Option<&str>) -> Output {
+    run_with(scenario, seed, plant, &[])
+}
+
+/// `sets` are the values of `--set`.
+fn run_with(scenario: &str, seed: &str, plant: Option<&str>, sets: &[&str]) -> Output {
     let out = tempfile::tempdir().expect("a folder");
     let mut command = Command::new(env!("CARGO_BIN_EXE_simctl"));
     command.current_dir(Path::new(env!("CARGO_MANIFEST_DIR")).join("../..")).env("NO_COLOR", "1");
     command.args(["run", &format!("scenarios/{scenario}.toml"), "--seed", seed, "--out"]).arg(out.path());
     command.args(plant.iter().flat_map(|plant| ["--plant", *plant]));
+    command.args(sets.iter().flat_map(|set| ["--set", set]));
     command.output().expect("the program was built")
 }
 
@@ -35,6 +41,14 @@ fn breaks(plant: &str, scenario: &str, seed: &str, check: &str) {
 fn holds(scenario: &str, seed: &str) {
     let right = run(scenario, seed, None);
     assert_eq!(right.status.code(), Some(0), "{scenario}: {}", String::from_utf8_lossy(&right.stdout));
+}
+
+/// Like [`finds`], in a scenario that is changed and has no objectives. `breach` is a check with its claim.
+fn finds_with(plant: &str, scenario: &str, sets: &[&str], breach: &str) {
+    let [right, wrong] =
+        [None, Some(plant)].map(|plant| run_with(scenario, "1", plant, &[sets, &["expect.slo=[]"]].concat()));
+    assert_eq!(right.status.code(), Some(0), "{scenario}: {}", String::from_utf8_lossy(&right.stdout));
+    assert!(broken(&wrong).iter().any(|line| line == breach), "{scenario} with {plant} breaks {:?}", broken(&wrong));
 }
 
 #[test]
@@ -159,6 +173,60 @@ fn the_excuses_of_groups_and_transactions_hide_no_bug() {
     {
         holds(scenario, "1");
     }
+}
+
+#[test]
+fn a_short_rebalance_timeout_excuses_no_second_owner_before_it_is_over() {
+    for (plant, load) in [("join_phase_ends_early", "readers"), ("revocation_ends_early", "clerks")] {
+        let timeout = format!("load.{load}.config.max.poll.interval.ms=2000");
+        finds_with(plant, "silent-members", &[&timeout], "one-owner — two members of a group owned one partition");
+    }
+}
+
+#[test]
+fn a_follower_that_stays_outside_the_isr_of_an_idle_partition_is_found() {
+    let breach = "answered-in-time — a leader does not add a follower to the ISR that has caught up";
+    finds_with("idle_follower_never_joins", "fenced-fetcher", &["load.writers.rate=steps(0s: 100/s, 8s: 0/s)"], breach);
+}
+
+#[test]
+fn a_refused_change_of_the_isr_excuses_no_later_lag() {
+    let faults = r#"timeline.faults=[
+        { at = "steady", cut = "b3 | b1", for = "4s" },
+        { at = "cut + 900ms", cut = "b3 | {c1, c2, c3}", for = "6s" },
+        { at = "cut + 900ms", late_message = "AlterPartition requests b1 -> {c1, c2, c3}", by = "3s", for = "3s" },
+        { at = "after", cut = "b2 | b1", for = "5s" },
+    ]"#;
+    let breach = "answered-in-time — a leader keeps a follower in the ISR that lags";
+    finds_with(
+        "no_shrink_after_refusal",
+        "fenced-fetcher",
+        &[faults, r#"expect.reach=["isr_change_refused"]"#],
+        breach,
+    );
+}
+
+#[test]
+fn the_wait_for_a_new_leader_excuses_no_later_delay_of_a_fetch() {
+    let sets = [
+        "hardware.disk.fsync=8ms",
+        "load.writers.rate=20/s",
+        "load.readers.fetch_wait=500ms",
+        "load.readers.backoff=1ms",
+    ];
+    let breach = "answered-in-time — a waiting Fetch was not answered when its records came";
+    finds_with("held_fetch_never_wakes", "clean-bounce-leader", &sets, breach);
+}
+
+#[test]
+fn the_order_to_name_the_voters_excuses_no_later_epoch() {
+    let faults = r#"timeline.faults=[
+        { at = "storm", upgrade = "kraft.version", level = 1 },
+        { at = "storm + 3s", isolate = "c1", for = "3s" },
+        { at = "storm + 8s", isolate = "c2", for = "3s" },
+    ]"#;
+    let breach = "one-quorum-leader — a voter began a new epoch although no majority had lost the leader";
+    finds_with("no_prevote_after_naming", "votes", &[faults, "expect.reach=[]"], breach);
 }
 
 #[test]

@@ -83,9 +83,12 @@ impl Classic {
             let waiting = &judge.node.waiting;
             let is_asked = waiting.about::<JoinGroupRequest>(name).next().is_some()
                 || waiting.about::<LeaveGroupRequest>(name).next().is_some();
+            // Static members that do not join again may make a group too large. The next coordinator rebalances it.
+            let is_too_large = known.began_ns == known.leads_since_ns
+                && judge.node.limits.is_some_and(|limits| known.members.len() > limits.group_size);
             judge.require_unless(
                 Promise::Valid,
-                is_asked || known.members.values().any(|member| member.may_be_removed(judge.now_ns)),
+                is_asked || is_too_large || known.members.values().any(|member| member.may_be_removed(judge.now_ns)),
                 judge.why_early(known.began_ns),
                 "a group rebalances although no member has joined, left or timed out",
                 format_args!("its members are {:?}", known.members.keys()),

@@ -9,6 +9,11 @@ use protocol::messages::JoinGroupRequest;
 use crate::rules::judge::Judge;
 use crate::rules::model::limits::nanos;
 
+/// From this version of JoinGroup on, a new dynamic member first gets its id, and then joins with it.
+const ID_REQUIRED_FROM: i16 = 4;
+
+const UNSEEN: &str = "a client had asked for a member id, and no response showed it";
+
 /// Who has joined since the last generation began.
 #[derive(Default)]
 pub struct JoinPhase {
@@ -37,12 +42,19 @@ impl JoinPhase {
         self.offered.retain(|id, _| !joined.contains(id));
         if std::mem::take(&mut self.follows_stable) && members.all(|id| joined.contains(id)) {
             // The id of a client whose connection was closed is not seen. The group waits for it as for any other.
-            let waiting = judge.node.waiting.since::<JoinGroupRequest>(group);
-            let unseen = waiting.filter(|(_, it)| it.member_id.is_empty() && it.group_instance_id.is_none());
-            let unseen = unseen.map(|(read_ns, it)| read_ns + nanos(it.session_timeout_ms));
-            let complete_ns = self.offered.values().copied().chain(unseen).fold(self.changed_ns, u64::max);
-            let claim = "a join phase went on although all members had joined";
-            judge.within(complete_ns, 0, claim, format_args!("nobody was missing after {}", Seconds(complete_ns)));
+            let unseen = judge.node.waiting.messages::<JoinGroupRequest>(group).filter_map(|(message, it)| {
+                let asks =
+                    message.version >= ID_REQUIRED_FROM && it.member_id.is_empty() && it.group_instance_id.is_none();
+                message.read_ns.get().filter(|_| asks).map(|read_ns| read_ns + nanos(it.session_timeout_ms))
+            });
+            let complete_ns = self.offered.values().copied().fold(self.changed_ns, u64::max);
+            judge.within_unless(
+                complete_ns,
+                0,
+                unseen.max().map(|until_ns| (until_ns, UNSEEN)),
+                "a join phase went on although all members had joined",
+                format_args!("nobody was missing after {}", Seconds(complete_ns)),
+            );
         }
     }
 }

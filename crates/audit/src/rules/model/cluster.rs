@@ -39,6 +39,15 @@ pub struct Node {
     pub has_had_twin: bool,
 }
 
+/// The last metadata record about a broker.
+struct BrokerRecord {
+    offset: Offset,
+    epoch: i64,
+    is_fenced: bool,
+    /// Whether this record has unfenced it. A further one that leaves it unfenced may begin its shutdown.
+    unfences: bool,
+}
+
 #[derive(Default)]
 pub struct Cluster {
     pub limits: BTreeMap<NodeId, Limits>,
@@ -55,6 +64,7 @@ pub struct Cluster {
     replaced: BTreeMap<Str, Offset>,
     /// The epochs of each broker, which are the offsets of its registrations in the metadata.
     registrations: BTreeSet<(NodeId, i64)>,
+    brokers: BTreeMap<NodeId, BrokerRecord>,
     /// By host.
     delays: BTreeMap<Arc<str>, Delays>,
     no_delays: Delays,
@@ -104,9 +114,28 @@ impl Cluster {
         node.image.holds_since(0, |image| image.0 > *later)
     }
 
+    /// Since when the metadata of a node have certainly allowed a broker to join an ISR (KIP-841, KIP-903). `epoch` is
+    /// that of the broker's Fetch, which is negative in old versions.
+    pub fn eligible_since(&self, node: &Node, broker: NodeId, epoch: i64) -> Option<u64> {
+        let last = self.brokers.get(&broker).filter(|last| last.unfences && (epoch < 0 || epoch == last.epoch))?;
+        node.image.holds_since(0, |image| *image >= last.offset)
+    }
+
+    fn broker_changed(&mut self, broker: NodeId, epoch: i64, is_fenced: bool, offset: Offset) {
+        self.registrations.insert((broker, epoch));
+        let before = self.brokers.get(&broker);
+        // A new leader of the quorum may report the past again.
+        if before.is_none_or(|before| before.offset < offset) {
+            let unfences = !is_fenced && before.is_some_and(|before| before.is_fenced && before.epoch == epoch);
+            self.brokers.insert(broker, BrokerRecord { offset, epoch, is_fenced, unfences });
+        }
+    }
+
     pub fn observe(&mut self, event: &Stamped) {
         match &event.what {
-            Observation::BrokerCommitted { broker, epoch, .. } => _ = self.registrations.insert((*broker, epoch.0)),
+            Observation::BrokerCommitted { broker, epoch, fenced, offset } => {
+                self.broker_changed(*broker, epoch.0, *fenced, *offset);
+            }
             Observation::PartitionCommitted { partition, topic_id, offset, leader_epoch, .. } => {
                 known::of(&mut self.logs, partition).leader_epochs.entry(*leader_epoch).or_insert(*offset);
                 self.topics.insert(*topic_id, partition.topic.clone());

@@ -13,6 +13,8 @@ pub struct Limits {
     pub(crate) consumer_session: u64,
     pub(crate) transaction_check: u64,
     pub(crate) verifies_transactions: bool,
+    /// The most members of a classic group.
+    pub(crate) group_size: usize,
 }
 
 impl Limits {
@@ -26,6 +28,7 @@ impl Limits {
             consumer_session: nanos(number("group.consumer.session.timeout.ms")),
             transaction_check: nanos(number("transaction.abort.timed.out.transaction.cleanup.interval.ms")),
             verifies_transactions,
+            group_size: usize::try_from(number("group.max.size")).unwrap_or(usize::MAX),
         }
     }
 }

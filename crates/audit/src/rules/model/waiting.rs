@@ -31,13 +31,13 @@ impl Waiting {
 
     /// The requests of one API about a group or a transactional id.
     pub fn about<R: Request>(&self, name: &str) -> impl Iterator<Item = &R> {
-        self.since(name).map(|(_, request)| request)
+        self.messages(name).map(|(_, request)| request)
     }
 
-    /// The same, each with the time at which it was read.
-    pub fn since<R: Request>(&self, name: &str) -> impl Iterator<Item = (u64, &R)> {
+    /// The same, each with its message.
+    pub fn messages<R: Request>(&self, name: &str) -> impl Iterator<Item = (&WireMessage, &R)> {
         let requests = self.0.get(name).into_iter().flatten().filter(|request| request.frame.api == R::KEY);
-        requests.filter_map(|request| Some((request.read_ns.get().copied().unwrap_or(0), request.decode()?)))
+        requests.filter_map(|request| Some((&**request, request.decode()?)))
     }
 }
 

@@ -22,6 +22,8 @@ pub fn judge(x: &Exchange<'_>, roles: &mut Roles, request: &FetchRequest, fetche
     let reader = Reader::of(request, x.request.version);
     let mut room = usize::try_from(request.max_bytes).unwrap_or(0);
     let mut is_first = true;
+    let held = replicas(x, fetched).flatten().filter_map(|replica| readied_ns(x, replica)).max();
+    let held = held.map(|until_ns| (until_ns, NOT_READY));
     for (key, asked, data) in &fetched.answered {
         // As in Kafka, a negative size gets UNKNOWN_SERVER_ERROR.
         if asked.max_bytes < 0 || request.max_bytes < 0 {
@@ -35,13 +37,14 @@ pub fn judge(x: &Exchange<'_>, roles: &mut Roles, request: &FetchRequest, fetche
             part.judge_offsets();
             part.judge_divergence();
             part.judge_records(room, is_first, fetched);
-            part.judge_wait(request);
+            part.judge_wait(request, held);
         }
         room = room.saturating_sub(size(data));
         is_first &= size(data) == 0;
     }
     let max_wait = nanos(request.max_wait_ms);
-    x.within(x.free_ns, max_wait, "a Fetch waited longer than it allows", format_args!("{}", Seconds(max_wait)));
+    let claim = "a Fetch waited longer than it allows";
+    x.within_unless(x.free_ns, max_wait, held, claim, format_args!("{}", Seconds(max_wait)));
     // A Fetch waits for no more bytes than it may get.
     if request.min_bytes.min(request.max_bytes) > 0 && is_idle(x, fetched) {
         x.require_unless(
@@ -54,18 +57,29 @@ pub fn judge(x: &Exchange<'_>, roles: &mut Roles, request: &FetchRequest, fetche
     }
 }
 
+/// The node's replica of each partition of a Fetch.
+fn replicas<'a>(x: &'a Exchange<'_>, fetched: &'a Fetched<'_>) -> impl Iterator<Item = Option<&'a Replica>> {
+    let keys = fetched.answered.iter().map(|(key, ..)| key).chain(fetched.omitted.iter().map(|(key, _)| key));
+    keys.map(|key| x.node.replicas.get(&key.resolve(x.cluster)?))
+}
+
+/// When a replica had opened its log or begun its leader epoch, if that was within the window. Requests wait for both.
+fn readied_ns(x: &Exchange<'_>, replica: &Replica) -> Option<u64> {
+    let (role, since_ns) = (replica.role.now(), replica.role.since());
+    let is_opened = || !role.topic.is_empty() && replica.role.at(x.read_ns).is_some_and(|it| it.topic != role.topic);
+    (since_ns > x.read_ns && (role.leads() || is_opened())).then_some(since_ns)
+}
+
 /// Whether the response has no reason to leave but the time.
 fn is_idle(x: &Exchange<'_>, fetched: &Fetched<'_>) -> bool {
     let has_stood_still = |replica: &Replica| {
         let changes = [replica.role.since(), replica.start.since(), replica.end.since(), replica.cut_ns];
         changes.into_iter().chain([replica.high_watermark.since()]).all(|at_ns| at_ns < x.read_ns)
     };
-    let keys = fetched.answered.iter().map(|(key, ..)| key).chain(fetched.omitted.iter().map(|(key, _)| key));
-    let mut replicas = keys.map(|key| x.node.replicas.get(&key.resolve(x.cluster)?));
     fetched.is_complete
         && fetched.answered.iter().all(|(.., data)| is_plain(data) && size(data) == 0)
         && fetched.answered.len() + fetched.omitted.len() > 0
-        && replicas.all(|replica| replica.is_some_and(has_stood_still))
+        && replicas(x, fetched).all(|replica| replica.is_some_and(has_stood_still))
 }
 
 /// One partition of a Fetch.
@@ -188,7 +202,8 @@ impl Part<'_> {
         }
     }
 
-    fn judge_wait(&self, request: &FetchRequest) {
+    /// `held` is until when a replica has held the response up, and why.
+    fn judge_wait(&self, request: &FetchRequest, held: Option<(u64, &'static str)>) {
         let Self { x, reader, replica, asked, data } = self;
         // As in Kafka, a Fetch does not wait for a topic that the broker has only learnt of later.
         if request.min_bytes <= 1
@@ -197,9 +212,10 @@ impl Part<'_> {
             && let Some(since_ns) = reader.has_records_since(replica, x.free_ns, asked.offset, data.last_stable_offset)
         {
             let claim = "a waiting Fetch was not answered when its records came";
-            x.within(since_ns, 0, claim, format_args!("at offset {}", asked.offset));
+            x.within_unless(since_ns, 0, held, claim, format_args!("at offset {}", asked.offset));
         }
     }
 }
 
 const DAMAGED: &str = "a fault had damaged the log";
+const NOT_READY: &str = "a replica that the Fetch names was opening its log or beginning its epoch";

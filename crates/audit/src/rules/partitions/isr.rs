@@ -1,4 +1,4 @@
-//! What followers say of their logs, and when their leader removes them from the ISR.
+//! What followers say of their logs, and when their leader adds them to the ISR or removes them.
 
 use std::collections::BTreeMap;
 
@@ -13,8 +13,10 @@ use crate::rules::exchange::Exchange;
 use crate::rules::judge::{Judge, Promise, SLACK};
 use crate::rules::model::cluster::client_name;
 use crate::rules::model::replica::Replica;
-use crate::rules::partitions::sessions::{Fetched, is_plain};
+use crate::rules::partitions::sessions::{Asked, Fetched, is_plain};
 use crate::rules::parts::{Key, Partitioned};
+
+const REFUSED: &str = "the leader had waited for another change of the ISR, which was refused";
 
 /// What a leader certainly knows of a follower, and what it may know.
 #[derive(Default)]
@@ -25,6 +27,8 @@ struct Follower {
     served: Option<(u64, Offset, Offset)>,
     /// The leader has seen it caught up at this time, or later.
     caught_up_ns: Option<u64>,
+    /// Since when each of its Fetch requests has obliged the leader to add it to the ISR.
+    joinable_ns: Option<u64>,
 }
 
 /// A leader in one epoch.
@@ -41,6 +45,42 @@ struct Leader {
     was_refused: bool,
     /// When it last gave up a change that was refused. Until then it could not ask for another one.
     gave_up_ns: u64,
+    /// When it reported `state`.
+    reported_ns: u64,
+}
+
+impl Leader {
+    /// Whether it waits for no change of the ISR. It asks for one at a time.
+    fn is_idle(&self, replica: &Replica) -> bool {
+        !self.has_proposed && self.state.as_ref().is_some_and(|(_, maximal)| maximal.len() == replica.isr.now().len())
+    }
+
+    /// Takes a Fetch that was served. The leader has to ask for the follower to be added to the ISR when it reads one
+    /// that has all which may be committed, if `is_eligible` and no other change is under way.
+    fn judge_joining(&mut self, x: &Exchange<'_>, replica: &Replica, from: NodeId, asked: &Asked, is_eligible: bool) {
+        let is_joinable = is_eligible
+            && !replica.isr.now().contains(&from)
+            && self.is_idle(replica)
+            && self.reported_ns < x.read_ns
+            && needed(x, replica).is_some_and(|needed| asked.offset >= needed);
+        let joinable_ns = &mut self.followers.entry(from).or_default().joinable_ns;
+        let since_ns = joinable_ns.filter(|since_ns| *since_ns > self.reported_ns).unwrap_or(x.read_ns);
+        *joinable_ns = is_joinable.then_some(since_ns);
+        if is_joinable {
+            x.on(&replica.partition).require_unless(
+                Promise::Prompt,
+                x.now_ns <= since_ns + SLACK,
+                x.why_slow(x.read_ns),
+                "a leader does not add a follower to the ISR that has caught up",
+                format_args!("{} has had all that it needs since {}", HostOf(from.0), Seconds(since_ns)),
+            );
+        }
+    }
+}
+
+/// The offset below which a follower needs all records to join the ISR (KAFKA-7128), if the leader's log is known.
+fn needed(judge: &Judge<'_>, replica: &Replica) -> Option<Offset> {
+    judge.cluster.log_of(replica).map(|(_, view)| view.epoch.start.max(*replica.high_watermark.now()))
 }
 
 /// By node, and by the names that clients use.
@@ -60,6 +100,7 @@ impl Leaders {
             Observation::Isr { partition, leader_epoch, partition_epoch, committed, maximal, .. } => {
                 let leader = self.0.entry((event.node, client_name(partition))).or_default();
                 leader.epoch = leader_epoch.0;
+                leader.reported_ns = event.at_ns;
                 let Some((epoch, before)) = leader.state.replace((*partition_epoch, maximal.clone())) else {
                     for member in committed {
                         leader.followers.entry(*member).or_default().caught_up_ns = Some(event.at_ns);
@@ -109,7 +150,9 @@ impl Leaders {
         }
     }
 
-    pub fn fetch_answered(&mut self, x: &Exchange<'_>, from: NodeId, fetched: &Fetched<'_>) {
+    pub fn fetch_answered(&mut self, x: &Exchange<'_>, from: NodeId, broker_epoch: i64, fetched: &Fetched<'_>) {
+        let is_eligible =
+            x.cluster.eligible_since(x.node, from, broker_epoch).is_some_and(|at_ns| at_ns + SLACK < x.read_ns);
         let plain = fetched.answered.iter().filter(|(.., data)| is_plain(data)).map(|(key, asked, _)| (key, asked));
         for (key, asked) in plain.chain(fetched.omitted.iter().map(|(key, asked)| (key, asked))) {
             let Some(name) = key.resolve(x.cluster) else { continue };
@@ -124,6 +167,7 @@ impl Leaders {
                 before.filter(|(.., end)| asked.offset >= *end).map(|(read_ns, ..)| read_ns)
             };
             follower.caught_up_ns = follower.caught_up_ns.max(caught_up_ns);
+            leader.judge_joining(x, replica, from, asked, is_eligible);
         }
     }
 
@@ -133,8 +177,7 @@ impl Leaders {
         if std::mem::replace(&mut leader.has_proposed, true) {
             return None;
         }
-        let start = judge.cluster.log_of(replica).map_or(Offset::ZERO, |(_, view)| view.epoch.start);
-        let needed = start.max(*replica.high_watermark.now());
+        let needed = needed(judge, replica).unwrap_or(*replica.high_watermark.now());
         for id in isr.iter().filter(|id| !replica.isr.now().contains(id)) {
             let Some((_, highest)) = leader.followers.get(id).and_then(|follower| follower.asked) else { continue };
             judge.on(partition).require(
@@ -173,17 +216,16 @@ impl Leaders {
         let lag = judge.node.limits?.replica_lag;
         for (name, replica) in judge.node.replicas.iter().filter(|(_, replica)| replica.role.now().leads()) {
             let Some(leader) = self.0.get(&(judge.node.id, name.clone())) else { continue };
-            let is_idle = leader.state.as_ref().is_some_and(|(_, maximal)| maximal.len() == replica.isr.now().len());
             let from_ns = replica.role.since().max(replica.isr.since());
-            for id in replica.isr.now().iter().filter(|id| **id != judge.node.id && is_idle && !leader.has_proposed) {
+            for id in replica.isr.now().iter().filter(|id| **id != judge.node.id && leader.is_idle(replica)) {
                 let asked = leader.followers.get(id).and_then(|follower| follower.asked);
                 let has = asked.map(|(_, highest)| highest).or(replica.end.at(from_ns + 1).copied());
                 if let Some(behind_ns) = has.and_then(|has| replica.end.holds_since(from_ns, |end| *end > has)) {
                     let claim = "a leader keeps a follower in the ISR that lags";
                     let detail = format_args!("{} has been behind since {}", HostOf(id.0), Seconds(behind_ns));
                     // It looks for such followers twice within the lag.
-                    let since_ns = behind_ns.max(leader.gave_up_ns.saturating_sub(lag));
-                    judge.on(&replica.partition).within(since_ns, lag * 3 / 2, claim, detail);
+                    let next_look = Some((leader.gave_up_ns + lag / 2, REFUSED));
+                    judge.on(&replica.partition).within_unless(behind_ns, lag * 3 / 2, next_look, claim, detail);
                 }
             }
         }

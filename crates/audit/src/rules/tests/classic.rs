@@ -5,23 +5,31 @@ use protocol::messages::{JoinGroupRequest, JoinGroupResponse, SyncGroupRequest, 
 use protocol::topics::OFFSETS_TOPIC;
 use runtime::{Fact, Hindrance, Observation};
 
-use crate::rules::tests::lab::{Lab, key, partition, pick, rule, value};
+use crate::rules::tests::lab::{Lab, excused, key, partition, pick, rule, value};
 
-fn write(lab: &mut Lab, generation: i32, member: &str) {
-    let members = vec![m!(group_metadata_value::MemberMetadata {
-        member_id: member.into(),
-        session_timeout: 500,
-        rebalance_timeout: 5_000,
-        assignment: "x".into(),
-    })];
-    let record = m!(GroupMetadataValue { generation, leader: Some(member.into()), members });
+/// The first member leads.
+fn write(lab: &mut Lab, generation: i32, ids: &[&str]) {
+    let member = |id: &&str| {
+        m!(group_metadata_value::MemberMetadata {
+            member_id: (*id).into(),
+            session_timeout: 500,
+            rebalance_timeout: 5_000,
+            assignment: "x".into(),
+        })
+    };
+    let members = ids.iter().map(member).collect();
+    let record = m!(GroupMetadataValue { generation, leader: Some(ids[0].into()), members });
     lab.record(OFFSETS_TOPIC, key(2, &["g"]), Some(value(&record)));
 }
 
-/// A new coordinator has loaded the group, which is stable in generation 3.
 fn load(lab: &mut Lab) {
+    load_with(lab, &["a"]);
+}
+
+/// A new coordinator has loaded the group, which is stable in generation 3.
+fn load_with(lab: &mut Lab, members: &[&str]) {
     lab.lead(OFFSETS_TOPIC, 0);
-    write(lab, 3, "a");
+    write(lab, 3, members);
     lab.commit(OFFSETS_TOPIC);
     lab.event(Observation::ProcessEnded { how: runtime::observation::ProcessEnd::Killed, why: String::new() });
     lab.event(Observation::ProcessStarted);
@@ -145,28 +153,45 @@ fn generations_rise_by_one() {
     });
     rule("the generation in a group's record went back", |lab, wrong| {
         load(lab);
-        write(lab, pick(wrong, 2, 3), "a");
+        write(lab, pick(wrong, 2, 3), &["a"]);
     });
 }
 
 #[test]
 fn a_join_phase_waits_only_for_members_and_for_clients_with_an_id() {
-    for (session_timeout_ms, due_ms, is_answered) in [(0, 0, true), (300, 300, true), (300, 300, false)] {
-        rule("a join phase went on although all members had joined", |lab, wrong| {
+    let claim = "a join phase went on although all members had joined";
+    let asks = |session_timeout_ms| JoinGroupRequest { session_timeout_ms, ..join("", "", 0).0 };
+    let lasts = |lab: &mut Lab, ms: u64| {
+        lab.read(&join("a", "a", 4).0);
+        enter(lab, "PreparingRebalance", 3);
+        lab.wait(ms);
+        enter(lab, "CompletingRebalance", 4);
+    };
+    for session_ms in [0_u16, 300] {
+        rule(claim, |lab, wrong| {
             load(lab);
-            let request = JoinGroupRequest { session_timeout_ms, ..join("", "", 0).0 };
             let error_code = ErrorCode::MemberIdRequired.code();
-            if is_answered {
-                lab.call((request, m!(JoinGroupResponse { error_code, member_id: "b".into() })));
-            } else {
-                lab.read(&request);
-            }
-            lab.read(&join("a", "a", 4).0);
-            enter(lab, "PreparingRebalance", 3);
-            lab.wait(due_ms + pick(wrong, 51, 49));
-            enter(lab, "CompletingRebalance", 4);
+            lab.call((asks(session_ms.into()), m!(JoinGroupResponse { error_code, member_id: "b".into() })));
+            lasts(lab, u64::from(session_ms) + pick(wrong, 51, 49));
         });
     }
+    // With version 3 a client gets no id to wait for: it has joined.
+    for (wrong_version, wrong_ms) in [(4, 351), (3, 349)] {
+        excused(claim, "a client had asked for a member id", |lab, wrong| {
+            load(lab);
+            lab.version = Some(pick(wrong, wrong_version, 4));
+            lab.read(&asks(300));
+            lasts(lab, pick(wrong, wrong_ms, 349));
+        });
+    }
+}
+
+#[test]
+fn a_new_coordinator_rebalances_a_group_only_if_it_is_too_large() {
+    rule("a group rebalances although no member has joined, left or timed out", |lab, wrong| {
+        load_with(lab, &["a", "b", "c"][..pick(wrong, 2, 3)]);
+        enter(lab, "PreparingRebalance", 3);
+    });
 }
 
 #[test]
@@ -185,7 +210,7 @@ fn all_members_join_one_generation() {
         load(lab);
         let (request, response) = join("", "b", 3);
         let replace = |lab: &mut Lab| {
-            write(lab, 3, "b");
+            write(lab, 3, &["b"]);
             if !wrong {
                 lab.commit(OFFSETS_TOPIC);
             }
@@ -199,7 +224,7 @@ fn members_get_what_the_leader_sent_once_it_is_committed() {
     rule("a group's assignment is not the one that its leader sent", |lab, wrong| {
         complete(lab);
         lab.read(&sync(4, pick(wrong, "y", "x")).0);
-        write(lab, 4, "a");
+        write(lab, 4, &["a"]);
     });
     rule("a member got an assignment that is not committed for its generation", |lab, wrong| {
         load(lab);

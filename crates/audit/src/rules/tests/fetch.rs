@@ -7,7 +7,7 @@ use protocol::{Chunks, ErrorCode, LeaderEpoch, Offset, Uuid};
 use runtime::observation::ReplicaRole;
 use runtime::{Fact, Hindrance, Observation};
 
-use crate::rules::tests::lab::{Lab, ORDERS, ORDERS_ID, batch, marker, partition, pick, rule};
+use crate::rules::tests::lab::{Lab, ORDERS, ORDERS_ID, batch, excused, marker, partition, pick, rule};
 
 /// A Fetch of one partition of `orders`. By default the request is at offset 2 of a log that is committed to there.
 pub struct Fetch {
@@ -33,7 +33,7 @@ impl Fetch {
 }
 
 /// The batches at these offsets.
-fn records(offsets: &[i64]) -> Option<Chunks> {
+pub fn records(offsets: &[i64]) -> Option<Chunks> {
     let batches = offsets.iter().map(|offset| batch(0, 0, false).assign(Offset(*offset), LeaderEpoch(1)));
     Some(batches.flat_map(|batch| batch.bytes).collect())
 }
@@ -291,4 +291,22 @@ fn a_session_reports_the_changes_of_its_partitions() {
             fetch.play(lab);
         }
     });
+}
+
+#[test]
+fn a_fetch_waits_for_a_replica_only_until_it_is_ready() {
+    let claim = "a Fetch waited longer than it allows";
+    let why = "a replica that the Fetch names was opening";
+    let play = |lab: &mut Lab, role: ReplicaRole, ms: u64| {
+        lab.orders(2);
+        let Fetch { request, response } = Fetch::new(|_, _| {});
+        let begin = |lab: &mut Lab| {
+            lab.wait(200);
+            lab.role(ORDERS, role, 2);
+            lab.wait(ms);
+        };
+        lab.serve(&request, begin, &response);
+    };
+    excused(claim, why, |lab, wrong| play(lab, ReplicaRole::Leader, pick(wrong, 51, 49)));
+    excused(claim, why, |lab, wrong| play(lab, pick(wrong, ReplicaRole::Follower, ReplicaRole::Leader), 0));
 }

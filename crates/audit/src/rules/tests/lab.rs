@@ -32,6 +32,17 @@ pub fn rule(claim: &str, play: impl Fn(&mut Lab, bool)) {
     assert!(wrong.iter().any(|it| it == claim), "{claim}: the wrong run breaks {wrong:?}");
 }
 
+/// Like [`rule`], for a right run that needs the excuse which begins with these words.
+#[track_caller]
+pub fn excused(claim: &str, why: &str, play: impl Fn(&mut Lab, bool)) {
+    rule(claim, &play);
+    let mut lab = Lab::new();
+    play(&mut lab, false);
+    let excuses = Vec::from_iter(lab.dispatcher.tallies.into_inner().into_iter().flat_map(|it| it.excused.into_keys()));
+    assert!(matches!(excuses[..], [only] if only.starts_with(why)), "{claim}: the right run has {excuses:?}");
+    assert!(include_str!("../../../../../docs/excuses.md").contains(excuses[0]), "no row has: {}", excuses[0]);
+}
+
 /// The first value in the wrong run, and the second in the right one.
 pub fn pick<T>(wrong: bool, if_wrong: T, if_right: T) -> T {
     if wrong { if_wrong } else { if_right }
@@ -86,7 +97,11 @@ impl Lab {
     fn new() -> Self {
         let mut dispatcher = Dispatcher::default();
         dispatcher.cluster.voters = ids(&[1, 2, 3]);
-        let number = |name: &str| if name.contains("linger") { 0 } else { TIMEOUT.cast_signed() };
+        let number = |name: &str| match name {
+            "controller.quorum.append.linger.ms" => 0,
+            "group.max.size" => 2,
+            _ => TIMEOUT.cast_signed(),
+        };
         dispatcher.cluster.limits.insert(NodeId(1), Limits::new(number, true));
         let mut lab = Self { dispatcher, now_ns: 10_000 * MILLISECOND, node: 1, version: None };
         lab.event(Observation::ProcessStarted);

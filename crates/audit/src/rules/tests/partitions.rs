@@ -5,8 +5,8 @@ use protocol::{ErrorCode, LeaderEpoch, Offset};
 use runtime::observation::{ProducerBatch, ReplicaRole};
 use runtime::{Fact, Hindrance, Observation};
 
-use crate::rules::tests::fetch::Fetch;
-use crate::rules::tests::lab::{Lab, ORDERS, ORDERS_ID, TIMEOUT, batch, ids, marker, partition, pick, rule};
+use crate::rules::tests::fetch::{Fetch, records};
+use crate::rules::tests::lab::{Lab, ORDERS, ORDERS_ID, TIMEOUT, batch, excused, ids, marker, partition, pick, rule};
 
 /// A request for a batch of this producer epoch, which gets offset 0.
 fn produce(acks: i16, epoch: i16, error: ErrorCode) -> (ProduceRequest, ProduceResponse) {
@@ -231,8 +231,7 @@ fn a_leader_keeps_its_isr_until_the_controller_decides() {
 fn a_former_process_of_a_follower_is_not_served() {
     rule("a leader served a follower with an old broker epoch", |lab, wrong| {
         lab.orders(2);
-        let (broker, epoch) = (protocol::NodeId(2), protocol::BrokerEpoch(7));
-        lab.event(Observation::BrokerCommitted { broker, epoch, fenced: true, offset: Offset(7) });
+        register(lab, true, 7);
         lab.event(Observation::ImageApplied { offset: Offset(8), digest: 0 });
         lab.wait(51);
         let mut fetch = Fetch::new(|_, _| {});
@@ -259,7 +258,7 @@ fn a_follower_leaves_the_isr_when_it_lags() {
         lab.fact(Fact::IsrProposed { partition: partition(ORDERS), isr: ids(&[1]) });
     });
     rule("a leader keeps a follower in the ISR that lags", |lab, wrong| fall_behind(lab, pick(wrong, 1_551, 1_549)));
-    rule("a leader keeps a follower in the ISR that lags", |lab, wrong| {
+    excused("a leader keeps a follower in the ISR that lags", "the leader had waited for another", |lab, wrong| {
         fall_behind(lab, 0);
         lab.isr(ORDERS, 0, &[1, 2], &[1, 2, 3]);
         lab.wait(3 * TIMEOUT);
@@ -292,6 +291,83 @@ fn a_follower_joins_the_isr_with_all_that_may_be_committed() {
             fetch.request.replica_state.replica_id = 2;
             lab.read(&fetch.request);
             lab.fact(Fact::IsrProposed { partition: partition(ORDERS), isr: ids(&[1, 2]) });
+        });
+    }
+}
+
+/// A record at this offset of the metadata says whether broker 2 is fenced in its epoch 7.
+fn register(lab: &mut Lab, fenced: bool, offset: i64) {
+    let (broker, epoch) = (protocol::NodeId(2), protocol::BrokerEpoch(7));
+    lab.event(Observation::BrokerCommitted { broker, epoch, fenced, offset: Offset(offset) });
+}
+
+/// Broker 2 is outside the ISR, and its leader knows that it is unfenced. After `before` it fetches at the leader's
+/// end, and `meanwhile` happens.
+fn catch_up(lab: &mut Lab, before: &dyn Fn(&mut Lab, &mut Fetch), meanwhile: impl FnOnce(&mut Lab)) {
+    lab.orders(2);
+    lab.isr(ORDERS, 0, &[1], &[1]);
+    register(lab, true, 7);
+    register(lab, false, 8);
+    lab.event(Observation::ImageApplied { offset: Offset(8), digest: 0 });
+    lab.wait(51);
+    let mut fetch = Fetch::new(|_, _| {});
+    fetch.request.replica_state = m!(fetch_request::ReplicaState { replica_id: 2, replica_epoch: 7 });
+    fetch.request.max_wait_ms = 500;
+    before(lab, &mut fetch);
+    lab.serve(&fetch.request, meanwhile, &fetch.response);
+}
+
+const STAYS_OUT: &str = "a leader does not add a follower to the ISR that has caught up";
+
+#[test]
+fn a_follower_that_has_caught_up_joins_the_isr_at_once() {
+    rule(STAYS_OUT, |lab, wrong| catch_up(lab, &|_, _| {}, |lab| lab.wait(pick(wrong, 51, 49))));
+    rule(STAYS_OUT, |lab, wrong| {
+        catch_up(lab, &|_, _| {}, |lab| {
+            if !wrong {
+                lab.fact(Fact::IsrProposed { partition: partition(ORDERS), isr: ids(&[1, 2]) });
+                lab.isr(ORDERS, 0, &[1], &[1, 2]);
+            }
+            lab.wait(100);
+        });
+    });
+    // Requests that are answered at once add up.
+    rule(STAYS_OUT, |lab, wrong| {
+        let fetches_before = |lab: &mut Lab, fetch: &mut Fetch| {
+            lab.call((fetch.request.clone(), fetch.response.clone()));
+            lab.wait(pick(wrong, 51, 49));
+        };
+        catch_up(lab, &fetches_before, |_| {});
+    });
+}
+
+#[test]
+fn a_follower_stays_outside_the_isr_only_for_a_reason() {
+    let reasons: [fn(&mut Lab, &mut Fetch); 6] = [
+        |lab, _| register(lab, true, 9),
+        // It shuts down.
+        |lab, _| register(lab, false, 9),
+        |_, fetch| fetch.request.replica_state.replica_epoch = 8,
+        |lab, _| lab.isr(ORDERS, 0, &[1], &[1, 3]),
+        |lab, _| lab.fact(Fact::Hindered { by: Hindrance::FullDisk, begins: false }),
+        // The leader's epoch begins beyond its offset.
+        |lab, fetch| {
+            fetch.response.responses[0].partitions[0].records = records(&[2]);
+            lab.append(ORDERS, batch(0, 2, false));
+            lab.lead(ORDERS, 2);
+            lab.isr(ORDERS, 0, &[1], &[1]);
+        },
+    ];
+    for reason in reasons {
+        rule(STAYS_OUT, |lab, wrong| {
+            let before = |lab: &mut Lab, fetch: &mut Fetch| {
+                if !wrong {
+                    reason(lab, fetch);
+                }
+                lab.call((fetch.request.clone(), fetch.response.clone()));
+                lab.wait(100);
+            };
+            catch_up(lab, &before, |_| {});
         });
     }
 }

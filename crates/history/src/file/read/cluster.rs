@@ -120,6 +120,12 @@ pub fn unbootable(reader: &mut Reader, fields: &Fields<'_>) -> Read<()> {
     Ok(())
 }
 
+pub fn overload(reader: &mut Reader, fields: &Fields<'_>) -> Read<()> {
+    let partition = any_partition(fields.need("topic")?, fields.need("partition")?)?;
+    reader.run.log_facts.to_mut().overloaded.insert(partition);
+    Ok(())
+}
+
 pub fn stuck(reader: &mut Reader, fields: &Fields<'_>) -> Read<()> {
     reader.run.stuck.push(Stuck {
         in_core: false,

@@ -83,6 +83,13 @@ pub fn late_heartbeat(reader: &mut Reader, fields: &Fields<'_>) -> Read<()> {
     Ok(())
 }
 
+pub fn missed_revocation(reader: &mut Reader, fields: &Fields<'_>) -> Read<()> {
+    let client = reader.client(fields)?;
+    let (facts, at_ns) = facts(reader, fields)?;
+    facts.missed_revocations.push((at_ns, client));
+    Ok(())
+}
+
 pub fn rollback(reader: &mut Reader, fields: &Fields<'_>) -> Read<()> {
     let (facts, elected_ns) = any_facts(reader, fields)?;
     facts.rollbacks.push(Rollback {

@@ -54,6 +54,7 @@ pub(super) const TYPES: &[(&str, Line)] = &[
     ("fast_clock", coordinators::fast_clock),
     ("rebalance_timeout", coordinators::rebalance_timeout),
     ("late_heartbeat", coordinators::late_heartbeat),
+    ("missed_revocation", coordinators::missed_revocation),
     ("rollback", coordinators::rollback),
     ("upset", coordinators::upset),
     ("halted", coordinators::halted),
@@ -67,6 +68,7 @@ pub(super) const TYPES: &[(&str, Line)] = &[
     ("loss", cluster::loss),
     ("crash", cluster::crash),
     ("unbootable", cluster::unbootable),
+    ("overload", cluster::overload),
     ("stuck", cluster::stuck),
     ("end", cluster::end),
 ];

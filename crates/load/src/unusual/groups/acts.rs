@@ -252,7 +252,7 @@ impl Member {
         // The response to another request proves that the coordinator's time has passed, too.
         let nobody = Identity { id: "nobody".into(), is_classic: true, ..default() };
         self.heartbeat_as(&nobody).await;
-        self.seat(|seat| seat.due = Some((due, "a silent member stays in its group")));
+        self.seat(|seat| seat.due = Some((due, seat.renewed, "a silent member stays in its group")));
         self.beat().await;
         if !self.is_stalling() {
             self.seat(|seat| seat.due = None);

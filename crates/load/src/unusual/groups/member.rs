@@ -218,7 +218,8 @@ impl Member {
     /// From now on the member only sends heartbeats. If there is a claim, it must be removed within `timeout`.
     pub fn stall(&mut self, timeout: u64, claim: Option<&'static str>) {
         let due = self.caller.span.heard + timeout;
-        self.seat(|seat| seat.due = claim.map(|claim| (due, claim)));
+        let sent = self.caller.span.sent;
+        self.seat(|seat| seat.due = claim.map(|claim| (due, sent, claim)));
         self.life.refusal = Refusal::Nothing;
         self.life.stalls_until = due + 2 * self.group.timeout;
     }

@@ -35,8 +35,8 @@ pub struct Seat {
     pub unhurried: u64,
     /// Whether it has sent something that may have removed it.
     pub is_doubtful: bool,
-    /// The time by which it must be removed, and the claim if it is not.
-    pub due: Option<(u64, &'static str)>,
+    /// The time by which it must be removed, when it sent the request that showed this, and the claim if it is not.
+    pub due: Option<(u64, u64, &'static str)>,
     pub topics: BTreeSet<Str>,
     /// Since when the coordinator certainly knows these topics by their names.
     pub subscribed: Option<u64>,
@@ -144,9 +144,10 @@ impl Roster {
     pub fn accepted(&self, id: &Str, span: Span) -> Verdict {
         let Some(seat) = self.seats.get(id) else { return Ok(()) };
         // A change of the group's protocol begins all timers again.
-        let Some((due, claim)) = seat.due.filter(|_| !self.is_mixed()) else { return Ok(()) };
+        let Some((due, since, claim)) = seat.due.filter(|_| !self.is_mixed()) else { return Ok(()) };
         let verdict = demand(span.proven <= due + Exchange::PROMPT_NS, claim, format_args!("no member {id} any more"));
-        verdict.unless(COMMITTED, seat.renewed.min(seat.unhurried)).or_after(IN_MEMORY).or_after(&[Excuse::Drift])
+        let since = since.min(seat.renewed).min(seat.unhurried);
+        verdict.unless(COMMITTED, since).or_after(IN_MEMORY).or_after(&[Excuse::Drift])
     }
 
     /// The coordinator has told a member that it is none.

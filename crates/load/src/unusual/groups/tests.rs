@@ -45,7 +45,7 @@ fn a_member_that_is_gone_or_due_is_not_accepted() {
     roster.left(&a, at(500));
     assert!(roster.is_present(&a, at(499)).is_ok());
     assert!(roster.is_present(&a, at(500)).is_err());
-    roster.seats.get_mut(&b).unwrap().due = Some((SECOND, "it stays"));
+    roster.seats.get_mut(&b).unwrap().due = Some((SECOND, 0, "it stays"));
     assert_eq!(claim(roster.accepted(&b, at(1_100))), None);
     assert_eq!(claim(roster.accepted(&b, at(1_101))), Some("it stays"));
 }
