@@ -415,9 +415,11 @@ impl<'a> Stage<'a> {
         let history = self.recorder.take();
         driver.timeline.misses.extend(refusals::find(&history));
         let overload = overload::find(world, scenario, &history, (&busy.0, &busy.1), struck);
-        if let Some(overload) = overload.as_ref().filter(|overload| overload.is_certain()) {
-            stuck::for_overload(&mut stuck, &history, &overload.sentence());
-        }
+        let overloaded = overload.as_ref().filter(|overload| overload.is_certain()).map(|overload| {
+            let reached = overload::partitions(world, scenario, (&history, &watch), (&busy.0, &busy.1));
+            stuck::for_overload(&mut stuck, &history, &reached, &overload.sentence());
+            reached
+        });
         let mut end = RunEnd {
             setup: self.setup.clone(),
             topics: watch.topics(),
@@ -432,7 +434,7 @@ impl<'a> Stage<'a> {
             service_bound_ns: timers::service_bound(scenario),
             core,
             stuck,
-            overloaded: overload.as_ref().is_some_and(OverloadRow::is_certain),
+            overloaded: overloaded.is_some(),
             groups,
             groups_ended_ns,
             loads_ended_ns,
@@ -442,6 +444,7 @@ impl<'a> Stage<'a> {
         let mut checkers = watch.take_checkers();
         audit::gather_facts(&mut checkers, &mut end);
         watch.program_records.take().into_iter().for_each(|records| records.add_to(&mut end));
+        end.set_overloaded(overloaded.unwrap_or_default());
         let mut findings = match &mut checkers {
             // Without a cluster there is nothing to judge.
             _ if self.setup.nodes.is_empty() => Vec::new(),
@@ -460,7 +463,8 @@ impl<'a> Stage<'a> {
         findings.retain(|it| {
             !self.setup.transacted.is_empty() || !check::transactions::is_of_transactions(it.id) || asked(it.slug)
         });
-        let logs = watch.removals.logs(&end, &self.recorder.deleted_ns());
+        let mut logs = watch.removals.logs(&end, &self.recorder.deleted_ns());
+        logs.work_stopped_ns = self.recorder.work_stopped_ns();
         let history = keeps_history.then(|| audit::history_of(&end, &checkers).into_owned());
         end.history.name();
         let reached = watch.goals.reached().map(|(reach, reached)| ReachRow {
