@@ -100,6 +100,12 @@ impl Quorum {
         if let Err((base, end)) = follows(self.log.end(), &batches) {
             return self.fatal(format!("the leader sent a batch at {base} where the log ends at {end}"), out);
         }
+        // No CRC covers the epoch of a batch, so the leader's disk may have changed it alone.
+        let before = std::iter::once(self.log.latest_epoch()).chain(batches.iter().map(|batch| batch.epoch));
+        if let Some((before, batch)) = before.zip(&batches).find(|(before, batch)| batch.epoch < *before) {
+            let why = format!("the leader sent a batch of epoch {} after one of epoch {before}", batch.epoch);
+            return self.fatal(why, out);
+        }
         let length: usize = batches.iter().map(|batch| batch.bytes as usize).sum();
         let bytes = bytes.split_to(length);
         for batch in &batches {

@@ -466,3 +466,91 @@ fn bootstrap_servers_lead_to_the_leader() {
     node.respond_to_fetch(fetched(5, 2, None, None, Records::None));
     assert_eq!((node.role(), asked(&node)), (RoleName::Follower, vec![2]));
 }
+
+// Contradictions, as a damaged disk brings them.
+
+#[test]
+fn what_contradicts_the_node_stops_it() {
+    let begin = BeginRequest { epoch: epoch(4), leader: NodeId(1), addressee: VoterKey::of(NodeId(1)) };
+    let Response::Fetch(mut invalid) = fetched(3, 2, None, None, Records::None) else { unreachable!("it is one") };
+    invalid.header.error = Some(ErrorCode::InvalidRequest);
+    for (response, why) in [
+        (Response::Fetch(invalid), "invalid"),
+        (fetched(3, 2, Some(20), None, batches(&[(21, 22, 3)])), "a batch at 21 where the log ends at 20"),
+        (fetched(3, 2, Some(20), None, batches(&[(20, 20, 3), (21, 21, 2)])), "epoch 2 after one of epoch 3"),
+        (fetched(3, 2, Some(10), None, Records::None), "below this node's 20"),
+    ] {
+        let mut node = Node::follower(20, 20);
+        node.respond_to_fetch(response);
+        node.has_stopped(why);
+    }
+    for (event, why) in [
+        (Event::Request { from: 1, request: Request::Begin(begin) }, "believes that this node leads"),
+        (Event::Truncated { end: offset(5) }, "below the high watermark"),
+    ] {
+        let mut node = Node::follower(20, 20);
+        node.step(event);
+        node.has_stopped(why);
+    }
+    let mut leader = Node::leader();
+    leader.step(named(1..=2));
+    leader.has_stopped("the voters changed");
+}
+
+#[test]
+fn requests_that_cannot_be_meant_for_the_node_are_refused() {
+    let Some(Response::Fetch(fetch)) = Node::leader().fetch(2, 1, 9) else { panic!("answered at once") };
+    assert_eq!(fetch.header.error, Some(ErrorCode::InvalidRequest), "a record of a later epoch than its own");
+    let request = VoteRequest {
+        epoch: epoch(4),
+        candidate: VoterKey::of(NodeId(2)),
+        addressee: VoterKey::of(NodeId(3)),
+        last_epoch: epoch(3),
+        last_offset: offset(99),
+        pre_vote: false,
+    };
+    let Some(Response::Vote(vote)) = Node::follower(20, 20).call(Request::Vote(request)) else { panic!("no vote") };
+    assert_eq!((vote.header.error, vote.granted), (Some(ErrorCode::InvalidVoterKey), false));
+}
+
+#[test]
+fn no_vote_is_given_in_an_epoch_that_has_had_a_leader() {
+    let mut node = Node::start(1..=3, Some(election(4, 2, 0)), log(&[(3, 0)], 20));
+    node.wait(2_000);
+    assert_eq!(node.role(), RoleName::Prospective);
+    assert!(!node.vote(3, 4, (3, 99), false).granted);
+}
+
+#[test]
+fn a_response_with_only_a_later_epoch_appends_nothing() {
+    let mut node = Node::follower(20, 20);
+    node.respond_to_fetch(fetched(3, 2, Some(20), None, batches(&[(20, 22, 4)])));
+    assert_eq!((node.role(), node.quorum.view().log_end), (RoleName::Follower, offset(20)));
+}
+
+#[test]
+fn only_the_leaders_records_are_taken() {
+    let mut node = Node::follower(20, 20);
+    let (_, correlation, _) = node.sent().remove(0);
+    node.step(Event::Response { correlation, result: Err(Failure::Disconnected) });
+    assert_eq!(node.sent()[0].0, NodeId(3), "the leader rests a while");
+    node.respond_to_fetch(fetched(3, 2, Some(20), None, batches(&[(20, 22, 3)])));
+    assert_eq!(node.quorum.view().log_end, offset(20));
+}
+
+#[test]
+fn a_flush_of_records_that_were_cut_does_not_count() {
+    let mut node = Node::follower(20, 10);
+    node.respond_to_fetch(fetched(3, 2, None, Some((3, 16)), Records::None));
+    node.step(Event::Flushed { generation: 0, end: offset(20) });
+    assert_eq!(node.quorum.view().flushed_end, offset(16));
+}
+
+#[test]
+fn a_node_without_a_leader_gives_up_its_election_with_its_vote() {
+    let mut node = Node::start(1..=3, Some(election(3, 0, 0)), log(&[(3, 0)], 20));
+    node.wait(2_000);
+    node.step(named(2..=3));
+    node.wait(60_000);
+    assert_eq!(node.role(), RoleName::Unattached);
+}

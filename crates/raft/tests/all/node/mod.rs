@@ -103,6 +103,12 @@ impl Node {
         &self.out
     }
 
+    /// Asserts that the last step has stopped the node, for a reason with these words.
+    #[track_caller]
+    pub fn has_stopped(&self, words: &str) {
+        position(&self.out, |effect| matches!(effect, Effect::Fatal { why } if why.contains(words)));
+    }
+
     pub fn wait(&mut self, ms: u64) -> &Effects {
         self.now.mono = self.now.mono + Duration::from_millis(ms);
         self.step(Event::Tick)

@@ -207,3 +207,20 @@ fn retention_removes_the_oldest_snapshots() {
     assert_eq!(begins(-1, 989), Some(20));
     assert_eq!(begins(-1, 0), Some(30));
 }
+
+#[test]
+fn a_piece_that_was_not_asked_for_is_not_stored() {
+    let mut node = Node::follower(15, 10);
+    node.respond_to_fetch(sent_to(id(30, 3)));
+    node.respond_to_fetch(piece(id(30, 3), 60, 40, None));
+    assert!(matches!(node.out[..], [Effect::Send { request: Request::Fetch(_), .. }]), "{:?}", node.out);
+}
+
+#[test]
+fn a_snapshot_below_the_log_is_removed_and_one_beside_it_stops_a_leader() {
+    let mut leader = leader();
+    leader.step(Event::SnapshotWritten { snapshot: Some(snapshot(10, 1)) });
+    assert!(leader.out.contains(&Effect::Trim { start: id(20, 2) }), "{:?}", leader.out);
+    leader.step(Event::SnapshotWritten { snapshot: Some(snapshot(35, 2)) });
+    leader.has_stopped("contradicts the log");
+}
