@@ -367,18 +367,9 @@ impl Life {
             self.know_of_registration();
         }
         if let Some(shutdown) = &mut self.shutdown {
-            // A response to an earlier heartbeat, which did not ask for the shutdown, does not count.
-            if self.shared.status().state == BrokerState::PendingControlledShutdown {
-                shutdown.beats += 1;
-                if response.should_shut_down {
-                    return None;
-                }
-            }
-            return Some(match shutdown.beats {
-                0 => Duration::ZERO,
-                1 => SHUTDOWN_SECOND,
-                _ => self.interval,
-            });
+            shutdown.beats += 1;
+            let pause = if shutdown.beats == 1 { SHUTDOWN_SECOND } else { self.interval };
+            return (!response.should_shut_down).then_some(pause);
         }
         if response.is_fenced {
             self.fenced();

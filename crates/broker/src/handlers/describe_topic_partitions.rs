@@ -38,14 +38,12 @@ pub fn handle(
     for name in names {
         let first = from.filter(|cursor| cursor.topic_name == name).map_or(0, |cursor| cursor.partition_index);
         let Some(topic) = image.topic_named(&name) else {
-            if !all {
-                let code = if is_topic_name(&name) {
-                    ErrorCode::UnknownTopicOrPartition
-                } else {
-                    ErrorCode::InvalidTopicException
-                };
-                response.topics.push(failed(&name, code));
-            }
+            let code = if is_topic_name(&name) {
+                ErrorCode::UnknownTopicOrPartition
+            } else {
+                ErrorCode::InvalidTopicException
+            };
+            response.topics.push(failed(&name, code));
             continue;
         };
         if left == 0 {

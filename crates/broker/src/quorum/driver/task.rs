@@ -43,9 +43,9 @@ impl Driver {
     /// The next message. Returns `None` when the machine is due.
     async fn next_message(&mut self) -> Option<Message> {
         let now = self.env.mono();
-        let deadlines = [self.machine.deadline(now), self.patience_ends(), Some(self.snapshots.look_at)];
-        let deadline = deadlines.into_iter().flatten().min();
-        if deadline.is_some_and(|deadline| deadline <= now) {
+        let deadlines = [self.machine.deadline(now), self.patience_ends()];
+        let deadline = deadlines.into_iter().flatten().fold(self.snapshots.look_at, Ord::min);
+        if deadline <= now {
             return None;
         }
         if let Some(message) = self.held.pop_front() {
@@ -54,10 +54,7 @@ impl Driver {
         if let Some(message) = self.inbox.try_recv() {
             return Some(message);
         }
-        let received = match deadline {
-            Some(deadline) => self.env.timeout_at(deadline, self.inbox.recv()).await.ok()?,
-            None => self.inbox.recv().await,
-        };
+        let received = self.env.timeout_at(deadline, self.inbox.recv()).await.ok()?;
         Some(received.expect("the peers hold a way to this inbox"))
     }
 
