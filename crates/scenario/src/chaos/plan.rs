@@ -2,7 +2,7 @@
 
 use crate::chaos::chains::{self, Step};
 use crate::chaos::dice::Dice;
-use crate::chaos::drawn::{DrawnFault, MS, at_once};
+use crate::chaos::drawn::{DrawnFault, MS, S, at_once};
 use crate::chaos::targets::Targets;
 use crate::chaos::{events, service, swarm};
 use crate::diagnostic::Spanned;
@@ -28,6 +28,9 @@ pub struct Plan {
 
 /// The most faults of a plan, which is enough for every window.
 const FAULTS_MAX: usize = 2_000;
+
+/// A swarm may put a chain into a time of this length in which no fault begins.
+const PAUSE: u64 = 3 * S;
 
 impl Scenario {
     /// The plan of `seed`. It is always the same, and every seed has one.
@@ -114,6 +117,8 @@ fn storm(lines: &mut Lines<'_>, plan: &Plan, weights: &[u64], dice: &dyn Fn(&str
     let on_event = if chaos.swarm && dice("out/event").one_in(2) { 0 } else { chaos.on_event };
     let (share_of_chains, kinds) = chains::mixture(chaos, &targets, &mut of_chains);
     let mut at = 0u64;
+    // When the last fault so far begins, and the times at which there is room for a further chain.
+    let (mut last, mut pauses) = (0, Vec::new());
     while lines.drawn.len() < FAULTS_MAX {
         let interval = match chaos.every {
             Distribution::Fixed(nanos) => nanos,
@@ -122,13 +127,16 @@ fn storm(lines: &mut Lines<'_>, plan: &Plan, weights: &[u64], dice: &dyn Fn(&str
         };
         // At least a millisecond, so that the loop ends, and whole ones, so that a plan is readable.
         let interval = (u128::from(interval) * u128::from(plan.pace) / 1_000 / 1_000_000).max(1);
+        let free = at.max(last);
         at = at.saturating_add(u64::try_from(interval * 1_000_000).unwrap_or(u64::MAX));
+        pauses.extend((at.min(length).saturating_sub(free) >= PAUSE).then(|| free + PAUSE / 6));
         if at >= length {
             break;
         }
         if of_chains.share(share_of_chains) {
             let kind = of_chains.weighted(&kinds).expect("one kind has a weight");
             let (steps, quiet) = chains::draw(kind, &targets, &mut of_chains);
+            last = steps.iter().map(|step| at + step.after).fold(last, u64::max);
             lines.add_steps(at, steps);
             at = at.saturating_add(quiet);
             continue;
@@ -147,8 +155,16 @@ fn storm(lines: &mut Lines<'_>, plan: &Plan, weights: &[u64], dice: &dyn Fn(&str
             lines.add(at, Some(on), hit);
         }
     }
+    let before = lines.drawn.len();
     if plan.taken.contains(&ChaosWord::Upgrade) && targets.topic(&mut dice("voters")).is_some() {
         lines.name_voters(&mut dice("voters"));
+    }
+    // These chains may damage a disk, which named voters do not allow.
+    if chaos.swarm && chaos.chains > 0 && lines.drawn.len() == before && dice("out/filler").one_in(2) {
+        let mut of_fillers = dice("filler");
+        for at in pauses {
+            lines.add_steps(at, chains::filler(&targets, &mut of_fillers));
+        }
     }
 }
 

@@ -349,6 +349,19 @@ fn chains_follow_events_and_read_back() {
 }
 
 #[test]
+fn only_a_swarm_with_chains_fills_the_pauses_between_its_faults() {
+    let text = with_every_word().resolved().replacen("exp(500ms)", "exp(4s)", 1);
+    let filled = |chains: &str, swarm: &str| {
+        let text = text.replacen("chains = \"0%\"", chains, 1).replacen("swarm = true", swarm, 1);
+        let scenario = good(&text);
+        // Only the chains that fill a pause name these files.
+        (0..400).filter(|seed| scenario.derive(*seed).resolved().contains("__cluster_metadata-0/*.checkpoint*")).count()
+    };
+    assert!(filled("chains = \"1%\"", "swarm = true") > 0);
+    assert_eq!((filled("chains = \"0%\"", "swarm = true"), filled("chains = \"1%\"", "swarm = false")), (0, 0));
+}
+
+#[test]
 fn a_share_of_the_seeds_owes_service() {
     let scenario = good(&GOOD.replacen("swarm  = true", "swarm = true\nservice = \"25%\"", 1));
     let plans = (1..=100).map(|seed| scenario.plan(seed).scenario.resolved());

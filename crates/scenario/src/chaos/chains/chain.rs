@@ -77,6 +77,11 @@ impl<'a> Chain<'a> {
         NodeTerm::Follower(self.topic.clone(), self.partition)
     }
 
+    /// The directory of the chain's partition.
+    pub fn dir(&self) -> String {
+        format!("{}-{}", self.topic, self.partition)
+    }
+
     pub fn pick<T: Clone>(&mut self, list: &[T]) -> T {
         self.dice.pick(list).clone()
     }

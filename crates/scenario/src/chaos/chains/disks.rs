@@ -37,7 +37,7 @@ pub fn damaged_files(chain: &mut Chain<'_>) -> Option<()> {
 
 /// A disk fails or is full while its node starts, cuts or trims a log, begins an epoch, or leads the quorum.
 pub fn failing_files(chain: &mut Chain<'_>) -> Option<()> {
-    let dir = format!("{}-{}", chain.topic, chain.partition);
+    let dir = chain.dir();
     let of_partition = chain.pick(&[format!("{dir}/*"), format!("{dir}/*.log"), dir.clone()]);
     match chain.dice.below(7) {
         0 | 1 => {
@@ -93,7 +93,7 @@ impl Chain<'_> {
     }
 
     /// Some node is down for more than a second. Returns it.
-    fn end_a_node(&mut self) -> NodeTerm {
+    pub fn end_a_node(&mut self) -> NodeTerm {
         self.quiet += 3 * S;
         let host = self.targets.storing(self.dice);
         let end = match self.dice.below(4) {
@@ -106,14 +106,14 @@ impl Chain<'_> {
         host.value
     }
 
-    fn rot(&mut self, host: NodeTerm, files: &str) {
+    pub fn rot(&mut self, host: NodeTerm, files: &str) {
         let share = self.pick(&[100_000, 300_000, 1_000_000]);
         let rot = DiskAction::BitRot { host: placeless(host), files: files.to_owned(), share };
         self.push(None, DrawnFault { restart_after: Some(WAIT), ..at_once(rot) });
     }
 
     /// One of the next operations on these files fails, or the disk is full.
-    fn fail(&mut self, host: NodeTerm, files: &str) {
+    pub fn fail(&mut self, host: NodeTerm, files: &str) {
         let (host, which) = (placeless(host), Which::Nth(self.dice.log(1, 5)));
         let lasts = 4_500 * MS;
         let action = match self.dice.below(4) {

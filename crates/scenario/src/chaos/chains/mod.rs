@@ -10,6 +10,7 @@ mod chain;
 mod cluster;
 mod disks;
 mod held;
+mod midway;
 mod requests;
 mod roles;
 mod standing;
@@ -24,6 +25,7 @@ pub(super) use chain::{Step, between, messages};
 use cluster::{absence, election, failover, rebalance, rejoin, restart};
 use disks::{damaged_files, failing_files};
 use held::{outdated, outdated_transaction};
+use midway::{failing_change, full_disk, missed_metadata, slow_reads, superseded};
 use requests::{late_transaction, paused_transaction, straggler, unreplicated, unreplicated_transaction};
 use roles::{controller_failover, coordinator_failover, wrong_clock};
 use standing::{last_replica, partial_cut, slow_background};
@@ -56,6 +58,10 @@ const KINDS: &[(u64, Kind, bool)] = &[
     (7, unreplicated_transaction, true),
 ];
 
+/// The kinds that a swarm puts between its other faults, so that they make none of these rarer.
+const FILLERS: &[Kind] =
+    &[failing_files, failing_files, failing_change, failing_change, slow_reads, full_disk, missed_metadata, superseded];
+
 /// The share of a seed's draws that are chains, in parts per million, and the weight of each kind.
 pub(super) fn mixture(chaos: &Chaos, targets: &Targets, dice: &mut Dice) -> (u32, Vec<u64>) {
     let weight =
@@ -74,7 +80,16 @@ pub(super) fn mixture(chaos: &Chaos, targets: &Targets, dice: &mut Dice) -> (u32
 
 /// Draws a chain of the kind with this index. Also returns for how many ns nothing else is to be drawn.
 pub(super) fn draw(kind: usize, targets: &Targets, dice: &mut Dice) -> (Vec<Step>, u64) {
-    let chain = Chain::new(targets, dice).and_then(|mut chain| KINDS[kind].1(&mut chain).map(|()| chain));
+    draw_kind(KINDS[kind].1, targets, dice)
+}
+
+/// Draws a chain for a time without other faults.
+pub(super) fn filler(targets: &Targets, dice: &mut Dice) -> Vec<Step> {
+    draw_kind(*dice.pick(FILLERS), targets, dice).0
+}
+
+fn draw_kind(kind: Kind, targets: &Targets, dice: &mut Dice) -> (Vec<Step>, u64) {
+    let chain = Chain::new(targets, dice).and_then(|mut chain| kind(&mut chain).map(|()| chain));
     let Some(Chain { mut steps, quiet, .. }) = chain else { return (Vec::new(), 0) };
     // Chains are made for fast timers. With Kafka's a broker's session is six times as long.
     let factor = if targets.timers == Timers::Kafka { 6 } else { 1 };

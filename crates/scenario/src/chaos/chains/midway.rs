@@ -1,0 +1,114 @@
+//! Chains that trouble a node in the middle of its own work: a change of its files, a read, a start, or a download.
+
+use protocol::ApiKey;
+use protocol::topics::METADATA_TOPIC;
+
+use super::chain::{Chain, between};
+use crate::chaos::drawn::{MS, S, lasting, returning};
+use crate::chaos::targets::placeless;
+use crate::fault::{DiskAction, NetworkAction, ProcessAction, Slower, Trigger};
+use crate::model::chaos::ChaosWord::{DeleteRecords, Reassign, RecreateTopic};
+use crate::reach::ReachKind;
+use crate::term::NodeTerm;
+
+/// The disk of a replica fails just when its log is trimmed, removed or closed, or gets a new epoch.
+pub fn failing_change(chain: &mut Chain<'_>) -> Option<()> {
+    let dir = chain.dir();
+    let host = chain.pick(&[chain.leader(), chain.follower()]);
+    let files = chain.pick(&[&dir, &format!("{dir}/*"), &format!("{dir}/*.log"), "*-delete", "*.deleted"]).to_owned();
+    chain.fail(host, &files);
+    chain.pass(MS, 20 * MS);
+    chain.change_log()
+}
+
+/// A follower catches up from a slow disk, and meanwhile the log that it reads changes.
+pub fn slow_reads(chain: &mut Chain<'_>) -> Option<()> {
+    let away = chain.dice.log(500 * MS, 2 * S);
+    chain.take_away(chain.follower(), None, away);
+    let files = format!("{}/*.log", chain.dir());
+    chain.slow_down(chain.leader(), &files);
+    chain.pass(away, away + 2 * S);
+    chain.change_log()
+}
+
+/// A disk is full when its node begins to lead, when it stops, or when it starts and has to repair its files.
+pub fn full_disk(chain: &mut Chain<'_>) -> Option<()> {
+    let lasts = chain.dice.log(S, 4 * S);
+    let full = |host: NodeTerm| lasting(DiskAction::Full(placeless(host), 0), lasts);
+    match chain.dice.below(3) {
+        0 => {
+            let on = Trigger { delay: 0, ..chain.on(&[ReachKind::LeaderChanged]) };
+            chain.push(Some(on), full(NodeTerm::There));
+            chain.stop(chain.leader());
+        }
+        1 => {
+            let host = chain.pick(&chain.targets.all_voters());
+            chain.push(None, full(host.clone()));
+            chain.pass(lasts / 4, lasts / 2);
+            chain.stop(host);
+        }
+        _ => {
+            let host = chain.end_a_node();
+            chain.pass(700 * MS, S);
+            let files = chain.pick(&["*.log", "*index", "*.snapshot"]);
+            chain.rot(host.clone(), files);
+            chain.push(None, full(host));
+        }
+    }
+    Some(())
+}
+
+/// A broker has missed much of the metadata, and it or the controller has trouble with the files while it catches up.
+pub fn missed_metadata(chain: &mut Chain<'_>) -> Option<()> {
+    let host = chain.pick(&chain.targets.all_brokers());
+    let away = chain.dice.log(2 * S, 4 * S);
+    chain.take_away(host.clone(), None, away);
+    chain.pass(away - 300 * MS, away - 10 * MS);
+    let host = chain.pick(&[host, NodeTerm::Controller]);
+    let files = format!("{METADATA_TOPIC}-0/{}", chain.pick(&["*", "*.log", "*.checkpoint*"]));
+    match chain.dice.below(4) {
+        0 => chain.rot(host, &files),
+        1 => chain.slow_down(host, &files),
+        _ => chain.fail(host, &files),
+    }
+    Some(())
+}
+
+/// A broker loses its session while a twin waits to register. It learns of that late.
+pub fn superseded(chain: &mut Chain<'_>) -> Option<()> {
+    let host = chain.targets.one_without_a_vote(chain.dice).filter(|_| !chain.targets.brokers_vote())?;
+    let apis = chain.pick::<&[ApiKey]>(&[&[ApiKey::BrokerHeartbeat], &[]]);
+    let mut of = between(apis, false, vec![host.clone()], chain.targets.all_voters());
+    of.controller = true;
+    let silent = chain.dice.log(2_500 * MS, 4 * S);
+    chain.push(None, lasting(NetworkAction::LostMessage { of, nth: None }, silent));
+    chain.push(None, lasting(ProcessAction::Twin(vec![placeless(host)]), silent + 2 * S));
+    Some(())
+}
+
+impl Chain<'_> {
+    /// The log of the chain's partition is trimmed, removed or closed, or gets another leader.
+    fn change_log(&mut self) -> Option<()> {
+        match self.dice.below(6) {
+            0 => self.depose(&self.leader(), None),
+            1 => self.stop(self.leader()),
+            _ => {
+                let word = self.pick(&[DeleteRecords, DeleteRecords, RecreateTopic, Reassign]);
+                self.administer(word)?;
+            }
+        }
+        Some(())
+    }
+
+    fn stop(&mut self, host: NodeTerm) {
+        let back = self.dice.log(500 * MS, 2 * S);
+        self.push(None, returning(ProcessAction::Stop(vec![placeless(host)]), back));
+    }
+
+    /// Reads and fsyncs of these files take long.
+    fn slow_down(&mut self, host: NodeTerm, files: &str) {
+        let time = Some(Slower::Takes(self.dice.log(100 * MS, S)));
+        let slow = DiskAction::Slow { host: placeless(host), read: time, write: None, fsync: time };
+        self.push(None, lasting(slow, 5 * S).of_files(Some(files)));
+    }
+}
