@@ -172,7 +172,7 @@ mod tests {
     fn each_change_gets_exactly_one_outcome() {
         let outcomes = Outcomes::default();
         let mut waiting = BTreeMap::new();
-        for partition in 0..4 {
+        for partition in 0..5 {
             add(&mut waiting, wish(partition, 7, &outcomes));
         }
         let answered = |partition_index, code: ErrorCode| alter_partition_response::PartitionData {
@@ -191,6 +191,7 @@ mod tests {
                     answered(0, ErrorCode::None),
                     answered(1, ErrorCode::IneligibleReplica),
                     answered(2, ErrorCode::FencedLeaderEpoch),
+                    answered(3, ErrorCode::UnknownServerError),
                 ],
                 ..Default::default()
             }],
@@ -203,8 +204,13 @@ mod tests {
             partition_epoch: PartitionEpoch(8),
             isr: vec![NodeId(1), NodeId(2)],
         };
-        let expected =
-            [(0, committed), (1, AlterResponse::NotDone), (2, AlterResponse::Superseded), (3, AlterResponse::Unknown)];
+        let expected = [
+            (0, committed),
+            (1, AlterResponse::NotDone),
+            (2, AlterResponse::Superseded),
+            (3, AlterResponse::Unknown),
+            (4, AlterResponse::Unknown),
+        ];
         assert_eq!(*outcomes.lock().expect("one thread"), expected);
     }
 }

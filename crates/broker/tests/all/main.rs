@@ -14,3 +14,4 @@ mod restarts;
 mod room;
 mod sessions;
 mod three_on_the_os;
+mod trouble;

@@ -20,7 +20,7 @@ use protocol::messages::{
 use protocol::{Bytes, Chunks, ErrorCode, Request, Timestamp};
 use runtime::{Address, Env};
 use transport::client::{ClientOptions, Connection};
-use world::{DiskFault, Drive, HostId, World};
+use world::{DiskFault, Drive, HostId, ProcessFault, World};
 
 const TOPIC: &str = "t";
 
@@ -92,6 +92,14 @@ fn produce(partitions: std::ops::Range<i32>, bytes: usize) -> ProduceRequest {
     ProduceRequest { acks: -1, timeout_ms: 10_000, topic_data: vec![topic], ..Default::default() }
 }
 
+/// A request for the first partitions, without a session.
+fn fetch_of(partitions: i32) -> FetchRequest {
+    let partition = |partition| FetchPartition { partition, partition_max_bytes: 1000, ..Default::default() };
+    let partitions = (0..partitions).map(partition).collect();
+    let topics = vec![FetchTopic { topic: TOPIC.into(), partitions, ..Default::default() }];
+    FetchRequest { session_epoch: -1, topics, ..Default::default() }
+}
+
 fn bytes(partition: &PartitionData) -> usize {
     partition.records.as_ref().map_or(0, Chunks::len)
 }
@@ -132,15 +140,39 @@ fn queued_max_response_bytes_limits_the_records_of_a_fetch() {
 fn waiting_fetches_of_many_partitions_take_turns() {
     World::run(1, |world| async move {
         let node = Node::start(world, 200, &[("wavetank.queued.max.response.bytes", "6000000")]).await;
-        let partition = |partition| FetchPartition { partition, partition_max_bytes: 1000, ..Default::default() };
-        let topic =
-            FetchTopic { topic: TOPIC.into(), partitions: (0..200).map(partition).collect(), ..Default::default() };
-        let max_wait_ms = 10_000;
-        let topics = vec![topic];
-        let request = FetchRequest { max_wait_ms, min_bytes: 1, session_epoch: -1, topics, ..Default::default() };
+        let request = FetchRequest { max_wait_ms: 10_000, min_bytes: 1, ..fetch_of(200) };
         let fetches = (0..10).map(|_| node.client.timeout(Duration::from_secs(1), node.ask(&request, 12)));
         let answered = join_all(fetches).await.iter().flatten().count();
         assert_eq!(answered, 8, "two fit into half of their megabyte, and only they wait as long as they asked");
+    });
+}
+
+#[test]
+fn a_session_ends_if_the_partitions_that_it_does_not_list_find_no_room() {
+    World::run(1, |world| async move {
+        let node = Node::start(world, 200, &[("wavetank.queued.max.response.bytes", "500000")]).await;
+        let mut requests = Vec::new();
+        for _ in 0..6 {
+            let session_id = node.ask(&FetchRequest { session_epoch: 0, ..fetch_of(200) }, 12).await.session_id;
+            let waiting = FetchRequest { min_bytes: 2, max_wait_ms: 1_000, ..Default::default() };
+            requests.push(FetchRequest { session_id, session_epoch: 1, ..waiting });
+        }
+        let answers = join_all(requests.iter().map(|request| node.ask(request, 12))).await;
+        let count = |code: ErrorCode| answers.iter().filter(|answer| answer.error_code == code.code()).count();
+        assert_eq!((count(ErrorCode::None), count(ErrorCode::FetchSessionIdNotFound)), (2, 4));
+    });
+}
+
+#[test]
+fn more_fetches_at_once_than_a_shard_takes_in_a_turn_are_all_served() {
+    World::run(1, |world| async move {
+        let node = Node::start(world, 20, &[("wavetank.shards", "1")]).await;
+        let connections = join_all((0..700).map(|_| node.connect())).await;
+        let paused = node.world.apply(ProcessFault::Pause(node.host));
+        let answers: Vec<_> = connections.iter().map(|it| it.send_version(&fetch_of(20), 12)).collect();
+        node.world.sleep(Duration::from_millis(200)).await;
+        node.world.heal(paused);
+        assert!(join_all(answers).await.into_iter().all(|it| it.unwrap().responses[0].partitions.len() == 20));
     });
 }
 

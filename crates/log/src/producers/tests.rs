@@ -315,3 +315,12 @@ proptest! {
         }
     }
 }
+
+#[test]
+fn a_snapshot_in_a_gap_counts_before_the_next_batch() {
+    let mut states = ProducerStates::new();
+    states.take(&span(producer(7, 0, 0), 0, 1));
+    let mut rebuild = Rebuild::new(Some((Offset(5), states.snapshot())), Offset(20));
+    assert!(rebuild.states(Offset(4)).is_none());
+    assert!(rebuild.states(Offset(10)).is_some_and(|states| states.get(7).is_some()));
+}

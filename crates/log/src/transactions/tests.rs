@@ -261,3 +261,17 @@ fn a_marker_of_an_earlier_transaction_is_refused() {
     assert_eq!(check(&log, 0, true), Ok(()), "the coordinator has not heard that it is written");
     assert_eq!(log.states.check_marker(5, 0, 3, false), Err(ErrorCode::TransactionCoordinatorFenced));
 }
+
+#[test]
+fn a_damaged_marker_tells_what_is_left_of_it() {
+    let damaged = |changes: &[(usize, u8)]| {
+        let mut batch = marker(Outcome::Commit, 5, 3, 0);
+        let mut bytes = batch.bytes.to_vec();
+        changes.iter().for_each(|(at, byte)| bytes[*at] = *byte);
+        batch.bytes = bytes.into();
+        Marker::of(&batch)
+    };
+    assert_eq!(damaged(&[(69, 2)]), None, "the type in its key");
+    // The record and its value are a byte shorter.
+    assert_eq!(damaged(&[(61, 30), (70, 10)]), Some(Marker { outcome: Outcome::Commit, coordinator_epoch: -1 }));
+}

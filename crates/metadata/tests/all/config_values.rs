@@ -42,3 +42,9 @@ fn values_are_checked_and_printed_like_in_kafka() {
     assert!(judged > 1_000, "{judged} verdicts");
     assert!(wrong.is_empty(), "{}", wrong.join("\n"));
 }
+
+#[test]
+fn a_value_of_another_type_is_printed_as_it_was_written() {
+    let kind = broker_config("num.io.threads").expect("a key of brokers").kind;
+    assert_eq!([" 8", " many"].map(|value| printed(kind, value)), ["8", " many"]);
+}

@@ -232,3 +232,17 @@ fn unexpected_partitions_replace_the_session() {
     source.step(2, FetcherEvent::Answered { session: 9, answers: vec![(7, FetchOutcome::Empty)] });
     assert_eq!(order(&mut source), (9, 0, vec![0], vec![]));
 }
+
+#[test]
+fn a_mistrusted_partition_waits_for_the_next_epoch() {
+    let mut source = Source::new(1);
+    source.sent();
+    source.step(1, FetcherEvent::Mistrusted { partition: 0 });
+    source.step(1, answered(vec![(0, FetchOutcome::Empty)]));
+    // No Fetch is in flight to which these could belong.
+    source.step(2, answered(vec![(0, FetchOutcome::Data)]));
+    source.step(9_000, FetcherEvent::Refused(ErrorCode::FetchSessionIdNotFound));
+    assert_eq!(source.sent(), None);
+    source.follow(0, 2, Some(0));
+    assert_eq!(source.sent(), Some(vec![0]));
+}

@@ -498,3 +498,10 @@ fn sessions_have_a_limited_number_of_partitions_together() {
     assert!(matches!(leader.begin(at(1), follower), Begun::Full(_)));
     assert!(matches!(leader.begin(at(121), request(0, 0, &[1])), Begun::Full(_)), "an unused one makes room");
 }
+
+#[test]
+fn no_session_gets_the_id_0() {
+    let mut draws = [0, 5].into_iter();
+    let begun = SessionCache::new(100).begin(at(0), &mut request(0, 0, &[1]), || draws.next().expect("two suffice"));
+    assert!(matches!(begun, Begun::Full(held) if held.id == 5), "{begun:?}");
+}

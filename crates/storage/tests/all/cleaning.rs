@@ -4,9 +4,12 @@
 use std::collections::BTreeMap;
 
 use log::cleaning::CleaningRules;
-use protocol::batch::{Batch, BatchBuilder, Batches, Codec, ControlRecord};
+use protocol::batch::{Batch, BatchBuilder, Batches, Checksum, Codec, ControlRecord};
 use protocol::{Bytes, Chunks, LeaderEpoch, Offset, Timestamp};
-use storage::{Cleaning, CleaningHow, CleaningStep, CleaningSummary, LogConfig, LogError, LogEvent, OpenHow, Reading};
+use storage::{
+    CleanedSegment, Cleaning, CleaningHow, CleaningStep, CleaningSummary, LogConfig, LogError, LogEvent, OpenHow,
+    Reading,
+};
 
 use crate::support::disk::MemDisk;
 use crate::support::driver::{DIR, Driver};
@@ -98,6 +101,23 @@ fn clean_at(
 
 fn clean(driver: &mut Driver, random: &mut Random) -> CleaningSummary {
     clean_until(driver, random, 0, u64::MAX).expect("no limit")
+}
+
+fn begin_cleaning(driver: &mut Driver) -> Cleaning {
+    let dirty = driver.log.dirty(None, driver.log.log_end_offset(), NOW, &CleaningRules::default());
+    Cleaning::new(driver.disk.disk(), driver.log.plan_cleaning(&dirty), how())
+}
+
+/// Cleans a log until a segment is ready to take the place of others.
+pub fn first_cleaned(driver: &mut Driver, random: &mut Random) -> Box<CleanedSegment> {
+    let mut cleaning = begin_cleaning(driver);
+    loop {
+        match driver.disk.block_on(random, cleaning.step()).expect("a sound disk") {
+            CleaningStep::Worked(_) => {}
+            CleaningStep::Segment(segment) => return segment,
+            CleaningStep::Done(summary) => panic!("no segment: {summary:?}"),
+        }
+    }
 }
 
 /// The key and the value of each record, by offset.
@@ -358,4 +378,53 @@ fn a_transaction_that_is_open_in_a_snapshot_keeps_its_marker() {
     let again =
         Driver::open(&driver.disk, random, &config(), OpenHow { recovery_point: Offset(3), ..OpenHow::UNKNOWN });
     assert_eq!(again.log.producers().open_transactions().len(), 0);
+}
+
+#[test]
+fn a_segment_is_replaced_after_its_file_has_opened_for_a_reader() {
+    let random = &mut Random::new(1);
+    let mut driver = filled(random);
+    let all = records(&mut driver, random);
+    let clean = OpenHow { clean: true, recovery_point: Offset(80), ..OpenHow::UNKNOWN };
+    let mut driver = Driver::open(&driver.disk, random, &config(), clean);
+    let segment = first_cleaned(&mut driver, random);
+    let reading = driver.log.read(Offset(0), ALL, 1, true).expect("an offset of the log");
+    let ticket = driver.log.replace(segment);
+    let read = driver.finish(random, reading).expect("the old segment is read");
+    let first = Batches::new(read.records).flatten().flat_map(|batch| batch.records()).flatten().flatten().next();
+    assert_eq!(first.and_then(|record| record.key), Some(all[&0].0.clone()));
+    assert!(matches!(driver.wait(random, ticket), LogEvent::Replaced { .. }));
+}
+
+/// A log whose first segment has only this batch, with one byte changed and the CRC for that.
+fn forged(batch: Batch, (at, byte): (usize, u8), random: &mut Random) -> (Driver, Vec<u8>) {
+    let mut bytes = batch.assign(Offset(0), LeaderEpoch(0)).bytes.to_vec();
+    bytes[at] = byte;
+    let mut crc = Checksum::new(2);
+    crc.update(&bytes.clone().into());
+    bytes[17..21].copy_from_slice(&crc.value().to_be_bytes());
+    let disk = MemDisk::default();
+    disk.put(&format!("{DIR}/{:020}.log", 0), &bytes);
+    disk.put(&format!("{DIR}/{:020}.log", batch.header.last_offset_delta + 1), &[]);
+    (Driver::open(&disk, random, &config(), OpenHow::UNKNOWN), bytes)
+}
+
+#[test]
+fn a_batch_whose_records_cannot_be_read_stays() {
+    let random = &mut Random::new(1);
+    // The length of the first record.
+    let (mut driver, bytes) = forged(batch(1), (61, 1), random);
+    clean(&mut driver, random);
+    assert_eq!(driver.read_all(random, Offset(0), 1 << 20), bytes);
+}
+
+#[test]
+fn a_marker_that_cannot_be_rewritten_ends_the_cleaning() {
+    let random = &mut Random::new(1);
+    let marker = ControlRecord::Commit(Default::default()).marker_batch(7, 0, NOW).expect("a small batch");
+    // The number of records.
+    let (mut driver, _) = forged(marker, (60, 2), random);
+    let mut cleaning = begin_cleaning(&mut driver);
+    let mut steps = std::iter::repeat_with(|| driver.disk.block_on(random, cleaning.step()));
+    assert!(steps.find(|step| !matches!(step, Ok(CleaningStep::Worked(_)))).is_some_and(|step| step.is_err()));
 }

@@ -1,14 +1,16 @@
 //! Logs without the offsets that compaction removed: at the end of a segment, between two, and before a batch. Gaps
 //! that come from lost batches are distinguished from them, and what is cut is kept.
 
-use crate::support::disk::MemDisk;
+use crate::cleaning::first_cleaned;
+use crate::support::disk::{Failure, MemDisk};
 use crate::support::driver::{DIR, Driver};
 use crate::support::{NOW, Random, batch};
 use protocol::{LeaderEpoch, Offset};
-use storage::{Cleaner, LogConfig, LogEvent, OpenHow};
+use storage::{Cleaner, LogConfig, LogError, LogEvent, OpenHow};
 
 const ALL: Offset = Offset(i64::MAX);
 const FAR: i64 = 3 << 31;
+const CLEAN: OpenHow = OpenHow { clean: true, recovery_point: Offset(32), ..OpenHow::UNKNOWN };
 
 fn name(base: i64) -> String {
     format!("{DIR}/{base:020}.log")
@@ -41,10 +43,9 @@ fn found(driver: &mut Driver, random: &mut Random) -> Vec<i64> {
 
 #[test]
 fn gaps_of_compaction_lose_no_records() {
-    let clean = OpenHow { clean: true, recovery_point: Offset(32), ..OpenHow::UNKNOWN };
     let killed = |cleaner| OpenHow { cleaner, ..OpenHow::UNKNOWN };
     let flushed = OpenHow { recovery_point: Offset(30), ..OpenHow::UNKNOWN };
-    for how in [clean, killed(Cleaner::Present), killed(Cleaner::Worked), flushed] {
+    for how in [CLEAN, killed(Cleaner::Present), killed(Cleaner::Worked), flushed] {
         let mut random = Random::new(1);
         let mut driver = Driver::open(&compacted(), &mut random, &config(), how);
         assert_eq!((driver.recovery.cut, &driver.recovery.dropped), (None, &Vec::new()), "{how:?}");
@@ -187,4 +188,63 @@ fn damage_in_older_segments_does_not_end_the_log() {
     assert_eq!(driver.read(&mut random, Offset(0), ALL, 1000, true).expect("sound").end, Offset(2));
     assert_eq!(driver.read(&mut random, Offset(4), ALL, 1000, true).expect("sound").end, Offset(6));
     assert!(disk.get(&name(0)).is_some_and(|left| left.ends_with(&rotten)));
+}
+
+#[test]
+fn a_read_within_a_gap_ends_at_its_bound() {
+    let random = &mut Random::new(1);
+    let mut driver = Driver::open(&compacted(), random, &LogConfig { tail_bytes: 1_000, ..config() }, CLEAN);
+    let copied = [bytes(32, 1), bytes(40, 1)].concat();
+    driver.log.append_as_follower(copied.into(), LeaderEpoch(0), NOW).expect("a copy may have gaps");
+    driver.settle(random);
+    // On the disk at the end of a segment, and in memory.
+    for (from, upper) in [(8, 10), (34, 38)] {
+        let read = driver.read(random, Offset(from), Offset(upper), 100, true).expect("a read");
+        assert_eq!((read.end, read.records.len()), (Offset(upper), 0));
+    }
+}
+
+/// What happens to a log between the beginning of a read and the completion of its first operation.
+#[derive(Clone, Copy, PartialEq, Debug)]
+enum Meanwhile {
+    Replaced,
+    ReplacedAndTrimmed,
+    Broken,
+}
+
+#[test]
+fn a_read_that_finds_nothing_in_a_replaced_segment_begins_again() {
+    use Meanwhile::{Broken, Replaced, ReplacedAndTrimmed};
+    for (from, meanwhile) in [(8, Replaced), (3, Replaced), (8, ReplacedAndTrimmed), (8, Broken)] {
+        let random = &mut Random::new(1);
+        let disk = compacted();
+        Driver::open(&disk, random, &config(), CLEAN);
+        // The entry of the offset 3 points into its batch.
+        let entries = [3, 30, 7, bytes(0, 4).len() as u32].map(u32::to_be_bytes);
+        disk.put(&name(0).replace("log", "index"), &entries.concat());
+        let mut driver = Driver::open(&disk, random, &config(), CLEAN);
+        let cleaned = first_cleaned(&mut driver, random);
+        driver.read(random, Offset(7), ALL, 1, true).expect("this opens the file");
+        let reading = driver.log.read(Offset(from), ALL, 1, true).expect("an offset of the log");
+        let (token, result) = driver.withhold(random);
+        if meanwhile == Broken {
+            disk.fail(&[(0..1, Failure::Error)]);
+            driver.log.assign_epoch(LeaderEpoch(1));
+            while driver.deliver() || disk.step(random) {}
+        }
+        let ticket = driver.log.replace(cleaned);
+        if meanwhile == ReplacedAndTrimmed {
+            driver.log.raise_log_start(Offset(30));
+            driver.log.trim(NOW);
+        }
+        while driver.deliver() || disk.step(random) {}
+        driver.log.on_completion(token, result);
+        let read = driver.finish(random, reading);
+        match meanwhile {
+            Replaced => assert!(read.as_ref().is_ok_and(|read| read.end > Offset(from)), "{read:?}"),
+            ReplacedAndTrimmed => assert!(matches!(read, Err(LogError::OutOfRange { .. })), "{read:?}"),
+            Broken => assert!(matches!(read, Err(LogError::Disk(_))), "{read:?}"),
+        }
+        assert_eq!(matches!(driver.wait(random, ticket), LogEvent::Replaced { .. }), meanwhile != Broken);
+    }
 }

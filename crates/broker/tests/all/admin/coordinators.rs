@@ -53,11 +53,10 @@ fn the_next_coordinator_knows_the_committed_offsets() {
 }
 
 /// Writes a record into a partition of the first topic, as Kafka's tools may do it. Without a value it is a removal.
-async fn write(cluster: &Cluster, leader: i32, index: i32, key: Vec<u8>, value: Option<Vec<u8>>) {
-    let client = cluster.world.start(cluster.world.add_host("admin"));
+pub async fn write(cluster: &Cluster, leader: i32, index: i32, key: Vec<u8>, value: Option<Vec<u8>>) {
     // Only this name may write to internal topics.
     let options = ChannelOptions::new(ClientOptions::new("__admin_client"));
-    let channel = Channel::new(&client, Address::new(format!("b{leader}"), 9092), options);
+    let channel = Channel::new(&cluster.client, Address::new(format!("b{leader}"), 9092), options);
     let topic = cluster.metadata(leader).await.topics.remove(0);
     assert_eq!(topic.name, Some(Str::from_static("__consumer_offsets")));
     let mut batch = BatchBuilder::new(Codec::None);
@@ -72,8 +71,13 @@ async fn write(cluster: &Cluster, leader: i32, index: i32, key: Vec<u8>, value: 
 }
 
 /// The key of the offset that [`GROUP`] has committed for partition 0 of `orders`.
-fn key() -> Vec<u8> {
+pub fn key() -> Vec<u8> {
     [&[0, 1, 0, 1, b'g', 0, 6][..], b"orders", &[0; 4]].concat()
+}
+
+/// Version 1 of the value: offset, metadata, commit and expiry time.
+pub fn value(offset: i64) -> Vec<u8> {
+    [&[0, 1][..], &offset.to_be_bytes(), &[0, 1, b'm'], &[0; 16]].concat()
 }
 
 #[test]
@@ -85,9 +89,7 @@ fn a_group_in_the_wrong_partition_moves_to_the_right_one() {
         let offsets = cluster.metadata(right).await.topics.remove(0);
         let wrong = (coordinator::partition_of(&GROUP, offsets.partitions.len() as i32) + 1) % 3;
         let leader = offsets.partitions.iter().find(|it| it.partition_index == wrong).expect("three partitions");
-        // Version 1 of the value: offset, metadata, commit and expiry time.
-        let value = [&[0, 1][..], &41_i64.to_be_bytes(), &[0, 1, b'm'], &[0; 16]].concat();
-        write(&cluster, leader.leader_id, wrong, key(), Some(value)).await;
+        write(&cluster, leader.leader_id, wrong, key(), Some(value(41))).await;
         cluster.until(async || committed(&cluster, right).await == Ok(41)).await;
     });
 }

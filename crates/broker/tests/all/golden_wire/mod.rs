@@ -9,7 +9,7 @@
 
 mod ids;
 mod node;
-mod raw;
+pub mod raw;
 mod shape;
 
 use std::collections::{BTreeMap, BTreeSet};

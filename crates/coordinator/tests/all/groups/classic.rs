@@ -60,17 +60,26 @@ impl Host {
 
     /// The only member, which leads, hands in its own assignment.
     pub fn sync_with(&mut self, member: &Str, generation: i32, assignment: Bytes) -> Token {
-        let part = SyncGroupRequestAssignment { member_id: member.clone(), assignment, ..Default::default() };
+        self.sync_all(member, generation, [member], &assignment)
+    }
+
+    /// The leader gives the same assignment to each of these members.
+    pub fn sync_all<const N: usize>(&mut self, member: &Str, generation: i32, to: [&Str; N], same: &Bytes) -> Token {
+        let part = |id: &Str| SyncGroupRequestAssignment {
+            member_id: id.clone(),
+            assignment: same.clone(),
+            ..Default::default()
+        };
         self.send(Request::Sync(SyncGroupRequest {
             group_id: "g".into(),
             member_id: member.clone(),
             generation_id: generation,
-            assignments: vec![part],
+            assignments: to.map(part).into(),
             ..Default::default()
         }))
     }
 
-    fn synced(&mut self, token: Token) -> SyncGroupResponse {
+    pub fn synced(&mut self, token: Token) -> SyncGroupResponse {
         match self.response(token) {
             Response::Sync(response) => response,
             other => panic!("no response to a sync: {other:?}"),
@@ -115,7 +124,7 @@ impl Host {
     }
 }
 
-fn state(host: &mut Host) -> String {
+pub fn state(host: &mut Host) -> String {
     match host.call(Request::Describe("g".into())) {
         Response::Describe(group) => group.group_state.to_string(),
         other => panic!("no description: {other:?}"),

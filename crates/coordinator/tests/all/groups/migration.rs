@@ -42,7 +42,7 @@ pub struct Classic {
 }
 
 impl Classic {
-    fn new() -> Self {
+    pub fn new() -> Self {
         Self { id: Str::EMPTY, instance: None, generation: -1, owned: Vec::new() }
     }
 
@@ -105,7 +105,7 @@ impl Classic {
 }
 
 /// A stable classic group with one member, which owns all of `t0`.
-fn classic_group(host: &mut Host) -> Classic {
+pub fn classic_group(host: &mut Host) -> Classic {
     let mut member = Classic::new();
     let Response::Join(response) = host.call(Request::Join(caller(9), member.request())) else { panic!("no response") };
     member.id = response.member_id;
@@ -120,7 +120,7 @@ fn classic_group(host: &mut Host) -> Classic {
 }
 
 /// The group after a consumer of the new protocol has joined and both have two partitions.
-fn mixed(host: &mut Host) -> (Classic, Client) {
+pub fn mixed(host: &mut Host) -> (Classic, Client) {
     let mut old = classic_group(host);
     let mut new = Client::new("new", &["t0"]);
     assert_eq!(host.round(&mut new), ErrorCode::None);
@@ -359,4 +359,32 @@ fn classic_members_get_new_assignments_when_they_are_alone_in_a_consumer_group()
         assert_eq!(old.round(&mut host), ErrorCode::RebalanceInProgress);
         assert_eq!((old.owned.len(), old.round(&mut host)), (partitions as usize, ErrorCode::None));
     }
+}
+
+#[test]
+fn a_classic_member_that_has_not_given_up_its_partitions_must_join_again() {
+    let mut host = Host::new(Config::default());
+    let mut old = classic_group(&mut host);
+    host.round(&mut Client::new("new", &["t0"]));
+    host.pass(2 * SECOND);
+    // It joins with all four partitions, and learns that it keeps two.
+    old.join(&mut host);
+    assert_eq!(old.owned.len(), 2);
+    assert_eq!(old.round(&mut host), ErrorCode::RebalanceInProgress);
+}
+
+#[test]
+fn a_classic_member_must_give_up_a_topic_that_it_has_left_before_there_is_a_new_target() {
+    let mut host = Host::new(Config::default());
+    let mut old = classic_group(&mut host);
+    host.round(&mut Client::new("new", &["t1"]));
+    old.round(&mut host);
+    let mut request = old.request();
+    let mut subscription = Decoder::from(request.protocols[0].metadata.slice(2..));
+    let subscription = ConsumerProtocolSubscription::decode(&mut subscription, 3).expect("its own subscription");
+    request.protocols[0].metadata = embedded(&ConsumerProtocolSubscription { topics: vec![], ..subscription }, 3);
+    let Response::Join(joined) = host.call(Request::Join(caller(9), request)) else { panic!("no response") };
+    old.generation = joined.generation_id;
+    old.sync(&mut host);
+    assert_eq!((old.owned.len(), host.beat(&old.id, old.generation)), (0, ErrorCode::RebalanceInProgress));
 }

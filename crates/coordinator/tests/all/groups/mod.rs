@@ -13,5 +13,6 @@ mod mixed_random;
 mod offsets;
 mod random;
 mod records;
+mod refusals;
 mod scale;
 mod transactions;

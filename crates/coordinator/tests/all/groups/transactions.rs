@@ -9,7 +9,7 @@ use crate::groups::host::{Host, commit, commit_errors, fetch, offsets};
 const PRODUCER: (i64, i16) = (7, 3);
 
 /// A commit like [`commit`], in the transaction of a producer.
-fn in_transaction(producer: (i64, i16), member: &str, generation: i32, partition: i32, offset: i64) -> Request {
+pub fn in_transaction(producer: (i64, i16), member: &str, generation: i32, partition: i32, offset: i64) -> Request {
     let Request::Commit(_, request) = commit("g", member, generation, partition, offset) else {
         unreachable!("it is one")
     };

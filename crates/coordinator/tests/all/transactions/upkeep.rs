@@ -177,3 +177,19 @@ fn the_next_transaction_waits_for_the_markers_of_the_last_one() {
     assert_eq!(errors_after(|host| host.pass(HOLD)), [ErrorCode::ConcurrentTransactions]);
     assert_eq!(errors_after(|host| host.apply(Event::Lost)), [ErrorCode::NotCoordinator]);
 }
+
+#[test]
+fn a_transaction_is_completed_when_its_last_record_fits_again() {
+    let mut host = Host::new(2);
+    let producer = host.init("t", NEW).expect("a new id");
+    host.add("t", producer, &[("a", 0)]).expect("an open transaction");
+    host.marks = false;
+    host.end("t", producer, true).expect("it is decided");
+    host.machine.configure(Config { batch_max: 0, ..Config::default() });
+    host.marks = true;
+    host.run();
+    assert_eq!(host.state("t").0, "PrepareCommit");
+    host.machine.configure(Config::default());
+    host.pass(Duration::from_secs(5));
+    assert_eq!(host.state("t").0, "CompleteCommit");
+}

@@ -204,6 +204,15 @@ fn fenced_brokers_can_stop_at_once() {
 }
 
 #[test]
+fn a_broker_that_asks_to_be_fenced_can_stop_at_once() {
+    let mut cluster = Cluster::new(2);
+    let orders = cluster.topic_on("orders", &[1, 2]);
+    let response = cluster.beat_with(1, |request| (request.want_fence, request.want_shut_down) = (true, true));
+    assert!(response.should_shut_down && response.is_fenced);
+    assert_eq!(cluster.state(orders), (2, vec![2]));
+}
+
+#[test]
 fn a_heartbeat_that_was_overtaken_fences_nobody() {
     let mut cluster = Cluster::new(2);
     let orders = cluster.topic_on("orders", &[1, 2]);

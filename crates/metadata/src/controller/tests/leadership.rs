@@ -174,3 +174,22 @@ fn large_changes_are_split_into_batches() {
     assert_eq!(cluster.batches[before..], [10_000, 2_001]);
     assert!(cluster.image().topics().all(|topic| topic.partitions.values().all(|it| it.leader == NodeId(2))));
 }
+
+#[test]
+fn late_news_of_the_quorum_change_nothing() {
+    let mut cluster = Cluster::new(1);
+    let orders = cluster.topic_on("orders", &[1]);
+    cluster.step(Event::Appended { ticket: AppendId(0), last: Offset(0) });
+    cluster.lose(0);
+    cluster.step(Event::Committed { offset: cluster.high_watermark });
+    cluster.elect();
+    assert_eq!(cluster.state(orders), (1, vec![1]));
+}
+
+#[test]
+fn a_refusal_tells_whether_another_node_is_the_controller() {
+    for request in [Request::BrokerRegistration(Default::default()), Request::AlterPartition(Default::default())] {
+        let codes = [ErrorCode::NotController, ErrorCode::StaleBrokerEpoch];
+        assert_eq!(codes.map(|code| request.refused(code).is_not_controller()), [true, false]);
+    }
+}

@@ -6,6 +6,7 @@ mod brokers;
 mod elr;
 mod leadership;
 mod levels;
+mod limits;
 mod random;
 mod reassignment;
 mod topics;

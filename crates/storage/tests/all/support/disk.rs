@@ -8,6 +8,7 @@ use std::any::Any;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::future::Future;
 use std::io;
+use std::ops::Range;
 use std::pin::pin;
 use std::sync::{Arc, Mutex};
 use std::task::{Context, Poll, Waker};
@@ -110,6 +111,14 @@ impl Change {
     }
 }
 
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub enum Failure {
+    /// EIO for any operation.
+    Error,
+    /// ENOSPC for a write, and for a new file.
+    Full,
+}
+
 struct Waiting {
     /// The file of the operation. Operations without a file are not ordered.
     inode: Option<u64>,
@@ -130,6 +139,8 @@ struct State {
     space: Option<u64>,
     /// The number of fsyncs until one fails; `None` for never.
     sync_fails: Option<u64>,
+    /// What happens to operations, by their numbers.
+    failures: Vec<(Range<u64>, Failure)>,
     /// One of so many writes is partial.
     short: Option<u64>,
     writes: u64,
@@ -206,6 +217,14 @@ impl MemDisk {
     /// Lets `n` fsyncs succeed and the next one fail with EIO.
     pub fn fail_sync(&self, n: u64) {
         self.0.lock().unwrap().sync_fails = Some(n);
+    }
+
+    /// Lets operations fail without an effect. They are counted from the next one, which is 0. This replaces earlier
+    /// failures.
+    pub fn fail(&self, failures: &[(Range<u64>, Failure)]) {
+        let mut state = self.0.lock().unwrap();
+        let next = state.ops + 1;
+        state.failures = failures.iter().map(|(ops, how)| (next + ops.start..next + ops.end, *how)).collect();
     }
 
     /// Creates a durable file.
@@ -346,6 +365,17 @@ impl State {
     }
 
     fn run(&mut self, op: DiskOp) -> DiskResult {
+        let needs_room = match &op {
+            DiskOp::Open { path, mode } => {
+                !self.names.contains_key(path) && !matches!(mode, OpenMode::Existing | OpenMode::ReadOnly)
+            }
+            op => matches!(op, DiskOp::Append { .. } | DiskOp::WriteAt { .. }),
+        };
+        match self.failures.iter().find(|(ops, _)| ops.contains(&self.ops)) {
+            Some((_, Failure::Error)) => return Err(io::Error::other("input/output error")),
+            Some((_, Failure::Full)) if needs_room => return Err(io::ErrorKind::StorageFull.into()),
+            _ => {}
+        }
         match op {
             DiskOp::Open { path, mode } => self.open(path, mode),
             DiskOp::Append { file, data } => {

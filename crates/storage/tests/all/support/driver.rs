@@ -43,6 +43,12 @@ impl Driver {
         true
     }
 
+    /// Lets the only waiting operation happen, and keeps its completion from the log.
+    pub fn withhold(&mut self, random: &mut Random) -> (Token, DiskResult) {
+        assert!(self.disk.step(random), "nothing is under way");
+        self.inbox.lock().unwrap().pop_front().expect("the step has completed an operation")
+    }
+
     pub fn drain(&mut self) {
         while let Some(event) = self.log.next_event() {
             self.events.push(event);

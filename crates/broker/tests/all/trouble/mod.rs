@@ -1,0 +1,9 @@
+//! Whole nodes in trouble that random faults bring too seldom: each test arranges it, and says what must follow.
+
+mod coordinators;
+mod metadata;
+mod moving;
+mod partitions;
+mod reads;
+mod registration;
+mod rig;

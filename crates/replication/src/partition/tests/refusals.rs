@@ -1,0 +1,85 @@
+//! Events that come in the wrong role or too late, and responses of a leader that contradict the log.
+
+use super::*;
+
+#[test]
+fn neither_a_follower_nor_a_leader_without_its_epoch_takes_requests() {
+    let refused = |token| Effect::Refuse { token: Token(token), error: ErrorCode::NotLeaderOrFollower };
+    let mut follower = Story::new(2, 2, 5, 5);
+    assert_eq!(follower.repeat(1, -1, 5).out, [refused(1)]);
+
+    let mut leader = Story::new(1, 2, 5, 0);
+    leader.metadata(1, 2, 2, &[1, 2, 3]).out.clear();
+    leader.fetch(2, 5).fetch(3, 5).step(Event::DeleteRecords { token: Token(2), before: None });
+    assert_eq!(leader.out, [refused(2)]);
+    assert_eq!(leader.step(Event::EpochAssigned { epoch: LeaderEpoch(2) }).view().high_watermark, Offset(0));
+}
+
+#[test]
+fn a_replica_whose_log_has_failed_stays_offline() {
+    let mut story = Story::new(1, 2, 5, 5);
+    story.step(Event::Produce { token: Token(1), acks: -1, records: 1 }).step(Event::LogFailed);
+    assert_eq!(story.fired(), [(1, Fired::Storage)]);
+    story.step(Event::AppendFailed { from: Offset(5) }).metadata(1, 2, 2, &[1]);
+    story.step(Event::Watch { token: Token(2), kind: WatchKind::HighWatermark, offset: Offset(9) });
+    assert_eq!((story.view().role, story.fired()), (Role::Offline, vec![(2, Fired::Changed)]));
+}
+
+#[test]
+fn old_news_of_the_log_change_nothing() {
+    let mut story = Story::new(1, 2, 5, 5);
+    let before = story.step(Event::LogStart { offset: Offset(3) }).view();
+    story.step(Event::LogStart { offset: Offset(2) }).step(Event::Appended { end: Offset(4) });
+    assert_eq!(story.view(), before);
+}
+
+#[test]
+fn a_follower_copies_nothing_from_a_leader_whose_offsets_do_not_rise() {
+    let mut story = Story::new(2, 2, 5, 5);
+    story.fetched(5, 5, None, &[(5, 7, 1), (6, 8, 1)]);
+    assert!(matches!(story.out[..], [Effect::Mistrust { .. }]), "{:?}", story.out);
+    assert_eq!((story.view().fetch, story.view().next_offset), (None, Offset(5)));
+}
+
+#[test]
+fn a_follower_cuts_to_the_end_of_its_present_leader_and_tells_its_readers() {
+    let mut story = Story::new(2, 2, 5, 5);
+    story.step(Event::Watch { token: Token(1), kind: WatchKind::HighWatermark, offset: Offset(6) });
+    let range = |epoch| Event::LeaderRange { leader_epoch: LeaderEpoch(epoch), start: Offset(0), end: Offset(3) };
+    assert_eq!(story.step(range(0)).out, []);
+    let told = Effect::Fire { token: Token(1), why: Fired::Changed };
+    assert_eq!(story.step(range(1)).out, [Effect::Truncate { to: Offset(3) }, told]);
+}
+
+#[test]
+fn a_follower_that_lacks_the_epoch_of_the_leader_keeps_nothing_behind_its_end() {
+    for (own, leaders) in [(1, 0), (0, 1)] {
+        let mut story = Story::new(2, 2, 0, 0);
+        story.fetched(0, 0, None, &[(0, 4, own)]);
+        story.step(Event::Appended { end: Offset(5) }).out.clear();
+        story.fetched(5, 0, Some((leaders, 2)), &[]);
+        assert!(matches!(story.out[..], [Effect::Truncate { to }] if to <= Offset(2)), "{:?}", story.out);
+    }
+}
+
+#[test]
+fn a_follower_without_epochs_keeps_only_what_is_committed() {
+    let mut story = Story::new(2, 2, 0, 0);
+    story.fetched(0, 2, None, &[(0, 4, -1)]);
+    story.step(Event::Appended { end: Offset(5) }).out.clear();
+    assert_eq!(story.metadata(3, 2, 2, &[2, 3]).out, [Effect::Truncate { to: Offset(2) }]);
+    let cut = Event::Truncated { end: Offset(2), open: OpenTransactions::new() };
+    story.step(cut).metadata(3, 2, 3, &[3]);
+    assert_eq!(story.view().fetch.map(|position| position.offset), Some(Offset(2)));
+}
+
+#[test]
+fn the_first_outcome_of_a_partition_counts() {
+    let now = Now { mono: Monotonic(1), wall: Timestamp(0) };
+    let outcome = |error| crate::ProduceOutcome { error, base: Offset(0), log_start_offset: Offset(0) };
+    let mut gather = crate::ProduceGather::new(2, LAG);
+    for (part, error) in [(0, ErrorCode::None), (0, ErrorCode::NotLeaderOrFollower), (1, ErrorCode::CorruptMessage)] {
+        gather.finished(now, part, outcome(error));
+    }
+    assert!(gather.outcomes().map(|it| it.error).eq([ErrorCode::None, ErrorCode::CorruptMessage]));
+}
