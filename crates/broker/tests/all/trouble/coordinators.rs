@@ -153,7 +153,7 @@ fn batches_of_strangers_and_of_an_epoch_that_is_overtaken_are_refused() {
         let (_, producer) = rig.init(ID).await;
         let send = async |producer, epoch| rig.send(2, &transactional(id, producer, epoch), 13).await;
         let error = |response: Result<protocol::messages::ProduceResponse, _>| {
-            code(response.ok().expect("an answer").responses[0].partition_responses[0].error_code)
+            code(response.expect("an answer").responses[0].partition_responses[0].error_code)
         };
         // The second one arrives while the coordinator is asked about the first.
         let (_first, second) = (send(producer, 1).await, send(producer, 0).await);
