@@ -46,6 +46,9 @@ impl Unknown {
             Self::Level { level } if *level < MetadataVersion::OLDEST.level() => {
                 "raise it with the release of Kafka that wrote it: kafka-features upgrade --metadata 3.3"
             }
+            Self::Record { .. } => {
+                "either the disk has failed, or a newer release wrote it: run that, or one that is as new"
+            }
             _ => "a newer release wrote it: run that, or one that is as new",
         }
     }
