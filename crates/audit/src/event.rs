@@ -49,11 +49,14 @@ pub struct StampedFact {
     /// The `node.id` of the host; [`NodeId::NONE`] for a client, and for a twin that is not the node.
     pub node: NodeId,
     pub what: Fact,
+    /// Whether it is about a request to which the fault `force_error` responds, or about that response. No node's code
+    /// sees them.
+    pub is_forced: bool,
 }
 
 impl StampedFact {
     pub const fn new(after: u64, at_ns: u64, host: Arc<str>, node: NodeId, what: Fact) -> Self {
-        Self { after, at_ns, host, node, what }
+        Self { after, at_ns, host, node, what, is_forced: false }
     }
 }
 

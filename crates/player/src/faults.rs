@@ -17,7 +17,8 @@ use crate::timeline::{Active, Cue, Timeline, Todo};
 pub const TICK: Duration = Duration::from_millis(50);
 
 /// The faults that `heal` ends on a link.
-const OF_LINKS: &[&str] = &["cut", "slow_link", "loss", "flap", "delay_messages", "late_message", "lost_message"];
+const OF_LINKS: &[&str] =
+    &["cut", "slow_link", "loss", "flap", "delay_messages", "late_message", "lost_message", "force_error"];
 
 /// Begins the fault in this line, or lets it wait for its event.
 pub async fn begin_line<'a>(target: &mut impl Target<'a>, index: usize) {

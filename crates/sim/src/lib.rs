@@ -19,6 +19,7 @@ mod delayed_plants;
 mod ending;
 mod evidence;
 mod fail_fast;
+mod forced;
 mod fresh;
 mod gauges;
 mod goals;

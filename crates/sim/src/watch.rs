@@ -348,6 +348,7 @@ impl Watch {
         self.transcript.iter().for_each(|recorder| recorder.fact(fact.at.0, &host, &fact.what));
         let node = self.twins.node_on(&host, node);
         let mut stamped = StampedFact::new(fact.after, fact.at.0, host, node, fact.what);
+        stamped.is_forced = fact.is_forced;
         if stamped.what.message().is_some() {
             self.following_messages.iter().for_each(|index| self.checkers[*index].observe_fact(&stamped));
         } else {

@@ -32,4 +32,7 @@ pub struct FactEvent {
     pub host: HostId,
     /// What happened.
     pub what: Fact,
+    /// Whether it is about a request to which `force_error` responds, or about that response. The server's code sees
+    /// neither.
+    pub is_forced: bool,
 }

@@ -2,7 +2,8 @@
 
 use std::sync::Arc;
 
-use runtime::{Fact, Hindrance, Outgoing, Route, WireMessage};
+use bytes::Bytes;
+use runtime::{Fact, Frame, Hindrance, Outgoing, Route, WireMessage};
 
 use crate::event::FactEvent;
 use crate::fault::clock::ClockFault;
@@ -11,6 +12,7 @@ use crate::fault::process::ProcessFault;
 use crate::fault::registry::Fault;
 use crate::ids::HostId;
 use crate::inner::Inner;
+use crate::net::aim::Swap;
 use crate::net::conn::SocketState;
 use crate::net::ids::{ConnId, PipeId};
 use crate::time::Time;
@@ -21,9 +23,13 @@ const BUSY: u64 = 10_000_000;
 impl Inner {
     /// The subscriber sees the fact after the lock is released.
     pub fn report(&mut self, host: HostId, what: Fact) {
+        self.report_message(host, what, false);
+    }
+
+    fn report_message(&mut self, host: HostId, what: Fact, is_forced: bool) {
         if self.reports_facts {
             let at = Time(self.now);
-            self.out.facts.push(FactEvent { after: self.trace.events, at, host, what });
+            self.out.facts.push(FactEvent { after: self.trace.events, at, host, what, is_forced });
         }
     }
 
@@ -48,14 +54,40 @@ impl Inner {
         self.report(host, Fact::Hindered { by, begins });
     }
 
-    /// A process will write this message, which ends behind `end` bytes of the stream. Returns it, unless neither a
-    /// subscriber nor a fault may want it.
-    pub fn message_written(&mut self, id: PipeId, outgoing: &Outgoing<'_>, end: u64) -> Option<Arc<WireMessage>> {
+    /// A process will write this message, behind `at` bytes of the stream. Returns the number of bytes up to its end.
+    pub fn message_written(&mut self, id: PipeId, written: &Outgoing<'_>, at: u64) -> u64 {
+        let forced = self.force_response(id, written);
+        let mut outgoing = *written;
+        let mut instead = None;
+        if let Some((request, body, frame)) = &forced {
+            outgoing.frame = Frame { api: request.frame.api, is_answer: true, bytes: frame.len() };
+            (outgoing.version, outgoing.body) = (request.version, body);
+            instead = Some(frame.clone());
+        }
+        let message = self.wire_message(id, &outgoing);
+        if let Some(request) = message.as_ref().filter(|_| !outgoing.frame.is_answer) {
+            instead = self.force_request(id, request, outgoing.expects_response, at);
+        }
+        let end = at + instead.as_ref().map_or(written.frame.bytes, Bytes::len) as u64;
+        if let Some(conn) = self.net.get(id.conn) {
+            let pipe = &mut conn.pipes[id.side];
+            let (writer, is_forced) = (pipe.from, instead.is_some());
+            pipe.swaps.extend(instead.map(|instead| Swap { at, len: written.frame.bytes, instead }));
+            if let Some(message) = &message {
+                pipe.unread.push_back((end, Arc::clone(message), is_forced));
+                self.report_message(writer, Fact::MessageWritten(Arc::clone(message)), is_forced);
+            }
+        }
+        self.announced(id, outgoing.frame, message.as_ref(), at);
+        end
+    }
+
+    /// The message with its route and its request, unless neither a subscriber nor a fault may want it.
+    fn wire_message(&mut self, id: PipeId, outgoing: &Outgoing<'_>) -> Option<Arc<WireMessage>> {
         let is_wanted = self.reports_facts || !self.net.aims.is_empty();
         let conn = self.net.get(id.conn).filter(|_| is_wanted)?;
-        let writer = conn.pipes[id.side].from;
         let mut route = Route::default();
-        route.from = Arc::clone(&self.hosts[writer.index()].name);
+        route.from = Arc::clone(&self.hosts[conn.pipes[id.side].from.index()].name);
         route.to = Arc::clone(&self.hosts[conn.pipes[id.side].to.index()].name);
         route.connection = id.conn.number();
         route.port = conn.ends[1].port;
@@ -68,8 +100,6 @@ impl Inner {
         if outgoing.expects_response {
             conn.unanswered.push_back(Arc::clone(&message));
         }
-        conn.pipes[id.side].unread.push_back((end, Arc::clone(&message)));
-        self.report(writer, Fact::MessageWritten(Arc::clone(&message)));
         Some(message)
     }
 
@@ -80,7 +110,8 @@ impl Inner {
         };
         if let Some(request) = conn.unanswered.front().filter(|it| it.read_ns.get().is_some()).cloned() {
             let server = conn.ends[1].host;
-            self.report(server, Fact::RequestAbandoned(request));
+            let is_forced = conn.forced.front().is_some_and(|it| Arc::ptr_eq(&it.request, &request));
+            self.report_message(server, Fact::RequestAbandoned(request), is_forced);
         }
     }
 
@@ -89,12 +120,12 @@ impl Inner {
         let Some(conn) = self.net.get(id.conn) else { return };
         conn.pipes[id.side].read += bytes as u64;
         while let Some(pipe) = self.net.get(id.conn).map(|conn| &mut conn.pipes[id.side])
-            && pipe.unread.front().is_some_and(|(end, _)| *end <= pipe.read)
-            && let Some((_, message)) = pipe.unread.pop_front()
+            && pipe.unread.front().is_some_and(|(end, ..)| *end <= pipe.read)
+            && let Some((_, message, is_forced)) = pipe.unread.pop_front()
         {
             let reader = pipe.to;
             message.read_ns.get_or_init(|| self.now);
-            self.report(reader, Fact::MessageRead(message));
+            self.report_message(reader, Fact::MessageRead(message), is_forced);
         }
     }
 }

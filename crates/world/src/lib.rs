@@ -53,7 +53,7 @@ pub use crate::{
         disk::{DiskFault, Drive},
         network::{Link, MessageKind, Messages, NetworkFault, ResetOf},
         process::ProcessFault,
-        refinement::{Chooser, Refinement},
+        refinement::{Chooser, Forcing, Refinement, Respond, StandIn, StandInFor},
         registry::{Fault, FaultReport},
         vocabulary::{By, VOCABULARY, Word},
     },

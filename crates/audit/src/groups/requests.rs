@@ -64,6 +64,7 @@ impl Requests {
 
     pub fn observe(&mut self, fact: &StampedFact, begun: &Begun) {
         match &fact.what {
+            _ if fact.is_forced => {}
             Fact::MessageRead(request) if !request.frame.is_answer => {
                 self.count_deleting(request, 1);
                 self.arrived(request, fact.at_ns, begun);

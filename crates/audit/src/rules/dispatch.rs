@@ -17,7 +17,7 @@ use crate::rules::exchange::Exchange;
 use crate::rules::groups::classic::Classic;
 use crate::rules::groups::offsets as group_offsets;
 use crate::rules::groups::state::{Group, Groups};
-use crate::rules::judge::{Judge, Overdue, Tallies};
+use crate::rules::judge::{Judge, Overdue, Promise, Tallies};
 use crate::rules::model::cluster::Cluster;
 use crate::rules::model::limits::SECOND;
 use crate::rules::model::log::{self, Written};
@@ -90,6 +90,9 @@ impl Dispatcher {
     }
 
     pub fn observe_fact(&mut self, fact: &StampedFact) {
+        if fact.is_forced {
+            return self.pass_over(fact);
+        }
         match &fact.what {
             Fact::MessageWritten(message) if message.frame.is_answer => drop(self.answered(fact, message)),
             Fact::MessageRead(message) if message.frame.is_answer => self.connections.read(message, fact.at_ns),
@@ -109,6 +112,18 @@ impl Dispatcher {
         }
         if let Some(judge) = judge((&self.cluster, &self.tallies), fact.node, fact.at_ns, fact) {
             self.rules.observe_fact(&judge, &fact.what);
+        }
+    }
+
+    /// A forced response is not the node's, but those behind it on its connection wait for it all the same.
+    fn pass_over(&mut self, fact: &StampedFact) {
+        match &fact.what {
+            Fact::MessageWritten(message) if message.frame.is_answer => {
+                self.connections.written(message);
+                self.tallies.get_mut()[Promise::Valid as usize].excuse(1, "a fault forced the response");
+            }
+            Fact::MessageRead(message) if message.frame.is_answer => self.connections.read(message, fact.at_ns),
+            _ => {}
         }
     }
 

@@ -165,9 +165,12 @@ impl<'a> Story<'a> {
             _ => false,
         });
         if let Some(event @ Stamped { what: Observation::FaultStruck { label, what }, .. }) = message {
-            let is_lost = self.faults.iter().any(|span| span.label == *label && span.kind == "lost_message");
+            let text = match self.faults.iter().find(|span| span.label == *label).map(|span| span.kind.as_str()) {
+                Some("force_error") => format!("force_error refuses {what}"),
+                Some("lost_message") => format!("{what} is lost"),
+                _ => format!("{what} is delayed"),
+            };
             self.faults.retain(|span| span.label != *label);
-            let text = format!("{what} is {}", if is_lost { "lost" } else { "delayed" });
             self.add(StoryRow { text, ..row(event) });
         }
         let end = self.last(&|story, event| {

@@ -1,6 +1,6 @@
 //! Plans with fewer, shorter and plainer faults.
 
-use scenario::{Action, At, Details, FaultLine, Scenario};
+use scenario::{Action, At, FaultLine, Scenario};
 
 use super::case::{Case, SECOND, due, renamed};
 
@@ -57,7 +57,9 @@ pub fn shorter(case: &Case) -> Vec<Scenario> {
 
 /// One fault is not narrowed to some messages or files, and holds none until a state.
 pub fn without_details(case: &Case) -> Vec<Scenario> {
-    let without = |fault: &FaultLine| case.with(|plan| plan.set_details(fault.label.clone(), Details::default()));
+    let without = |fault: &FaultLine| {
+        case.with(|plan| plan.set_details(fault.label.clone(), case.plan.details(&fault.label).essential()))
+    };
     case.plan.faults.iter().map(without).collect()
 }
 

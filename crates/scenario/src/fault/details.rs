@@ -6,6 +6,7 @@ use crate::diagnostic::{Problems, Source, Spanned, code};
 use crate::document::Fields;
 use crate::fault::content::{Content, WITH_PARTITIONS};
 use crate::fault::disk;
+use crate::fault::forced::{self, ForcedError};
 use crate::fault::message::MessageTerm;
 use crate::fault::until::{self, Until};
 use crate::term;
@@ -26,10 +27,18 @@ pub struct Details {
     pub files: Option<String>,
     /// `unclean`: partitions without a leader get one that is not in sync.
     pub unclean: bool,
+    /// `code` and `times` of `force_error`.
+    pub forced: Option<ForcedError>,
 }
 
 impl Details {
-    pub(crate) const NONE: Self = Self { with: None, of: None, until: None, files: None, unclean: false };
+    pub(crate) const NONE: Self = Self { with: None, of: None, until: None, files: None, unclean: false, forced: None };
+
+    /// Only the keys without which the fault would be another one.
+    #[must_use]
+    pub fn essential(&self) -> Self {
+        Self { forced: self.forced, ..Self::NONE }
+    }
 
     /// The keys in the form of a scenario.
     pub(crate) fn arguments(&self) -> impl Iterator<Item = String> {
@@ -40,7 +49,9 @@ impl Details {
             ("files", self.files.clone()),
         ];
         let texts = texts.into_iter().filter_map(|(key, text)| Some(format!("{key} = {}", quoted(&text?))));
-        texts.chain(self.unclean.then(|| "unclean = true".to_owned()))
+        texts
+            .chain(self.unclean.then(|| "unclean = true".to_owned()))
+            .chain(self.forced.into_iter().flat_map(ForcedError::arguments))
     }
 }
 
@@ -54,7 +65,10 @@ pub(super) fn read(
 ) -> Details {
     let mut details = Details::default();
     match word {
-        "late_message" | "lost_message" => {
+        "late_message" | "lost_message" | forced::WORD => {
+            if word == forced::WORD {
+                details.forced = forced::read(messages, fields, problems);
+            }
             let with = fields.word("with", Content::WORDS, &[], problems);
             details.of = fields.read("of", problems, source, partition);
             if word == "late_message" {

@@ -61,6 +61,19 @@ pub(super) fn read(text: &str) -> Result<MessageTerm, Refusal> {
         let refusal = Refusal::new(code::BAD_TERM, 0..text.len(), format!("`{text}` names no messages"));
         return Err(refusal.label("like `Fetch requests b2 -> b1`, `AlterPartition answers controller -> b2`"));
     };
+    around(text, way, answers)
+}
+
+/// Reads a term in which the word `requests` may be left out: `Produce app-1 -> b1`.
+pub(super) fn read_short(text: &str) -> Result<MessageTerm, Refusal> {
+    let first = word_at(text, 0);
+    let end = text.find('}').filter(|_| text[first.clone()].starts_with('{')).map_or(first.end, |at| at + 1);
+    let (way, answers) = way(text).unwrap_or((end..end, false));
+    around(text, way, answers)
+}
+
+/// Reads the APIs before the word for the way, and the link behind it.
+fn around(text: &str, way: Range<usize>, answers: bool) -> Result<MessageTerm, Refusal> {
     let link = term::link(&text[way.end..]).map_err(|refusal| refusal.shifted(way.end))?;
     let first = word_at(text, 0);
     let controller = &text[first.clone()] == CONTROLLER;
@@ -158,7 +171,7 @@ mod tests {
     proptest! {
         #[test]
         fn no_text_makes_the_reader_panic(text in "(Fetch|controller|\\{|\\PC{0,3}){0,3} ?(requests|answers)?\\PC{0,6}") {
-            let _ = read(&text);
+            let _ = (read(&text), read_short(&text));
         }
     }
 }

@@ -9,6 +9,8 @@ mod clock;
 mod content;
 mod details;
 mod disk;
+mod error_codes;
+mod forced;
 mod message;
 mod network;
 mod process;
@@ -31,6 +33,8 @@ pub use content::Content;
 pub(crate) use content::WITH_PARTITIONS;
 pub use details::Details;
 pub use disk::{DiskAction, Slower};
+pub use error_codes::forced_errors;
+pub use forced::ForcedError;
 pub use message::MessageTerm;
 pub use network::NetworkAction;
 pub use process::ProcessAction;
@@ -244,7 +248,7 @@ pub fn read(node: &TomlNode, problems: &mut Problems, source: &Source) -> Option
     let mut fields = Fields::new("a fault", node.span.clone(), entries);
     let at = fields.read("at", problems, source, read_at_term);
     let at = fields.require("at", at, problems);
-    let on = trigger::read(&mut fields, problems, source);
+    let on = trigger::read(fields.has(forced::WORD), &mut fields, problems, source);
     let label = fields.text("label", problems).map(|label| label.value.to_owned());
 
     let within_budget = fields.boolean("within_budget", problems);

@@ -1,11 +1,14 @@
 //! Faults of links and connections.
 
+use world::Messages;
+
 use crate::diagnostic::{Problems, Source, Spanned, code};
 use crate::document::{Fields, TomlValue, duration};
+use crate::fault::forced;
 use crate::fault::message::{self, MessageTerm};
 use crate::fault::target::{Target, hosts, one, share};
 use crate::term::{self, LinkTerm, NodeTerm};
-use crate::units::{show_duration, show_share};
+use crate::units::{Refusal, show_duration, show_share};
 
 pub(super) const WORDS: &[&str] = &[
     "cut",
@@ -20,6 +23,7 @@ pub(super) const WORDS: &[&str] = &[
     "hang",
     "late_message",
     "lost_message",
+    forced::WORD,
 ];
 
 /// What happens to links.
@@ -78,7 +82,8 @@ pub enum NetworkAction {
         /// The delay, in ns.
         by: u64,
     },
-    /// Messages are lost together with their connections.
+    /// Messages are lost together with their connections. With [`Messages::FORCED`] as `nth` it is `force_error`: they
+    /// get the error of its [`Details`](crate::Details).
     LostMessage {
         of: MessageTerm,
         /// Only one of them, counted from 1.
@@ -100,6 +105,7 @@ impl NetworkAction {
             Self::Swizzle(_) => "swizzle",
             Self::Hang(_) => "hang",
             Self::LateMessage { .. } => "late_message",
+            Self::LostMessage { nth: Messages::FORCED, .. } => forced::WORD,
             Self::LostMessage { .. } => "lost_message",
         }
     }
@@ -158,7 +164,8 @@ impl NetworkAction {
             | Self::ResetHosts(_)
             | Self::RefuseConnections(_)
             | Self::Swizzle(_)
-            | Self::Hang(_) => Vec::new(),
+            | Self::Hang(_)
+            | Self::LostMessage { nth: Messages::FORCED, .. } => Vec::new(),
             Self::LateMessage { nth, by, .. } => {
                 let nth = nth.map(|nth| format!("nth = {nth}"));
                 nth.into_iter().chain([format!("by = \"{}\"", show_duration(*by))]).collect()
@@ -237,6 +244,10 @@ pub(super) fn read(
             let (of, nth) = messages(name, fields, problems, source)?;
             NetworkAction::LostMessage { of, nth }
         }
+        forced::WORD => NetworkAction::LostMessage {
+            of: term_of(name, fields, problems, source, forced::requests)?,
+            nth: Messages::FORCED,
+        },
         "swizzle" => {
             let list = hosts(name, fields, problems, source)?;
             if !fields.has("for") {
@@ -260,12 +271,24 @@ fn messages(
 ) -> Option<(MessageTerm, Option<u64>)> {
     let has_nth = fields.has("nth");
     let nth = fields.integer("nth", 1..=1_000_000, problems).and_then(|nth| u64::try_from(nth.value).ok());
-    let mut of = fields.read(name, problems, source, message::read)?;
-    of.value.link.span = of.span;
+    let of = term_of(name, fields, problems, source, message::read)?;
     if has_nth && nth.is_none() {
         return None;
     }
-    Some((of.value, nth.or(if fields.has("for") { None } else { Some(1) })))
+    Some((of, nth.or(if fields.has("for") { None } else { Some(1) })))
+}
+
+/// Reads a message term, and gives its link a place.
+fn term_of(
+    name: &'static str,
+    fields: &mut Fields<'_>,
+    problems: &mut Problems,
+    source: &Source,
+    read: fn(&str) -> Result<MessageTerm, Refusal>,
+) -> Option<MessageTerm> {
+    let mut of = fields.read(name, problems, source, read)?;
+    of.value.link.span = of.span;
+    Some(of.value)
 }
 
 /// Reads a duration that is required and not 0.

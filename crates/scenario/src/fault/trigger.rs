@@ -53,15 +53,25 @@ impl Trigger {
     }
 }
 
-/// Reads `on` and the keys that go with it.
-pub(super) fn read(fields: &mut Fields<'_>, problems: &mut Problems, source: &Source) -> Option<Trigger> {
+/// Reads `times`.
+pub(super) fn times(fields: &mut Fields<'_>, problems: &mut Problems) -> Option<Spanned<i64>> {
+    fields.integer("times", 1..=1_000, problems)
+}
+
+/// Reads `on` and the keys that go with it. If `is_once`, the fault follows one event, and `times` is its own key.
+pub(super) fn read(
+    is_once: bool,
+    fields: &mut Fields<'_>,
+    problems: &mut Problems,
+    source: &Source,
+) -> Option<Trigger> {
     let event = fields.read("on", problems, source, event);
     let count = |found: Option<Spanned<i64>>| found.and_then(|found| u32::try_from(found.value).ok());
     let skip = count(fields.integer("skip", 0..=1_000_000, problems));
-    let times = count(fields.integer("times", 1..=1_000, problems));
+    let times = if is_once { None } else { count(times(fields, problems)) };
     let wait = duration(fields, "wait", problems, source);
     if !fields.has("on") {
-        for key in ["skip", "times", "wait"] {
+        for key in ["skip", "times", "wait"].into_iter().filter(|key| !is_once || *key != "times") {
             if let Some(entry) = fields.get(key) {
                 problems
                     .error(

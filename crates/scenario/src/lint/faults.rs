@@ -4,7 +4,7 @@ use std::ops::Range;
 
 use crate::diagnostic::{Spanned, Suggest, code};
 use crate::document::within;
-use crate::fault::{Action, At, Awaited, FaultLine, Heal, ProcessAction, TriggerEvent};
+use crate::fault::{Action, At, Awaited, FaultLine, Heal, ProcessAction, Target, TriggerEvent};
 use crate::lint::context::{Lint, terms};
 use crate::reach::EventTerm;
 use crate::term::NodeTerm;
@@ -73,6 +73,7 @@ impl Lint<'_> {
         }
         self.follows(fault);
         self.details(fault);
+        self.forced(fault);
         self.identity(fault);
         self.administered(fault);
     }
@@ -103,7 +104,7 @@ impl Lint<'_> {
                     Some(other) if other.action.before_link().is_empty() => {
                         self.problems
                             .error(code::NOT_TOGETHER, place, format!("`{label}` strikes no messages"))
-                            .label("only `late_message` and `lost_message` do");
+                            .label("only `late_message`, `lost_message` and `force_error` do");
                     }
                     Some(_) => {}
                 }
@@ -132,6 +133,27 @@ impl Lint<'_> {
                 self.partition(topic, *partition, self.inside(span, topic));
             }
             _ => {}
+        }
+    }
+
+    /// Checks whose requests get forced errors.
+    fn forced(&mut self, fault: &FaultLine) {
+        let (Target::Link(link), Some(_)) = (fault.action.target(), self.scenario.details(&fault.label).forced) else {
+            return;
+        };
+        for sender in &link.value.from {
+            let load =
+                self.scenario.client_on(&sender.to_string()).map(|(load, _)| &self.scenario.loads[usize::from(load)]);
+            let why = match sender {
+                _ if load.is_some_and(|load| load.habits.shape.unusual.is_some()) => {
+                    "an unusual load judges the brokers' responses"
+                }
+                NodeTerm::Host(host) if !self.scenario.cluster.hosts().contains(host) => continue,
+                _ => "only clients can: `Produce app-1 -> leader(orders/0)`",
+            };
+            self.problems
+                .error(code::NOT_TOGETHER, link.span.clone(), format!("`{sender}` cannot get a forced error"))
+                .label(why);
         }
     }
 

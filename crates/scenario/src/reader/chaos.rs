@@ -9,7 +9,10 @@ use crate::reader::timeline::KEEP_WORDS;
 use crate::{fault, units};
 
 /// Words of `faults` that no seed may draw, and why.
-pub const NOT_RANDOM: &[(&str, &str)] = &[("heal", "`for`, `restart_after` and `heal_at_end` say when a fault ends")];
+pub const NOT_RANDOM: &[(&str, &str)] = &[
+    ("heal", "`for`, `restart_after` and `heal_at_end` say when a fault ends"),
+    ("force_error", "which errors a client must survive is for its scenario to say"),
+];
 
 /// Reads `[chaos]` and its `keep`, which belongs to the scenario.
 pub(super) fn read(

@@ -16,6 +16,7 @@ use world::{
     ResetOf,
 };
 
+use crate::forced;
 use crate::timeline::driver::Driver;
 use crate::timeline::state::Applied;
 
@@ -60,6 +61,7 @@ impl Driver<'_> {
         let details = self.timeline.grown.details(&line.label);
         let mut refinement = Refinement::default();
         refinement.chooses = self.chooser(details);
+        refinement.forces = details.forced.map(forced::forcing);
         refinement.files = details.files.as_deref().map(Glob::new);
         if let (Some(until), Action::Network(NetworkAction::LateMessage { by, .. })) = (&details.until, &line.action) {
             refinement.holds = true;

@@ -75,4 +75,5 @@ pub const VOCABULARY: &[Word] = &[
     word("lost_message", By::World),
     word("add_partitions", By::Administrator),
     word("upgrade", By::Administrator),
+    word("force_error", By::World),
 ];

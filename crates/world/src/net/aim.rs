@@ -2,10 +2,11 @@
 
 use std::sync::Arc;
 
+use bytes::Bytes;
 use runtime::{Frame, WireMessage};
 
 use crate::fault::network::Messages;
-use crate::fault::refinement::Chooser;
+use crate::fault::refinement::{Chooser, Forcing, Respond};
 use crate::ids::{FaultId, HostId};
 
 /// A fault that waits for frames.
@@ -13,10 +14,20 @@ pub(crate) struct Aim {
     pub fault: FaultId,
     pub of: Messages,
     pub chooses: Option<Chooser>,
+    pub forces: Option<Forcing>,
     pub pairs: Vec<(HostId, HostId)>,
     pub blow: Blow,
     /// How many of these frames there were.
     pub seen: u64,
+}
+
+impl Aim {
+    /// Whether it waits for this frame, which goes between these hosts on a connection to this port.
+    pub fn is_at(&self, way: (HostId, HostId), port: u16, frame: Frame, message: Option<&WireMessage>) -> bool {
+        self.pairs.contains(&way)
+            && self.of.has(frame, port)
+            && self.chooses.as_ref().is_none_or(|chooses| message.is_some_and(chooses))
+    }
 }
 
 /// What happens to a frame.
@@ -39,4 +50,20 @@ pub(crate) struct Mark {
     pub frame: Frame,
     /// Its content, if the writer has announced that.
     pub message: Option<Arc<WireMessage>>,
+}
+
+/// A request to which `force_error` responds, once the server has responded to its stand-in.
+pub(crate) struct Forced {
+    pub request: Arc<WireMessage>,
+    pub fault: FaultId,
+    pub error: &'static str,
+    pub respond: Respond,
+}
+
+/// Bytes that a process will write, and those that travel in their place.
+pub(crate) struct Swap {
+    /// The number of bytes that travel before them.
+    pub at: u64,
+    pub len: usize,
+    pub instead: Bytes,
 }

@@ -8,6 +8,7 @@ use runtime::WireMessage;
 
 use crate::heap::Key;
 use crate::ids::HostId;
+use crate::net::aim::Forced;
 use crate::net::pipe::Pipe;
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -64,11 +65,20 @@ pub(crate) struct Conn {
     pub handshake: Option<Key>,
     /// Requests whose responses have not been written.
     pub unanswered: VecDeque<Arc<WireMessage>>,
+    /// Those of them to which `force_error` responds.
+    pub forced: VecDeque<Forced>,
 }
 
 impl Conn {
     pub fn new(client: Socket, server: Socket, listener: u64) -> Self {
         let pipes = [Pipe::new(client.host, server.host), Pipe::new(server.host, client.host)];
-        Self { ends: [client, server], pipes, listener, handshake: None, unanswered: VecDeque::new() }
+        Self {
+            ends: [client, server],
+            pipes,
+            listener,
+            handshake: None,
+            unanswered: VecDeque::new(),
+            forced: VecDeque::new(),
+        }
     }
 }

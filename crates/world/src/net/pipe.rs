@@ -8,11 +8,12 @@ use std::sync::Arc;
 use std::task::Waker;
 
 use bytes::Bytes;
+use protocol::Chunks;
 use runtime::WireMessage;
 
 use crate::heap::Key;
 use crate::ids::HostId;
-use crate::net::aim::Mark;
+use crate::net::aim::{Mark, Swap};
 
 /// A piece of data on its way. An empty one is the FIN.
 pub(crate) struct Flight {
@@ -64,8 +65,10 @@ pub(crate) struct Pipe {
     pub sent: u64,
     /// Frames in `unsent`, or behind it, that a fault strikes, in order.
     pub marks: VecDeque<Mark>,
-    /// Messages that have not been read whole, each with the number of bytes up to its end.
-    pub unread: VecDeque<(u64, Arc<WireMessage>)>,
+    /// Frames that were announced and not written yet, and do not travel as they are; in order.
+    pub swaps: VecDeque<Swap>,
+    /// Messages that have not been read whole, each with the number of bytes up to its end, and whether it is forced.
+    pub unread: VecDeque<(u64, Arc<WireMessage>, bool)>,
     /// The number of bytes that were read.
     pub read: u64,
     pub fin: Fin,
@@ -99,6 +102,7 @@ impl Pipe {
             unsent: VecDeque::new(),
             sent: 0,
             marks: VecDeque::new(),
+            swaps: VecDeque::new(),
             unread: VecDeque::new(),
             read: 0,
             fin: Fin::No,
@@ -120,8 +124,31 @@ impl Pipe {
         }
     }
 
+    /// Carries out the swaps that lie in `list`, which is what the process writes next.
+    fn swap(&mut self, list: &mut VecDeque<Bytes>) {
+        let size = |pieces: &VecDeque<Bytes>| pieces.iter().map(Bytes::len).sum::<usize>() as u64;
+        while let Some(swap) = self.swaps.front_mut() {
+            let before = swap.at.saturating_sub(self.sent + size(&self.unsent));
+            if before >= size(list) {
+                return;
+            }
+            let mut rest: Chunks = list.drain(..).collect();
+            list.extend(rest.split_to(before as usize));
+            swap.at += swap.instead.len() as u64;
+            list.push_back(std::mem::take(&mut swap.instead));
+            let dropped = swap.len.min(rest.len());
+            rest.advance(dropped);
+            list.extend(rest);
+            swap.len -= dropped;
+            if swap.len == 0 {
+                self.swaps.pop_front();
+            }
+        }
+    }
+
     /// Takes pieces from `list` as far as the window has room, and returns the number of bytes.
     pub fn accept(&mut self, now: u64, window: usize, list: &mut VecDeque<Bytes>) -> usize {
+        self.swap(list);
         while let Some(&(at, bytes)) = self.credits.front()
             && at <= now
         {

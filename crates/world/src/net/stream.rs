@@ -49,7 +49,7 @@ impl Drop for Reader {
 struct Writer {
     world: World,
     pipe: PipeId,
-    /// The bytes of all frames that were announced.
+    /// The bytes that travel for all frames that were announced.
     announced: u64,
 }
 
@@ -80,15 +80,10 @@ impl RawWriter for Writer {
     }
 
     fn announce_message(&mut self, outgoing: &Outgoing<'_>) {
-        let at = self.announced;
-        self.announced += outgoing.frame.bytes as u64;
         let body = outgoing.body.has_files().then(|| part::in_memory(outgoing.body));
         let mut outgoing = *outgoing;
         outgoing.body = body.as_ref().unwrap_or(outgoing.body);
-        self.world.with(|inner| {
-            let message = inner.message_written(self.pipe, &outgoing, self.announced);
-            inner.announced(self.pipe, outgoing.frame, message.as_ref(), at);
-        });
+        self.announced = self.world.with(|inner| inner.message_written(self.pipe, &outgoing, self.announced));
     }
 
     fn shutdown(&mut self) {

@@ -8,7 +8,7 @@ use std::sync::Arc;
 
 use runtime::{Fact, Frame, Observation, WireMessage, cause::Cause};
 
-use crate::ids::HostId;
+use crate::ids::{FaultId, HostId};
 use crate::inner::Inner;
 use crate::net::aim::{Blow, Mark};
 use crate::net::ids::PipeId;
@@ -30,10 +30,7 @@ impl Inner {
             let port = conn.ends[1].port;
             let pipe = &mut conn.pipes[id.side];
             for aim in &mut aims {
-                if !aim.pairs.contains(&(pipe.from, pipe.to)) || !aim.of.has(frame, port) {
-                    continue;
-                }
-                if aim.chooses.as_ref().is_some_and(|chooses| !message.is_some_and(|message| chooses(message))) {
+                if !aim.is_at((pipe.from, pipe.to), port, frame, message.map(|message| &**message)) {
                     continue;
                 }
                 aim.seen += 1;
@@ -53,13 +50,19 @@ impl Inner {
 
     /// A marked frame leaves.
     pub fn struck(&mut self, mark: &Mark, from: HostId, to: HostId) {
-        self.faults.hit(mark.fault);
-        let label = self.faults.label(mark.fault).to_owned();
         let way = if mark.frame.is_answer { "answer" } else { "request" };
         let what = format!("{} {way} {} -> {}", mark.frame.api, self.host(from).name, self.host(to).name);
         if let (Blow::Held(_), Some(message)) = (mark.blow, &mark.message) {
-            self.report(from, Fact::MessageHeld { label: label.clone(), message: Arc::clone(message) });
+            let label = self.faults.label(mark.fault).to_owned();
+            self.report(from, Fact::MessageHeld { label, message: Arc::clone(message) });
         }
+        self.count_strike(mark.fault, what);
+    }
+
+    /// Counts and reports that a fault has struck the message which `what` describes.
+    pub fn count_strike(&mut self, fault: FaultId, what: String) {
+        self.faults.hit(fault);
+        let label = self.faults.label(fault).to_owned();
         self.observe(None, Cause(self.current), Observation::FaultStruck { label, what });
     }
 }

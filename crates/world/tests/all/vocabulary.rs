@@ -54,6 +54,7 @@ fn network() -> impl Iterator<Item = Fault> {
         NetworkFault::Hang(host),
         NetworkFault::LateMessage { of: of(), by: Duration::from_secs(1) },
         NetworkFault::LostMessage(of()),
+        NetworkFault::LostMessage(Messages { nth: Messages::FORCED, ..of() }),
     ];
     faults.into_iter().map(|fault| match fault {
         NetworkFault::Cut(_) | NetworkFault::Isolate(_) | NetworkFault::SlowLink { .. } => fault.into(),

@@ -79,6 +79,8 @@ pub struct Lab {
     pub node: i32,
     /// That of its messages, if it is not the newest.
     pub version: Option<i16>,
+    /// Whether a fault forces its responses.
+    pub is_forced: bool,
 }
 
 impl Lab {
@@ -88,7 +90,7 @@ impl Lab {
         dispatcher.cluster.voters = ids(&[1, 2, 3]);
         let number = |name: &str| if name.contains("linger") { 0 } else { TIMEOUT.cast_signed() };
         dispatcher.cluster.limits.insert(NodeId(1), Limits::new(number, true));
-        let mut lab = Self { dispatcher, now_ns: 10_000 * MILLISECOND, node: 1, version: None };
+        let mut lab = Self { dispatcher, now_ns: 10_000 * MILLISECOND, node: 1, version: None, is_forced: false };
         lab.event(Observation::ProcessStarted);
         lab.event(Observation::ReplicaAssigned { partition: partition(ORDERS), topic_id: ORDERS_ID });
         lab
@@ -103,7 +105,8 @@ impl Lab {
     pub fn fact(&mut self, what: Fact) {
         self.now_ns += 1_000;
         let host = format!("b{}", self.node).into();
-        self.dispatcher.observe_fact(&StampedFact::new(1, self.now_ns, host, NodeId(self.node), what));
+        let fact = StampedFact::new(1, self.now_ns, host, NodeId(self.node), what);
+        self.dispatcher.observe_fact(&StampedFact { is_forced: self.is_forced, ..fact });
     }
 
     /// Lets time pass, and then the rules look for what is overdue.

@@ -19,6 +19,17 @@ fn produce(acks: i16, epoch: i16, error: ErrorCode) -> (ProduceRequest, ProduceR
 }
 
 #[test]
+fn only_a_forced_response_is_passed_over() {
+    rule("a Produce request timed out before its timeout", |lab, wrong| {
+        lab.orders(0);
+        for is_forced in [true, !wrong] {
+            lab.is_forced = is_forced;
+            lab.call(produce(-1, 0, ErrorCode::RequestTimedOut));
+        }
+    });
+}
+
+#[test]
 fn a_batch_is_acknowledged_when_it_is_safe() {
     rule("a batch was acknowledged before the leader had written it", |lab, wrong| {
         lab.orders(pick(wrong, 0, 1));

@@ -7,6 +7,7 @@ mod clock;
 mod disk;
 mod events;
 mod figures;
+mod forced;
 mod held;
 mod limits;
 mod loads;

@@ -5,7 +5,7 @@
 use runtime::{Observation, cause::Cause};
 
 use crate::fault::network::{Link, Messages, NetworkFault, Plan, ResetOf, Steps};
-use crate::fault::refinement::{Chooser, Refinement};
+use crate::fault::refinement::Refinement;
 use crate::heap::Scheduled;
 use crate::ids::{FaultId, HostId};
 use crate::inner::Inner;
@@ -109,15 +109,15 @@ impl Inner {
             }
             NetworkFault::LateMessage { of, by } => {
                 let blow = if refinement.holds { Blow::Held(nanos(by)) } else { Blow::Late(nanos(by)) };
-                self.aim(id, of, refinement.chooses, blow);
+                self.aim(id, of, refinement, blow);
             }
-            NetworkFault::LostMessage(of) => self.aim(id, of, refinement.chooses, Blow::Lost),
+            NetworkFault::LostMessage(of) => self.aim(id, of, refinement, Blow::Lost),
         }
     }
 
-    fn aim(&mut self, fault: FaultId, of: Messages, chooses: Option<Chooser>, blow: Blow) {
+    fn aim(&mut self, fault: FaultId, of: Messages, Refinement { chooses, forces, .. }: Refinement, blow: Blow) {
         let pairs = of.link.pairs();
-        self.net.aims.push(Aim { fault, of, chooses, pairs, blow, seen: 0 });
+        self.net.aims.push(Aim { fault, of, chooses, forces, pairs, blow, seen: 0 });
     }
 
     /// Draws when each host is cut off and when it is restored.

@@ -1,0 +1,75 @@
+//! Responds to requests in the place of a server: the fault `force_error`.
+//!
+//! The server reads a [`StandIn`] instead of the request, and the client reads the forced response instead of the
+//! response to that. So the server's code knows nothing of the fault, the response keeps its place among those of its
+//! connection, and a server that is down or paused gives none. Facts show the two messages that the client knows.
+
+use std::sync::Arc;
+
+use bytes::{BufMut, Bytes, BytesMut};
+use protocol::Chunks;
+use runtime::{Outgoing, WireMessage};
+
+use crate::fault::refinement::StandIn;
+use crate::inner::Inner;
+use crate::net::aim::{Blow, Forced, Mark};
+use crate::net::ids::PipeId;
+
+impl Inner {
+    /// A client will write this request behind `at` bytes. Returns the frame that travels instead, if a fault forces
+    /// its response. A request that expects none is lost with its connection, which Kafka closes for an error.
+    pub fn force_request(
+        &mut self,
+        id: PipeId,
+        request: &Arc<WireMessage>,
+        is_awaited: bool,
+        at: u64,
+    ) -> Option<Bytes> {
+        let conn = self.net.conns[id.conn.slot()].get(id.conn)?;
+        let pipe = &mut conn.pipes[id.side];
+        let (fault, error, stand_in) = self.net.aims.iter_mut().find_map(|aim| {
+            let is_left = aim.forces.as_ref()?.times != Some(0);
+            let is_meant = is_left && aim.is_at((pipe.from, pipe.to), request.route.port, request.frame, Some(request));
+            let forcing = aim.forces.as_mut().filter(|_| is_meant)?;
+            let stand_in = (forcing.stand_in)(request)?;
+            forcing.times = forcing.times.map(|times| times - 1);
+            Some((aim.fault, forcing.error, stand_in))
+        })?;
+        if !is_awaited {
+            pipe.marks.push_back(Mark { at, fault, blow: Blow::Lost, frame: request.frame, message: None });
+            return None;
+        }
+        let StandIn { api, version, body, respond } = stand_in;
+        conn.forced.push_back(Forced { request: Arc::clone(request), fault, error, respond });
+        let no_client_id = -1;
+        Some(frame(api.request_header_version(version) >= 2, &body, |header| {
+            header.put_i16(api.code());
+            header.put_i16(version);
+            header.put_i32(request.correlation_id);
+            header.put_i16(no_client_id);
+        }))
+    }
+
+    /// A server will write this response. If that is for a stand-in, returns the request that it stood for, and the body
+    /// and the frame of the forced response.
+    pub fn force_response(&mut self, id: PipeId, response: &Outgoing<'_>) -> Option<(Arc<WireMessage>, Chunks, Bytes)> {
+        let forced = &mut self.net.get(id.conn)?.forced;
+        forced.front().filter(|it| response.frame.is_answer && it.request.correlation_id == response.correlation_id)?;
+        let Forced { request, fault, error, respond } = forced.pop_front()?;
+        let (api, route) = (request.frame.api, &request.route);
+        self.count_strike(fault, format!("{api} request {} -> {} with {error}", route.from, route.to));
+        let body = respond(response.body);
+        let has_tags = api.response_header_version(request.version) >= 1;
+        let frame = frame(has_tags, &body, |header| header.put_i32(request.correlation_id));
+        Some((request, body, frame))
+    }
+}
+
+/// A size, a header with or without tagged fields, and a body.
+fn frame(has_tags: bool, body: &Chunks, write_header: impl FnOnce(&mut BytesMut)) -> Bytes {
+    let mut rest = BytesMut::new();
+    write_header(&mut rest);
+    rest.put_bytes(0, has_tags.into());
+    body.iter().for_each(|piece| rest.put_slice(piece));
+    [&(rest.len() as u32).to_be_bytes(), &rest[..]].concat().into()
+}
