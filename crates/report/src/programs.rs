@@ -2,8 +2,6 @@
 
 use serde::{Deserialize, Serialize};
 
-use crate::result::CheckRow;
-
 /// One program of the user.
 #[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
 #[non_exhaustive]
@@ -119,11 +117,4 @@ pub enum Commits {
     Directly,
     /// With TxnOffsetCommit.
     InTransactions,
-}
-
-impl CheckRow {
-    /// Whether it judges a program, and not the cluster.
-    pub fn is_of_programs(&self) -> bool {
-        scenario::PROGRAM_CHECKS.iter().any(|check| check.id == self.id)
-    }
 }

@@ -71,6 +71,13 @@ pub struct CheckRow {
     pub outcome: CheckOutcome,
 }
 
+impl CheckRow {
+    /// Whether it judges a program, and not the cluster.
+    pub fn is_of_programs(&self) -> bool {
+        scenario::PROGRAM_CHECKS.iter().any(|check| check.id == self.id)
+    }
+}
+
 #[derive(Clone, PartialEq, Eq, Debug, Serialize)]
 #[serde(tag = "outcome", rename_all = "kebab-case")]
 pub enum CheckOutcome {
@@ -339,6 +346,11 @@ impl RunResult {
             Some(places) => format!("simctl test {run}{places}"),
             None => format!("simctl run {run} --expect trace:{:.8}", self.trace_hash),
         }
+    }
+
+    /// Whether the run has failed by a check of programs.
+    pub fn blames_program(&self) -> bool {
+        self.verdict == Verdict::Safety && self.violation().is_some_and(|(check, _)| check.is_of_programs())
     }
 
     /// The violation that is reported first. Violations that follow from others come last: a quorum that broke its

@@ -123,6 +123,8 @@ pub struct Extras<'a> {
     pub function: Option<control::Function<'a>>,
     /// Whether the run goes on after its last phase, until a command asks for the verdict.
     pub is_open: bool,
+    /// Whether the correct loads are judged as if they were programs. That tests the judge.
+    pub judges_loads: bool,
 }
 
 /// The most general form of [`run`].
@@ -132,7 +134,7 @@ pub fn carry_out_with(
     extras: Extras<'_>,
     progress: &mut dyn FnMut(u64),
 ) -> Result<Finished, RunError> {
-    let Extras { detail, keeps_history, transcript, mut outside, function, is_open } = extras;
+    let Extras { detail, keeps_history, transcript, mut outside, function, is_open, judges_loads } = extras;
     if outside.is_none() && !scenario.programs().is_empty() {
         return Err(RunError::Configuration(
             "it has a program, so run it with `simctl test FILE -- COMMAND`".to_owned(),
@@ -158,7 +160,7 @@ pub fn carry_out_with(
             date_ms
                 .into_iter()
                 .for_each(|date_ms| world.set_date(date_ms - (start::FORM_NS / 1_000_000).cast_signed()));
-            let kept = stages::Kept { detail, history: keeps_history, transcript };
+            let kept = stages::Kept { detail, history: keeps_history, transcript, judges_loads };
             stages::carry_out(world, scenario, options, kept, stages::Guests { bridge, desk, function }, progress)
         })
     });

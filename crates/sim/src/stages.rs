@@ -35,6 +35,7 @@ use crate::evidence::{self, Detail, Evidence};
 use crate::fail_fast::FailFast;
 use crate::outcome::{Options, Recorded};
 use crate::overload::{self, Busy};
+use crate::programs::judge::{self, Judged};
 use crate::programs::{Programs, until_over};
 use crate::timeline::Driver;
 use crate::watch::Watch;
@@ -73,7 +74,9 @@ pub(super) struct Collected {
     pub(super) crashes: Vec<Crash>,
     pub(super) stops: Vec<Crash>,
     pub(super) reached: Vec<ReachRow>,
+    /// About the cluster.
     pub(super) findings: Vec<Finding>,
+    pub(super) programs: Judged,
     pub(super) trace: Vec<String>,
     pub(super) checkpoints: Vec<TraceHash>,
     pub(super) recorded: Vec<Recorded>,
@@ -89,6 +92,7 @@ pub(super) struct Kept<'a> {
     pub(super) detail: Detail,
     pub(super) history: bool,
     pub(super) transcript: Option<&'a transcript::Recorder>,
+    pub(super) judges_loads: bool,
 }
 
 /// Who takes part in a run beside its scenario.
@@ -103,12 +107,14 @@ pub(super) async fn carry_out(
     world: World,
     scenario: &Scenario,
     options: &Options,
-    Kept { detail, history: keeps_history, transcript }: Kept<'_>,
+    Kept { detail, history: keeps_history, transcript, judges_loads }: Kept<'_>,
     Guests { bridge, desk, function }: Guests<'_>,
     progress: &mut dyn FnMut(u64),
 ) -> Result<Collected, String> {
+    let traffic = judge::traffic(scenario, bridge.as_ref(), judges_loads);
     let mut stage = Stage::build(&world, scenario, options, bridge, progress)?;
     desk.into_iter().for_each(|desk| stage.driver.open_desk(desk));
+    lock(&stage.watch).program_traffic = traffic;
     world.record_frames(Tape::new(detail.most, detail.until_ns));
     lock(&stage.watch).traffic = Tape::new(detail.most, detail.until_ns);
     lock(&stage.watch).transcript = transcript.cloned();
@@ -161,6 +167,8 @@ struct Played {
 struct Ended {
     /// Whether `fail_fast` has stopped the run, so that nothing was read back.
     stopped: bool,
+    /// Whether programs could not finish their work.
+    is_cut_short: bool,
     core: Option<CoreEnd>,
     core_row: Option<CoreRow>,
     healed_ns: u64,
@@ -362,10 +370,14 @@ impl<'a> Stage<'a> {
             ending::replace_disks(world, watch, driver, setup, &bound).await;
         }
         let healed_ns = world.now().0;
+        let mut is_cut_short = false;
         if let Some(programs) = programs {
             let has_played = driver.timeline.windows.len() > 1;
             let obstacle = programs.end(watch, driver, has_played).await;
+            is_cut_short = obstacle.is_some();
             driver.timeline.misses.extend(obstacle);
+        } else {
+            judge::await_caught_up(world, scenario, watch, driver, &|| false).await;
         }
         let mut timeout = Duration::from_secs(60);
         if scenario.needs_cluster() && (scenario.early_end || bound.total_ns > RECOVERY_MAX_NS) {
@@ -391,13 +403,24 @@ impl<'a> Stage<'a> {
         let (groups, groups_ended_ns) = groups::end(world, scenario, driver, recorder).await;
         let watch = lock(watch);
         let stuck = stuck::at_the_end(scenario, setup, &watch, &driver.up(), &read_back);
-        Ended { stopped: false, core, core_row, healed_ns, bound, read_back, stuck, groups, groups_ended_ns }
+        Ended {
+            stopped: false,
+            is_cut_short,
+            core,
+            core_row,
+            healed_ns,
+            bound,
+            read_back,
+            stuck,
+            groups,
+            groups_ended_ns,
+        }
     }
 
     /// Ends the run as it is.
     fn stop(&self) -> Ended {
         let now = self.world.now().0;
-        Ended { stopped: true, healed_ns: now, groups_ended_ns: now, ..Ended::default() }
+        Ended { stopped: true, is_cut_short: true, healed_ns: now, groups_ended_ns: now, ..Ended::default() }
     }
 
     /// Gathers what was recorded, and lets the checkers judge it.
@@ -406,7 +429,8 @@ impl<'a> Stage<'a> {
         let scenario = self.scenario;
         let driver = &mut self.driver;
         let Played { loads_ended_ns, busy, struck, without_coordinator, .. } = played;
-        let Ended { stopped, core, core_row, healed_ns, bound, read_back, mut stuck, groups, groups_ended_ns } = ended;
+        let Ended { stopped, core, core_row, healed_ns, bound, read_back, mut stuck, groups, groups_ended_ns, .. } =
+            ended;
         let disks = if scenario.needs_cluster() { driver.cluster().disks() } else { Vec::new() };
         let requests = driver.cluster().responses();
         let faults = driver.take_faults();
@@ -460,6 +484,7 @@ impl<'a> Stage<'a> {
         findings.retain(|it| {
             !self.setup.transacted.is_empty() || !check::transactions::is_of_transactions(it.id) || asked(it.slug)
         });
+        let programs = judge::judge(scenario, &watch, &faults, &findings, ended.is_cut_short);
         let logs = watch.removals.logs(&end, &self.recorder.deleted_ns());
         let history = keeps_history.then(|| audit::history_of(&end, &checkers).into_owned());
         end.history.name();
@@ -499,6 +524,7 @@ impl<'a> Stage<'a> {
             stops: watch.stops.clone(),
             reached,
             findings,
+            programs,
             trace: watch.take_trace(),
             checkpoints: world.checkpoints().iter().map(|checkpoint| checkpoint.hash).collect(),
             recorded: world.recorded().iter().map(|event| Recorded::of(event, world)).collect(),

@@ -11,6 +11,7 @@ use scenario::Scenario;
 
 use crate::evidence::Evidence;
 use crate::outcome::{Options, Outcome};
+use crate::programs::judge::Judged;
 use crate::stages::Collected;
 
 /// Measures the run, judges its objectives and decides the verdict.
@@ -33,7 +34,10 @@ pub(super) fn judge(scenario: &Scenario, options: &Options, collected: Collected
     measured.groups = groups_of(&input, &ledger, &collected.evidence.milestones);
     let is_sound = !collected.findings.iter().any(|finding| matches!(finding.judgement, Judgement::Violated(_)));
     let allowed: Vec<String> = scenario.expect.allow.iter().map(|allow| allow.what.clone()).collect();
-    let checks = check_rows(collected.findings, &collected.evidence.milestones, &scenario.expect.safety, &allowed);
+    let Judged { verdict: of_programs, recoveries } = collected.programs;
+    let mut checks = check_rows(collected.findings, &collected.evidence.milestones, &scenario.expect.safety, &allowed);
+    // The judge of programs tells its stories by itself.
+    checks.extend(check_rows(of_programs.findings, &[], &scenario.expect.safety, &allowed));
     let broken = checks
         .iter()
         .filter(|check| matches!(&check.outcome, CheckOutcome::Violated(violation) if !violation.allowed))
@@ -52,7 +56,10 @@ pub(super) fn judge(scenario: &Scenario, options: &Options, collected: Collected
         candidacies: &collected.candidacies,
         end_ns,
     };
-    let slo = grounds.judge(safe);
+    let mut slo = grounds.judge(safe);
+    for ((row, objective), took) in slo.iter_mut().zip(&scenario.expect.slo).zip(recoveries) {
+        took.into_iter().for_each(|took| *row = grounds.judge_recovery(objective, safe, took));
+    }
     let bound = scenario.needs_cluster().then(|| grounds.bound());
     let outages = outage::find(&outage::OutageFacts {
         setup: &collected.end.setup,
@@ -122,7 +129,8 @@ pub(super) fn judge(scenario: &Scenario, options: &Options, collected: Collected
         acks: acks::count(&collected.end.history, &collected.end.read_back, &collected.logs),
     };
     result.usage.delivery = delivery;
-    decide(&mut result, broken, collected.misses);
+    result.usage.programs = of_programs.programs;
+    decide(&mut result, broken, [collected.misses, of_programs.obstacles].concat());
     if !broken_laws.is_empty() {
         result.verdict = Verdict::Bug;
         result.why = vec![broken_laws.join("; ")];
@@ -141,7 +149,7 @@ fn drained<'a>(scenario: &Scenario, windows: &'a [Window]) -> Vec<(&'a str, u64,
 
 /// What a run was not judged by although it passed: without objectives, its figures may have any value.
 fn without_objectives(result: &RunResult) -> Option<String> {
-    if !result.slo.is_empty() {
+    if !result.slo.is_empty() || !result.usage.programs.is_empty() {
         return None;
     }
     let failed = Totals::of(&result.measured.phases).errors;

@@ -5,7 +5,7 @@
 //! faults, reports and stories need. It never looks into a process.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::Arc;
+use std::sync::{Arc, Mutex};
 
 use audit::event::{Stamped, StampedFact, is_milestone, is_of_records};
 use audit::topics::{PresentEvent, Topics};
@@ -20,8 +20,9 @@ use report::removals::Removals;
 use report::{Crash, trace_line};
 use runtime::cause::Cause;
 use runtime::observation::{ProcessEnd, QuorumRole};
-use runtime::{Damage, Fact, Observation};
+use runtime::{Damage, Fact, Observation, lock};
 use scenario::{Reach, ReachKind};
+use traffic::{Standing, Traffic};
 
 use crate::budget::Budget;
 use crate::control::log::Log;
@@ -99,6 +100,10 @@ pub struct Watch {
     pub transcript: Option<transcript::Recorder>,
     /// In a run with programs.
     pub(crate) program_records: Option<ProgramRecords>,
+    /// What the programs do, for their judge.
+    pub(crate) program_traffic: Option<Arc<Mutex<Traffic>>>,
+    /// How far they had come when the wait for them ended.
+    pub(crate) standing: Option<Standing>,
     /// Processes that ended by themselves.
     pub crashes: Vec<Crash>,
     /// Processes that stopped because their disk failed, as they should.
@@ -158,6 +163,8 @@ impl Watch {
             traffic: world::Tape::default(),
             transcript: None,
             program_records: None,
+            program_traffic: None,
+            standing: None,
             crashes: Vec::new(),
             stops: Vec::new(),
             given_up_by_disk: BTreeSet::new(),
@@ -321,6 +328,9 @@ impl Watch {
                 PresentEvent::Deleted => {}
             }
             self.removals.observe(&stamped);
+            if let Some(traffic) = &self.program_traffic {
+                lock(traffic).event(stamped.at_ns, &stamped.host, stamped.node, &stamped.what);
+            }
             self.judge(&stamped);
         }
         if let Some((of, lines)) = &mut self.trace
@@ -356,6 +366,9 @@ impl Watch {
             self.checkers.iter_mut().for_each(|checker| checker.observe_fact(&stamped));
         }
         self.program_records.iter_mut().for_each(|records| records.observe(&stamped.what));
+        if let Some(traffic) = &self.program_traffic {
+            lock(traffic).fact(stamped.at_ns, &stamped.host, stamped.node, &stamped.what);
+        }
     }
 
     /// The name of a topic now belongs to another one, or to none.

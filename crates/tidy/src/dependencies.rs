@@ -46,6 +46,7 @@ const MAY_USE: &[(&str, &[&str])] = &[
     ("scenario", &["protocol", "probe", "problem", "runtime", "world", "client", "config", "history", "check"]),
     ("load", &["protocol", "runtime", "transport", "client", "history", "scenario"]),
     ("report", &["protocol", "probe", "runtime", "world", "config", "history", "check", "audit", "scenario"]),
+    ("traffic", &["protocol", "runtime", "history", "check", "scenario", "report", "outside"]),
     ("player", &["protocol", "runtime", "world", "client", "history", "check", "scenario", "load", "report"]),
     (
         "sim",
@@ -66,6 +67,7 @@ const MAY_USE: &[(&str, &[&str])] = &[
             "player",
             "transcript",
             "outside",
+            "traffic",
         ],
     ),
     ("harness", &["runtime", "history", "check", "audit", "scenario", "report", "player", "sim"]),
@@ -116,6 +118,7 @@ const PURE: &[&str] = &[
     "coordinator",
     "history",
     "check",
+    "traffic",
 ];
 /// Libraries that do IO.
 const IO: &[&str] = &["tokio", "tempfile", "futures-util"];

@@ -51,6 +51,10 @@ impl Diagnosis {
     /// `None` if no promise was broken and no process crashed.
     pub fn of(played: &mut Played) -> Option<Self> {
         let result = &played.outcome.result;
+        if let Some((check, violation)) = result.violation().filter(|_| result.blames_program()) {
+            // The judge of programs has told the story.
+            return Some(Self { check: check.slug.clone(), failure: violation.clone(), replay: String::new() });
+        }
         let symptoms = symptoms(result);
         let (first, later) = symptoms.split_first()?;
         let (check, mut failure) = match result.crashes.first() {

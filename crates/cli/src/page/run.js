@@ -140,6 +140,42 @@ function checks(result) {
   ];
 }
 
+/** @param {Row} program @returns {Child[]} */
+function program(program) {
+  /** @type {(key: string) => string} */
+  const numbered = (key) => Array.from(program[key], ([what, number]) => `${what} ${count(number)}`).join(" · ");
+  /** @type {(key: string) => Child} */
+  const lines = (key) => program[key].length > 0 && html("div", {}, Array.from(program[key], (text) => html("div", {}, text)));
+  const { reads, groups, writes } = program.activity;
+  return [
+    facts([
+      ["instances", program.hosts.join(", ")],
+      ["broke", lines("broken")],
+      ["held", numbered("held")],
+      ["counted", numbered("counts")],
+      ["not judged", lines("unjudged")],
+    ]),
+    ...Array.from(program.warnings, (text) => html("p", { class: "warning" }, text)),
+    table("", reads, 2, [
+      ["read", "A topic that it has fetched", (row) => row.topic],
+      ["isolation", "Its isolation.level", (row) => (row.is_read_committed ? "read_committed" : "read_uncommitted")],
+      ["records", "With repetitions", (row) => count(row.records)],
+    ]),
+    table("", groups, 3, [
+      ["group", "Its group.id", (row) => row.name],
+      ["protocol", "How its members get their partitions", (row) => row.protocol],
+      ["commits", "How it commits offsets", (row) => row.commits],
+      ["session", "How long a silent member keeps its partitions", (row) => duration(row.session_ms * 1e6)],
+    ]),
+    table("", writes, 2, [
+      ["written", "A topic that it has sent records to", (row) => row.topic],
+      ["how", "The settings of the producer", (row) =>
+        row.is_transactional ? "in transactions" : row.is_idempotent ? "idempotent" : `acks=${row.acks < 0 ? "all" : row.acks}`],
+      ["records", "With retries", (row) => count(row.records)],
+    ]),
+  ];
+}
+
 /** @param {Row} ramp @returns {Child} */
 function steps(ramp) {
   return table(`${ramp.phase}: capacity ${rate(ramp.capacity_per_s)}${ramp.is_saturated ? "" : " or more"}`, ramp.steps, 0, [
@@ -178,6 +214,7 @@ function runPage() {
     const link = (ns) => Object.assign(html("a", { href: "#timeline" }, instant(ns)), { onclick: () => show(ns - 1e9, ns + 1e9) });
     section("Failure", html("p", { class: "bad" }, html("strong", {}, `${data.failure.check} — ${failure.claim}`)), account(failure, link));
   }
+  for (const row of usage.programs ?? []) section(`Program ${row.name}`, program(row));
   if (!failure) section("Objectives", expectations(result));
   section("Capacity", plots(), result.measured.ramps.map(steps));
   section("Timeline", parts);

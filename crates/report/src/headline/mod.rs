@@ -66,12 +66,28 @@ impl Headline {
 }
 
 fn reason(result: &RunResult) -> String {
+    let programs = &result.usage.programs;
+    if let Some((check, violation)) = result.violation().filter(|_| result.blames_program()) {
+        return format!("{}: {}", check.slug, violation.claim);
+    }
+    if result.verdict == Verdict::Safety && !programs.is_empty() {
+        return format!("the cluster is at fault, not the program: {}", result.why.join(" "));
+    }
     if !result.why.is_empty() {
         return result.why.join(" ");
     }
     let met = result.slo.iter().filter(|row| row.verdict == SloVerdict::Met).count();
-    let held = result.checks.iter().filter(|row| matches!(row.outcome, CheckOutcome::Held { .. })).count();
-    format!("{} held, {} met", counted(held, "check"), counted(met, "objective"))
+    let checks = result.checks.iter().filter(|row| programs.is_empty() || row.is_of_programs());
+    let held = counted(checks.filter(|row| matches!(row.outcome, CheckOutcome::Held { .. })).count(), "check");
+    if programs.is_empty() {
+        return format!("{held} held, {} met", counted(met, "objective"));
+    }
+    let names: Vec<&str> = programs.iter().map(|program| program.name.as_str()).collect();
+    let warnings: usize = programs.iter().map(|program| program.warnings.len()).sum();
+    let mut parts = vec![format!("{}: {held} held", names.join(", "))];
+    parts.extend((met > 0).then(|| format!("{} met", counted(met, "objective"))));
+    parts.extend((warnings > 0).then(|| counted(warnings, "warning")));
+    parts.join(", ")
 }
 
 /// The mean over a ramp says nothing, so a ramp has its capacity instead.

@@ -119,7 +119,7 @@ fn in_tables(books: &Books<'_>, slo: &Slo) -> Option<(f64, f64)> {
             let lags = || cells(&|row| row.lag_max as f64);
             Some((most(lags()), if is_one_topic { most(lags()) } else { sum(lags()) }))
         }
-        Metric::Recover => {
+        Metric::Recover if slo.scope.is_none() => {
             let When::After(label) = &slo.when else { return None };
             let row = books.measured.faults.iter().find(|row| row.span.label == label.value)?;
             exactly(row.recover_ns.or(row.recover_after_ns)? as f64)

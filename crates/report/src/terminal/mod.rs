@@ -11,6 +11,7 @@ pub mod findings;
 mod judged;
 mod notes;
 mod page;
+mod programs;
 mod sparklines;
 
 use std::fmt::Write;
@@ -56,6 +57,19 @@ fn write(result: &RunResult, failure: Option<&str>, style: Style, never: bool) -
     let headline = Headline::of(result);
     let checks = Checks { rows: &result.checks, excused: &result.usage.excused };
     judged::verdict(&mut out, result.verdict, &headline.reason, style);
+    programs::findings(&mut out, result, style);
+    let is_of_cluster = result.verdict == Verdict::Safety && !result.blames_program();
+    if !result.usage.programs.is_empty() {
+        out.push('\n');
+        if !style.verbose && !is_of_cluster {
+            judged::slos(&mut out, result, style);
+            judged::reached(&mut out, result, style);
+            programs::surroundings(&mut out, result, &headline);
+            judged::stuck(&mut out, result, style);
+            head(&mut out, result, style);
+            return out;
+        }
+    }
     head(&mut out, result, style);
     key_figures(&mut out, &headline.figures, style);
     checks.brief(&mut out, style, style.verbose);
@@ -74,10 +88,10 @@ fn write(result: &RunResult, failure: Option<&str>, style: Style, never: bool) -
     circumstances::outages(&mut out, result, style);
     skipped(&mut out, result, style);
     sparklines::sparklines(&mut out, result);
-    if let Some(failure) = failure {
+    if let Some(failure) = failure.filter(|_| !result.blames_program()) {
         out.push('\n');
         out.push_str(failure);
-    } else if let Some((check, violation)) = result.violation() {
+    } else if let Some((check, violation)) = result.violation().filter(|_| !result.blames_program()) {
         out.push('\n');
         judged::failure(&mut out, &check.slug, violation, style);
     }

@@ -6,7 +6,7 @@ use crate::format::{words_of, wrap};
 use crate::result::{RunResult, Verdict};
 use crate::terminal::page::{Style, WIDTH, push};
 
-fn say(out: &mut String, head: &str, text: &str) {
+pub(super) fn say(out: &mut String, head: &str, text: &str) {
     let words = words_of(text);
     // The digit groups of a number stay in one line.
     let is_digits = |word: &str| word.bytes().all(|byte| byte.is_ascii_digit());

@@ -2,6 +2,8 @@
 //!
 //! In between the world follows the wall clock.
 
+pub(crate) mod judge;
+
 use std::pin::pin;
 use std::sync::{Arc, Mutex};
 
@@ -12,7 +14,6 @@ use scenario::{Life, Program, Scenario};
 use world::{Time, World};
 
 use crate::cluster::SimulatedCluster;
-use crate::ending;
 use crate::timeline::Driver;
 use crate::watch::Watch;
 
@@ -22,6 +23,7 @@ const FALSE_STARTS: u32 = 3;
 /// The instances of all programs.
 pub(crate) struct Programs<'a> {
     world: World,
+    scenario: &'a Scenario,
     bridge: Bridge,
     instances: Vec<(&'a Program, Instance)>,
 }
@@ -35,7 +37,7 @@ impl<'a> Programs<'a> {
             let new = |host| Instance::new(&bridge, world, id(&host), &servers, program.life == Life::Service);
             instances.extend(program.hosts().map(|host| (program, new(host))));
         }
-        Self { world: world.clone(), bridge, instances }
+        Self { world: world.clone(), scenario, bridge, instances }
     }
 
     fn of(&self, lives: &'static [Life]) -> impl Iterator<Item = &(&'a Program, Instance)> {
@@ -92,8 +94,8 @@ impl<'a> Programs<'a> {
     pub async fn end(&self, watch: &Arc<Mutex<Watch>>, driver: &mut Driver<'_>, has_played: bool) -> Option<String> {
         let obstacle = self.obstacle().or_else(|| self.silent().filter(|_| !has_played));
         if obstacle.is_none() {
-            let patience = self.instances.iter().map(|(program, _)| program.patience).max().unwrap_or(0);
-            ending::await_whole(&self.world, watch, driver, self.world.now().0.saturating_add(patience)).await;
+            let is_interrupted = || self.obstacle().is_some();
+            judge::await_caught_up(&self.world, self.scenario, watch, driver, &is_interrupted).await;
             self.await_ends(&[Life::Once]).await;
         }
         self.stop(&[Life::Service, Life::Once]).await;

@@ -1,0 +1,112 @@
+//! The report of a run with programs: what they did wrong, with evidence and cure, and what was judged. It fits a screen.
+
+use history::counted;
+
+use crate::format::{count, duration, words_of, wrap};
+use crate::headline::Headline;
+use crate::programs::{Activity, Commits, GroupProtocol, ProgramRow};
+use crate::result::{CheckOutcome, RunResult, ViolationRow};
+use crate::terminal::notes::say;
+use crate::terminal::page::{Style, WIDTH, push, seconds, story_time};
+
+/// How many warnings, things that were not judged, and faults are shown without `-v`.
+const SHOWN: usize = 4;
+
+/// What follows the first line, which has the claim of the first broken check.
+pub(super) fn findings(out: &mut String, result: &RunResult, style: Style) {
+    let first = result.violation().filter(|_| result.blames_program());
+    first.iter().for_each(|(_, violation)| evidence(out, violation, true, style));
+    for check in result.checks.iter().filter(|check| check.is_of_programs()) {
+        let CheckOutcome::Violated(violation) = &check.outcome else { continue };
+        if first.is_none_or(|(told, _)| told.slug != check.slug) {
+            out.push('\n');
+            say(
+                out,
+                if violation.allowed { "allowed  " } else { "also   " },
+                &format!("{}: {}", check.slug, violation.claim),
+            );
+            if style.verbose || !violation.allowed {
+                evidence(out, violation, style.verbose, style);
+            }
+        }
+    }
+    for program in &result.usage.programs {
+        out.push('\n');
+        row(out, program, style);
+    }
+}
+
+fn evidence(out: &mut String, violation: &ViolationRow, with_story: bool, style: Style) {
+    let width = violation.story.iter().map(|line| line.host.len()).max().unwrap_or(0);
+    for line in violation.story.iter().filter(|_| with_story) {
+        say(out, &format!("  {:>9}  {:<width$}  ", story_time(line.at_ns), line.host), &line.text);
+    }
+    for (label, text) in &violation.evidence {
+        wrap(&format!("  {label:>9}  "), &words_of(text), " ", WIDTH)
+            .iter()
+            .for_each(|line| push(out, &style.bold(line)));
+    }
+}
+
+fn row(out: &mut String, program: &ProgramRow, style: Style) {
+    let mut what = vec![counted(program.hosts.len(), "instance"), counted(program.activity.requests, "request")];
+    what.extend(activity(&program.activity));
+    say(out, &format!("  {:<8} ", program.name.escape_debug().to_string()), &what.join("; "));
+    for (head, numbers) in [("  held     ", &program.held), ("  counted  ", &program.counts)] {
+        let words: Vec<String> = numbers.iter().map(|(what, number)| format!("{what} {}", count(*number))).collect();
+        wrap(head, &words, " · ", WIDTH).iter().filter(|_| !words.is_empty()).for_each(|line| push(out, line));
+    }
+    for (head, texts) in [("  warning  ", &program.warnings), ("  unjudged ", &program.unjudged)] {
+        let shown = if style.verbose { texts.len() } else { texts.len().min(SHOWN) };
+        texts[..shown].iter().for_each(|text| say(out, head, text));
+        if shown < texts.len() {
+            push(out, &format!("           and {} more (-v)", texts.len() - shown));
+        }
+    }
+}
+
+/// What a program did, in a few phrases.
+fn activity(activity: &Activity) -> Vec<String> {
+    let reads = activity.reads.iter().map(|it| format!("read {} of {}", counted(it.records, "record"), it.topic));
+    let groups = activity.groups.iter().map(|group| {
+        let session = format!("session {}", duration(group.session_ms * 1_000_000));
+        let members = if group.protocol == GroupProtocol::Manual { "no members" } else { &session };
+        let commits = match group.commits {
+            Commits::Never => ", no commits",
+            Commits::Directly => "",
+            Commits::InTransactions => ", commits in transactions",
+        };
+        format!("group {} ({members}{commits})", group.name.escape_debug())
+    });
+    let writes = activity.writes.iter().map(|it| {
+        let how = match (it.is_transactional, it.is_idempotent, it.acks) {
+            (true, ..) => "in transactions".to_owned(),
+            (_, true, _) => "idempotent".to_owned(),
+            (.., -1) => "acks=all".to_owned(),
+            (.., acks) => format!("acks={acks}"),
+        };
+        format!("sent {} to {} ({how})", counted(it.records, "record"), it.topic)
+    });
+    reads.take(SHOWN).chain(groups.take(SHOWN)).chain(writes.take(SHOWN)).collect()
+}
+
+/// The faults and the cluster, each in a line or two.
+pub(super) fn surroundings(out: &mut String, result: &RunResult, headline: &Headline) {
+    let faults = &result.measured.faults;
+    let mut words: Vec<String> = Vec::new();
+    for span in faults.iter().take(SHOWN).map(|row| &row.span) {
+        words.push(format!(
+            "{} {}{}",
+            seconds(span.start_ns),
+            span.what,
+            if span.hits == 0 { " (no effect)" } else { "" }
+        ));
+    }
+    words.extend((faults.len() > SHOWN).then(|| format!("{} more (-v)", faults.len() - SHOWN)));
+    say(out, "  faults   ", &if faults.is_empty() { "none".to_owned() } else { words.join(" · ") });
+    let of_cluster = result.checks.iter().filter(|check| !check.is_of_programs());
+    let held = of_cluster.filter(|check| matches!(check.outcome, CheckOutcome::Held { .. })).count();
+    let mut words = vec![format!("{} held", counted(held, "check"))];
+    words.extend(headline.figures.iter().map(|figure| format!("{} {}", figure.name, figure.value)));
+    wrap("  cluster  ", &words, " · ", WIDTH).iter().for_each(|line| push(out, line));
+}

@@ -1,0 +1,120 @@
+//! Connects the judge of programs to a run. It needs no outside: any host can be followed.
+
+use std::sync::{Arc, Mutex};
+
+use check::{Finding, Judgement};
+use outside::{Bridge, Note};
+use report::measure::FaultSpan;
+use runtime::lock;
+use scenario::timers::{self, SECOND};
+use scenario::{CommitAt, Identity, Life, Load, Promise, Scenario, Work, client_host, setup};
+use traffic::{Ending, Pipeline, Standing, Subject, Traffic, Verdict, Wait};
+use world::World;
+
+use crate::ending;
+use crate::timeline::Driver;
+use crate::watch::Watch;
+
+/// The time between two looks at how far the programs have come.
+const LOOK_EVERY: u64 = SECOND / 10;
+
+/// The patience with a load that is judged like a program.
+const PATIENCE_OF_LOADS: u64 = 60 * SECOND;
+
+/// What the judge says of the programs of a run.
+#[derive(Default)]
+pub(crate) struct Judged {
+    pub verdict: Verdict,
+    /// For each objective of the scenario: its value if it is `recover(PROGRAM)`, or why there is none.
+    pub recoveries: Vec<Option<Result<f64, String>>>,
+}
+
+/// What follows the programs of a scenario; `None` if it has none. `with_loads`: whether loads count as programs.
+pub(crate) fn traffic(scenario: &Scenario, bridge: Option<&Bridge>, with_loads: bool) -> Option<Arc<Mutex<Traffic>>> {
+    if scenario.programs().is_empty() && !with_loads {
+        return None;
+    }
+    let mut traffic = Traffic::default();
+    setup::setup(scenario).compacted.keys().for_each(|topic| traffic.compacts(topic));
+    for program in scenario.programs() {
+        program.hosts().for_each(|host| traffic.follow(program.into(), &host));
+    }
+    for (load, subject) in scenario.loads.iter().filter(|_| with_loads).filter_map(|it| Some((it, subject_of(it)?))) {
+        (0..load.clients).for_each(|client| traffic.follow(subject.clone(), &client_host(&subject.name, client)));
+    }
+    let traffic = Arc::new(Mutex::new(traffic));
+    if let Some(bridge) = bridge {
+        let traffic = Arc::clone(&traffic);
+        bridge.subscribe(Box::new(move |Note { at, host, what, .. }| lock(&traffic).note(at.0, &host, &what)));
+    }
+    Some(traffic)
+}
+
+/// A load as a program, unless it is told to make a program's mistakes.
+fn subject_of(load: &Load) -> Option<Subject> {
+    let habits = &load.habits;
+    let is_correct = match &load.work {
+        Work::Produce(produce) => produce.idempotent,
+        Work::Consume { .. } => habits.shape.handling.commit != Some(CommitAt::BeforeWork),
+        _ => false,
+    };
+    let mut subject = Subject::new(&load.name.value, Life::Service, PATIENCE_OF_LOADS);
+    subject.pipeline = load.consumed().zip(habits.copies_to.as_ref()).map(|(from, to)| {
+        Pipeline::new(&from.value, &to.value, Identity::Value, &[Promise::ExactlyOnce, Promise::Order])
+    });
+    (is_correct && habits.shape.unusual.is_none()).then_some(subject)
+}
+
+fn ending_of<'a>(scenario: &Scenario, faults: &'a [FaultSpan]) -> Ending<'a> {
+    let mut ending = Ending::default();
+    (ending.faults, ending.keep) = (faults, scenario.expect.keep);
+    ending.consumer_session_ns = timers::ms(scenario, "group.consumer.session.timeout.ms");
+    ending
+}
+
+/// After the healing: waits until the cluster is whole, and then until the programs have caught up or their time is up.
+pub(crate) async fn await_caught_up(
+    world: &World,
+    scenario: &Scenario,
+    watch: &Arc<Mutex<Watch>>,
+    driver: &mut Driver<'_>,
+    is_interrupted: &dyn Fn() -> bool,
+) {
+    let Some(traffic) = lock(watch).program_traffic.clone() else { return };
+    // A cluster that needs longer than the program is given is no reason to leave the program unjudged.
+    let patience = scenario.programs().iter().map(|program| program.patience).fold(PATIENCE_OF_LOADS, u64::max);
+    if !ending::await_whole(world, watch, driver, world.now().0.saturating_add(patience)).await {
+        return;
+    }
+    let since_ns = world.now().0;
+    while !is_interrupted() {
+        let wait = Wait { since_ns, now_ns: world.now().0 };
+        let standing = Standing::of(&lock(&traffic), ending_of(scenario, &driver.timeline.faults), wait);
+        if standing.is_final() {
+            lock(watch).standing = Some(standing);
+            return;
+        }
+        driver.wait_until(wait.now_ns + LOOK_EVERY).await;
+    }
+}
+
+/// `findings` are those about the cluster. `is_cut_short`: whether the programs could not finish.
+pub(crate) fn judge(
+    scenario: &Scenario,
+    watch: &Watch,
+    faults: &[FaultSpan],
+    findings: &[Finding],
+    is_cut_short: bool,
+) -> Judged {
+    let Some(traffic) = watch.program_traffic.as_deref().map(lock) else { return Judged::default() };
+    let mut ending = ending_of(scenario, faults);
+    ending.is_cut_short = is_cut_short;
+    let broken = findings.iter().find(|finding| matches!(finding.judgement, Judgement::Violated(_)));
+    let breach = broken.map(|finding| format!("{} is broken", finding.slug));
+    let breach = breach.or_else(|| Some(format!("{} has crashed", watch.crashes.first()?.host)));
+    let mut verdict = traffic::judge(&traffic, ending, watch.standing.as_ref(), breach.as_deref());
+    // What has cut the run short is its obstacle.
+    verdict.obstacles.retain(|_| !is_cut_short);
+    let recoveries = scenario.expect.slo.iter().map(|slo| traffic::recovery(&traffic, ending, slo)).collect();
+    Judged { verdict, recoveries }
+}

@@ -1,0 +1,173 @@
+//! What the checks of one program read: the model with the fate of every batch, and how the run has ended.
+
+use std::collections::BTreeMap;
+
+use check::StoryLine;
+use history::Keep;
+use protocol::topics::{OFFSETS_TOPIC, TRANSACTIONS_TOPIC};
+use report::GroupProtocol;
+use report::measure::FaultSpan;
+
+use crate::model::groups::{Commit, Group, Share};
+use crate::model::instances::{Process, Program, is_about};
+use crate::model::log::{Fate, Write};
+use crate::model::logs::LogId;
+use crate::model::records::RecordId;
+use crate::model::sends::Send;
+use crate::model::traffic::Traffic;
+use crate::subject::Subject;
+use crate::words::{SECOND, line};
+
+/// What the judge must know of a run beside its traffic.
+#[derive(Clone, Copy, Default)]
+#[non_exhaustive]
+pub struct Ending<'a> {
+    pub faults: &'a [FaultSpan],
+    pub keep: Keep,
+    /// The session timeout that the cluster gives to groups of KIP-848.
+    pub consumer_session_ns: u64,
+    /// Whether the run was ended early, so that programs could not finish what they had begun.
+    pub is_cut_short: bool,
+}
+
+/// A record in a log.
+#[derive(Clone, Copy)]
+pub(crate) struct Stored<'a> {
+    pub log: LogId,
+    pub offset: i64,
+    pub id: RecordId,
+    pub write: &'a Write,
+    pub fate: Fate,
+}
+
+/// A commit that holds, with the time since when.
+pub(crate) type Effective<'a> = (u64, &'a Commit);
+
+#[derive(Clone, Copy)]
+pub(crate) struct Case<'a> {
+    pub traffic: &'a Traffic,
+    pub ending: Ending<'a>,
+    /// By log and batch.
+    pub fates: &'a [Vec<Fate>],
+    /// The index of the program.
+    pub index: usize,
+}
+
+impl std::ops::Deref for Case<'_> {
+    type Target = Traffic;
+
+    fn deref(&self) -> &Traffic {
+        self.traffic
+    }
+}
+
+impl<'a> Case<'a> {
+    pub fn program(self) -> &'a Program {
+        &self.traffic.instances.programs[self.index]
+    }
+
+    pub fn subject(self) -> &'a Subject {
+        &self.program().subject
+    }
+
+    pub fn name(self) -> &'a str {
+        &self.subject().name
+    }
+
+    pub fn own_sends(self) -> impl DoubleEndedIterator<Item = &'a Send> {
+        self.traffic.sends.of(self.index)
+    }
+
+    /// The program's send that brought a batch.
+    pub fn own_send(self, write: &Write) -> Option<&'a Send> {
+        Some(&self.traffic.sends.all[write.send?]).filter(|send| send.by.program == self.index)
+    }
+
+    /// The batch that a leader made of a send, and its fate.
+    pub fn write_of(self, send: &Send) -> Option<(&'a Write, Fate)> {
+        Some((&self.traffic.logs[send.log].writes[send.write?], self.fates[send.log][send.write?]))
+    }
+
+    /// All records that were ever written to a log. Those that it has are in order of their offsets.
+    pub fn written(self, log: LogId) -> impl Iterator<Item = Stored<'a>> {
+        let mut writes: Vec<_> = self.traffic.logs[log].writes.iter().zip(&self.fates[log]).collect();
+        writes.sort_by_key(|(write, _)| write.offsets.start);
+        writes.into_iter().flat_map(move |(write, fate)| {
+            let records = write.offsets.clone().zip(write.records.clone());
+            records.map(move |(offset, id)| Stored { log, offset, id, write, fate: *fate })
+        })
+    }
+
+    /// The records that a reader of committed records gets, or would get without retention and compaction.
+    pub fn visible(self, log: LogId) -> impl Iterator<Item = Stored<'a>> {
+        self.written(log).filter(|record| record.fate.is_visible())
+    }
+
+    pub fn has_lost(self, log: LogId) -> bool {
+        self.fates[log].contains(&Fate::Lost)
+    }
+
+    /// A partition of these topics or of the coordinators that has lost committed records.
+    pub fn loser(self, topics: &[&str]) -> Option<String> {
+        let topics = topics.iter().chain(&[OFFSETS_TOPIC, TRANSACTIONS_TOPIC]);
+        let log = topics.flat_map(|topic| self.traffic.logs.of_topic(topic)).find(|log| self.has_lost(*log))?;
+        Some(self.logs[log].name())
+    }
+
+    /// The commits of a share that are in the log and not aborted, in order.
+    pub fn effective(self, share: &'a Share) -> Vec<Effective<'a>> {
+        let holds = |commit: &'a Commit| match self.fates[commit.write.0][commit.write.1] {
+            Fate::Visible(at_ns) => Some((at_ns, commit)),
+            _ => None,
+        };
+        share.commits.iter().filter_map(holds).collect()
+    }
+
+    pub fn session_ns(self, group: &Group) -> u64 {
+        if group.protocol == GroupProtocol::Consumer { self.ending.consumer_session_ns } else { group.session_ns }
+    }
+
+    /// 0 without groups.
+    pub fn longest_session_ns(self) -> u64 {
+        self.groups.of(self.index).map(|(_, group)| self.session_ns(group)).max().unwrap_or(0)
+    }
+
+    /// `orders/2 offset 418 (key a-17)`.
+    pub fn place(self, record: &Stored<'_>) -> String {
+        format!("{} offset {}{}", self.logs[record.log].name(), record.offset, self.records[record.id].key_words())
+    }
+
+    /// A line of a story about a process.
+    pub fn by(self, at_ns: u64, process: Process, text: impl Into<String>) -> StoryLine {
+        line(at_ns, self.instances.host(process), text)
+    }
+
+    /// A line of a story about a commit.
+    pub fn commit_line(self, (at_ns, commit): Effective<'_>, log: LogId, more: &str) -> StoryLine {
+        let host = commit.committer.as_ref().map_or(self.name(), |it| self.traffic.instances.host(it.by));
+        line(at_ns, host, format!("commits {} for {}{more}", commit.offset, self.logs[log].name()))
+    }
+
+    /// Adds to a story the faults and exits that came last before its end, first those that name one of its hosts.
+    pub fn with_incidents(self, mut story: Vec<StoryLine>) -> Vec<StoryLine> {
+        const MOST: usize = 3;
+        const REACH: u64 = 5 * SECOND;
+        let times = || story.iter().map(|line| line.at_ns);
+        let (first_ns, last_ns) = (times().min().unwrap_or(0), times().max().unwrap_or(0));
+        let all = &self.traffic.instances.incidents;
+        let mut near = BTreeMap::new();
+        for incident in all.iter().filter(|it| it.at_ns + REACH >= first_ns && it.at_ns <= last_ns) {
+            let names = |line: &StoryLine| is_about(incident, &line.host);
+            let rank = (!story.iter().any(names), incident.at_ns < first_ns, incident.at_ns.abs_diff(first_ns));
+            // A fault may strike many messages alike.
+            let best = near.entry((&incident.host, &incident.text)).or_insert((rank, incident));
+            *best = if rank < best.0 { (rank, incident) } else { *best };
+        }
+        let mut near: Vec<_> = near.into_values().collect();
+        near.sort_by_key(|(rank, _)| *rank);
+        story.extend(near.into_iter().take(MOST).map(|(_, incident)| incident.clone()));
+        story.sort_by_key(|line| line.at_ns);
+        story.dedup();
+        story
+    }
+}

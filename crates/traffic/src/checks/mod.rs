@@ -1,0 +1,11 @@
+//! The checks of records and offsets. Each writes what it finds on the program's sheet.
+
+pub(crate) mod acked;
+pub(crate) mod commits;
+pub(crate) mod copies;
+pub(crate) mod exits;
+pub(crate) mod inputs;
+pub(crate) mod outputs;
+pub(crate) mod reading;
+pub(crate) mod retries;
+pub(crate) mod said;

@@ -1,0 +1,112 @@
+//! What programs have fetched. A client fetches ahead, so a program may never have seen some of it.
+
+use std::collections::BTreeMap;
+use std::ops::Range;
+use std::sync::Arc;
+
+use protocol::batch::Batches;
+use protocol::messages::{FetchRequest, FetchResponse};
+use runtime::WireMessage;
+
+use crate::model::instances::Process;
+use crate::model::logs::{LogId, Logs};
+
+/// A response continues one of so many last stretches, since several consumers may read a partition side by side.
+const SIDE_BY_SIDE: usize = 8;
+
+/// Offsets that one process has got one after the other.
+pub(crate) struct Stretch {
+    pub by: Process,
+    /// When it got the first of them.
+    pub at_ns: u64,
+    pub offsets: Range<i64>,
+}
+
+/// What one program has fetched of one partition.
+#[derive(Default)]
+pub(crate) struct Fetched {
+    /// In order of time.
+    pub stretches: Vec<Stretch>,
+    /// The offset that each process will get next.
+    pub positions: BTreeMap<Process, i64>,
+    /// When it last got an offset that was higher than all before, and the offset behind that.
+    pub farthest: (u64, i64),
+    pub records: u64,
+    pub reads_uncommitted: bool,
+}
+
+#[derive(Default)]
+pub(crate) struct Fetches {
+    /// By program and partition.
+    pub all: BTreeMap<(usize, LogId), Fetched>,
+    /// The fetch offsets by broker and session. A request of a session names only those that have changed.
+    sessions: BTreeMap<(Arc<str>, i32), BTreeMap<LogId, i64>>,
+}
+
+/// The partitions that a request names, each with its fetch offset.
+fn named<'a>(request: &'a FetchRequest, logs: &'a Logs) -> impl Iterator<Item = (LogId, i64)> {
+    request.topics.iter().flat_map(move |topic| {
+        let log = move |partition| logs.find((&topic.topic, topic.topic_id), partition);
+        topic.partitions.iter().filter_map(move |it| Some((log(it.partition)?, it.fetch_offset)))
+    })
+}
+
+impl Fetches {
+    pub fn of(&self, program: usize) -> impl Iterator<Item = (LogId, &Fetched)> {
+        self.all.range((program, 0)..(program + 1, 0)).map(|((_, log), fetched)| (*log, fetched))
+    }
+
+    /// A program has written a Fetch request.
+    pub fn asked(&mut self, by: Process, message: &WireMessage, logs: &Logs) -> Option<()> {
+        let request: &FetchRequest = message.decode()?;
+        for (log, offset) in named(request, logs) {
+            let fetched = self.all.entry((by.program, log)).or_default();
+            fetched.positions.insert(by, offset);
+            fetched.reads_uncommitted |= request.isolation_level == 0;
+        }
+        Some(())
+    }
+
+    /// A program's host has read the response to a Fetch request.
+    pub fn got(&mut self, at_ns: u64, by: Process, message: &WireMessage, logs: &Logs) -> Option<()> {
+        let response: &FetchResponse = message.decode()?;
+        let offsets = self.sessions.entry((Arc::clone(&message.route.from), response.session_id)).or_default();
+        offsets.extend(named(message.request.as_ref()?.decode()?, logs));
+        for (topic, data) in response.responses.iter().flat_map(|it| it.partitions.iter().map(move |of| (it, of))) {
+            let Some(log) = logs.find((&topic.topic, topic.topic_id), data.partition_index) else { continue };
+            let fetched = self.all.entry((by.program, log)).or_default();
+            let mut span: Option<Range<i64>> = None;
+            for batch in data.records.clone().into_iter().flat_map(Batches::new).map_while(Result::ok) {
+                let header = batch.header;
+                span = Some(span.map_or(header.base_offset.0, |span| span.start)..header.next_offset().0);
+                fetched.records += if header.is_control() { 0 } else { header.count.unsigned_abs().into() };
+            }
+            // The first batch may begin below the fetch offset, or above it if compaction has left a gap.
+            if let Some(span) = span {
+                let from = offsets.get(&log).copied().filter(|from| *from < span.end).unwrap_or(span.start);
+                fetched.add(Stretch { by, at_ns, offsets: from..span.end });
+            }
+        }
+        Some(())
+    }
+}
+
+impl Fetched {
+    fn add(&mut self, new: Stretch) {
+        self.positions.insert(new.by, new.offsets.end);
+        if new.offsets.end > self.farthest.1 {
+            self.farthest = (new.at_ns, new.offsets.end);
+        }
+        let mut last = self.stretches.iter_mut().rev().take(SIDE_BY_SIDE);
+        match last.find(|old| old.by == new.by && old.offsets.end == new.offsets.start) {
+            Some(old) => old.offsets.end = new.offsets.end,
+            None => self.stretches.push(new),
+        }
+    }
+
+    /// The stretches that began in this time.
+    pub fn between(&self, from_ns: u64, to_ns: u64) -> impl DoubleEndedIterator<Item = &Stretch> {
+        let after = &self.stretches[self.stretches.partition_point(|it| it.at_ns < from_ns)..];
+        after[..after.partition_point(|it| it.at_ns <= to_ns)].iter()
+    }
+}

@@ -1,0 +1,313 @@
+//! Consumer groups: who owns which partition, and who has committed which offset.
+//!
+//! A commit counts if its coordinator has written it to `__consumer_offsets`, whatever the response said.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+use protocol::batch::Batch;
+use protocol::messages::{
+    ConsumerGroupHeartbeatRequest, ConsumerGroupHeartbeatResponse, ConsumerProtocolAssignment,
+    ConsumerProtocolSubscription, JoinGroupRequest, LeaveGroupRequest, OffsetCommitRequest, OffsetCommitResponse,
+    OffsetFetchRequest, OffsetFetchResponse, SyncGroupRequest, SyncGroupResponse, TxnOffsetCommitRequest,
+};
+use protocol::{ApiKey, Decoder, Str, Uuid, versioned};
+use report::{Commits, GroupProtocol};
+use runtime::WireMessage;
+
+use crate::model::instances::Process;
+use crate::model::logs::{LogId, Logs};
+use crate::model::records::digest;
+use crate::words::MILLISECOND;
+
+/// The member that was given a partition last.
+#[derive(Clone)]
+pub(crate) struct Owner {
+    /// The digest of its id.
+    pub member: u64,
+    pub host: Arc<str>,
+    pub since_ns: u64,
+    /// `None` under KIP-848, where a partition passes on only when its owner has given it up.
+    generation: Option<i32>,
+    /// Whether another member got it in the same generation, as a static member does that starts again.
+    is_shared: bool,
+}
+
+/// A program's request to commit an offset.
+#[derive(Clone)]
+pub(crate) struct Committer {
+    pub by: Process,
+    /// The digest of the member's id; `None` for the generation -1.
+    pub member: Option<u64>,
+    pub is_transactional: bool,
+    /// The other member that owned the partition when the request arrived.
+    pub other_owner: Option<Box<Owner>>,
+    offset: i64,
+    /// The connection and the correlation id.
+    request: (u64, i32),
+}
+
+/// An offset that a coordinator has written.
+pub(crate) struct Commit {
+    /// Negative if the offset was deleted.
+    pub offset: i64,
+    /// Its batch in the log of `__consumer_offsets`.
+    pub write: (LogId, usize),
+    pub committer: Option<Committer>,
+}
+
+/// A group and one partition.
+#[derive(Default)]
+pub(crate) struct Share {
+    pub owner: Option<Owner>,
+    pub was_assigned: bool,
+    pub commits: Vec<Commit>,
+    /// When a program was told that there is no committed offset.
+    pub unset_ns: Vec<u64>,
+    arrived: Vec<Committer>,
+}
+
+#[derive(Default)]
+pub(crate) struct Group {
+    pub programs: BTreeSet<usize>,
+    /// Whether a host that is no program's has joined it or committed for it.
+    pub has_others: bool,
+    pub protocol: GroupProtocol,
+    pub is_static: bool,
+    /// 0 unless a JoinGroup has named it.
+    pub session_ns: u64,
+    /// `None` if it is a pattern that the coordinator resolves, or if there are no members.
+    pub subscription: Option<BTreeSet<Str>>,
+    pub commits: Commits,
+    pub refused_commits: u64,
+    /// When a program last sent a request for it, and whether that was to leave.
+    pub last_request: (u64, bool),
+    pub shares: BTreeMap<LogId, Share>,
+}
+
+/// A request or a response about groups, with the process of the client if that is a program's.
+pub(crate) struct Exchange<'a> {
+    pub at_ns: u64,
+    pub client: Option<Process>,
+    pub request: &'a WireMessage,
+    pub logs: &'a Logs,
+}
+
+#[derive(Default)]
+pub(crate) struct Groups(pub BTreeMap<Str, Group>);
+
+impl Groups {
+    pub fn of(&self, program: usize) -> impl Iterator<Item = (&Str, &Group)> {
+        self.0.iter().filter(move |(_, group)| group.programs.contains(&program))
+    }
+
+    /// The group for which a client has sent a request.
+    fn used(&mut self, name: &Str, exchange: &Exchange<'_>, leaves: bool) -> &mut Group {
+        if !self.0.contains_key(name) {
+            self.0.insert(name.detached(), Group::default());
+        }
+        let group = self.0.get_mut(name).expect("it was just made");
+        group.programs.extend(exchange.client.map(|process| process.program));
+        group.has_others |= exchange.client.is_none();
+        group.last_request = (exchange.at_ns, leaves);
+        group
+    }
+
+    /// A broker has read a request.
+    pub fn arrive(&mut self, exchange: &Exchange<'_>) -> Option<()> {
+        let Exchange { request: message, logs, .. } = *exchange;
+        match message.frame.api {
+            ApiKey::JoinGroup => {
+                let request: &JoinGroupRequest = message.decode()?;
+                let group = self.used(&request.group_id, exchange, false);
+                let is_consumer = request.protocol_type == "consumer";
+                group.protocol = if is_consumer { GroupProtocol::Classic } else { GroupProtocol::Other };
+                group.is_static |= request.group_instance_id.is_some();
+                group.session_ns = group.session_ns.max(u64::try_from(request.session_timeout_ms).ok()? * MILLISECOND);
+                let metadata = &request.protocols.first().filter(|_| is_consumer)?.metadata;
+                let subscription: ConsumerProtocolSubscription = versioned::read_known(metadata).ok()?;
+                group.subscription = Some(subscription.topics.iter().map(Str::detached).collect());
+            }
+            ApiKey::LeaveGroup => drop(self.used(&message.decode::<LeaveGroupRequest>()?.group_id, exchange, true)),
+            ApiKey::ConsumerGroupHeartbeat => {
+                let request: &ConsumerGroupHeartbeatRequest = message.decode()?;
+                let group = self.used(&request.group_id, exchange, request.member_epoch < 0);
+                group.protocol = GroupProtocol::Consumer;
+                group.is_static |= request.instance_id.is_some();
+                if let Some(topics) = request.subscribed_topic_names.as_ref().filter(|topics| !topics.is_empty()) {
+                    group.subscription = Some(topics.iter().map(Str::detached).collect());
+                }
+            }
+            ApiKey::OffsetCommit => {
+                let request: &OffsetCommitRequest = message.decode()?;
+                let group = self.used(&request.group_id, exchange, false);
+                let member = (&request.member_id, request.generation_id_or_member_epoch);
+                for topic in &request.topics {
+                    for it in &topic.partitions {
+                        let log = logs.find((&topic.name, topic.topic_id), it.partition_index);
+                        group.ask(exchange, Commits::Directly, member, log, it.committed_offset);
+                    }
+                }
+            }
+            ApiKey::TxnOffsetCommit => {
+                let request: &TxnOffsetCommitRequest = message.decode()?;
+                let group = self.used(&request.group_id, exchange, false);
+                let member = (&request.member_id, request.generation_id);
+                for topic in &request.topics {
+                    for it in &topic.partitions {
+                        let log = logs.find((&topic.name, Uuid::ZERO), it.partition_index);
+                        group.ask(exchange, Commits::InTransactions, member, log, it.committed_offset);
+                    }
+                }
+            }
+            _ => {}
+        }
+        Some(())
+    }
+
+    /// A broker has written a response.
+    pub fn answered(&mut self, exchange: &Exchange<'_>, response: &WireMessage) -> Option<()> {
+        let Exchange { request: message, logs, .. } = *exchange;
+        match message.frame.api {
+            ApiKey::SyncGroup => {
+                let (request, response): (&SyncGroupRequest, &SyncGroupResponse) =
+                    (message.decode()?, response.decode()?);
+                let group = self.0.get_mut(&request.group_id)?;
+                if response.error_code == 0 && group.protocol != GroupProtocol::Other {
+                    let given: ConsumerProtocolAssignment =
+                        versioned::read_known(&response.assignment).unwrap_or_default();
+                    let given = given.assigned_partitions.iter().flat_map(|topic| {
+                        topic.partitions.iter().filter_map(|it| logs.find((&topic.topic, Uuid::ZERO), *it))
+                    });
+                    group.assign(exchange, &request.member_id, Some(request.generation_id), &given.collect());
+                }
+            }
+            ApiKey::ConsumerGroupHeartbeat => {
+                let request: &ConsumerGroupHeartbeatRequest = message.decode()?;
+                let response: &ConsumerGroupHeartbeatResponse = response.decode()?;
+                let given = response.assignment.as_ref()?.topic_partitions.iter().flat_map(|topic| {
+                    topic.partitions.iter().filter_map(|it| logs.find((&Str::EMPTY, topic.topic_id), *it))
+                });
+                let member = response.member_id.as_ref().unwrap_or(&request.member_id);
+                self.0.get_mut(&request.group_id)?.assign(exchange, member, None, &given.collect());
+            }
+            ApiKey::OffsetCommit => {
+                let group = self.0.get_mut(&message.decode::<OffsetCommitRequest>()?.group_id)?;
+                let mut results =
+                    response.decode::<OffsetCommitResponse>()?.topics.iter().flat_map(|it| &it.partitions);
+                group.refused_commits += u64::from(results.any(|result| result.error_code != 0));
+                group.forget(message);
+            }
+            ApiKey::TxnOffsetCommit => {
+                self.0.get_mut(&message.decode::<TxnOffsetCommitRequest>()?.group_id)?.forget(message);
+            }
+            ApiKey::OffsetFetch if exchange.client.is_some() => self.told_offsets(exchange, response.decode()?)?,
+            _ => {}
+        }
+        Some(())
+    }
+
+    fn told_offsets(&mut self, exchange: &Exchange<'_>, response: &OffsetFetchResponse) -> Option<()> {
+        let mut tell = |group: &Str, topic, partition, offset: i64, error_code: i16| {
+            let log = exchange.logs.find(topic, partition).filter(|_| offset < 0 && error_code == 0);
+            if let Some((group, log)) = self.0.get_mut(group).zip(log) {
+                group.shares.entry(log).or_default().unset_ns.push(exchange.at_ns);
+            }
+        };
+        let only = &exchange.request.decode::<OffsetFetchRequest>()?.group_id;
+        for topic in response.topics.iter().filter(|_| response.error_code == 0) {
+            for it in &topic.partitions {
+                tell(only, (&topic.name, Uuid::ZERO), it.partition_index, it.committed_offset, it.error_code);
+            }
+        }
+        for group in response.groups.iter().filter(|group| group.error_code == 0) {
+            for (topic, it) in group.topics.iter().flat_map(|topic| topic.partitions.iter().map(move |it| (topic, it)))
+            {
+                tell(
+                    &group.group_id,
+                    (&topic.name, topic.topic_id),
+                    it.partition_index,
+                    it.committed_offset,
+                    it.error_code,
+                );
+            }
+        }
+        Some(())
+    }
+
+    /// A coordinator has written a batch to `__consumer_offsets`.
+    pub fn written(&mut self, batch: &Batch, write: (LogId, usize), logs: &Logs) {
+        for record in batch.records().into_iter().flatten().map_while(Result::ok) {
+            self.written_offset(record.key.map(Decoder::from), record.value.map(Decoder::from), write, logs);
+        }
+    }
+
+    /// The key of an offset is the type 0 or 1, group, topic and partition. Its value begins with version and offset.
+    fn written_offset(
+        &mut self,
+        key: Option<Decoder>,
+        value: Option<Decoder>,
+        write: (LogId, usize),
+        logs: &Logs,
+    ) -> Option<()> {
+        let mut key = key?;
+        key.i16().ok().filter(|kind| matches!(kind, 0 | 1))?;
+        let group = self.0.get_mut(&key.string(false).ok()?).filter(|group| !group.programs.is_empty())?;
+        let log = logs.find((&key.string(false).ok()?, Uuid::ZERO), key.i32().ok()?)?;
+        let offset = value.map_or(Ok(-1), |mut value| value.i16().and_then(|_| value.i64())).ok()?;
+        let share = group.shares.entry(log).or_default();
+        let committer = share.arrived.iter().rposition(|it| it.offset == offset).map(|at| share.arrived.remove(at));
+        share.commits.push(Commit { offset, write, committer });
+        Some(())
+    }
+}
+
+impl Group {
+    fn assign(&mut self, exchange: &Exchange<'_>, member: &Str, generation: Option<i32>, given: &BTreeSet<LogId>) {
+        let member = digest(member);
+        for (_, share) in self.shares.iter_mut().filter(|(log, _)| !given.contains(log)) {
+            share.owner.take_if(|owner| owner.member == member);
+        }
+        for log in given {
+            let share = self.shares.entry(*log).or_default();
+            let before = share.owner.as_ref().filter(|owner| owner.generation == generation);
+            if before.is_none_or(|owner| owner.member != member) {
+                let (host, is_shared) = (Arc::clone(&exchange.request.route.from), before.and(generation).is_some());
+                share.owner = Some(Owner { member, host, since_ns: exchange.at_ns, generation, is_shared });
+            }
+            share.was_assigned = true;
+        }
+    }
+
+    fn ask(
+        &mut self,
+        exchange: &Exchange<'_>,
+        how: Commits,
+        (id, generation): (&Str, i32),
+        log: Option<LogId>,
+        offset: i64,
+    ) {
+        let Some((by, log)) = exchange.client.zip(log) else { return };
+        self.commits = self.commits.max(how);
+        let share = self.shares.entry(log).or_default();
+        let member = (generation >= 0 && !id.is_empty()).then(|| digest(id));
+        let is_other = |owner: &&Owner| {
+            let is_present = owner.generation.is_none_or(|own| own == generation);
+            is_present && !owner.is_shared && member.is_some_and(|member| member != owner.member)
+        };
+        share.arrived.push(Committer {
+            by,
+            member,
+            is_transactional: how == Commits::InTransactions,
+            other_owner: share.owner.as_ref().filter(is_other).cloned().map(Box::new),
+            offset,
+            request: (exchange.request.route.connection, exchange.request.correlation_id),
+        });
+    }
+
+    /// A request to commit has its response, so nothing more is written for it.
+    fn forget(&mut self, request: &WireMessage) {
+        let request = (request.route.connection, request.correlation_id);
+        self.shares.values_mut().for_each(|share| share.arrived.retain(|it| it.request != request));
+    }
+}

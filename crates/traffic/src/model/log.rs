@@ -1,0 +1,201 @@
+//! Everything that the leaders of one partition have written, whatever retention and compaction removed later.
+//!
+//! The log of an epoch is the log that its leader had when it was elected, and then its own batches. The log of the
+//! highest epoch is the present one.
+
+use std::collections::BTreeMap;
+use std::ops::Range;
+use std::sync::Arc;
+
+use protocol::{LeaderEpoch, NodeId, TopicPartition};
+
+use crate::model::records::RecordId;
+
+/// A batch that a leader has written.
+pub(crate) struct Write {
+    pub offsets: Range<i64>,
+    /// Empty for markers and in internal topics.
+    pub records: Range<RecordId>,
+    pub epoch: LeaderEpoch,
+    pub at_ns: u64,
+    pub kind: Kind,
+    /// The send of a program that brought it.
+    pub send: Option<usize>,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Kind {
+    Plain,
+    Transactional { producer: i64 },
+    Marker { producer: i64, commits: bool },
+}
+
+/// What has become of a batch.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(crate) enum Fate {
+    /// Readers of committed records have got it since this time.
+    Visible(u64),
+    /// Its transaction was aborted at this time.
+    Aborted(u64),
+    /// Its transaction has not ended.
+    Open,
+    /// It was never committed, and a new leader did not have it.
+    Truncated,
+    /// It was below a high watermark, and is gone.
+    Lost,
+}
+
+impl Fate {
+    pub const fn is_visible(self) -> bool {
+        matches!(self, Self::Visible(_))
+    }
+
+    pub const fn is_gone(self) -> bool {
+        matches!(self, Self::Truncated | Self::Lost)
+    }
+}
+
+pub(crate) struct Epoch {
+    pub leader: Arc<str>,
+    pub start: i64,
+    pub at_ns: u64,
+    /// The last epoch in its leader's log when it was elected.
+    parent: Option<LeaderEpoch>,
+    high_watermark: i64,
+    /// In order of their offsets.
+    writes: Vec<usize>,
+}
+
+pub(crate) struct Log {
+    /// With the name that tells topics of one name apart.
+    pub partition: TopicPartition,
+    pub writes: Vec<Write>,
+    pub epochs: BTreeMap<LeaderEpoch, Epoch>,
+    /// The epoch of the last batch that each replica has got.
+    pub last_epochs: BTreeMap<NodeId, LeaderEpoch>,
+    /// When its start moved, and where to; ascending in both.
+    pub starts: Vec<(u64, i64)>,
+    /// Below this offset some replica has compacted it.
+    pub cleaned: i64,
+    pub is_deleted: bool,
+    /// The last partition epoch, with the replicas that had all committed records then.
+    pub eligible: Option<(i32, Vec<NodeId>)>,
+    pub had_unclean_election: bool,
+    pub replicas: usize,
+    pub min_isr: u32,
+}
+
+impl Log {
+    pub const fn new(partition: TopicPartition) -> Self {
+        Self {
+            partition,
+            writes: Vec::new(),
+            epochs: BTreeMap::new(),
+            last_epochs: BTreeMap::new(),
+            starts: Vec::new(),
+            cleaned: 0,
+            is_deleted: false,
+            eligible: None,
+            had_unclean_election: false,
+            replicas: 0,
+            min_isr: 0,
+        }
+    }
+
+    /// The topic's name for clients.
+    pub fn topic(&self) -> &str {
+        history::topics::name_of(&self.partition.topic)
+    }
+
+    /// `orders/2`.
+    pub fn name(&self) -> String {
+        history::topics::named(&self.partition).to_string()
+    }
+
+    /// Does nothing if the epoch is known.
+    pub fn elected(&mut self, epoch: LeaderEpoch, (host, node): (&Arc<str>, NodeId), start: i64, at_ns: u64) {
+        let own = self.last_epochs.get(&node).copied().filter(|last| *last < epoch);
+        let parent = own.or_else(|| Some(*self.epochs.range(..epoch).next_back()?.0));
+        let new = || Epoch { leader: Arc::clone(host), start, at_ns, parent, high_watermark: 0, writes: Vec::new() };
+        self.epochs.entry(epoch).or_insert_with(new);
+    }
+
+    pub fn commit(&mut self, epoch: LeaderEpoch, high_watermark: i64) {
+        if let Some(epoch) = self.epochs.get_mut(&epoch) {
+            epoch.high_watermark = epoch.high_watermark.max(high_watermark);
+        }
+    }
+
+    /// Returns its index.
+    pub fn write(&mut self, leader: (&Arc<str>, NodeId), write: Write) -> usize {
+        self.elected(write.epoch, leader, write.offsets.start, write.at_ns);
+        self.last_epochs.insert(leader.1, write.epoch);
+        let epoch = self.epochs.get_mut(&write.epoch).expect("it was just elected");
+        // After an append has failed, the leader writes at the same offset again.
+        epoch.writes.truncate(epoch.writes.partition_point(|it| self.writes[*it].offsets.start < write.offsets.start));
+        epoch.start = epoch.start.min(write.offsets.start);
+        epoch.writes.push(self.writes.len());
+        self.writes.push(write);
+        self.writes.len() - 1
+    }
+
+    /// The batches of an epoch's log that begin below `end`, the last one first.
+    fn backwards(&self, last: Option<LeaderEpoch>, mut end: i64) -> impl Iterator<Item = usize> {
+        let epoch = |number: Option<LeaderEpoch>| self.epochs.get(&number?);
+        std::iter::successors(epoch(last), move |child| epoch(child.parent)).flat_map(move |epoch| {
+            let held = epoch.writes.partition_point(|it| self.writes[*it].offsets.start < end);
+            end = end.min(epoch.start);
+            epoch.writes[..held].iter().rev().copied()
+        })
+    }
+
+    /// The batches of the present log that end above `from`, in order and without markers.
+    pub fn tail(&self, from: i64) -> Vec<(usize, Fate)> {
+        let mut outcomes = BTreeMap::new();
+        let mut tail = Vec::new();
+        for index in self.backwards(self.epochs.keys().next_back().copied(), i64::MAX) {
+            let Write { offsets, at_ns, kind, .. } = &self.writes[index];
+            match *kind {
+                _ if offsets.end <= from => break,
+                Kind::Plain => tail.push((index, Fate::Visible(*at_ns))),
+                Kind::Transactional { producer } => tail.push((index, *outcomes.get(&producer).unwrap_or(&Fate::Open))),
+                Kind::Marker { producer, commits } => {
+                    outcomes.insert(producer, if commits { Fate::Visible(*at_ns) } else { Fate::Aborted(*at_ns) });
+                }
+            }
+        }
+        tail.reverse();
+        tail
+    }
+
+    /// The fate of every batch, by its index. A marker that is there is [`Fate::Open`].
+    pub fn fates(&self) -> Vec<Fate> {
+        let mut fates = vec![Fate::Truncated; self.writes.len()];
+        for (number, epoch) in &self.epochs {
+            // What lies before a committed batch was marked with it.
+            for index in self.backwards(Some(*number), epoch.high_watermark) {
+                if std::mem::replace(&mut fates[index], Fate::Lost) == Fate::Lost {
+                    break;
+                }
+            }
+        }
+        self.backwards(self.epochs.keys().next_back().copied(), i64::MAX).for_each(|index| fates[index] = Fate::Open);
+        self.tail(0).into_iter().for_each(|(index, fate)| fates[index] = fate);
+        fates
+    }
+
+    /// Where the log began at this time.
+    pub fn start_at(&self, at_ns: u64) -> i64 {
+        self.starts[..self.starts.partition_point(|(moved_ns, _)| *moved_ns <= at_ns)].last().map_or(0, |it| it.1)
+    }
+
+    /// The setting that lets it lose committed records.
+    pub const fn why_unsafe(&self) -> Option<&'static str> {
+        match self {
+            Self { had_unclean_election: true, .. } => Some("unclean.leader.election.enable = true"),
+            Self { replicas: 1, .. } => Some("a single replica"),
+            Self { min_isr: 1, .. } => Some("min.insync.replicas = 1"),
+            _ => None,
+        }
+    }
+}

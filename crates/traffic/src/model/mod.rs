@@ -1,0 +1,10 @@
+//! What is kept of a run. Nothing here judges.
+
+pub(crate) mod fetches;
+pub(crate) mod groups;
+pub(crate) mod instances;
+pub(crate) mod log;
+pub(crate) mod logs;
+pub(crate) mod records;
+pub(crate) mod sends;
+pub(crate) mod traffic;

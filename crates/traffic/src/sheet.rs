@@ -1,0 +1,74 @@
+//! What the checks have found of one program.
+
+use std::collections::BTreeMap;
+
+use check::Violation;
+use report::ProgramRow;
+
+/// What one check has found.
+#[derive(Default)]
+pub(crate) struct Entry {
+    pub judged: u64,
+    /// The first one.
+    pub violation: Option<Violation>,
+    /// Why it had nothing to judge.
+    pub why_idle: Option<String>,
+}
+
+#[derive(Default)]
+pub(crate) struct Sheet {
+    pub row: ProgramRow,
+    /// By slug.
+    pub entries: BTreeMap<&'static str, Entry>,
+    /// What keeps the run from passing, although nothing is proved against the program.
+    pub obstacles: Vec<String>,
+    /// Whether the cluster has lost its records. Then nothing else is judged.
+    pub blames_cluster: bool,
+}
+
+impl Sheet {
+    pub fn judged(&mut self, slug: &'static str, items: usize) {
+        self.entries.entry(slug).or_default().judged += items as u64;
+    }
+
+    pub fn accuse(&mut self, slug: &'static str, violation: Violation) {
+        match &mut self.entries.entry(slug).or_default().violation {
+            Some(first) => first.count += violation.count,
+            none => *none = Some(violation),
+        }
+    }
+
+    /// Something that the user may expect to be judged was not.
+    pub fn unjudged(&mut self, slug: &'static str, why: impl Into<String>) {
+        let why = why.into();
+        let text = format!("{slug}: {why}");
+        if !self.row.unjudged.contains(&text) {
+            self.row.unjudged.push(text);
+        }
+        self.entries.entry(slug).or_default().why_idle.get_or_insert(why);
+    }
+
+    /// A promise that the scenario makes could not be judged, so the run cannot pass.
+    pub fn inconclusive(&mut self, slug: &'static str, why: String) {
+        self.obstacles.push(why.clone());
+        self.entries.entry(slug).or_default().why_idle.get_or_insert(why);
+    }
+
+    pub fn warn(&mut self, text: String) {
+        if !self.row.warnings.contains(&text) {
+            self.row.warnings.push(text);
+        }
+    }
+
+    pub fn count(&mut self, what: &str, number: usize) {
+        match self.row.counts.iter_mut().find(|(known, _)| known == what) {
+            Some((_, sum)) => *sum += number as u64,
+            None if number > 0 => self.row.counts.push((what.to_owned(), number as u64)),
+            None => {}
+        }
+    }
+
+    pub fn is_broken(&self, slug: &str) -> bool {
+        self.entries.get(slug).is_some_and(|entry| entry.violation.is_some())
+    }
+}

@@ -1,0 +1,62 @@
+//! Pieces of the judge's sentences.
+
+use check::{StoryLine, Violation};
+use history::{counted, grouped};
+use protocol::ErrorCode;
+
+pub(crate) const MILLISECOND: u64 = 1_000_000;
+pub(crate) const SECOND: u64 = 1_000 * MILLISECOND;
+
+/// The most characters of a program's text in a sentence.
+const SHOWN: usize = 160;
+
+/// A program's text, short and without characters that a terminal would obey.
+pub(crate) fn shown(text: &str) -> String {
+    let mut out: String = text.chars().take(SHOWN).map(|it| if it.is_control() { '\u{fffd}' } else { it }).collect();
+    out.extend(text.chars().nth(SHOWN).map(|_| '…'));
+    out
+}
+
+/// The last lines of a program's output in one line, behind a colon; nothing if there are none.
+pub(crate) fn last_words(last_lines: &str) -> String {
+    let mut lines: Vec<String> =
+        last_lines.lines().rev().filter(|it| !it.trim().is_empty()).take(3).map(shown).collect();
+    lines.reverse();
+    if lines.is_empty() { String::new() } else { format!(": {}", lines.join(" / ")) }
+}
+
+/// `11 of 1 200 inputs`.
+pub(crate) fn share(part: usize, whole: usize, noun: &str) -> String {
+    format!("{} of {}", grouped(part as i64), counted(whole, noun))
+}
+
+/// `offset 4`, `offsets 4 to 7`.
+pub(crate) fn offsets(first: i64, last: i64) -> String {
+    if first == last { format!("offset {first}") } else { format!("offsets {first} to {last}") }
+}
+
+pub(crate) fn error(code: i16) -> &'static str {
+    ErrorCode::from_code(code).name()
+}
+
+pub(crate) fn line(at_ns: u64, host: &str, text: impl Into<String>) -> StoryLine {
+    StoryLine { id: 0, at_ns, host: host.into(), text: text.into() }
+}
+
+/// What a check says against a program.
+pub(crate) struct Accusation {
+    pub claim: String,
+    pub count: usize,
+    /// When the first harm was done.
+    pub at_ns: u64,
+    pub story: Vec<StoryLine>,
+}
+
+impl Accusation {
+    /// Sweeps group failures by the caller, so each cure has a call of its own.
+    #[track_caller]
+    pub fn cure(self, cure: &str) -> Violation {
+        let Self { claim, count, at_ns, story } = self;
+        Violation { count: count as u64, at_ns: Some(at_ns), story, ..Violation::new(claim) }.with("cure", cure)
+    }
+}
