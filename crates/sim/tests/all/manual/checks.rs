@@ -20,6 +20,15 @@ fn every_check_has_its_row() {
 }
 
 #[test]
+fn every_check_of_programs_has_its_row() {
+    let page = sections(include_str!("../../../../../docs/program-checks.md"));
+    let rows = &section(&page, "The checks").tables[0].rows;
+    let listed: Vec<String> = rows.iter().map(|row| format!("{} {}", row[0], codes(&row[1])[0])).collect();
+    let known: Vec<String> = scenario::PROGRAM_CHECKS.iter().map(|it| format!("{} {}", it.id, it.slug)).collect();
+    assert_same("checks of programs", listed.iter().map(String::as_str), known.iter().map(String::as_str));
+}
+
+#[test]
 fn the_page_of_histories_names_the_black_box_checks() {
     let page = sections(include_str!("../../../../../docs/history.md"));
     let findings = check::judge(&history::Run::default());
