@@ -53,7 +53,12 @@ impl Diagnosis {
         let result = &played.outcome.result;
         if let Some((check, violation)) = result.violation().filter(|_| result.blames_program()) {
             // The judge of programs has told the story.
-            return Some(Self { check: check.slug.clone(), failure: violation.clone(), replay: String::new() });
+            return Some(Self {
+                check: check.slug.clone(),
+                failure: violation.clone(),
+                replay: String::new(),
+                command_places: Default::default(),
+            });
         }
         let symptoms = symptoms(result);
         let (first, later) = symptoms.split_first()?;

@@ -119,7 +119,9 @@ fn in_tables(books: &Books<'_>, slo: &Slo) -> Option<(f64, f64)> {
             let lags = || cells(&|row| row.lag_max as f64);
             Some((most(lags()), if is_one_topic { most(lags()) } else { sum(lags()) }))
         }
-        Metric::Recover if slo.scope.is_none() => {
+        // The recovery of a program is in no table.
+        Metric::Recover if slo.scope.is_some() => None,
+        Metric::Recover => {
             let When::After(label) = &slo.when else { return None };
             let row = books.measured.faults.iter().find(|row| row.span.label == label.value)?;
             exactly(row.recover_ns.or(row.recover_after_ns)? as f64)
