@@ -12,6 +12,7 @@ mod calibrate;
 mod check;
 mod child;
 mod columns;
+mod control;
 mod diagnosis;
 mod divergence;
 mod estimate;
@@ -57,7 +58,7 @@ mod why;
 
 use std::process::ExitCode;
 
-use arguments::{Cli, Command, ReportCommand, RunArguments};
+use arguments::{Cli, Command, ReportCommand, RunArguments, ServeArguments};
 use exit::{BUG, USAGE};
 use program::Program;
 use terminal::Terminal;
@@ -88,8 +89,8 @@ pub fn main(
             return ExitCode::from(code);
         }
     };
-    if let Command::Serve(arguments) = &cli.command {
-        return server::serve(&SERVE, arguments);
+    if let Command::Serve(ServeArguments { node, control: None, .. }) = &cli.command {
+        return server::serve(&SERVE, node);
     }
     cli.command.expand_options();
     match &cli.command {
@@ -124,7 +125,11 @@ pub fn main(
         Command::Init(arguments) => init::init(&arguments, &mut terminal),
         Command::Schema => generated::schema(&mut terminal),
         Command::Completions(arguments) => generated::completions(&arguments, &mut terminal),
-        Command::Serve(_) => unreachable!("served above"),
+        Command::Serve(arguments) => {
+            let file = arguments.control.as_deref().expect("real brokers are served above");
+            control::serve::serve(&arguments, file, &mut terminal)
+        }
+        Command::Ctl(arguments) => control::ctl::ctl(&arguments, &mut terminal),
     }));
     let code = match outcome {
         Ok(Ok(code)) => code,

@@ -343,6 +343,7 @@ impl RunResult {
         let options = command_options(&self.sets, self.plant.as_deref());
         let run = format!("{} --seed {}{options}", shell_word(&self.path), self.seed);
         match &self.usage.command_places {
+            Some(_) if self.usage.is_served => format!("simctl serve --control {run}"),
             Some(places) => format!("simctl test {run}{places}"),
             None => format!("simctl run {run} --expect trace:{:.8}", self.trace_hash),
         }

@@ -25,6 +25,9 @@ pub struct Usage {
     /// See [`command_places`].
     #[serde(skip)]
     pub command_places: Option<String>,
+    /// Whether it is a run of `simctl serve --control`.
+    #[serde(skip)]
+    pub is_served: bool,
     pub requests: u64,
     pub network_bytes: u64,
     pub disk_operations: u64,

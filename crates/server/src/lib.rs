@@ -15,6 +15,7 @@ mod arguments;
 mod check;
 mod cluster;
 mod console;
+pub mod http;
 mod logging;
 pub mod metrics;
 mod node;

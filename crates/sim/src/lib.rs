@@ -121,8 +121,6 @@ pub struct Extras<'a> {
     pub outside: Option<&'a mut dyn Outside>,
     /// Gives commands from inside the world. The run lasts until it returns.
     pub function: Option<control::Function<'a>>,
-    /// Whether the run goes on after its last phase, until a command asks for the verdict.
-    pub is_open: bool,
     /// Whether the correct loads are judged as if they were programs. That tests the judge.
     pub judges_loads: bool,
 }
@@ -134,23 +132,22 @@ pub fn carry_out_with(
     extras: Extras<'_>,
     progress: &mut dyn FnMut(u64),
 ) -> Result<Finished, RunError> {
-    let Extras { detail, keeps_history, transcript, mut outside, function, is_open, judges_loads } = extras;
+    let Extras { detail, keeps_history, transcript, mut outside, function, judges_loads } = extras;
     if outside.is_none() && !scenario.programs().is_empty() {
         return Err(RunError::Configuration(
             "it has a program, so run it with `simctl test FILE -- COMMAND`".to_owned(),
         ));
     }
     let mut plan = scenario.plan(options.seed);
-    let own_phases = plan.scenario.phases.len();
-    if is_open || function.is_some() {
-        control::open::add_phase(&mut plan.scenario, is_open);
+    if function.is_some() {
+        control::add_open_phase(&mut plan.scenario, false);
     }
     let scenario = &plan.scenario;
     let config = hardware::world_config(scenario);
     let _scaled = probe::Scaled::new(|scale| scenario::node::scaled(scenario, scale));
     let date_ms = outside.as_mut().map(|outside| outside.date_ms());
     let bridge = outside.is_some().then(|| Bridge::new(PORT));
-    let desk = (bridge.is_some() || function.is_some()).then(|| Desk::new(bridge.clone(), is_open, own_phases));
+    let desk = (bridge.is_some() || function.is_some()).then(|| Desk::new(bridge.clone(), scenario));
     let mut pace = outside
         .zip(bridge.clone())
         .map(|(outside, bridge)| move |world: &World, next| bridge.exchange(outside, world, next));

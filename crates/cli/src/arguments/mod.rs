@@ -2,6 +2,7 @@
 
 mod answers;
 mod cluster;
+mod control;
 mod hunt;
 mod limits;
 mod study;
@@ -22,6 +23,7 @@ pub use answers::{
     SurviveArguments, Target, WhatifArguments,
 };
 use cluster::ClusterOptions;
+pub use control::{CtlArguments, CtlCommand, DEFAULT_SCENARIO, ServeArguments};
 pub use hunt::HuntArguments;
 pub use limits::Limits;
 pub use study::{ReplayArguments, ShrinkArguments, Slowest, SubjectArguments, WhyArguments};
@@ -117,8 +119,10 @@ Taplo and Even Better TOML use it for a file that begins with: #:schema ./scenar
     Schema,
     /// Print the script with which a shell completes commands and options
     Completions(CompletionsArguments),
-    /// Start a real broker on this machine, or several (--brokers 3), like `wavetank-broker`
-    Serve(server::Arguments),
+    /// Start a real broker on this machine, or several (--brokers 3), or a simulated cluster (--control)
+    Serve(ServeArguments),
+    /// Give commands to the cluster of `serve --control`: faults, waits, its state
+    Ctl(CtlArguments),
 }
 
 impl Command {

@@ -12,7 +12,7 @@ use super::values::{at_least_one, set};
 use crate::seeds::Seeds;
 
 /// `simctl test`.
-#[derive(Args, Debug)]
+#[derive(Args, Debug, Default)]
 #[command(after_help = "Examples:
   simctl test -- python3 app.py                         watch it, then try the faults that fit
   simctl test programs/writer -- java -jar app.jar      under the faults of one scenario

@@ -20,6 +20,7 @@ use outside::{Exit, Input, Output, Outside, Signal, Time};
 use runtime::Address;
 use rustix::event::{PollFd, PollFlags, Timespec, poll};
 
+use crate::control::link::Link;
 use crate::interrupt;
 use connection::Connection;
 pub use limits::ADDRESS_IN_USE;
@@ -43,6 +44,7 @@ enum Source {
     Connection(u64),
     /// The index of the process, and that of the descriptor within it.
     Process(usize, usize),
+    Control,
 }
 
 pub struct Gateway {
@@ -53,6 +55,7 @@ pub struct Gateway {
     connections: BTreeMap<u64, Connection>,
     last_connection: u64,
     processes: Vec<Process>,
+    control: Option<Link>,
     /// What has come and was not taken yet.
     inputs: VecDeque<(Time, Input)>,
     /// A moment on both clocks.
@@ -74,6 +77,7 @@ impl Gateway {
             connections: BTreeMap::new(),
             last_connection: 0,
             processes: Vec::new(),
+            control: None,
             inputs: VecDeque::new(),
             origin: None,
             looked: Time(0),
@@ -87,6 +91,11 @@ impl Gateway {
     /// Ends the run once this process holds so many bytes, or its inputs have as many.
     pub fn limit_memory(&mut self, bytes: u64) {
         self.limits = Limits::new(bytes);
+    }
+
+    /// Passes the commands of a control port to the world.
+    pub fn take_commands(&mut self, link: Link) {
+        self.control = Some(link);
     }
 
     /// The addresses of the brokers for an instance, as `bootstrap.servers` takes them.
@@ -137,6 +146,7 @@ impl Gateway {
         wanted.extend(ports.map(|(index, port)| (Source::Port(index), port.as_fd(), PollFlags::IN)));
         let connections = self.connections.iter().filter(|(_, it)| !it.wants().is_empty());
         wanted.extend(connections.map(|(id, it)| (Source::Connection(*id), it.as_fd(), it.wants())));
+        wanted.extend(self.control.iter().map(|link| (Source::Control, link.as_fd(), PollFlags::IN)));
         if self.has_given_up {
             wanted.clear();
         }
@@ -184,6 +194,7 @@ impl Gateway {
                         self.connections.remove(&id);
                     }
                 }
+                Source::Control => self.control.iter_mut().for_each(|link| link.read(&mut inputs)),
                 Source::Process(index, which) => self.processes[index].read(which, &mut inputs),
             }
         }
@@ -277,6 +288,12 @@ impl Outside for Gateway {
                 self.connections.entry(connection).and_modify(|it| it.taken(bytes));
             }
             Output::Close { connection, reset } => self.close(connection, reset),
+            Output::Reply { id, text, .. } => {
+                let bootstraps = self.ports.keys().map(|(host, _)| (host.clone(), self.bootstrap(host))).collect();
+                if let Some(link) = &mut self.control {
+                    link.reply(id, text, bootstraps);
+                }
+            }
             _ => {}
         }
     }

@@ -30,6 +30,8 @@ pub struct Launch {
     /// Added to the environment of `simctl`. Values may have `{bootstrap}` and `{instance}`.
     pub env: BTreeMap<String, String>,
     pub says: Says,
+    /// A text in the environment that must not get from the output into a report.
+    pub secret: String,
     pub log: Rc<RefCell<Log>>,
 }
 
@@ -44,6 +46,7 @@ pub struct Process {
     host: String,
     start: u32,
     says: Says,
+    secret: String,
     log: Rc<RefCell<Log>>,
     keeper: Child,
     socket: UnixStream,
@@ -81,7 +84,8 @@ impl Process {
         let streams = pipes.map(|pipe| Some(Stream { pipe: pipe?.into(), line: Vec::new() }));
         let (host, says, log) = (host.to_owned(), launch.says.clone(), Rc::clone(&launch.log));
         log.borrow_mut().add(format!("[simctl] process {start} starts\n").as_bytes());
-        Ok(Self { host, start, says, log, keeper, socket, streams, last_lines: Vec::new(), has_ended: false })
+        let secret = launch.secret.clone();
+        Ok(Self { host, start, says, secret, log, keeper, socket, streams, last_lines: Vec::new(), has_ended: false })
     }
 
     pub fn is(&self, host: &str, start: u32) -> bool {
@@ -137,7 +141,7 @@ impl Process {
         let read = match stream.pipe.read(&mut buffer) {
             Ok(0) if stream.line.is_empty() => return,
             // A line without its end may have been cut by a kill, so it claims nothing.
-            Ok(0) => return self.remember(&[&stream.line[..], b"\n"].concat()),
+            Ok(0) => return self.remember(&self.without_secret([&stream.line[..], b"\n"].concat())),
             Ok(length) => &buffer[..length],
             Err(_) => &[],
         };
@@ -147,6 +151,7 @@ impl Process {
         if let Some(last) = read.iter().rposition(is_end) {
             let mut lines = std::mem::replace(&mut stream.line, read[last + 1..].to_vec());
             lines.extend_from_slice(&read[first..=last]);
+            let lines = self.without_secret(lines);
             self.remember(&lines);
             if self.says != Says::default() {
                 let lines = String::from_utf8_lossy(&lines);
@@ -156,6 +161,15 @@ impl Process {
             }
         }
         self.streams[which] = Some(stream);
+    }
+
+    fn without_secret(&self, lines: Vec<u8>) -> Vec<u8> {
+        let text = String::from_utf8_lossy(&lines);
+        if text.contains(&self.secret) {
+            text.replace(&self.secret, server::secret::HIDDEN).into_bytes()
+        } else {
+            lines
+        }
     }
 
     /// Takes whole lines.

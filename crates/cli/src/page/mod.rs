@@ -66,6 +66,13 @@ pub fn of_sheet(report: &Value, plots: Vec<&str>, summary: &str) -> String {
     html(report["title"].as_str().unwrap_or_default(), data, include_str!("sheet.js"), summary)
 }
 
+/// The page of a control port, which asks that port for its data.
+pub fn live() -> String {
+    let page =
+        html("Wavetank", json!({}), include_str!("live.js"), "This page needs scripts: try `simctl ctl status`.");
+    page.replacen("default-src 'none';", "default-src 'none'; connect-src 'self';", 1)
+}
+
 /// Calls `change` for a value, and then for everything in it.
 fn visit(value: &mut Value, change: &mut dyn FnMut(&mut Value)) {
     change(value);

@@ -14,7 +14,8 @@ use crate::exit::{INTERRUPTED, USAGE};
 use crate::seeds::Seeds;
 use crate::terminal::Terminal;
 use crate::{interrupt, sweep};
-pub use commands::assign;
+pub use commands::{APP, assign};
+pub use one::Test;
 pub use prepare::{at_once, time_limit};
 use prepare::{child, prepare};
 

@@ -12,6 +12,8 @@ use sim::{Detail, Extras, Options};
 
 use super::commands::Commands;
 use crate::arguments::TestArguments;
+use crate::control::link::Link;
+use crate::control::port::{Port, VARIABLE};
 use crate::diagnosis::Diagnosis;
 use crate::exit::{BUG, INTERRUPTED};
 use crate::gateway::{Gateway, Launch, Log};
@@ -25,7 +27,7 @@ use crate::terminal::Terminal;
 use crate::token::{build_name, digest};
 use crate::{folder, interrupt, run_report};
 
-/// A scenario whose programs all have commands.
+/// A scenario with the commands of its programs. One without a command only gets ports.
 pub struct Test<'a> {
     pub arguments: &'a TestArguments,
     pub file: &'a Path,
@@ -48,13 +50,24 @@ pub struct Tested {
 impl Test<'_> {
     /// Makes the run, and writes its folder.
     pub fn run(&self, terminal: &mut Terminal) -> io::Result<Tested> {
+        let (port, link) = Port::open()?;
+        // The URL has the token, which is not for the log of a job.
+        if terminal.is_live() && !self.arguments.one_of_many {
+            terminal.error(&format!("live {}", port.url()));
+        }
+        self.run_with(&port, link, terminal)
+    }
+
+    /// The same, with a control port that is open.
+    pub fn run_with(&self, port: &Port, link: Link, terminal: &mut Terminal) -> io::Result<Tested> {
         let &TestArguments { seed, turn, one_of_many, keep, no_report, ref out, ref sets, .. } = self.arguments;
         let name = folder::run_name(seed, turn, sets, None);
         let unfinished = (!no_report).then(|| folder::unfinished(out, &self.scenario.name, &name));
         unfinished.iter().try_for_each(std::fs::create_dir_all)?;
         let meter = Meter::start();
         let mut errors = Vec::new();
-        let mut played = self.play(unfinished.as_deref(), &mut errors, terminal)?;
+        let gateway = self.gateway(unfinished.as_deref(), port, link)?;
+        let mut played = self.play(gateway, unfinished.as_deref(), &mut errors, terminal)?;
         let cost = meter.cost();
         let has_folder = !no_report && (keep || !one_of_many || played.outcome.result.verdict != Verdict::Pass);
         let diagnosis = has_folder.then(|| Diagnosis::of(&mut played)).flatten();
@@ -73,11 +86,17 @@ impl Test<'_> {
     }
 
     /// Lets the programs and the cluster run. Their output and the journal go into `folder`.
-    fn play(&self, folder: Option<&Path>, errors: &mut Vec<io::Error>, terminal: &mut Terminal) -> io::Result<Played> {
+    fn play(
+        &self,
+        mut gateway: Gateway,
+        folder: Option<&Path>,
+        errors: &mut Vec<io::Error>,
+        terminal: &mut Terminal,
+    ) -> io::Result<Played> {
         let &TestArguments { seed, one_of_many, show_output, ref sets, .. } = self.arguments;
         let plan = self.scenario.derive(seed);
         let length = duration(plan.phase_starts().last().copied().unwrap_or(0));
-        if !one_of_many {
+        if !one_of_many && !self.commands.is_empty() {
             terminal.error(&format!(
                 "test {}  seed {seed}  the phases take {length}, from the first request on",
                 plan.name
@@ -92,7 +111,6 @@ impl Test<'_> {
         };
         let path = self.file.display().to_string();
         let options = Options { path, sets: sets.clone(), seed, trace: None, build: build(), record: None };
-        let mut gateway = self.gateway(folder)?;
         let mut extras = Extras::default();
         extras.detail = if folder.is_some() { USUAL } else { Detail::default() };
         let played = match folder.map(Journal::in_folder) {
@@ -116,17 +134,21 @@ impl Test<'_> {
         played.map_err(io::Error::other)
     }
 
-    fn gateway(&self, folder: Option<&Path>) -> io::Result<Gateway> {
+    fn gateway(&self, folder: Option<&Path>, port: &Port, link: Link) -> io::Result<Gateway> {
         let mut launches = BTreeMap::new();
         for program @ Program { name, env, says, .. } in self.scenario.programs() {
+            let Some(command) = self.commands.get(&name.value) else { continue };
+            let mut env = env.clone();
+            env.insert(VARIABLE.to_owned(), port.url());
             for host in program.hosts() {
                 let file = folder.map(|folder| folder.join(format!("{host}.log")));
                 let log = Rc::new(RefCell::new(Log::new(&host, file.as_deref(), self.arguments.show_output)?));
-                let command = self.commands[&name.value].clone();
-                launches.insert(host, Launch { command, env: env.clone(), says: says.clone(), log });
+                let (command, secret) = (command.clone(), port.token().to_owned());
+                launches.insert(host, Launch { command, env: env.clone(), says: says.clone(), secret, log });
             }
         }
         let mut gateway = Gateway::new(launches);
+        gateway.take_commands(link);
         gateway.limit_memory(self.arguments.commands.memory);
         Ok(gateway)
     }
@@ -154,7 +176,10 @@ impl Tested {
         if let Some(folder) = &self.folder {
             let run = shell_word(&folder.display().to_string());
             self.diagnosis.iter().for_each(|diagnosis| terminal.print_result(&diagnosis.next(&run)));
-            terminal.print_result(&format!("output {run}/*.log\npage   {}", folder.join("report.html").display()));
+            if !result.usage.is_served {
+                terminal.print_result(&format!("output {run}/*.log"));
+            }
+            terminal.print_result(&format!("page   {}", folder.join("report.html").display()));
         }
         let summary = self.folder.as_ref().map(|folder| folder.join("summary.txt").display().to_string());
         terminal.print_result(&closing(result, summary.as_deref(), Some(&self.cost), style));

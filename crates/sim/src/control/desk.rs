@@ -5,10 +5,12 @@ use std::sync::Arc;
 
 use futures_util::future::select;
 use outside::Bridge;
+use scenario::Scenario;
 use tokio::sync::{Notify, oneshot};
 
 use crate::control::handle::{Control, Function, Host, OnStart, Order};
 use crate::control::messages::{Error, ErrorKind, Request, Response};
+use crate::control::open::is_open;
 use crate::control::waits::Wait;
 
 /// The way back to whoever gave a command.
@@ -49,9 +51,10 @@ pub(crate) struct Desk {
 }
 
 impl Desk {
-    pub fn new(bridge: Option<Bridge>, is_open: bool, own_phases: usize) -> Self {
+    pub fn new(bridge: Option<Bridge>, scenario: &Scenario) -> Self {
+        let own_phases = scenario.phases.len() - usize::from(is_open(scenario));
         let bell = Arc::default();
-        let verdict = is_open.then(Arc::default);
+        let verdict = is_open(scenario).then(Arc::default);
         Self { control: Control::new(Arc::clone(&bell)), bridge, bell, verdict, own_phases, waits: Vec::new() }
     }
 

@@ -9,7 +9,7 @@ mod handle;
 pub(crate) mod log;
 mod messages;
 mod offsets;
-pub(crate) mod open;
+mod open;
 pub(crate) mod waits;
 
 pub(crate) use handle::OnStart;
@@ -18,3 +18,4 @@ pub use messages::{
     Error, ErrorKind, Event, Fault, FaultState, GroupStatus, HostState, HostStatus, PartitionStatus, Request, Response,
     Since, Status,
 };
+pub use open::{add_open_phase, is_open};

@@ -1,13 +1,21 @@
-//! The last phase of a run that has no end of its own.
+//! Runs that have no end of their own. Their last phase says so, which lets a replay know it from the plan.
 
 use scenario::timers::SECOND;
 use scenario::{Pacing, Phase, Scenario, Spanned};
 
-/// Its length, which no run reaches: a year.
+/// The length of that phase, which no run reaches: a year.
 const LENGTH: u64 = 365 * 24 * 3_600 * SECOND;
 
-/// Appends that phase.
-pub(crate) fn add_phase(scenario: &mut Scenario, measure: bool) {
+/// Whether a run of this scenario goes on until a command or a function ends it.
+pub fn is_open(scenario: &Scenario) -> bool {
+    scenario.phases.last().is_some_and(|phase| phase.length == LENGTH)
+}
+
+/// Appends that phase, unless the scenario has it.
+pub fn add_open_phase(scenario: &mut Scenario, measure: bool) {
+    if is_open(scenario) {
+        return;
+    }
     let mut name = "open".to_owned();
     while scenario.phases.iter().any(|phase| phase.name.value == name) {
         name.push_str("-end");

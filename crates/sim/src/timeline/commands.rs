@@ -36,6 +36,7 @@ impl Driver<'_> {
     /// From now on the run takes commands.
     pub(crate) fn open_desk(&mut self, desk: Desk) {
         self.with_watch(|watch| watch.log = Some(Log::new(desk.bell.clone())));
+        self.usage.is_served = desk.verdict.is_some() && desk.bridge.is_some();
         self.desk = Some(desk);
     }
 
@@ -68,7 +69,7 @@ impl Driver<'_> {
         Ok(Done::Now(match request {
             Request::Status => Response::Status(self.status()),
             Request::Fault(keys) => Response::Fault(self.add_fault(&keys).await?),
-            Request::Heal(label) => Response::Fault(self.add_fault(&format!("heal = {}", quoted(&label))).await?),
+            Request::Heal(label) => Response::Fault(self.heal(&label).await?),
             Request::Hits(label) => Response::Fault(self.fault_status(&label)?),
             Request::Client(name) => Response::Client { host: self.add_instance(&name, desk)? },
             Request::Export => Response::Scenario(export(&self.timeline.grown, desk.own_phases, self.played_ns())),
@@ -140,6 +141,13 @@ impl Driver<'_> {
             return Err(ErrorKind::Refused.because(why));
         }
         self.fault_status(&line.label)
+    }
+
+    /// The hits of a heal are the faults that it has ended.
+    async fn heal(&mut self, label: &str) -> Result<Fault, Error> {
+        let active = self.active_count();
+        let heal = self.add_fault(&format!("heal = {}", quoted(label))).await?;
+        Ok(Fault { what: format!("heal {label}"), hits: active - self.active_count(), ..heal })
     }
 
     /// Adds the topics that clients or faults have created to the scenario, so that faults can name them.

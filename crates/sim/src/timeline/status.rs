@@ -67,6 +67,10 @@ impl Driver<'_> {
         !self.timeline.active[index].ended && !self.applied[index].is_instant
     }
 
+    pub(super) fn active_count(&self) -> u64 {
+        (0..self.applied.len()).filter(|index| self.is_active(*index)).count() as u64
+    }
+
     fn span_status(&self, index: usize) -> Fault {
         let (span, applied) = (&self.timeline.faults[index], &self.applied[index]);
         let ended_ns = if applied.is_instant { span.start_ns } else { span.end_ns };

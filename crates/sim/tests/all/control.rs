@@ -45,7 +45,7 @@ async fn failover(control: Control) {
     let next = control.wait("leader_changed(orders/0)", Since::Event(change.number), Duration::from_secs(1)).await;
     assert_eq!(next.map_err(|error| error.kind), Err(ErrorKind::Timeout));
 
-    control.heal("kill").await.expect("it heals");
+    assert_eq!(control.heal("kill").await.map(|heal| heal.hits), Ok(1));
     assert_eq!(control.hits("kill").await.map(|fault| fault.state), Ok(FaultState::Ended));
     control.wait("whole", Since::Now, PATIENCE).await.expect("the cluster recovers");
     assert!(control.status().await.expect("a status").partitions.iter().all(|it| it.isr.len() == it.replicas.len()));

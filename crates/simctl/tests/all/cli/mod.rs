@@ -3,6 +3,7 @@
 mod answers;
 mod applications;
 mod cluster;
+mod control;
 mod engines;
 mod generated;
 mod judge;
