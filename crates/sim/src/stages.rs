@@ -261,7 +261,8 @@ impl<'a> Stage<'a> {
         Ok(Self { world: world.clone(), scenario, setup, producers, driver, recorder, watch, fail_fast, programs })
     }
 
-    /// Waits until the cluster serves and the programs have begun, and then for the next whole second, at which the phases begin.
+    /// Waits until the cluster serves and the programs have begun, and then for the next whole second, at which the
+    /// phases begin.
     async fn form(&mut self) -> Formed {
         let busy = Busy::now(&self.world, self.scenario);
         let result = start::form(&self.world, self.scenario, &self.setup, &self.watch, &mut self.driver).await;

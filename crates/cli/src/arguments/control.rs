@@ -50,16 +50,15 @@ impl ServeArguments {
 #[command(after_help = "Any other command is a fault, with the keys that it has in a scenario as options.
 
 Examples:
-  export WAVETANK_CONTROL=http://127.0.0.1:40123/TOKEN   as `simctl serve --control` prints it
   simctl ctl kill 'leader(orders/0)' --restart-after 5s
   simctl ctl wait 'leader_changed(orders/0)' --since kill
   simctl ctl slow_link 'app-1 | b2' --latency 200ms --label slow
   simctl ctl heal slow
 
-Exit codes: 0 done; 2 a mistake in the request; 4 refused, or no event in time; 6 no control port there.
+Exit codes: 0 done; 2 a mistake in the request; 4 refused, or no event in time; 6 no response.
 `verdict` ends with the code of the verdict.")]
 pub struct CtlArguments {
-    /// The URL of the control port [default: $WAVETANK_CONTROL]
+    /// The URL that `serve --control` prints [default: $WAVETANK_CONTROL]
     #[arg(long, global = true, value_name = "URL")]
     pub control: Option<String>,
     /// Print the response as JSON

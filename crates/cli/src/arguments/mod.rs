@@ -119,7 +119,7 @@ Taplo and Even Better TOML use it for a file that begins with: #:schema ./scenar
     Schema,
     /// Print the script with which a shell completes commands and options
     Completions(CompletionsArguments),
-    /// Start a real broker on this machine, or several (--brokers 3), or a simulated cluster (--control)
+    /// Start real brokers, like `wavetank-broker`; or a simulated cluster (--control)
     Serve(ServeArguments),
     /// Give commands to the cluster of `serve --control`: faults, waits, its state
     Ctl(CtlArguments),

@@ -11,6 +11,7 @@ use scenario::{CommitAt, Identity, Life, Load, Promise, Scenario, Work, client_h
 use traffic::{Ending, Pipeline, Standing, Subject, Traffic, Verdict, Wait};
 use world::World;
 
+use crate::control::is_open;
 use crate::ending;
 use crate::timeline::Driver;
 use crate::watch::Watch;
@@ -115,6 +116,9 @@ pub(crate) fn judge(
     let mut verdict = traffic::judge(&traffic, ending, watch.standing.as_ref(), breach.as_deref());
     // What has cut the run short is its obstacle.
     verdict.obstacles.retain(|_| !is_cut_short);
+    // A cluster that is served needs no client from outside if it has loads.
+    let is_unused = verdict.programs.iter().all(|program| program.activity.requests == 0);
+    verdict.obstacles.retain(|_| !(is_unused && is_open(scenario) && !scenario.loads.is_empty()));
     let recoveries = scenario.expect.slo.iter().map(|slo| traffic::recovery(&traffic, ending, slo)).collect();
     Judged { verdict, recoveries }
 }

@@ -5,6 +5,7 @@ use std::sync::atomic::AtomicU32;
 use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;
 
+use proptest::prelude::*;
 use report::{Build, RunResult, Verdict};
 use sim::control::{Control, ErrorKind, FaultState, HostState, Since};
 use sim::{Extras, Options};
@@ -128,11 +129,16 @@ fn an_exported_scenario_reads_back_with_its_faults() {
     });
 }
 
-#[test]
-fn every_fault_word_works_as_a_command() {
+/// The keys of the manual's faults that follow no event.
+fn examples() -> Vec<&'static str> {
     let examples = include_str!("../../../../docs/faults.md").lines().filter(|line| !line.contains(" on = "));
     let examples = examples.filter_map(|line| line.strip_prefix("  { at = ")?.split_once(',')?.1.strip_suffix("},"));
-    let examples: Vec<&str> = examples.map(str::trim).collect();
+    examples.map(str::trim).collect()
+}
+
+#[test]
+fn every_fault_word_works_as_a_command() {
+    let examples = examples();
     for word in scenario::fault_words().filter(|word| scenario::fault_is_here(word)) {
         let keys = examples.iter().find(|keys| keys.starts_with(&format!("{word} = "))).expect(word);
         let result = commanded(async |control| {
@@ -148,5 +154,24 @@ fn every_fault_word_works_as_a_command() {
         // The example waits for an election, and there is none.
         let verdict = if word == "crash_at" { Verdict::Inconclusive } else { Verdict::Pass };
         assert_eq!(result.verdict, verdict, "{keys}: {:?}", result.why);
+    }
+}
+
+proptest! {
+    #[test]
+    fn a_damaged_fault_is_added_or_leaves_the_scenario_as_it_was(
+        keys in prop::sample::select(examples()),
+        at in any::<prop::sample::Index>(),
+        text in r#"[ ,="{}\[\]()|>/\\\n#a-z0-9é-]{0,3}"#,
+    ) {
+        let before = scenario::good(SCENARIO);
+        let at = at.index(keys.len());
+        let damaged = [&keys[..at], &text, &keys[at + 1..]].concat();
+        let mut scenario = before.clone();
+        match scenario.add_fault(&damaged, 0) {
+            Ok(()) => prop_assert_eq!(scenario.faults.len(), 1),
+            Err(why) => prop_assert!(why.starts_with("error") && scenario == before, "{why}"),
+        }
+        prop_assert!(before.read_event(&text).is_err());
     }
 }

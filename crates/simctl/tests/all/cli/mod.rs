@@ -397,6 +397,7 @@ fn help_teaches_by_examples() {
         "completions",
         "bench",
         "calibrate",
+        "ctl",
         "",
     ] {
         let arguments: Vec<&str> = command.split_whitespace().chain(["--help"]).collect();
