@@ -4,7 +4,7 @@
 use std::io;
 use std::path::Path;
 
-use report::{command_options, shell_word, words_of, wrap};
+use report::{command_options, command_places, shell_word, words_of, wrap};
 use scenario::{Plan, Scenario};
 
 use crate::arguments::{ExplainArguments, ReplayArguments, SubjectArguments};
@@ -50,10 +50,8 @@ pub fn explain(arguments: &ExplainArguments, terminal: &mut Terminal) -> io::Res
         terminal.error(&format!("error: cannot write the plan to {}: {why}", out.display()));
         return Ok(USAGE);
     }
-    let run = match arguments.seed {
-        Some(seed) => format!("simctl run {} --seed {seed}", out.display()),
-        None => format!("simctl run {}", out.display()),
-    };
+    let seed = arguments.seed.map_or(String::new(), |seed| format!(" --seed {seed}"));
+    let run = command(scenario, &format!("{}{seed}", out.display()));
     terminal.print(&format!("{} is written; to run it: {run}", out.display()))?;
     Ok(0)
 }
@@ -91,13 +89,21 @@ fn of_run(arguments: &ExplainArguments, terminal: &mut Terminal) -> io::Result<u
     terminal.print(&text).map(|()| 0)
 }
 
+/// The command that runs a scenario with these arguments.
+fn command(scenario: &Scenario, words: &str) -> String {
+    command_places(scenario).map_or(format!("simctl run {words}"), |places| format!("simctl test {words}{places}"))
+}
+
 /// The comments above a plan.
 fn head(scenario: &Scenario, plan: &Plan, seed: u64, arguments: &ExplainArguments) -> String {
     let file = arguments.file.display();
     let own = arguments.out.as_ref().map_or("PLAN.toml".to_owned(), |out| out.display().to_string());
     let sets = command_options(&arguments.sets, None);
-    let mut text = format!("# The plan of seed {seed}: what `simctl run {file} --seed {seed}{sets}` carries out.\n");
-    text.push_str(&format!("# Run it with the same seed and the trace is the same: simctl run {own} --seed {seed}\n"));
+    let [first, again] =
+        [format!("{file} --seed {seed}{sets}"), format!("{own} --seed {seed}")].map(|it| command(scenario, &it));
+    let same = if scenario.programs().is_empty() { "the trace is" } else { "the faults are" };
+    let mut text = format!("# The plan of seed {seed}: what `{first}` carries out.\n");
+    text.push_str(&format!("# Run it with the same seed and {same} the same: {again}\n"));
     if !scenario.is_drawn() {
         text.push_str("# The scenario has no random parts. Only the run itself uses the seed.\n");
         return text;

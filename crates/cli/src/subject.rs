@@ -92,6 +92,9 @@ impl Subject {
     }
 
     fn of_token(token: Token, folder: Option<PathBuf>) -> Result<Self, String> {
+        if token.has_programs && folder.is_none() {
+            return Err(NEEDS_FOLDER.to_owned());
+        }
         let Token { path, seed, sets, plant, .. } = token;
         let (file, unapplied) = match &folder {
             Some(folder) => (folder.join("scenario.resolved.toml"), &[][..]),

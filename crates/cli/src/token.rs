@@ -35,6 +35,8 @@ pub struct Token {
     pub trace: String,
     pub sets: Vec<String>,
     pub plant: Option<String>,
+    /// Such a run needs its journal. Its scenario may not show that, since `simctl test` adds programs.
+    pub has_programs: bool,
 }
 
 impl Token {
@@ -48,6 +50,7 @@ impl Token {
             trace: result.trace_hash.chars().take(8).collect(),
             sets: result.sets.clone(),
             plant: result.plant.clone(),
+            has_programs: result.usage.command_places.is_some(),
         }
     }
 
@@ -73,6 +76,7 @@ impl Token {
             trace: trace.clone(),
             sets: values("set=").collect(),
             plant: values("plant=").next(),
+            has_programs: values("programs").next().is_some(),
         };
         if digest(&token.options()) != *mark {
             return Err("the options differ from those of the run: the token's end was cut or changed".to_owned());
@@ -84,8 +88,9 @@ impl Token {
 
 impl fmt::Display for Token {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Self { path, seed, plan, build, trace, sets, plant } = self;
+        let Self { path, seed, plan, build, trace, sets, plant, has_programs } = self;
         write!(f, "{PREFIX}{}:{seed}:{plan}:{build}:{trace}:{}", encode(path), digest(&self.options()))?;
+        f.write_str(if *has_programs { ":programs" } else { "" })?;
         sets.iter().try_for_each(|set| write!(f, ":set={}", encode(set)))?;
         plant.iter().try_for_each(|plant| write!(f, ":plant={}", encode(plant)))
     }
@@ -123,7 +128,16 @@ mod tests {
     fn a_token_reads_back_and_no_damaged_one_does() {
         let [path, plan, build, trace] = ["C:\\my ü%.toml", "01234567", "abc", "89abcdef"].map(str::to_owned);
         let sets = vec!["about=\"$(x): 5%\"".to_owned()];
-        let token = Token { path, seed: u64::MAX - 1, plan, build, trace, sets, plant: Some("bug".to_owned()) };
+        let token = Token {
+            path,
+            seed: u64::MAX - 1,
+            plan,
+            build,
+            trace,
+            sets,
+            plant: Some("bug".to_owned()),
+            has_programs: true,
+        };
         let text = token.to_string();
         assert_eq!(report::shell_word(&text), text);
         assert_eq!(Token::read(&text).as_ref(), Ok(&token));

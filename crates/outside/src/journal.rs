@@ -224,8 +224,11 @@ mod tests {
         fn put(&mut self, _: Output) {}
     }
 
-    /// What a world with events at these times gets, each input with the number of events before it.
-    fn course(outside: &mut dyn Outside, events: &[u64]) -> (i64, Vec<(usize, Time, Input)>) {
+    /// The date, and each input with the number of events before it.
+    type Course = (i64, Vec<(usize, Time, Input)>);
+
+    /// What a world with events at these times gets.
+    fn course(outside: &mut dyn Outside, events: &[u64]) -> Course {
         let (date_ms, mut now, mut inputs) = (outside.date_ms(), Time(0), Vec::new());
         outside.put(Output::Start { host: "app-1".to_owned(), start: 1 });
         for (before, event) in events.iter().enumerate() {
@@ -241,7 +244,7 @@ mod tests {
 
     const EVENTS: &[u64] = &[10, 10, 20, 30];
 
-    fn journal() -> (Vec<u8>, (i64, Vec<(usize, Time, Input)>)) {
+    fn journal() -> (Vec<u8>, Course) {
         let (mut file, mut script) = (Vec::new(), Script(vec![29, 10, 10, 9, 0]));
         let mut recording = Recording::new(&mut script, &mut file, "run");
         let seen = course(&mut recording, EVENTS);

@@ -23,7 +23,7 @@ use crate::seeds::Seeds;
 The program gets the brokers in $KAFKA_BOOTSTRAP_SERVERS. The report, the program's output and the
 journal for `simctl replay` are in results/runs/SCENARIO/SEED/. See docs/testing.md.")]
 pub struct TestArguments {
-    /// A scenario file, or a name that `simctl list` shows; without one, scenarios are made to fit
+    /// A scenario, or a name that `simctl list` shows; by default some are made to fit
     #[arg(value_name = "FILE", value_parser = typed())]
     pub file: Option<PathBuf>,
     /// The seed of the faults and of the cluster
@@ -40,7 +40,7 @@ pub struct TestArguments {
     pub jobs: Option<usize>,
     #[command(flatten)]
     pub cluster: ClusterOptions,
-    /// Set a property of all nodes, or a value of the scenario by its path
+    /// Set a property of all nodes, or a value of the scenario by path
     #[arg(long = "set", value_name = "KEY=VALUE", value_parser = set)]
     pub sets: Vec<String>,
     /// The folder for reports
@@ -80,10 +80,10 @@ pub struct CommandArguments {
     /// The command of another program, as a line for `sh`
     #[arg(long = "program", value_name = "NAME=COMMAND")]
     pub programs: Vec<String>,
-    /// A line for `sh` that runs when the programs have ended; it must exit with 0
+    /// A line for `sh` that must succeed when the programs have ended
     #[arg(long, value_name = "COMMAND")]
     pub verify: Option<String>,
-    /// End a run with programs that takes more memory, or whose journal gets larger
+    /// End a run with programs that needs more
     #[arg(long, value_name = "SIZE", value_parser = size, default_value = "2GiB")]
     pub memory: u64,
     /// The program and its arguments

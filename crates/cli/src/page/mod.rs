@@ -40,7 +40,9 @@ pub fn of_run(result: &RunResult, failure: Option<&Diagnosis>, timeline: &Value,
         "headline": Headline::of(result),
         "verdict": result.verdict.word(),
         "command": result.command(),
-        "token": texts.token,
+        // A run with programs needs the journal in its folder.
+        "token": if result.usage.command_places.is_some() { "FOLDER" } else { texts.token },
+        "command_places": result.usage.command_places,
         "resolved": texts.resolved,
     });
     data["is_cut"] = cut(&mut data["result"]).into();

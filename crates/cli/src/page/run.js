@@ -230,7 +230,7 @@ function runPage() {
   section("Checks", checks(result));
   if (failure) section("Objectives", expectations(result));
   section("Look closer",
-    ["safety", "slo"].includes(result.verdict) && command(`simctl shrink ${data.token}`),
+    ["safety", "slo"].includes(result.verdict) && command(`simctl shrink ${data.token}${data.command_places ?? ""}`),
     command(`simctl replay ${data.token}${data.failure?.replay ?? ""}`),
     conditions.timers && command(`simctl why ${data.token} --slowest produce`),
     folded("The scenario as it was run", html("pre", {}, data.resolved)),

@@ -12,7 +12,7 @@ use std::io;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use report::{Verdict, duration, words_of, wrap};
+use report::{Verdict, command_places, duration, words_of, wrap};
 use serde::Serialize;
 
 use crate::arguments::ShrinkArguments;
@@ -171,8 +171,8 @@ fn text(case: &Case, subject: &Subject, child: &ChildRun) -> String {
         }
     }
     lines.dedup_by(|next, line| next.is_empty() && line.is_empty());
-    let comments =
-        [format!("Made by: simctl shrink {}", subject.scenario_words()), format!("Fails in: {}", child.command())];
+    let run = command_places(&case.plan).map_or(subject.scenario_words(), |places| subject.words() + &places);
+    let comments = [format!("Made by: simctl shrink {run}"), format!("Fails in: {}", child.command())];
     comments.map(|text| format!("# {}\n", text.replace(char::is_control, " "))).concat()
         + &lines.join("\n").replace(", measure = true }", " }")
         + "\n"

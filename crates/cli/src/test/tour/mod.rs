@@ -11,7 +11,7 @@ use report::{Verdict, command_options, shell_word};
 use super::commands::APP;
 use super::prepare::{at_once, child, prepare};
 use crate::arguments::TestArguments;
-use crate::child::ChildRun;
+use crate::child::{ChildRun, Report};
 use crate::exit::{INTERRUPTED, USAGE};
 use crate::gateway::ADDRESS_IN_USE;
 use crate::sweep::{self, Record, SweepVerdict};
@@ -42,7 +42,8 @@ pub fn tour(arguments: &TestArguments, terminal: &mut Terminal) -> io::Result<u8
     for misfortune in misfortunes::fitting(&seen) {
         let file = save(arguments, misfortune.name, &misfortune.scenario(&seen))?;
         let Some(test) = prepare(arguments, &file, terminal) else { return Ok(USAGE) };
-        trials.push((misfortune, child(&test)));
+        // A run that passes replaces the folder of an earlier one that has failed.
+        trials.push((misfortune, ChildRun { report: Report::Always, ..child(&test) }));
     }
     // A check at the end looks at something that all runs would share.
     let at_once = at_once(arguments.jobs.or(arguments.commands.verify.as_ref().map(|_| 1)));

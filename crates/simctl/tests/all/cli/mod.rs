@@ -8,6 +8,7 @@ mod engines;
 mod generated;
 mod judge;
 mod limits;
+mod programs;
 mod reports;
 mod secrets;
 mod size;
@@ -381,6 +382,7 @@ fn help_teaches_by_examples() {
     for command in [
         "run",
         "sweep",
+        "test",
         "check",
         "explain",
         "list",

@@ -1,0 +1,123 @@
+//! Commands that cannot run, and programs that misbehave.
+
+use std::process::{Command, Stdio};
+use std::time::Duration;
+
+use super::desk;
+use crate::cli::support::{Desk, folder};
+
+/// A desk whose scenario does not end while a test waits.
+fn endless(program: &str) -> Desk {
+    let desk = desk(program, "");
+    desk.write("s.toml", &desk.read("s.toml").replace("3s", "10m"));
+    desk
+}
+
+#[test]
+fn a_command_that_cannot_start_is_refused_with_a_suggestion() {
+    let desk = desk("", "");
+    for (rest, words) in [
+        ("-- pyhton3 client.py", "did you mean `python3`?"),
+        ("-- ./client.py", "chmod +x ./client.py"),
+        ("-- ./clent.py", "did you mean `./client.py`?"),
+        ("-- /", "is a folder"),
+        ("-- PASSWORD=s3cret sh", "write `-- env NAME=VALUE COMMAND`"),
+        ("--verify no-such-command -- sh", "the program `verify`: there is no command"),
+        ("--program s3cret -- sh", "the form is NAME=COMMAND"),
+        ("--program app=sh --program app=sh", "has two commands"),
+        ("--program app=sh -- sh", "no program is left"),
+        ("--program other=sh", "the program `app` has no command"),
+        ("", "there is no program to test"),
+    ] {
+        desk.run(&format!("test s.toml {rest}"), 2, words);
+    }
+    assert!(!desk.path("results").exists());
+}
+
+#[test]
+fn other_commands_refuse_a_scenario_with_a_program() {
+    let desk = desk("", "");
+    for command in ["run s.toml", "sweep s.toml --seeds 2", "size s.toml", "bench s.toml", "hunt s.toml"] {
+        desk.run(command, 2, "simctl test s.toml -- COMMAND");
+    }
+    desk.run("replay s.toml --seed 1", 2, "name it by its folder");
+    desk.run("check s.toml programs/writer programs/reader programs/pipeline programs/random", 0, "ok  s.toml");
+}
+
+#[test]
+fn a_program_that_never_connects_and_prints_without_end_leaves_a_bounded_log() {
+    let desk = desk(r#"startup = "1s""#, "");
+    desk.write(
+        "noisy.sh",
+        "trap '' TERM; yes 'a line of some length' | head -c 20000000; head -c 20000000 /dev/zero; echo; echo last",
+    );
+    let printed = desk.run("test s.toml -- sh noisy.sh", 4, "app-1 sent no request within");
+    let log = desk.read(&format!("{}/app-1.log", folder(&printed)));
+    assert!(log.len() < 6 << 20 && log.contains("bytes are left out") && log.contains("\nlast\n"), "{}", log.len());
+}
+
+#[test]
+fn endless_claims_end_at_the_limit_of_memory() {
+    let desk = endless(r"says.accepted = 'accepted (\S+)'");
+    let command = format!("test s.toml --memory 100MiB -- yes accepted {}", "x".repeat(1_000));
+    let printed = desk.run(&command, 4, "more than 100MiB");
+    assert!(desk.path(&format!("{}/journal.bin", folder(&printed))).metadata().unwrap().len() < 101 << 20);
+}
+
+#[test]
+fn a_flood_of_requests_is_slowed_down_and_memory_is_limited() {
+    let desk = desk("", "");
+    desk.run("test s.toml --memory 1MiB -- python3 client.py requests", 4, "more than 1MiB");
+    desk.run("test s.toml --verify true --memory 300MiB -- python3 client.py requests", 0, "");
+}
+
+#[test]
+fn too_many_connections_end_the_run() {
+    let desk = endless("");
+    desk.run("test s.toml -- python3 client.py connections", 4, "does it close its clients?");
+}
+
+#[test]
+fn a_port_that_is_in_use_is_named() {
+    endless("").run("test s.toml -- python3 client.py port", 4, "app-1 needs a port that is in use");
+}
+
+#[test]
+fn what_no_api_allows_is_named() {
+    for (mode, words) in [("http", "HTTP"), ("unknown", "Metadata")] {
+        desk("once = true", "").run(&format!("test s.toml -- python3 client.py {mode} 1"), 0, words);
+    }
+}
+
+/// Waits until this is so, for a minute at most.
+#[track_caller]
+fn until(is_so: impl Fn() -> bool) {
+    let has_come = (0..1_200).any(|_| {
+        std::thread::sleep(Duration::from_millis(50));
+        is_so()
+    });
+    assert!(has_come);
+}
+
+#[test]
+#[cfg(target_os = "linux")]
+fn no_process_outlives_simctl() {
+    const FAMILY: &str = "setsid sh -c 'sleep 600 & echo $! >>pids; echo $$ >>pids; wait' &
+        (sleep 600 & echo $! >>pids)
+        echo $$ >>pids; exec python3 client.py write";
+    for (signal, options, count) in [("-KILL", &[][..], 4), ("-KILL", &["--seeds=2"], 8), ("-INT", &[], 4)] {
+        let desk = endless("");
+        desk.write("pids", "");
+        let mut simctl = Command::new(env!("CARGO_BIN_EXE_simctl"));
+        simctl.current_dir(desk.path("")).args(["test", "s.toml"]).args(options).args(["--", "sh", "-c", FAMILY]);
+        let mut simctl = simctl.stdout(Stdio::null()).stderr(Stdio::null()).spawn().unwrap();
+        until(|| desk.read("pids").lines().count() == count);
+        assert!(Command::new("sh").args(["-c", &format!("kill {signal} {}", simctl.id())]).status().unwrap().success());
+        let code = simctl.wait().unwrap().code();
+        until(|| desk.read("pids").lines().all(|pid| !std::path::Path::new("/proc").join(pid).exists()));
+        if signal == "-INT" {
+            assert_eq!(code, Some(130));
+            assert!(desk.read("results/runs/latest/summary.txt").contains("interrupted"));
+        }
+    }
+}
