@@ -12,6 +12,7 @@ use std::sync::mpsc::{RecvTimeoutError, channel};
 use std::time::Duration;
 
 use report::{Verdict, command_options, shell_word};
+use scenario::Scenario;
 
 use crate::arguments::{CommandArguments, RunArguments};
 use crate::interrupt;
@@ -218,6 +219,13 @@ impl ChildRun {
             wall: watch.elapsed(),
         })
     }
+}
+
+/// The time after which a run with programs hangs. Beyond the times in its scenario it gets two minutes to end.
+pub fn limit_with_programs(scenario: &Scenario) -> Duration {
+    let waits = scenario.programs().iter().map(|program| program.startup.saturating_add(program.patience));
+    Duration::from_secs(120)
+        + Duration::from_nanos(waits.chain(scenario.phase_starts().pop()).fold(0, u64::saturating_add))
 }
 
 fn code(status: ExitStatus) -> u8 {

@@ -12,6 +12,7 @@ mod calibrate;
 mod check;
 mod child;
 mod columns;
+mod commands;
 mod control;
 mod diagnosis;
 mod divergence;

@@ -9,6 +9,11 @@ pub fn jobs(wanted: Option<usize>) -> usize {
     wanted.unwrap_or_else(|| std::thread::available_parallelism().map_or(1, std::num::NonZero::get))
 }
 
+/// The same for runs with programs, which mostly sleep: eight for each core.
+pub fn sleeping_jobs(wanted: Option<usize>) -> usize {
+    wanted.unwrap_or_else(|| 8 * jobs(None))
+}
+
 /// Starts the jobs `0..count` in their order. `step` gets each result as it comes, and `None` a few times a second.
 /// Once it returns `false`, no more jobs start; it still gets the results of those that have started.
 pub fn run<T: Send>(

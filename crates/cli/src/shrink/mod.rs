@@ -16,14 +16,14 @@ use report::{Verdict, command_places, duration, words_of, wrap};
 use serde::Serialize;
 
 use crate::arguments::ShrinkArguments;
-use crate::child::{ChildOutcome, ChildRun, Report};
+use crate::child::{ChildOutcome, ChildRun, Report, limit_with_programs};
 use crate::diagnosis::Diagnosis;
 use crate::exit::INTERRUPTED;
 use crate::line::Line;
 use crate::subject::Subject;
 use crate::symptom::OBJECTIVE;
 use crate::terminal::Terminal;
-use crate::{folder, interrupt, pool, shipped, test, times};
+use crate::{commands, folder, interrupt, pool, shipped, times};
 use case::Case;
 use search::{Search, TRIES, fails_like};
 
@@ -65,7 +65,7 @@ pub fn smallest(arguments: &ShrinkArguments, terminal: &mut Terminal) -> io::Res
     if !has_programs && arguments.commands.are_given() {
         return Ok(Err(terminal.refuse("this run has no program, so it takes no command")));
     }
-    if let Err(why) = test::assign(&arguments.commands, &subject.plan) {
+    if let Err(why) = commands::assign(&arguments.commands, &subject.plan) {
         return Ok(Err(terminal.refuse(&why)));
     }
     subject.differences.iter().for_each(|difference| terminal.error(&format!("note: {difference}")));
@@ -73,8 +73,8 @@ pub fn smallest(arguments: &ShrinkArguments, terminal: &mut Terminal) -> io::Res
         ChildRun { plant: subject.plant.clone(), out, ..ChildRun::new(&file, subject.seed, Duration::from_secs(300)) };
     let (mut at_once, mut tries) = (pool::jobs(arguments.jobs), 1);
     if has_programs {
-        (child.commands, child.limit) = (Some(arguments.commands.clone()), test::time_limit(&subject.plan));
-        (at_once, tries) = (test::at_once(arguments.jobs), TRIES);
+        (child.commands, child.limit) = (Some(arguments.commands.clone()), limit_with_programs(&subject.plan));
+        (at_once, tries) = (pool::sleeping_jobs(arguments.jobs), TRIES);
     }
     let whole = ChildRun { text: Some(subject.plan.resolved()), ..child.clone() };
     let mut outcome = ChildOutcome::default();

@@ -1,7 +1,5 @@
 //! `simctl test`: programs of the user run beside a simulated cluster.
 
-mod commands;
-mod executable;
 mod one;
 mod prepare;
 mod tour;
@@ -13,10 +11,9 @@ use crate::arguments::TestArguments;
 use crate::exit::{INTERRUPTED, USAGE};
 use crate::seeds::Seeds;
 use crate::terminal::Terminal;
-use crate::{interrupt, sweep};
+use crate::{interrupt, pool, sweep};
 pub use commands::{APP, assign};
 pub use one::Test;
-pub use prepare::{at_once, time_limit};
 use prepare::{child, prepare};
 
 /// Runs the command.
@@ -36,7 +33,7 @@ pub fn test(arguments: &TestArguments, terminal: &mut Terminal) -> io::Result<u8
     }
     interrupt::listen_for_sweep();
     let seeds = arguments.seeds.clone().unwrap_or(Seeds::one(seed));
-    sweep::of_programs(&test.scenario, &child(&test), (&seeds, repeat), at_once(jobs), verbose, terminal)
+    sweep::of_programs(&test.scenario, &child(&test), (&seeds, repeat), pool::sleeping_jobs(jobs), verbose, terminal)
 }
 
 /// Ends this process, and with it its programs, when the `simctl` that has started it is gone.

@@ -10,8 +10,8 @@ use report::{Cost, Verdict, closing, duration, shell_word};
 use scenario::{Program, Scenario};
 use sim::{Detail, Extras, Options};
 
-use super::commands::Commands;
 use crate::arguments::TestArguments;
+use crate::commands::Commands;
 use crate::control::link::Link;
 use crate::control::port::{Port, VARIABLE};
 use crate::diagnosis::Diagnosis;

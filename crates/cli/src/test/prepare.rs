@@ -2,34 +2,17 @@
 
 use std::io;
 use std::path::Path;
-use std::time::Duration;
 
-use scenario::{Reading, Rejection, Scenario};
+use scenario::{Reading, Rejection};
 
-use super::commands::{additions, assign};
 use super::one::Test;
 use crate::arguments::TestArguments;
 use crate::check::read_all_with;
-use crate::child::{ChildRun, Report};
+use crate::child::{ChildRun, Report, limit_with_programs};
+use crate::commands::{additions, assign};
+use crate::folder;
 use crate::load::load_any;
 use crate::terminal::Terminal;
-use crate::{folder, pool};
-
-/// Runs mostly sleep, so a core serves so many.
-const RUNS_PER_CORE: usize = 8;
-/// Beyond the times in its scenario, a run gets so long to stop its programs and to judge.
-const ENDING: Duration = Duration::from_secs(120);
-
-/// The number of runs with programs at a time.
-pub fn at_once(wanted: Option<usize>) -> usize {
-    wanted.unwrap_or_else(|| RUNS_PER_CORE * pool::jobs(None))
-}
-
-/// The time after which a run of this scenario hangs.
-pub fn time_limit(scenario: &Scenario) -> Duration {
-    let waits = scenario.programs().iter().map(|program| program.startup.saturating_add(program.patience));
-    ENDING + Duration::from_nanos(waits.chain(scenario.phase_starts().pop()).fold(0, u64::saturating_add))
-}
 
 /// Reads the scenario, and checks the commands and the folder for reports. `None` after a problem was reported.
 pub fn prepare<'a>(arguments: &'a TestArguments, file: &'a Path, terminal: &mut Terminal) -> Option<Test<'a>> {
@@ -67,6 +50,6 @@ pub fn child(Test { arguments, file, scenario, .. }: &Test<'_>) -> ChildRun {
         out: arguments.out.clone(),
         report: if arguments.keep { Report::Always } else { Report::UnlessPassed },
         commands: Some(arguments.commands.clone()),
-        ..ChildRun::new(file, arguments.seed, time_limit(scenario))
+        ..ChildRun::new(file, arguments.seed, limit_with_programs(scenario))
     }
 }

@@ -37,7 +37,7 @@ pub fn fitting(seen: &Seen) -> Vec<Misfortune> {
     let reset = format!(r#"reset_connections = "app-1 | {BROKERS}""#);
     all.push(Misfortune::new(
         "network-outage",
-        "Its network is gone for 4 s, then its connections",
+        "Its links are cut, and its connections reset",
         8,
         &[(0, cut), (3, reset)],
     ));

@@ -8,10 +8,10 @@ use std::path::PathBuf;
 
 use report::{Verdict, command_options, shell_word};
 
-use super::commands::APP;
-use super::prepare::{at_once, child, prepare};
+use super::prepare::{child, prepare};
 use crate::arguments::TestArguments;
 use crate::child::{ChildRun, Report};
+use crate::commands::APP;
 use crate::exit::{INTERRUPTED, USAGE};
 use crate::gateway::ADDRESS_IN_USE;
 use crate::sweep::{self, Record, SweepVerdict};
@@ -46,7 +46,7 @@ pub fn tour(arguments: &TestArguments, terminal: &mut Terminal) -> io::Result<u8
         trials.push((misfortune, ChildRun { report: Report::Always, ..child(&test) }));
     }
     // A check at the end looks at something that all runs would share.
-    let at_once = at_once(arguments.jobs.or(arguments.commands.verify.as_ref().map(|_| 1)));
+    let at_once = pool::sleeping_jobs(arguments.jobs.or(arguments.commands.verify.as_ref().map(|_| 1)));
     terminal.print_result(&format!("\n{} misfortunes, {} at a time", trials.len(), at_once.min(trials.len())));
     let mut runs = vec![("calm", calm)];
     let again = try_all(trials.iter().collect(), at_once, &mut runs, terminal)?;

@@ -45,9 +45,12 @@ impl Seen {
         // A consumer does not create the topic that it waits for.
         let read = activity.reads.iter().map(|it| &it.topic).chain(assigned).chain(&activity.missing).filter(is_ours);
         self.topics.extend(read.clone().chain(written.clone()).cloned());
-        self.needs.inputs = read.filter(|topic| !written.contains(topic)).cloned().collect();
         self.needs.is_job = !activity.exits.is_empty() && activity.exits.iter().all(|exit| exit.is_success);
         let is_idle = activity.writes.is_empty() && activity.reads.is_empty() && activity.missing.is_empty();
+        // A program that has not got to its work still needs what it has asked for.
+        if !is_idle {
+            self.needs.inputs = read.filter(|topic| !written.contains(topic)).cloned().collect();
+        }
         self.needs.is_slow |= activity.requests > 0 && is_idle && activity.exits.is_empty();
         self.activity = activity;
         self.needs != before

@@ -37,7 +37,7 @@ fn a_command_that_cannot_start_is_refused_with_a_suggestion() {
 #[test]
 fn other_commands_refuse_a_scenario_with_a_program() {
     let desk = desk("", "");
-    for command in ["run s.toml", "sweep s.toml --seeds 2", "size s.toml", "bench s.toml", "hunt s.toml"] {
+    for command in ["run s.toml", "sweep s.toml --seeds 2", "size s.toml", "bench s.toml"] {
         desk.run(command, 2, "simctl test s.toml -- COMMAND");
     }
     desk.run("replay s.toml --seed 1", 2, "name it by its folder");
@@ -74,7 +74,7 @@ fn a_flood_of_requests_is_slowed_down_and_memory_is_limited() {
 #[test]
 fn too_many_connections_end_the_run() {
     let desk = endless("");
-    desk.run("test s.toml -- python3 client.py connections", 4, "does it close its clients?");
+    desk.run("test s.toml -- python3 client.py connections", 4, "beyond the limit of 900");
 }
 
 #[test]

@@ -75,7 +75,7 @@ def main() -> None:
     elif mode == "http":
         first.sendall(b"GET / HTTP/1.1\r\n\r\n")
     elif mode == "unknown":
-        first.sendall(frame(3, 99, b"?"))
+        first.sendall(frame(3, 99, b"\0?"))
     elif mode == "port":
         socket.socket().bind(first.getsockname())
     time.sleep(float(sys.argv[2]) if sys.argv[2:] else 600)

@@ -77,7 +77,8 @@ fn repeated_runs_are_counted_and_each_has_its_case() {
 
 #[test]
 fn shrinking_keeps_the_fault_that_matters() {
-    let idle = r#"{ at = "1s", slow_disk = "b1", x = 2, for = "1s" }, { at = "1s", pause = "app-1", for = "100ms" }"#;
+    let idle =
+        r#"{ at = "1s", slow_disk = "b1", fsync = "1ms", for = "1s" }, { at = "1s", pause = "app-1", for = "100ms" }"#;
     let desk = desk("", &format!("{LOST}, {idle}"));
     desk.run("shrink s.toml --seed 1", 2, "the program `app` has no command");
     desk.run(

@@ -1,11 +1,12 @@
 //! Gives each program of a scenario its command, and adds the programs that only the command line has.
 
+mod executable;
+
 use std::collections::BTreeMap;
 use std::ffi::OsString;
 
 use scenario::{Life, Program, Scenario};
 
-use super::executable;
 use crate::arguments::CommandArguments;
 
 /// The name of the program that is added for `-- COMMAND`, and that of the one for `--verify`.
