@@ -41,7 +41,9 @@ pub fn of_run(result: &RunResult, failure: Option<&Diagnosis>, timeline: &Value,
         "headline": Headline::of(result),
         "verdict": result.verdict.word(),
         "command": result.command(),
-        "token": texts.token,
+        // A run with programs needs the journal in its folder.
+        "token": if result.usage.command_places.is_some() { "FOLDER" } else { texts.token },
+        "command_places": result.usage.command_places,
         "resolved": texts.resolved,
     });
     data["is_cut"] = cut(&mut data["result"]).into();
@@ -66,6 +68,13 @@ pub fn of_sheet(report: &Value, plots: Vec<&str>, summary: &str) -> String {
     data["is_cut"] = cut(&mut data["tables"]).into();
     data["plots"] = plots.into();
     html(report["title"].as_str().unwrap_or_default(), data, include_str!("sheet.js"), summary)
+}
+
+/// The page of a control port, which asks that port for its data.
+pub fn live() -> String {
+    let page =
+        html("Wavetank", json!({}), include_str!("live.js"), "This page needs scripts: try `simctl ctl status`.");
+    page.replacen("default-src 'none';", "default-src 'none'; connect-src 'self';", 1)
 }
 
 /// Calls `change` for a value, and then for everything in it.

@@ -130,6 +130,8 @@ fn in_tables(books: &Books<'_>, slo: &Slo, topic: Option<&str>) -> Option<(f64, 
             let lags = || cells(&|row| row.lag_max as f64);
             Some((most(lags()), if is_one_topic { most(lags()) } else { sum(lags()) }))
         }
+        // The recovery of a program is in no table.
+        Metric::Recover if slo.scope.is_some() => None,
         Metric::Recover => {
             let When::After(label) = &slo.when else { return None };
             let row = books.measured.faults.iter().find(|row| row.span.label == label.value)?;

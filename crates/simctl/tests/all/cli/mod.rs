@@ -3,10 +3,12 @@
 mod answers;
 mod applications;
 mod cluster;
+mod control;
 mod engines;
 mod generated;
 mod judge;
 mod limits;
+mod programs;
 mod reports;
 mod secrets;
 mod size;
@@ -380,6 +382,7 @@ fn help_teaches_by_examples() {
     for command in [
         "run",
         "sweep",
+        "test",
         "check",
         "explain",
         "list",
@@ -396,6 +399,7 @@ fn help_teaches_by_examples() {
         "completions",
         "bench",
         "calibrate",
+        "ctl",
         "",
     ] {
         let arguments: Vec<&str> = command.split_whitespace().chain(["--help"]).collect();
