@@ -165,9 +165,9 @@ impl<'a> Case<'a> {
         }
         let mut near: Vec<_> = near.into_values().collect();
         near.sort_by_key(|(rank, _)| *rank);
-        story.extend(near.into_iter().take(MOST).map(|(_, incident)| incident.clone()));
+        let near = near.into_iter().map(|(_, incident)| incident).filter(|incident| !story.contains(incident));
+        story.extend(near.take(MOST).cloned().collect::<Vec<_>>());
         story.sort_by_key(|line| line.at_ns);
-        story.dedup();
         story
     }
 }

@@ -21,9 +21,10 @@ mod words;
 
 pub use case::Ending;
 pub use model::traffic::Traffic;
-pub use progress::{Standing, Wait};
+pub use progress::Standing;
+pub use progress::watched::Wait;
 pub use recovery::recovery;
-pub use subject::{Pipeline, Subject};
+pub use subject::Subject;
 pub use verdict::{Verdict, judge};
 
 #[cfg(test)]

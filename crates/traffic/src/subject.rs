@@ -4,22 +4,22 @@ use scenario::{Identity, Life, Program, Promise, Says};
 
 /// A program and its promises.
 #[derive(Clone, Debug)]
-#[non_exhaustive]
 pub struct Subject {
-    pub name: String,
-    pub life: Life,
+    pub(crate) name: String,
+    pub(crate) life: Life,
+    /// Whether it is a client that the scenario does not name. Such a one need not connect.
+    pub(crate) is_guest: bool,
     /// The group in which it reads its inputs, if it has several.
-    pub group: Option<String>,
-    pub pipeline: Option<Pipeline>,
-    pub says: Says,
+    pub(crate) group: Option<String>,
+    pub(crate) pipeline: Option<Pipeline>,
+    pub(crate) says: Says,
     /// How long it may take to catch up after the faults, beyond a session, in ns.
-    pub patience: u64,
+    pub(crate) patience: u64,
 }
 
 /// The program writes a record to `to` for each record of `from`.
 #[derive(Clone, Debug)]
-#[non_exhaustive]
-pub struct Pipeline {
+pub(crate) struct Pipeline {
     pub from: String,
     pub to: String,
     pub by: Identity,
@@ -29,9 +29,17 @@ pub struct Pipeline {
 }
 
 impl Subject {
-    /// A program that promises nothing.
-    pub fn new(name: &str, life: Life, patience: u64) -> Self {
-        Self { name: name.to_owned(), life, group: None, pipeline: None, says: Says::default(), patience }
+    /// A client that the scenario does not name, and that promises nothing. Without a `patience` it may come and go.
+    pub fn guest(name: &str, patience: Option<u64>) -> Self {
+        Self {
+            name: name.to_owned(),
+            life: if patience.is_some() { Life::Service } else { Life::Once },
+            is_guest: true,
+            group: None,
+            pipeline: None,
+            says: Says::default(),
+            patience: patience.unwrap_or(0),
+        }
     }
 
     /// Whether it has promised to deal with each record of a topic.
@@ -45,19 +53,23 @@ impl Subject {
     }
 }
 
-impl Pipeline {
-    pub fn new(from: &str, to: &str, by: Identity, promises: &[Promise]) -> Self {
-        Self { from: from.to_owned(), to: to.to_owned(), by, promises: promises.to_vec(), filters: false }
-    }
-}
-
 impl From<&Program> for Subject {
     fn from(program: &Program) -> Self {
         let pipeline = program.copies.as_ref().map(|copies| Pipeline {
+            from: copies.from.value.clone(),
+            to: copies.to.value.clone(),
+            by: copies.by.clone(),
+            promises: program.promises.clone(),
             filters: program.filters,
-            ..Pipeline::new(&copies.from.value, &copies.to.value, copies.by.clone(), &program.promises)
         });
-        let unpromised = Self::new(&program.name.value, program.life, program.patience);
-        Self { group: program.group.clone(), pipeline, says: program.says.clone(), ..unpromised }
+        Self {
+            name: program.name.value.clone(),
+            life: program.life,
+            is_guest: false,
+            group: program.group.clone(),
+            pipeline,
+            says: program.says.clone(),
+            patience: program.patience,
+        }
     }
 }

@@ -11,6 +11,7 @@ use crate::model::log::Log;
 use crate::model::traffic::Traffic;
 use crate::progress::Standing;
 use crate::sheet::Sheet;
+use crate::subject::Subject;
 use crate::{activity, warnings};
 
 /// What the judge says of the programs of a run.
@@ -43,15 +44,14 @@ pub fn judge(traffic: &Traffic, ending: Ending<'_>, standing: Option<&Standing>,
     Verdict { findings, programs: sheets.into_iter().map(|sheet| sheet.row).collect(), obstacles }
 }
 
-/// A check at the end may look elsewhere, and a test suite may use the hosts of clients that it has added.
+/// A check at the end may look elsewhere, and a test suite may use only clients that it has added.
 fn unconnected(traffic: &Traffic) -> impl Iterator<Item = String> {
     let programs = &traffic.instances.programs;
-    let has_suite = programs.iter().any(|program| program.subject.life == Life::Once && program.requests > 0);
-    let is_excused = move |life| life == Life::AtEnd || life == Life::Once && has_suite;
-    let silent = programs.iter().filter(move |program| program.requests == 0 && !is_excused(program.subject.life));
-    silent.map(|program| {
-        format!("{} never sent a request: it must connect to $KAFKA_BOOTSTRAP_SERVERS", program.subject.name)
-    })
+    let has_guests = programs.iter().any(|program| program.subject.is_guest && program.requests > 0);
+    let must_connect =
+        move |it: &Subject| !it.is_guest && (it.life == Life::Service || it.life == Life::Once && !has_guests);
+    let silent = programs.iter().filter(move |program| program.requests == 0 && must_connect(&program.subject));
+    silent.map(|it| format!("{} never sent a request: it must connect to $KAFKA_BOOTSTRAP_SERVERS", it.subject.name))
 }
 
 fn sheet(case: Case<'_>, standing: Option<&Standing>, is_judged: bool) -> Sheet {

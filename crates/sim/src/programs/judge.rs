@@ -7,8 +7,8 @@ use outside::{Bridge, Note};
 use report::measure::FaultSpan;
 use runtime::lock;
 use scenario::timers::{self, SECOND};
-use scenario::{CommitAt, Identity, Life, Load, Promise, Scenario, Work, client_host, setup};
-use traffic::{Ending, Pipeline, Standing, Subject, Traffic, Verdict, Wait};
+use scenario::{Load, LoadOptions, Scenario, Work, client_host, setup};
+use traffic::{Ending, Standing, Subject, Traffic, Verdict, Wait};
 use world::World;
 
 use crate::ending;
@@ -18,8 +18,8 @@ use crate::watch::Watch;
 /// The time between two looks at how far the programs have come.
 const LOOK_EVERY: u64 = SECOND / 10;
 
-/// The patience with a load that is judged like a program.
-const PATIENCE_OF_LOADS: u64 = 60 * SECOND;
+/// The least time that the cluster gets to become whole, and the patience with a load that is judged like a program.
+const PATIENCE: u64 = 60 * SECOND;
 
 /// What the judge says of the programs of a run.
 #[derive(Default)]
@@ -40,7 +40,7 @@ pub(crate) fn traffic(scenario: &Scenario, bridge: Option<&Bridge>, with_loads: 
         program.hosts().for_each(|host| traffic.follow(program.into(), &host));
     }
     for (load, subject) in scenario.loads.iter().filter(|_| with_loads).filter_map(|it| Some((it, subject_of(it)?))) {
-        (0..load.clients).for_each(|client| traffic.follow(subject.clone(), &client_host(&subject.name, client)));
+        (0..load.clients).for_each(|client| traffic.follow(subject.clone(), &client_host(&load.name.value, client)));
     }
     let traffic = Arc::new(Mutex::new(traffic));
     if let Some(bridge) = bridge {
@@ -50,19 +50,15 @@ pub(crate) fn traffic(scenario: &Scenario, bridge: Option<&Bridge>, with_loads: 
     Some(traffic)
 }
 
-/// A load as a program, unless it is told to make a program's mistakes.
+/// A load as a program, unless it is told to make a program's mistakes. Only a plain reader outlasts the phases.
 fn subject_of(load: &Load) -> Option<Subject> {
-    let habits = &load.habits;
-    let is_correct = match &load.work {
-        Work::Produce(produce) => produce.idempotent,
-        Work::Consume { .. } => habits.shape.handling.commit != Some(CommitAt::BeforeWork),
-        _ => false,
+    let LoadOptions { shape, copies_to, .. } = &load.habits;
+    let patience = match &load.work {
+        Work::Produce(produce) if produce.idempotent => None,
+        Work::Consume { .. } => (copies_to.is_none() && !shape.handling.works()).then_some(PATIENCE),
+        _ => return None,
     };
-    let mut subject = Subject::new(&load.name.value, Life::Service, PATIENCE_OF_LOADS);
-    subject.pipeline = load.consumed().zip(habits.copies_to.as_ref()).map(|(from, to)| {
-        Pipeline::new(&from.value, &to.value, Identity::Value, &[Promise::ExactlyOnce, Promise::Order])
-    });
-    (is_correct && habits.shape.unusual.is_none()).then_some(subject)
+    shape.unusual.is_none().then(|| Subject::guest(&load.name.value, patience))
 }
 
 fn ending_of<'a>(scenario: &Scenario, faults: &'a [FaultSpan]) -> Ending<'a> {
@@ -81,8 +77,7 @@ pub(crate) async fn await_caught_up(
     is_interrupted: &dyn Fn() -> bool,
 ) {
     let Some(traffic) = lock(watch).program_traffic.clone() else { return };
-    // A cluster that needs longer than the program is given is no reason to leave the program unjudged.
-    let patience = scenario.programs().iter().map(|program| program.patience).fold(PATIENCE_OF_LOADS, u64::max);
+    let patience = scenario.programs().iter().map(|program| program.patience).fold(PATIENCE, u64::max);
     if !ending::await_whole(world, watch, driver, world.now().0.saturating_add(patience)).await {
         return;
     }

@@ -6,7 +6,9 @@ use outside::Instance;
 use player::faults;
 use protocol::NodeId;
 use protocol::topics::{OFFSETS_TOPIC, TRANSACTIONS_TOPIC};
+use runtime::lock;
 use scenario::{Action, Life, Scenario, Spanned, Topic, quoted, setup};
+use traffic::Subject;
 use world::HostId;
 
 use crate::brokers;
@@ -196,7 +198,10 @@ impl Driver<'_> {
         }
         self.timeline.grown.to_mut().add_program(name, keys).map_err(|message| ErrorKind::Invalid.because(message))?;
         let id = self.cluster.add_client(self.scenario, &host);
-        self.with_watch(|watch| watch.name_host(id.0, &host, NodeId::NONE));
+        self.with_watch(|watch| {
+            watch.name_host(id.0, &host, NodeId::NONE);
+            watch.program_traffic.iter().for_each(|traffic| lock(traffic).follow(Subject::guest(name, None), &host));
+        });
         self.cluster.start(&host);
         Ok((host, id))
     }

@@ -25,6 +25,8 @@ pub(crate) fn judge<'a>(copies: &Copies<'a>, sheet: &mut Sheet, readings: &[Read
     let Copies { case, pipeline, .. } = *copies;
     let (mut judged, mut nameless, mut alike, mut lost, mut early) = (0, 0, 0, Vec::new(), Vec::new());
     let inputs = committed_inputs(copies, readings);
+    let (has_stages, under_way_ns) = stages(copies, readings);
+    let mut under_way = 0;
     let mut times: BTreeMap<u64, usize> = BTreeMap::new();
     inputs.iter().filter_map(|(_, it)| copies.of_input(it.id)).for_each(|it| *times.entry(it).or_default() += 1);
     for (reading, input) in inputs {
@@ -36,8 +38,10 @@ pub(crate) fn judge<'a>(copies: &Copies<'a>, sheet: &mut Sheet, readings: &[Read
         let outputs = copies.outputs.with(identity);
         // The markers of a transaction reach its partitions one by one.
         match outputs.iter().find(|(_, output)| matches!(output.fate, Fate::Visible(_) | Fate::Open)) {
+            None if reading.passing(input.offset).0 >= under_way_ns => under_way += 1,
             None => lost.push((reading, input)),
             Some(_) if times[&identity] > 1 => alike += 1,
+            Some(_) if has_stages => {}
             Some(_) => {
                 let (committed_ns, _) = reading.passing(input.offset);
                 let written_ns = visible(outputs).next().map_or(0, |output| output.write.at_ns);
@@ -49,6 +53,11 @@ pub(crate) fn judge<'a>(copies: &Copies<'a>, sheet: &mut Sheet, readings: &[Read
     if nameless > 0 {
         sheet.unjudged(SLUG, format!("{} without a {by}", counted(nameless, "input")));
     }
+    if under_way > 0 {
+        sheet
+            .unjudged(SLUG, format!("{} that may still be in a topic between its stages", counted(under_way, "input")));
+    }
+    judged -= under_way;
     if alike > 0 {
         let inputs = counted(alike, "input");
         sheet.unjudged(
@@ -84,6 +93,24 @@ pub(crate) fn judge<'a>(copies: &Copies<'a>, sheet: &mut Sheet, readings: &[Read
     }
 }
 
+/// A program may pass inputs through topics of its own, as Kafka Streams does to repartition them. Returns whether it
+/// does, and when the oldest record was written that it has not committed there.
+fn stages(copies: &Copies<'_>, readings: &[Reading<'_>]) -> (bool, u64) {
+    let Copies { case, pipeline, .. } = *copies;
+    let shares = case.traffic.groups.of(case.index).flat_map(|(_, group)| group.shares.keys().copied());
+    let (mut has_stages, mut oldest_ns) = (false, u64::MAX);
+    for log in shares.filter(|log| ![&*pipeline.from, &*pipeline.to].contains(&case.logs[*log].topic())) {
+        let committed = readings.iter().filter(|it| it.log == log).map(|it| it.span.end).min().unwrap_or(0);
+        for record in case.written(log).filter(|record| case.own_send(record.write).is_some()) {
+            has_stages = true;
+            if record.offset >= committed && matches!(record.fate, Fate::Visible(_) | Fate::Open) {
+                oldest_ns = oldest_ns.min(record.write.at_ns);
+            }
+        }
+    }
+    (has_stages, oldest_ns)
+}
+
 /// If several groups read a partition and the scenario names none, the inputs are those that all have passed.
 fn committed_inputs<'a, 'b>(copies: &Copies<'a>, readings: &'b [Reading<'a>]) -> Vec<Input<'a, 'b>> {
     let case = copies.case;
@@ -112,7 +139,7 @@ fn violation(copies: &Copies<'_>, claim: String, lost: &[Input<'_, '_>], (readin
         input.log,
         &format!("; no output is stored for {}", offsets(input.offset, last)),
     )];
-    story.extend(reading.goes_on(case, commit.0, input.offset));
+    story.extend(reading.sequel(case, commit, input.offset));
     let identity = copies.of_input(input.id);
     let sent = case.own_sends().rfind(|send| {
         case.logs[send.log].topic() == copies.pipeline.to
@@ -147,6 +174,6 @@ fn violation(copies: &Copies<'_>, claim: String, lost: &[Input<'_, '_>], (readin
              an error or a rebalance. If it drops inputs on purpose, say `filters = true`.",
         ),
         _ => accusation
-            .cure("Commit an offset only after its output is acknowledged. Automatic commits do not wait for that."),
+            .cure("Commit an offset only after its output is acknowledged (automatic commits do not wait for that)."),
     }
 }

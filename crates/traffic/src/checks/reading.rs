@@ -41,6 +41,17 @@ impl<'a> Reading<'a> {
         self.gaps.get(self.gaps.partition_point(|gap| gap.end <= offset)).filter(|gap| gap.contains(&offset))
     }
 
+    /// What ended the process that had committed past an offset, and who read on.
+    pub fn sequel(
+        &self,
+        case: Case<'_>,
+        (at_ns, commit): Effective<'_>,
+        offset: i64,
+    ) -> impl Iterator<Item = StoryLine> {
+        let end = commit.committer.as_ref().and_then(|it| case.instances.end_of(it.by));
+        end.into_iter().chain(self.goes_on(case, at_ns, offset))
+    }
+
     /// The first time after `at_ns` at which a process began to read above an offset.
     pub fn goes_on(&self, case: Case<'_>, at_ns: u64, offset: i64) -> Option<StoryLine> {
         let mut later = case.fetches.all.get(&(case.index, self.log))?.between(at_ns, u64::MAX);
@@ -91,7 +102,7 @@ fn reading<'a>(
     let earliest = *stretches.first()?;
     // A consumer may seek before its first commit, so what it has fetched elsewhere does not count.
     let leads_to = |it: &&&Stretch| it.at_ns <= first_ns && (it.offsets.start..=it.offsets.end).contains(&first.offset);
-    let reset_to = stretches.iter().rfind(leads_to).map_or(first.offset, |stretch| stretch.offsets.start);
+    let reset_to = stretches.iter().filter(leads_to).map(|stretch| stretch.offsets.start).max().unwrap_or(first.offset);
     let was_reset =
         commits.len() == all.len() && share.unset_ns.iter().any(|it| (earliest.at_ns..first_ns).contains(it));
     let span = if was_reset { earliest.offsets.start.min(reset_to) } else { reset_to }..last.offset;

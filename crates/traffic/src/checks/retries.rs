@@ -19,6 +19,8 @@ use crate::words::{Accusation, MILLISECOND, error, share};
 const TIMEOUT_MIN: u64 = 500 * MILLISECOND;
 /// No client sends a record to another partition sooner. Sooner, it is a record for each partition.
 const BACKOFF_MIN: u64 = 50 * MILLISECOND;
+/// A client that has given a request up sends its records again within this time.
+const BACKOFF_MAX: u64 = 2_000 * MILLISECOND;
 /// So many undisturbed records, all different, show that a program does not repeat itself.
 const DIFFERENT_MIN: usize = 10;
 
@@ -64,7 +66,9 @@ pub(crate) fn judge(case: Case<'_>, sheet: &mut Sheet) {
 fn is_retry(first: &Send, next: &Send) -> bool {
     let waited = next.at_ns - first.at_ns;
     let has_failed = match (first.acked_ns(), first.response) {
-        (Some(acked_ns), _) => acked_ns > next.at_ns && waited >= TIMEOUT_MIN,
+        (Some(acked_ns), _) if acked_ns > next.at_ns => waited >= TIMEOUT_MIN,
+        // After a pause, a client may give a request up before it reads the response.
+        (Some(acked_ns), _) => acked_ns - first.at_ns >= TIMEOUT_MIN && first.connection != next.connection,
         (None, Some((refused_ns, _))) if refused_ns <= next.at_ns => true,
         (None, _) => first.connection != next.connection || waited >= TIMEOUT_MIN,
     };
@@ -87,7 +91,10 @@ impl<'a> Repeats<'a> {
             let (mut open, mut originals) = (Vec::<&Send>::new(), 0);
             for sent in attempts.chunk_by(|one, next| std::ptr::eq(one.1, next.1)) {
                 let send = sent[0].1;
-                open.retain(|earlier| earlier.acked_ns().is_none_or(|acked_ns| acked_ns > send.at_ns));
+                let is_late = |earlier: &Send, acked_ns: u64| {
+                    acked_ns - earlier.at_ns >= TIMEOUT_MIN && send.at_ns < acked_ns + BACKOFF_MAX
+                };
+                open.retain(|earlier| earlier.acked_ns().is_none_or(|it| it > send.at_ns || is_late(earlier, it)));
                 let retried = open.extract_if(.., |earlier| is_retry(earlier, send)).take(sent.len()).count();
                 originals += sent.len() - retried;
                 open.extend(sent.iter().map(|_| send).filter(|send| send.acks != 0));

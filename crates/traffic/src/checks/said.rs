@@ -118,7 +118,7 @@ pub(crate) fn accepted(case: Case<'_>, sheet: &mut Sheet) {
         (Some(send), None) => {
             story.push(case.by(send.at_ns, send.by, format!("sends the record, but {}", outcome(send))))
         }
-        (None, _) => story.extend(case.instances.next_incident(said.at_ns, said.by)),
+        (None, _) => story.extend(case.instances.end_of(said.by)),
     }
     let accusation = Accusation { claim, count: lost.len(), at_ns: said.at_ns, story: case.with_incidents(story) };
     let violation = match (sent, written) {
@@ -160,7 +160,7 @@ pub(crate) fn done(case: Case<'_>, sheet: &mut Sheet, readings: &[Reading<'_>]) 
     let claims = claims(case, pattern);
     let said: BTreeSet<Name<'_>> = claims.iter().map(|(name, _)| *name).collect();
     // The records of each group and topic, each with whether it was called done.
-    let mut read: BTreeMap<(&str, &str), Vec<(&Reading<'_>, &Stored<'_>, bool)>> = BTreeMap::new();
+    let mut read: BTreeMap<(&str, &str), Vec<_>> = BTreeMap::new();
     for reading in readings.iter().filter(|reading| reading.group.programs.len() == 1) {
         let topic = case.traffic.logs[reading.log].topic();
         if subject.must_handle(topic) && subject.group.as_ref().is_none_or(|group| group == reading.name) {
@@ -207,7 +207,7 @@ pub(crate) fn done(case: Case<'_>, sheet: &mut Sheet, readings: &[Reading<'_>]) 
         case.place(record)
     );
     let mut story = vec![case.commit_line(commit, record.log, &format!("; no line names offset {}", record.offset))];
-    story.extend(reading.goes_on(case, commit.0, record.offset));
+    story.extend(reading.sequel(case, commit, record.offset));
     let accusation = Accusation { claim, count: lost.len(), at_ns: commit.0, story: case.with_incidents(story) };
     let cure =
         "Commit an offset only after its record is done; automatic commits do not wait for that. Flush each line.";

@@ -26,6 +26,8 @@ pub(crate) struct Owner {
     /// The digest of its id.
     pub member: u64,
     pub host: Arc<str>,
+    /// `None` on a host that is no program's.
+    pub process: Option<Process>,
     pub since_ns: u64,
     /// `None` under KIP-848, where a partition passes on only when its owner has given it up.
     generation: Option<i32>,
@@ -74,6 +76,8 @@ pub(crate) struct Group {
     pub has_others: bool,
     pub protocol: GroupProtocol,
     pub is_static: bool,
+    /// The process that has asked for a place in it last.
+    pub joiner: Option<Process>,
     /// 0 unless a JoinGroup has named it.
     pub session_ns: u64,
     /// `None` if it is a pattern that the coordinator resolves, or if there are no members.
@@ -122,6 +126,7 @@ impl Groups {
                 let group = self.used(&request.group_id, exchange, false);
                 let is_consumer = request.protocol_type == "consumer";
                 group.protocol = if is_consumer { GroupProtocol::Classic } else { GroupProtocol::Other };
+                group.joiner = exchange.client;
                 group.is_static |= request.group_instance_id.is_some();
                 group.session_ns = group.session_ns.max(u64::try_from(request.session_timeout_ms).ok()? * MILLISECOND);
                 let metadata = &request.protocols.first().filter(|_| is_consumer)?.metadata;
@@ -133,6 +138,7 @@ impl Groups {
                 let request: &ConsumerGroupHeartbeatRequest = message.decode()?;
                 let group = self.used(&request.group_id, exchange, request.member_epoch < 0);
                 group.protocol = GroupProtocol::Consumer;
+                group.joiner = exchange.client;
                 group.is_static |= request.instance_id.is_some();
                 if let Some(topics) = request.subscribed_topic_names.as_ref().filter(|topics| !topics.is_empty()) {
                     group.subscription = Some(topics.iter().map(Str::detached).collect());
@@ -273,7 +279,14 @@ impl Group {
             let before = share.owner.as_ref().filter(|owner| owner.generation == generation);
             if before.is_none_or(|owner| owner.member != member) {
                 let (host, is_shared) = (Arc::clone(&exchange.request.route.from), before.and(generation).is_some());
-                share.owner = Some(Owner { member, host, since_ns: exchange.at_ns, generation, is_shared });
+                share.owner = Some(Owner {
+                    member,
+                    host,
+                    process: exchange.client,
+                    since_ns: exchange.at_ns,
+                    generation,
+                    is_shared,
+                });
             }
             share.was_assigned = true;
         }

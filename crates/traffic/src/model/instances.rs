@@ -59,6 +59,8 @@ pub(crate) struct Instances {
     by_host: BTreeMap<Arc<str>, usize>,
     /// Faults and the ends of processes, in order of time.
     pub incidents: Vec<StoryLine>,
+    /// The last incident about its host when a process ended.
+    ends: BTreeMap<Process, usize>,
     /// When the world was behind the wall clock, and by how much.
     pub behind: Vec<(u64, u64)>,
 }
@@ -108,6 +110,11 @@ impl Instances {
         self.all.iter().filter(move |instance| instance.process.program == program)
     }
 
+    /// The process of this host ends by the last incident about it.
+    pub fn strike(&mut self, host: &str) {
+        self.ends.extend(self.on(host).zip(self.incidents.iter().rposition(|incident| is_about(incident, host))));
+    }
+
     /// A process of this host has started or ended.
     pub fn turn(&mut self, host: &str) {
         if let Some(instance) = self.by_host.get(host) {
@@ -115,9 +122,9 @@ impl Instances {
         }
     }
 
-    /// What happened next to the host of a process.
-    pub fn next_incident(&self, at_ns: u64, process: Process) -> Option<StoryLine> {
-        self.incidents.iter().find(|it| it.at_ns >= at_ns && is_about(it, self.host(process))).cloned()
+    /// The fault or the exit that has ended a process.
+    pub fn end_of(&self, process: Process) -> Option<StoryLine> {
+        self.ends.get(&process).map(|index| self.incidents[*index].clone())
     }
 
     /// The sum of what the world was behind the wall clock in this time.
@@ -145,6 +152,7 @@ impl Instances {
                     (row.is_success, row.last_lines) = (*exit == Exit::Code(0), last_lines.clone());
                     program.exits.push(row);
                     self.incidents.push(line(at_ns, host, shown(&exit.to_string())));
+                    self.strike(host);
                 }
                 self.all[by.instance].exit = Some((at_ns, exit.clone(), *was_asked, last_lines.clone()));
                 self.turn(host);

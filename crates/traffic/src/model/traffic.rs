@@ -56,7 +56,9 @@ impl Traffic {
 
     pub fn event(&mut self, at_ns: u64, host: &Arc<str>, node: NodeId, what: &Observation) {
         match what {
-            Observation::ProcessStarted | Observation::ProcessEnded { .. } => {
+            Observation::ProcessStarted => self.instances.turn(host),
+            Observation::ProcessEnded { .. } => {
+                self.instances.strike(host);
                 self.instances.turn(host);
                 self.sends.forget(host);
             }

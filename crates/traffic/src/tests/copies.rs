@@ -25,7 +25,7 @@ fn the_cure_of_a_lost_input_follows_from_what_became_of_its_output() {
     lab.assert_broken(
         "input-lost",
         "app lost 1 of 2 inputs, the first is orders/0 offset 1 (key b)",
-        "Automatic commits",
+        "automatic commits",
     );
     lab.send("invoices", "b", Refused);
     lab.assert_broken("input-lost", "1 of 2", "result of each send");
@@ -37,6 +37,16 @@ fn the_cure_of_a_lost_input_follows_from_what_became_of_its_output() {
     lab.send("invoices", "b", Acked);
     lab.end_transaction(false);
     lab.assert_broken("input-lost", "1 of 2", "in the transaction");
+}
+
+#[test]
+fn the_story_of_a_lost_input_has_the_end_of_its_process() {
+    let mut lab = fetched("key", "", "a b");
+    lab.commit(1);
+    lab.exit(3, false);
+    let story = lab.assert_broken("input-lost", "1 of 1", "Commit").story;
+    let texts: Vec<&str> = story.iter().map(|line| line.text.as_str()).collect();
+    assert_eq!(texts, ["commits 1 for orders/0; no output is stored for offset 0", "exited with code 3"]);
 }
 
 #[test]
@@ -162,4 +172,19 @@ fn the_first_outputs_of_a_key_keep_the_order_of_their_inputs() {
         copy(by, "promise = ['order']", "b=2 a=1 a=3 a=1").assert_clean("(reordered, 3)");
         copy(by, "", "a=3 a=1").assert_clean("(output-unfounded, 2)");
     }
+}
+
+#[test]
+fn an_input_may_still_be_between_the_stages_of_a_program() {
+    let mut lab = fetched("key", "", "a b c");
+    lab.send("invoices", "a", Acked);
+    lab.commit(1);
+    lab.send("stage", "b", Acked);
+    lab.commit(2);
+    lab.assert_clean("1 input that may still be in a topic between its stages");
+    let mut lab = fetched("key", "", "a b c");
+    lab.commit(1);
+    lab.send("stage", "b", Acked);
+    lab.commit(2);
+    lab.assert_broken("input-lost", "1 of 1 input", "Commit");
 }

@@ -24,7 +24,7 @@ use runtime::{Fact, Frame, Observation, Outgoing, Route, WireMessage};
 use crate::words::{MILLISECOND, SECOND};
 use crate::{Ending, Standing, Traffic, Verdict, Wait, judge};
 
-pub(super) const TOPICS: [&str; 3] = ["orders", "invoices", OFFSETS_TOPIC];
+const TOPICS: [&str; 4] = ["orders", "invoices", "stage", OFFSETS_TOPIC];
 
 /// What becomes of a Produce request.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -264,26 +264,31 @@ impl Lab {
         self.respond(request, &FetchResponse { responses, ..Default::default() }, is_read);
     }
 
-    /// In a new generation of the classic group `billing`, this host owns `orders/0` and acts from now on.
-    pub fn assign(&mut self, host: &'static str) {
-        (self.host, self.generation) = (host, self.generation + 1);
+    pub fn join(&mut self) {
         let (group_id, protocol_type) = ("billing".into(), "consumer".into());
         self.request(
             "orders",
             5,
             &JoinGroupRequest { group_id, protocol_type, session_timeout_ms: 6_000, ..Default::default() },
         );
+    }
+
+    /// In a new generation of the classic group `billing`, this host owns `orders/0` and `stage/0`, and acts from now on.
+    pub fn assign(&mut self, host: &'static str) {
+        (self.host, self.generation) = (host, self.generation + 1);
+        self.join();
         let (group_id, member_id) = ("billing".into(), host.into());
         let request = self.request(
             "orders",
             3,
             &SyncGroupRequest { group_id, member_id, generation_id: self.generation, ..Default::default() },
         );
-        let assigned_partitions = vec![consumer_protocol_assignment::TopicPartition {
-            topic: "orders".into(),
+        let of = |topic: &str| consumer_protocol_assignment::TopicPartition {
+            topic: topic.into(),
             partitions: vec![0],
             ..Default::default()
-        }];
+        };
+        let assigned_partitions = vec![of("orders"), of("stage")];
         let assignment = versioned::write(&ConsumerProtocolAssignment { assigned_partitions, ..Default::default() }, 0)
             .expect("it fits");
         self.respond(request, &SyncGroupResponse { assignment, ..Default::default() }, true);

@@ -57,6 +57,26 @@ fn a_writer_may_go_on_or_have_finished() {
 }
 
 #[test]
+fn a_writer_that_has_gone_on_after_a_failure_may_finish_with_one() {
+    let mut lab = writer();
+    lab.send("orders", "a", Refused);
+    lab.write_steadily(15);
+    lab.send("orders", "b", Refused);
+    lab.wait(|_| {});
+    lab.assert_clean("it may have finished");
+}
+
+#[test]
+fn a_writer_that_one_partition_keeps_refusing_has_not_caught_up() {
+    let mut lab = writer();
+    lab.wait(|lab| {
+        (0..10).for_each(|_| lab.send("invoices", "a", Refused));
+        lab.write_steadily(1);
+    });
+    lab.assert_clean("invoices/0 has refused its last 10 sends");
+}
+
+#[test]
 fn a_program_that_fails_at_each_start_has_stalled() {
     let mut lab = writer();
     lab.wait(|lab| lab.exit(1, false));
@@ -76,6 +96,33 @@ fn a_group_whose_lag_does_not_fall_has_stalled_unless_the_machine_was_busy() {
     stall(true, |_| {}).assert_broken("stalled", "3 records behind", "nothing is committed");
     stall(true, |lab| lab.send("invoices", "a", Acked)).assert_clean("and at work");
     stall(true, |lab| lab.note(&Happening::Behind(SECOND))).assert_clean("the machine was busy");
+    let once =
+        |lab: &mut Lab| (lab.now / SECOND == 30).then(|| lab.note(&Happening::Behind(SECOND))).unwrap_or_default();
+    stall(true, once).assert_broken("stalled", "3 records behind", "nothing is committed");
+}
+
+#[test]
+fn a_group_that_reads_a_record_again_and_again_has_stalled_although_it_writes() {
+    let mut lab = reader();
+    lab.load("a");
+    lab.wait(|lab| {
+        (0..3).for_each(|_| lab.fetch(5..6, true));
+        lab.send("invoices", "a", Acked);
+    });
+    lab.assert_broken("stalled", "1 record behind", "again and again");
+}
+
+#[test]
+fn a_new_process_may_wait_for_its_assignment_if_it_has_asked_for_one() {
+    let restart = |meanwhile: fn(&mut Lab)| {
+        let mut lab = reader();
+        lab.load("a");
+        lab.note(&Happening::Started);
+        lab.wait(meanwhile);
+        lab
+    };
+    restart(Lab::join).assert_clean("was still 1 record behind");
+    restart(|_| {}).assert_broken("stalled", "1 record behind", "fetches no more");
 }
 
 #[test]
