@@ -91,7 +91,7 @@ pub(crate) fn accepted(case: Case<'_>, sheet: &mut Sheet) {
         }
     }
     if found.values().all(Option::is_none) {
-        return sheet.inconclusive(SLUG, unmatched(case, "accepted", &claims, "sent"));
+        return unmatched(case, sheet, ("accepted", "sent"), &claims);
     }
     sheet.judged(SLUG, claims.len());
     let lost: Vec<_> = claims.iter().filter(|(name, _)| !matches!(found[name], Some(Ok(_)))).collect();
@@ -118,7 +118,7 @@ pub(crate) fn accepted(case: Case<'_>, sheet: &mut Sheet) {
         (Some(send), None) => {
             story.push(case.by(send.at_ns, send.by, format!("sends the record, but {}", outcome(send))))
         }
-        (None, _) => story.extend(case.instances.next_incident(said.at_ns, said.by)),
+        (None, _) => story.extend(case.instances.end_of(said.by)),
     }
     let accusation = Accusation { claim, count: lost.len(), at_ns: said.at_ns, story: case.with_incidents(story) };
     let violation = match (sent, written) {
@@ -136,15 +136,18 @@ pub(crate) fn accepted(case: Case<'_>, sheet: &mut Sheet) {
     sheet.accuse(SLUG, violation);
 }
 
-fn unmatched(case: Case<'_>, key: &str, claims: &[(Name<'_>, &Said)], verb: &str) -> String {
+/// No line names a record. A program that prints no such line has promised nothing.
+fn unmatched(case: Case<'_>, sheet: &mut Sheet, (key, verb): (&str, &str), claims: &[(Name<'_>, &Said)]) {
     match claims.first() {
-        None => format!("{} has printed no line that `says.{key}` matches; it must flush each line", case.name()),
+        None => {
+            sheet.unjudged(SLUG, format!("it has printed no line that `says.{key}` matches; it must flush each line"))
+        }
         Some((_, said)) => {
-            format!(
-                "no line like `{}` names a record that {} has {verb}: see `says.{key}`",
-                shown(&said.text),
-                case.name()
-            )
+            let (line, name) = (shown(&said.text), case.name());
+            sheet.inconclusive(
+                SLUG,
+                format!("no line like `{line}` names a record that {name} has {verb}: see `says.{key}`"),
+            );
         }
     }
 }
@@ -160,7 +163,7 @@ pub(crate) fn done(case: Case<'_>, sheet: &mut Sheet, readings: &[Reading<'_>]) 
     let claims = claims(case, pattern);
     let said: BTreeSet<Name<'_>> = claims.iter().map(|(name, _)| *name).collect();
     // The records of each group and topic, each with whether it was called done.
-    let mut read: BTreeMap<(&str, &str), Vec<(&Reading<'_>, &Stored<'_>, bool)>> = BTreeMap::new();
+    let mut read: BTreeMap<(&str, &str), Vec<_>> = BTreeMap::new();
     for reading in readings.iter().filter(|reading| reading.group.programs.len() == 1) {
         let topic = case.traffic.logs[reading.log].topic();
         if subject.must_handle(topic) && subject.group.as_ref().is_none_or(|group| group == reading.name) {
@@ -171,6 +174,9 @@ pub(crate) fn done(case: Case<'_>, sheet: &mut Sheet, readings: &[Reading<'_>]) 
                 .extend(reading.records.iter().map(|it| (reading, it, is_done(it))));
         }
     }
+    if read.values().all(Vec::is_empty) {
+        return sheet.unjudged(SLUG, "there is no committed offset to compare `says.done` with");
+    }
     // The lines may be about only one of several topics, and those may share some keys.
     let is_only = read.len() == 1;
     read.retain(|_, records| {
@@ -178,12 +184,7 @@ pub(crate) fn done(case: Case<'_>, sheet: &mut Sheet, readings: &[Reading<'_>]) 
         done > 0 && (is_only || 2 * done > records.len())
     });
     if read.is_empty() {
-        let why = unmatched(case, "done", &claims, "committed");
-        return if case.loser(&[]).is_some() || sheet.entries.get("skipped").is_some_and(|it| it.why_idle.is_some()) {
-            sheet.unjudged(SLUG, why)
-        } else {
-            sheet.inconclusive(SLUG, why)
-        };
+        return unmatched(case, sheet, ("done", "committed"), &claims);
     }
     let all = || read.values().flatten();
     // If lines name keys, a record without a key cannot be named.
@@ -207,7 +208,7 @@ pub(crate) fn done(case: Case<'_>, sheet: &mut Sheet, readings: &[Reading<'_>]) 
         case.place(record)
     );
     let mut story = vec![case.commit_line(commit, record.log, &format!("; no line names offset {}", record.offset))];
-    story.extend(reading.goes_on(case, commit.0, record.offset));
+    story.extend(reading.sequel(case, commit, record.offset));
     let accusation = Accusation { claim, count: lost.len(), at_ns: commit.0, story: case.with_incidents(story) };
     let cure =
         "Commit an offset only after its record is done; automatic commits do not wait for that. Flush each line.";
