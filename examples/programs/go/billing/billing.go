@@ -18,6 +18,7 @@ func Options(more ...kgo.Opt) []kgo.Opt {
 		kgo.ConsumeTopics("orders"),
 		kgo.SessionTimeout(6 * time.Second),
 		kgo.HeartbeatInterval(time.Second),
+		kgo.MetadataMinAge(250 * time.Millisecond),
 		kgo.FetchMaxWait(500 * time.Millisecond),
 	}, more...)
 }
