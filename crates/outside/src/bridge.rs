@@ -130,6 +130,13 @@ impl Bridge {
         lock(&self.state)
     }
 
+    /// An instance has sent a request.
+    pub(crate) fn note_request(&self, host: &str) {
+        if !std::mem::replace(&mut self.state().guest(host).has_sent_request, true) {
+            self.bell.notify_one();
+        }
+    }
+
     /// Calls `subscriber` with every note from now on. It must call neither the bridge nor the world.
     pub fn subscribe(&self, subscriber: Box<dyn FnMut(Note) + Send>) {
         self.state().subscriber = Some(subscriber);
@@ -196,6 +203,10 @@ impl Bridge {
             }
         }
         state.outputs.drain(..).for_each(|output| outside.put(output));
+        // An output may have woken a process that is a part of the world.
+        if world.has_ready_tasks() {
+            return true;
+        }
         let Some((at, input)) = is_paced.then(|| outside.wait(now, next)).flatten() else { return false };
         let mut digest = SipHasher13::new();
         input.hash(&mut digest);

@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use futures_util::future::{Either, select};
 use runtime::Env;
+use tokio::sync::Notify;
 use tokio::sync::mpsc::unbounded_channel;
 use world::{HostId, World};
 
@@ -84,6 +85,7 @@ impl Instance {
         });
         let relay = relay::Relay::new(&self.bridge, &self.world, &self.host, accepted);
         env.spawn_detached("accept", relay.accept(env.clone()));
+        self.offer(env);
         let mut running = Running { instance: self.clone(), start: self.start() };
         let env = env.clone();
         env.clone().spawn_detached("supervise", async move { running.supervise(&env, &changed).await });
@@ -101,6 +103,18 @@ impl Instance {
     pub fn has_stopped(&self) -> bool {
         let (id, is_over) = self.with(|guest| (guest.id, guest.process.start == 0 || guest.ended.is_some()));
         is_over || !self.world.is_running(id)
+    }
+
+    /// Offers this start of the host to a process that is a part of the world.
+    fn offer(&self, env: &Env) {
+        let requested = Arc::<Notify>::default();
+        let booted = Output::Booted { host: self.host.clone(), env: env.clone(), requested: Arc::clone(&requested) };
+        self.bridge.state().outputs.push(booted);
+        let Self { bridge, host, .. } = self.clone();
+        env.spawn_detached("first request", async move {
+            requested.notified().await;
+            bridge.note_request(&host);
+        });
     }
 
     fn with<R>(&self, f: impl FnOnce(&mut Guest) -> R) -> R {
@@ -133,7 +147,7 @@ struct Running {
 }
 
 impl Running {
-    async fn supervise(&mut self, env: &Env, changed: &tokio::sync::Notify) {
+    async fn supervise(&mut self, env: &Env, changed: &Notify) {
         let instance = self.instance.clone();
         let exit = || instance.with(|guest| guest.process.exit.clone());
         let is_to_stop = || instance.with(|guest| guest.is_to_stop);

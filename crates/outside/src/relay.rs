@@ -117,9 +117,7 @@ impl Link {
         outgoing.expects_response = api != ApiKey::Produce || !produce().is_ok_and(|request| request.acks == 0);
         lock(&self.asked).extend(outgoing.expects_response.then_some((api, version)));
         writer.0.announce_message(&outgoing);
-        if !std::mem::replace(&mut self.bridge.state().guest(&self.host).has_sent_request, true) {
-            self.bridge.bell.notify_one();
-        }
+        self.bridge.note_request(&self.host);
     }
 
     /// Passes responses on. Returns whether the broker has closed the connection, rather than reset it.

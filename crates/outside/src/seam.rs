@@ -3,9 +3,12 @@
 //! `host` is the name of an instance's host, `server` that of a broker's. `start` counts the processes of an instance.
 
 use std::fmt;
+use std::sync::Arc;
 
 use protocol::Bytes;
+use runtime::Env;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
+use tokio::sync::Notify;
 use world::{PortState, Time};
 
 use crate::response::Response;
@@ -85,6 +88,13 @@ pub enum Output {
         host: String,
         server: String,
         state: PortState,
+    },
+    /// The host of an instance has started. A process that is a part of the world runs on `env`, past the relay, and
+    /// notifies `requested` of its first request.
+    Booted {
+        host: String,
+        env: Env,
+        requested: Arc<Notify>,
     },
     /// Start the process of an instance.
     Start {

@@ -75,7 +75,7 @@ const MAY_USE: &[(&str, &[&str])] = &[
         "wavetank",
         &[
             "protocol", "runtime", "world", "client", "broker", "server", "probe", "history", "check", "scenario",
-            "report", "sim",
+            "report", "sim", "outside",
         ],
     ),
     (

@@ -17,7 +17,7 @@ pub enum Error {
         /// What the operating system said.
         source: std::io::Error,
     },
-    /// A scenario has mistakes. The text shows each at its place, as `simctl check` does.
+    /// A scenario has mistakes: the text shows each at its place, as `simctl check` does. Or its programs lack functions.
     #[error("{0}")]
     Scenario(String),
     /// A text is not a history.
@@ -32,6 +32,9 @@ pub enum Error {
     /// Nothing more could happen in the world before the run was over.
     #[error("the run did not end: {0}")]
     Stalled(String),
+    /// A command of a test was not carried out, for this reason.
+    #[error("{0}")]
+    Command(String),
 }
 
 impl Error {

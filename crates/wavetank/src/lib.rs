@@ -1,5 +1,5 @@
-//! Wavetank for Rust programs: run a [`Scenario`], judge a [`History`], or start a [`Broker`] and clients of your own,
-//! in a simulated [`World`](world::World) or on the operating system.
+//! Wavetank for Rust programs: run a [`Scenario`], [`Test`] your own code in one, judge a [`History`], or start a
+//! [`Broker`] and clients of your own, in a simulated [`World`](world::World) or on the operating system.
 //!
 //! ```
 //! let scenario = wavetank::Scenario::parse(
@@ -24,12 +24,14 @@
 //! some functions of the C library.
 
 #![warn(missing_docs)]
+#![allow(unexpected_cfgs, reason = "the users of madsim set `madsim`")]
 
 mod beside;
 mod error;
 mod histories;
 mod node;
 mod runs;
+mod test;
 
 #[doc(hidden)]
 pub use beside::Beside;
@@ -37,6 +39,9 @@ pub use error::Error;
 pub use histories::History;
 pub use node::Broker;
 pub use runs::{Report, Scenario};
+#[cfg(all(madsim, feature = "madsim"))]
+pub use test::madsim;
+pub use test::{Exit, Process, Test};
 
 #[doc(inline)]
 pub use {

@@ -5,9 +5,9 @@ use std::path::Path;
 use std::sync::{Mutex, PoisonError};
 
 use report::measure::PhaseRow;
-use report::{Build, CheckOutcome, RunResult, Style, Verdict};
+use report::{Build, CheckOutcome, Crash, RunResult, Style, Verdict};
 use scenario::Reading;
-use sim::{Detail, Options, RunError};
+use sim::{Extras, Options, RunError};
 
 use crate::beside::Beside;
 use crate::error::Error;
@@ -75,7 +75,7 @@ impl Scenario {
     /// # Panics
     /// Inside a tokio runtime.
     pub fn run(&self, seed: u64) -> Result<Report, Error> {
-        self.carry_out(seed, false).map(|(report, _)| report)
+        self.carry_out(seed, Extras::default()).map(|(report, _)| report)
     }
 
     /// Like [`Self::run`], and also returns what the clients sent and read.
@@ -83,10 +83,20 @@ impl Scenario {
     /// # Errors
     /// As [`Self::run`].
     pub fn run_with_history(&self, seed: u64) -> Result<(Report, History), Error> {
-        self.carry_out(seed, true).map(|(report, history)| (report, history.expect("it was asked for")))
+        let mut extras = Extras::default();
+        extras.keeps_history = true;
+        self.carry_out(seed, extras).map(|(report, history)| (report, history.expect("it was asked for")))
     }
 
-    fn carry_out(&self, seed: u64, keeps_history: bool) -> Result<(Report, Option<History>), Error> {
+    pub(crate) fn programs(&self) -> &[scenario::Program] {
+        self.reading.scenario.programs()
+    }
+
+    pub(crate) fn carry_out(&self, seed: u64, extras: Extras<'_>) -> Result<(Report, Option<History>), Error> {
+        if let (Some(program), None) = (self.programs().first(), &extras.outside) {
+            let name = &program.name.value;
+            return Err(Error::Scenario(format!("[program.{name}] needs a function: run the scenario as a `Test`")));
+        }
         let Reading { scenario, source, .. } = &self.reading;
         let version = env!("CARGO_PKG_VERSION").to_owned();
         let build = Build { version, commit: String::new(), profile: "library".to_owned() };
@@ -94,7 +104,7 @@ impl Scenario {
             Options { path: source.path.clone(), sets: self.sets.clone(), seed, trace: None, build, record: None };
         let _turn = ONE_AT_A_TIME.lock().unwrap_or_else(PoisonError::into_inner);
         let before = probe::reached();
-        let finished = sim::carry_out(scenario, &options, Detail::default(), keeps_history, &mut |_| {});
+        let finished = sim::carry_out_with(scenario, &options, extras, &mut |_| {});
         let finished = finished.map_err(|error| match error {
             RunError::Configuration(why) => Error::Properties(vec![why]),
             error => Error::Stalled(error.to_string()),
@@ -103,7 +113,8 @@ impl Scenario {
         for (name, times) in &mut result.sometimes {
             *times -= before.get(name.as_str()).unwrap_or(&0);
         }
-        Ok((Report { result, resolved: scenario.derive(seed).resolved() }, finished.history.map(History)))
+        let report = Report { result, resolved: scenario.derive(seed).resolved(), command: None };
+        Ok((report, finished.history.map(History)))
     }
 }
 
@@ -112,9 +123,21 @@ impl Scenario {
 pub struct Report {
     result: RunResult,
     resolved: String,
+    /// What repeats the run, if `simctl` cannot.
+    command: Option<String>,
 }
 
 impl Report {
+    /// The report of a test, which a panic of the user's code fails.
+    pub(crate) fn of_test(mut self, panic: Option<Crash>, command: String) -> Self {
+        if let Some(panic) = panic {
+            self.result.verdict = Verdict::Safety;
+            self.result.why = vec![format!("{} panicked", panic.host)];
+            self.result.crashes.push(panic);
+        }
+        Self { command: Some(command), ..self }
+    }
+
     /// How the run went.
     pub const fn verdict(&self) -> Verdict {
         self.result.verdict
@@ -152,6 +175,10 @@ impl Report {
 impl fmt::Display for Report {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(&report::summary(&self.result, Style::default()))?;
-        f.write_str(&report::closing(&self.result, None, None, Style::default()))
+        let closing = report::closing(&self.result, None, None, Style::default());
+        match &self.command {
+            Some(command) => f.write_str(&closing.replace(&self.result.command(), command)),
+            None => f.write_str(&closing),
+        }
     }
 }

@@ -93,6 +93,10 @@ impl Executor {
         Node { state: Arc::default(), ready: Arc::clone(&self.0) }
     }
 
+    pub fn has_ready_tasks(&self) -> bool {
+        !lock(&self.0.turns).is_empty()
+    }
+
     /// The number of tasks that have not ended.
     pub fn live(&self) -> u64 {
         self.0.live.load(Relaxed)
@@ -254,7 +258,7 @@ thread_local! {
 }
 
 /// Calls `f`, and returns its panic as message and place instead of printing it.
-pub(crate) fn quietly<R>(f: impl FnOnce() -> R) -> Result<R, String> {
+pub fn quietly<R>(f: impl FnOnce() -> R) -> Result<R, String> {
     let before = QUIET.replace(true);
     let result = catch_unwind(AssertUnwindSafe(f));
     QUIET.set(before);

@@ -12,6 +12,7 @@
 //! The world deliberately has no packets, kernels or real threads.
 
 #![doc(hidden)]
+#![allow(unexpected_cfgs, reason = "the users of madsim set `madsim`")]
 
 mod clock;
 mod descriptors;
@@ -38,6 +39,8 @@ mod trace;
 mod words;
 mod world;
 
+#[doc(hidden)]
+pub use crate::executor::quietly;
 pub use crate::{
     clock::ClockSetting,
     disk::{

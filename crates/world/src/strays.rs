@@ -6,8 +6,7 @@
 //! functions respond.
 //!
 //! On systems other than Linux nothing is intercepted. There only the comparison of two runs finds such a call.
-
-#![cfg_attr(target_os = "linux", expect(unsafe_code, reason = "functions of the C library are replaced and called"))]
+//! With `--cfg madsim` the same functions are madsim's, and a program cannot have both.
 
 use std::cell::Cell;
 
@@ -38,7 +37,7 @@ fn with<R>(inside: Option<u64>, f: impl FnOnce() -> R) -> R {
 }
 
 /// The next eight bytes of entropy inside a world, by splitmix64.
-#[cfg_attr(not(target_os = "linux"), expect(dead_code, reason = "nothing is caught here"))]
+#[cfg_attr(any(not(target_os = "linux"), madsim), expect(dead_code, reason = "nothing is caught here"))]
 fn entropy() -> Option<[u8; 8]> {
     let mut state = INSIDE.get()?;
     let number = protocol::hash::splitmix64(&mut state);
@@ -46,7 +45,8 @@ fn entropy() -> Option<[u8; 8]> {
     Some(number.to_le_bytes())
 }
 
-#[cfg(target_os = "linux")]
+#[cfg(all(target_os = "linux", not(madsim)))]
+#[expect(unsafe_code, reason = "functions of the C library are replaced and called")]
 mod linux {
     use std::io::Write as _;
 
@@ -133,7 +133,7 @@ mod linux {
     }
 }
 
-#[cfg(all(test, target_os = "linux"))]
+#[cfg(all(test, target_os = "linux", not(madsim)))]
 #[expect(
     clippy::disallowed_types,
     clippy::disallowed_methods,

@@ -60,7 +60,7 @@ pub struct Stalled {
 pub struct World(Arc<Shared>);
 
 /// Is called whenever no task is ready, with the time of the next event, and has real clocks and threads. It returns
-/// `false` when that event is due, or `true` after an input that came sooner ([`World::arrive`]).
+/// `false` when that event is due, or `true` after an input that came sooner ([`World::arrive`]) or if it woke a task.
 pub type Pace<'a> = &'a mut dyn FnMut(&World, Option<Time>) -> bool;
 
 type Subscriber = Box<dyn FnMut(&Event) + Send>;
@@ -269,6 +269,12 @@ impl World {
     pub fn arrive(&self, at: Time, digest: u64) {
         cause::set(Cause(self.with(|inner| inner.arrive(at, digest))));
         self.0.now.store(at.0, Relaxed);
+    }
+
+    /// For a [`Pace`]: whether a task was woken, and must run before the time moves.
+    #[doc(hidden)]
+    pub fn has_ready_tasks(&self) -> bool {
+        self.0.executor.has_ready_tasks()
     }
 
     /// Whether the process on `host` is paused.

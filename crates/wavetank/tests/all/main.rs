@@ -1,0 +1,18 @@
+//! The tests of `Test`, and the examples that need no madsim. `examples/rust/run` runs `programs` under madsim too.
+
+#![allow(unexpected_cfgs, reason = "the users of madsim set `madsim`")]
+
+mod cost;
+#[cfg(madsim)]
+mod everything;
+#[cfg(not(madsim))]
+#[path = "../../../../examples/rust/tests/failover.rs"]
+mod failover;
+#[cfg(madsim)]
+mod nodes;
+#[cfg(not(madsim))]
+#[path = "../../../../examples/rust/tests/pipeline/main.rs"]
+mod pipeline;
+mod programs;
+mod seeds;
+mod support;
