@@ -10,11 +10,12 @@ use sim::control::{Request, add_open_phase};
 
 use crate::arguments::{CommandArguments, DEFAULT_SCENARIO, ServeArguments, TestArguments};
 use crate::check::read_all_with;
+use crate::commands::APP;
 use crate::control::port::Port;
 use crate::exit::{INTERRUPTED, USAGE};
 use crate::load::{load_any, of_text};
 use crate::terminal::Terminal;
-use crate::test::{APP, Test};
+use crate::test::Test;
 use crate::{folder, run_report};
 
 /// Runs the command.

@@ -12,7 +12,6 @@ use crate::exit::{INTERRUPTED, USAGE};
 use crate::seeds::Seeds;
 use crate::terminal::Terminal;
 use crate::{interrupt, pool, sweep};
-pub use commands::{APP, assign};
 pub use one::Test;
 use prepare::{child, prepare};
 

@@ -96,8 +96,11 @@ fn a_group_whose_lag_does_not_fall_has_stalled_unless_the_machine_was_busy() {
     stall(true, |_| {}).assert_broken("stalled", "3 records behind", "nothing is committed");
     stall(true, |lab| lab.send("invoices", "a", Acked)).assert_clean("and at work");
     stall(true, |lab| lab.note(&Happening::Behind(SECOND))).assert_clean("the machine was busy");
-    let once =
-        |lab: &mut Lab| (lab.now / SECOND == 30).then(|| lab.note(&Happening::Behind(SECOND))).unwrap_or_default();
+    let once = |lab: &mut Lab| {
+        if lab.now / SECOND == 30 {
+            lab.note(&Happening::Behind(SECOND));
+        }
+    };
     stall(true, once).assert_broken("stalled", "3 records behind", "nothing is committed");
 }
 
