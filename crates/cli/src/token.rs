@@ -76,7 +76,7 @@ impl Token {
             trace: trace.clone(),
             sets: values("set=").collect(),
             plant: values("plant=").next(),
-            has_programs: values("programs").next().is_some(),
+            has_programs: options.iter().any(|option| option == "programs"),
         };
         if digest(&token.options()) != *mark {
             return Err("the options differ from those of the run: the token's end was cut or changed".to_owned());

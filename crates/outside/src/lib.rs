@@ -10,6 +10,7 @@
 #![doc(hidden)]
 
 mod bridge;
+mod environment;
 mod instance;
 mod journal;
 mod relay;
@@ -17,6 +18,7 @@ mod response;
 mod seam;
 
 pub use bridge::{Bridge, Happening, Note};
+pub use environment::{fill, number};
 pub use instance::{Instance, Status};
 pub use journal::{Recording, Replay, check_journal};
 pub use response::Response;

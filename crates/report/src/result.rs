@@ -354,6 +354,13 @@ impl RunResult {
         self.verdict == Verdict::Safety && self.violation().is_some_and(|(check, _)| check.is_of_programs())
     }
 
+    /// Whether the run has failed, and neither by a check of programs nor by a panic in one.
+    pub(crate) fn blames_cluster(&self) -> bool {
+        let is_program = |host| self.usage.programs.iter().any(|program| program.hosts.contains(host));
+        let has_panicked = self.violation().is_none() && self.crashes.iter().any(|crash| is_program(&crash.host));
+        self.verdict == Verdict::Safety && !self.blames_program() && !has_panicked
+    }
+
     /// The violation that is reported first. Violations that follow from others come last: a quorum that broke its
     /// promises leaves disks that disagree, and any breach may leave a cluster that makes no progress.
     pub fn violation(&self) -> Option<(&CheckRow, &ViolationRow)> {

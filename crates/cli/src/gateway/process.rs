@@ -59,15 +59,14 @@ pub struct Process {
 
 impl Process {
     pub fn start(launch: &Launch, host: &str, start: u32, bootstrap: &str) -> io::Result<Self> {
-        let instance = host.rsplit('-').next().unwrap_or_default();
-        let fill = |value: &String| value.replace("{bootstrap}", bootstrap).replace("{instance}", instance);
+        let fill = |value: &String| outside::fill(value, host, bootstrap);
         let (socket, theirs) = UnixStream::pair()?;
         let mut keeper = Command::new(std::env::current_exe()?)
             .arg0(keeper::NAME)
             .arg(keeper::ARGUMENT)
             .args(&launch.command)
             .env("KAFKA_BOOTSTRAP_SERVERS", bootstrap)
-            .env("WAVETANK_INSTANCE", instance)
+            .env("WAVETANK_INSTANCE", outside::number(host))
             // A line that waits in a buffer claims nothing.
             .env("PYTHONUNBUFFERED", "1")
             .envs(launch.env.iter().map(|(name, value)| (name, fill(value))))

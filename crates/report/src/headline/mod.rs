@@ -71,7 +71,7 @@ fn reason(result: &RunResult) -> String {
     if let Some((check, violation)) = result.violation().filter(|_| result.blames_program()) {
         return format!("{}: {}", check.slug, violation.claim);
     }
-    if result.verdict == Verdict::Safety && !programs.is_empty() {
+    if result.blames_cluster() && !programs.is_empty() {
         return format!("the cluster is at fault, not the program: {}", result.why.join(" "));
     }
     if !result.why.is_empty() {

@@ -59,10 +59,10 @@ fn write(result: &RunResult, failure: Option<&str>, style: Style, never: bool) -
     let checks = Checks { rows: &result.checks, excused: &result.usage.excused };
     judged::verdict(&mut out, result.verdict, &headline.reason, style);
     programs::findings(&mut out, result, style);
-    let is_of_cluster = result.verdict == Verdict::Safety && !result.blames_program();
     if !result.usage.programs.is_empty() {
         out.push('\n');
-        if !style.verbose && !is_of_cluster {
+        if !style.verbose && !result.blames_cluster() {
+            judged::crashes(&mut out, result, style);
             judged::slos(&mut out, result, style);
             judged::reached(&mut out, result, style);
             programs::surroundings(&mut out, result, &headline);

@@ -70,6 +70,7 @@ impl Outside for Script {
 }
 
 fn run(faults: &str, script: &mut Script) -> RunResult {
+    let allow = if faults.contains("b1") { r#"{ what = "quorum-loss", why = "There is one node." }"# } else { "" };
     let scenario = scenario::good(&format!(
         r#"schema = 1
 name  = "outside"
@@ -80,7 +81,7 @@ load.writers = {{ produce = "orders", rate = "10/s", value = '{{"id": {{id}}}}' 
 load.readers = {{ consume = "copies" }}
 program.app = {{ patience = "2s" }}
 timeline = {{ phases = [{{ name = "steady", for = "8s" }}], faults = [{faults}] }}
-expect.safety = "all"
+expect = {{ safety = "all", allow = [{allow}] }}
 "#
     ));
     let build = Build { version: String::new(), commit: String::new(), profile: String::new() };

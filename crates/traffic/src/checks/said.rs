@@ -91,7 +91,7 @@ pub(crate) fn accepted(case: Case<'_>, sheet: &mut Sheet) {
         }
     }
     if found.values().all(Option::is_none) {
-        return unmatched(case, sheet, ("accepted", "sent"), &claims);
+        return sheet.inconclusive(SLUG, unmatched(case, "accepted", &claims, "sent"));
     }
     sheet.judged(SLUG, claims.len());
     let lost: Vec<_> = claims.iter().filter(|(name, _)| !matches!(found[name], Some(Ok(_)))).collect();
@@ -136,18 +136,15 @@ pub(crate) fn accepted(case: Case<'_>, sheet: &mut Sheet) {
     sheet.accuse(SLUG, violation);
 }
 
-/// No line names a record. A program that prints no such line has promised nothing.
-fn unmatched(case: Case<'_>, sheet: &mut Sheet, (key, verb): (&str, &str), claims: &[(Name<'_>, &Said)]) {
+fn unmatched(case: Case<'_>, key: &str, claims: &[(Name<'_>, &Said)], verb: &str) -> String {
     match claims.first() {
-        None => {
-            sheet.unjudged(SLUG, format!("it has printed no line that `says.{key}` matches; it must flush each line"))
-        }
+        None => format!("{} has printed no line that `says.{key}` matches; it must flush each line", case.name()),
         Some((_, said)) => {
-            let (line, name) = (shown(&said.text), case.name());
-            sheet.inconclusive(
-                SLUG,
-                format!("no line like `{line}` names a record that {name} has {verb}: see `says.{key}`"),
-            );
+            format!(
+                "no line like `{}` names a record that {} has {verb}: see `says.{key}`",
+                shown(&said.text),
+                case.name()
+            )
         }
     }
 }
@@ -174,9 +171,6 @@ pub(crate) fn done(case: Case<'_>, sheet: &mut Sheet, readings: &[Reading<'_>]) 
                 .extend(reading.records.iter().map(|it| (reading, it, is_done(it))));
         }
     }
-    if read.values().all(Vec::is_empty) {
-        return sheet.unjudged(SLUG, "there is no committed offset to compare `says.done` with");
-    }
     // The lines may be about only one of several topics, and those may share some keys.
     let is_only = read.len() == 1;
     read.retain(|_, records| {
@@ -184,7 +178,12 @@ pub(crate) fn done(case: Case<'_>, sheet: &mut Sheet, readings: &[Reading<'_>]) 
         done > 0 && (is_only || 2 * done > records.len())
     });
     if read.is_empty() {
-        return unmatched(case, sheet, ("done", "committed"), &claims);
+        let why = unmatched(case, "done", &claims, "committed");
+        return if case.loser(&[]).is_some() || sheet.entries.get("skipped").is_some_and(|it| it.why_idle.is_some()) {
+            sheet.unjudged(SLUG, why)
+        } else {
+            sheet.inconclusive(SLUG, why)
+        };
     }
     let all = || read.values().flatten();
     // If lines name keys, a record without a key cannot be named.

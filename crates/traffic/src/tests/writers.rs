@@ -179,7 +179,6 @@ fn lines_that_name_no_record_prove_nothing() {
     let mut lab = Lab::new(ACCEPTED);
     lab.send("orders", "a", Acked);
     lab.assert_clean("has printed no line that `says.accepted` matches");
-    assert_eq!(lab.verdict().obstacles.len(), 0);
     lab.say("accepted 17");
     lab.assert_clean("no line like `accepted 17` names a record");
     assert_eq!(lab.verdict().obstacles.len(), 1);

@@ -38,8 +38,7 @@ impl Process {
     /// A value of the program's `env` in the scenario.
     pub fn var(&self, name: &str) -> Option<String> {
         let bootstrap: Vec<_> = self.config.bootstrap_servers.iter().map(Address::to_string).collect();
-        let value = self.program.env.get(name)?;
-        Some(value.replace("{bootstrap}", &bootstrap.join(",")).replace("{instance}", &self.name))
+        Some(outside::fill(self.program.env.get(name)?, &self.name, &bootstrap.join(",")))
     }
 
     /// Prints a line for the patterns of the program's `says`.

@@ -110,6 +110,7 @@ fn a_false_claim_is_found() {
     let claiming = |key: &'static str| {
         test(program, "", move |process| async move {
             write(&process, "stored").await?;
+            process.say("accepted stored");
             process.say(format!("accepted {key}"));
             Ok(())
         })
@@ -149,7 +150,7 @@ fn the_judge_finds_a_commit_before_its_output() {
 #[test]
 fn commands_strike_heal_and_report() {
     let test = test(r#"once = true, env = { URL = "{instance} at {bootstrap}" }"#, "", async |process| {
-        assert_eq!(process.var("URL").unwrap(), "app-1 at b1:9092,b2:9092,b3:9092");
+        assert_eq!(process.var("URL").unwrap(), "1 at b1:9092,b2:9092,b3:9092");
         let leader = async || process.status().await.unwrap()["partitions"][0]["leader"].clone();
         let first = leader().await;
         let cut = process.fault(&format!("isolate = {first}")).await?;

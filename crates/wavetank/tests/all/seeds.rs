@@ -17,7 +17,7 @@ fn flaky() {
             write(&process, key).await?;
             process.env.sleep(std::time::Duration::from_millis(key.as_bytes()[0].into())).await;
         }
-        assert_ne!(keys[0], "c");
+        assert_ne!(keys[0], "a");
         Ok(())
     });
     test.assert_passes(1..30);
@@ -38,6 +38,7 @@ fn a_seed_that_fails_after_others_fails_alone_with_the_same_report() {
     let command = all.lines().find_map(|line| line.strip_prefix("repro  WAVETANK_SEEDS=")).expect(&all);
     assert!(command.ends_with(&format!("cargo test -p {} -- --exact seeds::flaky", env!("CARGO_PKG_NAME"))), "{all}");
     assert!(all.contains("seed 1 passed, trace "), "{all}");
+    assert!(all.contains("FAIL   app-1 panicked") && all.contains("assertion `left != right` failed"), "{all}");
 
     let alone = output_of_flaky(command.split(' ').next());
     let report = |output: &str| output[output.find("did not pass").unwrap()..output.find("repro").unwrap()].to_owned();
