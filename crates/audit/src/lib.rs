@@ -86,6 +86,8 @@ pub fn gather_facts(checkers: &mut [Box<dyn Checker>], run: &mut RunEnd) {
     let mut facts = LogFacts::default();
     facts.are_complete = true;
     checkers.iter_mut().for_each(|checker| checker.add_facts(run, &mut facts));
+    let cleaned = facts.partitions.iter().filter(|(_, facts)| !facts.cleanings.is_empty());
+    cleaned.for_each(|(partition, _)| disk::note_compacted(&mut run.setup, partition));
     run.crashes.log_facts = facts;
 }
 

@@ -99,6 +99,7 @@ impl Link {
             frames.push(piece);
             while let Some(frame) = frames.next_frame().map_err(|error| why(&error))? {
                 let (header, header_len) = RequestHeader::parse(&frame).map_err(|error| why(&error))?;
+                check_version(&header)?;
                 self.announce(&mut writer, &header, &frame.slice(header_len, frame.len()), SIZE_LEN + frame.len());
                 let mut whole = Chunks::from((frame.len() as u32).to_be_bytes().to_vec());
                 whole.append(frame);
@@ -149,4 +150,12 @@ impl Drop for Link {
             state.outputs.push(Output::Close { connection: self.connection, reset: self.reset });
         }
     }
+}
+
+/// A broker closes the connection at a version that it lacks, and tells nobody why. Only ApiVersions gets a response.
+fn check_version(&RequestHeader { api_key: api, api_version: version, .. }: &RequestHeader) -> Result<(), String> {
+    if api == ApiKey::ApiVersions || api.versions().contains(&version) {
+        return Ok(());
+    }
+    Err(format!("{} has the versions {} to {}, and not {version}", api.name(), api.min_version(), api.max_version()))
 }

@@ -61,6 +61,7 @@ impl TomlValue {
         match self {
             Self::Text(text) => Some(text.clone()),
             Self::Integer(number) => Some(number.to_string()),
+            Self::Float(number) => Some(format!("{number:?}")),
             Self::Boolean(value) => Some(value.to_string()),
             _ => None,
         }

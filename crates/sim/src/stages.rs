@@ -361,7 +361,8 @@ impl<'a> Stage<'a> {
     async fn end(&mut self) -> Ended {
         let Self { world, scenario, setup, driver, recorder, watch, programs, .. } = self;
         let mut core = None;
-        if scenario.core_first && scenario.needs_cluster() {
+        // That step writes records of its own to every partition, which a program could not parse.
+        if scenario.core_first && scenario.needs_cluster() && programs.is_none() {
             core = core::phase(world, scenario, setup, watch, driver, recorder).await;
         }
         let (core, core_row) = core.unzip();

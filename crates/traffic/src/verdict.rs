@@ -41,6 +41,9 @@ pub fn judge(traffic: &Traffic, ending: Ending<'_>, standing: Option<&Standing>,
     if obstacles.is_empty() && findings.iter().all(|it| matches!(it.judgement, Judgement::NothingToJudge { .. })) {
         obstacles.push("no program has written a record or read in a group, so none was judged".to_owned());
     }
+    if let (Some(last), Some(busy)) = (obstacles.last_mut(), warnings::busy_machine(&traffic.instances)) {
+        last.push_str(&format!("; {busy}"));
+    }
     Verdict { findings, programs: sheets.into_iter().map(|sheet| sheet.row).collect(), obstacles }
 }
 
@@ -113,7 +116,7 @@ fn finding(check: &ProgramCheck, sheets: &mut [Sheet], excuse: Option<&str>) -> 
     }
     let judgement = match violations.into_iter().reduce(|first, other| first.with("also", other.claim)) {
         Some(violation) => Judgement::Violated(Box::new(violation)),
-        None => Judgement::held(judged, &why.unwrap_or_else(|| format!("there were no {unit}"))),
+        None => Judgement::held(judged, &why.unwrap_or_else(|| format!("there were no {unit} that it applies to"))),
     };
     Finding { id, slug, unit, judgement }
 }

@@ -7,9 +7,10 @@ use report::{TopicWritten, duration};
 use scenario::{Life, Promise};
 
 use crate::case::Case;
+use crate::model::instances::Instances;
 use crate::model::sends::Send;
 use crate::sheet::Sheet;
-use crate::words::{error, last_words, shown};
+use crate::words::{SECOND, error, last_words, shown};
 
 /// The sheet has the program's activity and the findings of all checks.
 pub(crate) fn add(case: Case<'_>, sheet: &mut Sheet) {
@@ -21,7 +22,14 @@ pub(crate) fn add(case: Case<'_>, sheet: &mut Sheet) {
     short_pauses(case, sheet);
 }
 
+/// Says so if programs have waited long for a cluster that could not keep pace with the wall clock.
+pub(crate) fn busy_machine(instances: &Instances) -> Option<String> {
+    let most_ns = instances.behind.iter().map(|(_, ns)| *ns).max().filter(|ns| *ns >= SECOND)?;
+    Some(format!("the machine was busy, and responses came {} late: run fewer at once (--jobs)", duration(most_ns)))
+}
+
 fn troubles(case: Case<'_>, sheet: &mut Sheet) {
+    busy_machine(&case.instances).into_iter().for_each(|text| sheet.warn(text));
     let program = case.program();
     let crashes = || program.exits.iter().filter(|exit| !exit.is_success && program.subject.life == Life::Service);
     if let Some(first) = crashes().next() {

@@ -87,6 +87,14 @@ pub struct RecoverySound {
     epochs: Arc<Mutex<epochs::Epochs>>,
 }
 
+/// A broker has compacted this partition. If a program has created its topic, the setup learns of the policy only so.
+pub(crate) fn note_compacted(setup: &mut Setup, partition: &TopicPartition) {
+    let name = history::topics::name_of(&partition.topic);
+    if !name.starts_with("__") && setup.topics.iter().all(|topic| topic.name != name) {
+        setup.compacted.entry(name.to_owned()).or_insert(0);
+    }
+}
+
 impl RecoverySound {
     pub fn new(setup: &Setup) -> Self {
         Self { setup: setup.clone(), ..Self::default() }
@@ -364,6 +372,7 @@ impl Checker for RecoverySound {
             }
             Observation::DiskFault { path, error: false, .. } => self.mark_damaged(event.node, path),
             Observation::LogCleaned { partition, end } => {
+                note_compacted(&mut self.setup, partition);
                 let cleaned = self.cleaned.entry(partition.clone()).or_insert(*end);
                 *cleaned = (*cleaned).max(*end);
             }

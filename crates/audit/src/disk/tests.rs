@@ -273,6 +273,21 @@ fn a_start_finishes_a_compaction() {
 }
 
 #[test]
+fn only_a_topic_that_the_scenario_lacks_counts_as_compacted_once_it_is_cleaned() {
+    let end = |declared: &[&str], is_cleaned: bool| {
+        let topic =
+            |name: &&str| history::TopicInfo { name: (*name).to_owned(), partitions: 1, replicas: 1, min_isr: 1 };
+        let mut checker =
+            RecoverySound::new(&Setup { topics: declared.iter().map(topic).collect(), ..Setup::default() });
+        if is_cleaned {
+            emit(&mut checker, Observation::LogCleaned { partition: t(), end: Offset(5) });
+        }
+        checker.logs(&disk(1, &[(SEGMENT, [batch(0, 3, 1, 7), batch(5, 1, 2, 9)].concat())]))[0].end.0
+    };
+    assert_eq!([end(&[], true), end(&[], false), end(&["t"], true)], [6, 3, 3]);
+}
+
+#[test]
 fn the_last_batch_of_a_producer_stays() {
     let of_producer = |base: i64, first: i32| {
         let mut bytes = batch(base, 1, 1, 7);

@@ -95,7 +95,11 @@ pub fn smallest(arguments: &ShrinkArguments, terminal: &mut Terminal) -> io::Res
     // A smaller plan that takes much longer than the first one hangs.
     let limit = if has_programs { child.limit } else { Duration::from_secs(10) + 5 * outcome.cpu() };
     let trial = ChildRun { limit, ..child.clone() };
-    let mut on_smaller = |case: &Case| terminal.progress(&row("so far", &case.sizes()));
+    let mut on_smaller = |case: &Case| match row("so far", &case.sizes()) {
+        // Runs of programs take minutes, so a log shows the steps too.
+        row if has_programs => terminal.print_result(&row),
+        row => terminal.progress(&row),
+    };
     let mut search = Search::new(first.clone(), &trial, at_once, &mut on_smaller);
     search.run(arguments.budget)?;
     let end = if search.is_out_of_time() { "stopped early; it can be shrunk again" } else { "nothing smaller failed" };

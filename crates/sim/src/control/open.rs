@@ -3,12 +3,13 @@
 use scenario::timers::SECOND;
 use scenario::{Pacing, Phase, Scenario, Spanned};
 
+const NAME: &str = "open";
 /// The length of that phase, which no run reaches: a year.
 const LENGTH: u64 = 365 * 24 * 3_600 * SECOND;
 
 /// Whether a run of this scenario goes on until a command or a function ends it.
 pub fn is_open(scenario: &Scenario) -> bool {
-    scenario.phases.last().is_some_and(|phase| phase.length == LENGTH)
+    scenario.phases.last().is_some_and(|phase| phase.length == LENGTH && phase.name.value.starts_with(NAME))
 }
 
 /// Appends that phase, unless the scenario has it.
@@ -16,7 +17,7 @@ pub fn add_open_phase(scenario: &mut Scenario, measure: bool) {
     if is_open(scenario) {
         return;
     }
-    let mut name = "open".to_owned();
+    let mut name = NAME.to_owned();
     while scenario.phases.iter().any(|phase| phase.name.value == name) {
         name.push_str("-end");
     }

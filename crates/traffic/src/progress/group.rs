@@ -36,6 +36,8 @@ struct Backlog {
     blocked_ns: u64,
     /// Each partition with a backlog, and the offset at which that begins.
     firsts: BTreeMap<LogId, i64>,
+    /// A partition with the committed offset and the position, if it has never fetched a record between them.
+    jump: Option<(LogId, i64, i64)>,
 }
 
 impl Backlog {
@@ -74,7 +76,18 @@ impl Backlog {
                 let above = |from: i64| (write.offsets.end - write.offsets.start.max(from)).max(0);
                 self.unfetched += above(position);
                 self.uncommitted += above(done);
-                self.firsts.entry(id).or_insert(write.offsets.start.max(done));
+                let first = write.offsets.start.max(done);
+                // The first record is the one that a consumer gets if it goes on at the committed offset.
+                let was_fetched = || fetched.iter().flat_map(|it| &it.stretches).any(|it| it.offsets.contains(&first));
+                if !self.firsts.contains_key(&id)
+                    && peak.is_some()
+                    && log.cleaned <= first
+                    && first < position
+                    && !was_fetched()
+                {
+                    self.jump = Some((id, done, position));
+                }
+                self.firsts.entry(id).or_insert(first);
             }
         }
     }
@@ -156,9 +169,18 @@ pub(super) fn state<'a>(watched: Watched<'a>, name: &str, group: &'a Group) -> O
             ..HABIT => FIRST_COMMIT,
             _ => SECOND.max(2 * interval_ns),
         };
-        let warning =
-            has_habit.then(|| format!("the group {name} had not committed its last {left} when it was stopped"));
-        return Some(if is_due || quiet_ns >= enough_ns { State::CaughtUp(warning) } else { State::Waiting });
+        let undone = format!("the group {name} had not committed its last {left} when it was stopped");
+        return Some(match backlog.jump {
+            _ if !is_due && quiet_ns < enough_ns => State::Waiting,
+            Some((log, from, to)) => State::Unproved(format!(
+                "the group {name} has committed {} offset {from}, and goes on at {to}: its next commit skips records \
+                 that nobody has fetched. Longer phases would prove it",
+                case.logs[log].name()
+            )),
+            None if group.commits == Commits::Never => State::CaughtUp(None),
+            None if has_habit => State::CaughtUp(Some(undone)),
+            None => State::Unclear(undone),
+        });
     }
     if !is_due {
         return Some(State::Waiting);

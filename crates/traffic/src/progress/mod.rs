@@ -53,6 +53,7 @@ impl Standing {
                     warning.iter().for_each(|text| sheet.warn(text.clone()));
                 }
                 State::Unclear(why) => sheet.unjudged(SLUG, why),
+                State::Unproved(why) => sheet.inconclusive(SLUG, why.clone()),
                 State::Stalled(violation) if !has_kept_pace(case, *wait, violation.at_ns.unwrap_or(0)) => {
                     let behind = duration(behind_ns);
                     sheet.inconclusive(

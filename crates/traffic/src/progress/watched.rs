@@ -18,6 +18,8 @@ pub(super) enum State {
     /// With a warning, if a little work is left.
     CaughtUp(Option<String>),
     Unclear(String),
+    /// Harm is under way, and the run has ended too early to show it.
+    Unproved(String),
     Stalled(Box<Violation>),
 }
 

@@ -202,3 +202,26 @@ fn a_reader_has_recovered_when_it_has_committed_the_late_records() {
     }
     assert_eq!(recovery(&lab, SECOND), Ok(4_008));
 }
+
+#[test]
+fn a_run_without_a_verdict_names_a_busy_machine() {
+    let mut lab = Lab::new("");
+    lab.note(&Happening::Behind(SECOND - 1));
+    assert!(!lab.verdict().obstacles[0].contains("busy"));
+    lab.note(&Happening::Behind(12 * SECOND));
+    assert!(lab.verdict().obstacles[0].contains("the machine was busy, and responses came 12.0s late"));
+}
+
+#[test]
+fn a_group_that_has_jumped_past_its_committed_offset_does_not_pass() {
+    let obstacles = |from| {
+        let mut lab = reader();
+        lab.load("a");
+        lab.load("b");
+        lab.fetch(from..7, true);
+        lab.wait(|_| {});
+        lab.verdict().obstacles.join("")
+    };
+    assert_eq!(obstacles(5), "");
+    assert!(obstacles(6).contains("has committed orders/0 offset 5, and goes on at 7"), "{}", obstacles(6));
+}

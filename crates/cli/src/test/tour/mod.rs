@@ -114,17 +114,20 @@ fn try_all<'a>(
         if let Some((index, Some(done))) = result {
             let (Misfortune { name, about, instances, .. }, record) = (&trials[index].0, done.record);
             ended += 1;
-            if record.verdict == SweepVerdict::Inconclusive && at_once > 1 && !interrupt::is_requested() {
+            let has_hit = record.line.as_ref().is_none_or(|line| line.faults.values().any(|hits| *hits > 0));
+            let is_untried = !has_hit && record.verdict.exit_code() == 0;
+            if (is_untried || record.verdict == SweepVerdict::Inconclusive) && at_once > 1 && !interrupt::is_requested()
+            {
                 again.push(trials[index]);
             } else if *instances > 1 && record.why.contains(ADDRESS_IN_USE) {
                 terminal.print_result(&format!(
                     "  {:<12} {name:<19} It {ADDRESS_IN_USE}, so it cannot run twice",
                     "left out"
                 ));
+            } else if is_untried {
+                terminal.print_result(&format!("  {:<12} {name:<19} Its fault met nothing", "left out"));
             } else {
-                let is_idle = record.line.as_ref().is_some_and(|line| line.faults.values().all(|hits| *hits == 0));
                 let end = match &*record.why {
-                    "" if is_idle => " (the fault met nothing)".to_owned(),
                     "" => String::new(),
                     why => format!(": {why}"),
                 };
