@@ -1,4 +1,4 @@
-//! Dangers that did no harm in a run, each with the faults that would prove it, and troubles that are no broken promise.
+//! Dangers that did no harm in a run, with the faults that would prove them, and troubles that are no broken promise.
 
 use std::collections::BTreeMap;
 

@@ -17,7 +17,8 @@ pub enum Error {
         /// What the operating system said.
         source: std::io::Error,
     },
-    /// A scenario has mistakes: the text shows each at its place, as `simctl check` does. Or its programs lack functions.
+    /// A scenario has mistakes: the text shows each at its place, as `simctl check` does. Or its programs lack
+    /// functions.
     #[error("{0}")]
     Scenario(String),
     /// A text is not a history.

@@ -1,4 +1,4 @@
-//! The report of a run with programs: what they did wrong, with evidence and cure, and what was judged. It fits a screen.
+//! The report of a run with programs: what they did wrong, with evidence and cure, and what was judged.
 
 use history::counted;
 

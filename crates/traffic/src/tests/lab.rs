@@ -273,7 +273,8 @@ impl Lab {
         );
     }
 
-    /// In a new generation of the classic group `billing`, this host owns `orders/0` and `stage/0`, and acts from now on.
+    /// In a new generation of the classic group `billing`, this host owns `orders/0` and `stage/0`, and acts from now
+    /// on.
     pub fn assign(&mut self, host: &'static str) {
         (self.host, self.generation) = (host, self.generation + 1);
         self.join();

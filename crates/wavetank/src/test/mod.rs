@@ -80,7 +80,8 @@ impl Test {
     pub fn run(&self, seed: u64) -> Result<Report, Error> {
         let processes = self.processes()?;
         let mailbox = processes.mailbox.clone();
-        // On a new thread, what libraries keep for each thread, such as the keys of `HashMap`, depends on this seed only.
+        // On a new thread, what libraries keep for each thread, such as the keys of `HashMap`, depends on this seed
+        // only.
         let report = std::thread::scope(|scope| {
             let thread = std::thread::Builder::new().stack_size(STACK_BYTES);
             let thread = thread.spawn_scoped(scope, || self.carry_out(seed, processes));

@@ -54,7 +54,7 @@ impl Process {
     /// Before the first call of this method, SIGTERM ends the process at once.
     pub fn terminated(&self) -> impl Future<Output = ()> + Send + use<> {
         self.life.handles_sigterm.store(true, Relaxed);
-        let mut is_to_stop = self.life.is_to_stop.subscribe();
-        async move { drop(is_to_stop.wait_for(|is_to_stop| *is_to_stop).await) }
+        let life = Arc::clone(&self.life);
+        async move { drop(life.sigterm.acquire().await) }
     }
 }

@@ -78,7 +78,7 @@ impl Processes {
     pub fn signal(&self, host: &str, start: u32, signal: Signal) {
         let Some(life) = self.life(host, start) else { return };
         match signal {
-            Signal::Terminate if life.handles_sigterm.load(Relaxed) => life.is_to_stop.send_modify(|it| *it = true),
+            Signal::Terminate if life.handles_sigterm.load(Relaxed) => life.sigterm.close(),
             Signal::Terminate => life.exit(outside::Exit::Signal(SIGTERM), String::new()),
             Signal::Kill => life.exit(outside::Exit::Signal(SIGKILL), String::new()),
             _ => {}

@@ -12,7 +12,7 @@ use outside::{Exit, Input};
 use protocol::{Monotonic, Now};
 use rand_chacha::ChaCha8Rng;
 use runtime::{Address, Connection, Host, Observation, RawDisk, RawListener, TaskHandle, TimerId, Work, lock};
-use tokio::sync::{Notify, watch};
+use tokio::sync::{Notify, Semaphore};
 
 use crate::test::mailbox::Mailbox;
 
@@ -27,8 +27,8 @@ pub(super) struct Life {
     pub start: u32,
     pub mailbox: Mailbox,
     pub handles_sigterm: AtomicBool,
-    /// Whether its handler has got SIGTERM.
-    pub is_to_stop: watch::Sender<bool>,
+    /// It has no permits, and is closed when the handler gets SIGTERM.
+    pub sigterm: Semaphore,
     tasks: Mutex<Tasks>,
 }
 
@@ -41,8 +41,8 @@ struct Tasks {
 
 impl Life {
     pub fn new(host: String, start: u32, mailbox: Mailbox) -> Arc<Self> {
-        let (handles_sigterm, is_to_stop, tasks) = Default::default();
-        Arc::new(Self { host, start, mailbox, handles_sigterm, is_to_stop, tasks })
+        let (handles_sigterm, tasks) = Default::default();
+        Arc::new(Self { host, start, mailbox, handles_sigterm, sigterm: Semaphore::new(0), tasks })
     }
 
     /// Ends all tasks and tells the world, unless it has ended already.

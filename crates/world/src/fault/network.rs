@@ -68,8 +68,8 @@ pub struct MessageKind {
 }
 
 impl Messages {
-    /// The `nth` by which a `lost_message` is a `force_error`, since the enums of faults cannot grow. No message has this
-    /// number, so none is lost.
+    /// The `nth` by which a `lost_message` is a `force_error`, since the enums of faults cannot grow. No message has
+    /// this number, so none is lost.
     pub const FORCED: Option<u64> = Some(0);
 
     /// Whether a frame on a connection to this port is one of them. Its way is examined elsewhere.

@@ -50,8 +50,8 @@ impl Inner {
         }))
     }
 
-    /// A server will write this response. If that is for a stand-in, returns the request that it stood for, and the body
-    /// and the frame of the forced response.
+    /// A server will write this response. If that is for a stand-in, returns the request that it stood for, and the
+    /// body and the frame of the forced response.
     pub fn force_response(&mut self, id: PipeId, response: &Outgoing<'_>) -> Option<(Arc<WireMessage>, Chunks, Bytes)> {
         let forced = &mut self.net.get(id.conn)?.forced;
         forced.front().filter(|it| response.frame.is_answer && it.request.correlation_id == response.correlation_id)?;

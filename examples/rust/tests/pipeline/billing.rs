@@ -1,7 +1,7 @@
 //! A service that writes an invoice for each order, exactly once.
 //!
-//! It takes the clock, the network and its tasks from an `Env`. So the same code runs in a simulated world, under madsim
-//! and on real sockets.
+//! It takes the clock, the network and its tasks from an `Env`. So the same code runs in a simulated world, under
+//! madsim and on real sockets.
 
 use wavetank::client::{
     AutoOffsetReset, ClientConfig, ConsumerEvent, GroupConsumer, GroupEvent, IsolationLevel, ProducerRecord,

@@ -30,8 +30,8 @@ const ADDRESSES: Ipv4Addr = Ipv4Addr::new(10, 255, 0, 0);
 /// reach it so much later.
 const STEP: Duration = Duration::from_millis(1);
 
-/// Calls `f` as a task of a new runtime. So also the world gets its clocks and its entropy from madsim, should a library
-/// ask the C library for them.
+/// Calls `f` as a task of a new runtime. So also the world gets its clocks and its entropy from madsim, should a
+/// library ask the C library for them.
 pub(in crate::test) fn within<R>(seed: u64, f: impl FnOnce(&Runtime) -> R) -> R {
     let runtime = Runtime::with_seed_and_config(seed, madsim::Config::default());
     runtime.block_on(async { f(&runtime) })
