@@ -24,7 +24,7 @@ chaos           = { window = "steady", every = "exp(2s)", menu = { cut = 3, paus
 
 [expect]
 safety = "all"
-allow  = ["retry-duplicate"]   # rskafka has no idempotence
+allow  = [{ what = "retry-duplicate", why = "rskafka has no idempotence." }]
 "#;
 
 async fn shop(shop: Process) -> Exit {
@@ -51,14 +51,11 @@ async fn shop(shop: Process) -> Exit {
 #[test]
 fn a_planted_loss_is_found_within_50_seeds() {
     let test = Test::new(Scenario::parse(SCENARIO, &[]).unwrap()).program("shop", shop).under_madsim();
+    test.assert_passes(1..7);
+
     // A leader that is replaced acknowledges the records that wait for replication.
     hooks::plant("replicate_result_by_term");
-    let mut reports = (1..=50).map(|seed| (seed, test.run(seed).unwrap()));
-    let (seed, report) = reports.find(|(_, report)| !report.passed()).expect("a seed that fails");
-    println!("{report}");
-    assert!(report.broken().contains(&"acked-lost"));
-
-    hooks::plant("nothing");
-    let sound = test.run(seed).unwrap();
-    assert!(sound.passed(), "{sound}");
+    let report =
+        (1..=50).map(|seed| test.run(seed).unwrap()).find(|report| !report.passed()).expect("a seed that fails");
+    assert!(report.broken().contains(&"leader-complete"), "{report}");
 }
