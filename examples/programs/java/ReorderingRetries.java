@@ -14,7 +14,7 @@ public class ReorderingRetries {
         boolean fixed = List.of(args).contains("--fixed");
         // Idempotence alone leaves a gap: a leader that has refused a producer's very first batch takes its second.
         var producer = new KafkaProducer<>(
-                Map.of("bootstrap.servers", System.getenv("KAFKA_BOOTSTRAP_SERVERS"), "acks", "all",
+                Map.of("bootstrap.servers", System.getenv("KAFKA_BOOTSTRAP_SERVERS"), "acks", "all", "linger.ms", 0,
                         "enable.idempotence", fixed, "max.in.flight.requests.per.connection", fixed ? 1 : 5),
                 new StringSerializer(), new StringSerializer());
 
