@@ -20,7 +20,8 @@ timeline = { phases = [{ name = "steady", for = "4s" }], early_end = true }
 expect = { safety = "all", keep = "nothing" }"#;
 
 /// Sends invoices, whatever becomes of them.
-async fn write_on(process: Process) -> Exit {
+async fn write_on(mut process: Process) -> Exit {
+    process.config.set("enable.idempotence", "true")?;
     let producer = Producer::new(&process.env, process.config.clone());
     loop {
         producer.send(ProducerRecord::new("invoices", process.env.mono().0.to_string())).await;
@@ -31,7 +32,7 @@ async fn write_on(process: Process) -> Exit {
 /// A list of `result.json`.
 fn rows(report: &Report, list: &str) -> Vec<Value> {
     let (_, result) = report.files().into_iter().find(|(name, _)| *name == "result.json").unwrap();
-    serde_json::from_slice::<Value>(&result).unwrap()[list].as_array().unwrap().clone()
+    serde_json::from_slice::<Value>(&result).unwrap().pointer(list).unwrap().as_array().unwrap().clone()
 }
 
 #[test]
@@ -49,7 +50,7 @@ fn every_fault_of_the_manual_begins() {
         };
         let test = Test::new(scenario.clone()).program("app", write_on).program("operator", operate);
         let report = test.under_madsim().run(1).unwrap();
-        assert!(rows(&report, "faults").iter().any(|fault| fault["kind"] == word), "{keys}\n{report}");
+        assert!(rows(&report, "/measured/faults").iter().any(|fault| fault["kind"] == word), "{keys}\n{report}");
         // This example waits for an election, and there is none.
         assert!(report.passed() || word == "crash_at" && report.broken().is_empty(), "{keys}\n{report}");
     }
@@ -65,7 +66,7 @@ fn every_check_judges_a_seed_of_the_swarm() {
     for seed in 1..50 {
         let report = test.run(seed).unwrap();
         assert!(report.passed(), "{report}");
-        for check in rows(&report, "checks").iter().filter(|check| check["outcome"] == "held") {
+        for check in rows(&report, "/checks").iter().filter(|check| check["outcome"] == "held") {
             idle.remove(check["slug"].as_str().unwrap());
         }
         println!("after seed {seed}: {idle:?}");
