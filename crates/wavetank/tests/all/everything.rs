@@ -46,7 +46,8 @@ fn every_fault_of_the_manual_begins() {
         let operate = move |operator: Process| async move {
             operator.wait("rebalancing + 1s", None).await.unwrap();
             operator.fault(keys).await.unwrap();
-            std::future::pending().await
+            // A program without a request would leave the run inconclusive.
+            write_on(operator).await
         };
         let test = Test::new(scenario.clone()).program("app", write_on).program("operator", operate);
         let report = test.under_madsim().run(1).unwrap();
