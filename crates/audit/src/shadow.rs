@@ -264,15 +264,18 @@ impl Shadow {
     }
 
     /// The process on the node's other host takes over. Its logs lack all from the first batch on that it was seen to
-    /// hold in another epoch.
-    pub(crate) fn change_disk(&mut self, node: NodeId) {
+    /// hold in another epoch. Returns the number of those batches, which no check can compare from now on.
+    pub(crate) fn change_disk(&mut self, node: NodeId) -> usize {
+        let mut unseen = 0;
         for (_, replica) in self.of_node(node) {
             let seen = std::mem::replace(&mut replica.other_disk, replica.batches.clone());
             let differs = |base, epoch| matches!(replica.held(base), Held::Batch(held) if held.epoch != epoch);
             if let Some((base, _)) = seen.iter().find(|(base, own)| differs(*base, own.epoch)) {
+                unseen += replica.batches.len() - replica.before(*base);
                 replica.found(*base);
             }
         }
+        unseen
     }
 
     /// A replica has let a producer expire when its log ended at `next`.
@@ -420,10 +423,10 @@ mod tests {
         let mut shadow = Shadow::default();
         let (partition, node) = (TopicPartition::new("t", 0), NodeId(1));
         (0..2).for_each(|offset| shadow.at(&partition, node).append(Offset(offset), mark(offset)));
-        shadow.change_disk(node);
+        assert_eq!(shadow.change_disk(node), 0);
         let later = |last| HeldBatch { epoch: LeaderEpoch(2), ..mark(last) };
         (1..3).for_each(|offset| shadow.at(&partition, node).append(Offset(offset), later(offset)));
-        shadow.change_disk(node);
+        assert_eq!(shadow.change_disk(node), 2);
         let replica = shadow.at(&partition, node);
         replica.found(Offset(2));
         assert_eq!([0, 1].map(|offset| replica.held(Offset(offset))), [Held::Batch(mark(0)), Held::Unseen]);

@@ -41,6 +41,7 @@ use crate::run_end::{HostDisk, RunEnd};
 mod tests;
 
 const DAMAGED: &str = "a fault had damaged the log's files";
+const CLEANED: &str = "compaction had passed the gap in a topic that a program created";
 
 /// What is known about one partition's log on one node.
 #[derive(Debug, Default)]
@@ -87,11 +88,17 @@ pub struct RecoverySound {
     epochs: Arc<Mutex<epochs::Epochs>>,
 }
 
-/// A broker has compacted this partition. If a program has created its topic, the setup learns of the policy only so.
-pub(crate) fn note_compacted(setup: &mut Setup, partition: &TopicPartition) {
+/// Whether a program has created the topic, so that the setup does not know its policy.
+fn is_undeclared(setup: &Setup, partition: &TopicPartition) -> bool {
     let name = history::topics::name_of(&partition.topic);
-    if !name.starts_with("__") && setup.topics.iter().all(|topic| topic.name != name) {
-        setup.compacted.entry(name.to_owned()).or_insert(0);
+    !name.starts_with("__") && setup.topics.iter().all(|topic| topic.name != name)
+}
+
+/// A broker has compacted this partition. If its topic is undeclared, the readers of its logs go on behind gaps from
+/// now on. That excuses none: [`RecoverySound`] judges each.
+pub(crate) fn note_compacted(setup: &mut Setup, partition: &TopicPartition) {
+    if is_undeclared(setup, partition) {
+        setup.compacted.entry(history::topics::name_of(&partition.topic).to_owned()).or_insert(0);
     }
 }
 
@@ -107,8 +114,29 @@ impl RecoverySound {
 
     fn logs(&self, disk: &HostDisk) -> Vec<ReplicaLog> {
         reader::logs_with(&disk.files, &self.setup, |partition, producers| {
-            producers.after(self.expiries.get(partition).cloned().unwrap_or_default())
+            let expiries = self.expiries.get(partition).cloned().unwrap_or_default();
+            producers.after(expiries).compacted_below(self.gaps_below(partition))
         })
+    }
+
+    /// For an undeclared topic: how far this partition was seen to be compacted.
+    fn gaps_below(&self, partition: &TopicPartition) -> Option<Offset> {
+        is_undeclared(&self.setup, partition).then(|| self.cleaned.get(partition).copied().unwrap_or(Offset::ZERO))
+    }
+
+    /// Judges each gap in the offsets of an undeclared topic's log.
+    fn gaps(&mut self, host: &str, log: &ReplicaLog) {
+        let Some(cleaned) = self.gaps_below(&log.partition).filter(|_| log.compacted) else { return };
+        let ends = std::iter::once(log.first).chain(log.batches.iter().map(|batch| batch.last.plus(1)));
+        let bases = log.batches.iter().map(|batch| batch.base).chain([log.end]);
+        for (from, to) in ends.zip(bases).filter(|(from, to)| from < to) {
+            self.tally.count_breach((to <= cleaned).then_some(CLEANED), || {
+                Violation::new("a log has a gap that compaction has not passed")
+                    .with("log", format!("{} on {host}", log.partition))
+                    .with("gap", format!("offsets {} to {}", from.0, to.0 - 1))
+                    .with("compacted", format!("below {}", cleaned.0))
+            });
+        }
     }
 
     fn known(&mut self, node: NodeId, partition: &TopicPartition) -> &mut KnownLog {
@@ -198,6 +226,7 @@ impl RecoverySound {
     fn whole(&mut self, disk: &HostDisk, log: &ReplicaLog, run: &RunEnd) {
         self.tally.judged += 1;
         let host = &disk.host;
+        self.gaps(host, log);
         let written = self.known.get(&(disk.node, log.partition.clone())).map(|known| &known.written);
         let gone =
             written.into_iter().flatten().filter(|(id, at)| **at >= log.first && !log.producers.ends(**id, **at));

@@ -57,6 +57,8 @@ pub struct Producers {
     last: BTreeMap<i64, Last>,
     /// Whether batches may be missing. The last one of each producer is there, unless it was cut.
     compacted: bool,
+    /// The offset from which none is missing, if that is known.
+    whole_from: Option<Offset>,
     /// Whether a coordinator writes the batches, each of which then begins with the number 0.
     unnumbered: bool,
     /// Whether any producer may have expired at any time. A producer that has expired may go on with any number.
@@ -96,6 +98,11 @@ impl Producers {
         Self { expiries, ..self }
     }
 
+    /// The same, for a log that lacks batches only below this offset.
+    pub(crate) fn compacted_below(self, whole_from: Option<Offset>) -> Self {
+        Self { whole_from, ..self }
+    }
+
     /// Whether a producer has expired behind its batch that ends with `offset`, and before the next batch of the log.
     pub(crate) fn has_expired(&self, id: i64, offset: Offset) -> bool {
         let mut expiries = self.expiries.get(&id).into_iter().flatten();
@@ -126,9 +133,9 @@ impl Producers {
         let next = Last { epoch, sequence: after(first, last.0 - base.0), offset: last };
         let Some(before) = self.last.insert(id, next) else { return };
         let due = if epoch == before.epoch { after(before.sequence, 1) } else { 0 };
+        let may_lack = self.compacted && self.whole_from.is_none_or(|from| before.offset.plus(1) < from);
         // A log that begins with a marker does not show the numbers before it.
-        let follows =
-            first == due || before.sequence < 0 || self.compacted && (epoch > before.epoch || is_ahead(due, first));
+        let follows = first == due || before.sequence < 0 || may_lack && (epoch > before.epoch || is_ahead(due, first));
         if epoch >= before.epoch && follows {
             return;
         }

@@ -288,6 +288,34 @@ fn only_a_topic_that_the_scenario_lacks_counts_as_compacted_once_it_is_cleaned()
 }
 
 #[test]
+fn an_undeclared_topic_may_have_gaps_only_below_the_cleaned_offset() {
+    let story = |partition: i32, cleaned: i64| {
+        let mut checker = RecoverySound::default();
+        let partition = TopicPartition::new("t", partition);
+        emit(&mut checker, Observation::LogCleaned { partition, end: Offset(cleaned) });
+        let log = [batch(1, 2, 1, 7), batch(5, 1, 1, 8), batch(9, 1, 1, 9)].concat();
+        let run = RunEnd { disks: vec![disk(1, &[(SEGMENT, log)])], ..RunEnd::default() };
+        (claim(checker.finish(&run)), checker.excused().get(CLEANED).copied())
+    };
+    let broken = Some("a log has a gap that compaction has not passed".to_owned());
+    assert_eq!(story(0, 9), (None, Some(3)));
+    assert_eq!(story(0, 8), (broken.clone(), Some(2)));
+    assert_eq!(story(1, 9), (broken, None), "another partition was cleaned");
+}
+
+#[test]
+fn a_producer_of_an_undeclared_topic_skips_numbers_only_below_the_cleaned_offset() {
+    let is_wrong = |cleaned: i64| {
+        let mut producers = Producers::of(true).compacted_below(Some(Offset(cleaned)));
+        for (first, offset) in [(0, Offset(4)), (2, Offset(6))] {
+            producers.take(producers::Numbered { id: 5, epoch: 0, first }, offset, offset);
+        }
+        producers.wrong.is_some()
+    };
+    assert_eq!([6, 5].map(is_wrong), [false, true]);
+}
+
+#[test]
 fn the_last_batch_of_a_producer_stays() {
     let of_producer = |base: i64, first: i32| {
         let mut bytes = batch(base, 1, 1, 7);
@@ -298,7 +326,8 @@ fn the_last_batch_of_a_producer_stays() {
         bytes
     };
     let story = |left: Vec<u8>, cut: Option<i64>| {
-        let setup = Setup { compacted: [("t".to_owned(), 0)].into(), ..Setup::default() };
+        let topics = vec![history::TopicInfo { name: "t".to_owned(), partitions: 1, replicas: 1, min_isr: 1 }];
+        let setup = Setup { topics, compacted: [("t".to_owned(), 0)].into(), ..Setup::default() };
         let mut checker = RecoverySound::new(&setup);
         for at in 0..2 {
             let offset = Offset(at);

@@ -156,3 +156,30 @@ impl Requests {
         Some(())
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use protocol::{Encoder, Message, NodeId};
+    use runtime::{Frame, Outgoing, Route};
+
+    use super::*;
+
+    #[test]
+    fn a_request_whose_response_is_forced_deletes_nothing() {
+        let is_deleting = |is_forced| {
+            let mut body = Encoder::new();
+            DeleteGroupsRequest { groups_names: vec!["g".into()], ..Default::default() }.encode(&mut body, 2).unwrap();
+            let body = body.finish();
+            let outgoing = Outgoing::new(Frame { api: ApiKey::DeleteGroups, is_answer: false, bytes: 0 }, 2, 0, &body);
+            let mut route = Route::default();
+            route.to = "b1".into();
+            let read = Fact::MessageRead(Arc::new(WireMessage::new(&outgoing, route, 0)));
+            let mut fact = StampedFact::new(0, 1, "b1".into(), NodeId(1), read);
+            fact.is_forced = is_forced;
+            let mut requests = Requests::default();
+            requests.observe(&fact, &Begun::default());
+            requests.is_deleting(&"b1".into(), &"g".into())
+        };
+        assert_eq!([true, false].map(is_deleting), [false, true]);
+    }
+}

@@ -12,7 +12,7 @@ use runtime::observation::{ProcessEnd, ProducerBatch, ReplicaRole};
 use runtime::{Fact, Observation};
 
 use crate::event::{Stamped, StampedFact};
-use crate::replication::memory::Memory;
+use crate::replication::memory::{Memory, OTHER_DISK};
 use crate::tests::{StreamFixture, committed, orders, with_a_commit};
 
 const S: u64 = 1_000_000_000;
@@ -116,6 +116,30 @@ fn uncommitted(then: impl FnOnce(&mut StreamFixture)) -> Option<Vec<&'static str
     fixture.high_watermark(2, ReplicaRole::Follower, 1, 2, &[]);
     fixture.served(2, 0, 2, 1);
     excuses(fixture, "C-READ-HW")
+}
+
+#[test]
+fn a_takeover_excuses_only_the_batches_that_its_disk_had_in_another_epoch() {
+    let excused = |epoch: i32| {
+        let mut memory = Memory::new(Setup::default(), Default::default());
+        let appended = |offset: i64, epoch: i32| {
+            let (base, leader_epoch) = (Offset(offset), LeaderEpoch(epoch));
+            Observation::Appended { partition: orders(), base, last: base, leader_epoch, crc: 7, producer: None }
+        };
+        for (host, what) in [
+            ("b1", Observation::ProcessStarted),
+            ("b1", appended(0, 1)),
+            ("b1", appended(1, 1)),
+            ("b1-twin", Observation::ProcessStarted),
+            ("b1-twin", appended(1, epoch)),
+            ("b1-twin", appended(2, epoch)),
+            ("b1", Observation::ProcessStarted),
+        ] {
+            memory.observe(&Stamped { id: 9, at_ns: 9, host: Arc::from(host), node: NodeId(1), cause: 0, what });
+        }
+        memory.matching.excused.get(OTHER_DISK).copied()
+    };
+    assert_eq!([2, 1].map(excused), [Some(2), None]);
 }
 
 #[test]

@@ -124,6 +124,7 @@ impl PartitionMemory {
 }
 
 pub(super) const DAMAGED: &str = "the replica ran on damaged files";
+pub(super) const OTHER_DISK: &str = "a process took over whose disk had another batch there";
 
 pub(super) struct Memory {
     pub(super) setup: Setup,
@@ -208,7 +209,7 @@ impl Memory {
             _ => {}
         }
         if self.takeovers.observe(event) {
-            self.shadow.change_disk(event.node);
+            self.matching.excuse(self.shadow.change_disk(event.node), OTHER_DISK);
             for known in self.partitions.values_mut() {
                 let led = known.led.last_key_value().filter(|(_, (leader, _))| *leader == event.node);
                 known.unwatched = led.map(|(epoch, _)| *epoch).or(known.unwatched);
