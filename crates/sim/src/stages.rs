@@ -114,7 +114,7 @@ pub(super) async fn carry_out(
     let traffic = judge::traffic(scenario, bridge.as_ref(), judges_loads);
     let mut stage = Stage::build(&world, scenario, options, bridge, progress)?;
     desk.into_iter().for_each(|desk| stage.driver.open_desk(desk));
-    lock(&stage.watch).program_traffic = traffic;
+    lock(&stage.watch).programs.traffic = traffic;
     world.record_frames(Tape::new(detail.most, detail.until_ns));
     lock(&stage.watch).traffic = Tape::new(detail.most, detail.until_ns);
     lock(&stage.watch).transcript = transcript.cloned();
@@ -206,7 +206,7 @@ impl<'a> Stage<'a> {
         watched().ends_when_full = scenario.cluster.conduct().is_kafka();
         if !scenario.programs().is_empty() {
             let own = start::client_hosts(scenario).into_iter().filter(|host| scenario.program_on(host).is_none());
-            watched().program_records = Some(ProgramRecords::new(own.collect()));
+            watched().programs.records = Some(ProgramRecords::new(own.collect()));
         }
         let fail_fast = FailFast::new(scenario, &watched());
         world.on_event(Box::new({
@@ -469,7 +469,7 @@ impl<'a> Stage<'a> {
         watch.topics().rename_run_end(&mut end);
         let mut checkers = watch.take_checkers();
         audit::gather_facts(&mut checkers, &mut end);
-        watch.program_records.take().into_iter().for_each(|records| records.add_to(&mut end));
+        watch.programs.records.take().into_iter().for_each(|records| records.add_to(&mut end));
         end.set_overloaded(overloaded.unwrap_or_default());
         let mut findings = match &mut checkers {
             // Without a cluster there is nothing to judge.

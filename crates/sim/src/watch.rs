@@ -5,11 +5,11 @@
 //! faults, reports and stories need. It never looks into a process.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 
 use audit::event::{Stamped, StampedFact, is_milestone, is_of_records};
 use audit::topics::{PresentEvent, Topics};
-use audit::{Checker, Crashes, HostDisk, ProgramRecords};
+use audit::{Checker, Crashes, HostDisk};
 use history::hosts::{partition_of_file, twin_of};
 use history::{Loss, Setup};
 use player::{Placement, Roles};
@@ -20,15 +20,15 @@ use report::removals::Removals;
 use report::{Crash, trace_line};
 use runtime::cause::Cause;
 use runtime::observation::{ProcessEnd, QuorumRole};
-use runtime::{Damage, Fact, Observation, lock};
+use runtime::{Damage, Fact, Observation};
 use scenario::{Reach, ReachKind};
-use traffic::{Standing, Traffic};
 
 use crate::budget::Budget;
 use crate::control::log::Log;
 use crate::delayed_plants;
 use crate::gauges::{Gauges, PartitionState};
 use crate::goals::Goals;
+use crate::programs::observed::Observed;
 use crate::triggers::{Triggers, event_of};
 use crate::twins::{Origin, Twins};
 
@@ -98,12 +98,7 @@ pub struct Watch {
     pub traffic: world::Tape<Stamped>,
     /// Gets the facts of a run that is played again.
     pub transcript: Option<transcript::Recorder>,
-    /// In a run with programs.
-    pub(crate) program_records: Option<ProgramRecords>,
-    /// What the programs do, for their judge.
-    pub(crate) program_traffic: Option<Arc<Mutex<Traffic>>>,
-    /// How far they had come when the wait for them ended.
-    pub(crate) standing: Option<Standing>,
+    pub(crate) programs: Observed,
     /// Processes that ended by themselves.
     pub crashes: Vec<Crash>,
     /// Processes that stopped because their disk failed, as they should.
@@ -162,9 +157,7 @@ impl Watch {
             milestones: Vec::new(),
             traffic: world::Tape::default(),
             transcript: None,
-            program_records: None,
-            program_traffic: None,
-            standing: None,
+            programs: Observed::default(),
             crashes: Vec::new(),
             stops: Vec::new(),
             given_up_by_disk: BTreeSet::new(),
@@ -328,9 +321,7 @@ impl Watch {
                 PresentEvent::Deleted => {}
             }
             self.removals.observe(&stamped);
-            if let Some(traffic) = &self.program_traffic {
-                lock(traffic).event(stamped.at_ns, &stamped.host, stamped.node, &stamped.what);
-            }
+            self.programs.event(&stamped);
             self.judge(&stamped);
         }
         if let Some((of, lines)) = &mut self.trace
@@ -366,10 +357,7 @@ impl Watch {
             self.topics.rename_fact(&mut stamped);
             self.checkers.iter_mut().for_each(|checker| checker.observe_fact(&stamped));
         }
-        self.program_records.iter_mut().for_each(|records| records.observe(&stamped.what));
-        if let Some(traffic) = &self.program_traffic {
-            lock(traffic).fact(stamped.at_ns, &stamped.host, stamped.node, &stamped.what);
-        }
+        self.programs.fact(&stamped);
     }
 
     /// The name of a topic now belongs to another one, or to none.

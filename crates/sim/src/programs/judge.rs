@@ -77,7 +77,7 @@ pub(crate) async fn await_caught_up(
     driver: &mut Driver<'_>,
     is_interrupted: &dyn Fn() -> bool,
 ) {
-    let Some(traffic) = lock(watch).program_traffic.clone() else { return };
+    let Some(traffic) = lock(watch).programs.traffic.clone() else { return };
     let patience = scenario.programs().iter().map(|program| program.patience).fold(PATIENCE, u64::max);
     if !ending::await_whole(world, watch, driver, world.now().0.saturating_add(patience)).await {
         return;
@@ -87,7 +87,7 @@ pub(crate) async fn await_caught_up(
         let wait = Wait { since_ns, now_ns: world.now().0 };
         let standing = Standing::of(&lock(&traffic), ending_of(scenario, &driver.timeline.faults), wait);
         if standing.is_final() {
-            lock(watch).standing = Some(standing);
+            lock(watch).programs.standing = Some(standing);
             return;
         }
         driver.wait_until(wait.now_ns + LOOK_EVERY).await;
@@ -102,13 +102,13 @@ pub(crate) fn judge(
     findings: &[Finding],
     is_cut_short: bool,
 ) -> Judged {
-    let Some(traffic) = watch.program_traffic.as_deref().map(lock) else { return Judged::default() };
+    let Some(traffic) = watch.programs.traffic.as_deref().map(lock) else { return Judged::default() };
     let mut ending = ending_of(scenario, faults);
     ending.is_cut_short = is_cut_short;
     let broken = findings.iter().find(|finding| matches!(finding.judgement, Judgement::Violated(_)));
     let breach = broken.map(|finding| format!("{} is broken", finding.slug));
     let breach = breach.or_else(|| Some(format!("{} has crashed", watch.crashes.first()?.host)));
-    let mut verdict = traffic::judge(&traffic, ending, watch.standing.as_ref(), breach.as_deref());
+    let mut verdict = traffic::judge(&traffic, ending, watch.programs.standing.as_ref(), breach.as_deref());
     // What has cut the run short is its obstacle.
     verdict.obstacles.retain(|_| !is_cut_short);
     // A cluster that is served needs no client from outside if it has loads.

@@ -3,6 +3,7 @@
 //! In between the world follows the wall clock.
 
 pub(crate) mod judge;
+pub(crate) mod observed;
 
 use std::pin::pin;
 use std::sync::{Arc, Mutex};

@@ -208,7 +208,7 @@ impl Driver<'_> {
         let id = self.cluster.add_client(self.scenario, &host);
         self.with_watch(|watch| {
             watch.name_host(id.0, &host, NodeId::NONE);
-            watch.program_traffic.iter().for_each(|traffic| lock(traffic).follow(Subject::guest(name, None), &host));
+            watch.programs.traffic.iter().for_each(|traffic| lock(traffic).follow(Subject::guest(name, None), &host));
         });
         self.cluster.start(&host);
         Ok((host, id))
