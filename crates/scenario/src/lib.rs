@@ -41,6 +41,7 @@ pub mod timers;
 mod toml_text;
 mod tree;
 pub mod units;
+mod workload;
 
 pub use chaos::Plan;
 pub use config::Conduct;
@@ -112,7 +113,7 @@ impl Rejection {
 }
 
 /// Reads a scenario from the bytes of a file. `sets` are `key.path=value` or `property=value` of the command line; they
-/// win over the values of the file.
+/// win over the values of the file. A `path` with `.yaml` or `.yml` is a workload of the OpenMessaging Benchmark.
 pub fn read(path: &str, bytes: &[u8], sets: &[String]) -> Result<Reading, Box<Rejection>> {
     read_with(path, bytes, sets, None)
 }
@@ -160,8 +161,14 @@ fn read_checking(
     } else {
         source.sets_from = source.text.len();
     }
-    let mut root = document::parse(&source, &mut problems);
-    let changes = set::apply(&mut root, &source, &mut problems);
+    let is_workload = workload::is_workload(path);
+    let (mut root, changes) = if is_workload {
+        workload::document(&source, &mut problems)
+    } else {
+        let mut root = document::parse(&source, &mut problems);
+        let changes = set::apply(&mut root, &source, &mut problems);
+        (root, changes)
+    };
     if root.is_empty() && !problems.has_errors() {
         let what_to_do = "`simctl init FILE` writes a first scenario".to_owned();
         return Err(Rejection::unreadable(path, "this file is empty, or all comments", Some(what_to_do)));
@@ -176,6 +183,9 @@ fn read_checking(
             themes::check(scenario, &themes, &changes, &source, &mut problems);
         }
         scenario.swarm.extend(themes.into_iter().map(|theme| theme.line));
+    }
+    if is_workload && !root.is_empty() {
+        workload::without_repeats(&mut problems);
     }
     problems.sort();
     match scenario {

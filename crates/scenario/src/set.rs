@@ -31,15 +31,28 @@ type Key = Spanned<String>;
 
 /// Puts the lines behind the file into its document, in their order.
 pub(super) fn apply(root: &mut Vec<Entry>, source: &Source, problems: &mut Problems) -> Vec<Change> {
+    apply_lines(root, lines(source), problems)
+}
+
+/// The lines behind the file, each with its beginning.
+pub(super) fn lines(source: &Source) -> impl Iterator<Item = (usize, &str)> {
+    let lines = source.text[source.sets_from..].split_terminator('\n');
+    lines.scan(source.sets_from, |at, line| Some((std::mem::replace(at, *at + line.len() + 1), line)))
+}
+
+/// Like [`apply`], for some of the [`lines`].
+pub(super) fn apply_lines<'a>(
+    root: &mut Vec<Entry>,
+    lines: impl IntoIterator<Item = (usize, &'a str)>,
+    problems: &mut Problems,
+) -> Vec<Change> {
     let mut changes = Vec::new();
-    let mut at = source.sets_from;
-    for line in source.text[at..].split_terminator('\n') {
+    for (at, line) in lines {
         if let Some((entry, span, is_name)) = read(root, line, at, problems) {
             let leaves = tree::leaves(std::slice::from_ref(&entry)).into_iter();
             changes.extend(leaves.map(|path| Change { path, span: span.clone(), is_name }));
             tree::merge(root, vec![entry]);
         }
-        at += line.len() + 1;
     }
     changes
 }

@@ -1,0 +1,150 @@
+//! Reads the keys of a workload, with the defaults of the OpenMessaging Benchmark.
+
+use std::ops::RangeInclusive;
+
+use crate::diagnostic::{Problems, Spanned, code};
+use crate::document::{Entry, Fields, TomlValue};
+
+pub(super) const KEYS: [&str; 17] = [
+    "name",
+    "topics",
+    "partitionsPerTopic",
+    "keyDistributor",
+    "messageSize",
+    "useRandomizedPayloads",
+    "randomBytesRatio",
+    "randomizedPayloadPoolSize",
+    "payloadFile",
+    "subscriptionsPerTopic",
+    "producersPerTopic",
+    "consumerPerSubscription",
+    "producerRate",
+    "consumerBacklogSizeGB",
+    "backlogDrainRatio",
+    "testDurationMinutes",
+    "warmupDurationMinutes",
+];
+
+/// Both distributors with keys have 10,000 of them.
+const DISTRIBUTORS: [(&str, &str); 3] =
+    [("NO_KEY", "none"), ("KEY_ROUND_ROBIN", "uniform(10000)"), ("RANDOM_NANO", "uniform(10000)")];
+const MOST_GROUPS: i64 = 1_000;
+const MOST_MINUTES: f64 = 10_000.0;
+
+pub(super) struct Workload {
+    pub name: Option<Spanned<String>>,
+    pub topics: Spanned<i64>,
+    pub partitions: Spanned<i64>,
+    /// As a load's `keys`.
+    pub keys: Option<Spanned<&'static str>>,
+    pub size: Spanned<i64>,
+    /// The share of a value that is random, if the rest is zeros.
+    pub random: Option<Spanned<f64>>,
+    pub subscriptions: Spanned<i64>,
+    pub producers: Spanned<i64>,
+    pub consumers: Spanned<i64>,
+    pub rate: Spanned<i64>,
+    /// In GiB; above 0.
+    pub backlog: Option<Spanned<f64>>,
+    pub drained: f64,
+    pub minutes: Spanned<f64>,
+    pub warmup_minutes: Spanned<f64>,
+}
+
+/// `None` if there are errors.
+pub(super) fn read(entries: &[Entry], problems: &mut Problems) -> Option<Workload> {
+    let first = entries.first().map_or(0..0, |entry| entry.key_span.clone());
+    if let Some(entry) = entries.iter().find(|entry| entry.key == "driverClass") {
+        problems
+            .error(code::UNKNOWN_KEY, entry.key_span.clone(), "this is the file of a driver")
+            .label("give a workload, which has `topics` and `producerRate`");
+        return None;
+    }
+    let mut fields = Fields::new("a workload", first.clone(), entries);
+    let name = fields.get("name").and_then(|it| Some(Spanned::new(it.node.value.as_property()?, it.node.span.clone())));
+    let mut needed = |key, range| {
+        let value = fields.integer(key, range, problems);
+        fields.require(key, value, problems)
+    };
+    let topics = needed("topics", 1..=1_000);
+    let partitions = needed("partitionsPerTopic", 1..=i32::MAX.into());
+    let size = needed("messageSize", 16..=1 << 20);
+    let subscriptions = needed("subscriptionsPerTopic", 0..=MOST_GROUPS);
+    let producers = needed("producersPerTopic", 1..=1_000);
+    let consumers = needed("consumerPerSubscription", 0..=1_000);
+    let rate = needed("producerRate", 0..=i32::MAX.into());
+    let keys = fields.word("keyDistributor", &DISTRIBUTORS, &[], problems);
+    let is_random = fields.boolean("useRandomizedPayloads", problems).filter(|it| it.value);
+    let random = number(&mut fields, "randomBytesRatio", 0.0..=1.0, problems);
+    fields.integer("randomizedPayloadPoolSize", 0..=i32::MAX.into(), problems);
+    fields.text("payloadFile", problems);
+    let backlog = number(&mut fields, "consumerBacklogSizeGB", 0.0..=1e6, problems).filter(|it| it.value > 0.0);
+    let drained = number(&mut fields, "backlogDrainRatio", 0.0..=1.0, problems);
+    let minutes = number(&mut fields, "testDurationMinutes", 0.001..=MOST_MINUTES, problems);
+    let minutes = fields.require("testDurationMinutes", minutes, problems);
+    let warmup = number(&mut fields, "warmupDurationMinutes", 0.0..=MOST_MINUTES, problems);
+    fields.finish(problems);
+    let workload = Workload {
+        name,
+        topics: topics?,
+        partitions: partitions?,
+        keys,
+        size: size?,
+        random: is_random.map(|it| random.unwrap_or(Spanned::new(0.0, it.span))),
+        subscriptions: subscriptions?,
+        producers: producers?,
+        consumers: consumers?,
+        rate: rate?,
+        backlog,
+        drained: drained.map_or(1.0, |it| it.value),
+        minutes: minutes?,
+        warmup_minutes: warmup.unwrap_or(Spanned::new(1.0, first)),
+    };
+    workload.check(problems);
+    (!problems.has_errors()).then_some(workload)
+}
+
+impl Workload {
+    /// The groups that read each topic.
+    pub fn groups(&self) -> i64 {
+        if self.consumers.value == 0 { 0 } else { self.subscriptions.value }
+    }
+
+    fn check(&self, problems: &mut Problems) {
+        let groups = self.topics.value * self.groups();
+        if groups > MOST_GROUPS {
+            problems
+                .error(code::OUT_OF_RANGE, self.subscriptions.span.clone(), format!("these are {groups} subscriptions"))
+                .label(format!("all topics together may have {MOST_GROUPS}"));
+        }
+        if let Some(backlog) = self.backlog.as_ref().filter(|_| self.rate.value == 0 || groups == 0) {
+            problems
+                .error(code::NOT_TOGETHER, backlog.span.clone(), "a backlog needs consumers and a fixed rate")
+                .label("`producerRate`, `subscriptionsPerTopic` and `consumerPerSubscription` must be above 0");
+        }
+    }
+}
+
+/// A number that may have a fraction.
+fn number(
+    fields: &mut Fields<'_>,
+    key: &'static str,
+    range: RangeInclusive<f64>,
+    problems: &mut Problems,
+) -> Option<Spanned<f64>> {
+    let node = &fields.get(key)?.node;
+    let (value, code) = match node.value {
+        TomlValue::Integer(whole) => (whole as f64, code::OUT_OF_RANGE),
+        TomlValue::Float(value) => (value, code::OUT_OF_RANGE),
+        _ => (f64::NAN, code::WRONG_TYPE),
+    };
+    if !range.contains(&value) {
+        problems.error(code, node.span.clone(), format!("`{key}` cannot have this value")).label(format!(
+            "a number from {} to {}",
+            range.start(),
+            range.end()
+        ));
+        return None;
+    }
+    Some(Spanned::new(value, node.span.clone()))
+}
