@@ -1,4 +1,4 @@
-//! `simctl compare`: two runs or two sweeps, paired by seed.
+//! `simctl compare`: two runs or two sweeps, paired by seed. Runs on real targets go to [`unpaired`].
 
 use report::Verdict;
 
@@ -6,6 +6,7 @@ use super::batch::{self, CommandError};
 use super::overview::{self, Compared, Words};
 use super::pairs::{self, Call, Difference, Pair};
 use super::side::{Run, Side};
+use super::unpaired;
 use crate::arguments::CompareArguments;
 use crate::child::ChildRun;
 use crate::divergence;
@@ -15,26 +16,31 @@ use crate::sheet::{Cell, Sheet, Table};
 use crate::terminal::Terminal;
 
 /// By how much a figure may get worse unless `--allow` says otherwise.
-const ALLOWED: f64 = 0.01;
-const SIDES: [&str; 2] = ["A", "B"];
+pub const ALLOWED: f64 = 0.01;
+pub const SIDES: [&str; 2] = ["A", "B"];
 const WORDS: Words = Words { subject: "scenario", sides: SIDES, when: ["in A", "in B"] };
 /// The figures that are shown even if they are the same.
-const MAIN: &[&str] = &["throughput", "p50", "p99", "e2e-p99", "outage"];
+pub const MAIN: &[&str] = &["throughput", "p50", "p99", "e2e-p99", "outage"];
 
 pub fn compare(arguments: &CompareArguments, terminal: &mut Terminal) -> Result<u8, CommandError> {
     let a = Side::read(&arguments.a).map_err(CommandError::Usage)?;
     let b = Side::read(&arguments.b).map_err(CommandError::Usage)?;
+    let mut sheet = Sheet {
+        title: format!("compare {} with {}", arguments.a.display(), arguments.b.display()),
+        notes: vec![format!("A: {}", a.about), format!("B: {}", b.about)],
+        ..Sheet::default()
+    };
+    if !(a.is_simulated() && b.is_simulated()) {
+        let code = unpaired::compare([&a, &b], arguments, &mut sheet).map_err(CommandError::Usage)?;
+        sheet.publish(&batch::folder_of(&arguments.out, "compare")?, terminal)?;
+        return Ok(if arguments.gate { code } else { 0 });
+    }
     let pairs = a.pairs(&b);
     if pairs.is_empty() {
         let [a, b] = [&a, &b].map(|side| format!("seed {} of {}", side.runs[0].child.seed, side.runs[0].scenario));
         return Err(CommandError::Usage(format!("the sides have no seed in common: A begins with {a}, B with {b}")));
     }
     let out = batch::folder_of(&arguments.out, "compare")?;
-    let mut sheet = Sheet {
-        title: format!("compare {} with {}", arguments.a.display(), arguments.b.display()),
-        ..Sheet::default()
-    };
-    sheet.notes = vec![format!("A: {}", a.about), format!("B: {}", b.about)];
     sheet.notes.push("syncs, requests, bytes, events and cpu are those for an acknowledged record".to_owned());
     let scenarios = || pairs.chunk_by(|one, other| one[0].scenario == other[0].scenario);
     let all: Vec<Compared> = scenarios().map(|runs| add_scenario(&mut sheet, runs, arguments)).collect();
@@ -119,7 +125,7 @@ fn one_sided(runs: &[[&Run; 2]]) -> impl Iterator<Item = String> {
 }
 
 /// The share by which `--allow` lets a figure get worse.
-fn allowed(arguments: &CompareArguments, key: &str) -> Option<f64> {
+pub fn allowed(arguments: &CompareArguments, key: &str) -> Option<f64> {
     let of = |key: Option<&str>| arguments.allow.iter().rfind(|(of, _)| of.as_deref() == key).map(|(_, share)| *share);
     of(Some(key)).or(of(None))
 }
@@ -160,7 +166,7 @@ fn add_scenario(sheet: &mut Sheet, runs: &[[&Run; 2]], arguments: &CompareArgume
 }
 
 /// The first lines that only one of two scenarios has, each with its table.
-fn changed_lines(plans: [&str; 2]) -> Option<Table> {
+pub fn changed_lines(plans: [&str; 2]) -> Option<Table> {
     let lines = plans.map(|plan| {
         let placed = plan.lines().scan("", |table, line| {
             *table = if line.starts_with('[') { line } else { *table };

@@ -10,7 +10,9 @@ mod pairs;
 mod side;
 mod size;
 mod survive;
+mod unpaired;
 mod values;
+mod welch;
 mod whatif;
 
 use std::io;

@@ -112,15 +112,20 @@ fn table(sheet: &mut Sheet, all: &[Compared], words: &Words) -> Table {
 const INTERVAL: &str =
     "Of the mean difference, with 99.9 % confidence; with two to four seeds, from their least to their largest";
 
-fn row(name: &str, difference: &Difference, command: Option<String>) -> Vec<Cell> {
-    let Difference { kind, means, interval, seeds, .. } = difference;
+/// The interval of a change, with signs.
+pub fn interval_cell(interval: Option<[f64; 2]>, unit: Unit) -> Cell {
     let signed = |value: f64| match value {
         0.0 => "0".to_owned(),
-        _ => format!("{}{}", if value < 0.0 { '-' } else { '+' }, kind.unit.show(value.abs())),
+        _ => format!("{}{}", if value < 0.0 { '-' } else { '+' }, unit.show(value.abs())),
     };
     let span = interval
         .map(|ends| ends.map(signed))
         .map(|[from, to]| if from == to { from } else { format!("{from} to {to}") });
+    Cell::text(span.unwrap_or_default())
+}
+
+fn row(name: &str, difference: &Difference, command: Option<String>) -> Vec<Cell> {
+    let Difference { kind, means, interval, seeds, .. } = difference;
     let agreeing = if difference.is_mean_worse() { difference.worse } else { difference.better };
     vec![
         Cell::text(name),
@@ -128,7 +133,7 @@ fn row(name: &str, difference: &Difference, command: Option<String>) -> Vec<Cell
         Cell::number(Some(means[0]), kind.unit),
         Cell::number(Some(means[1]), kind.unit),
         Cell::change(means[0], means[1]),
-        Cell::text(span.unwrap_or_default()),
+        interval_cell(*interval, kind.unit),
         Cell::text(format!("{agreeing} of {seeds}")),
         Cell { command: command.clone(), ..difference.verdict() },
         Cell::number(interval.map(|ends| ends[0]), Unit::Count),

@@ -23,6 +23,18 @@ pub enum Call {
     Inconclusive,
 }
 
+impl Call {
+    pub fn cell(self) -> Cell {
+        let (word, tone) = match self {
+            Self::Same => ("same", "dim"),
+            Self::Better => ("better", "good"),
+            Self::Worse => ("WORSE", "bad"),
+            Self::Inconclusive => ("inconclusive", "dim"),
+        };
+        Cell::text(word).toned(tone)
+    }
+}
+
 pub struct Difference {
     pub kind: Kind,
     /// The means before and after.
@@ -39,7 +51,7 @@ pub struct Difference {
 }
 
 /// The figures that count records which did not reach their readers.
-const LOSSES: [&str; 3] = ["lost", "expired", "errors"];
+pub const LOSSES: [&str; 3] = ["lost", "expired", "errors"];
 
 /// The two-sided 99.9 % quantile of Student's t. It is so high because a comparison looks at dozens of figures. The
 /// mean of fewer than five values decides nothing.
@@ -118,13 +130,7 @@ impl Difference {
     }
 
     pub fn verdict(&self) -> Cell {
-        let (word, tone) = match self.call {
-            Call::Same => ("same", "dim"),
-            Call::Better => ("better", "good"),
-            Call::Worse => ("WORSE", "bad"),
-            Call::Inconclusive => ("inconclusive", "dim"),
-        };
-        Cell::text(word).toned(tone)
+        self.call.cell()
     }
 
     /// The row in a [`table`]. `worst` is the cell of the worst seed.

@@ -70,6 +70,12 @@ pub fn journals(path: &Path) -> Result<(Vec<Part>, Vec<String>), String> {
     Ok((join(&sources)?, if is_of_one_scenario { Vec::new() } else { absent_scenarios(&sources) }))
 }
 
+/// Whether [`journals`] has anything to read in this folder.
+pub fn has_journal(folder: &Path) -> bool {
+    let mut found = Vec::new();
+    find(folder, DEPTH, &mut found).is_ok() && !found.is_empty()
+}
+
 /// These journals and every one in these folders, each with its path.
 fn read_all(folders: &[PathBuf]) -> Result<Vec<(PathBuf, Part)>, String> {
     let mut paths = Vec::new();

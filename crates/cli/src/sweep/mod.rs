@@ -40,7 +40,7 @@ use conclusion::Conclusion;
 use corpus::Corpus;
 use engine::Engine;
 pub use export::junit;
-pub use merge::{journals, merge};
+pub use merge::{has_journal, journals, merge};
 use part::Order;
 pub use part::Part;
 pub use programs::of_programs;
