@@ -92,6 +92,32 @@ fn stretches(scenario: &Scenario, course: Course) -> Vec<Stretch<'_>> {
     stretches
 }
 
+/// The records that the loads of a plan offer, and the bytes of their values: at least, and at most.
+pub fn offered(plan: &Scenario) -> [(f64, f64); 2] {
+    [Course::Shortest, Course::Longest].map(|course| {
+        let mut sum = (0.0, 0.0);
+        let sharing = plan.loads.iter().filter(|load| load.habits.shape.rate == RateSource::Phases).count().max(1);
+        for load in &plan.loads {
+            let Work::Produce(produce) = &load.work else { continue };
+            for stretch in stretches(plan, course).iter().filter(|it| !it.paused.contains(&&*load.name.value)) {
+                let step = |rate| vec![RateStep { rate, ..RateStep::default() }];
+                let steps = match &load.habits.shape.rate {
+                    RateSource::Phases => step(stretch.rate / sharing as u64),
+                    RateSource::Steps(steps) => steps.clone(),
+                    _ => step(produce.pace.rate),
+                };
+                let ends = steps.iter().skip(1).map(|step| step.from).chain([u64::MAX]);
+                for (step, end) in steps.iter().zip(ends) {
+                    let time = seconds(end.min(stretch.until).saturating_sub(step.from.max(stretch.from)));
+                    let records = time * step.rate as f64 / 1e3;
+                    sum = (sum.0 + records, sum.1 + records * step.record.unwrap_or(produce.pace.record) as f64);
+                }
+            }
+        }
+        sum
+    })
+}
+
 impl Estimate {
     /// The most that a run takes. For a scenario that seeds draw, that of seed 1.
     pub fn of(scenario: &Scenario) -> Self {

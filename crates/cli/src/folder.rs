@@ -38,12 +38,19 @@ pub fn unfinished(out: &Path, scenario: &str, name: &str) -> PathBuf {
 }
 
 /// Writes every file of a run, and returns the folder.
-#[expect(clippy::disallowed_methods, reason = "the command line writes its own files")]
 pub fn write(out: &Path, result: &RunResult, turn: Option<u32>, files: &[(&str, Vec<u8>)]) -> io::Result<PathBuf> {
     let parent = out.join(&result.scenario);
     let name = run_name(result.seed, turn, &result.sets, result.plant.as_deref());
-    let folder = parent.join(&name);
-    let new = unfinished(out, &result.scenario, &name);
+    let folder = write_as(out, &result.scenario, &name, files)?;
+    point(&parent.join(result.seed.to_string()), &name);
+    Ok(folder)
+}
+
+/// Writes a folder of this name in that of a scenario.
+#[expect(clippy::disallowed_methods, reason = "the command line writes its own files")]
+pub fn write_as(out: &Path, scenario: &str, name: &str, files: &[(&str, Vec<u8>)]) -> io::Result<PathBuf> {
+    let folder = out.join(scenario).join(name);
+    let new = unfinished(out, scenario, name);
     let save = |name: &str, bytes: &[u8]| {
         let path = new.join(name);
         let parent = path.parent().unwrap_or(&new);
@@ -63,8 +70,7 @@ pub fn write(out: &Path, result: &RunResult, turn: Option<u32>, files: &[(&str, 
         drop(std::fs::remove_dir_all(&new));
         return Err(error);
     }
-    point(&parent.join(result.seed.to_string()), &name);
-    point(&out.join("latest"), &format!("{}/{name}", result.scenario));
+    point(&out.join("latest"), &format!("{scenario}/{name}"));
     Ok(folder)
 }
 

@@ -32,6 +32,27 @@ pub fn listen_for_sweep() {
     listen();
 }
 
+/// In place of [`listen`], for a command that has to clean up: takes SIGTERM and SIGHUP for Ctrl-C, too.
+#[expect(clippy::disallowed_methods, reason = "the signals must be heard between two runs, too")]
+pub fn listen_for_signals() {
+    let (ready, is_ready) = std::sync::mpsc::channel::<()>();
+    let listen = async |_| {
+        let Ok(mut signals) = runtime::os::StopSignals::new() else { return };
+        drop(ready);
+        let name = signals.next().await;
+        REQUESTED.store(true, Ordering::Relaxed);
+        drop(writeln!(
+            std::io::stderr(),
+            "\n{name}: the faults are ended and the run is cleaned up; another ends at once"
+        ));
+        signals.next().await;
+        drop(writeln!(std::io::stderr(), "\n`simctl clean` finishes the clean-up"));
+        std::process::exit(i32::from(INTERRUPTED));
+    };
+    std::thread::spawn(|| runtime::os::run(".", None, listen));
+    _ = is_ready.recv();
+}
+
 /// Whether Ctrl-C was pressed.
 pub fn is_requested() -> bool {
     REQUESTED.load(Ordering::Relaxed)

@@ -51,6 +51,7 @@ mod shrink;
 mod subject;
 mod sweep;
 mod symptom;
+mod target;
 mod terminal;
 mod test;
 mod times;
@@ -97,10 +98,13 @@ pub fn main(
     match &cli.command {
         // These run nothing, or what the command that started them has accepted.
         Command::List(_) | Command::Explain(_) | Command::Run(RunArguments { one_of_many: true, .. }) => {}
+        Command::Run(arguments) if target::is_real(arguments) => {}
         _ => estimate::limit(cli.limits),
     }
     let mut terminal = Terminal::new();
     let outcome = std::panic::catch_unwind(std::panic::AssertUnwindSafe(|| match cli.command {
+        Command::Run(arguments) if target::is_real(&arguments) => target::run(&arguments, &mut terminal),
+        Command::Clean(arguments) => target::clean(&arguments, &mut terminal),
         Command::Run(arguments) => run::run(&arguments, &mut terminal),
         Command::Sweep(arguments) if answers::has_values(&arguments) => {
             answers::run(answers::values, &arguments, &mut terminal)

@@ -77,6 +77,20 @@ pub fn cpu_ns_of(process: u32) -> u64 {
     threads.filter_map(|thread| figure(&thread.path().join("schedstat").to_string_lossy(), "")).sum()
 }
 
+/// The process that listens at a TCP port of this machine, if this user may see it.
+pub fn listener_of(port: u16) -> Option<u32> {
+    const LISTENING: &str = "0A";
+    let tables = read("/proc/net/tcp") + &read("/proc/net/tcp6");
+    let mut rows = tables.lines().map(|line| line.split_whitespace().collect::<Vec<_>>());
+    let row = rows.find(|row| row.len() > 9 && row[1].ends_with(&format!(":{port:04X}")) && row[3] == LISTENING)?;
+    let socket = format!("socket:[{}]", row[9]);
+    std::fs::read_dir("/proc").ok()?.flatten().find_map(|process| {
+        let id = process.file_name().to_str()?.parse().ok()?;
+        let mut files = std::fs::read_dir(process.path().join("fd")).ok()?.flatten();
+        files.any(|file| file.path().read_link().is_ok_and(|to| to.as_os_str() == &*socket)).then_some(id)
+    })
+}
+
 /// The first number behind `name` at the beginning of a line in a file of the kernel.
 pub fn figure(path: &str, name: &str) -> Option<u64> {
     read(path).lines().find_map(|line| line.strip_prefix(name))?.split_whitespace().next()?.parse().ok()

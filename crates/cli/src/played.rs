@@ -4,6 +4,7 @@ use std::ops::Range;
 
 use audit::event::Stamped;
 use outside::Outside;
+use report::RunResult;
 use scenario::Scenario;
 use sim::{Detail, Evidence, Extras, Options, Outcome};
 use transcript::{Recorder, Transcript};
@@ -47,6 +48,15 @@ impl Played {
                 .map_err(|why| did_not_end(scenario, &options, &why))?;
         let plan = scenario.derive(options.seed);
         Ok(Self { plan, outcome, evidence, history, transcript: Transcript::default(), journal: None, options, detail })
+    }
+
+    /// A run on real brokers, which cannot be made once more.
+    pub fn of_real(plan: Scenario, result: RunResult, evidence: Evidence) -> Self {
+        let RunResult { path, sets, seed, build, .. } = result.clone();
+        let options = Options { path, sets, seed, trace: None, build, record: None };
+        let outcome = Outcome { result, trace: Vec::new(), checkpoints: Vec::new(), recorded: Vec::new() };
+        let (transcript, detail) = Default::default();
+        Self { plan, outcome, evidence, history: None, transcript, journal: None, options, detail }
     }
 
     /// Runs a plan. The journal stands for its programs. `transcribes`: whether to make its transcript at once.

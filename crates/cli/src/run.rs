@@ -68,12 +68,12 @@ pub fn run(arguments: &RunArguments, terminal: &mut Terminal) -> io::Result<u8> 
 }
 
 #[expect(clippy::disallowed_types, reason = "the command line writes its own files")]
-fn create(path: &Path) -> io::Result<impl io::Write> {
+pub fn create(path: &Path) -> io::Result<impl io::Write> {
     std::fs::File::create(path).map(io::BufWriter::new).map_err(|error| folder::at(path, &error))
 }
 
 /// A random seed that is short enough to type.
-fn random_seed() -> u64 {
+pub fn random_seed() -> u64 {
     use std::hash::{BuildHasher, Hasher};
     // The standard library's hasher has enough randomness for this.
     let word = std::collections::hash_map::RandomState::new().build_hasher().finish();

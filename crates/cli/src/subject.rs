@@ -42,6 +42,11 @@ pub fn is_run(name: &Path) -> bool {
     name.to_string_lossy().starts_with(PREFIX) || name.join("result.json").is_file()
 }
 
+fn is_real(folder: &Path) -> bool {
+    let result = folder::read(&folder.join("result.json")).ok().and_then(|text| serde_json::from_str(&text).ok());
+    result.is_some_and(|result: serde_json::Value| result["usage"]["real"].is_object())
+}
+
 fn plan_of(path: &Path, sets: &[String], seed: u64) -> Result<Scenario, String> {
     let reading = load_any(path, sets)
         .map_err(|it| format!("the scenario cannot be read\n{}", it.problems.render(&it.source, false)));
@@ -73,6 +78,11 @@ impl Subject {
             });
         }
         let folder = (!name.starts_with(PREFIX)).then_some(run);
+        if folder.as_ref().is_some_and(|folder| is_real(folder)) {
+            return Err(format!(
+                "{name} ran on real brokers, and only a simulated run can be made again; its summary.txt has what is known"
+            ));
+        }
         let token = match &folder {
             Some(folder) => Token::read(
                 &folder::read(&folder.join("token.txt"))

@@ -5,6 +5,7 @@
 
 #![doc(hidden)]
 
+pub mod administrator;
 pub mod config;
 mod consumer;
 mod content;

@@ -18,7 +18,7 @@ const REQUESTED_APART: usize = 64;
 
 /// The first offsets and the ends of partitions, with one request for each. Partitions without a response are left
 /// out.
-async fn ends(
+pub async fn ends(
     admin: &Admin,
     partitions: &[TopicPartition],
     deadline: Monotonic,

@@ -1,26 +1,35 @@
 //! Creates the topics of a scenario.
 
 use client::{Admin, NewTopic};
+use protocol::{Str, Uuid};
 use runtime::{Address, Env};
-use scenario::Scenario;
+use scenario::{Scenario, Topic};
 
 use crate::config::config;
 
 /// Creates the scenario's topics. `Err` names a topic that could not be created, and the reason.
 pub async fn create_topics(scenario: &Scenario, env: &Env, bootstrap: Vec<Address>) -> Result<(), String> {
     let admin = Admin::new(env, config(scenario, "admin", bootstrap));
-    let topics: Vec<NewTopic> = scenario
-        .topics
-        .iter()
-        .map(|topic| {
-            let replicas = i16::try_from(topic.replicas.value).unwrap_or(i16::MAX);
-            let new = NewTopic::new(topic.name.value.as_str(), topic.partitions.cast_signed(), replicas);
-            topic.config.iter().fold(new, |new, (name, value)| new.with_config(name, value))
-        })
-        .collect();
+    let topics: Vec<NewTopic> = scenario.topics.iter().map(new_topic).collect();
+    create(&admin, &topics, &mut |_, _| Ok(())).await
+}
+
+/// A topic of a scenario, whose replicas the cluster places.
+pub fn new_topic(topic: &Topic) -> NewTopic {
+    let replicas = i16::try_from(topic.replicas.value).unwrap_or(i16::MAX);
+    let new = NewTopic::new(topic.name.value.as_str(), topic.partitions.cast_signed(), replicas);
+    topic.config.iter().fold(new, |new, (name, value)| new.with_config(name, value))
+}
+
+/// Creates topics, and passes each with its id to `created`.
+pub async fn create(
+    admin: &Admin,
+    topics: &[NewTopic],
+    created: &mut dyn FnMut(&Str, Uuid) -> Result<(), String>,
+) -> Result<(), String> {
     // A controller refuses a request that needs more than 10,000 records. Each topic needs a few, and each partition
     // one.
-    let mut rest = &topics[..];
+    let mut rest = topics;
     while !rest.is_empty() {
         let mut room = PARTITIONS_PER_REQUEST;
         let fitting = |topic: &&NewTopic| {
@@ -29,7 +38,7 @@ pub async fn create_topics(scenario: &Scenario, env: &Env, bootstrap: Vec<Addres
         };
         let (some, others) = rest.split_at(rest.iter().take_while(fitting).count().max(1));
         for (name, result) in admin.create_topics(some).await {
-            result.map_err(|error| format!("topic {name} cannot be made: {error}"))?;
+            created(&name, result.map_err(|error| format!("topic {name} cannot be made: {error}"))?)?;
         }
         rest = others;
     }

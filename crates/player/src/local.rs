@@ -1,33 +1,16 @@
-//! The target of real processes, which the clients of simulated runs drive. Its only fault is `kill`.
+//! The figures of a plan on processes that the caller starts and kills. [`real`] does the work, and can do more.
 
-use std::time::Duration;
+use std::ops::Range;
 
 use check::Findings;
-use client::{Admin, Metadata};
-use history::{ReadBack, Recovery, Run};
-use load::config::config;
-use load::producer::RunningProducers;
-use load::record::Recorder;
-use load::start::{Loads, load_infos};
-use protocol::{Monotonic, NodeId, Str, TopicPartition};
-use rand_chacha::ChaCha8Rng;
-use report::measure::{Input, Logs, Measured, Window, from_sources, gaps, measure};
+use history::hosts::node_id;
+use report::Build;
+use report::conclusion::blank;
+use report::measure::{Measured, Window};
 use runtime::{Address, Env};
-use scenario::setup::setup;
-use scenario::{Action, FaultLine, NodeTerm, ProcessAction, Scenario, timers};
+use scenario::{Action, FaultLine, NodeTerm, ProcessAction, Scenario};
 
-use crate::faults::{self, TICK};
-use crate::phases;
-use crate::target::{Begun, Fault, Placement, Refusal, Roles, Target};
-use crate::timeline::Timeline;
-
-/// How long the cluster may take to form, and to be read back.
-const TIMEOUT: Duration = Duration::from_secs(60);
-/// How long records may take for their outcome after the last phase, and a request for metadata.
-const SOON: Duration = Duration::from_secs(1);
-
-/// The history has room for so many records from its beginning.
-const RECORDS: usize = 1 << 23;
+use crate::real::{self, Abilities, Finished, Machines, Node, Site, Step};
 
 /// The processes of a real cluster. `Err` says what failed.
 pub trait Nodes {
@@ -50,6 +33,24 @@ pub struct RealRun {
     pub measured: Measured,
     /// The CPU time of all nodes and of the clients in the measured phases.
     pub cpu_ns: [u64; 2],
+    /// The times without any acknowledgement in which a record that was sent waited for one.
+    pub gaps: Vec<Range<u64>>,
+}
+
+impl RealRun {
+    /// The figures of a run, and what its checks found. `Err` says why the run is not what its plan says.
+    pub fn of(finished: Finished, plan: &Scenario) -> Result<(Self, Findings), String> {
+        let build = Build { version: String::new(), commit: String::new(), profile: String::new() };
+        let mut result = blank(plan, "", &[], 0, &build);
+        let mut evidence = finished.conclude(plan, &mut result);
+        let (run, findings) = evidence.judged.unwrap_or_default();
+        // The time before the first phase is none of them.
+        result.windows.remove(0);
+        result.measured.phases.retain(|row| row.start_ns > 0);
+        let (windows, measured) = (result.windows, result.measured);
+        let figures = Self { windows, measured, cpu_ns: evidence.cpu_ns, gaps: real::gaps(&run.history) };
+        evidence.misses.pop().map_or(Ok((figures, findings)), Err)
+    }
 }
 
 /// Why a plan cannot be played against real brokers.
@@ -89,7 +90,7 @@ pub async fn play(
     bootstrap: &[Address],
     nodes: &mut dyn Nodes,
 ) -> Result<RealRun, String> {
-    Local::new(env, plan, seed, bootstrap, nodes).play().await
+    Ok(play_on(env, plan, seed, bootstrap, nodes, false).await?.0)
 }
 
 /// Like [`play`]. Then it starts all nodes again, reads everything back, and runs the black-box checks.
@@ -100,199 +101,51 @@ pub async fn play_and_judge(
     bootstrap: &[Address],
     nodes: &mut dyn Nodes,
 ) -> Result<(RealRun, Findings), String> {
-    let mut local = Local::new(env, plan, seed, bootstrap, nodes);
-    let figures = local.play().await?;
-    Ok((figures, check::judge(&local.read_back().await?)))
+    play_on(env, plan, seed, bootstrap, nodes, true).await
 }
 
-struct Local<'a> {
-    env: &'a Env,
-    plan: &'a Scenario,
+async fn play_on(
+    env: &Env,
+    plan: &Scenario,
     seed: u64,
-    bootstrap: &'a [Address],
-    nodes: &'a mut dyn Nodes,
-    admin: Admin,
-    recorder: Recorder,
-    timeline: Timeline<'a>,
-    /// Why a node could not be started.
-    failure: Option<String>,
-    /// The CPU time of the nodes and of the clients when the phase began.
-    cpu_before_ns: [u64; 2],
-    /// What they took in the measured phases.
-    cpu_ns: [u64; 2],
+    bootstrap: &[Address],
+    nodes: &mut dyn Nodes,
+    is_judged: bool,
+) -> Result<(RealRun, Findings), String> {
+    let node = |(index, host): (usize, String)| Node::new(host.clone(), node_id(&host), bootstrap.get(index).cloned());
+    let site = Site {
+        nodes: plan.cluster.hosts().into_iter().enumerate().map(node).collect(),
+        abilities: Abilities::new(vec!["kill".to_owned()], false),
+        ..Site::default()
+    };
+    RealRun::of(real::play(env, plan, seed, &site, &mut Killed(nodes, Ok(())), is_judged).await?, plan)
 }
 
-impl<'a> Local<'a> {
-    fn new(env: &'a Env, plan: &'a Scenario, seed: u64, bootstrap: &'a [Address], nodes: &'a mut dyn Nodes) -> Self {
-        let recorder = Recorder::new(load_infos(plan), setup(plan).partitions().collect(), None);
-        Self {
-            env,
-            plan,
-            seed,
-            bootstrap,
-            nodes,
-            admin: Admin::new(env, config(plan, "admin", bootstrap.to_vec())),
-            timeline: Timeline::new(plan, recorder.clone()),
-            recorder,
-            failure: None,
-            cpu_before_ns: [0; 2],
-            cpu_ns: [0; 2],
+/// Nodes whose only fault is `kill`, and whether they could be started again.
+struct Killed<'a>(&'a mut dyn Nodes, Result<(), String>);
+
+impl Machines for Killed<'_> {
+    fn start(&mut self, host: &str) -> Result<(), String> {
+        self.0.start(host)
+    }
+
+    fn act(&mut self, step: Step) {
+        if step.is_end {
+            self.1 = self.1.clone().and(self.0.start(&step.node.host))
+        } else {
+            self.0.kill(&step.node.host)
         }
     }
 
-    fn topics(&self) -> Vec<Str> {
-        self.plan.topics.iter().map(|topic| topic.name.value.as_str().into()).collect()
+    fn prepare(&mut self) -> Result<(), String> {
+        self.0.prepare()
     }
 
-    /// Waits until a condition holds, for at most so many ns.
-    async fn wait_for(&mut self, most_ns: u64, holds: impl Fn(&Self) -> bool) -> Result<(), String> {
-        let due = self.now().saturating_add(most_ns);
-        while self.now() < due && !holds(self) {
-            self.wait(due).await?;
-        }
-        Ok(())
+    fn check(&mut self) -> Result<(), String> {
+        self.1.clone().and_then(|()| self.0.check())
     }
 
-    async fn form(&mut self) -> Result<(), String> {
-        self.plan.cluster.hosts().iter().for_each(|host| self.start(host));
-        loop {
-            self.wait(u64::MAX).await?;
-            let known = self.env.timeout(SOON, self.admin.cluster().refresh(&[])).await;
-            if matches!(known, Ok(Ok(known)) if known.brokers.len() == self.bootstrap.len()) {
-                break;
-            }
-        }
-        load::topics::create_topics(self.plan, self.env, self.bootstrap.to_vec()).await?;
-        self.admin.wait_for_leaders(&self.topics()).await.map_err(|error| error.to_string())?;
-        // A follower that asked before its leader was ready waits for a back-off. Simulated phases begin later, too.
-        let back_off = timers::number(self.plan, "replica.fetch.backoff.ms").unsigned_abs();
-        self.env.sleep(TICK + Duration::from_millis(if self.bootstrap.len() > 1 { back_off } else { 0 })).await;
-        Ok(())
-    }
-
-    async fn play(&mut self) -> Result<RealRun, String> {
-        let env = self.env;
-        env.timeout(TIMEOUT, self.form()).await.map_err(|_| "the cluster did not form within 60s")??;
-        self.recorder.reserve(RECORDS);
-        self.nodes.prepare()?;
-        let loads = Loads {
-            scenario: self.plan,
-            recorder: &self.recorder,
-            producers: &RunningProducers::default(),
-            bootstrap: self.bootstrap,
-            origin: self.now(),
-            of_phases: &self.timeline.rate(),
-            stream: &|name| self.rng(name),
-        };
-        loads.start(&mut env.clone());
-        phases::play(self).await?;
-        if let Some(miss) = self.timeline.misses.pop() {
-            return Err(miss);
-        }
-        let end_ns = self.now();
-        self.recorder.end(end_ns);
-        self.wait_for(timers::nanos(SOON), |local| local.recorder.pending() == 0).await?;
-
-        let history = self.recorder.copy();
-        let history = from_sources(&history, &Logs::of(&history, &ReadBack::default()), end_ns);
-        let Timeline { windows, faults, .. } = &self.timeline;
-        let gaps = &gaps(&history, end_ns);
-        let measured = measure(&Input { history: &history.by_commits(), gaps, windows, faults, gauges: &[], end_ns });
-        let windows = windows.clone();
-        Ok(RealRun {
-            windows,
-            measured: Measured { ramps: self.timeline.take_ramps(), ..measured },
-            cpu_ns: self.cpu_ns,
-        })
-    }
-
-    /// Heals everything, waits for the outcomes of the sends and for the groups, and reads every partition.
-    async fn read_back(mut self) -> Result<Run<'static>, String> {
-        let Self { env, plan, bootstrap, .. } = self;
-        let mut run = Run::default();
-        run.setup = setup(plan);
-        run.loads_ended_ns = self.recorder.ended_ns().unwrap_or(0);
-        faults::end_all(&mut self);
-        let bound_ns = timers::progress_bound(plan, self.recorder.written(self.now())).total_ns;
-        run.recovery = Some(Recovery::new(self.now(), bound_ns, timers::service_bound(plan)));
-        self.wait_for(timers::outcome_bound(plan), |local| local.recorder.pending() == 0).await?;
-
-        let partitions: Vec<TopicPartition> = run.setup.partitions().collect();
-        let began_ns = Some(self.now());
-        let read =
-            load::read_back::read_back(plan, env, bootstrap.to_vec(), &self.recorder, &partitions, TIMEOUT).await;
-        *run.read_back.to_mut() = ReadBack { began_ns, ..read };
-
-        self.wait_for(timers::group_bound(plan), |local| local.recorder.are_groups_whole(local.now())).await?;
-        self.recorder.end_groups();
-        run.groups_ended_ns = self.now();
-        if plan.groups().next().is_some() {
-            env.sleep(load::groups::WRITTEN).await;
-            run.groups = load::groups::describe(plan, env, bootstrap.to_vec(), &|| env.mono().0).await;
-        }
-        self.nodes.check()?;
-        *run.history.to_mut() = self.recorder.take();
-        run.ended_ns = self.now();
-        Ok(run)
-    }
-}
-
-impl<'a> Target<'a> for Local<'a> {
-    type Error = String;
-
-    fn timeline(&mut self) -> &mut Timeline<'a> {
-        &mut self.timeline
-    }
-
-    fn now(&self) -> u64 {
-        self.env.mono().0
-    }
-
-    async fn wait(&mut self, until_ns: u64) -> Result<(), String> {
-        self.env.sleep_until(Monotonic(until_ns).min(self.env.mono() + TICK)).await;
-        self.failure.take().map_or_else(|| self.nodes.check(), Err)
-    }
-
-    fn rng(&self, name: &str) -> ChaCha8Rng {
-        world::stream(self.seed, name)
-    }
-
-    fn start(&mut self, host: &str) {
-        self.failure = self.failure.take().or(self.nodes.start(host).err());
-    }
-
-    async fn with_roles<R>(&mut self, look: impl FnOnce(&dyn Roles) -> R) -> R {
-        // Without a response, the last one is the best that is known.
-        drop(self.env.timeout(SOON, self.admin.metadata(&self.topics())).await);
-        look(&*self.admin.cluster().metadata())
-    }
-
-    fn begin(&mut self, fault: &Fault<'_>) -> Result<Begun, Refusal> {
-        fault.hosts.iter().for_each(|host| self.nodes.kill(host));
-        Ok(Begun { down: fault.hosts.to_vec(), hits: 1 })
-    }
-
-    fn end(&mut self, _index: usize) {}
-
-    fn phase_begins(&mut self) {
-        self.cpu_before_ns = self.nodes.cpu_ns();
-    }
-
-    fn phase_ends(&mut self, window: &Window) {
-        let cpu_ns = self.nodes.cpu_ns();
-        for side in (0..2).filter(|_| window.measured) {
-            self.cpu_ns[side] += cpu_ns[side].saturating_sub(self.cpu_before_ns[side]);
-        }
-    }
-}
-
-impl Roles for Metadata {
-    fn partition(&self, partition: &TopicPartition) -> Option<Placement<'_>> {
-        let known = Self::partition(self, &partition.topic, partition.partition)?;
-        Some(Placement { leader: known.leader, isr: &known.isr, replicas: &known.replicas })
-    }
-
-    fn leaders(&self) -> Vec<NodeId> {
-        self.topics.values().flat_map(|topic| topic.partitions.values()).map(|partition| partition.leader).collect()
+    fn cpu_ns(&self) -> [u64; 2] {
+        self.0.cpu_ns()
     }
 }

@@ -5,7 +5,7 @@
 use std::collections::BTreeMap;
 
 use audit::RunEnd;
-use history::{History, ReadBack, Send, SendOutcome, Value};
+use history::{History, ReadBack, Send, SendOutcome, Setup, Value};
 
 use crate::AcksRow;
 use crate::measure::Logs;
@@ -17,10 +17,12 @@ pub fn count(history: &History, back: &ReadBack, logs: &Logs) -> Vec<AcksRow> {
 
 /// How many acknowledged records are gone, with any acks. Compacted topics are left out.
 pub fn lost(end: &RunEnd, logs: &Logs) -> u64 {
-    rows(&end.history, &end.read_back, logs, &|send| !end.setup.compacted.contains_key(send.partition.topic.as_str()))
-        .iter()
-        .map(AcksRow::gone)
-        .sum()
+    gone(&end.setup, &end.history, &end.read_back, logs)
+}
+
+pub(crate) fn gone(setup: &Setup, history: &History, back: &ReadBack, logs: &Logs) -> u64 {
+    let counts = |send: &Send| !setup.compacted.contains_key(send.partition.topic.as_str());
+    rows(history, back, logs, &counts).iter().map(AcksRow::gone).sum()
 }
 
 fn rows(history: &History, back: &ReadBack, logs: &Logs, counts: &dyn Fn(&Send) -> bool) -> Vec<AcksRow> {

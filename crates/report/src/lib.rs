@@ -9,10 +9,13 @@
 pub mod acks;
 mod circumstances;
 mod command;
+pub mod conclusion;
 pub mod controllers;
 mod csv;
+mod decision;
 mod files;
 mod format;
+pub mod gauges;
 mod headline;
 pub mod laws;
 pub mod markup;
@@ -44,7 +47,7 @@ pub use result::{
 pub use story::{check_rows, is_wanted};
 pub use terminal::findings::Judged;
 pub use terminal::{Style, closing, failure_text, story_time, summary, summary_with, table};
-pub use usage::{ResourceRow, Usage, WorkRow};
+pub use usage::{RealTarget, ResourceRow, Usage, WorkRow};
 pub use whose::Whose;
 
 #[cfg(test)]

@@ -61,7 +61,7 @@ pub struct Build {
     pub profile: String,
 }
 
-#[derive(Clone, PartialEq, Eq, Debug, Serialize)]
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub struct CheckRow {
     /// `C-ACK`.
     pub id: String,
@@ -78,7 +78,7 @@ impl CheckRow {
     }
 }
 
-#[derive(Clone, PartialEq, Eq, Debug, Serialize)]
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[serde(tag = "outcome", rename_all = "kebab-case")]
 pub enum CheckOutcome {
     /// The promise held for all judged items.
@@ -168,7 +168,7 @@ pub enum SloVerdict {
 }
 
 /// One line of `reach`.
-#[derive(Clone, PartialEq, Eq, Debug, Serialize)]
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub struct ReachRow {
     /// As written in the scenario.
     pub what: String,
@@ -283,12 +283,12 @@ pub struct RunResult {
     /// The planted bug, if there is one.
     pub plant: Option<String>,
     pub seed: u64,
-    /// Always `sim`.
+    /// `sim`, `local` or `kafka`.
     pub target: String,
     /// The name of the hardware profile.
     pub hardware: String,
     pub build: Build,
-    /// 32 hexadecimal digits.
+    /// 32 hexadecimal digits; empty for a run on real brokers.
     pub trace_hash: String,
     pub verdict: Verdict,
     /// Reasons for the verdict that the tables do not show.
@@ -342,6 +342,9 @@ impl RunResult {
     pub fn command(&self) -> String {
         let options = command_options(&self.sets, self.plant.as_deref());
         let run = format!("{} --seed {}{options}", shell_word(&self.path), self.seed);
+        if let Some(real) = &self.usage.real {
+            return format!("simctl run {run}{}", real.options);
+        }
         match &self.usage.command_places {
             Some(_) if self.usage.is_served => format!("simctl serve --control {run}"),
             Some(places) => format!("simctl test {run}{places}"),

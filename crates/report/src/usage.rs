@@ -51,8 +51,23 @@ pub struct Usage {
     /// The programs of the user.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub programs: Vec<ProgramRow>,
+    /// `None` for a simulated run.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub real: Option<RealTarget>,
     pub work: Vec<WorkRow>,
     pub resources: Vec<ResourceRow>,
+}
+
+/// What a run on real brokers says in place of conduct, timeouts and hardware.
+#[derive(Debug, Clone, PartialEq, Eq, Default, Serialize)]
+#[non_exhaustive]
+pub struct RealTarget {
+    /// What the figures depend on, each with a word as its name.
+    pub notes: Vec<(String, String)>,
+    /// The options that choose the target, each after a blank.
+    pub options: String,
+    /// Whether it is one of several shards, whose objectives are judged together.
+    pub is_shard: bool,
 }
 
 impl Usage {

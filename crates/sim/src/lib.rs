@@ -21,7 +21,6 @@ mod evidence;
 mod fail_fast;
 mod forced;
 mod fresh;
-mod gauges;
 mod goals;
 mod groups;
 mod holds;
@@ -38,6 +37,7 @@ mod verdict;
 mod watch;
 
 use outside::{Bridge, Outside};
+use report::gauges;
 use scenario::{Scenario, hardware};
 use transcript::{Recorder, Transcript};
 use world::{Pace, World};

@@ -47,7 +47,22 @@ const MAY_USE: &[(&str, &[&str])] = &[
     ("load", &["protocol", "runtime", "transport", "client", "history", "scenario"]),
     ("report", &["protocol", "probe", "runtime", "world", "config", "history", "check", "audit", "scenario"]),
     ("traffic", &["protocol", "runtime", "history", "check", "scenario", "report", "outside"]),
-    ("player", &["protocol", "runtime", "world", "client", "history", "check", "scenario", "load", "report"]),
+    (
+        "player",
+        &[
+            "protocol",
+            "runtime",
+            "transport",
+            "audit",
+            "world",
+            "client",
+            "history",
+            "check",
+            "scenario",
+            "load",
+            "report",
+        ],
+    ),
     (
         "sim",
         &[
@@ -95,6 +110,8 @@ const MAY_USE: &[(&str, &[&str])] = &[
             "sim",
             "transcript",
             "outside",
+            "client",
+            "problem",
             "wavetank",
         ],
     ),

@@ -8,6 +8,7 @@ use scenario::{Reading, Rejection, Scenario};
 
 use crate::arguments::BatchArguments;
 use crate::child::ChildRun;
+use crate::exit::{INTERRUPTED, UNFIT};
 use crate::line::Line;
 use crate::sheet::Sheet;
 use crate::terminal::Terminal;
@@ -35,6 +36,24 @@ impl From<io::Error> for CommandError {
 impl From<Box<Rejection>> for CommandError {
     fn from(rejection: Box<Rejection>) -> Self {
         Self::Rejected(rejection)
+    }
+}
+
+/// The exit code of a command. Says why it has no result if it has none.
+pub fn explain(result: Result<u8, CommandError>, terminal: &mut Terminal) -> io::Result<u8> {
+    match result {
+        Err(_) if interrupt::is_requested() => Ok(INTERRUPTED),
+        Ok(code) => Ok(code),
+        Err(CommandError::Usage(why)) => Ok(terminal.refuse(&why)),
+        Err(CommandError::Rejected(it)) => {
+            terminal.error(&it.problems.render(&it.source, terminal.colour_err()));
+            Ok(terminal.refuse("nothing was run"))
+        }
+        Err(CommandError::Unfit(why)) => {
+            terminal.error(&format!("error: {why}"));
+            Ok(UNFIT)
+        }
+        Err(CommandError::Failed(error)) => Err(error),
     }
 }
 

@@ -51,9 +51,10 @@ pub fn bench(arguments: &BenchArguments, terminal: &mut Terminal) -> Result<u8, 
         terminal.progress(&format!("  real brokers, run {seed} of {repeat}"));
         let plan = scenario.derive(seed);
         let run = if has_ramp {
-            local::play(&plan, seed, WARM, &out).map_err(CommandError::Unfit)?
+            crate::target::measure(&Default::default(), &plan, seed, WARM, &out).map_err(CommandError::Unfit)?
         } else {
-            let (run, findings) = local::play_and_judge(&plan, seed, WARM, &out).map_err(CommandError::Unfit)?;
+            let (run, findings) = crate::target::measure_and_judge(&Default::default(), &plan, seed, WARM, &out)
+                .map_err(CommandError::Unfit)?;
             judged.push((seed, Judged::of(wanted(&plan, findings))));
             run
         };

@@ -25,7 +25,7 @@ pub use survive::survive;
 pub use values::{has_values, values};
 pub use whatif::whatif;
 
-use crate::exit::{INTERRUPTED, UNFIT};
+use crate::exit::INTERRUPTED;
 use crate::interrupt;
 use crate::terminal::Terminal;
 
@@ -36,18 +36,6 @@ pub fn run<A>(
     terminal: &mut Terminal,
 ) -> io::Result<u8> {
     interrupt::listen_for_sweep();
-    match command(arguments, terminal) {
-        _ if interrupt::is_requested() => Ok(INTERRUPTED),
-        Ok(code) => Ok(code),
-        Err(CommandError::Usage(why)) => Ok(terminal.refuse(&why)),
-        Err(CommandError::Rejected(it)) => {
-            terminal.error(&it.problems.render(&it.source, terminal.colour_err()));
-            Ok(terminal.refuse("nothing was run"))
-        }
-        Err(CommandError::Unfit(why)) => {
-            terminal.error(&format!("error: {why}"));
-            Ok(UNFIT)
-        }
-        Err(CommandError::Failed(error)) => Err(error),
-    }
+    let result = command(arguments, terminal);
+    if interrupt::is_requested() { Ok(INTERRUPTED) } else { batch::explain(result, terminal) }
 }

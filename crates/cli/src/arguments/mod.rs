@@ -7,6 +7,7 @@ mod hunt;
 mod limits;
 mod study;
 mod sweep;
+mod target;
 mod test;
 mod values;
 
@@ -28,6 +29,7 @@ pub use hunt::HuntArguments;
 pub use limits::Limits;
 pub use study::{ReplayArguments, ShrinkArguments, Slowest, SubjectArguments, WhyArguments};
 pub use sweep::{MergeArguments, MessageFormat, ReportCommand, SweepArguments};
+pub use target::{CleanArguments, Generator, On, RealArguments, TargetArguments};
 pub use test::{CommandArguments, TestArguments};
 use values::{instant, set, time, trace_prefix, window};
 
@@ -78,7 +80,7 @@ pub enum Command {
     Sweep(SweepArguments),
     /// Run your own program against a cluster with faults, and name its mistakes
     Test(TestArguments),
-    /// Work with the reports of sweeps: `report merge` joins shards
+    /// Work with reports: `report merge` joins the shards of a sweep or a run
     #[command(subcommand)]
     Report(ReportCommand),
     /// Make the smallest scenario that fails like a given run
@@ -101,6 +103,8 @@ pub enum Command {
     Calibrate(CalibrateArguments),
     /// Measure how many seeds it takes to find each planted bug
     Hunt(HuntArguments),
+    /// Remove what interrupted runs have left on real clusters
+    Clean(CleanArguments),
     /// Run the black-box checks on a history of clients, from any cluster
     Judge(JudgeArguments),
     /// Read scenario files and report every problem in them; run nothing
@@ -158,6 +162,8 @@ impl Command {
   simctl run FILE --set load.writers.rate=4k/s          change one value
   simctl run FILE --set min.insync.replicas=2           change a property of all nodes
   simctl run FILE --config server.properties            on the cluster of this file
+  simctl run FILE --on local                            on real brokers of this machine
+  simctl run FILE --on kafka:HOST:9092 --hooks FILE     on your own cluster
   simctl run FILE --plant trunc_to_hw                   activate a historical bug
   simctl run FILE --seed 7 --trace=b2,world             also write the events of these hosts
 
@@ -202,6 +208,8 @@ pub struct RunArguments {
     /// Show only the last lines
     #[arg(short, long)]
     pub quiet: bool,
+    #[command(flatten)]
+    pub real: RealArguments,
     /// For `simctl` itself: this is one of many runs; print the result as one line of JSON
     #[arg(long, hide = true)]
     pub one_of_many: bool,

@@ -108,7 +108,8 @@ fn play(
     for turn in 0..passes * texts.len() {
         terminal.progress(&format!("  real brokers, run {} of {}", turn + 1, passes * texts.len()));
         let index = turn % texts.len();
-        let run = local::play(&plan(&texts[index], "")?, 1, WRITTEN * nanos(each), dir).map_err(CommandError::Unfit)?;
+        let run = crate::target::measure(&Default::default(), &plan(&texts[index], "")?, 1, WRITTEN * nanos(each), dir)
+            .map_err(CommandError::Unfit)?;
 
         runs[index].iter_mut().zip(run.cpu_ns).for_each(|(times, time)| times.push(time));
     }

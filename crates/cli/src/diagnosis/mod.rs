@@ -51,8 +51,10 @@ impl Diagnosis {
     /// `None` if no promise was broken and no process crashed.
     pub fn of(played: &mut Played) -> Option<Self> {
         let result = &played.outcome.result;
-        if let Some((check, violation)) = result.violation().filter(|_| result.blames_program()) {
-            // The judge of programs has told the story.
+        if let Some((check, violation)) =
+            result.violation().filter(|_| result.blames_program() || result.usage.real.is_some())
+        {
+            // The judge of programs has told the story, and a run on real brokers cannot be played again.
             return Some(Self {
                 check: check.slug.clone(),
                 failure: violation.clone(),

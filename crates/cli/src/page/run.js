@@ -215,14 +215,14 @@ function runPage() {
     tiles(missed(result.slo)),
     tiles(headline.figures),
     warnings.slice(0, 4), warnings.length > 4 && folded(plural(warnings.length - 4, "more warning"), ...warnings.slice(4)),
-    note([result.plant && `planted bug ${result.plant}`, usage.themes && `themes ${usage.themes.join(", ")}`, conditions.timers && `timeouts ${conditions.timers}`,
+    usage.real ? facts(usage.real.notes) : [note([result.plant && `planted bug ${result.plant}`, usage.themes && `themes ${usage.themes.join(", ")}`, conditions.timers && `timeouts ${conditions.timers}`,
       `hardware ${result.hardware}`, usage.machine && usage.trust].filter(Boolean).join(" · ")),
     folded("What the figures depend on", facts([
       ["hardware", `link ${duration(conditions.link_latency_ns)}, fsync ${duration(conditions.disk_fsync_ns)}, ${usage.machine ?? "CPU no time"}`],
       ["conduct", usage.whose?.sentence],
       ["run", `${duration(result.virtual_ns)} simulated, ${plural(result.events, "event")}`],
       ["build", `simctl ${build.version} (${build.commit})`],
-    ])),
+    ]))],
     command(data.command));
   const [parts, show] = timeline();
   if (failure) {
@@ -246,9 +246,11 @@ function runPage() {
   section("Checks", checks(result));
   if (failure) section("Objectives", expectations(result));
   section("Look closer",
-    ["safety", "slo"].includes(result.verdict) && command(`simctl shrink ${data.token}${data.command_places ?? ""}`),
-    command(`simctl replay ${data.token}${data.failure?.replay ?? ""}`),
-    conditions.timers && command(`simctl why ${data.token} --slowest produce`),
+    !usage.real && [
+      ["safety", "slo"].includes(result.verdict) && command(`simctl shrink ${data.token}${data.command_places ?? ""}`),
+      command(`simctl replay ${data.token}${data.failure?.replay ?? ""}`),
+      conditions.timers && command(`simctl why ${data.token} --slowest produce`),
+    ],
     folded("The scenario as it was run", html("pre", {}, data.resolved)),
     note("Every number of this page is in the JSON and CSV files beside it."));
 }

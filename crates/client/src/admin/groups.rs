@@ -101,7 +101,7 @@ impl Admin {
 
     /// Sends a request to the coordinator of a group, in `newest` or an older version, until it has a response without
     /// a passing error. `code` finds the error in a response.
-    async fn call_coordinator<R: Request>(
+    pub(super) async fn call_coordinator<R: Request>(
         &self,
         group: &str,
         request: &R,

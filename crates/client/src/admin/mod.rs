@@ -1,6 +1,7 @@
 //! Administrative requests, which are repeated until they have a response.
 
 mod groups;
+mod removal;
 mod topics;
 
 use std::collections::BTreeMap;

@@ -19,6 +19,7 @@ impl Recorder {
         self.with(|state| {
             let id = state.history.sends.len() as u64;
             state.pending += 1;
+            state.bytes += u64::from(send.size);
             state.has_acks_0[usize::from(send.load)] |= send.acks == 0;
             state.history.sends.push(Send { id, ..send });
             id
@@ -87,6 +88,11 @@ impl Recorder {
                 ..sum
             })
         })
+    }
+
+    /// The bytes of the values of all sends so far.
+    pub fn bytes_offered(&self) -> u64 {
+        self.with(|state| state.bytes)
     }
 
     /// Looks at the sends so far.

@@ -21,6 +21,8 @@ pub(super) struct RecorderState {
     pub checksums: Vec<Option<u32>>,
     /// Sends without an outcome.
     pub pending: u64,
+    /// The bytes of the values of all sends.
+    pub bytes: u64,
     /// By partition index: the offset after the last acknowledged one.
     pub acked_end: Vec<i64>,
     /// By load and partition index: the next offset to read. Loads of one group share those of the first.

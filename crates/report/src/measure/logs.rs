@@ -109,6 +109,15 @@ impl Logs {
         }
     }
 
+    /// Adds what clients can see of the log with this index: its starts over time, and when its topic was deleted. They
+    /// cannot see when it is compacted, so a compacted log counts as that from its beginning.
+    pub fn add_seen(&mut self, index: usize, starts: &[(u64, Offset)], is_compacted: bool, deleted_ns: Option<u64>) {
+        let log = &mut self.removed[index];
+        starts.iter().for_each(|(at_ns, start)| log.start.raise(*at_ns, *start));
+        log.compacted.raise(0, Offset(if is_compacted { i64::MAX } else { 0 }));
+        log.deleted_ns = deleted_ns;
+    }
+
     /// The index of a send's partition.
     pub(crate) fn place(&self, send: usize) -> Option<u32> {
         *self.places.get(send)?

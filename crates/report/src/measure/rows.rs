@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 use crate::measure::latency::Latency;
 
 /// A phase as it ran.
-#[derive(Clone, PartialEq, Eq, Debug, Serialize)]
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub struct Window {
     pub name: String,
     pub start_ns: u64,
@@ -16,7 +16,7 @@ pub struct Window {
 }
 
 /// A fault as it happened.
-#[derive(Clone, PartialEq, Eq, Debug, Serialize)]
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub struct FaultSpan {
     pub label: String,
     /// The word of the fault: `kill`.

@@ -204,6 +204,10 @@ impl ObjectiveInput<'_> {
         {
             return "class: TCP back-off (a host or a link was silent)".to_owned();
         }
+        let freezes = |fault: &&FaultSpan| ["pause", "hang"].contains(&fault.kind.as_str());
+        if self.faults.iter().filter(freezes).any(|fault| fault.start_ns < to && fault.end_ns > from) {
+            return "class: frozen (a process kept its connections and did not answer)".to_owned();
+        }
         "class: bug (nothing in the configuration explains it)".to_owned()
     }
 

@@ -37,7 +37,7 @@ pub(super) fn ramps(out: &mut String, result: &RunResult) {
         if let Some(limit) = &ramp.limit {
             wrap("  limit    ", &words_of(limit), " ", WIDTH).iter().for_each(|line| push(out, line));
         }
-        if result.usage.machine.is_none() {
+        if result.usage.machine.is_none() && result.usage.real.is_none() {
             push(out, &format!("           {}", result.usage.trust));
         }
         out.push('\n');

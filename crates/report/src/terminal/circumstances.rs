@@ -11,13 +11,13 @@ pub(super) fn conditions(out: &mut String, result: &RunResult, style: Style) {
             push(out, &style.dim(&line));
         }
     };
-    if let Some(whose) = &result.usage.whose {
-        line("conduct", &whose.sentence);
+    if let Some(real) = &result.usage.real {
+        real.notes.iter().for_each(|(name, text)| line(name, text));
+    } else {
+        result.usage.whose.iter().for_each(|whose| line("conduct", &whose.sentence));
+        result.conditions.timeouts().iter().for_each(|timeouts| line("timeouts", timeouts));
+        line("hardware", &result.conditions.hardware(&result.hardware, &result.usage));
     }
-    if let Some(timeouts) = result.conditions.timeouts() {
-        line("timeouts", &timeouts);
-    }
-    line("hardware", &result.conditions.hardware(&result.hardware, &result.usage));
     if !result.usage.themes.is_empty() {
         line("themes", &result.usage.themes.join(", "));
     }

@@ -133,7 +133,7 @@ pub fn closing(result: &RunResult, report: Option<&str>, cost: Option<&Cost>, st
             format!("CPU {:.2}s", cost.cpu_s),
             format!("memory {}", bytes(cost.peak_bytes)),
         ];
-        if cost.cpu_s > 0.0 {
+        if cost.cpu_s > 0.0 && result.usage.real.is_none() {
             words.push(format!("{:.0} simulated s/CPU-s", virtual_s / cost.cpu_s));
             words.push(format!("{} events/CPU-s", format::count((result.events as f64 / cost.cpu_s) as u64)));
             if result.produce_requests > 0 {
@@ -146,7 +146,7 @@ pub fn closing(result: &RunResult, report: Option<&str>, cost: Option<&Cost>, st
             push(&mut out, &style.dim(&line));
         }
     }
-    let word = if result.verdict == Verdict::Pass { "again " } else { "repro " };
+    let word = if result.verdict == Verdict::Pass || result.usage.real.is_some() { "again " } else { "repro " };
     push(&mut out, &format!("{word} {}", result.command()));
     out
 }
@@ -197,7 +197,8 @@ fn timeline(out: &mut String, result: &RunResult, style: Style) {
         })
         .collect();
     if let Some(last) = words.last_mut() {
-        let _ = write!(last, "   {} virtual", seconds(result.virtual_ns));
+        let kind = if result.usage.real.is_some() { "in all" } else { "virtual" };
+        let _ = write!(last, "   {} {kind}", seconds(result.virtual_ns));
     }
     // Colour codes would count as columns, so the text is wrapped before it is painted.
     for line in wrap("  ", &words, " │ ", WIDTH) {

@@ -7,6 +7,7 @@ use std::time::{Duration, Instant, SystemTime};
 use protocol::{Monotonic, Timestamp};
 
 /// The system's monotonic clock, counted from the start of the process.
+#[derive(Clone, Copy)]
 pub(super) struct MonotonicClock(Instant);
 
 impl MonotonicClock {

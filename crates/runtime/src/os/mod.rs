@@ -14,6 +14,7 @@ mod clock;
 mod disk;
 mod lock;
 mod net;
+mod part;
 pub(crate) mod process;
 mod run;
 mod signal;
@@ -21,6 +22,7 @@ pub(crate) mod timer;
 
 pub use lock::{DirLock, LockError};
 pub use net::host_name;
+pub use part::Part;
 pub use process::{Process, TaskPanic};
 pub use run::{descriptors_max, run};
 pub use signal::{StopSignals, ask_to_end};

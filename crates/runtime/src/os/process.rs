@@ -1,6 +1,7 @@
 //! One process on the operating system: its clocks, tasks and entropy, and its access to sockets and disks.
 
 use std::any::Any;
+use std::collections::BTreeMap;
 use std::fmt;
 use std::future::Future;
 use std::hash::{BuildHasher, Hasher, RandomState};
@@ -22,6 +23,7 @@ use super::blocks::Blocks;
 use super::clock::{MonotonicClock, wall};
 use super::disk::OsDisk;
 use super::net;
+use super::part::{Guard, Part};
 use super::timer::Sleep;
 use crate::disk::RawDisk;
 use crate::net::{Address, Connection, RawListener};
@@ -59,6 +61,10 @@ pub struct Process {
     pub(crate) serials: Serials,
     panics: Mutex<Vec<TaskPanic>>,
     on_panic: Mutex<Option<PanicHook>>,
+    /// If this is a part of a process.
+    guard: Option<Guard>,
+    /// Where a connection to an address goes instead.
+    routes: Arc<BTreeMap<Address, Address>>,
 }
 
 impl fmt::Debug for Process {
@@ -85,7 +91,30 @@ impl Process {
             serials: Serials::default(),
             panics: Mutex::new(Vec::new()),
             on_panic: Mutex::new(None),
+            guard: None,
+            routes: Arc::default(),
         })
+    }
+
+    /// A part of this process with the same clock and the same hook for panics. `name` decides its random numbers, and
+    /// its connections to the keys of `routes` go to their values.
+    pub fn part(&self, name: &str, routes: Arc<BTreeMap<Address, Address>>) -> (Arc<Self>, Part) {
+        let (part, guard) = Part::new();
+        let process = Self {
+            root: self.root.clone(),
+            started: self.started,
+            key: ChaCha8Rng::from_rng(&mut self.rng(name)).get_seed(),
+            runtime: self.runtime.clone(),
+            blocks: Arc::clone(&self.blocks),
+            compute: Apart::new(COMPUTE_THREADS),
+            background: Apart::new(BACKGROUND_THREADS),
+            serials: Serials::default(),
+            panics: Mutex::new(Vec::new()),
+            on_panic: Mutex::new(lock(&self.on_panic).clone()),
+            guard: Some(guard),
+            routes,
+        };
+        (Arc::new(process), part)
     }
 
     /// Calls `hook` after each panic of a task, on the thread of that task.
@@ -116,6 +145,10 @@ impl Process {
         future: Pin<Box<dyn Future<Output = ()> + Send>>,
     ) -> TaskHandle {
         let process = Arc::clone(self);
+        let future = match self.guard.clone() {
+            Some(guard) => Box::pin(guard.run(future)),
+            None => future,
+        };
         let task = self.runtime.spawn(async move {
             if let Err(panic) = AssertUnwindSafe(future).catch_unwind().await {
                 process.panicked(TaskPanic { task: name, message: message(panic.as_ref()) });
@@ -126,7 +159,7 @@ impl Process {
     }
 
     pub(crate) async fn connect(&self, to: Address) -> io::Result<Connection> {
-        net::connect(&to, &self.blocks).await
+        net::connect(self.routes.get(&to).unwrap_or(&to), &self.blocks).await
     }
 
     pub(crate) async fn listen(&self, at: Address) -> io::Result<Box<dyn RawListener>> {

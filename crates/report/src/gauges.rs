@@ -5,7 +5,8 @@
 use std::collections::BTreeMap;
 
 use protocol::{LeaderEpoch, NodeId};
-use report::measure::Gauge;
+
+use crate::measure::Gauge;
 
 #[derive(Debug, Default)]
 pub struct Gauges {

@@ -1,0 +1,139 @@
+//! The options that choose a real cluster, and those of `simctl clean`.
+
+use std::fmt;
+use std::path::PathBuf;
+
+use clap::{Args, ValueEnum};
+use protocol::Timestamp;
+use runtime::Address;
+use server::paths::typed;
+
+use super::limits::size;
+use crate::seeds::Shard;
+
+const HEADING: &str = "Real brokers";
+
+/// The value of `--on`.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub enum On {
+    Sim,
+    Local,
+    Kafka(Vec<Address>),
+}
+
+impl On {
+    fn read(text: &str) -> Result<Self, String> {
+        const FORM: &str = "a target is sim, local or kafka:HOST:PORT, like kafka:localhost:9092";
+        let address = |text: &str| {
+            let is_plain = |address: &Address| !address.host.is_empty() && !address.host.contains(['/', '@']);
+            Address::parse(text.trim()).filter(|address| address.port > 0 && is_plain(address))
+        };
+        match (text, text.strip_prefix("kafka:")) {
+            ("sim", _) => Ok(Self::Sim),
+            ("local", _) => Ok(Self::Local),
+            (_, Some(list)) => {
+                list.split(',').map(address).collect::<Option<_>>().map(Self::Kafka).ok_or(FORM.to_owned())
+            }
+            _ => Err(FORM.to_owned()),
+        }
+    }
+
+    /// The `target` of a result.
+    pub const fn word(&self) -> &'static str {
+        match self {
+            Self::Sim => "sim",
+            Self::Local => "local",
+            Self::Kafka(_) => "kafka",
+        }
+    }
+}
+
+impl fmt::Display for On {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let Self::Kafka(list) = self else { return f.write_str(self.word()) };
+        write!(f, "kafka:{}", list.iter().map(Address::to_string).collect::<Vec<_>>().join(","))
+    }
+}
+
+#[derive(Args, Clone, Debug, Default)]
+pub struct TargetArguments {
+    /// Where to run: sim, local (real brokers on this machine), or kafka:HOST:PORT
+    #[arg(long, value_name = "TARGET", value_parser = On::read, help_heading = HEADING)]
+    pub on: Option<On>,
+    /// The commands that begin and end faults on a cluster of `--on kafka:`
+    #[arg(long, value_name = "FILE", value_parser = typed(), requires = "on", help_heading = HEADING)]
+    pub hooks: Option<PathBuf>,
+    /// The most bytes of records that a run writes [default: 1GiB on kafka:]
+    #[arg(long, value_name = "SIZE", value_parser = size, requires = "on", help_heading = HEADING)]
+    pub max_bytes: Option<u64>,
+}
+
+impl TargetArguments {
+    /// The bootstrap servers of a cluster that others run.
+    pub fn foreign(&self) -> Option<&[Address]> {
+        if let Some(On::Kafka(list)) = &self.on { Some(list) } else { None }
+    }
+}
+
+/// Whether the generator makes the loads.
+#[derive(ValueEnum, Debug, Clone, Copy, PartialEq, Eq, Default)]
+pub enum Generator {
+    #[default]
+    Auto,
+    On,
+    Off,
+}
+
+/// What only `simctl run` takes.
+#[derive(Args, Clone, Debug, Default)]
+pub struct RealArguments {
+    #[command(flatten)]
+    pub target: TargetArguments,
+    /// Leave out the faults that the target cannot do
+    #[arg(long, requires = "on", help_heading = HEADING)]
+    pub skip_faults: bool,
+    /// Print what the run would create, write and do; change nothing
+    #[arg(long, requires = "on", help_heading = HEADING)]
+    pub dry_run: bool,
+    /// Count runs of records instead of keeping each: auto (high rates), on or off
+    #[arg(long, value_name = "WORD", requires = "on", hide_possible_values = true, help_heading = HEADING)]
+    pub generator: Option<Generator>,
+    /// Make this share of the load; `simctl report merge` joins the shares
+    #[arg(long, value_name = "K/N", value_parser = Shard::read, requires_all = ["run", "start_at"], help_heading = HEADING)]
+    pub shard: Option<Shard>,
+    /// The name of the run in its prefix, wavetank-ID-; drawn if not given
+    #[arg(long, value_name = "ID", value_parser = run_id, requires = "on", help_heading = HEADING)]
+    pub run: Option<String>,
+    /// When the phases begin: 2027-01-05T09:30:00Z, or seconds since 1970
+    #[arg(long, value_name = "TIME", value_parser = date, requires = "on", help_heading = HEADING)]
+    pub start_at: Option<Timestamp>,
+}
+
+fn run_id(text: &str) -> Result<String, String> {
+    let is_good = (1..=40).contains(&text.len()) && text.chars().all(|it| it.is_ascii_alphanumeric());
+    is_good.then(|| text.to_owned()).ok_or("an id has 1 to 40 letters and digits, like night7".to_owned())
+}
+
+fn date(text: &str) -> Result<Timestamp, String> {
+    let seconds = text.parse::<u32>().ok().map(|seconds| i64::from(seconds) * 1_000);
+    let ms = seconds.or_else(|| Some(chrono::DateTime::parse_from_rfc3339(text).ok()?.timestamp_millis()));
+    ms.map(Timestamp).ok_or("a time is like 2027-01-05T09:30:00Z, or what `date +%s` prints".to_owned())
+}
+
+/// `simctl clean`.
+#[derive(Args, Debug)]
+#[command(after_help = "Examples:
+  simctl clean                   finish what runs on real brokers have left, for example after kill -9
+  simctl clean --dry-run         only list it
+  simctl clean --out elsewhere   for runs with this --out
+
+It ends their faults, and deletes their topics, groups and local data. Runs that go on are left alone.
+The exit code is 6 if something is left.")]
+pub struct CleanArguments {
+    /// The folder for reports that the runs had
+    #[arg(long, value_name = "DIR", default_value = "results/runs", value_parser = typed())]
+    pub out: PathBuf,
+    /// Print what is left; change nothing
+    #[arg(long)]
+    pub dry_run: bool,
+}

@@ -1,0 +1,104 @@
+//! Gives a plan the nodes and settings that a cluster really has, so that bounds and checks follow from those.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use history::counted;
+use history::hosts::is_broker;
+use player::real::Survey;
+use scenario::node::{FAST, number, properties};
+use scenario::{Effective, NodeTerm, Scenario, Severity, Target, Timers, quoted};
+
+/// The properties that topics inherit and checks depend on.
+const INHERITED: &[&str] = &[
+    "min.insync.replicas",
+    "unclean.leader.election.enable",
+    "log.cleanup.policy",
+    "log.retention.bytes",
+    "log.message.timestamp.type",
+];
+
+/// The retention of a run's topics, after which the cluster frees their space even if nobody cleans up.
+const DAY_MS: u64 = 86_400_000;
+
+/// The plan on this cluster, and how the cluster differs from the plan's. `Err` says why it does not fit.
+pub fn adapt(plan: &Scenario, survey: &Survey) -> Result<(Scenario, Vec<String>), String> {
+    let brokers = survey.nodes.iter().filter(|node| is_broker(&node.host)).count();
+    let controllers = survey.nodes.len() - brokers;
+    let mut sets = vec![format!("cluster.brokers={brokers}"), format!("cluster.controllers={controllers}")];
+    let mut differences = Vec::new();
+    for (what, has, wanted) in
+        [("broker", brokers, plan.cluster.brokers), ("separate controller", controllers, plan.cluster.controllers)]
+    {
+        differences.extend((has != wanted as usize).then(|| format!("{}, not {wanted}", counted(has, what))));
+    }
+    let mut plain = plan.clone();
+    plain.cluster.host_config.clear();
+    let own = properties(&plain, "b1");
+    let known = scenario::property_names(false);
+    let names = FAST.iter().map(|(name, _)| *name).chain(INHERITED.iter().copied());
+    let names: BTreeSet<&str> = names.chain(plan.cluster.config.keys().map(String::as_str)).collect();
+    let mut timeouts = 0;
+    for (name, value) in survey.properties.iter().flatten().filter(|(name, _)| names.contains(name.as_str())) {
+        let is_timeout = FAST.iter().any(|(known, _)| known == name);
+        let wanted = own.get(name).cloned().or(is_timeout.then(|| number(&own, name).to_string()));
+        match wanted.filter(|wanted| wanted.trim() != value) {
+            Some(_) if is_timeout && plan.cluster.timers == Timers::Fast && !plan.cluster.config.contains_key(name) => {
+                timeouts += 1
+            }
+            Some(wanted) => differences.push(format!("{name}={value}, not {wanted}")),
+            None => {}
+        }
+        sets.extend(
+            known.contains(&name.as_str()).then(|| format!("cluster.config.{}={}", quoted(name), quoted(value))),
+        );
+    }
+    if timeouts > 0 {
+        sets.push("cluster.timers=kafka".to_owned());
+        differences
+            .push(format!("{timeouts} timeouts are not those of timers = \"fast\", so the clients have Kafka's"));
+    }
+    match &survey.properties {
+        None => {
+            differences.push("it does not show its settings, so bounds and checks assume those of [cluster]".to_owned())
+        }
+        Some(shown) => {
+            let unknown =
+                plan.cluster.config.keys().filter(|name| !shown.contains_key(*name) && !name.starts_with("wavetank."));
+            differences.extend(unknown.map(|name| format!("{name} is not set")));
+        }
+    }
+    differences.extend(plan.cluster.host_config.keys().map(|host| format!("config_{host} is not compared")));
+    plain.cluster.host_config = survey
+        .racks
+        .iter()
+        .map(|(host, rack)| (host.clone(), BTreeMap::from([("broker.rack".to_owned(), rack.clone())])))
+        .collect();
+
+    let mut adapted = scenario::read(&plan.name, plain.resolved().as_bytes(), &sets)
+        .map_err(|rejection| {
+            let errors = rejection.problems.list.iter().filter(|problem| problem.severity == Severity::Error);
+            let titles: Vec<&str> = errors.map(|problem| problem.title.as_str()).collect();
+            format!("the scenario does not fit the cluster ({}): {}", differences.join("; "), titles.join("; "))
+        })?
+        .scenario;
+    if survey.voters.len() != adapted.cluster.controller_hosts().len() && names_voters(plan) {
+        return Err(
+            "`minority` and `majority` need a cluster whose voters are all its brokers, or none of them".to_owned()
+        );
+    }
+    let effective = Effective::of(plan);
+    for (topic, wanted) in adapted.topics.iter_mut().zip(&plan.topics) {
+        let own = effective.limits(wanted, "retention.ms").min().filter(|_| wanted.config.contains_key("retention.ms"));
+        topic.config.insert("retention.ms".to_owned(), own.map_or(DAY_MS, |ms| ms.min(DAY_MS)).to_string());
+    }
+    Ok((adapted, differences))
+}
+
+fn names_voters(plan: &Scenario) -> bool {
+    let is_of_voters = |term: &NodeTerm| matches!(term, NodeTerm::Minority | NodeTerm::Majority);
+    plan.faults.iter().any(|fault| match fault.action.target() {
+        Target::Hosts(terms) => terms.iter().any(|term| is_of_voters(&term.value)),
+        Target::Link(link) => link.value.from.iter().chain(&link.value.to).any(is_of_voters),
+        Target::Nobody => false,
+    })
+}

@@ -1,0 +1,53 @@
+//! The figures of a plan on real brokers, for the commands that compare them with a prediction.
+
+use std::path::Path;
+
+use check::Findings;
+use history::hosts::is_broker;
+use player::local::RealRun;
+use player::real::survey;
+use scenario::Scenario;
+
+use super::order::Order;
+use super::play::{How, play};
+use crate::answers::batch::CommandError;
+use crate::arguments::{RealArguments, TargetArguments};
+
+/// Plays a plan without checks. A local cluster first uses `warm` bytes of memory, and has its data below `out`.
+pub fn measure(target: &TargetArguments, plan: &Scenario, seed: u64, warm: u64, out: &Path) -> Result<RealRun, String> {
+    Ok(figures(target, plan, &How { seed, is_judged: false, warm, start_at: None, out })?.0)
+}
+
+/// Like [`measure`], with the black-box checks.
+pub fn measure_and_judge(
+    target: &TargetArguments,
+    plan: &Scenario,
+    seed: u64,
+    warm: u64,
+    out: &Path,
+) -> Result<(RealRun, Findings), String> {
+    figures(target, plan, &How { seed, is_judged: true, warm, start_at: None, out })
+}
+
+fn figures(target: &TargetArguments, plan: &Scenario, how: &How<'_>) -> Result<(RealRun, Findings), String> {
+    // A prediction has the prices of clients that keep each record.
+    let generator = Some(crate::arguments::Generator::Off);
+    let arguments = RealArguments { target: target.clone(), generator, ..RealArguments::default() };
+    runtime::os::run(".", None, async |env| {
+        let order = Order::new(&env, &arguments, plan).await.map_err(|error| match error {
+            CommandError::Usage(why) | CommandError::Unfit(why) => why,
+            other => format!("{other:?}"),
+        })?;
+        let (finished, cleaned) = play(&env, &order, how).await;
+        cleaned?;
+        RealRun::of(finished?, &order.plan)
+    })
+}
+
+/// The number of brokers of a cluster that others run; `None` for a local one.
+#[expect(dead_code, reason = "for calibrate")]
+pub fn brokers(target: &TargetArguments) -> Result<Option<u32>, String> {
+    let Some(bootstrap) = target.foreign() else { return Ok(None) };
+    let found = runtime::os::run(".", None, async |env| survey(&env, bootstrap).await)?;
+    Ok(Some(found.nodes.iter().filter(|node| is_broker(&node.host)).count() as u32))
+}

@@ -1,0 +1,20 @@
+//! Runs on real brokers: processes of this program (`processes`), or a cluster that others run (`foreign`).
+//!
+//! An `order` decides what will be done, `play` does it under a `manifest`, and `clean` undoes what that lists.
+
+mod adapt;
+mod clean;
+mod foreign;
+mod hooks;
+mod manifest;
+mod measure;
+mod order;
+mod play;
+mod processes;
+mod run;
+
+pub use clean::clean;
+#[expect(unused_imports, reason = "for calibrate")]
+pub use measure::brokers;
+pub use measure::{measure, measure_and_judge};
+pub use run::{is_real, run};

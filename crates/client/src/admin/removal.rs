@@ -1,0 +1,76 @@
+//! Finds groups, and deletes one although it has members.
+
+use std::collections::BTreeSet;
+
+use protocol::messages::leave_group_request::MemberIdentity;
+use protocol::messages::{
+    ConsumerGroupHeartbeatRequest, DeleteGroupsRequest, DeleteGroupsResponse, LeaveGroupRequest, ListGroupsRequest,
+};
+use protocol::{ErrorCode, Str};
+
+use super::{Admin, AdminError, Attempts};
+
+/// The member epoch with which a member of a KIP-848 group leaves for good.
+const LEAVES: i32 = -1;
+
+impl Admin {
+    /// The names of all groups. Every live broker has to answer.
+    pub async fn list_groups(&self) -> Result<BTreeSet<Str>, AdminError> {
+        let mut attempts = Attempts::new(self);
+        loop {
+            let attempt = async {
+                let metadata = self.cluster.refresh(&[]).await.map_err(|error| error.to_string())?;
+                let mut groups = BTreeSet::new();
+                for channel in metadata.brokers.keys().filter_map(|node| self.cluster.channel(*node)) {
+                    let response = channel.send(ListGroupsRequest::default()).await.map_err(|it| it.to_string())?;
+                    if response.error_code != 0 {
+                        return Err(ErrorCode::from_code(response.error_code).to_string());
+                    }
+                    groups.extend(response.groups.iter().map(|group| group.group_id.detached()));
+                }
+                Ok(groups)
+            };
+            match attempts.within(attempt).await? {
+                Ok(groups) => return Ok(groups),
+                Err(why) => attempts.again(why).await?,
+            }
+        }
+    }
+
+    /// Deletes a group with its offsets. Members that have ended without leaving it are removed first.
+    pub async fn remove_group(&self, group: &Str) -> Result<(), AdminError> {
+        let delete = DeleteGroupsRequest { groups_names: vec![group.clone()], ..Default::default() };
+        let code = |response: &DeleteGroupsResponse| response.results.first().map_or(-1, |it| it.error_code);
+        let mut attempts = Attempts::new(self);
+        loop {
+            match self.call_coordinator(group, &delete, i16::MAX, code).await {
+                Ok(_) | Err(AdminError::Code { code: ErrorCode::GroupIdNotFound, .. }) => return Ok(()),
+                Err(AdminError::Code { code: ErrorCode::NonEmptyGroup, .. }) => self.remove_members(group).await,
+                Err(error) => return Err(error),
+            }
+            attempts.again("the group has members".to_owned()).await?;
+        }
+    }
+
+    /// The next attempt to delete the group shows whether this has succeeded.
+    async fn remove_members(&self, group: &Str) {
+        for member in self.describe_consumer_group(group).await.map(|it| it.members).unwrap_or_default() {
+            let (group_id, member_id) = (group.clone(), member.member_id);
+            let leave =
+                ConsumerGroupHeartbeatRequest { group_id, member_id, member_epoch: LEAVES, ..Default::default() };
+            drop(self.call_coordinator(group, &leave, i16::MAX, |response| response.error_code).await);
+        }
+        let members = self.describe_classic_group(group).await.map(|it| it.members).unwrap_or_default().into_iter();
+        let members: Vec<_> = members
+            .map(|it| MemberIdentity {
+                member_id: it.member_id,
+                group_instance_id: it.group_instance_id,
+                ..Default::default()
+            })
+            .collect();
+        if !members.is_empty() {
+            let leave = LeaveGroupRequest { group_id: group.clone(), members, ..Default::default() };
+            drop(self.call_coordinator(group, &leave, i16::MAX, |response| response.error_code).await);
+        }
+    }
+}

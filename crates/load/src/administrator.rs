@@ -1,0 +1,87 @@
+//! The requests with which faults change topics while loads use them.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use client::{Admin, AdminError, NewTopic, OffsetSpec};
+use protocol::{ErrorCode, NodeId, Offset, Str, TopicPartition, Uuid};
+
+use crate::record::Recorder;
+
+/// A request with everything that it needs.
+#[non_exhaustive]
+pub enum TopicRequest {
+    Delete(Uuid),
+    Create(NewTopic),
+    Alter(BTreeMap<String, Option<String>>),
+    DeleteRecords(Vec<i32>, u32),
+    Elect(Vec<i32>),
+    ElectUnclean(Vec<i32>),
+    Reassign(BTreeMap<i32, Vec<NodeId>>),
+    Wait(Duration),
+    Cancel(Vec<i32>),
+    /// To this number of partitions.
+    Grow(i32),
+    Upgrade(i16),
+}
+
+/// Carries out requests one after the other, and repeats each until it succeeds. `Err` says what was refused for
+/// good.
+pub async fn carry_out(
+    admin: &Admin,
+    topic: &Str,
+    requests: Vec<TopicRequest>,
+    recorder: &Recorder,
+) -> Result<(), String> {
+    for request in requests {
+        loop {
+            let result = match &request {
+                TopicRequest::Delete(id) => admin.delete_topic(*id).await,
+                TopicRequest::Create(new) => {
+                    admin.create_topics(std::slice::from_ref(new)).await.remove(topic).map_or(Ok(()), |it| it.map(drop))
+                }
+                TopicRequest::Alter(changes) => admin.alter_topic(topic, changes).await,
+                TopicRequest::DeleteRecords(partitions, leave) => {
+                    delete_records(admin, topic, partitions, i64::from(*leave), recorder).await
+                }
+                TopicRequest::Elect(partitions) => admin.elect_preferred_leaders(topic, partitions.clone()).await,
+                TopicRequest::ElectUnclean(partitions) => admin.elect_unclean_leaders(topic, partitions.clone()).await,
+                TopicRequest::Reassign(replicas) => admin.reassign(topic, replicas).await,
+                TopicRequest::Wait(time) => break admin.cluster().env().sleep(*time).await,
+                TopicRequest::Cancel(partitions) => admin.cancel_reassignments(topic, partitions).await,
+                TopicRequest::Grow(count) => admin.grow_topic(topic, *count).await,
+                TopicRequest::Upgrade(level) => admin.upgrade_feature(topic, *level).await,
+            };
+            match result {
+                Ok(()) | Err(AdminError::Code { code: ErrorCode::TopicAlreadyExists, .. }) => break,
+                Err(AdminError::TimedOut(_)) => {}
+                // All replicas were down.
+                Err(AdminError::Code { code: ErrorCode::InvalidReplicaAssignment, .. }) => {}
+                Err(error) => return Err(error.to_string()),
+            }
+            admin.cluster().env().sleep(AGAIN).await;
+        }
+    }
+    Ok(())
+}
+
+/// Deletes all records of these partitions except the last `leave` ones of each.
+async fn delete_records(
+    admin: &Admin,
+    topic: &Str,
+    partitions: &[i32],
+    leave: i64,
+    recorder: &Recorder,
+) -> Result<(), AdminError> {
+    let latest = |number: &i32| (TopicPartition::new(topic.clone(), *number), OffsetSpec::Latest);
+    let ends = admin.list_offsets(&partitions.iter().map(latest).collect::<Vec<_>>()).await?;
+    let below = ends.into_iter().map(|(partition, end)| (partition, Offset(end.offset.0 - leave)));
+    let below: Vec<(TopicPartition, Offset)> = below.filter(|(_, below)| *below > Offset::ZERO).collect();
+    recorder.deleting(&below);
+    admin.delete_records(&below).await?;
+    recorder.deleted(&below, admin.cluster().env().mono().0);
+    Ok(())
+}
+
+/// The time before a request is repeated.
+const AGAIN: Duration = Duration::from_millis(200);

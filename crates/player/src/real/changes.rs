@@ -1,0 +1,144 @@
+//! Faults that change the run's own topics. The changes of one topic are made one after the other.
+
+use std::collections::BTreeMap;
+use std::sync::{Arc, Mutex};
+use std::time::Duration;
+
+use audit::topics::Topics;
+use client::{Admin, NewTopic};
+use load::administrator::{TopicRequest, carry_out};
+use load::record::Recorder;
+use load::topics::new_topic;
+use protocol::{NodeId, Str};
+use runtime::lock;
+use scenario::{Topic, TopicOrder};
+
+/// A change, or with `is_undone` its reverse.
+pub(super) struct Change {
+    /// The index of its fault.
+    pub index: usize,
+    /// The name on the cluster.
+    pub name: Str,
+    /// The topic, if the scenario has it.
+    pub topic: Option<Topic>,
+    pub order: TopicOrder,
+    pub is_unclean: bool,
+    pub is_undone: bool,
+}
+
+#[derive(Default)]
+struct State {
+    /// The first one of each topic is being made.
+    queues: BTreeMap<Str, Vec<Arc<Change>>>,
+    /// The faults whose changes are made or refused.
+    finished: Vec<(usize, Result<(), String>)>,
+}
+
+#[derive(Clone)]
+pub(super) struct Changes {
+    admin: Arc<Admin>,
+    recorder: Recorder,
+    ids: Topics,
+    state: Arc<Mutex<State>>,
+}
+
+impl Changes {
+    pub fn new(admin: Arc<Admin>, recorder: Recorder, ids: Topics) -> Self {
+        Self { admin, recorder, ids, state: Arc::default() }
+    }
+
+    pub fn order(&self, change: Change) {
+        let name = change.name.clone();
+        let mut state = lock(&self.state);
+        let queue = state.queues.entry(name.clone()).or_default();
+        queue.push(Arc::new(change));
+        if queue.len() == 1 {
+            self.admin.cluster().env().spawn_detached("administrator", self.clone().work_on(name));
+        }
+    }
+
+    pub fn are_busy(&self) -> bool {
+        lock(&self.state).queues.values().any(|queue| !queue.is_empty())
+    }
+
+    pub fn take_finished(&self) -> Vec<(usize, Result<(), String>)> {
+        std::mem::take(&mut lock(&self.state).finished)
+    }
+
+    async fn work_on(self, name: Str) {
+        let mut next = lock(&self.state).queues[&name].first().cloned();
+        while let Some(change) = next {
+            let result = self.make(&change).await;
+            let mut state = lock(&self.state);
+            state.finished.extend((!change.is_undone || result.is_err()).then_some((change.index, result)));
+            let queue = state.queues.get_mut(&name).expect("it has this change");
+            queue.remove(0);
+            next = queue.first().cloned();
+        }
+    }
+
+    async fn make(&self, change: &Change) -> Result<(), String> {
+        let Change { name, topic, is_undone, .. } = change;
+        let metadata = self.admin.metadata(std::slice::from_ref(name)).await.map_err(|error| error.to_string())?;
+        let known = metadata.topics.get(name).filter(|known| known.error.is_ok());
+        let present = || known.ok_or("there is no such topic now");
+        let numbers = || present().map(|known| known.partitions.keys().copied().collect::<Vec<i32>>());
+        let delete = || {
+            self.recorder.forget(name, self.admin.cluster().env().mono().0);
+            known.map(|known| TopicRequest::Delete(known.id))
+        };
+        let create = || topic.as_ref().map(|topic| TopicRequest::Create(new_topic(topic)));
+        let brokers: Vec<NodeId> = metadata.brokers.keys().copied().collect();
+        let reassign = |count: Option<u32>| {
+            let partitions =
+                present()?.partitions.iter().map(|(number, it)| (*number, elsewhere(&it.replicas, &brokers, count)));
+            Ok::<_, &str>(TopicRequest::Reassign(partitions.collect()))
+        };
+        let requests = match change.order.clone() {
+            TopicOrder::Create { .. } if *is_undone => Vec::from_iter(delete()),
+            TopicOrder::Create { partitions, replicas } => {
+                let new = NewTopic::new(name.clone(), partitions.cast_signed(), replicas as i16);
+                vec![TopicRequest::Create(new)]
+            }
+            TopicOrder::Delete if *is_undone => Vec::from_iter(create()),
+            TopicOrder::Delete => Vec::from_iter(delete()),
+            TopicOrder::Recreate => delete().into_iter().chain(create()).collect(),
+            TopicOrder::AlterConfig(config) => {
+                let own = |key: &String| topic.as_ref().and_then(|topic| topic.config.get(key).cloned());
+                let values = config
+                    .into_iter()
+                    .map(|(key, value)| (key.clone(), if *is_undone { own(&key) } else { Some(value) }));
+                vec![TopicRequest::Alter(values.collect())]
+            }
+            TopicOrder::DeleteRecords { leave } => vec![TopicRequest::DeleteRecords(numbers()?, leave)],
+            TopicOrder::ElectLeaders if change.is_unclean => vec![TopicRequest::ElectUnclean(numbers()?)],
+            TopicOrder::ElectLeaders => vec![TopicRequest::Elect(numbers()?)],
+            TopicOrder::Reassign => vec![reassign(None)?],
+            TopicOrder::ReassignWith { replicas, cancel_after: None } => vec![reassign(replicas)?],
+            TopicOrder::ReassignWith { replicas, cancel_after: Some(after) } => {
+                vec![
+                    reassign(replicas)?,
+                    TopicRequest::Wait(Duration::from_nanos(after)),
+                    TopicRequest::Cancel(numbers()?),
+                ]
+            }
+            TopicOrder::AddPartitions(more) => vec![TopicRequest::Grow(numbers()?.len() as i32 + more.cast_signed())],
+        };
+        let creates = requests.iter().any(|request| matches!(request, TopicRequest::Create(_)));
+        carry_out(&self.admin, name, requests, &self.recorder).await?;
+        if creates {
+            // The history numbers the topics of a name in the order in which their ids become known.
+            let led =
+                self.admin.wait_for_leaders(std::slice::from_ref(name)).await.map_err(|error| error.to_string())?;
+            self.ids.checker_name(name, led.topics[name].id);
+        }
+        Ok(())
+    }
+}
+
+/// Replicas for a partition, with a new one at the front if a broker has none.
+fn elsewhere(replicas: &[NodeId], brokers: &[NodeId], count: Option<u32>) -> Vec<NodeId> {
+    let mut others = brokers.iter().filter(|broker| !replicas.contains(broker));
+    let all = others.next().into_iter().chain(replicas.iter().rev()).chain(others);
+    all.copied().take(count.map_or(replicas.len(), |count| count as usize)).collect()
+}

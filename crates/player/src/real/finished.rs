@@ -1,0 +1,188 @@
+//! What a run on a real cluster leaves, and its result.
+
+use std::collections::BTreeMap;
+use std::ops::Range;
+
+use audit::event::Stamped;
+use check::{CHECKS, Findings, Judgement};
+use history::{History, Run, SendOutcome, Setup};
+use protocol::{Offset, TopicPartition};
+use report::conclusion::{self, Course};
+use report::measure::{FaultSpan, Logs, RampRow, Window};
+use report::{CheckOutcome, CheckRow, RunResult, WorkRow, check_rows};
+use runtime::lock;
+use scenario::{Scenario, Sides};
+
+use super::seen::{Seen, VISIBLE_GOALS};
+use super::target::Real;
+
+/// What is known of the records of a run.
+pub(super) enum Records {
+    Each {
+        run: Box<Run<'static>>,
+        /// The sends without an outcome.
+        pending: u64,
+        /// Whether the run came to its end, with the read-back.
+        is_read: bool,
+    },
+}
+
+pub struct Finished {
+    records: Records,
+    windows: Vec<Window>,
+    faults: Vec<FaultSpan>,
+    sides: Vec<Option<Sides>>,
+    controller_lost: Vec<bool>,
+    misses: Vec<String>,
+    ramps: Vec<RampRow>,
+    seen: Seen,
+    /// By partition of the history: since when its topic is deleted.
+    deleted_ns: Vec<Option<u64>>,
+    work_stopped_ns: Option<u64>,
+    loads_ended_ns: u64,
+    ended_ns: u64,
+    cpu_ns: [u64; 2],
+}
+
+/// What a result does not have.
+#[derive(Default)]
+#[non_exhaustive]
+pub struct Evidence {
+    /// What clients saw of the cluster.
+    pub milestones: Vec<Stamped>,
+    /// What the black-box checks have read, with what they found.
+    pub judged: Option<(Run<'static>, Findings)>,
+    /// The CPU time of all nodes and of the clients in the measured phases.
+    pub cpu_ns: [u64; 2],
+    /// Why the run is not what its plan says.
+    pub misses: Vec<String>,
+}
+
+impl Finished {
+    pub(super) fn of(mut target: Real<'_>, records: Records) -> Self {
+        let ended_ns = target.env.mono().0;
+        Self {
+            records,
+            ramps: target.timeline.take_ramps(),
+            windows: target.timeline.windows,
+            faults: target.timeline.faults,
+            sides: target.timeline.sides,
+            controller_lost: target.acting.controller_lost,
+            misses: target.timeline.misses,
+            seen: std::mem::take(&mut lock(&target.seen)),
+            deleted_ns: target.recorder.deleted_ns(),
+            work_stopped_ns: target.recorder.work_stopped_ns(),
+            loads_ended_ns: target.recorder.ended_ns().unwrap_or(ended_ns),
+            ended_ns,
+            cpu_ns: target.acting.cpu_ns,
+        }
+    }
+
+    /// Judges and measures the run, and writes both into a result.
+    pub fn conclude(mut self, plan: &Scenario, result: &mut RunResult) -> Evidence {
+        let Records::Each { mut run, pending, is_read } = self.records;
+        self.seen.add_rebalances(&run.history);
+        let origin_ns = self.windows[0].end_ns;
+        let goals = plan.expect.reach.iter().filter(|goal| VISIBLE_GOALS.contains(&goal.kind));
+        result.reached = goals.map(|goal| self.seen.reached(goal, origin_ns)).collect();
+        result.usage.happened = self.seen.counts(origin_ns, self.loads_ended_ns);
+        result.virtual_ns = self.ended_ns;
+        for (of, cpu_ns) in ["nodes", "clients"].into_iter().zip(self.cpu_ns).filter(|(_, cpu_ns)| *cpu_ns > 0) {
+            let mut row = WorkRow::default();
+            (row.of, row.kind, row.cpu_ns) = (of, "all", cpu_ns);
+            result.usage.work.push(row);
+        }
+
+        let findings = if is_read { check::judge(&run) } else { Findings::default() };
+        let mut misses = self.misses.clone();
+        misses.extend(load::refusals::find(&run.history));
+        add_checks(result, plan, &findings, &self.seen.milestones, &mut misses);
+        let mut logs = logs(&run, &self.seen.starts, &self.deleted_ns);
+        logs.work_stopped_ns = self.work_stopped_ns;
+        let mut history: History = run.history.to_mut().clone();
+        history.name();
+        let records = conclusion::Records {
+            history: &history,
+            read_back: &run.read_back,
+            logs: &logs,
+            pending,
+            // Clients do not see every reason for which a consumer passes a record.
+            is_sound: false,
+            ramps: self.ramps,
+            recoveries: Vec::new(),
+        };
+        // Without the leader of the quorum nothing can be said about the voters.
+        let nodes = if self.seen.controller.is_some() { run.setup.nodes.clone() } else { Vec::new() };
+        let course = Course {
+            scenario: plan,
+            setup: &Setup { nodes, ..run.setup.clone() },
+            windows: &self.windows,
+            faults: &self.faults,
+            sides: &self.sides,
+            controller_lost: &self.controller_lost,
+            active_controllers: &self.seen.active_controllers,
+            elections: &self.seen.elections,
+            candidacies: &[],
+            milestones: &self.seen.milestones,
+            gauges: self.seen.gauges.over_time(),
+            end_ns: self.loads_ended_ns,
+        };
+        course.conclude(result, records, misses);
+        let judged = Some((*run, findings));
+        Evidence { milestones: self.seen.milestones, judged, cpu_ns: self.cpu_ns, misses: self.misses }
+    }
+}
+
+fn logs(run: &Run<'_>, starts: &BTreeMap<TopicPartition, Vec<(u64, Offset)>>, deleted_ns: &[Option<u64>]) -> Logs {
+    let mut logs = Logs::of(&run.history, &run.read_back);
+    for (index, (partition, deleted_ns)) in run.history.partitions.iter().zip(deleted_ns).enumerate() {
+        let starts = starts.get(partition).map_or(&[][..], Vec::as_slice);
+        logs.add_seen(index, starts, run.setup.compacted(partition).is_some(), *deleted_ns);
+    }
+    logs
+}
+
+/// Gives a result the row of each check that concerns its plan. What they could not judge goes into `misses`.
+fn add_checks(
+    result: &mut RunResult,
+    plan: &Scenario,
+    findings: &Findings,
+    events: &[Stamped],
+    misses: &mut Vec<String>,
+) {
+    let safety = &plan.expect.safety;
+    let is_named = |slug: &str| safety.iter().any(|wanted| wanted == slug);
+    let concerns = |id: &str| {
+        (plan.groups().next().is_some() || !id.starts_with("C-GRP-"))
+            && (plan.transacting().next().is_some() || !check::transactions::is_of_transactions(id))
+    };
+    let mut found = findings.checks.clone();
+    found.retain(|it| concerns(it.id) || is_named(it.slug) || matches!(it.judgement, Judgement::Violated(_)));
+    result.checks = check_rows(found, events, safety, &result.allowed);
+    for check in CHECKS.iter().filter(|check| findings.checks.iter().all(|it| it.id != check.id)) {
+        if concerns(check.id) || is_named(check.slug) {
+            let outcome =
+                CheckOutcome::NotJudged { why: "what the clients of this run saw does not decide it".to_owned() };
+            result.checks.push(CheckRow { id: check.id.to_owned(), slug: check.slug.to_owned(), outcome });
+        }
+    }
+    result.usage.excused =
+        findings.excused.iter().filter(|(slug, ..)| report::is_wanted(safety, slug)).copied().collect();
+    misses.extend(findings.unread.first().map(|partition| format!("{partition} could not be read back")));
+}
+
+/// The times without any acknowledgement in which a record that was sent waited for one.
+pub(crate) fn gaps(history: &History) -> Vec<Range<u64>> {
+    let acknowledged = history.sends.iter().filter(|send| matches!(send.outcome, SendOutcome::Ok(_)));
+    let mut times: Vec<(u64, u64)> = acknowledged.map(|send| (send.done_ns, send.sent_ns)).collect();
+    times.sort_unstable();
+    let mut first_sent_ns = u64::MAX;
+    let mut gaps = Vec::new();
+    for pair in times.windows(2).rev() {
+        first_sent_ns = first_sent_ns.min(pair[1].1);
+        gaps.push(first_sent_ns.max(pair[0].0)..pair[1].0);
+    }
+    gaps.retain(|gap| !gap.is_empty());
+    gaps.reverse();
+    gaps
+}

@@ -1,0 +1,189 @@
+//! The names that a run uses on its cluster, and the share of a scenario that one of several shards plays.
+
+use std::collections::BTreeMap;
+
+use history::Run;
+use protocol::{Str, TopicPartition};
+use scenario::{PhaseRate, RateSource, Rise, Scenario, Work};
+
+/// Translates between the names of a scenario and those on the cluster.
+///
+/// Each shard has topics of its own, so that none waits for another, and none deletes what another still reads. Shard
+/// K of N has the partitions K - 1, K - 1 + N, … of the scenario.
+#[derive(Clone, Debug)]
+pub struct Names {
+    prefix: String,
+    /// Counted from 0.
+    shard: i32,
+    shards: i32,
+}
+
+impl Default for Names {
+    fn default() -> Self {
+        Self::new(String::new(), 1, 1)
+    }
+}
+
+impl Names {
+    /// `shard` is from 1 to `shards`.
+    pub const fn new(prefix: String, shard: u16, shards: u16) -> Self {
+        Self { prefix, shard: shard as i32 - 1, shards: shards as i32 }
+    }
+
+    pub fn prefix(&self) -> &str {
+        &self.prefix
+    }
+
+    pub(crate) const fn is_shard(&self) -> bool {
+        self.shards > 1
+    }
+
+    pub fn real(&self, name: &str) -> String {
+        format!("{}{name}", self.prefix)
+    }
+
+    pub(crate) fn shown<'a>(&self, name: &'a str) -> &'a str {
+        name.strip_prefix(&self.prefix).unwrap_or(name)
+    }
+
+    pub(crate) fn shown_partition(&self, real: &TopicPartition) -> TopicPartition {
+        TopicPartition::new(self.shown(&real.topic), real.partition * self.shards + self.shard)
+    }
+
+    /// This shard's part of a plan. Only the first one has the faults. `Err` says what cannot be shared.
+    pub fn share(&self, plan: &Scenario) -> Result<Scenario, String> {
+        let mut part = plan.clone();
+        if !self.is_shard() {
+            return Ok(part);
+        }
+        let (shard, shards) = (self.shard.unsigned_abs(), self.shards.unsigned_abs());
+        let rate = |rate: &mut u64| *rate = rate.div_ceil(shards.into());
+        for topic in &mut part.topics {
+            if !topic.partitions.is_multiple_of(shards) {
+                let (name, partitions) = (&topic.name.value, topic.partitions);
+                return Err(format!("{shards} shards cannot share the {partitions} partitions of {name} evenly"));
+            }
+            topic.partitions /= shards;
+        }
+        for load in &mut part.loads {
+            load.clients = load.clients.div_ceil(shards);
+            if let Work::Produce(produce) = &mut load.work {
+                rate(&mut produce.pace.rate);
+            }
+            if let RateSource::Steps(steps) = &mut load.habits.shape.rate {
+                steps.iter_mut().for_each(|step| rate(&mut step.rate));
+            }
+        }
+        for phase in &mut part.phases {
+            let own = phase.pacing.rate.as_mut().map(|rate| &mut rate.value);
+            if phase.until_no_lag || phase.pacing.stops_when_saturated || matches!(own, Some(PhaseRate::OfCapacity(_)))
+            {
+                let name = &phase.name.value;
+                return Err(format!("shards need phases of fixed lengths and rates, and {name} depends on the run"));
+            }
+            match own {
+                Some(PhaseRate::Fixed(fixed)) => rate(fixed),
+                Some(PhaseRate::Ramp(ramp)) => {
+                    [&mut ramp.from, &mut ramp.to].into_iter().for_each(rate);
+                    if let Rise::Rate(more) = &mut ramp.step {
+                        rate(more);
+                    }
+                }
+                _ => {}
+            }
+        }
+        part.expect.slo.clear();
+        if shard > 0 {
+            part.faults.clear();
+            part.expect.reach.clear();
+        }
+        Ok(part)
+    }
+
+    /// The plan with the names on the cluster. Those of clients and transactions follow from the names of the loads.
+    pub(crate) fn real_plan(&self, plan: &Scenario) -> Scenario {
+        let mut real = plan.clone();
+        let rename = |name: &mut String| name.insert_str(0, &self.prefix);
+        real.topics.iter_mut().for_each(|topic| rename(&mut topic.name.value));
+        for load in &mut real.loads {
+            rename(&mut load.name.value);
+            load.habits.copies_to.iter_mut().for_each(|topic| rename(&mut topic.value));
+            match &mut load.work {
+                Work::Produce(produce) => rename(&mut produce.topic.value),
+                Work::Consume { topic, group } => {
+                    rename(&mut topic.value);
+                    group.iter_mut().for_each(|group| rename(&mut group.name));
+                }
+                Work::Echo { .. } => {}
+            }
+        }
+        real
+    }
+
+    /// Gives what clients have seen the names of the scenario.
+    pub(crate) fn show(&self, run: &mut Run<'_>) {
+        // The sends of a topic share its name.
+        let mut known: BTreeMap<Str, Str> = BTreeMap::new();
+        let mut short = |name: &mut Str| {
+            *name = known.entry(name.clone()).or_insert_with(|| self.shown(name).into()).clone();
+        };
+        let text = |name: &mut String| *name = self.shown(name).to_owned();
+        let history = run.history.to_mut();
+        history.partitions.iter_mut().for_each(|partition| short(&mut partition.topic));
+        history.sends.iter_mut().for_each(|send| short(&mut send.partition.topic));
+        history.deletions.iter_mut().for_each(|deletion| short(&mut deletion.partition.topic));
+        for load in &mut history.loads {
+            [&mut load.name, &mut load.topic].into_iter().for_each(text);
+            load.group.iter_mut().for_each(|group| text(&mut group.name));
+        }
+        for transaction in &mut history.transactions {
+            short(&mut transaction.id);
+            for bookmark in &mut transaction.bookmark.iter_mut() {
+                short(&mut bookmark.group);
+                short(&mut bookmark.partition.topic);
+            }
+        }
+        let back = run.read_back.to_mut();
+        [&mut back.partitions, &mut back.committed].into_iter().for_each(|view| self.show_keys(view));
+        for group in &mut run.groups {
+            text(&mut group.name);
+            group.offsets.iter_mut().for_each(|offsets| self.show_keys(offsets));
+        }
+    }
+
+    fn show_keys<V>(&self, map: &mut BTreeMap<TopicPartition, V>) {
+        *map = std::mem::take(map).into_iter().map(|(key, value)| (self.shown_partition(&key), value)).collect();
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const PLAN: &str = r#"schema = 2
+name = "shared"
+about = "Six partitions."
+cluster.brokers = 3
+topics.t = { partitions = 6, replicas = 3 }
+load.w = { produce = "t", rate = "900/s", clients = 4 }
+timeline.phases = [{ name = "work", for = "20s" }]
+timeline.faults = [{ at = "work", kill = "b1", restart_after = "1s" }]
+expect = {}"#;
+
+    #[test]
+    fn shards_have_each_partition_once_and_together_the_whole_rate() {
+        let plan = scenario::good(PLAN);
+        let (mut partitions, mut rate, mut faults) = (Vec::new(), 0, 0);
+        for names in (1..=3).map(|shard| Names::new(format!("p{shard}-"), shard, 3)) {
+            let part = names.real_plan(&names.share(&plan).unwrap());
+            partitions.extend(scenario::setup::setup(&part).partitions().map(|it| names.shown_partition(&it)));
+            let Work::Produce(produce) = &part.loads[0].work else { panic!("it produces") };
+            rate += produce.pace.rate;
+            faults += part.faults.len();
+        }
+        partitions.sort();
+        assert_eq!(partitions, (0..6).map(|number| TopicPartition::new("t", number)).collect::<Vec<_>>());
+        assert_eq!((rate, faults), (900_000, 1));
+        assert!(Names::new(String::new(), 1, 4).share(&plan).unwrap_err().contains("6 partitions"));
+    }
+}

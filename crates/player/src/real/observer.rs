@@ -1,0 +1,160 @@
+//! Asks a cluster again and again for its leaders, its controller, its coordinators and the starts of its logs.
+
+use std::sync::{Arc, Mutex};
+use std::time::Duration;
+
+use audit::topics::Topics;
+use client::{Admin, ClientConfig, OffsetSpec};
+use history::hosts::node_id;
+use history::topics::name_of;
+use protocol::messages::describe_quorum_request::{PartitionData, TopicData};
+use protocol::messages::metadata_request::MetadataRequestTopic;
+use protocol::messages::{DescribeQuorumRequest, FindCoordinatorRequest, MetadataRequest};
+use protocol::topics::METADATA_TOPIC;
+use protocol::{LeaderEpoch, NodeId, Request, Str, TopicPartition};
+use report::gauges::PartitionState;
+use runtime::{Env, lock};
+
+use super::machines::Node;
+use super::names::Names;
+use super::seen::Seen;
+
+/// How long a broker may take for a response before another one is asked.
+const TIMEOUT: Duration = Duration::from_millis(700);
+
+pub(super) struct Observer {
+    pub admin: Admin,
+    pub nodes: Vec<Node>,
+    pub names: Names,
+    /// The names on the cluster.
+    pub topics: Vec<Str>,
+    pub groups: Vec<Str>,
+    /// The partitions whose log start may rise.
+    pub shrinking: Vec<TopicPartition>,
+    pub ids: Topics,
+    /// The time between two requests of a kind.
+    pub pause: Duration,
+    pub seen: Arc<Mutex<Seen>>,
+}
+
+/// The request for the leader and the voters of the quorum.
+pub(super) fn quorum_request() -> DescribeQuorumRequest {
+    let partitions = vec![PartitionData::default()];
+    let topics = vec![TopicData { topic_name: METADATA_TOPIC.into(), partitions, ..Default::default() }];
+    DescribeQuorumRequest { topics, ..Default::default() }
+}
+
+/// The settings of a client that gives up on a broker soon.
+pub(super) fn impatient(config: ClientConfig) -> ClientConfig {
+    ClientConfig {
+        request_timeout: TIMEOUT,
+        connection_setup_timeout: TIMEOUT,
+        default_api_timeout: 2 * TIMEOUT,
+        ..config
+    }
+}
+
+impl Observer {
+    /// Observes until the tasks of its process end. The kinds of requests do not wait for each other.
+    pub fn start(self) {
+        let this = Arc::new(self);
+        let env = this.env().clone();
+        let [partitions, roles, starts] = [(); 3].map(|()| Arc::clone(&this));
+        env.spawn_detached("observing partitions", async move { partitions.follow_partitions().await });
+        env.spawn_detached("observing roles", async move { roles.follow_roles().await });
+        env.spawn_detached("observing log starts", async move { starts.follow_starts().await });
+    }
+
+    fn env(&self) -> &Env {
+        self.admin.cluster().env()
+    }
+
+    /// The id that a node has in the scenario.
+    fn shown(&self, id: i32) -> NodeId {
+        self.nodes.iter().find(|node| node.id.0 == id).map_or(NodeId::NONE, |node| node_id(&node.host))
+    }
+
+    /// Asks the first broker that answers, those without a fault first. Staying with one keeps the view from going back.
+    async fn ask<R: Request + Clone>(&self, request: &R) -> Option<R::Response> {
+        let mut nodes: Vec<&Node> = self.nodes.iter().collect();
+        nodes.sort_by_cached_key(|node| lock(&self.seen).suspects.contains(&node.host));
+        for channel in nodes.iter().filter_map(|node| self.admin.cluster().channel(node.id)) {
+            if let Ok(response) = channel.send(request.clone()).await {
+                return Some(response);
+            }
+        }
+        drop(self.admin.cluster().refresh(&[]).await);
+        None
+    }
+
+    async fn follow_partitions(&self) {
+        let topic = |name: &Str| MetadataRequestTopic { name: Some(name.clone()), ..Default::default() };
+        let topics = Some(self.topics.iter().map(topic).collect());
+        let request = MetadataRequest { topics, allow_auto_topic_creation: false, ..Default::default() };
+        let nodes = |ids: &[NodeId]| ids.iter().map(|id| self.shown(id.0)).collect();
+        let mut known = client::Metadata::default();
+        loop {
+            let asked_ns = self.env().mono().0;
+            if let Some(response) = self.ask(&request).await {
+                known = known.updated(&response);
+                let now = self.env().mono().0;
+                let seen = &mut *lock(&self.seen);
+                seen.asked_ns = asked_ns;
+                seen.set_brokers(now, known.brokers.keys().map(|id| self.shown(id.0)).collect());
+                for (name, topic) in &known.topics {
+                    for (number, it) in &topic.partitions {
+                        let state = PartitionState {
+                            leader: self.shown(it.leader.0),
+                            leader_epoch: it.leader_epoch,
+                            partition_epoch: 0,
+                            isr: nodes(&it.isr),
+                            replicas: nodes(&it.replicas),
+                        };
+                        let partition = self.names.shown_partition(&TopicPartition::new(name.clone(), *number));
+                        seen.set_partition(now, partition, topic.id, state);
+                    }
+                }
+            }
+            self.env().sleep(self.pause).await;
+        }
+    }
+
+    async fn follow_roles(&self) {
+        let coordinators = FindCoordinatorRequest { coordinator_keys: self.groups.clone(), ..Default::default() };
+        loop {
+            let quorum = self.ask(&quorum_request()).await;
+            let partitions = quorum.iter().flat_map(|it| &it.topics).flat_map(|topic| &topic.partitions);
+            for it in partitions.filter(|it| it.error_code == 0 && !self.shown(it.leader_id).is_none()) {
+                let (leader, epoch) = (self.shown(it.leader_id), LeaderEpoch(it.leader_epoch));
+                lock(&self.seen).set_controller(self.env().mono().0, leader, epoch);
+            }
+            let found = if self.groups.is_empty() { None } else { self.ask(&coordinators).await };
+            for it in found.iter().flat_map(|it| &it.coordinators).filter(|it| it.error_code == 0) {
+                lock(&self.seen).coordinators.insert(self.names.shown(&it.key).to_owned(), self.shown(it.node_id));
+            }
+            self.env().sleep(self.pause).await;
+        }
+    }
+
+    async fn follow_starts(&self) {
+        let asked: Vec<_> = self.shrinking.iter().map(|it| (it.clone(), OffsetSpec::Earliest)).collect();
+        let mut before_ns = 0;
+        while !asked.is_empty() {
+            let asked_ns = self.env().mono().0;
+            if let Ok(starts) = self.admin.list_offsets(&asked).await {
+                let metadata = self.admin.cluster().metadata();
+                for (mut partition, start) in starts {
+                    let id = metadata.topics.get(name_of(&partition.topic)).map(|topic| topic.id).unwrap_or_default();
+                    partition.topic = self.ids.checker_name(&partition.topic, id);
+                    let mut seen = lock(&self.seen);
+                    let known = seen.starts.entry(self.names.shown_partition(&partition)).or_default();
+                    if known.last().is_none_or(|(_, last)| *last < start.offset) {
+                        known.push((before_ns, start.offset));
+                    }
+                }
+                before_ns = asked_ns;
+            }
+            self.env().sleep(self.pause).await;
+        }
+    }
+}

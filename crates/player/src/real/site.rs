@@ -1,0 +1,39 @@
+//! Where and how a plan is played.
+
+use std::collections::BTreeMap;
+
+use protocol::Timestamp;
+use runtime::Address;
+
+use super::machines::Node;
+use super::means::Abilities;
+use super::names::Names;
+use super::proxy::Proxy;
+
+/// A real cluster, as a run needs to know it.
+#[derive(Default)]
+#[non_exhaustive]
+pub struct Site {
+    /// One for each host of the plan's cluster. The brokers of different racks alternate.
+    pub nodes: Vec<Node>,
+    pub names: Names,
+    pub abilities: Abilities,
+    /// It is there if a fault needs it.
+    pub proxy: Option<Proxy>,
+    /// The address of the proxy for each address of a broker, unless the brokers name the proxy themselves.
+    pub routes: BTreeMap<Address, Address>,
+    /// Whether the generator makes the loads.
+    pub is_generated: bool,
+    /// The phases end when the loads have offered so many bytes.
+    pub max_bytes: Option<u64>,
+    /// Whether the user wants the run to end.
+    pub is_interrupted: Option<fn() -> bool>,
+    /// When the phases begin, if not at once.
+    pub start_at: Option<Timestamp>,
+}
+
+impl Site {
+    pub(super) fn bootstrap(&self) -> Vec<Address> {
+        self.nodes.iter().filter_map(|node| node.address.clone()).collect()
+    }
+}

@@ -1,0 +1,317 @@
+//! A run on a real cluster, stage by stage: form, play, heal, read back.
+
+use std::collections::BTreeSet;
+use std::sync::{Arc, Mutex};
+use std::time::Duration;
+
+use audit::topics::Topics;
+use client::{Admin, NewTopic};
+use history::{ReadBack, Recovery, Run};
+use load::config::config;
+use load::producer::RunningProducers;
+use load::record::Recorder;
+use load::start::{Loads, load_infos};
+use load::topics::{create, new_topic};
+use protocol::{NodeId, Str, TopicPartition};
+use report::measure::Window;
+use runtime::{Env, Observation, lock};
+use scenario::setup::setup;
+use scenario::timers::{self, SECOND, nanos};
+use scenario::{Action, Scenario, TopicOrder};
+
+use super::changes::Changes;
+use super::clients::Clients;
+use super::finished::{Finished, Records};
+use super::machines::Machines;
+use super::observer::{Observer, impatient};
+use super::seen::Seen;
+use super::site::Site;
+use super::target::{Acting, Halt, Real};
+use crate::faults::{self, TICK};
+use crate::phases;
+use crate::target::Target;
+use crate::timeline::Timeline;
+
+/// How long the cluster may take to form, a node to start, and the topics to be read back.
+const TIMEOUT: Duration = Duration::from_secs(60);
+
+/// The history has room for so many records from its beginning.
+const RECORDS: usize = 1 << 23;
+
+/// The time between two requests of the observer: in a run with faults or with logs that shrink, and in others.
+const LOOK: [Duration; 2] = [Duration::from_millis(100), Duration::from_secs(1)];
+
+/// Creates the topics of a plan and plays it. With `is_judged` it then heals everything and reads every partition. The
+/// plan has only faults that the site can do. `Err` says why there is no result.
+pub async fn play(
+    env: &Env,
+    plan: &Scenario,
+    seed: u64,
+    site: &Site,
+    machines: &mut dyn Machines,
+    is_judged: bool,
+) -> Result<Finished, String> {
+    let real = &site.names.real_plan(plan);
+    let ids = Topics::default();
+    let recorder = Recorder::new(load_infos(real), setup(real).partitions().collect(), Some(Box::new(ids.clone())));
+    let admin = Arc::new(Admin::new(env, config(real, &site.names.real("admin"), site.bootstrap())));
+    let offered = recorder.clone();
+    let mut target = Real {
+        env,
+        plan,
+        real,
+        seed,
+        site,
+        machines,
+        timeline: Timeline::new(plan, recorder.clone()),
+        clients: Clients::new(env, real, site.routes.clone()),
+        changes: Changes::new(Arc::clone(&admin), recorder.clone(), ids.clone()),
+        seen: Arc::new(Mutex::new(Seen::default())),
+        offered: Box::new(move || offered.bytes_offered()),
+        acting: Acting::default(),
+        recorder,
+    };
+    let played = target.play(&admin, &ids, is_judged).await;
+    // Whatever has happened, the cluster gets back what the faults took.
+    faults::end_all(&mut target);
+    target.clients.kill_all();
+    match played {
+        Ok(records) => Ok(Finished::of(target, records)),
+        Err(Halt::Failed(why) | Halt::Stopped(why)) => Err(why),
+    }
+}
+
+impl Real<'_> {
+    /// Waits until a condition holds, for at most so many ns. Returns whether it does.
+    async fn wait_for(&mut self, most_ns: u64, holds: impl Fn(&Self) -> bool) -> Result<bool, Halt> {
+        let due = self.now().saturating_add(most_ns);
+        while self.now() < due && !holds(self) {
+            self.wait(due).await?;
+            self.go_on();
+        }
+        Ok(holds(self))
+    }
+
+    fn is_whole(&self, since_ns: u64) -> bool {
+        let seen = lock(&self.seen);
+        seen.asked_ns > since_ns && seen.is_whole(self.plan.cluster.brokers as usize)
+    }
+
+    fn observe(&self, ids: &Topics) {
+        let names = &self.site.names;
+        let deletes = |topic: &str| {
+            self.plan.faults.iter().any(|fault| {
+                matches!(&fault.action, Action::Topic(it) if it.topic.value == topic
+                    && matches!(it.order, TopicOrder::DeleteRecords { .. } | TopicOrder::AlterConfig(_)))
+            })
+        };
+        let whole = setup(self.plan);
+        let expires = |topic: &str| whole.kept.get(topic).is_some_and(|it| it.bytes.is_some() || it.ms < Some(DAY_MS));
+        let mut shrinking: Vec<TopicPartition> = setup(self.real).partitions().collect();
+        shrinking.retain(|it| expires(names.shown(&it.topic)) || deletes(names.shown(&it.topic)));
+        let groups: BTreeSet<Str> = self.real.groups().map(|group| group.name.as_str().into()).collect();
+        let env = load::start::ClientHosts::env(&self.clients, load::start::READER).expect("no fault ends it");
+        let observer = Observer {
+            admin: Admin::new(env, impatient(config(self.real, &names.real("observer"), self.site.bootstrap()))),
+            nodes: self.site.nodes.clone(),
+            names: names.clone(),
+            topics: self.real.topics.iter().map(|topic| topic.name.value.as_str().into()).collect(),
+            groups: groups.into_iter().collect(),
+            pause: LOOK[usize::from(self.plan.faults.is_empty() && shrinking.is_empty())],
+            shrinking,
+            ids: ids.clone(),
+            seen: Arc::clone(&self.seen),
+        };
+        observer.start();
+    }
+
+    /// The topics of all shards together have their replicas spread as those of one topic would be.
+    fn placed(&self, mut topic: NewTopic) -> NewTopic {
+        if self.site.names.is_shard() {
+            let brokers = self.site.nodes.iter().filter(|node| node.address.is_some()).map(|node| node.id);
+            let replicas = |number| -> Vec<NodeId> {
+                let first = self.site.names.shown_partition(&TopicPartition::new("", number)).partition;
+                brokers.clone().cycle().skip(first as usize).take(topic.replication_factor as usize).collect()
+            };
+            topic.assignments = (0..topic.partitions).map(|number| (number, replicas(number))).collect();
+            (topic.partitions, topic.replication_factor) = (-1, -1);
+        }
+        topic
+    }
+
+    async fn form(&mut self, admin: &Admin, ids: &Topics) -> Result<(), Halt> {
+        let env = self.env;
+        for node in &self.site.nodes {
+            self.machines.start(&node.host).map_err(Halt::Failed)?;
+            lock(&self.seen).event(0, &node.host, Observation::ProcessStarted);
+        }
+        let brokers = self.plan.cluster.brokers as usize;
+        let second = Duration::from_secs(1);
+        while !matches!(env.timeout(second, admin.cluster().refresh(&[])).await, Ok(Ok(it)) if it.brokers.len() >= brokers)
+        {
+            self.wait(u64::MAX).await?;
+        }
+        let topics: Vec<NewTopic> = self.real.topics.iter().map(|topic| self.placed(new_topic(topic))).collect();
+        let machines = &mut *self.machines;
+        topics.iter().try_for_each(|topic| machines.note_topic(&topic.name, None)).map_err(Halt::Failed)?;
+        let mut created = |name: &Str, id: protocol::Uuid| {
+            ids.checker_name(name, id);
+            machines.note_topic(name, Some(id).filter(|id| !id.is_zero()))
+        };
+        create(admin, &topics, &mut created).await.map_err(Halt::Failed)?;
+        let names: Vec<Str> = topics.into_iter().map(|topic| topic.name).collect();
+        let led = admin.wait_for_leaders(&names).await.map_err(|error| Halt::Failed(error.to_string()))?;
+        names.iter().for_each(|name| drop(ids.checker_name(name, led.topics[name].id)));
+        // A leader answers only once it has opened its log.
+        let partitions: Vec<TopicPartition> = setup(self.real).partitions().collect();
+        load::read_back::ends(admin, &partitions, env.mono() + TIMEOUT).await;
+        self.observe(ids);
+        // A follower that asked before its leader was ready waits for a back-off. Simulated phases begin later, too.
+        let back_off = if brokers > 1 { timers::ms(self.plan, "replica.fetch.backoff.ms") } else { 0 };
+        self.wait_for(nanos(TICK) + back_off, |_| false).await?;
+        self.wait_for(nanos(TIMEOUT), |it| lock(&it.seen).partitions.len() >= partitions.len()).await.map(drop)
+    }
+
+    async fn await_start(&mut self) -> Result<(), Halt> {
+        let Some(at) = self.site.start_at else { return Ok(()) };
+        let ahead_ms = at.0 - self.env.now().wall.0;
+        let Ok(ahead_ms) = u64::try_from(ahead_ms) else {
+            let late = report::duration(ahead_ms.unsigned_abs() * 1_000_000);
+            return Err(Halt::Failed(format!("the topics were ready {late} after --start-at; name a later time")));
+        };
+        self.wait_for(ahead_ms.saturating_mul(1_000_000), |_| false).await.map(drop)
+    }
+
+    async fn play(&mut self, admin: &Admin, ids: &Topics, is_judged: bool) -> Result<Records, Halt> {
+        let env = self.env;
+        let formed = env.timeout(TIMEOUT, self.form(admin, ids)).await;
+        formed.map_err(|_| Halt::Failed("the cluster did not form within 60s".to_owned()))??;
+        self.machines.prepare().map_err(Halt::Failed)?;
+        self.await_start().await?;
+
+        let origin = self.now();
+        self.timeline.windows.push(Window { name: "setup".to_owned(), start_ns: 0, end_ns: origin, measured: false });
+        let (seed, prefix) = (self.seed, self.site.names.prefix());
+        let loads = Loads {
+            scenario: self.real,
+            recorder: &self.recorder,
+            producers: &RunningProducers::default(),
+            bootstrap: &self.site.bootstrap(),
+            origin,
+            of_phases: &self.timeline.rate(),
+            stream: &|name| {
+                world::stream(
+                    seed,
+                    &if self.site.names.is_shard() { name.to_owned() } else { name.replace(prefix, "") },
+                )
+            },
+        };
+        self.recorder.reserve(RECORDS);
+        loads.start(&mut self.clients);
+        let played = phases::play(self).await;
+        phases::end_phase(self);
+        self.recorder.end(self.now());
+        self.timeline.cancel();
+        self.unless_stopped(played)?;
+
+        let mut run = Run::default();
+        run.setup = setup(self.plan);
+        run.loads_ended_ns = self.recorder.ended_ns().unwrap_or(0);
+        let ended = if is_judged {
+            self.read_back(&mut run, admin, ids).await
+        } else {
+            self.wait_for(SECOND, |it| it.recorder.pending() == 0).await.map(drop)
+        };
+        let is_read = self.unless_stopped(ended)? && is_judged;
+        // A task that is being polled ends a moment later.
+        self.clients.kill_all();
+        env.sleep(TICK).await;
+        let pending = self.recorder.pending();
+        *run.history.to_mut() = self.recorder.take();
+        run.ended_ns = self.now();
+        self.site.names.show(&mut run);
+        Ok(Records::Each { run: Box::new(run), pending, is_read })
+    }
+
+    /// Notes why a stage has ended early, and returns whether it has not.
+    fn unless_stopped(&mut self, stage: Result<(), Halt>) -> Result<bool, Halt> {
+        let Err(Halt::Stopped(why)) = stage else { return stage.map(|()| true) };
+        if !self.timeline.misses.contains(&why) {
+            self.timeline.misses.push(why);
+        }
+        Ok(false)
+    }
+
+    /// Ends all faults, and waits until the cluster is whole. Returns its recovery, and whether it was in time.
+    async fn heal(&mut self) -> Result<(Recovery, bool), Halt> {
+        faults::end_all(self);
+        self.wait_for(u64::MAX, |it| !it.is_changing()).await?;
+        // The bounds are those of the protocol. They do not have the time that a real process takes to start.
+        let brokers = self.plan.cluster.brokers as usize;
+        let ended_ns = self.now();
+        let all_serve = |it: &Self| lock(&it.seen).asked_ns > ended_ns && lock(&it.seen).brokers.len() >= brokers;
+        self.wait_for(nanos(TIMEOUT), all_serve).await?;
+        let healed_ns = self.now();
+        let bound_ns = timers::progress_bound(self.plan, self.recorder.written(healed_ns)).total_ns;
+        let is_whole = self.wait_for(bound_ns, |it| it.is_whole(ended_ns)).await?;
+        Ok((Recovery::new(healed_ns, bound_ns, timers::service_bound(self.plan)), is_whole))
+    }
+
+    /// Heals everything, waits for the outcomes of the sends and for the groups, and reads every partition.
+    async fn read_back(&mut self, run: &mut Run<'static>, admin: &Admin, ids: &Topics) -> Result<(), Halt> {
+        let Self { env, plan, real, .. } = *self;
+        let (mut recovery, is_whole) = self.heal().await?;
+        let is_settled = self.wait_for(timers::outcome_bound(plan), |it| it.recorder.pending() == 0).await?;
+        let partitions: Vec<TopicPartition> = setup(real).partitions().collect();
+        let began_ns = Some(self.now());
+        let bootstrap = self.site.bootstrap();
+        let mut back = ReadBack::default();
+        // A request whose sender has given up may still arrive, and so may the marker of a transaction. The responses
+        // about times are then about another log than the one that was read.
+        for _ in 0..3 {
+            back = load::read_back::read_back(real, env, bootstrap.clone(), &self.recorder, &partitions, TIMEOUT).await;
+            let ends = load::read_back::ends(admin, &partitions, env.mono() + Duration::from_secs(5)).await;
+            if ends.iter().all(|(it, (_, end))| back.partitions.get(it).is_none_or(|read| read.end == *end)) {
+                break;
+            }
+        }
+        let is_read = partitions.iter().all(|it| back.partitions.get(it).is_some_and(|read| read.incomplete.is_none()));
+        if is_whole && is_settled && is_read {
+            // Waiting for the rest of the bound could show nothing more.
+            recovery.bound_ns = recovery.bound_ns.min(self.now() - recovery.healed_ns);
+        }
+        run.recovery = Some(recovery);
+        *run.read_back.to_mut() = ReadBack { began_ns, ..back };
+        self.name_present_topics(run, admin, ids);
+
+        if plan.loads.iter().any(|load| load.habits.shape.handling.works()) {
+            self.recorder.stop_work(self.now());
+            self.wait_for(SECOND / 2, |_| false).await?;
+        }
+        self.wait_for(timers::group_bound(plan), |it| it.recorder.are_groups_whole(it.now())).await?;
+        self.recorder.end_groups();
+        run.groups_ended_ns = self.now();
+        if plan.groups().next().is_some() {
+            env.sleep(load::groups::WRITTEN).await;
+            run.groups = load::groups::describe(real, env, bootstrap, &|| env.mono().0).await;
+        }
+        Ok(())
+    }
+
+    /// What was read back belongs to the last topic of each name.
+    fn name_present_topics(&self, run: &mut Run<'_>, admin: &Admin, ids: &Topics) {
+        let metadata = admin.cluster().metadata();
+        let present = |name: &Str| metadata.topics.get(name).map_or(name.clone(), |it| ids.checker_name(name, it.id));
+        for topic in &mut run.setup.topics {
+            let real = self.site.names.real(&topic.name);
+            self.site.names.shown(&present(&real.as_str().into())).clone_into(&mut topic.name);
+        }
+        let back = run.read_back.to_mut();
+        for view in [&mut back.partitions, &mut back.committed] {
+            let reads = std::mem::take(view).into_iter();
+            *view = reads.map(|(it, read)| (TopicPartition::new(present(&it.topic), it.partition), read)).collect();
+        }
+    }
+}
+
+const DAY_MS: u64 = 86_400_000;

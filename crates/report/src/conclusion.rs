@@ -1,0 +1,180 @@
+//! Turns what a run left behind into its figures and its verdict, on any target.
+
+use audit::event::Stamped;
+use history::{History, ReadBack, Setup};
+use scenario::{Scenario, Sides};
+
+use crate::circumstances::Conditions;
+use crate::controllers::ActiveControllers;
+use crate::decision::{broken, decide};
+use crate::measure::{
+    Delivery, FaultSpan, Gaps, Gauge, Input, Ledger, Logs, Measured, RampRow, Window, from_sources, gaps, groups_of,
+    measure_with,
+};
+use crate::objective::ObjectiveInput;
+use crate::outage::{self, OutageFacts, Pipelines};
+use crate::result::{Build, RunResult, Verdict};
+use crate::{Usage, acks, laws};
+
+/// What happened in a run, apart from its records.
+pub struct Course<'a> {
+    pub scenario: &'a Scenario,
+    pub setup: &'a Setup,
+    pub windows: &'a [Window],
+    pub faults: &'a [FaultSpan],
+    /// For each fault of a link: its sides.
+    pub sides: &'a [Option<Sides>],
+    /// For each fault: whether it hit the active controller.
+    pub controller_lost: &'a [bool],
+    pub active_controllers: &'a ActiveControllers,
+    pub elections: &'a [u64],
+    pub candidacies: &'a [u64],
+    pub milestones: &'a [Stamped],
+    pub gauges: &'a [Gauge],
+    /// When the loads ended.
+    pub end_ns: u64,
+}
+
+/// The records of a run, one by one.
+pub struct Records<'a> {
+    pub history: &'a History,
+    pub read_back: &'a ReadBack,
+    pub logs: &'a Logs,
+    /// The sends without an outcome, as the recorder counted them.
+    pub pending: u64,
+    /// Whether every record that a consumer missed must have a known reason.
+    pub is_sound: bool,
+    pub ramps: Vec<RampRow>,
+    /// For each objective: its value if it is `recover(PROGRAM)`, or why there is none.
+    pub recoveries: Vec<Option<Result<f64, String>>>,
+}
+
+/// The result of a simulated run of which nothing is known yet.
+pub fn blank(scenario: &Scenario, path: &str, sets: &[String], seed: u64, build: &Build) -> RunResult {
+    RunResult {
+        schema_version: 1,
+        scenario: scenario.name.clone(),
+        about: scenario.about.clone(),
+        path: path.to_owned(),
+        sets: sets.to_vec(),
+        plant: None,
+        seed,
+        target: "sim".to_owned(),
+        hardware: scenario.hardware.costs.title().to_owned(),
+        build: build.clone(),
+        trace_hash: String::new(),
+        verdict: Verdict::Pass,
+        why: Vec::new(),
+        virtual_ns: 0,
+        events: 0,
+        produce_requests: 0,
+        requests: 0,
+        keep: scenario.expect.keep.to_string(),
+        allowed: scenario.expect.allow.iter().map(|allow| allow.what.clone()).collect(),
+        windows: Vec::new(),
+        measured: Measured::default(),
+        checks: Vec::new(),
+        slo: Vec::new(),
+        reached: Vec::new(),
+        bound: None,
+        crashes: Vec::new(),
+        stops: Vec::new(),
+        skipped: Vec::new(),
+        core: None,
+        stuck: Vec::new(),
+        losses: Vec::new(),
+        sometimes: Vec::new(),
+        conditions: Conditions::of(scenario),
+        outages: Vec::new(),
+        overload: None,
+        acks: Vec::new(),
+        usage: Usage::default(),
+    }
+}
+
+impl Course<'_> {
+    /// Gives a result that has its checks the figures and the verdict. `misses` make it inconclusive.
+    pub fn conclude(&self, result: &mut RunResult, records: Records<'_>, misses: Vec<String>) {
+        let Self { scenario, windows, faults, gauges, end_ns, .. } = *self;
+        let Records { read_back, logs, .. } = records;
+        let responses = from_sources(records.history, logs, end_ns);
+        let gaps = gaps(&responses, end_ns);
+        let history = responses.by_commits();
+        let input = Input { history: &history, gaps: &gaps, windows, faults, gauges, end_ns };
+        let ledger = Ledger::of(&input, logs, &|load, phase| scenario.pauses(load, phase));
+        let (mut measured, delivery) = measure_with(&input, &ledger);
+        measured.ramps = records.ramps;
+        measured.lost = acks::gone(self.setup, records.history, read_back, logs);
+        measured.groups = groups_of(&input, &ledger, self.milestones);
+        result.acks = acks::count(records.history, read_back, logs);
+        let pipelines = Pipelines::of(records.history, end_ns);
+        self.judge(result, (measured, delivery), (&history, &gaps, &pipelines), records.recoveries);
+
+        let broken_laws = laws::broken(&laws::Books {
+            measured: &result.measured,
+            delivery: &result.usage.delivery,
+            ledger: &ledger,
+            history: &history,
+            responses: &responses,
+            windows,
+            objectives: &scenario.expect.slo,
+            judged: &result.slo,
+            drained: &if is_safe(result) { drained(scenario, windows) } else { Vec::new() },
+            pending: records.pending,
+            is_sound: records.is_sound,
+            end_ns,
+        });
+        decide(result, misses);
+        if !broken_laws.is_empty() {
+            result.verdict = Verdict::Bug;
+            result.why = vec![broken_laws.join("; ")];
+        }
+    }
+
+    /// Judges the objectives, and explains the outages.
+    fn judge(
+        &self,
+        result: &mut RunResult,
+        (measured, delivery): (Measured, Delivery),
+        (history, gaps, pipelines): (&History, &Gaps<'_>, &Pipelines<'_>),
+        recoveries: Vec<Option<Result<f64, String>>>,
+    ) {
+        let Self { scenario, setup, windows, faults, sides, milestones, active_controllers, .. } = *self;
+        let Self { controller_lost, elections, candidacies, end_ns, .. } = *self;
+        let objectives = ObjectiveInput {
+            scenario,
+            history,
+            gaps,
+            measured: &measured,
+            delivery: &delivery,
+            windows,
+            faults,
+            controller_lost,
+            elections,
+            candidacies,
+            end_ns,
+        };
+        let safe = is_safe(result);
+        result.slo = objectives.judge(safe);
+        for ((row, objective), took) in result.slo.iter_mut().zip(&scenario.expect.slo).zip(recoveries) {
+            took.into_iter().for_each(|took| *row = objectives.judge_recovery(objective, safe, took));
+        }
+        result.bound = scenario.needs_cluster().then(|| objectives.bound());
+        result.outages =
+            outage::find(&OutageFacts { setup, gaps, milestones, active_controllers, faults, sides, pipelines });
+        result.windows = windows.to_vec();
+        (result.measured, result.usage.delivery) = (measured, delivery);
+    }
+}
+
+fn is_safe(result: &RunResult) -> bool {
+    broken(&result.checks) == 0 && result.crashes.is_empty()
+}
+
+/// The phases that `until` has ended: the name, the end, and the lag that is allowed.
+fn drained<'a>(scenario: &Scenario, windows: &'a [Window]) -> Vec<(&'a str, u64, u64)> {
+    let drained = windows.iter().skip(1).zip(&scenario.phases).filter(|(window, phase)| {
+        phase.until_no_lag && !phase.pacing.stops_when_saturated && window.end_ns - window.start_ns < phase.length
+    });
+    drained.map(|(window, phase)| (window.name.as_str(), window.end_ns, phase.pacing.lag_max)).collect()
+}

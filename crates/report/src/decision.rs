@@ -1,0 +1,92 @@
+//! Decides the verdict of a run from its checks, objectives and goals.
+
+use crate::circumstances::OverloadRow;
+use crate::format::{count, duration};
+use crate::measure::Totals;
+use crate::result::{CheckOutcome, CheckRow, RunResult, SloVerdict, Verdict};
+
+/// The number of broken promises that the scenario does not allow.
+pub(crate) fn broken(checks: &[CheckRow]) -> usize {
+    checks.iter().filter(|check| matches!(&check.outcome, CheckOutcome::Violated(it) if !it.allowed)).count()
+}
+
+/// What a run was not judged by although it passed: without objectives, its figures may have any value.
+fn without_objectives(result: &RunResult) -> Option<String> {
+    let is_shard = result.usage.real.as_ref().is_some_and(|real| real.is_shard);
+    if is_shard || !result.slo.is_empty() || !result.usage.programs.is_empty() {
+        return None;
+    }
+    let failed = Totals::of(&result.measured.phases).errors;
+    let expired: u64 = result.usage.delivery.phases.iter().map(|row| row.expired).sum();
+    let mut remarks = Vec::new();
+    if failed > 0 {
+        remarks.push(format!("{} operations failed", count(failed)));
+    }
+    if expired > 0 {
+        remarks.push(format!("{} records expired unread", count(expired)));
+    }
+    if let Some(longest) = result.outages.iter().map(|outage| outage.longest_ns).max() {
+        remarks.push(format!("partitions were unavailable for up to {}", duration(longest)));
+    }
+    let remarks = if remarks.is_empty() { String::new() } else { format!(" ({})", remarks.join(", ")) };
+    Some(format!("promises only: no objective was set, so no figure was judged{remarks}"))
+}
+
+/// Decides the verdict: broken promises count before missed objectives, and these before goals that were not reached.
+/// An empty run never passes.
+pub(crate) fn decide(result: &mut RunResult, misses: Vec<String>) {
+    let broken = broken(&result.checks);
+    let judged = result
+        .checks
+        .iter()
+        .filter(|check| matches!(check.outcome, CheckOutcome::Held { .. } | CheckOutcome::Violated(_)))
+        .count();
+    let of = |verdict: SloVerdict| result.slo.iter().filter(|row| row.verdict == verdict).count();
+    let missed = of(SloVerdict::Missed);
+    let unsampled = of(SloVerdict::NoSamples);
+    let met = of(SloVerdict::Met);
+    let unreached = result.reached.iter().filter(|row| row.times == 0).count();
+    let mut why = Vec::new();
+    let plural = |number: usize, one: &str, many: &str| format!("{number} {}", if number == 1 { one } else { many });
+    if broken > 0 {
+        why.push(plural(broken, "promise broken", "promises broken"));
+    }
+    if !result.crashes.is_empty() {
+        why.push(plural(result.crashes.len(), "process crashed", "processes crashed"));
+    }
+    if !why.is_empty() {
+        result.verdict = Verdict::Safety;
+    } else if missed > 0 {
+        why.push(plural(missed, "objective missed", "objectives missed"));
+        why.extend(result.overload.as_ref().map(OverloadRow::sentence));
+        result.verdict = Verdict::Slo;
+    } else {
+        if unsampled > 0 {
+            why.push(plural(unsampled, "objective could not be judged", "objectives could not be judged"));
+        }
+        if unreached > 0 {
+            why.push(format!("{unreached} of {} not reached", result.reached.len()));
+        }
+        if judged == 0 && met == 0 {
+            why.push("nothing was judged".to_owned());
+        }
+        why.extend(misses);
+        // If an objective was met, figures were judged nevertheless. A ramp is meant to overload.
+        let may_overload = met > 0 || !result.measured.ramps.is_empty();
+        why.extend(result.overload.as_ref().filter(|_| !may_overload).map(OverloadRow::sentence));
+        if why.is_empty() {
+            why.extend(without_objectives(result));
+        } else {
+            result.verdict = Verdict::Inconclusive;
+        }
+        why.extend(result.overload.as_ref().filter(|_| may_overload).map(OverloadRow::sentence));
+    }
+    let mut classes: Vec<&str> = result.stuck.iter().filter(|row| row.allowed).map(|row| row.class.as_str()).collect();
+    classes.dedup();
+    if !classes.is_empty() {
+        why.push(format!("stuck: {} (allowed)", classes.join(", ")));
+    }
+    let last = why.len().saturating_sub(1);
+    result.why =
+        why.into_iter().enumerate().map(|(index, text)| if index < last { text + "," } else { text }).collect();
+}
