@@ -62,6 +62,8 @@ const KINDS: &[(&str, Unit, &str)] = &[
         "From the intended send to a consumer, for 99 % of the records of the worst load and phase",
     ),
     ("outage", Unit::Micros, "The longest time in which a partition acknowledged nothing after a fault"),
+    ("no-progress", Unit::Micros, "The longest time in which records of a partition waited and a group read none"),
+    ("rebalance-time", Unit::Micros, "The time of all rebalances of groups that began after the first fault"),
     ("roll-time", Unit::Micros, "How long a rolling restart took"),
     ("errors", Unit::Count, "Records that failed or got no response"),
     ("lost", Unit::Count, "Acknowledged records that are gone at the end"),
@@ -110,8 +112,9 @@ pub fn some(keys: &[&str]) -> Vec<Kind> {
 
 /// The figures of the measured phases of a run. A run against real brokers has no `usage`.
 pub fn of(measured: &Measured, usage: Option<&Usage>) -> Figures {
-    let Measured { phases, faults, ramps, lost, .. } = measured;
-    let measured = json!({ "phases": phases, "faults": faults, "ramps": ramps, "lost": lost });
+    let Measured { phases, faults, ramps, lost, groups, .. } = measured;
+    let groups = Vec::from_iter(groups.iter().map(|it| json!({ "stalls": it.stalls, "rebalances": it.rebalances })));
+    let measured = json!({ "phases": phases, "faults": faults, "ramps": ramps, "lost": lost, "groups": groups });
     of_json(&json!({ "measured": measured, "usage": usage }))
 }
 
@@ -147,6 +150,15 @@ pub fn of_json(result: &Value) -> Figures {
         rolls.filter_map(|row| Some(row["end_ns"].as_f64()? - row["start_ns"].as_f64()?)).reduce(f64::max),
         1e3,
     );
+    let of_groups = |list: &'static str| rows(&measured["groups"]).flat_map(move |group| rows(&group[list]));
+    add("no-progress", of_groups("stalls").filter_map(|row| row["length_ns"].as_f64()).reduce(f64::max), 1e3);
+    let first_fault = rows(&measured["faults"]).filter_map(|row| row["start_ns"].as_f64()).reduce(f64::min);
+    let rebalances = Vec::from_iter(
+        of_groups("rebalances").filter_map(|row| Some((row["start_ns"].as_f64()?, row["end_ns"].as_f64()?))),
+    );
+    let since = |fault| rebalances.iter().filter(|it| it.0 >= fault).fold(0.0, |sum, (start, end)| sum + end - start);
+    // Each group has a first rebalance. Without it they were not observed.
+    add("rebalance-time", first_fault.filter(|_| !rebalances.is_empty()).map(since), 1e3);
     add("lost", measured["lost"].as_f64(), 1.0);
     let expired = phases.iter().zip(rows(&usage["delivery"]["phases"])).filter(|(row, _)| row.measured);
     add("expired", expired.filter_map(|(_, more)| more["expired"].as_f64()).reduce(|sum, it| sum + it), 1.0);

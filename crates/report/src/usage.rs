@@ -20,6 +20,9 @@ pub struct Usage {
     pub machine: Option<String>,
     /// How far absolute figures can be trusted.
     pub trust: String,
+    /// By how many percent real values of a figure were above those that this hardware predicted, from and to.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub errors: Vec<(&'static str, [i32; 2])>,
     /// Whose conduct and CPU prices the figures have; `None` without a cluster.
     pub whose: Option<Whose>,
     /// See [`command_places`].
@@ -86,16 +89,24 @@ impl Usage {
         parts.extend(machine.card.map(|bytes| format!("NIC {} Mbit/s", bytes / 125_000)));
         let trust = match &costs.compared {
             _ if costs.are_none() => "on this hardware a CPU takes no time, and a disk has no bandwidth".to_owned(),
+            None if !costs.errors.is_empty() => "ranges are from this profile's errors on real brokers".to_owned(),
             None => "this profile was never compared with real brokers: absolute figures are estimates".to_owned(),
             Some(how) => format!("compared with real brokers: {how}"),
         };
         Self {
             machine: (!costs.are_none()).then(|| parts.join(", ")),
             trust,
+            errors: costs.errors.clone(),
             whose: Whose::of(scenario),
             command_places: command_places(scenario),
             ..Self::default()
         }
+    }
+
+    /// Where to expect the real value of `capacity`, `p50` or `p99`, if the profile knows its errors.
+    pub fn expected(&self, figure: &str, predicted: f64) -> Option<[f64; 2]> {
+        let (_, errors) = self.errors.iter().find(|(known, _)| *known == figure)?;
+        Some(errors.map(|percent| predicted * f64::from(100 + percent) / 100.0))
     }
 }
 

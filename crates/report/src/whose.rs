@@ -42,7 +42,8 @@ fn prices(scenario: &Scenario) -> &'static str {
     let has_prices = scenario.cluster.hosts().iter().any(|host| machine_of(scenario, host).cpu.is_some());
     match scenario.hardware.costs.preset {
         _ if !has_prices => "no CPU prices",
+        _ if scenario.hardware.costs.are_kafkas => "CPU prices of the nodes are fitted to Apache Kafka",
         Some(_) => "CPU prices are Wavetank's, not Kafka's",
-        None => "CPU prices are the scenario's (simctl calibrate measures Wavetank's, not Kafka's)",
+        None => "CPU prices are the scenario's (simctl calibrate measures Wavetank's, and with --on Kafka's)",
     }
 }

@@ -79,6 +79,31 @@ pub(super) fn short_time(text: &str) -> Result<u64, Refusal> {
     }
 }
 
+/// The work between two pauses or stalls.
+pub(super) fn interval(text: &str) -> Result<u64, Refusal> {
+    match short_time(text)? {
+        nanos @ 1_000_000.. => Ok(nanos),
+        _ => {
+            Err(Refusal::new(code::OUT_OF_RANGE, 0..text.len(), format!("`{text}` is too short")).label("at least 1ms"))
+        }
+    }
+}
+
+/// `-20% .. +15%`, in whole percent.
+pub(super) fn errors(text: &str) -> Result<[i32; 2], Refusal> {
+    const FORM: &str = "-20% .. +15%";
+    let whole = Part::new(text, 0);
+    let end = |part: Part<'_>| {
+        let percent = part.text.strip_suffix('%').and_then(|number| number.trim().parse().ok());
+        percent
+            .filter(|percent| (-99..=100_000).contains(percent))
+            .ok_or_else(|| part.refuse("this is no whole percentage from -99% to +100000%", FORM))
+    };
+    let (low, high) = whole.cut("..").ok_or_else(|| whole.refuse("this is no range", FORM))?;
+    let range: [i32; 2] = [end(low)?, end(high)?];
+    if range.is_sorted() { Ok(range) } else { Err(whole.refuse("the lower end comes first", FORM)) }
+}
+
 /// A value, `uniform(A..B)`, `lognormal(p50=A, p99=B)` or `quantiles(p0=A, p50=B, p99.9=C)`.
 pub(super) fn distribution(text: &str, unit: Unit) -> Result<Quantiles, Refusal> {
     let whole = Part::new(text, 0);

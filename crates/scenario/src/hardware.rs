@@ -89,6 +89,21 @@ pub fn machine_of(scenario: &Scenario, host: &str) -> MachineProfile {
     MachineProfile { cpu, drive, card: part("nic").and_then(|nic| Some(number(&nic, "mbit_s")? * 125_000)) }
 }
 
+/// The pauses of a node's process, and the mean CPU time between two.
+pub fn pauses_of(scenario: &Scenario, host: &str) -> Option<(Quantiles, u64)> {
+    hiccups(&scenario.hardware.costs.of(host, "cpu"), "pause", "pause_every")
+}
+
+/// The stalls of a host's drive, and the mean time of fsyncs between two.
+pub fn stalls_of(scenario: &Scenario, host: &str) -> Option<(Quantiles, u64)> {
+    hiccups(&scenario.hardware.costs.of(host, "disk"), "stall", "stall_every")
+}
+
+fn hiccups(figures: &[(&str, &Figure)], length: &str, every: &str) -> Option<(Quantiles, u64)> {
+    let Figure::Times(length) = figure(figures, length)? else { return None };
+    Some((length.clone(), number(figures, every).unwrap_or(1_000_000_000)))
+}
+
 /// The prices of work on hosts without their own, in the order of [`Work::WORDS`].
 pub fn prices(scenario: &Scenario) -> [Price; Work::WORDS.len()] {
     machine_of(scenario, "").cpu.map(|cpu| cpu.prices).unwrap_or_default()

@@ -17,7 +17,7 @@ use crate::{term, toml_text, tree};
 pub(super) fn of_profile(root: &mut Vec<Entry>, changes: &[Change], problems: &mut Problems) {
     let Some(change) = changes.iter().find(|change| change.path == ["hardware", "profile"]) else { return };
     let mut clearing = Clearing { root, changes, removed: Vec::new() };
-    for key in ["link", "disk", "nic", "cpu", "name", "compared"] {
+    for key in ["link", "disk", "nic", "cpu", "name", "compared", "errors", "prices_of"] {
         clearing.remove(&["hardware", key]);
     }
     clearing.warn(change, problems);

@@ -47,8 +47,13 @@ impl Scenario {
             ("profile", costs.preset.or(Some(IDEAL))),
             ("name", costs.name.as_deref()),
             ("compared", costs.compared.as_deref()),
+            ("prices_of", costs.are_kafkas.then_some("kafka")),
         ] {
             out.extend(text.map(|text| format!("{key} = {}\n", quoted(text))));
+        }
+        if !costs.errors.is_empty() {
+            let ranges = costs.errors.iter().map(|(key, [low, high])| format!("{key} = \"{low:+}% .. {high:+}%\""));
+            writeln!(out, "errors = {}", table(&ranges.collect::<Vec<_>>()))?;
         }
         out.extend(costs.kernel.sendfile.map(|bytes| format!("sendfile = \"{}\"\n", show_size(bytes))));
         out.extend(costs.kernel.open_files.map(|limit| format!("open_files = {limit}\n")));

@@ -528,3 +528,17 @@ fn unusual_loads_and_keys_of_the_protocol_read_back() {
     }
     assert_eq!(problems(&text.replace("api_version = 7", "api_version = 7\ngroup = \"g\"")).1, [code::NOT_TOGETHER]);
 }
+
+#[test]
+fn errors_and_pauses_have_limits() {
+    let with = |line: &str| GOOD.replace("profile = \"ideal\"", &format!("profile = \"ideal\"\n{line}"));
+    assert_eq!(problems(&with("errors.p99 = \"-99% .. +15%\"\ncpu.pause_every = \"1ms\"")).1, [""; 0]);
+    for bad in [
+        "errors.p99 = \"-100% .. 0%\"",
+        "errors.p50 = \"5% .. 4%\"",
+        "errors.p50 = \"5%\"",
+        "cpu.pause_every = \"999us\"",
+    ] {
+        assert_eq!(problems(&with(bad)).1, [code::OUT_OF_RANGE], "{bad}");
+    }
+}

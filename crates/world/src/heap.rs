@@ -41,6 +41,8 @@ pub(crate) enum Scheduled {
     Thread(Step),
     /// The sleep of a process ends, and it looks at its timers.
     SleepEnds(HostId),
+    /// A pause that a process has made by itself ends.
+    PauseEnds(HostId),
 }
 
 /// The number of turns without an event that are always allowed.

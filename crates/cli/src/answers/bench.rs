@@ -2,7 +2,7 @@
 
 use check::Findings;
 use report::measure::RampRow;
-use report::{Judged, Verdict};
+use report::{Judged, Usage, Verdict};
 use scenario::Scenario;
 
 use super::batch::{self, CommandError};
@@ -88,7 +88,9 @@ pub fn bench(arguments: &BenchArguments, terminal: &mut Terminal) -> Result<u8, 
     if has_ramp {
         sheet.notes.push("a capacity at the end of the ramp is a lower bound".to_owned());
     }
+    let expected = expected(&Usage::of(&scenario), &simulated);
     add_table(&mut sheet, &[("real", real), ("simulated", simulated)]);
+    sheet.tables.extend(expected);
     ramp.iter().for_each(|ramp| add_ramp(&mut sheet, ramp));
     let Some((seed, worst)) = judged.iter().max_by_key(|(_, judged)| judged.verdict) else {
         return batch::publish(sheet, &runs, &out, terminal);
@@ -147,6 +149,23 @@ fn add_table(sheet: &mut Sheet, sides: &[(&str, Vec<Figures>)]) {
         }
     }
     sheet.tables.push(table);
+}
+
+/// The ranges that the profile's errors make of the simulated medians. They say nothing of runs with faults.
+fn expected(usage: &Usage, simulated: &[Figures]) -> Option<Table> {
+    let columns = [
+        ("figure", "In the measured phases"),
+        ("from", "The simulated median with the lower error of the profile"),
+        ("to", "The same with the upper error"),
+    ];
+    let mut table = Table::new("expected", "What to expect of real brokers", 1, &columns);
+    let has = |key| figures::range(simulated, key).is_some();
+    for kind in figures::some(if has("capacity") { &["capacity"] } else { &["p50", "p99"] }) {
+        let range = figures::range(simulated, &kind.key).and_then(|it| usage.expected(&kind.key, it[1]));
+        let ends = range.map(|range| range.map(|end| Cell::number(Some(end.round()), kind.unit)));
+        table.rows.extend(ends.map(|[from, to]| vec![Cell::text(&kind.key), from, to]));
+    }
+    (!table.rows.is_empty() && !has("outage")).then_some(table)
 }
 
 fn add_ramp(sheet: &mut Sheet, ramp: &RampRow) {

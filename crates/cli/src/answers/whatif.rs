@@ -21,6 +21,8 @@ const FIGURES: &[&str] = &[
     "p99",
     "e2e-p99",
     "outage",
+    "no-progress",
+    "rebalance-time",
     "roll-time",
     "errors",
     "lost",
@@ -51,6 +53,8 @@ enum Case {
     /// No replica that may lead is left until the leader is back.
     Unclean,
     Dark,
+    /// The timeline of the scenario.
+    Own,
 }
 
 /// The name of each case, and that of its files.
@@ -67,6 +71,8 @@ const CASES: [(&str, &str, Case); 11] = [
     ("stuck follower", "stuck-follower", Case::StuckFollower),
     ("unclean election possible", "unclean-election", Case::Unclean),
 ];
+
+const OWN: [(&str, &str, Case); 1] = [("own faults", "own-faults", Case::Own)];
 
 /// What both sides have in common, so that a seed has the same fault in both.
 struct FaultTimes {
@@ -113,6 +119,7 @@ impl FaultTimes {
                 faults.push(line(at + back, &format!(r#"kill = "{leader}", restart_after = "{away}ms""#)));
                 (stuck(&others, back + 1), back + away)
             }
+            Case::Own => return Ok(side.clone()),
             Case::Calm => return staged(side, 10_000, &[], &[]),
             Case::Kill => (format!(r#"kill = "{leader}", restart_after = "{long}ms""#), long),
             Case::Pause => {
@@ -164,8 +171,11 @@ fn roll_ms(side: &Scenario) -> u64 {
 }
 
 pub fn whatif(arguments: &WhatifArguments, terminal: &mut Terminal) -> Result<u8, CommandError> {
-    let WhatifArguments { cluster, sets, seeds, batch } = arguments;
-    refuse_staged(sets, |_| false)?;
+    let WhatifArguments { cluster, sets, own_faults, seeds, batch } = arguments;
+    let cases: &[_] = if *own_faults { &OWN } else { &CASES };
+    if !own_faults {
+        refuse_staged(sets, |_| false)?;
+    }
     let sides = [cluster.read(&[])?.scenario, batch::warned(cluster.read(sets)?, terminal)];
     if sides[0].resolved() == sides[1].resolved() {
         return Err(CommandError::Usage(
@@ -185,11 +195,12 @@ pub fn whatif(arguments: &WhatifArguments, terminal: &mut Terminal) -> Result<u8
         roll_ms: most(roll_ms),
     };
     batch::limit(2 * seeds.iter().count())?;
-    let out = batch::folder_of(&batch.out, &marked("whatif", &sides.each_ref().map(Scenario::resolved), None))?;
-    let turns = (seeds.iter().count() / SEEDS_ENOUGH).clamp(1, CASES.len());
+    let word = if *own_faults { "whatif-own" } else { "whatif" };
+    let out = batch::folder_of(&batch.out, &marked(word, &sides.each_ref().map(Scenario::resolved), None))?;
+    let turns = (seeds.iter().count() / SEEDS_ENOUGH).clamp(1, cases.len());
     let seeds_of = |case: usize| seeds.iter().skip(case % turns).step_by(turns);
     let mut children = Vec::new();
-    for (index, (_, file, case)) in CASES.into_iter().enumerate() {
+    for (index, (_, file, case)) in cases.iter().copied().enumerate() {
         for seed in seeds_of(index) {
             for (side, word) in sides.iter().zip(SIDES) {
                 let name = format!("{file}-{seed}-{word}");
@@ -198,7 +209,9 @@ pub fn whatif(arguments: &WhatifArguments, terminal: &mut Terminal) -> Result<u8
             }
         }
     }
-    refuse_idle(&batch.run(&children[..2], terminal)?)?;
+    if !own_faults {
+        refuse_idle(&batch.run(&children[..2], terminal)?)?;
+    }
     let runs = batch.run(&children, terminal)?;
 
     let notes = vec![format!("before: {}", describe(&sides[0])), batch::conditions(&sides[0])];
@@ -206,14 +219,14 @@ pub fn whatif(arguments: &WhatifArguments, terminal: &mut Terminal) -> Result<u8
     let mut rest = runs.as_chunks::<2>().0;
     let mut all = Vec::new();
     let mut differing = Vec::new();
-    for (index, case) in CASES.into_iter().enumerate() {
+    for (index, case) in cases.iter().copied().enumerate() {
         let own = rest.split_off(..seeds_of(index).count()).expect("each seed has two runs");
         all.push(add_case(&mut sheet, case, own)?);
         differing.extend(own.iter().any(|[a, b]| a.line.figures != b.line.figures).then_some(case.0));
     }
     overview::add(&mut sheet, &all, &WORDS);
     conclude(&mut sheet, &all, &differing);
-    add_plots(&mut sheet, &all[1..]);
+    add_plots(&mut sheet, &all[usize::from(!own_faults)..]);
     batch::publish(sheet, &runs, &out, terminal)
 }
 
@@ -235,8 +248,12 @@ fn add_case(
     runs: &[[FinishedRun; 2]],
 ) -> Result<Compared, CommandError> {
     let pairs: Vec<Pair<'_>> = runs.iter().map(|[a, b]| [&a.line.figures, &b.line.figures]).collect();
-    let (main, costs) =
-        if case == Case::Calm { (["p50", "p99"], COSTS) } else { (["outage", "leader-changes"], &[][..]) };
+    let (main, costs): (&[&str], _) = match case {
+        Case::Calm => (&["p50", "p99"], COSTS),
+        Case::Own => (&["outage", "no-progress", "rebalance-time", "p50", "p99"], COSTS),
+        _ => (&["outage", "leader-changes"], &[][..]),
+    };
+    runs[0].iter().try_for_each(|run| run.keep().map(drop))?;
     let kinds = figures::some(&[FIGURES, costs].concat()).into_iter();
     let mut differences: Vec<Difference> =
         kinds.filter_map(|kind| Difference::of(kind, &pairs, NOTICED, NOTICED)).collect();
@@ -270,7 +287,8 @@ fn add_case(
         }
     }
     sheet.tables.push(table);
-    Ok(Compared { name: name.to_owned(), differences, main: vec![main[0].to_owned()], worst })
+    let shown = if case == Case::Own { main } else { &main[..1] };
+    Ok(Compared { name: name.to_owned(), differences, main: shown.iter().map(|&it| it.to_owned()).collect(), worst })
 }
 
 /// Adds the verdict. In all cases but the `differing` ones, both sides have exactly the same figures.

@@ -77,6 +77,7 @@ pub struct CompareArguments {
   simctl whatif --config server.properties --set broker.session.timeout.ms=3000 --seeds 1..201
   simctl whatif --config server.properties --set log.flush.interval.messages=1 --profile hdd
   simctl whatif mine.toml --set topics.orders.replicas=2      a value of a scenario
+  simctl whatif mine.toml --set load.writers.acks=1 --own-faults   under its own timeline
 
 The cases: no fault, a killed leader, a long pause, a slow disk, a stuck follower, a rolling
 restart, a rack that is cut off, the last in-sync replica killed or without power, an outage that
@@ -88,6 +89,9 @@ pub struct WhatifArguments {
     /// The change: a property of all nodes, or a value of the scenario
     #[arg(long = "set", value_name = "NAME=VALUE", value_parser = set, required = true)]
     pub sets: Vec<String>,
+    /// One case with the phases and faults of the scenario, in place of the usual ones
+    #[arg(long, requires = "file")]
+    pub own_faults: bool,
     /// The number of seeds, from 1 on; or the seeds: 1..201
     #[arg(long, value_name = "N|A..B", value_parser = Seeds::read_many, default_value = "20")]
     pub seeds: Seeds,

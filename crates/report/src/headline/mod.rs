@@ -97,6 +97,8 @@ fn throughput(result: &RunResult, rows: &[&PhaseRow]) -> Option<KeyFigure> {
     let acked_per_s = totals.throughput()?;
     if let Some(ramp) = result.measured.ramps.last() {
         let note = format!("in {}: {}", ramp.phase, ramp.range());
+        let expected = result.usage.expected("capacity", ramp.capacity_per_s);
+        let note = note + &expected.map_or(String::new(), |it| format!("; expect {}", it.map(rate).join(" to ")));
         return Some(KeyFigure::new("capacity", rate(ramp.capacity_per_s), note));
     }
     let bytes_per_s = rows.iter().map(|row| row.bytes_within).sum::<u64>() as f64 / totals.seconds;
@@ -118,7 +120,14 @@ fn worst_p99(result: &RunResult, rows: &[&PhaseRow], is_e2e: bool) -> Option<Key
     let p50 = shown(of(row).p50_us, all().any(|it| it.0 == row && is_open(it, 500)));
     let load =
         if rows.iter().any(|other| other.load != row.load) { format!("of {} ", row.load) } else { String::new() };
-    let note = format!("{load}in {}, where p50 is {p50}", row.phase);
+    let mut note = format!("{load}in {}, where p50 is {p50}", row.phase);
+    // The errors were seen without faults. A latency under one follows from timeouts.
+    if !is_e2e && result.measured.faults.is_empty() {
+        for (name, micros) in [("p99", row.latency.p99_us), ("p50", row.latency.p50_us)] {
+            let ends = result.usage.expected(name, micros as f64 * 1e3).map(|it| it.map(|ns| duration(ns as u64)));
+            note.extend(ends.map(|[low, high]| format!("; expect a {name} of {low} to {high}")));
+        }
+    }
     Some(KeyFigure::new(if is_e2e { "e2e p99" } else { "p99" }, p99, note))
 }
 

@@ -59,3 +59,12 @@ fn a_fault_reaches_into_the_next_phase_until_it_ends_or_the_service_recovers() {
     assert_eq!(warnings(1, 20 * S, 0), [""; 0], "the phase measures the cluster under this fault");
     assert_eq!(warnings(0, 17 * S, 0), [""; 0], "it had no effect");
 }
+
+#[test]
+fn the_errors_of_a_profile_make_a_range_of_a_latency_without_faults() {
+    let mut result = result();
+    result.usage.errors = vec![("p50", [-50, 100])];
+    assert_eq!(figure(&result, "p99").unwrap().1, "in failover, where p50 is 2.0ms");
+    result.measured.faults.clear();
+    assert_eq!(figure(&result, "p99").unwrap().1, "in failover, where p50 is 2.0ms; expect a p50 of 1.0ms to 4.0ms");
+}

@@ -21,6 +21,11 @@ pub struct Costs {
     pub name: Option<String>,
     /// `compared`: how its predictions compared with real brokers.
     pub compared: Option<String>,
+    /// `prices_of = "kafka"`: the prices of the nodes' work were fitted to Apache Kafka.
+    pub are_kafkas: bool,
+    /// `errors`: by how many percent real values of `capacity`, `p50` and `p99` were above the predicted ones, from and
+    /// to.
+    pub errors: Vec<(&'static str, [i32; 2])>,
     /// `hosts`: machines with several hosts. A load stands for its clients, and `all` for every host.
     pub shared: Vec<(String, Vec<Spanned<String>>)>,
     pub(crate) all: Figures,

@@ -25,6 +25,15 @@ pub(crate) fn read(span: Range<usize>, entries: &[Entry], problems: &mut Problem
     costs.preset = fields.word("profile", &profiles, &[], cx.problems).and_then(|found| found.value);
     [costs.name, costs.compared] =
         ["name", "compared"].map(|key| Some(fields.text(key, cx.problems)?.value.to_owned()));
+    let brokers = [("wavetank", false), ("kafka", true)];
+    costs.are_kafkas = fields.word("prices_of", &brokers, &[], cx.problems).is_some_and(|found| found.value);
+    if let Some((entry, entries)) = fields.table("errors", cx.problems) {
+        let mut errors = Fields::new("the errors of predictions", entry.node.span.clone(), entries);
+        for key in ["capacity", "p50", "p99"] {
+            costs.errors.extend(errors.read(key, cx.problems, source, formula::errors).map(|found| (key, found.value)));
+        }
+        errors.finish(cx.problems);
+    }
     costs.shared = host_lists(&mut fields, "hosts", cx.problems);
     costs.kernel.sendfile = fields.read("sendfile", cx.problems, source, units::size).map(|found| found.value);
     let open_files = fields.integer("open_files", 64..=1 << 20, cx.problems);
@@ -110,6 +119,8 @@ fn parts(fields: &mut Fields<'_>, cx: &mut Context<'_>) -> (LinkSpec, DiskSpec, 
         part.figure("dirty", |text| units::size(text).map(Figure::Size));
         part.figure("write_back", |text| formula::short_time(text).map(Figure::Time));
         part.figure("cache", |text| units::size(text).map(Figure::Size));
+        part.figure("stall", times);
+        part.figure("stall_every", |text| formula::interval(text).map(Figure::Time));
     });
     read("nic", "a network card", &mut |part| part.count("mbit_s", 1_000_000));
     read("cpu", "a CPU", &mut |part| {
@@ -117,6 +128,8 @@ fn parts(fields: &mut Fields<'_>, cx: &mut Context<'_>) -> (LinkSpec, DiskSpec, 
         part.figure("scale", |text| formula::factor(text).map(Figure::Percent));
         part.figure("timer", |text| formula::short_time(text).map(Figure::Time));
         part.figure("wake_up", times);
+        part.figure("pause", times);
+        part.figure("pause_every", |text| formula::interval(text).map(Figure::Time));
         Work::WORDS.iter().for_each(|(word, _)| part.figure(word, |text| formula::price(text).map(Figure::Price)));
     });
     (link, disk, figures)

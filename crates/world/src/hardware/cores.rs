@@ -6,6 +6,7 @@ use std::task::Waker;
 use rand_chacha::ChaCha8Rng;
 use runtime::Work;
 
+use crate::hardware::hiccups::Hiccups;
 use crate::hardware::profile::CpuProfile;
 use crate::hardware::station::Account;
 use crate::ids::HostId;
@@ -42,6 +43,10 @@ pub(crate) struct Threads {
     pub is_waking: bool,
     /// When the last thread went to sleep.
     pub asleep_since: u64,
+    /// The pauses of the process, which come with the CPU time of its polls.
+    pub pauses: Option<Hiccups>,
+    /// No task of it is polled before this time.
+    pub paused_until: u64,
     /// Timers that have ended while all threads slept, each with its event.
     pub unnoticed: Vec<(u64, Waker)>,
     /// In the order of [`Work::WORDS`].

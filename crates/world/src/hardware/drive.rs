@@ -7,6 +7,7 @@ use std::collections::{BTreeMap, VecDeque};
 
 use rand_chacha::ChaCha8Rng;
 
+use crate::hardware::hiccups::Hiccups;
 use crate::hardware::profile::DriveProfile;
 use crate::hardware::station::{Station, time_for};
 
@@ -41,6 +42,8 @@ pub(crate) struct Drive {
     /// How many times as long a fault makes transfers and fsyncs.
     slower: f64,
     rng: ChaCha8Rng,
+    /// They come with the time of its fsyncs.
+    pub stalls: Option<Hiccups>,
 }
 
 impl Drive {
@@ -49,7 +52,20 @@ impl Drive {
         let syncs = Station::new(profile.queue);
         let files = BTreeMap::new();
         let aging = VecDeque::new();
-        Self { profile, transfers, syncs, files, aging, taken: 0, written: 0, dirty: 0, now: 0, slower: 1.0, rng }
+        Self {
+            profile,
+            transfers,
+            syncs,
+            files,
+            aging,
+            taken: 0,
+            written: 0,
+            dirty: 0,
+            now: 0,
+            slower: 1.0,
+            rng,
+            stalls: None,
+        }
     }
 
     /// Does the write-back that would have begun before `now`.
@@ -109,7 +125,12 @@ impl Drive {
     /// Returns when the fsync of a file or of a directory ends. A fault makes it `slower` times as long.
     pub fn sync(&mut self, file: Option<FileKey>, slower: f64) -> u64 {
         let written = file.map_or(self.now, |file| self.write_back(self.now, file, u64::MAX));
-        let time = self.profile.sync.draw(&mut self.rng) as f64;
+        let time = self.profile.sync.draw(&mut self.rng);
+        if let Some(stall @ 1..) = self.stalls.as_mut().map(|stalls| stalls.after(time)) {
+            self.syncs.stall(written, stall);
+            self.transfers.stall(written, stall);
+        }
+        let time = time as f64;
         self.syncs.serve(written, (time * self.slower) as u64, 0) + (time * (slower - self.slower)) as u64
     }
 

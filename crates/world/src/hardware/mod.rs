@@ -6,6 +6,7 @@
 
 pub(crate) mod cores;
 pub(crate) mod drive;
+mod hiccups;
 pub(crate) mod lane;
 pub(crate) mod machine;
 mod placement;

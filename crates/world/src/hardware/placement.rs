@@ -3,8 +3,10 @@
 use runtime::Work;
 
 use crate::hardware::cores::{Threads, WorkDone};
+use crate::hardware::hiccups::Hiccups;
 use crate::hardware::machine::{Machine, Totals};
 use crate::hardware::profile::MachineProfile;
+use crate::hardware::quantiles::Quantiles;
 use crate::hardware::station::Account;
 use crate::ids::HostId;
 use crate::world::World;
@@ -24,6 +26,34 @@ impl World {
             });
             inner.hardware.places.resize_with(inner.hosts.len(), || None);
             inner.hardware.places[host.index()] = Some((index, Threads::default()));
+        });
+    }
+
+    /// Lets the processes of a host stand still for `length` ns after about `every` ns of their tasks' CPU time, as
+    /// with a garbage collector. It has no effect on a host without cores.
+    ///
+    /// # Panics
+    /// If `every` is 0.
+    pub fn set_pauses(&self, host: HostId, length: Quantiles, every: u64) {
+        let pauses = Hiccups::new(length, every, self.rng(&format!("pauses/{}", self.name(host))));
+        self.with(|inner| {
+            if let Some((_, threads)) = inner.hardware.cpu(host) {
+                threads.pauses = Some(pauses);
+            }
+        });
+    }
+
+    /// Lets the drive of a host's machine stand still for `length` ns after about `every` ns of fsyncs. The first call
+    /// for a machine counts. It has no effect on a host without a drive.
+    ///
+    /// # Panics
+    /// If `every` is 0.
+    pub fn set_stalls(&self, host: HostId, length: Quantiles, every: u64) {
+        let stalls = Hiccups::new(length, every, self.rng(&format!("stalls/{}", self.name(host))));
+        self.with(|inner| {
+            if let Some(drive) = inner.hardware.drive(host) {
+                drive.stalls.get_or_insert(stalls);
+            }
         });
     }
 

@@ -25,6 +25,12 @@ impl Inner {
         self.hardware.cpu(host).expect("only hosts with cores have lanes")
     }
 
+    /// Whether a fault has stopped the process, or it makes a pause of its own.
+    fn stands_still(&mut self, host: HostId) -> bool {
+        let now = self.now;
+        self.host(host).paused > 0 || self.hardware.cpu(host).is_some_and(|(_, threads)| now < threads.paused_until)
+    }
+
     /// Adds a lane that sleeps, and returns its number.
     pub fn add_lane(&mut self, host: HostId, name: &'static str, waker: Waker) -> u64 {
         self.hardware.next_lane += 1;
@@ -69,7 +75,7 @@ impl Inner {
 
     /// Wakes another thread of a host if there are tasks for it.
     pub fn wake_thread(&mut self, host: HostId) {
-        let is_paused = self.host(host).paused > 0;
+        let is_paused = self.stands_still(host);
         let Some((cores, threads)) = self.hardware.cpu(host) else { return };
         if is_paused || threads.is_waking || threads.ready.is_empty() || threads.running == cores.profile.cores {
             return;
@@ -105,7 +111,7 @@ impl Inner {
             None => self.cpu(host).1.is_waking = false,
         }
         let now = self.now;
-        let is_paused = self.host(host).paused > 0;
+        let is_paused = self.stands_still(host);
         let must_yield = lane.is_some() && now - since >= SLICE && !self.cpu(host).0.waiting.is_empty();
         if is_paused || must_yield || !self.choose_lane(host, since) {
             let (cores, threads) = self.cpu(host);
@@ -155,6 +161,13 @@ impl Inner {
         self.cpu(host).0.account.busy_ns += spent;
         self.report_if_busy(host, self.now, self.now + spent);
         self.heap.push(self.now + spent, Scheduled::Thread(Step { host, since, lane: Some(id) }));
+        let ends = self.now + spent;
+        let threads = self.cpu(host).1;
+        if let Some(pause @ 1..) = threads.pauses.as_mut().map(|pauses| pauses.after(spent)) {
+            let until = threads.paused_until.max(ends).saturating_add(pause);
+            threads.paused_until = until;
+            self.heap.push(until, Scheduled::PauseEnds(host));
+        }
     }
 
     /// The time of a poll is over.

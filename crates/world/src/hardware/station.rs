@@ -52,6 +52,14 @@ impl Station {
         *server
     }
 
+    /// No server begins a job for `time` after `at`, or after its present jobs.
+    pub fn stall(&mut self, at: u64, time: u64) {
+        for server in &mut self.free_at {
+            *server = at.max(*server).saturating_add(time);
+            self.account.busy_ns = self.account.busy_ns.saturating_add(time);
+        }
+    }
+
     /// The account, without the work that lies after `now`.
     pub fn account(&self, now: u64) -> Account {
         let done =

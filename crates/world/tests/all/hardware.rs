@@ -178,3 +178,53 @@ fn senders_share_the_card_of_their_receiver_and_no_byte_is_lost() {
         assert_eq!(bytes, [5 * MIB, 5 * MIB, 10 * MIB]);
     });
 }
+
+#[test]
+fn a_process_pauses_by_its_cpu_time_and_leaves_the_core_to_others() {
+    World::run(1, async |world| {
+        let paused = world.add_host("a");
+        world.place(paused, "m", cores(1));
+        world.set_pauses(paused, Quantiles::fixed(30 * MS), 100 * MS);
+        let envs = [world.start(paused), start(&world, "b", "m", cores(1))];
+        let late = [0, 0].map(|none| Arc::new(AtomicU64::new(none)));
+        // Each uses 10 s of CPU time, in turns.
+        for _ in 0..10_000 {
+            for (env, late) in envs.iter().zip(&late) {
+                let (own, late, due) = (env.clone(), Arc::clone(late), env.mono());
+                env.spawn_detached("job", async move {
+                    late.fetch_add(u64::from(own.mono().0 - due.0 > 20 * MS), Relaxed);
+                    own.charge(MS);
+                });
+            }
+            world.sleep(Duration::from_millis(10)).await;
+        }
+        // A pause of 30 ms holds up one job for more than 20 ms.
+        assert_near(late[0].load(Relaxed) as f64, 100.0, 0.1);
+        assert_eq!(late[1].load(Relaxed), 0);
+    });
+}
+
+#[test]
+fn a_drive_stalls_by_the_time_of_its_fsyncs() {
+    World::run(1, async |world| {
+        let drive = DriveProfile {
+            read_bytes_per_second: u64::MAX,
+            write_bytes_per_second: u64::MAX,
+            iops: u64::MAX,
+            queue: 4,
+            sync: Quantiles::fixed(MS),
+            dirty: MIB,
+            write_back: S,
+            cache: MIB,
+        };
+        let host = world.add_host("a");
+        world.place(host, "a", MachineProfile { drive: Some(drive), ..MachineProfile::default() });
+        world.set_stalls(host, Quantiles::fixed(200 * MS), 50 * MS);
+        let disk = world.start(host).disk("data");
+        let file = disk.open("log", OpenMode::Create).await.unwrap();
+        for _ in 0..10_000 {
+            disk.sync(&file).await.unwrap();
+        }
+        assert_near(world.now().0 as f64, (10 * S + 200 * 200 * MS) as f64, 0.05);
+    });
+}

@@ -89,6 +89,46 @@ fn whatif_shows_both_sides_of_a_shorter_session() {
 }
 
 #[test]
+fn whatif_takes_the_faults_of_a_scenario_and_keeps_both_sides() {
+    let desk = desk();
+    let more = r#"load.readers = { consume = "orders", group = "g", clients = 2, config = { "session.timeout.ms" = 10000 } }
+timeline.faults = [{ at = "steady + 5s", kill = "readers-1" }]
+expect = {}"#;
+    desk.write("own.toml", &desk.read("small.toml").replace("\"2s\"", "\"25s\"").replace("expect = {}", more));
+    let printed = desk.run(
+        "whatif own.toml --own-faults --set load.readers.config={\"session.timeout.ms\"=6000} --seeds 1",
+        0,
+        "BETTER",
+    );
+    assert_eq!(row(&desk, &printed, "own faults", "no-progress")[VERDICT], "better");
+    assert_ne!(row(&desk, &printed, "own faults", "rebalance-time")[0], "0");
+    assert!(!printed.contains("leader killed"), "{printed}");
+    for side in ["before", "after"] {
+        assert!(desk.read(&format!("{}/own-faults-1-{side}.toml", folder(&printed))).contains("readers-1"));
+    }
+    desk.run("whatif --own-faults --set min.insync.replicas=2", 2, "FILE");
+}
+
+#[test]
+fn pauses_of_nodes_make_a_tail_and_errors_make_a_range() {
+    let desk = desk();
+    let p99 = |more: &str| {
+        desk.write(
+            "tail.toml",
+            &format!("{}[hardware]\nerrors.p99 = \"0% .. +100%\"\n{more}", desk.read("small.toml")),
+        );
+        let table =
+            desk.read(&format!("{}/expected.csv", folder(&desk.run("bench tail.toml --repeat 1", 0, "expect"))));
+        let ends = table.lines().find_map(|row| row.strip_prefix("p99,")?.split_once(',')).expect("p99 has errors");
+        let [from, to] = [ends.0, ends.1].map(|end| end.parse::<f64>().unwrap());
+        assert!((to - 2.0 * from).abs() < 2.0, "{table}");
+        from
+    };
+    assert!(p99("") < 20_000.0);
+    assert!(p99("cpu = { pause = \"80ms\", pause_every = \"10ms\" }") > 50_000.0);
+}
+
+#[test]
 fn whatif_has_kafkas_conduct_unless_one_is_named() {
     let desk = desk();
     let ask =
