@@ -66,7 +66,7 @@ impl Findings {
         has_judged && self.broken().next().is_none() && self.unread.is_empty()
     }
 
-    fn add(&mut self, id: &str, judgement: Judgement, excused: Excused) {
+    pub(crate) fn add(&mut self, id: &str, judgement: Judgement, excused: Excused) {
         let Check { id, slug, unit, .. } = *Check::of(id).expect("a row of the table");
         self.checks.push(Finding { id, slug, unit, judgement });
         self.excused.extend(excused.into_iter().map(|(why, items)| (slug, items, why)));

@@ -24,6 +24,7 @@ mod observed;
 pub mod obstacle;
 mod order;
 pub mod progress;
+pub mod runs;
 pub mod shown;
 mod sizes;
 mod table;

@@ -9,6 +9,7 @@
 
 mod clients;
 mod coordinators;
+pub mod counts;
 mod ending;
 pub mod file;
 pub mod hosts;

@@ -27,6 +27,22 @@ pub fn group_info(scenario: &Scenario, group: &Group) -> GroupInfo {
     GroupInfo { name: group.name.clone(), is_modern, session_ns: timers::session_of(scenario, group) }
 }
 
+/// The configuration of a member of this group.
+pub(crate) fn in_group(config: ClientConfig, group: &Group) -> ClientConfig {
+    ClientConfig {
+        group_id: group.name.as_str().into(),
+        group_instance_id: group.is_static.then(|| config.client_id.clone()),
+        group_protocol: group.protocol,
+        partition_assignment_strategy: match group.assignor {
+            GroupAssignor::CooperativeSticky => Assignor::CooperativeSticky,
+            GroupAssignor::Range | GroupAssignor::Uniform => Assignor::Range,
+        },
+        group_remote_assignor: Some(group.assignor.word().into()),
+        auto_commit_interval: Duration::from_nanos(group.commit),
+        ..config
+    }
+}
+
 /// One consuming client of a group.
 #[derive(Clone)]
 pub struct Member {
@@ -62,18 +78,7 @@ impl Member {
         worker: Worker,
     ) -> Self {
         let topic = partitions.keys().next().map_or(Str::EMPTY, |partition| partition.topic.clone());
-        let config = ClientConfig {
-            group_id: group.name.as_str().into(),
-            group_instance_id: group.is_static.then(|| config.client_id.clone()),
-            group_protocol: group.protocol,
-            partition_assignment_strategy: match group.assignor {
-                GroupAssignor::CooperativeSticky => Assignor::CooperativeSticky,
-                GroupAssignor::Range | GroupAssignor::Uniform => Assignor::Range,
-            },
-            group_remote_assignor: Some(group.assignor.word().into()),
-            auto_commit_interval: Duration::from_nanos(group.commit),
-            ..config
-        };
+        let config = in_group(config, group);
         Self {
             load,
             client,

@@ -192,7 +192,7 @@ impl Schedule {
     }
 }
 
-async fn let_others_run() {
+pub(crate) async fn let_others_run() {
     let mut has_waited = false;
     std::future::poll_fn(|cx| {
         if std::mem::replace(&mut has_waited, true) {
@@ -205,7 +205,7 @@ async fn let_others_run() {
 }
 
 /// An exponentially distributed number with the mean 1.
-fn exponential(rng: &mut ChaCha8Rng) -> f64 {
+pub(crate) fn exponential(rng: &mut ChaCha8Rng) -> f64 {
     // In (0, 1]: 53 random bits, and never 0.
     -libm::log(((rng.next_u64() >> 11) + 1) as f64 / (1u64 << 53) as f64)
 }

@@ -2,6 +2,7 @@
 
 use history::SendOutcome;
 use load::curve::Curve;
+use load::generator::Generator;
 use load::record::Recorder;
 use report::ResourceRow;
 use report::measure::RampRow;
@@ -20,6 +21,8 @@ pub struct Pacer<'a> {
     /// Invariant: all sends before this one had their outcome when the step began.
     oldest: usize,
     pub ramps: Vec<RampRow>,
+    /// If there is one, it has the counts, and the recorder has no sends.
+    pub generator: Option<Generator>,
 }
 
 impl<'a> Pacer<'a> {
@@ -35,6 +38,7 @@ impl<'a> Pacer<'a> {
             step: (0, 0),
             oldest: 0,
             ramps: Vec::new(),
+            generator: None,
         }
     }
 
@@ -58,6 +62,13 @@ impl<'a> Pacer<'a> {
             }
             _ => self.set(now, self.rate, phase.length),
         }
+        self.begin_span(phase, now);
+    }
+
+    fn begin_span(&self, phase: &Phase, now: u64) {
+        if let Some(generator) = &self.generator {
+            generator.begin_span(&phase.name.value, phase.pacing.ramp().map(|_| self.rate as f64 / 1e3), now);
+        }
     }
 
     fn set(&mut self, now: u64, rate: u64, length: u64) {
@@ -75,17 +86,25 @@ impl<'a> Pacer<'a> {
     pub fn go_on(&mut self, phase: &Phase, now: u64) -> bool {
         let Some(ramp) = phase.pacing.ramp().filter(|_| now >= self.step.1) else { return false };
         let row = self.ramps.last_mut().expect("the phase has begun");
-        self.recorder.sends(|sends| {
-            let sends = &sends[self.oldest..];
-            row.add(
-                self.step.0..now,
-                self.rate as f64 / 1e3,
-                sends.iter().filter(|send| self.loads.contains(&send.load.into())),
-            );
-            self.oldest +=
-                sends.iter().take_while(|send| send.outcome != SendOutcome::Unresolved && send.done_ns < now).count();
-        });
+        if let Some(generator) = &self.generator {
+            let (span, busiest) = generator.end_step(now);
+            row.add_counted(&span, &busiest, generator.origin_ns());
+        } else {
+            self.recorder.sends(|sends| {
+                let sends = &sends[self.oldest..];
+                row.add(
+                    self.step.0..now,
+                    self.rate as f64 / 1e3,
+                    sends.iter().filter(|send| self.loads.contains(&send.load.into())),
+                );
+                self.oldest += sends
+                    .iter()
+                    .take_while(|send| send.outcome != SendOutcome::Unresolved && send.done_ns < now)
+                    .count();
+            });
+        }
         self.set(now, ramp.after(self.rate), ramp.every);
+        self.begin_span(phase, now);
         true
     }
 
@@ -100,6 +119,7 @@ impl<'a> Pacer<'a> {
     /// Whether the phase ends before its time.
     pub fn is_over(&self, phase: &Phase) -> bool {
         let is_saturated = phase.pacing.stops_when_saturated && self.ramps.last().is_some_and(|ramp| ramp.is_saturated);
-        is_saturated || phase.until_no_lag && self.recorder.lag() <= phase.pacing.lag_max
+        let lag = || self.generator.as_ref().map_or_else(|| self.recorder.lag(), Generator::lag);
+        is_saturated || phase.until_no_lag && lag() <= phase.pacing.lag_max
     }
 }

@@ -4,6 +4,7 @@ use std::borrow::Cow;
 use std::collections::BTreeMap;
 
 use load::curve::Curve;
+use load::generator::Generator;
 use load::record::Recorder;
 use report::SkippedRow;
 use report::measure::{FaultSpan, RampRow, Window};
@@ -106,6 +107,11 @@ impl<'a> Timeline<'a> {
     /// Cancels everything that is planned.
     pub fn cancel(&mut self) {
         self.todo.clear();
+    }
+
+    /// Lets phases, ramps and `until` use the counts of a generator instead of the recorder's history.
+    pub fn count_with(&mut self, generator: Generator) {
+        self.pacer.generator = Some(generator);
     }
 
     /// The rate of the loads that follow the phases.

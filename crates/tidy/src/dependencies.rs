@@ -44,7 +44,7 @@ const MAY_USE: &[(&str, &[&str])] = &[
     ("audit", &["protocol", "hooks", "runtime", "history", "check"]),
     ("transcript", &["protocol", "runtime", "history"]),
     ("scenario", &["protocol", "probe", "problem", "runtime", "world", "client", "config", "history", "check"]),
-    ("load", &["protocol", "runtime", "transport", "client", "history", "scenario"]),
+    ("load", &["protocol", "runtime", "transport", "client", "history", "check", "scenario"]),
     ("report", &["protocol", "probe", "runtime", "world", "config", "history", "check", "audit", "scenario"]),
     ("traffic", &["protocol", "runtime", "history", "check", "scenario", "report", "outside"]),
     (

@@ -164,6 +164,30 @@ impl Accumulator {
         Ok(taken? && !std::mem::replace(&mut self.woken, true))
     }
 
+    /// Takes a closed batch. Returns whether the sender must be woken.
+    pub(super) fn push_batch(
+        &mut self,
+        topic: &Str,
+        partition: i32,
+        records: BatchBuilder,
+        tag: u64,
+        now: Monotonic,
+    ) -> bool {
+        TopicQueue::of(&mut self.topics, topic);
+        let slot = self.slot(topic, partition);
+        let mut batch = PendingBatch::new(self.next_number, records, now);
+        batch.completions.push(Completion::Tagged(tag));
+        self.next_number += 1;
+        self.counters.records += 1;
+        self.pending += 1;
+        self.buffered += batch.size - 61;
+        self.active.insert(slot);
+        let queue = &mut self.partitions[slot];
+        queue.full.extend(queue.open.take());
+        queue.full.push_back(batch);
+        !std::mem::replace(&mut self.woken, true)
+    }
+
     const fn has_room(&self, size: usize) -> bool {
         self.buffered + size <= self.config.buffer_memory
     }
@@ -244,20 +268,8 @@ impl Accumulator {
         if queue.open.is_none() {
             self.active.insert(slot);
             let builder = BatchBuilder::new(self.config.compression);
-            queue.open = Some(PendingBatch {
-                number: self.next_number,
-                numbered: None,
-                builder: Some(if self.transactional.is_some() { builder.transactional() } else { builder }),
-                built: None,
-                completions: Vec::with_capacity(1),
-                since: now.mono,
-                size: 61,
-                attempts: 0,
-                first_sent: None,
-                connection: None,
-                maybe_written: false,
-                last_error: None,
-            });
+            let builder = if self.transactional.is_some() { builder.transactional() } else { builder };
+            queue.open = Some(PendingBatch::new(self.next_number, builder, now.mono));
             self.next_number += 1;
             news = true;
         }

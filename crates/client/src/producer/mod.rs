@@ -25,6 +25,7 @@ use std::sync::{Arc, Mutex};
 use std::task::{Context, Poll};
 
 use protocol::Str;
+use protocol::batch::BatchBuilder;
 use runtime::{Env, Post, inbox};
 use tokio::sync::oneshot;
 
@@ -130,6 +131,19 @@ impl Producer {
     /// not sent, and the sink is not called.
     pub fn submit(&self, record: ProducerRecord, tag: u64) -> Result<(), SendError> {
         self.push(record, Completion::Tagged(tag)).map_err(|(error, _)| error)
+    }
+
+    /// Sends a closed batch without waiting for `linger.ms`. The sink gets one outcome for it, with `tag` and the offset
+    /// of its first record, and the counters count it as one record. The caller keeps to `buffer.memory`.
+    ///
+    /// # Panics
+    /// If the batch is empty.
+    pub fn submit_batch(&self, topic: &Str, partition: i32, records: BatchBuilder, tag: u64) {
+        assert!(!records.is_empty(), "a batch without records has no sequence numbers");
+        let now = self.0.env.mono();
+        if with(&self.0.shared, |accumulator| accumulator.push_batch(topic, partition, records, tag, now)) {
+            self.0.events.post(Event::Wake);
+        }
     }
 
     fn push(&self, record: ProducerRecord, completion: Completion) -> Result<(), (SendError, Completion)> {

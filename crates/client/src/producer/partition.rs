@@ -33,6 +33,32 @@ pub(super) struct PendingBatch {
     pub(super) last_error: Option<SendError>,
 }
 
+impl PendingBatch {
+    /// A batch that has not been sent and has no completion yet.
+    pub(super) fn new(number: u64, builder: BatchBuilder, since: Monotonic) -> Self {
+        Self {
+            number,
+            numbered: None,
+            size: builder.size(),
+            builder: Some(builder),
+            built: None,
+            completions: Vec::with_capacity(1),
+            since,
+            attempts: 0,
+            first_sent: None,
+            connection: None,
+            maybe_written: false,
+            last_error: None,
+        }
+    }
+
+    /// The number of its records. A batch that was submitted as a whole has one completion for all of them.
+    pub(super) fn records(&self) -> i32 {
+        let built = self.built.as_ref().map(|batch| batch.header.count);
+        built.or_else(|| self.builder.as_ref().map(BatchBuilder::count)).unwrap_or(0)
+    }
+}
+
 /// The batches of one partition, in order.
 pub(super) struct PartitionQueue {
     pub(super) topic: Str,
@@ -123,8 +149,7 @@ impl PartitionQueue {
         if let Some(id) = id
             && batch.numbered.is_none()
         {
-            let records = i32::try_from(batch.completions.len()).expect("a batch's size bounds its records");
-            let number = self.numbers.number(batch.number, records, id);
+            let number = self.numbers.number(batch.number, batch.records(), id);
             batch.numbered = Some(number);
             let Number { id, epoch, sequence } = number;
             batch.builder = batch.builder.map(|builder| builder.producer(id, epoch, sequence));

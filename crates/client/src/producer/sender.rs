@@ -373,7 +373,7 @@ impl Sender {
             }
             let records = sent.batch.built.as_ref().map(|batch| batch.bytes.clone()).unwrap_or_default();
             bytes += records.len() as u64;
-            cluster.env().charge_for(Work::Batch, sent.batch.completions.len(), records.len());
+            cluster.env().charge_for(Work::Batch, sent.batch.records() as usize, records.len());
             again += u64::from(sent.batch.attempts > 0);
             sent.batch.attempts += 1;
             sent.batch.first_sent.get_or_insert(now);

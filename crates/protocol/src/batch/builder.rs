@@ -153,6 +153,28 @@ impl BatchBuilder {
         value: Option<Bytes>,
         headers: &[RecordHeader],
     ) -> &mut Self {
+        self.write(offset_delta, timestamp, key.as_deref(), value.as_deref(), headers)
+    }
+
+    /// Adds a record without headers at the next offset, from borrowed bytes.
+    pub fn append_borrowed(&mut self, timestamp: Timestamp, key: Option<&[u8]>, value: &[u8]) -> &mut Self {
+        let delta = if self.ends { self.header.count } else { self.header.last_offset_delta + 1 };
+        self.write(delta, timestamp, key, Some(value), &[])
+    }
+
+    /// Allocates room for so many more bytes of records at once.
+    pub fn reserve(&mut self, bytes: usize) {
+        self.bytes.reserve_exact(HEADER_SIZE + bytes);
+    }
+
+    fn write(
+        &mut self,
+        offset_delta: i32,
+        timestamp: Timestamp,
+        key: Option<&[u8]>,
+        value: Option<&[u8]>,
+        headers: &[RecordHeader],
+    ) -> &mut Self {
         if !self.based {
             self.header.base_timestamp = timestamp;
             self.based = true;
@@ -167,17 +189,17 @@ impl BatchBuilder {
         self.header.count += 1;
 
         let timestamp_delta = timestamp.0.wrapping_sub(self.header.base_timestamp.0);
-        let sized = |part: Option<&Bytes>| match part {
+        let sized = |part: Option<&[u8]>| match part {
             None => varint::size_i32(-1),
             Some(part) => varint::size_i32(part.len() as i32) + part.len(),
         };
         let size = 1
             + varint::size_i64(timestamp_delta)
             + varint::size_i32(offset_delta)
-            + sized(key.as_ref())
-            + sized(value.as_ref())
+            + sized(key)
+            + sized(value)
             + varint::size_i32(headers.len() as i32)
-            + headers.iter().map(|header| sized(Some(&header.key)) + sized(header.value.as_ref())).sum::<usize>();
+            + headers.iter().map(|header| sized(Some(&header.key)) + sized(header.value.as_deref())).sum::<usize>();
         let out = &mut self.bytes;
         if out.is_empty() {
             out.reserve_exact(HEADER_SIZE + varint::size_i32(size as i32) + size);
@@ -187,12 +209,12 @@ impl BatchBuilder {
         out.push(0);
         varint::put_i64(out, timestamp_delta);
         varint::put_i32(out, offset_delta);
-        put(out, key.as_ref());
-        put(out, value.as_ref());
+        put(out, key);
+        put(out, value);
         varint::put_i32(out, headers.len() as i32);
         for header in headers {
             put(out, Some(&header.key));
-            put(out, header.value.as_ref());
+            put(out, header.value.as_deref());
         }
         self
     }
@@ -226,7 +248,7 @@ fn finish(header: BatchHeader, mut bytes: Vec<u8>) -> Result<Batch, BatchError> 
     Ok(Batch::from_bytes(header, bytes))
 }
 
-fn put(out: &mut Vec<u8>, part: Option<&Bytes>) {
+fn put(out: &mut Vec<u8>, part: Option<&[u8]>) {
     match part {
         None => varint::put_i32(out, -1),
         Some(part) => {

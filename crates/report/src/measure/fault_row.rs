@@ -9,21 +9,21 @@ use crate::measure::gaps::{Gap, OUTAGE_NS, Stretch};
 use crate::measure::input::{BIN_NS, Input};
 use crate::measure::ledger::{Ledger, Wait};
 use crate::measure::recovery::{Baseline, Recovery, Sends};
-use crate::measure::rows::FaultRow;
+use crate::measure::rows::{FaultRow, FaultSpan};
 use crate::measure::sources::is_owed;
 
 /// The times in which one partition acknowledged nothing, or in which one reader read nothing of it.
-struct Waits<'a> {
+pub(super) struct Waits<'a> {
     gaps: Cow<'a, [Gap]>,
     /// A longer gap is a standstill.
-    standstill_ns: u64,
+    pub(super) standstill_ns: u64,
     /// Those of a reader.
     records: &'a [Wait],
 }
 
 impl<'a> Waits<'a> {
     /// A wait is usual if the client had three such before the first fault, for example because of a long linger.
-    fn new(gaps: Cow<'a, [Gap]>, records: &'a [Wait], first_fault_ns: u64) -> Self {
+    pub(super) fn new(gaps: Cow<'a, [Gap]>, records: &'a [Wait], first_fault_ns: u64) -> Self {
         let calm = gaps.iter().take_while(|gap| gap.to_ns <= first_fault_ns);
         let mut long: Vec<u64> = calm.map(Gap::length_ns).filter(|length| *length > OUTAGE_NS / 2).collect();
         long.sort_unstable();
@@ -32,12 +32,31 @@ impl<'a> Waits<'a> {
     }
 
     /// When the last standstill of a stretch was over, and a reader had read what had piled up in it.
-    fn stalled_until(&self, stretch: &Stretch<'_>, end_ns: u64) -> Option<u64> {
+    pub(super) fn stalled_until(&self, stretch: &Stretch<'_>, end_ns: u64) -> Option<u64> {
         let parts = stretch.parts(&self.gaps);
         let over = parts.filter(|part| part.length_ns() > self.standstill_ns).last()?.to_ns;
         let piled_up = self.records.iter().filter(|wait| wait.acked_ns < over);
         Some(piled_up.map(|wait| wait.until_ns.min(end_ns)).fold(over, u64::max))
     }
+}
+
+/// When the next fault after fault `index` begins or the loads end, and the time whose gaps are charged to the fault.
+pub(super) fn reach(faults: &[FaultSpan], index: usize, end_ns: u64) -> (u64, Stretch<'_>) {
+    let start = faults[index].start_ns;
+    let next_after = |after: u64| {
+        let next = faults[index + 1..].iter().map(|fault| fault.start_ns).find(|at| *at > after);
+        next.unwrap_or(end_ns).min(end_ns).max(start)
+    };
+    // Nobody can tell which of two faults in quick succession has caused an outage, so both have it.
+    (next_after(start), Stretch { from_ns: start, to_ns: next_after(start + OUTAGE_NS), faults })
+}
+
+/// [`FaultRow::unavailable_ns`] and [`FaultRow::partitions_affected`].
+pub(super) fn outage(stretch: &Stretch<'_>, partitions: &[Waits<'_>]) -> (u64, u64) {
+    let worst: Vec<u64> = partitions.iter().map(|waits| stretch.longest(&waits.gaps)).collect();
+    let unavailable_ns = worst.iter().copied().max().unwrap_or(0);
+    let threshold = 1_000_000_000.min(unavailable_ns / 10);
+    (unavailable_ns, worst.iter().filter(|gap| **gap > threshold && threshold > 0).count() as u64)
 }
 
 /// The data that all rows of faults are computed from.
@@ -65,18 +84,8 @@ impl<'a> FaultContext<'a> {
         let input = self.input;
         let span = &input.faults[index];
         let start = span.start_ns;
-        let next_after = |after: u64| {
-            let next = input.faults[index + 1..].iter().map(|fault| fault.start_ns).find(|at| *at > after);
-            next.unwrap_or(input.end_ns).min(input.end_ns).max(start)
-        };
-        let stop = next_after(start);
-        // Nobody can tell which of two faults in quick succession has caused an outage, so both have it.
-        let stretch = Stretch { from_ns: start, to_ns: next_after(start + OUTAGE_NS), faults: input.faults };
-
-        let worst: Vec<u64> = self.partitions.iter().map(|waits| stretch.longest(&waits.gaps)).collect();
-        let unavailable_ns = worst.iter().copied().max().unwrap_or(0);
-        let threshold = 1_000_000_000.min(unavailable_ns / 10);
-        let partitions_affected = worst.iter().filter(|gap| **gap > threshold && threshold > 0).count() as u64;
+        let (stop, stretch) = reach(input.faults, index, input.end_ns);
+        let (unavailable_ns, partitions_affected) = outage(&stretch, &self.partitions);
 
         let calm = self.sends.before(start);
         let sent = self.sends.intended_within(start, stop);

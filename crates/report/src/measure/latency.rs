@@ -47,6 +47,22 @@ impl Latency {
         }
     }
 
+    pub(super) fn of<const DIGITS: u8>(histogram: &history::counts::Histogram<DIGITS>) -> Self {
+        let at = |quantile| histogram.quantile_us(quantile);
+        Self {
+            samples: histogram.samples(),
+            censored: histogram.censored(),
+            p50_us: at(0.5),
+            p90_us: at(0.9),
+            p99_us: at(0.99),
+            p999_us: at(0.999),
+            p9999_us: at(0.9999),
+            max_us: histogram.max_us(),
+            mean_us: histogram.mean_us(),
+            p95_us: at(0.95),
+        }
+    }
+
     /// The samples of both, with the higher value of each statistic.
     pub(super) fn worse(&self, other: &Self) -> Self {
         Self {

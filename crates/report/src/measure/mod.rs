@@ -4,6 +4,7 @@
 //! count with their age (they are censored) and are never dropped. An operation belongs to the phase in which it was
 //! *intended*; acknowledgements are counted when they came.
 
+pub mod counts;
 mod delivery;
 mod fault_row;
 mod gaps;

@@ -2,16 +2,42 @@
 
 use std::ops::Range;
 
+use history::counts::{BIN_NS, Histogram, Span};
 use history::{Send, SendOutcome};
 use serde::Serialize;
 
-use crate::format::{megabytes, rate};
+use crate::format::{duration, megabytes, rate};
 use crate::measure::latency::{Latency, Samples, ended};
 
 /// So many records may be on their way at the end of a step by chance, however few it has.
 const ON_THEIR_WAY: u64 = 10;
 /// How much later than in the first step records may leave their client, in µs.
 const LATE_US: u64 = 50_000;
+
+/// A thread that takes this share of a core, in percent, can do no more.
+const BUSY: u64 = 95;
+
+/// How the load generator has limited some records, if it has: its own lateness is more than half of their latency, or
+/// they fell behind while a thread of its writers had no time left. `busiest` is by bin, and `time` counts as those do.
+pub(super) fn generator_limit(
+    (latency, lateness): (&Histogram, &Histogram),
+    acked: u64,
+    busiest: &[u64],
+    time: Range<u64>,
+) -> Option<String> {
+    let late_us = lateness.quantile_us(0.99);
+    if late_us > LATE_US && late_us * 2 > latency.quantile_us(0.99) {
+        return Some(format!("the load generator, which was {} late (p99)", duration(late_us * 1_000)));
+    }
+    let bins = busiest.get((time.start.div_ceil(BIN_NS) as usize)..busiest.len().min((time.end / BIN_NS) as usize))?;
+    let busy = bins.iter().sum::<u64>().checked_div(bins.len() as u64)?;
+    (busy >= BUSY && falls_behind(acked, latency.samples()))
+        .then(|| format!("the load generator, one of whose threads took {busy} % of a core"))
+}
+
+const fn falls_behind(acked: u64, due: u64) -> bool {
+    acked * 100 < due * 97 && acked + ON_THEIR_WAY < due
+}
 
 /// A time with one rate.
 #[derive(Debug, Clone, PartialEq, Serialize)]
@@ -51,7 +77,7 @@ pub struct RampRow {
     pub saturated_per_s: Option<f64>,
     /// The mean size of the acknowledged values.
     pub record_bytes: f64,
-    /// If the ramp is saturated and the hardware has costs: what has limited it, in words.
+    /// If the ramp is saturated and the hardware has costs, or the load generator was the limit: what has limited it.
     pub limit: Option<String>,
 }
 
@@ -83,13 +109,42 @@ impl RampRow {
         let latency = latency.summary();
         let lag = lag.summary().p99_us;
         let first = self.steps.iter().find(|step| step.latency.samples > 0);
-        let length = (time.end - time.start) as f64;
         // Clients that are behind their schedule have not made the last records of the step yet.
         let behind_ns =
             first.map_or(0, |first| lag.saturating_sub(first.schedule_lag_p99_us) * 1_000).min(time.end - last);
         let due = latency.samples + (offered_per_s * behind_ns as f64 / 1e9) as u64;
+        self.push(time, offered_per_s, (latency, lag), due, (acked, acked_bytes));
+    }
+
+    /// Adds a step that the load generator has counted, if it ran to its end. Returns how the generator has limited the
+    /// ramp, if that is known with this step.
+    pub fn add_counted(&mut self, span: &Span, busiest: &[u64], origin_ns: u64) -> Option<String> {
+        let (step, offered_per_s) = (span.step.as_ref()?, span.rate_per_s?);
+        let was_saturated = self.is_saturated;
+        let time = origin_ns + span.start_ns..origin_ns + step.end_ns;
+        let times = (Latency::of(&step.latency), step.lateness.quantile_us(0.99));
+        self.push(time, offered_per_s, times, step.latency.samples(), (step.acked, step.acked_bytes));
+        let row = self.steps.last_mut().filter(|row| row.saturated.is_some())?;
+        row.busiest = generator_limit((&step.latency, &step.lateness), step.acked, busiest, span.start_ns..step.end_ns);
+        // Only the two steps that saturate the ramp decide its capacity.
+        let limit = self.steps.iter().rev().take(2).find_map(|step| step.busiest.clone());
+        let limit = limit.filter(|_| self.is_saturated && !was_saturated)?;
+        self.limit = Some(limit.clone());
+        Some(limit)
+    }
+
+    fn push(
+        &mut self,
+        time: Range<u64>,
+        offered_per_s: f64,
+        (latency, lag): (Latency, u64),
+        due: u64,
+        (acked, acked_bytes): (u64, u64),
+    ) {
+        let first = self.steps.iter().find(|step| step.latency.samples > 0);
+        let length = (time.end - time.start) as f64;
         let saturated = match first {
-            _ if acked * 100 < due * 97 && acked + ON_THEIR_WAY < due => Some("acked < 97 %"),
+            _ if falls_behind(acked, due) => Some("acked < 97 %"),
             Some(first) if latency.p99_us > 10 * first.latency.p99_us => Some("p99 > 10 x first"),
             Some(first) if lag > first.schedule_lag_p99_us + LATE_US => Some("sent 50ms late"),
             // The clients are so far behind that they have not begun with this step.

@@ -6,16 +6,16 @@ use crate::measure::input::Input;
 use crate::measure::latency::{LATE_NS, ended, late_after};
 
 /// How long before a fault the normal state is measured; longer if that time has too few records.
-const BEFORE_NS: u64 = 5_000_000_000;
+pub(super) const BEFORE_NS: u64 = 5_000_000_000;
 
 /// How long the service must be normal again; longer if that time has too few records.
-const STEADY_NS: u64 = 2_000_000_000;
+pub(super) const STEADY_NS: u64 = 2_000_000_000;
 
 /// The times of recovery that are tried lie so far apart.
 const STEP_NS: u64 = 50_000_000;
 
 /// Fewer records than this are not enough to tell.
-const ENOUGH: usize = 20;
+pub(super) const ENOUGH: usize = 20;
 
 /// All sends, in two orders.
 pub(super) struct Sends {

@@ -147,12 +147,12 @@ fn columns(input: &Input<'_>, load: u16, arrived: &[u64]) -> Vec<Column> {
     columns
 }
 
-fn phase_at(windows: &[Window], at: u64) -> &str {
+pub(super) fn phase_at(windows: &[Window], at: u64) -> &str {
     windows.iter().rfind(|window| window.start_ns <= at).map_or("", |window| window.name.as_str())
 }
 
 /// The worst state of the cluster within `from..to`.
-fn worst(gauges: &[Gauge], from: u64, to: u64) -> Gauge {
+pub(super) fn worst(gauges: &[Gauge], from: u64, to: u64) -> Gauge {
     let first = gauges.iter().rposition(|gauge| gauge.at_ns <= from).unwrap_or(0);
     gauges[first.min(gauges.len())..].iter().take_while(|gauge| gauge.at_ns < to).fold(
         Gauge::default(),

@@ -311,8 +311,8 @@ impl ObjectiveInput<'_> {
     /// Its highest lag at the ends of these bins.
     fn reader_lag_max<'s>(&self, scope: Scope<'_>, bins: impl Iterator<Item = &'s Bin>) -> Option<u64> {
         let begin_ns = self.windows.first()?.start_ns;
-        let indexes = bins.map(|bin| ((bin.at_ns - begin_ns) / BIN_NS) as usize);
-        indexes.map(|index| self.readers(scope).map(|row| row.lag_by_bin[index]).sum()).max()
+        let indexes = bins.map(|bin| ((bin.at_ns + BIN_NS / 2).saturating_sub(begin_ns) / BIN_NS) as usize);
+        indexes.map(|index| self.readers(scope).filter_map(|row| row.lag_by_bin.get(index)).sum()).max()
     }
 
     fn rows<'s>(&'s self, when: &'s When, scope: Scope<'s>) -> impl Iterator<Item = (&'s PhaseRow, &'s PhaseDelivery)> {
@@ -334,12 +334,23 @@ impl ObjectiveInput<'_> {
         self.gaps.iter().filter(move |(partition, _)| wanted(partition)).map(|(_, list)| list)
     }
 
+    /// How many records were intended in a time, and how many were acknowledged. The load generator has only bins.
+    fn sends_within(&self, from: u64, to: u64, scope: Option<&str>) -> (u64, u64) {
+        let is_meant = |topic: &str| scope.is_none_or(|meant| topic == meant);
+        if self.history.sends.is_empty() {
+            let bins = self.measured.bins.iter().filter(|bin| is_meant(&bin.topic));
+            let bins = bins.filter(|bin| from < bin.at_ns + BIN_NS && bin.at_ns < to);
+            return bins.fold((0, 0), |(offered, acked), bin| (offered + bin.offered, acked + bin.acked));
+        }
+        let within = |send: &&Send| (from..to).contains(&send.intended_ns) && is_meant(&send.partition.topic);
+        let sends = || self.history.sends.iter().filter(within);
+        (sends().count() as u64, sends().filter(|send| matches!(send.outcome, SendOutcome::Ok(_))).count() as u64)
+    }
+
     /// The share of the time without an outage: the mean over all partitions that were written to.
     fn availability(&self, when: &When, scope: Option<&str>) -> SampledValue {
         let (from, to) = self.window_of(when)?;
-        let meant = |send: &&Send| scope.is_none_or(|topic| send.partition.topic == topic);
-        let sends = self.history.sends.iter().filter(meant);
-        let samples = sends.filter(|send| (from..to).contains(&send.intended_ns)).count() as u64;
+        let (samples, _) = self.sends_within(from, to, scope);
         let all: Vec<&Vec<Gap>> = self.gaps_of(scope).collect();
         let outages = all.iter().copied().flatten().filter(|gap| gap.length_ns() > OUTAGE_NS);
         let out: u64 = outages.map(|gap| gap.within(from, to)).sum();
@@ -351,12 +362,7 @@ impl ObjectiveInput<'_> {
         let (from, to) = self.window_of(when)?;
         let stretch = Stretch { from_ns: from, to_ns: to, faults: self.faults };
         let worst = self.gaps_of(scope).map(|gaps| stretch.longest(gaps)).max()?;
-        let within = |send: &&Send| {
-            (from..to).contains(&send.intended_ns) && scope.is_none_or(|topic| send.partition.topic == topic)
-        };
-        let sends = self.history.sends.iter().filter(within);
-        let samples = sends.filter(|send| matches!(send.outcome, SendOutcome::Ok(_))).count() as u64;
-        let offered = self.history.sends.iter().filter(within).count();
+        let (offered, samples) = self.sends_within(from, to, scope);
         (offered > 0).then_some((worst as f64, samples))
     }
 }

@@ -5,8 +5,8 @@
 //! the page cache at once, tries to read without blocking, and leaves operations that may block to a small pool of
 //! threads.
 //!
-//! Only this module of the project may use a clock, a socket, a file or entropy directly. It deliberately has no timers
-//! finer than tokio's millisecond, and it drops observations.
+//! Only this module of the project may use a clock, a socket, a file or entropy directly. Only [`PreciseTimer`] is finer
+//! than tokio's millisecond. Observations are dropped.
 
 mod apart;
 mod blocks;
@@ -14,7 +14,9 @@ mod clock;
 mod disk;
 mod lock;
 mod net;
+mod own_thread;
 mod part;
+mod precise;
 pub(crate) mod process;
 mod run;
 mod signal;
@@ -22,7 +24,9 @@ pub(crate) mod timer;
 
 pub use lock::{DirLock, LockError};
 pub use net::host_name;
+pub use own_thread::OwnThread;
 pub use part::Part;
+pub use precise::PreciseTimer;
 pub use process::{Process, TaskPanic};
 pub use run::{descriptors_max, run};
 pub use signal::{StopSignals, ask_to_end};

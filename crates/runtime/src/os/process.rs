@@ -171,6 +171,15 @@ impl Process {
         OsDisk::open(self.root.join(dir), self.runtime.clone())
     }
 
+    /// A process with the same clock whose tasks run on the caller's runtime. Their panics are those of this one.
+    pub(super) fn on_this_runtime(self: Arc<Self>) -> Arc<Self> {
+        let new = Arc::into_inner(Self::new(self.root.clone(), None)).expect("nobody else has it");
+        let (guard, routes) = (self.guard.clone(), Arc::clone(&self.routes));
+        let process = Self { started: self.started, key: self.key, guard, routes, ..new };
+        process.on_panic(move |panic| self.panicked(panic.clone()));
+        Arc::new(process)
+    }
+
     pub(crate) fn rng(&self, purpose: &str) -> ChaCha8Rng {
         let mut rng = ChaCha8Rng::from_seed(self.key);
         rng.set_stream(fnv1a(purpose.bytes()));

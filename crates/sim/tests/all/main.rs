@@ -5,6 +5,7 @@ mod conduct;
 mod configuration;
 mod control;
 mod faults;
+mod generator;
 mod judged_loads;
 mod loads;
 mod manual;

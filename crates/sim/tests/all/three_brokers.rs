@@ -26,7 +26,7 @@ fn config(id: i32) -> Config {
     Config::from_properties(own.into_iter().chain(fast)).expect("a good configuration")
 }
 
-fn run(env: Env, id: i32) {
+pub fn run(env: Env, id: i32) {
     env.clone().spawn_detached("main", async move {
         let mut broker = Broker::start(env, config(id), Release::current()).await.expect("a start");
         let why = broker.failed().await;

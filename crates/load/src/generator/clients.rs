@@ -1,0 +1,221 @@
+//! Makes the clients of a generator from the loads of a scenario.
+
+use std::collections::BTreeMap;
+use std::sync::{Arc, Mutex};
+
+use bytes::Bytes;
+use check::runs::Writer;
+use client::{Acks, ClientConfig, partition_of_key};
+use history::ClientId;
+use history::counts::{Counts, LoadCounts, ReaderCounts};
+use protocol::TopicPartition;
+use protocol::batch::Codec;
+use runtime::{Env, inbox};
+use scenario::{Arrivals, Keys, Load, Produce, RateSource, RateStep, Values, Work, client_host, setup};
+
+use super::ledger::Ledger;
+use super::pacing::{Pacing, Rules};
+use super::reader::Consuming;
+use super::shared::{Shared, Source};
+use super::stream::{Rate, Stream};
+use super::values::{ALL_RANDOM, Pool, size_of};
+use super::writer::{Handle, Writing};
+use crate::config::{config, config_of, limits_of};
+use crate::curve::Curve;
+use crate::member::in_group;
+use crate::records::key;
+use crate::start::Loads;
+
+/// A load has at most so many different keys.
+const KEYS_MAX: u64 = 100_000;
+
+struct Maker<'a> {
+    loads: Loads<'a>,
+    partitions: Vec<TopicPartition>,
+    pool: Pool,
+    counts: Counts,
+    sources: Vec<Source>,
+    writers: Vec<Writer>,
+    producers: Vec<Writing>,
+    consumers: Vec<Consuming>,
+}
+
+pub(super) fn make(env: &Env, loads: Loads<'_>) -> (Shared, Vec<Writing>, Vec<Consuming>) {
+    let mut maker = Maker {
+        loads,
+        partitions: setup::setup(loads.scenario).partitions().collect(),
+        pool: Pool::new(loads.scenario.loads.iter().map(largest_value).max().unwrap_or(0)),
+        counts: Counts::default(),
+        sources: Vec::new(),
+        writers: Vec::new(),
+        producers: Vec::new(),
+        consumers: Vec::new(),
+    };
+    for (load, index) in loads.scenario.loads.iter().zip(0..) {
+        match &load.work {
+            Work::Produce(produce) => maker.add_producers(index, load, produce),
+            Work::Consume { topic, .. } => maker.add_consumers(index, load, &topic.value),
+            Work::Echo { .. } => {}
+        }
+    }
+    let Maker { partitions, pool, mut counts, sources, writers, producers, consumers, .. } = maker;
+    counts.origin_ns = loads.origin;
+    let mut ledger = Ledger::new(counts, partitions);
+    ledger.seen.writers = writers;
+    let (env, recorder) = (env.clone(), loads.recorder.clone());
+    (Shared { env, origin: loads.origin, recorder, pool, sources, ledger: Mutex::new(ledger) }, producers, consumers)
+}
+
+fn largest_value(load: &Load) -> usize {
+    let Work::Produce(produce) = &load.work else { return 0 };
+    let steps = if let RateSource::Steps(steps) = &load.habits.shape.rate { &steps[..] } else { &[] };
+    size_of(steps.iter().filter_map(|step| step.record).fold(produce.pace.record, u64::max))
+}
+
+/// The keys of a load by their partition; nothing if it has none.
+fn keys_by_partition(keys: Keys, partitions: usize) -> Vec<Vec<Bytes>> {
+    let count = match keys {
+        Keys::None => return Vec::new(),
+        Keys::Seq => KEYS_MAX,
+        Keys::Uniform(count) => count.min(KEYS_MAX),
+    };
+    let mut lists = vec![Vec::new(); partitions];
+    (0..count).map(key).for_each(|key| lists[partition_of_key(&key, partitions as i32) as usize].push(key));
+    lists
+}
+
+impl Maker<'_> {
+    fn config(&self, load: &Load, client: u32) -> ClientConfig {
+        config_of(
+            load,
+            config(self.loads.scenario, &client_host(&load.name.value, client), self.loads.bootstrap.to_vec()),
+        )
+    }
+
+    fn logs_of(&self, topic: &str) -> Vec<usize> {
+        (0..self.partitions.len()).filter(|log| self.partitions[*log].topic == topic).collect()
+    }
+
+    /// The random share of a load's values, and the bytes of a full batch before compression. As with Java's producer,
+    /// `batch.size` limits the compressed size, with a margin of 5 %.
+    fn compression(&self, load: &Load, size: usize, config: &ClientConfig) -> (u64, usize) {
+        let batch = config.batch_size.min(config.max_request_size);
+        let Values::Compressible(hundredths) = load.habits.shape.content else { return (ALL_RANDOM, batch) };
+        let ratio = hundredths as f64 / 100.0;
+        let plain = ((batch as f64 * ratio / 1.05) as usize).clamp(batch, config.max_request_size);
+        match config.compression {
+            // The topic may still compress what its producers do not.
+            Codec::None => (self.pool.share_for(ratio, Codec::Zstd, size, batch), batch),
+            codec => (self.pool.share_for(ratio, codec, size, plain), plain),
+        }
+    }
+
+    fn add_producers(&mut self, index: u16, load: &Load, produce: &Produce) {
+        let Loads { scenario, origin, .. } = self.loads;
+        let shape = &load.habits.shape;
+        let mut logs = self.logs_of(&produce.topic.value);
+        logs.truncate(if load.habits.partitions == 0 { usize::MAX } else { load.habits.partitions as usize });
+        let keys = Arc::new(keys_by_partition(produce.keys, logs.len()));
+        let is_like_java = scenario.cluster.conduct().is_kafka();
+        let shares: Vec<f64> = match keys.iter().map(Vec::len).sum::<usize>() {
+            0 if shape.is_sticky.unwrap_or(is_like_java) => vec![1.0],
+            0 => vec![1.0 / logs.len() as f64; logs.len()],
+            all => keys.iter().map(|keys| keys.len() as f64 / all as f64).collect(),
+        };
+        let curve = match &shape.rate {
+            RateSource::Phases => self.loads.of_phases.clone(),
+            RateSource::Steps(steps) => Curve::of(origin, steps),
+            _ => Curve::of(origin, &[RateStep { rate: produce.pace.rate, ..RateStep::default() }]),
+        };
+        let first = self.config(load, 0);
+        let (random_share, batch) = self.compression(load, size_of(produce.pace.record), &first);
+        let rules = Rules {
+            linger: first.linger.as_nanos() as u64,
+            timeout: first.delivery_timeout.as_nanos() as u64,
+            batch,
+            buffer: first.buffer_memory.max(1),
+            in_flight: first.max_in_flight_requests_per_connection,
+            key: keys.iter().flatten().map(Bytes::len).max().unwrap_or(0),
+        };
+        let clients = f64::from(load.clients);
+        for client in 0..load.clients {
+            let config = self.config(load, client);
+            let mut rng = (self.loads.stream)(&format!("load/{}/{client}/arrivals", load.name.value));
+            let streams = shares.iter().enumerate().map(|(stream, share)| {
+                // Clients begin at different partitions, and take turns.
+                let turn = ((stream + client as usize) % shares.len()) as f64 + (f64::from(client) + 0.5) / clients;
+                let random = (produce.pace.arrivals == Arrivals::Poisson).then_some(&mut rng);
+                Stream::new(share / clients, turn / shares.len() as f64, random)
+            });
+            let streams = streams.collect();
+            let rate = Rate { curve: curve.clone(), origin, record: produce.pace.record, pauses: Vec::new() };
+            let pacing = Pacing::new(rules, rate, self.writers.len() as u32, logs.len(), streams, rng);
+            if client == 0 {
+                self.sources.push(Source { first_writer: self.writers.len() as u32, random_share });
+            }
+            self.writers.extend(logs.iter().map(|log| writer(&config, *log)));
+            let (wake, woken) = inbox(usize::MAX);
+            let follows_phases = shape.rate == RateSource::Phases;
+            self.producers.push(Writing {
+                handle: Handle {
+                    load: (index, self.counts.loads.len()),
+                    follows_phases,
+                    pacing: Arc::new(Mutex::new(pacing)),
+                    wake,
+                },
+                woken,
+                topic: produce.topic.value.as_str().into(),
+                rules,
+                keys: keys.clone(),
+                config,
+                limits: limits_of(shape),
+                is_like_java,
+                version: shape.api_version,
+            });
+        }
+        let mut counts = LoadCounts::default();
+        (counts.name, counts.topic) = (load.name.value.clone(), produce.topic.value.clone());
+        self.counts.loads.push(counts);
+    }
+
+    fn add_consumers(&mut self, index: u16, load: &Load, topic: &str) {
+        let shape = &load.habits.shape;
+        let name = load.group().map_or(&load.name.value, |group| &group.name);
+        let readers = &mut self.counts.readers;
+        let reader = readers.iter().position(|it| it.name == *name && it.topic == topic).unwrap_or_else(|| {
+            let mut counts = ReaderCounts::default();
+            (counts.name, counts.topic) = (name.clone(), topic.to_owned());
+            readers.push(counts);
+            readers.len() - 1
+        });
+        for client in 0..load.clients {
+            let mut config = self.config(load, client);
+            let mut logs: BTreeMap<_, _> =
+                self.logs_of(topic).into_iter().map(|log| (self.partitions[log].clone(), log)).collect();
+            match load.group() {
+                Some(group) => config = in_group(config, group),
+                None => logs.retain(|partition, _| partition.partition as u32 % load.clients == client),
+            }
+            self.consumers.push(Consuming {
+                id: ClientId::new(index, client as u16),
+                reader,
+                topic: topic.into(),
+                logs,
+                config,
+                is_like_java: shape.has_fetch_session.unwrap_or(self.loads.scenario.cluster.conduct().is_kafka()),
+                version: shape.api_version,
+                handling: shape.handling.clone(),
+                readings: BTreeMap::new(),
+            });
+        }
+    }
+}
+
+fn writer(config: &ClientConfig, log: usize) -> Writer {
+    let mut writer = Writer::default();
+    (writer.name, writer.log) = (config.client_id.to_string(), log);
+    writer.is_durable = config.acks == Acks::All;
+    writer.is_idempotent = config.is_idempotent();
+    writer.is_one_by_one = config.max_in_flight_requests_per_connection == 1;
+    writer
+}

@@ -1,0 +1,306 @@
+//! Counts what the generator's clients report, a batch or a fetch at a time. Times count from the origin.
+
+use std::collections::BTreeSet;
+
+use check::runs::{Log, Run, Seen};
+use client::Outcome;
+use history::counts::{BIN_NS, BinCounts, Counts, PartitionGaps, SECOND_NS, SpanCounts, slot};
+use protocol::TopicPartition;
+
+use super::stream::Records;
+
+/// A longer wait is an outage.
+const OUTAGE_NS: u64 = 500_000_000;
+/// A longer wait of a reader is noted.
+const STALL_NS: u64 = 100_000_000;
+
+/// Records of one writer that are sent together.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Batch {
+    pub records: Records,
+    pub writer: u32,
+    pub sequence: u64,
+    pub made: u64,
+    pub lateness: u64,
+}
+
+/// What is known of a partition.
+#[derive(Default)]
+struct Partition {
+    /// The offset behind the last acknowledged record.
+    end: u64,
+    acked: u64,
+    acked_at: u64,
+    /// The batches without an outcome: their first intended time, writer and sequence number.
+    waiting: BTreeSet<(u64, u32, u64)>,
+    /// Since the last acknowledgement: the first intended time of a record that has failed, and the last failure.
+    failures: Option<(u64, u64)>,
+    gaps: Vec<(u64, u64)>,
+    places: Vec<Place>,
+}
+
+/// Where a reader is in a partition.
+struct Place {
+    reader: usize,
+    position: u64,
+    /// Since when records wait for it, and it has read none.
+    waits_since: Option<u64>,
+}
+
+pub(super) struct Ledger {
+    pub counts: Counts,
+    pub seen: Seen,
+    partitions: Vec<Partition>,
+    /// The bytes of the values that were given to producers.
+    pub bytes: u64,
+    /// When the counting ended.
+    pub closed_at: Option<u64>,
+}
+
+impl Ledger {
+    pub(super) fn new(counts: Counts, partitions: Vec<TopicPartition>) -> Self {
+        let state = |partition: &TopicPartition| {
+            let readers = counts.readers.iter().enumerate().filter(|(_, it)| partition.topic == it.topic.as_str());
+            let places = readers.map(|(reader, _)| Place { reader, position: 0, waits_since: None }).collect();
+            Partition { places, ..Partition::default() }
+        };
+        let mut seen = Seen::default();
+        seen.logs = partitions.iter().cloned().map(Log::new).collect();
+        Self { partitions: partitions.iter().map(state).collect(), counts, seen, bytes: 0, closed_at: None }
+    }
+
+    /// The index of the span of a time. Before the first span it is 0.
+    fn span(&self, time: u64) -> usize {
+        self.counts.spans.iter().rposition(|span| span.start_ns <= time).unwrap_or(0)
+    }
+
+    fn in_span(&mut self, load: usize, time: u64) -> &mut SpanCounts {
+        let span = self.span(time);
+        slot(&mut slot(&mut self.counts.spans, span).loads, load)
+    }
+
+    fn in_bin(&mut self, load: usize, time: u64) -> &mut BinCounts {
+        slot(&mut self.counts.loads[load].bins, (time / BIN_NS) as usize)
+    }
+
+    fn partition_of(&mut self, writer: u32) -> &mut Partition {
+        &mut self.partitions[self.seen.writers[writer as usize].log]
+    }
+
+    pub(super) fn sent(&mut self, load: usize, batch: &Batch) {
+        let Records { first, count, size, .. } = batch.records;
+        self.bytes += count * size as u64;
+        self.seen.writers[batch.writer as usize].sent += count;
+        self.partition_of(batch.writer).waiting.insert((first, batch.writer, batch.sequence));
+        self.in_bin(load, batch.made).sent += count;
+        for (intended, count) in batch.records.slices_by_span(&self.counts) {
+            self.in_span(load, intended).lateness.record(batch.lateness, count, false);
+        }
+    }
+
+    /// A batch has its outcome, or with `None` will get none. `first_sent` is the time of its first request.
+    pub(super) fn ended(
+        &mut self,
+        load: usize,
+        batch: &Batch,
+        outcome: Option<&Outcome>,
+        attempts: u32,
+        first_sent: Option<u64>,
+        now: u64,
+    ) {
+        let Batch { records, writer, sequence, .. } = *batch;
+        let Records { count, size, .. } = records;
+        let known = &mut self.seen.writers[writer as usize];
+        if attempts > 1 || outcome.is_none() {
+            known.repeated.push(sequence..sequence + count);
+        }
+        match outcome {
+            Some(Outcome::Ok { offset, .. }) => {
+                let offset = u64::try_from(offset.0).ok();
+                offset
+                    .into_iter()
+                    .for_each(|offset| Run::new(offset, count, writer, sequence).append_to(&mut known.acked));
+                self.partition_of(writer).acknowledge(records, offset, now);
+                let began = self.counts.spans.get(self.span(now)).map_or(0, |span| span.start_ns);
+                // What comes after the end is in no phase.
+                if self.counts.end_ns == 0 || now < self.counts.end_ns {
+                    let span = self.in_span(load, now);
+                    span.acked_within += count;
+                    span.bytes_within += count * size as u64;
+                    span.backlog += if records.last + OUTAGE_NS < began { count } else { 0 };
+                }
+                let bin = self.in_bin(load, now);
+                bin.acked += count;
+                bin.bytes += count * size as u64;
+            }
+            Some(Outcome::Failed { .. }) => known.failed.push(sequence..sequence + count),
+            _ => {}
+        }
+        self.partition_of(writer).waiting.remove(&(records.first, writer, sequence));
+        self.in_bin(load, now).ended += count;
+        for (intended, count) in records.slices_by_span(&self.counts) {
+            let service = now.saturating_sub(first_sent.unwrap_or(batch.made));
+            self.in_span(load, intended).service.record(service, count, outcome.is_none());
+        }
+        self.count(load, writer, records, outcome, now);
+    }
+
+    /// Counts the outcome of records, also of those that were never sent.
+    pub(super) fn count(&mut self, load: usize, writer: u32, records: Records, outcome: Option<&Outcome>, now: u64) {
+        let is_acked = matches!(outcome, Some(Outcome::Ok { .. }));
+        if !is_acked {
+            let failures = &mut self.partition_of(writer).failures;
+            *failures = Some((failures.map_or(records.first, |(first, _)| first.min(records.first)), now));
+            self.in_bin(load, now).errors += if outcome.is_some() { records.count } else { 0 };
+        }
+        for (intended, count) in records.slices() {
+            let latency = now.saturating_sub(intended);
+            let span = self.in_span(load, intended);
+            span.latency.record(latency, count, outcome.is_none());
+            match outcome {
+                Some(Outcome::Ok { .. }) => span.acked += count,
+                Some(Outcome::Failed { .. }) => span.failed += count,
+                Some(Outcome::Unknown { .. }) => span.unknown += count,
+                None => {}
+            }
+            let seconds = &mut self.counts.loads[load].latency;
+            slot(seconds, (intended / SECOND_NS) as usize).record(latency, count, outcome.is_none());
+            let bin = self.in_bin(load, intended);
+            bin.offered += count;
+            bin.unacked += if is_acked { 0 } else { count };
+            bin.slowest_ns = bin.slowest_ns.max(latency);
+        }
+    }
+
+    /// The readers of a partition, each with the offset up to which it has read.
+    pub(super) fn positions(&self, log: usize) -> impl Iterator<Item = (usize, u64)> {
+        self.partitions[log].places.iter().map(|place| (place.reader, place.position))
+    }
+
+    /// The offset behind the last acknowledged record of a partition.
+    pub(super) fn acked_end(&self, log: usize) -> u64 {
+        self.partitions[log].end
+    }
+
+    /// A reader has come to an offset. Returns how far that is ahead of its position before.
+    pub(super) fn advance(&mut self, reader: usize, log: usize, to: u64, now: u64) -> u64 {
+        let Partition { places, end, .. } = &mut self.partitions[log];
+        let place = places.iter_mut().find(|place| place.reader == reader).expect("it reads this topic");
+        let ahead = to.saturating_sub(place.position);
+        if ahead > 0 {
+            let stall = place.waits_since.filter(|since| now > since + STALL_NS);
+            self.counts.readers[reader].stalls.extend(stall.map(|since| (since, now)));
+            (place.position, place.waits_since) = (to, (to < *end).then_some(now));
+        }
+        ahead
+    }
+
+    /// A reader was sent to the start of a log.
+    pub(super) fn skip(&mut self, reader: usize, log: usize, to: u64, now: u64) {
+        let (expired, span) = (self.advance(reader, log, to, now), self.span(now));
+        *slot(&mut self.counts.readers[reader].expired, span) += expired;
+    }
+
+    /// Records of a load have arrived at a reader for the first time, or had not by `now` if they are censored.
+    pub(super) fn arrived(&mut self, reader: usize, load: usize, records: Records, now: u64, is_censored: bool) {
+        self.in_bin(load, now).consumed += if is_censored { 0 } else { records.count };
+        for (intended, count) in records.slices() {
+            // No check covers the time in a value, so it may be anything.
+            let intended = intended.min(now);
+            slot(&mut self.in_span(load, intended).e2e, reader).record(now - intended, count, is_censored);
+            let seconds = &mut self.counts.loads[load].e2e;
+            slot(seconds, (intended / SECOND_NS) as usize).record(now - intended, count, is_censored);
+        }
+    }
+
+    /// Nothing waits for a reader while it pauses.
+    pub(super) fn rest(&mut self, reader: usize) {
+        let places = self.partitions.iter_mut().flat_map(|partition| &mut partition.places);
+        places.filter(|place| place.reader == reader).for_each(|place| place.waits_since = None);
+    }
+
+    /// By reader: the acknowledged records of its topic, and those that it has still to read.
+    pub(super) fn lags(&self) -> Vec<(u64, u64)> {
+        let mut lags = vec![(0, 0); self.counts.readers.len()];
+        for partition in &self.partitions {
+            for place in &partition.places {
+                lags[place.reader].0 += partition.acked;
+                lags[place.reader].1 += partition.end.saturating_sub(place.position);
+            }
+        }
+        lags
+    }
+
+    /// Notes the lag at the end of all bins before this one that have none yet.
+    pub(super) fn note_lag(&mut self, bins: usize) {
+        let lags = self.lags();
+        for (reader, (acked, lag)) in self.counts.readers.iter_mut().zip(lags) {
+            reader.lag_by_bin.resize(bins.max(reader.lag_by_bin.len()), lag);
+            (reader.acked, reader.lag) = (acked, lag);
+        }
+    }
+
+    /// Ends the counting, after every record has been counted.
+    pub(super) fn close(&mut self, now: u64) {
+        self.closed_at = Some(now);
+        for (partition, log) in self.partitions.iter_mut().zip(&self.seen.logs) {
+            if let Some((first, last)) = partition.failures.take() {
+                partition.note_gap(first.max(partition.acked_at), last);
+            }
+            for place in &partition.places {
+                let stall = place.waits_since.filter(|since| now > since + STALL_NS);
+                self.counts.readers[place.reader].stalls.extend(stall.map(|since| (since, now)));
+            }
+            if partition.acked > 0 || !partition.gaps.is_empty() {
+                let mut gaps = PartitionGaps::default();
+                (gaps.topic, gaps.partition) = (log.partition.topic.to_string(), log.partition.partition);
+                gaps.gaps = std::mem::take(&mut partition.gaps);
+                self.counts.gaps.push(gaps);
+            }
+        }
+    }
+}
+
+impl Records {
+    /// Slices that are fine enough to count records by span: a single one, unless a span begins among them.
+    fn slices_by_span(self, counts: &Counts) -> impl Iterator<Item = (u64, u64)> + use<> {
+        let mut later = counts.spans.iter().rev().take_while(|span| span.start_ns > self.first);
+        let is_divided = later.any(|span| span.start_ns <= self.last);
+        is_divided.then(|| self.slices()).into_iter().flatten().chain((!is_divided).then_some((self.first, self.count)))
+    }
+}
+
+impl Partition {
+    fn acknowledge(&mut self, records: Records, offset: Option<u64>, now: u64) {
+        let mut since = self.waiting.first().map_or(records.first, |(first, ..)| *first);
+        match self.failures.take() {
+            // If nobody asked for a long time and the next one is served at once, the outage ended unseen.
+            Some((first, last)) if since > last + OUTAGE_NS && now <= since + OUTAGE_NS => {
+                self.note_gap(first.max(self.acked_at), last);
+            }
+            Some((first, _)) => since = since.min(first),
+            None => {}
+        }
+        self.note_gap(since.max(self.acked_at), now);
+        self.acked += records.count;
+        self.acked_at = self.acked_at.max(now);
+        self.end = self.end.max(offset.unwrap_or(self.end) + records.count);
+        for place in self.places.iter_mut().filter(|place| place.position < self.end) {
+            place.waits_since.get_or_insert(now);
+        }
+    }
+
+    /// Of the gaps that are no longer than a bin, only the longest of each second is kept.
+    fn note_gap(&mut self, from: u64, to: u64) {
+        let length = to.saturating_sub(from);
+        match self.gaps.last_mut().filter(|last| last.0 / SECOND_NS == from / SECOND_NS) {
+            _ if length == 0 => {}
+            Some(last) if length.min(last.1 - last.0) <= BIN_NS => {
+                if length > last.1 - last.0 {
+                    *last = (from, to);
+                }
+            }
+            _ => self.gaps.push((from, to)),
+        }
+    }
+}

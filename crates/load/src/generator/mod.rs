@@ -1,0 +1,290 @@
+//! A load generator that takes no lock and no memory for a record (docs/generator.md).
+//!
+//! `stream` has the arrivals, `pacing` decides when they become a batch, and `writer` makes and sends it. `reader` and
+//! `read_back` verify the `values`. All of them count in the `ledger`. Times count from the origin of the loads.
+
+mod clients;
+mod ledger;
+mod obstacle;
+mod pacing;
+mod read_back;
+mod reader;
+mod shared;
+mod stream;
+#[cfg(test)]
+mod tests;
+mod values;
+mod writer;
+
+use std::sync::{Arc, Mutex};
+use std::time::Duration;
+
+use check::Findings;
+use client::ClientConfig;
+use history::Setup;
+use history::counts::{BIN_NS, Counts, Span, Step, slot};
+use protocol::Monotonic;
+use runtime::os::OwnThread;
+use runtime::{Env, TaskHandle, lock};
+
+use crate::config::config;
+use crate::start::Loads;
+use shared::Shared;
+use writer::Handle;
+
+pub use obstacle::obstacle;
+
+/// Writers get a thread for every so many cores, and so do readers.
+const CORES_OF_A_THREAD: usize = 4;
+/// For so long after the end, records that were intended before it are still sent.
+const LAST_SENDS: Duration = Duration::from_millis(500);
+/// For so long readers may then catch up.
+const LAST_READS: Duration = Duration::from_secs(2);
+/// The time between two looks in the end.
+const LOOK: Duration = Duration::from_millis(5);
+
+/// The running loads of a scenario. Clones share them, and they end when the last one is dropped.
+#[derive(Clone)]
+pub struct Generator(Arc<Running>);
+
+struct Running {
+    shared: Arc<Shared>,
+    producers: Vec<Handle>,
+    tasks: Vec<TaskHandle>,
+    threads: Mutex<Vec<OwnThread>>,
+    /// Of the clients that read everything in the end.
+    config: ClientConfig,
+}
+
+impl Drop for Running {
+    fn drop(&mut self) {
+        self.tasks.iter().for_each(TaskHandle::abort);
+    }
+}
+
+impl Generator {
+    /// Starts the loads of a scenario that has no [`obstacle`]. Its topics exist and are empty.
+    pub fn start(env: &Env, loads: Loads<'_>) -> Self {
+        let (shared, producers, consumers) = clients::make(env, loads);
+        let shared = Arc::new(shared);
+        let mut threads = OwnThread::start(env, "wavetank-write", CORES_OF_A_THREAD, producers.len());
+        let readers = OwnThread::start(env, "wavetank-read", CORES_OF_A_THREAD, consumers.len());
+        let handles = producers.iter().map(|producer| producer.handle.clone()).collect();
+        let mut tasks = Vec::new();
+        for (producer, env) in producers.into_iter().zip(threads.iter().map(OwnThread::env).cycle()) {
+            tasks.push(env.spawn_detached("generating", producer.run(env.clone(), shared.clone())));
+        }
+        for (consumer, env) in consumers.into_iter().zip(readers.iter().map(OwnThread::env).cycle()) {
+            tasks.push(env.spawn_detached("verifying", consumer.run(env.clone(), shared.clone())));
+        }
+        let writers = threads.len();
+        threads.extend(readers);
+        for (index, env) in threads.iter().map(OwnThread::env).enumerate() {
+            tasks.push(env.spawn_detached("sampling", sample(env.clone(), shared.clone(), index < writers)));
+        }
+        let config = config(loads.scenario, "read-back", loads.bootstrap.to_vec());
+        Self(Arc::new(Running { shared, producers: handles, tasks, threads: Mutex::new(threads), config }))
+    }
+
+    /// Begins a phase, or with a rate a step of its ramp, at a time of the run's clock. The pauses and the rate of the
+    /// phases are set already.
+    pub fn begin_span(&self, phase: &str, rate_per_s: Option<f64>, now_ns: u64) {
+        let shared = &self.0.shared;
+        let now = now_ns.saturating_sub(shared.origin);
+        let mut span = Span::default();
+        (span.phase, span.start_ns, span.rate_per_s) = (phase.to_owned(), now, rate_per_s);
+        {
+            let spans = &mut shared.ledger().counts.spans;
+            // What was counted before the first phase began belongs to it.
+            span.loads = spans.pop_if(|early| early.phase.is_empty()).map(|early| early.loads).unwrap_or_default();
+            spans.push(span);
+        }
+        for producer in &self.0.producers {
+            let mut pacing = lock(&producer.pacing);
+            pacing.set_paused(shared.recorder.is_paused(producer.load.0, 0), now);
+            pacing.replan(now);
+            producer.wake.post(());
+        }
+    }
+
+    /// Ends the present step of a ramp at a time of the run's clock. Returns its span, without the counts by load, and
+    /// [`Counts::busiest`].
+    pub fn end_step(&self, now_ns: u64) -> (Span, Vec<u64>) {
+        let now = now_ns.saturating_sub(self.0.shared.origin);
+        let producers: Vec<_> = self.0.producers.iter().filter(|producer| producer.follows_phases).collect();
+        let mut loads: Vec<usize> = producers.iter().map(|producer| producer.load.1).collect();
+        loads.dedup();
+        let mut step = Step::default();
+        step.end_ns = now;
+        // All are locked together, so that no record is counted twice or not at all.
+        let mut pacings: Vec<_> = producers.iter().map(|producer| lock(&producer.pacing)).collect();
+        let mut waiting = Vec::new();
+        for pacing in &mut pacings {
+            waiting.extend(pacing.outstanding().map(|batch| batch.records));
+            waiting.extend(pacing.backlog(now).into_iter().map(|(_, records)| records));
+        }
+        let index = self.0.shared.ledger().counts.spans.len().saturating_sub(1);
+        let mut span = slot(&mut self.0.shared.ledger().counts.spans, index).clone();
+        drop(pacings);
+        for counts in loads.iter().filter_map(|load| span.loads.get(*load)) {
+            step.latency.add(&counts.latency);
+            step.lateness.add(&counts.lateness);
+            step.acked += counts.acked_within;
+            step.acked_bytes += counts.bytes_within;
+        }
+        let slices = waiting.into_iter().flat_map(stream::Records::slices);
+        for (intended, count) in slices.filter(|(intended, _)| (span.start_ns..now).contains(intended)) {
+            step.latency.record(now - intended, count, true);
+        }
+        span.loads.clear();
+        span.step = Some(step);
+        let counts = &mut self.0.shared.ledger().counts;
+        counts.spans[index].step.clone_from(&span.step);
+        (span, counts.busiest.clone())
+    }
+
+    /// When the loads began, on the run's clock.
+    pub fn origin_ns(&self) -> u64 {
+        self.0.shared.origin
+    }
+
+    /// The records that are intended so far and have no outcome.
+    pub fn pending(&self) -> u64 {
+        let of = |producer: &Handle| {
+            let mut pacing = lock(&producer.pacing);
+            let backlog: u64 = pacing.backlog(self.0.shared.now()).iter().map(|(_, records)| records.count).sum();
+            backlog + pacing.outstanding().map(|batch| batch.records.count).sum::<u64>()
+        };
+        self.0.producers.iter().map(of).sum()
+    }
+
+    /// The acknowledged records that the slowest reader of each topic has still to read.
+    pub fn lag(&self) -> u64 {
+        let ledger = self.0.shared.ledger();
+        let mut by_topic = std::collections::BTreeMap::new();
+        for (reader, (_, lag)) in ledger.counts.readers.iter().zip(ledger.lags()) {
+            by_topic.entry(&reader.topic).and_modify(|most: &mut u64| *most = lag.max(*most)).or_insert(lag);
+        }
+        by_topic.into_values().sum()
+    }
+
+    /// The bytes of the values that were sent so far, before compression.
+    pub fn bytes_offered(&self) -> u64 {
+        self.0.shared.ledger().bytes
+    }
+
+    /// Ends the loads, waits for the last outcomes for at most `timeout`, reads everything back for at most `timeout`
+    /// again, and judges.
+    pub async fn finish(&self, timeout: Duration, setup: &Setup) -> (Counts, Findings) {
+        let Running { shared, threads, config, .. } = &*self.0;
+        self.end();
+        let is_sent = || self.0.producers.iter().all(|it| lock(&it.pacing).backlog(shared.now()).is_empty());
+        self.wait(LAST_SENDS.min(timeout), is_sent).await;
+        self.drop_backlog();
+        self.wait(timeout, || self.pending() == 0).await;
+        self.wait(LAST_READS.min(timeout), || self.lag() == 0).await;
+        self.close();
+
+        let deadline = shared.env.mono() + timeout;
+        let logs = shared.ledger().seen.logs.len();
+        let envs: Vec<Env> = lock(threads).iter().take(logs).map(|thread| thread.env().clone()).collect();
+        let read = |(first, env): (usize, &Env)| {
+            let indexes = (first..logs).step_by(envs.len()).collect();
+            env.spawn(
+                "reading back",
+                read_back::read_back(env.clone(), shared.clone(), config.clone(), indexes, deadline),
+            )
+        };
+        for task in envs.iter().enumerate().map(read).collect::<Vec<_>>() {
+            task.join().await;
+        }
+        lock(threads).clear();
+        let mut ledger = shared.ledger();
+        for log in &mut ledger.seen.logs {
+            log.has_retention = setup.kept.contains_key(log.partition.topic.as_str());
+        }
+        let (findings, lost) = check::runs::judge(&ledger.seen);
+        ledger.counts.lost = lost;
+        (ledger.counts.clone(), findings)
+    }
+
+    /// Ends the loads at once. Records without an outcome are unresolved.
+    pub fn stop(&self) -> Counts {
+        self.end();
+        self.drop_backlog();
+        self.close();
+        lock(&self.0.threads).clear();
+        self.0.shared.ledger().counts.clone()
+    }
+
+    async fn wait(&self, most: Duration, is_done: impl Fn() -> bool) {
+        let env = &self.0.shared.env;
+        let deadline = env.mono() + most;
+        while !is_done() && env.mono() < deadline {
+            env.sleep(LOOK).await;
+        }
+    }
+
+    /// No more records are intended, from the recorder's end on if it has one.
+    fn end(&self) {
+        let shared = &self.0.shared;
+        let end = shared.recorder.ended_ns().map_or(shared.now(), |end| end.saturating_sub(shared.origin)).max(1);
+        for producer in &self.0.producers {
+            lock(&producer.pacing).end(end);
+            producer.wake.post(());
+        }
+        let mut ledger = shared.ledger();
+        if ledger.counts.end_ns == 0 {
+            ledger.counts.end_ns = end;
+            ledger.note_lag(end.div_ceil(BIN_NS) as usize);
+        }
+    }
+
+    fn drop_backlog(&self) {
+        let shared = &self.0.shared;
+        for producer in &self.0.producers {
+            let mut pacing = lock(&producer.pacing);
+            let now = shared.now();
+            for (writer, records) in pacing.drop_backlog(now) {
+                shared.ledger().count(producer.load.1, writer, records, None, now);
+            }
+        }
+    }
+
+    /// Ends the clients and the counting.
+    fn close(&self) {
+        let shared = &self.0.shared;
+        let now = shared.now();
+        for producer in &self.0.producers {
+            for batch in lock(&producer.pacing).drop_outstanding() {
+                shared.ledger().ended(producer.load.1, &batch, None, 0, None, now);
+            }
+        }
+        self.0.tasks.iter().for_each(TaskHandle::abort);
+        let mut ledger = shared.ledger();
+        if ledger.closed_at.is_none() {
+            ledger.close(now);
+        }
+    }
+}
+
+/// Notes the CPU time of its thread and the lag at the end of each bin, until the loads end.
+async fn sample(env: Env, shared: Arc<Shared>, writes: bool) {
+    let mut before = (shared.now(), OwnThread::cpu_ns(&env));
+    loop {
+        let bin = before.0 / BIN_NS;
+        env.sleep_until(Monotonic(shared.origin + (bin + 1) * BIN_NS)).await;
+        let (now, cpu) = (shared.now(), OwnThread::cpu_ns(&env));
+        let mut ledger = shared.ledger();
+        ledger.counts.cpu_ns += cpu - before.1;
+        if ledger.counts.end_ns > 0 {
+            return;
+        }
+        ledger.note_lag((now / BIN_NS) as usize);
+        for bin in (bin..now / BIN_NS).filter(|_| writes) {
+            let busiest = slot(&mut ledger.counts.busiest, bin as usize);
+            *busiest = (*busiest).max((cpu - before.1) * 100 / (now - before.0).max(1));
+        }
+        before = (now, cpu);
+    }
+}

@@ -1,0 +1,251 @@
+//! Decides when a producer's records become a batch, and for which partition. Nothing here waits.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use rand::RngExt;
+use rand_chacha::ChaCha8Rng;
+
+use super::ledger::Batch;
+use super::stream::{Rate, Records, Stream};
+
+/// The bytes of a batch's header, and about those of a record beside its key and value.
+const OVERHEAD: (usize, usize) = (61, 10);
+
+/// The settings of a producer. Times are in ns.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Rules {
+    pub linger: u64,
+    pub timeout: u64,
+    /// The bytes of a full batch before compression.
+    pub batch: usize,
+    pub buffer: usize,
+    pub in_flight: usize,
+    /// The size of the longest key.
+    pub key: usize,
+}
+
+impl Rules {
+    /// The records of a full batch.
+    fn most(self, size: usize) -> u64 {
+        (self.batch.saturating_sub(OVERHEAD.0) / (size + self.key + OVERHEAD.1)).max(1) as u64
+    }
+
+    /// The bytes that records take in a batch.
+    pub(super) const fn bytes(self, records: Records) -> usize {
+        records.count as usize * (records.size + self.key + OVERHEAD.1)
+    }
+}
+
+/// What a producer has to do next.
+#[derive(Debug)]
+pub(super) enum Next {
+    /// To make this batch, and to send it with this tag to this partition.
+    Send(Batch, u64, usize),
+    /// These records of a writer are older than the delivery timeout.
+    Expire(u32, Records),
+    /// To ask again at this time, or when a batch has its outcome.
+    Wait(u64),
+}
+
+#[derive(Clone, Copy, Default)]
+struct Lane {
+    sequence: u64,
+    outstanding: usize,
+    /// Since when it has had fewer than `in_flight` batches outstanding.
+    free_since: u64,
+}
+
+/// The partition of a producer whose records have no keys and stay with one for a batch's worth (KIP-794).
+#[derive(Clone, Copy)]
+struct Sticky {
+    partition: usize,
+    records: u64,
+}
+
+pub(super) struct Pacing {
+    rules: Rules,
+    pub rate: Rate,
+    /// The writer of partition 0. Those of the others follow it.
+    first_writer: u32,
+    /// By partition.
+    lanes: Vec<Lane>,
+    /// One for each partition, or a single one if the producer is sticky. Each with its time in `agenda`.
+    streams: Vec<(Stream, u64)>,
+    sticky: Option<Sticky>,
+    /// When to look at each stream.
+    agenda: BTreeSet<(u64, usize)>,
+    /// The batches without an outcome, by their tags.
+    outstanding: BTreeMap<u64, Batch>,
+    tags: u64,
+    buffered: usize,
+    /// Since when the buffer has had room.
+    free_since: u64,
+    /// When the load ended. From then on no record lingers.
+    ended: Option<u64>,
+    rng: ChaCha8Rng,
+}
+
+impl Pacing {
+    /// With fewer streams than partitions the producer is sticky.
+    pub(super) fn new(
+        rules: Rules,
+        rate: Rate,
+        first_writer: u32,
+        partitions: usize,
+        streams: Vec<Stream>,
+        mut rng: ChaCha8Rng,
+    ) -> Self {
+        Self {
+            rules,
+            rate,
+            first_writer,
+            lanes: vec![Lane::default(); partitions],
+            sticky: (streams.len() < partitions)
+                .then(|| Sticky { partition: rng.random_range(0..partitions), records: 0 }),
+            agenda: (0..streams.len()).map(|stream| (0, stream)).collect(),
+            streams: streams.into_iter().map(|stream| (stream, 0)).collect(),
+            outstanding: BTreeMap::new(),
+            tags: 0,
+            buffered: 0,
+            free_since: 0,
+            ended: None,
+            rng,
+        }
+    }
+
+    fn plan(&mut self, stream: usize, at: u64) {
+        self.agenda.remove(&(std::mem::replace(&mut self.streams[stream].1, at), stream));
+        self.agenda.insert((at, stream));
+    }
+
+    /// Looks at all streams again, because the rate may have changed.
+    pub(super) fn replan(&mut self, now: u64) {
+        (0..self.streams.len()).for_each(|stream| self.plan(stream, self.streams[stream].1.min(now)));
+    }
+
+    /// No record is intended from this time on.
+    pub(super) fn end(&mut self, at: u64) {
+        if self.ended.is_none() {
+            self.ended = Some(at);
+            self.rate.set_paused(true, at);
+            self.replan(at);
+        }
+    }
+
+    /// Follows the scenario's pauses until the end.
+    pub(super) fn set_paused(&mut self, is_paused: bool, now: u64) {
+        self.rate.set_paused(is_paused || self.ended.is_some(), now);
+    }
+
+    fn partition_of(&self, stream: usize) -> usize {
+        self.sticky.map_or(stream, |sticky| sticky.partition)
+    }
+
+    pub(super) fn next(&mut self, now: u64) -> Next {
+        let rules = self.rules;
+        loop {
+            let Some(&(at, index)) = self.agenda.first() else { return Next::Wait(u64::MAX) };
+            if at > now {
+                return Next::Wait(at);
+            }
+            let partition = self.partition_of(index);
+            let (lane, writer) = (self.lanes[partition], self.first_writer + partition as u32);
+            let stream = &mut self.streams[index].0;
+            let filled = stream.fill(now, &self.rate, |size| rules.most(size), &mut self.rng);
+            let records = stream.open;
+            let expires = records.first.saturating_add(rules.timeout);
+            let lingered = records.first.saturating_add(rules.linger).min(self.ended.unwrap_or(u64::MAX));
+            let has_room = lane.outstanding < rules.in_flight;
+            let due = match filled {
+                Ok(()) => records.last,
+                Err(full) if records.count == 0 || now < expires && (now < lingered || !has_room) => {
+                    let next = if records.count == 0 {
+                        full
+                    } else {
+                        full.min(if has_room { lingered.min(expires) } else { expires })
+                    };
+                    self.plan(index, next);
+                    continue;
+                }
+                Err(_) => lingered.max(lane.free_since),
+            };
+            if now < expires && self.buffered >= rules.buffer {
+                return Next::Wait(expires);
+            }
+            stream.open = Records::default();
+            // The stream whose records have waited longest comes first.
+            self.plan(index, records.last);
+            self.stick(records);
+            if now >= expires {
+                return Next::Expire(writer, records);
+            }
+            let lateness = now.saturating_sub(due.max(self.free_since));
+            let batch = Batch { records, writer, sequence: lane.sequence, made: now, lateness };
+            self.lanes[partition] =
+                Lane { sequence: lane.sequence + records.count, outstanding: lane.outstanding + 1, ..lane };
+            self.buffered += rules.bytes(records);
+            self.tags += 1;
+            self.outstanding.insert(self.tags, batch);
+            return Next::Send(batch, self.tags, partition);
+        }
+    }
+
+    /// After a batch's worth of records, a sticky producer goes to the less busy of two random partitions.
+    fn stick(&mut self, records: Records) {
+        let Some(sticky) = &mut self.sticky else { return };
+        sticky.records += records.count;
+        if sticky.records >= self.rules.most(records.size) {
+            let [one, other] = [(); 2].map(|()| self.rng.random_range(0..self.lanes.len()));
+            let partition = if self.lanes[other].outstanding < self.lanes[one].outstanding { other } else { one };
+            *sticky = Sticky { partition, records: 0 };
+        }
+    }
+
+    /// Takes a batch that has its outcome. Also returns whether that has made room where there was none.
+    pub(super) fn done(&mut self, tag: u64, now: u64) -> Option<(Batch, bool)> {
+        let batch = self.outstanding.remove(&tag)?;
+        let partition = (batch.writer - self.first_writer) as usize;
+        let was_full = self.buffered >= self.rules.buffer;
+        self.buffered -= self.rules.bytes(batch.records);
+        if was_full {
+            self.free_since = now;
+        }
+        let lane = &mut self.lanes[partition];
+        let was_busy = lane.outstanding == self.rules.in_flight;
+        lane.outstanding -= 1;
+        if was_busy {
+            lane.free_since = now;
+            let stream = if self.sticky.is_some() { 0 } else { partition };
+            self.plan(stream, self.streams[stream].1.min(now));
+        }
+        Some((batch, was_full || was_busy))
+    }
+
+    pub(super) fn outstanding(&self) -> impl Iterator<Item = &Batch> {
+        self.outstanding.values()
+    }
+
+    /// The records that are intended up to now and in no batch, with their writers.
+    pub(super) fn backlog(&mut self, now: u64) -> Vec<(u32, Records)> {
+        let mut all = Vec::new();
+        for (index, (stream, _)) in self.streams.iter().enumerate() {
+            let writer = self.first_writer + self.partition_of(index) as u32;
+            stream.backlog(now, &self.rate, &mut self.rng, &mut |records| all.push((writer, records)));
+        }
+        all
+    }
+
+    /// Forgets all records that are in no batch, and makes no more.
+    pub(super) fn drop_backlog(&mut self, now: u64) -> Vec<(u32, Records)> {
+        let backlog = self.backlog(now);
+        self.agenda.clear();
+        self.streams.clear();
+        self.rules.in_flight = usize::MAX;
+        backlog
+    }
+
+    /// Forgets the batches without an outcome.
+    pub(super) fn drop_outstanding(&mut self) -> Vec<Batch> {
+        std::mem::take(&mut self.outstanding).into_values().collect()
+    }
+}

@@ -1,0 +1,135 @@
+//! The task of a consumer: it verifies what it reads, and counts it a fetch at a time.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use check::runs::Reading;
+use client::{ClientConfig, Consumer, ConsumerEvent, GroupConsumer, GroupEvent, Start};
+use history::ClientId;
+use protocol::{Str, TopicPartition};
+use runtime::Env;
+use scenario::Handling;
+
+use super::shared::Shared;
+use crate::consumer::charge_for;
+
+/// How often a consumer without records looks whether it has to pause, and one that pauses whether it may go on.
+const LOOK: (Duration, Duration) = (Duration::from_millis(250), Duration::from_millis(10));
+
+pub(super) struct Consuming {
+    pub id: ClientId,
+    /// The index among the readers of the counts.
+    pub reader: usize,
+    pub topic: Str,
+    /// The partitions that it may read, each with the index of its log.
+    pub logs: BTreeMap<TopicPartition, usize>,
+    pub config: ClientConfig,
+    pub is_like_java: bool,
+    pub version: Option<i16>,
+    pub handling: Handling,
+    /// By log: the index of the reading that its next records continue.
+    pub readings: BTreeMap<usize, usize>,
+}
+
+impl Consuming {
+    pub(super) async fn run(self, env: Env, shared: Arc<Shared>) {
+        if self.config.group_id.is_empty() {
+            self.read_alone(&env, &shared).await
+        } else {
+            self.read_in_group(&env, &shared).await
+        }
+    }
+
+    fn pauses(&self, shared: &Shared) -> bool {
+        shared.recorder.is_paused(self.id.load, self.id.client)
+            || !self.handling.has_member(self.id.client, shared.now())
+    }
+
+    async fn wait_out_pause(&self, env: &Env, shared: &Shared) {
+        while self.pauses(shared) {
+            if shared.recorder.is_paused(self.id.load, self.id.client) {
+                shared.ledger().rest(self.reader);
+            }
+            env.sleep(LOOK.1).await;
+        }
+    }
+
+    async fn read_alone(mut self, env: &Env, shared: &Shared) {
+        let partitions = self.logs.keys().map(|partition| (partition.clone(), Start::Earliest));
+        let consumer = Consumer::new(env, self.config.clone(), partitions);
+        let mut consumer = consumer.like_java(self.is_like_java).with_fetch_version(self.version);
+        loop {
+            let event = consumer.next().await;
+            self.wait_out_pause(env, shared).await;
+            self.take(&event, env, shared);
+        }
+    }
+
+    /// While it pauses, it is not in its group.
+    async fn read_in_group(mut self, env: &Env, shared: &Shared) {
+        for earlier in 0.. {
+            self.wait_out_pause(env, shared).await;
+            let member = GroupConsumer::new(env, self.config.clone(), [self.topic.clone()]);
+            let mut member = member.like_java(self.is_like_java).after_members(earlier);
+            let mut leaves = false;
+            loop {
+                match env.timeout_at(env.mono() + LOOK.0, member.next()).await {
+                    Ok(GroupEvent::Read(event)) => self.take(&event, env, shared),
+                    Ok(GroupEvent::Assigned { partitions, .. }) => {
+                        for log in partitions.iter().filter_map(|(partition, _)| self.logs.get(partition)) {
+                            self.readings.remove(log);
+                        }
+                    }
+                    Ok(GroupEvent::Left | GroupEvent::Failed { .. }) => break,
+                    _ => {}
+                }
+                if !leaves && self.pauses(shared) {
+                    leaves = true;
+                    member.leave();
+                }
+            }
+            env.sleep(LOOK.0).await;
+        }
+    }
+
+    fn take(&mut self, event: &ConsumerEvent, env: &Env, shared: &Shared) {
+        let Some(&log) = self.logs.get(event.partition()) else { return };
+        let now = shared.now();
+        match event {
+            ConsumerEvent::Records { records, high_watermark, .. } => {
+                charge_for(env, event);
+                let end = records.last().map_or(0, |last| last.offset.0 as u64 + 1);
+                let position =
+                    shared.ledger().positions(log).find(|(reader, _)| *reader == self.reader).map_or(0, |it| it.1);
+                let repeated = records.partition_point(|record| (record.offset.0 as u64) < position);
+                let arrivals = shared.intended(&records[repeated..]);
+                let mut runs = Vec::new();
+                shared.verify(records, &mut runs);
+                let uncommitted = records.iter().find(|record| record.offset >= *high_watermark);
+
+                let mut ledger = shared.ledger();
+                if ledger.closed_at.is_some() {
+                    return;
+                }
+                let readings = &mut ledger.seen.readings;
+                let index = *self.readings.entry(log).or_insert_with(|| {
+                    let mut reading = Reading::default();
+                    (reading.name, reading.log) = (self.config.client_id.to_string(), log);
+                    readings.push(reading);
+                    readings.len() - 1
+                });
+                runs.into_iter().for_each(|run| run.append_to(&mut readings[index].runs));
+                readings[index].uncommitted.extend(uncommitted.map(|record| record.offset.0 as u64..end));
+                ledger.counts.readers[self.reader].repeated += repeated as u64;
+                ledger.advance(self.reader, log, end, now);
+                arrivals.into_iter().for_each(|(load, records)| ledger.arrived(self.reader, load, records, now, false));
+            }
+            ConsumerEvent::Positioned { offset, .. } => {
+                shared.ledger().skip(self.reader, log, offset.0.max(0) as u64, now)
+            }
+            ConsumerEvent::OutOfRange { .. } | ConsumerEvent::Truncated { .. } => _ = self.readings.remove(&log),
+            ConsumerEvent::Failed { .. } | ConsumerEvent::Corrupt { .. } => {}
+        }
+    }
+}

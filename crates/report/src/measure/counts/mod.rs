@@ -1,0 +1,258 @@
+//! The figures of a run from the counts of the load generator, which keeps no history of single records.
+
+mod faults;
+
+use std::collections::BTreeMap;
+
+use history::counts::{Counts, Histogram, SECOND_NS, SpanCounts};
+use protocol::TopicPartition;
+
+use crate::format::{count, duration};
+use crate::measure::Measured;
+use crate::measure::delivery::{Delivery, PhaseDelivery, ReaderRow};
+use crate::measure::gaps::Gap;
+use crate::measure::input::BIN_NS;
+use crate::measure::latency::Latency;
+use crate::measure::ramp::{RampRow, generator_limit};
+use crate::measure::rows::{FaultSpan, Gauge, PhaseRow, Window};
+use crate::measure::series::{Bin, lag_max, phase_at, worst};
+use crate::measure::totals::Totals;
+
+/// A partition that has acknowledged nothing for so long when the loads end is not served.
+const UNSERVED_NS: u64 = 5_000_000_000;
+
+#[derive(Clone, PartialEq, Debug)]
+#[non_exhaustive]
+pub struct Counted {
+    pub measured: Measured,
+    pub delivery: Delivery,
+    /// On the run's clock.
+    pub gaps: BTreeMap<TopicPartition, Vec<Gap>>,
+    /// What the generator says of itself: its lateness and its CPU time.
+    pub sentence: String,
+    /// A measured phase or a ramp that the generator has limited. Its figures are not those of the cluster.
+    pub limited: Option<String>,
+}
+
+/// Windows, faults and gauges are on the run's clock.
+pub fn measure(counts: &Counts, windows: &[Window], faults: &[FaultSpan], gauges: &[Gauge]) -> Counted {
+    let gaps =
+        counts.gaps.iter().map(|it| (TopicPartition::new(it.topic.as_str(), it.partition), on_clock(counts, &it.gaps)));
+    let gaps: BTreeMap<_, _> = gaps.collect();
+    let bins = bins(counts, windows, gauges);
+    let phases =
+        Phases { counts, windows, sums: windows.iter().map(|window| sums(counts, window)).collect(), bins: &bins };
+    let (rows, of_phases) = phases.rows(None).into_iter().unzip();
+    let (faults, of_faults) = faults::rows(counts, &gaps, faults).into_iter().unzip();
+    let readers = (0..counts.readers.len()).map(|reader| phases.reader(reader)).collect();
+    let (ramps, of_ramp) = ramps(counts);
+    let limited = of_ramp.or_else(|| phases.limited());
+    let overall = Latency::of(&Histogram::sum(phases.measured().flat_map(|(_, sums)| sums).map(|sum| &sum.latency)));
+    let end_ns = counts.origin_ns + counts.end_ns;
+    let is_unserved = |gap: &Gap| gap.from_ns + UNSERVED_NS <= end_ns && end_ns <= gap.to_ns;
+    let unserved = gaps.iter().filter(|(_, gaps)| gaps.iter().any(is_unserved)).map(|(it, _)| it.to_string()).collect();
+    Counted {
+        measured: Measured {
+            phases: rows,
+            faults,
+            bins,
+            overall,
+            groups: Vec::new(),
+            ramps,
+            unserved,
+            lost: counts.lost,
+        },
+        delivery: Delivery { phases: of_phases, faults: of_faults, readers, partitions: Vec::new() },
+        gaps,
+        sentence: sentence(counts),
+        limited,
+    }
+}
+
+fn on_clock(counts: &Counts, times: &[(u64, u64)]) -> Vec<Gap> {
+    times.iter().map(|(from, to)| Gap { from_ns: counts.origin_ns + from, to_ns: counts.origin_ns + to }).collect()
+}
+
+/// By load: the sum of the spans of a phase.
+fn sums(counts: &Counts, window: &Window) -> Vec<SpanCounts> {
+    let mut sums = vec![SpanCounts::default(); counts.loads.len()];
+    for span in counts.spans.iter().filter(|span| span.phase == window.name) {
+        sums.iter_mut().zip(&span.loads).for_each(|(sum, part)| sum.add(part));
+    }
+    sums
+}
+
+fn readers_of<'a>(counts: &'a Counts, topic: &'a str) -> impl Iterator<Item = usize> + 'a {
+    (0..counts.readers.len()).filter(move |reader| counts.readers[*reader].topic == topic)
+}
+
+struct Phases<'a> {
+    counts: &'a Counts,
+    windows: &'a [Window],
+    /// By window and load.
+    sums: Vec<Vec<SpanCounts>>,
+    bins: &'a [Bin],
+}
+
+impl Phases<'_> {
+    fn measured(&self) -> impl Iterator<Item = (&Window, &Vec<SpanCounts>)> {
+        self.windows.iter().zip(&self.sums).filter(|(window, _)| window.measured)
+    }
+
+    /// The rows of all loads, or those of a reader's topic as if it were the only one.
+    fn rows(&self, only: Option<usize>) -> Vec<(PhaseRow, PhaseDelivery)> {
+        let counts = self.counts;
+        let mut rows = Vec::new();
+        for (window, sums) in self.windows.iter().zip(&self.sums) {
+            for (index, (load, sum)) in counts.loads.iter().zip(sums).enumerate() {
+                if only.is_some_and(|reader| counts.readers[reader].topic != load.topic) {
+                    continue;
+                }
+                let readers =
+                    || readers_of(counts, &load.topic).filter(|reader| only.is_none_or(|only| only == *reader));
+                let slowest = readers().filter_map(|reader| sum.e2e.get(reader)).max_by_key(|it| it.quantile_us(0.99));
+                let has_lag = |bin: &&Bin| {
+                    bin.topic == load.topic
+                        && bin.has_lag_of(window.start_ns..window.end_ns, counts.origin_ns + counts.end_ns)
+                };
+                let row = PhaseRow {
+                    phase: window.name.clone(),
+                    load: load.name.clone(),
+                    topic: load.topic.clone(),
+                    measured: window.measured,
+                    start_ns: window.start_ns,
+                    end_ns: window.end_ns,
+                    offered: sum.latency.samples(),
+                    acked: sum.acked,
+                    acked_within: sum.acked_within,
+                    failed: sum.failed,
+                    unknown: sum.unknown,
+                    unresolved: sum.latency.censored(),
+                    bytes_within: sum.bytes_within,
+                    latency: Latency::of(&sum.latency),
+                    service: Latency::of(&sum.service),
+                    e2e: slowest.map(Latency::of).unwrap_or_default(),
+                    schedule_lag: Latency::of(&sum.lateness),
+                    lag_max: lag_max(self.bins.iter().filter(has_lag)).filter(|_| only.is_none()).unwrap_or(0),
+                };
+                let expired = |reader: usize| {
+                    let spans = counts.spans.iter().zip(&counts.readers[reader].expired);
+                    spans.filter(|(span, _)| span.phase == window.name).map(|(_, expired)| expired).sum()
+                };
+                // Nobody knows whose the expired records were, so they count for the first load of their topic.
+                let is_first = counts.loads[..index].iter().all(|other| other.topic != load.topic);
+                let more = PhaseDelivery {
+                    expired: readers().map(expired).max().filter(|_| is_first).unwrap_or(0),
+                    backlog: sum.backlog,
+                    spill: None,
+                    censored_us: sum.latency.censored_us(),
+                    censored_e2e_us: slowest.and_then(Histogram::censored_us),
+                };
+                rows.push((row, more));
+            }
+        }
+        rows
+    }
+
+    fn reader(&self, index: usize) -> ReaderRow {
+        let reader = &self.counts.readers[index];
+        let phases = self.rows(Some(index));
+        let expired = reader.expired.iter().sum();
+        ReaderRow {
+            reader: reader.name.clone(),
+            topic: reader.topic.clone(),
+            acked: reader.acked,
+            read: reader.acked.saturating_sub(reader.lag + expired),
+            expired,
+            lag: reader.lag,
+            repeated: reader.repeated,
+            lag_by_bin: reader.lag_by_bin.clone(),
+            e2e: Totals::of(phases.iter().map(|(row, _)| row).filter(|row| row.measured)).e2e,
+            phases,
+            ..ReaderRow::default()
+        }
+    }
+
+    /// The first measured phase without a ramp that the generator has limited.
+    fn limited(&self) -> Option<String> {
+        let Counts { spans, busiest, origin_ns, .. } = self.counts;
+        let is_ramp = |window: &Window| spans.iter().any(|span| span.phase == window.name && span.rate_per_s.is_some());
+        self.measured().filter(|(window, _)| !is_ramp(window)).find_map(|(window, sums)| {
+            let time = window.start_ns.saturating_sub(*origin_ns)..window.end_ns.saturating_sub(*origin_ns);
+            let of = |sum: &SpanCounts| {
+                generator_limit((&sum.latency, &sum.lateness), sum.acked_within, busiest, time.clone())
+            };
+            Some(format!("phase {} was limited by {}", window.name, sums.iter().find_map(of)?))
+        })
+    }
+}
+
+/// The ramps, and the first one that the generator has limited.
+fn ramps(counts: &Counts) -> (Vec<RampRow>, Option<String>) {
+    let mut limited = None;
+    let phases = counts.spans.chunk_by(|one, next| one.phase == next.phase);
+    let ramps = phases.filter(|spans| spans[0].rate_per_s.is_some()).map(|spans| {
+        let mut row = RampRow::of(spans[0].phase.clone());
+        for span in spans {
+            if let Some(limit) = row.add_counted(span, &counts.busiest, counts.origin_ns) {
+                limited.get_or_insert(format!("the ramp of phase {} was limited by {limit}", span.phase));
+            }
+        }
+        row
+    });
+    (ramps.collect(), limited)
+}
+
+/// The bins have the latencies of their second. The loads of a topic share its lag by their acknowledged records.
+fn bins(counts: &Counts, windows: &[Window], gauges: &[Gauge]) -> Vec<Bin> {
+    let mut bins = Vec::new();
+    let acked: Vec<u64> = counts.loads.iter().map(|load| load.bins.iter().map(|bin| bin.acked).sum()).collect();
+    for (load, own) in counts.loads.iter().zip(&acked) {
+        let of_topic = counts.loads.iter().zip(&acked).filter(|(other, _)| other.topic == load.topic);
+        let share = *own as f64 / of_topic.map(|(_, acked)| acked).sum::<u64>().max(1) as f64;
+        let readers: Vec<_> = readers_of(counts, &load.topic).map(|reader| &counts.readers[reader]).collect();
+        let [latency, e2e] =
+            [&load.latency, &load.e2e].map(|seconds| seconds.iter().map(Latency::of).collect::<Vec<_>>());
+        let mut in_flight = 0u64;
+        for index in 0..counts.end_ns.div_ceil(BIN_NS) as usize {
+            let bin = load.bins.get(index).copied().unwrap_or_default();
+            let at_ns = counts.origin_ns + index as u64 * BIN_NS;
+            let of_second =
+                |seconds: &[Latency]| seconds.get(index / (SECOND_NS / BIN_NS) as usize).copied().unwrap_or_default();
+            let lag = readers.iter().filter_map(|reader| reader.lag_by_bin.get(index)).max().copied().unwrap_or(0);
+            let gauge = worst(gauges, at_ns, at_ns + BIN_NS);
+            in_flight = (in_flight + bin.sent).saturating_sub(bin.ended);
+            bins.push(Bin {
+                at_ns,
+                // A real phase begins a moment after its bin.
+                phase: phase_at(windows, at_ns + BIN_NS / 10).to_owned(),
+                load: load.name.clone(),
+                topic: load.topic.clone(),
+                offered: bin.offered,
+                acked: bin.acked,
+                consumed: bin.consumed / readers.len().max(1) as u64,
+                bytes: bin.bytes,
+                errors: bin.errors,
+                latency: of_second(&latency),
+                service: Latency::default(),
+                e2e: of_second(&e2e),
+                lag: (lag as f64 * share).round() as u64,
+                in_flight,
+                leaderless: gauge.leaderless,
+                under_replicated: gauge.under_replicated,
+            });
+        }
+    }
+    bins
+}
+
+fn sentence(counts: &Counts) -> String {
+    let lateness = Histogram::sum(counts.spans.iter().flat_map(|span| &span.loads).map(|load| &load.lateness));
+    let late = format!("The load generator was {} late (p99)", duration(lateness.quantile_us(0.99) * 1_000));
+    if counts.cpu_ns == 0 {
+        return format!("{late}.");
+    }
+    let cores = counts.cpu_ns as f64 / counts.end_ns.max(1) as f64;
+    let records = count((lateness.samples() as f64 * 1e9 / counts.cpu_ns as f64) as u64);
+    format!("{late} and took {cores:.2} cores: {records} records for each second of CPU time.")
+}
