@@ -16,6 +16,7 @@ mod stories;
 mod study;
 mod support;
 mod sweeps;
+mod targets;
 
 use std::path::{Path, PathBuf};
 use std::process::{Command, Output};
@@ -399,6 +400,7 @@ fn help_teaches_by_examples() {
         "completions",
         "bench",
         "calibrate",
+        "clean",
         "ctl",
         "",
     ] {

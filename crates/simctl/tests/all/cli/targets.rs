@@ -1,0 +1,168 @@
+//! `simctl run --on` and `simctl clean`. A broker of `simctl serve` stands for the cluster of others.
+#![expect(clippy::disallowed_methods, clippy::disallowed_types, reason = "these tests use real processes")]
+
+use std::process::{Child, Command, Stdio};
+use std::time::Duration;
+
+use super::support::{Desk, words};
+
+fn scenario(brokers: u32, more: &str) -> String {
+    format!(
+        r#"schema = 2
+name = "t"
+about = "A light load."
+cluster = {{ brokers = {brokers}, timers = "fast" }}
+topics.orders = {{ partitions = 4, replicas = {brokers} }}
+load.w = {{ produce = "orders", rate = "200/s", record = "100B" }}
+expect.allow = [{{ what = "quorum-loss", why = "there may be one broker" }}]
+{more}
+"#
+    )
+}
+
+const SHORT: &str = r#"timeline.phases = [{ name = "work", for = "2s" }]"#;
+const GROUP: &str = r#"load.r = { consume = "orders", group = "billing", clients = 2 }"#;
+
+struct Process(Child);
+
+impl Process {
+    fn start(desk: &Desk, command: &str) -> Self {
+        let mut simctl = Command::new(env!("CARGO_BIN_EXE_simctl"));
+        simctl.args(command.split_whitespace()).current_dir(desk.path("")).stdout(Stdio::null()).stderr(Stdio::null());
+        Self(simctl.spawn().unwrap())
+    }
+
+    fn signal(&self, name: &str) {
+        assert!(Command::new("kill").args([name, &self.0.id().to_string()]).status().unwrap().success());
+    }
+}
+
+impl Drop for Process {
+    fn drop(&mut self) {
+        drop(self.0.kill().and_then(|()| self.0.wait()));
+    }
+}
+
+fn wait_until(holds: impl Fn() -> bool) {
+    while !holds() {
+        std::thread::sleep(Duration::from_millis(20));
+    }
+}
+
+/// A broker, and the option that names it.
+fn foreign(desk: &Desk) -> (Process, String) {
+    let free = [(); 2].map(|()| std::net::TcpListener::bind("127.0.0.1:0").unwrap());
+    let [port, controller] = free.map(|listener| listener.local_addr().unwrap().port());
+    let listeners = format!("listeners=PLAINTEXT://127.0.0.1:{port},CONTROLLER://127.0.0.1:{controller}");
+    let others = format!("controller.quorum.voters=7@127.0.0.1:{controller}\nnode.id=7\nprocess.roles=broker,controller");
+    let small = "offsets.topic.replication.factor=1\noffsets.topic.num.partitions=1\ngroup.initial.rebalance.delay.ms=0";
+    let rest = "controller.listener.names=CONTROLLER\nlog.dirs=data\ncluster.id=wavetank-simulated-000";
+    desk.write("server.properties", &[&listeners, &others, small, rest].join("\n"));
+    let broker = Process::start(desk, "serve --config server.properties");
+    let on = format!("--on kafka:127.0.0.1:{port}");
+    desk.write("probe.toml", &scenario(1, SHORT));
+    wait_until(|| Process::start(desk, &format!("run probe.toml {on} --dry-run")).0.wait().unwrap().success());
+    (broker, on)
+}
+
+#[test]
+fn a_local_run_has_the_files_and_the_outage_of_a_simulated_one() {
+    let desk = Desk::new();
+    let timeline = r#"timeline.phases = [{ name = "calm", for = "2s" }, { name = "hurt", for = "9s" }]
+timeline.faults = [
+  { at = "hurt", kill = "leader(orders/0)", restart_after = "4s" },
+  { at = "calm + 1s", slow_link = "w-1 | any", latency = "5ms", for = "500ms" },
+]
+expect.reach = ["leader_changed(orders/0)"]"#;
+    desk.write("t.toml", &scenario(3, &format!("{GROUP}\n{timeline}")));
+    desk.run("run t.toml --seed 1", 0, "PASS");
+    desk.run("run t.toml --seed 1 --on local", 0, "which was down (kill)");
+    let files = |name: &str| {
+        let entries = std::fs::read_dir(desk.path(&format!("results/runs/t/{name}"))).unwrap();
+        entries.map(|entry| entry.unwrap().file_name()).collect::<std::collections::BTreeSet<_>>()
+    };
+    assert_eq!(files("1").difference(&files("1-local")).collect::<Vec<_>>(), ["token.txt"]);
+    let result = desk.json("results/runs/t/1-local/result.json");
+    assert!(result["measured"]["faults"].as_array().unwrap().iter().all(|fault| fault["hits"] != 0));
+    let outcome = |id: &str| &result["checks"].as_array().unwrap().iter().find(|it| it["id"] == id).unwrap()["outcome"];
+    assert_eq!(["C-ACK", "C-LIVE", "C-GRP-LOSS", "C-DISK"].map(outcome), ["held", "held", "held", "not-judged"]);
+    desk.run("replay results/runs/t/1-local", 2, "ran on real brokers");
+    desk.run("clean", 0, "nothing to clean");
+}
+
+#[test]
+fn a_loss_on_real_brokers_is_found() {
+    let desk = Desk::new();
+    let wipe = r#"timeline.phases = [{ name = "work", for = "3s" }]
+timeline.faults = [{ at = "work + 1s", wipe = "b1", restart_after = "100ms" }]
+expect.keep = "nothing""#;
+    desk.write("t.toml", &scenario(1, wipe).replace("brokers = 1", "brokers = 1, controllers = 1"));
+    desk.run("run t.toml --seed 1 --on local", 1, "an acknowledged record is gone");
+}
+
+#[test]
+fn what_a_target_cannot_do_is_refused_before_anything_starts() {
+    let desk = Desk::new();
+    desk.write("t.toml", &scenario(1, &format!(r#"{SHORT}
+timeline.faults = [{{ at = "work", slow_disk = "b1", write = "1ms", for = "1s" }}]"#)));
+    desk.run("run t.toml --on local", 2, "`slow_disk` needs the simulation");
+    desk.run("run t.toml --on kafka:127.0.0.1:1", 2, "it needs a table [slow_disk]");
+    desk.run("run t.toml --on local --skip-faults --dry-run", 0, "left out   slow_disk");
+    desk.run("run t.toml --on local --skip-faults --max-bytes 1KiB", 2, "--max-bytes 1MiB allows it");
+    desk.run("run t.toml --on kafka:nowhere", 2, "kafka:HOST:PORT");
+    assert!(!desk.path("results/runs/manifests").exists());
+}
+
+#[test]
+fn a_run_on_a_foreign_cluster_leaves_nothing_however_it_ends() {
+    let desk = Desk::new();
+    let (_broker, on) = foreign(&desk);
+    desk.write("hooks.toml", r#"pause = { begin = "echo begin $WAVETANK_NODE_ID >>calls", end = "echo end >>calls" }"#);
+    let timeline = |length: &str| {
+        format!(r#"{GROUP}
+timeline.phases = [{{ name = "work", for = "{length}" }}]
+timeline.faults = [{{ at = "work + 2s", pause = "b1" }}]"#)
+    };
+    let run = format!("run t.toml --seed 1 {on} --hooks hooks.toml --run mine");
+    let calls = || std::fs::read_to_string(desk.path("calls")).unwrap_or_default();
+
+    desk.write("t.toml", &scenario(1, &timeline("3s")));
+    let printed = desk.run(&run, 0, "PASS");
+    assert!(words(&printed).contains("1 topic and 1 group deleted"), "{printed}");
+    assert!(words(&printed).contains("b1 is node 7") && printed.contains("billing"), "{printed}");
+    assert_eq!(calls(), "begin 7\nend\n");
+
+    desk.write("t.toml", &scenario(1, &timeline("1h")));
+    let mut interrupted = Process::start(&desk, &run);
+    wait_until(|| calls().lines().count() == 3);
+    interrupted.signal("-TERM");
+    assert_eq!((interrupted.0.wait().unwrap().code(), calls().lines().count()), (Some(130), 4));
+
+    let killed = Process::start(&desk, &run);
+    wait_until(|| calls().lines().count() == 5);
+    desk.run("clean", 0, "its run goes on");
+    drop(killed);
+    desk.run(&format!("{run} --dry-run"), 2, "the cluster has wavetank-mine-orders already");
+    desk.run("clean --dry-run", 0, "would end pause of b1, delete the topic wavetank-mine-orders");
+    desk.run("clean", 0, "1 fault ended, 1 topic and 1 group deleted");
+    assert_eq!(calls().lines().last(), Some("end"));
+    desk.run(&format!("{run} --dry-run"), 0, "nothing was changed");
+}
+
+#[test]
+fn clean_deletes_no_topic_with_another_id() {
+    let desk = Desk::new();
+    let (_broker, on) = foreign(&desk);
+    desk.write("t.toml", &scenario(1, r#"timeline.phases = [{ name = "work", for = "1h" }]"#));
+    let killed = Process::start(&desk, &format!("run t.toml {on} --run mine"));
+    let path = "results/runs/manifests/mine.json";
+    wait_until(|| desk.path(path).exists() && desk.json(path)["topics"]["wavetank-mine-orders"].is_string());
+    drop(killed);
+    let mut manifest = desk.json(path);
+    manifest["topics"]["wavetank-mine-orders"] = "AAAAAAAAAAAAAAAAAAAAAg".into();
+    desk.write(path, &manifest.to_string().replace("simulated-000", "simulated-001"));
+    desk.run("clean", 6, "is at its address");
+    desk.write(path, &manifest.to_string());
+    desk.run("clean", 0, "0 topics and 0 groups deleted");
+    desk.run(&format!("run t.toml {on} --run mine --dry-run"), 2, "already");
+}
