@@ -119,6 +119,9 @@ pub fn main(
         Command::Calibrate(arguments) => answers::run(calibrate::calibrate, &arguments, &mut terminal),
 
         Command::Hunt(arguments) => hunt::hunt(&arguments, &mut terminal),
+        Command::Report(ReportCommand::Merge(arguments)) if !target::shard_files(&arguments.folders).is_empty() => {
+            target::merge(&arguments, &mut terminal)
+        }
         Command::Report(ReportCommand::Merge(arguments)) => sweep::merge(&arguments, &mut terminal),
         Command::Shrink(arguments) => shrink::shrink(&arguments, &mut terminal),
         Command::Replay(arguments) => replay::replay(&arguments, &mut terminal),

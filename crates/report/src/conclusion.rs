@@ -1,6 +1,7 @@
 //! Turns what a run left behind into its figures and its verdict, on any target.
 
 use audit::event::Stamped;
+use history::counts::Counts;
 use history::{History, ReadBack, Setup};
 use scenario::{Scenario, Sides};
 
@@ -8,8 +9,8 @@ use crate::circumstances::Conditions;
 use crate::controllers::ActiveControllers;
 use crate::decision::{broken, decide};
 use crate::measure::{
-    Delivery, FaultSpan, Gaps, Gauge, Input, Ledger, Logs, Measured, RampRow, Window, from_sources, gaps, groups_of,
-    measure_with,
+    Delivery, FaultSpan, Gaps, Gauge, Input, Ledger, Logs, Measured, RampRow, Window, counts, from_sources, gaps,
+    groups_of, measure_with,
 };
 use crate::objective::ObjectiveInput;
 use crate::outage::{self, OutageFacts, Pipelines};
@@ -128,6 +129,25 @@ impl Course<'_> {
         if !broken_laws.is_empty() {
             result.verdict = Verdict::Bug;
             result.why = vec![broken_laws.join("; ")];
+        }
+    }
+
+    /// Like [`Self::conclude`], for the counts of the load generator.
+    pub fn conclude_counted(&self, result: &mut RunResult, counts: &Counts, mut misses: Vec<String>) {
+        let counted = counts::measure(counts, self.windows, self.faults, self.gauges);
+        let gaps = counted.gaps.iter().map(|(partition, gaps)| (partition, gaps.clone())).collect();
+        let records = (&History::default(), &gaps, &Pipelines::default());
+        self.judge(result, (counted.measured, counted.delivery), records, Vec::new());
+        result
+            .usage
+            .real
+            .iter_mut()
+            .for_each(|real| real.notes.push(("generator".to_owned(), counted.sentence.clone())));
+        misses.extend(counted.limited.clone());
+        decide(result, misses);
+        // An objective that the generator has missed says nothing about the cluster.
+        if let Some(limited) = counted.limited.filter(|_| result.verdict == Verdict::Slo) {
+            (result.verdict, result.why) = (Verdict::Inconclusive, vec![limited]);
         }
     }
 

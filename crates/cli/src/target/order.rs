@@ -14,7 +14,7 @@ use super::clean::PREFIX;
 use super::hooks::Hooks;
 use super::processes;
 use crate::answers::batch::CommandError::{self, Unfit, Usage};
-use crate::arguments::RealArguments;
+use crate::arguments::{Generator, RealArguments};
 use crate::{estimate, local};
 
 /// The most that a run writes to a cluster of others unless `--max-bytes` allows more.
@@ -22,6 +22,10 @@ const MAX_BYTES: u64 = 1 << 30;
 
 /// The most records that are kept one by one. They take about 8 GB.
 const RECORDS_MAX: f64 = 2e7;
+
+/// Beyond so many records, or so many a second, the generator makes the loads if it can.
+const RECORDS_USUAL: f64 = 2e6;
+const RATE_USUAL: f64 = 5e4;
 
 pub struct Order {
     /// The scenario with the cluster's own nodes and settings, and without the faults that are left out.
@@ -114,13 +118,14 @@ impl Order {
         let names = Names::new(prefix, shard, shards);
         let plan = names.share(&whole).map_err(Usage)?;
         let max_bytes = arguments.target.max_bytes.or(survey.is_some().then_some(MAX_BYTES));
-        let order = Self { whole, plan, name, names, abilities, hooks, survey, max_bytes, is_generated: false, notes };
+        let is_generated = is_generated(arguments, &plan).map_err(Usage)?;
+        let order = Self { whole, plan, name, names, abilities, hooks, survey, max_bytes, is_generated, notes };
         order.refuse_too_much(arguments.dry_run)?;
         Ok(order)
     }
 
     fn refuse_too_much(&self, is_dry: bool) -> Result<(), CommandError> {
-        let [(records, least), _] = estimate::offered(&self.plan);
+        let [(_, least), _] = estimate::offered(&self.plan);
         if let Some(most) = self.max_bytes.filter(|most| least > *most as f64 && !is_dry) {
             let enough = (least * 1.05 / (1 << 20) as f64).ceil();
             return Err(Usage(format!(
@@ -128,9 +133,6 @@ impl Order {
                 bytes(least as u64),
                 show_size(most)
             )));
-        }
-        if !self.is_generated && records > RECORDS_MAX {
-            return Err(Usage(format!("{} records are too many to keep each of them", count(records as u64))));
         }
         Ok(())
     }
@@ -163,6 +165,7 @@ impl Order {
                 bytes(written as u64)
             ),
         );
+        line("clients", if self.is_generated { "the generator" } else { "keep each record" }.to_owned());
         for fault in &plan.faults {
             let by = match self.abilities.means(plan, fault) {
                 Ok(Means::Machines) if self.survey.is_some() => "a hook",
@@ -174,6 +177,25 @@ impl Order {
             line("fault", format!("{}: {}, by {by}", fault.label, fault.action.word()));
         }
         lines.iter().map(|(name, text)| format!("{name:<10} {text}\n")).collect::<String>() + "nothing was changed"
+    }
+}
+
+/// Whether the generator makes the loads. `Err` says why neither it nor the usual clients can.
+fn is_generated(arguments: &RealArguments, plan: &Scenario) -> Result<bool, String> {
+    let [(least, _), (most, _)] = estimate::offered(plan);
+    let seconds = plan.phase_starts().last().map_or(0.0, |ns| *ns as f64 / 1e9);
+    let is_fast = most > RECORDS_USUAL || most > RATE_USUAL * seconds;
+    let wanted = if arguments.shard.is_some() { Generator::On } else { arguments.generator.unwrap_or_default() };
+    match (wanted, real::obstacle_of_generator(plan)) {
+        (Generator::On, Some(why)) => Err(format!("the generator cannot make these loads: {why}")),
+        (Generator::On, None) => Ok(true),
+        (Generator::Auto, None) if is_fast => Ok(true),
+        (_, why) if least > RECORDS_MAX => Err(format!(
+            "{} records need the generator, which cannot make them: {}",
+            count(least as u64),
+            why.unwrap_or("it is off".to_owned())
+        )),
+        _ => Ok(false),
     }
 }
 

@@ -4,17 +4,18 @@ use std::io;
 use std::path::Path;
 
 use report::conclusion::blank;
-use report::{RealTarget, RunResult, Verdict, closing, shell_word};
+use report::{RealTarget, shell_word};
 use scenario::units::show_size;
 use scenario::{Reading, Scenario, code};
 
 use super::order::{Order, abilities, impossible};
 use super::play::{How, play};
+use super::shards::{self, Head, ShardFile};
+use super::shown::{Shown, on_target};
 use crate::answers::batch::CommandError::{self, Rejected, Unfit, Usage};
 use crate::answers::batch::{explain, folder_of};
 use crate::arguments::{On, RealArguments, RunArguments};
 use crate::check::read_all_with;
-use crate::diagnosis::Diagnosis;
 use crate::exit::{INTERRUPTED, UNFIT, USAGE};
 use crate::load::load;
 use crate::machine::Meter;
@@ -22,7 +23,7 @@ use crate::played::Played;
 use crate::program::build;
 use crate::seeds::Seeds;
 use crate::terminal::Terminal;
-use crate::{folder, interrupt, run_report};
+use crate::{folder, interrupt};
 
 /// Whether the arguments have an option for real brokers.
 pub fn is_real(RunArguments { real, .. }: &RunArguments) -> bool {
@@ -120,6 +121,9 @@ fn one(
     let history_file = arguments.history.as_deref().filter(|_| !real.dry_run).map(crate::run::create).transpose();
     let history_file = history_file.map_err(|error| Usage(format!("--history: {error}")))?;
     let order = runtime::os::run(".", None, async |env| Order::new(&env, real, plan).await)?;
+    if order.is_generated && history_file.is_some() {
+        return Err(Usage("the generator keeps no history; --history needs --generator off".to_owned()));
+    }
     if real.dry_run {
         terminal.print(&order.describe())?;
         return Ok(0);
@@ -139,68 +143,37 @@ fn one(
     target.notes = order.notes.clone();
     target.notes.push(("clean-up".to_owned(), cleaned.clone().unwrap_or_else(|why| format!("failed: {why}"))));
     target.options = options(real);
+    let objectives = "`simctl report merge` judges the objectives".to_owned();
+    target.notes.extend(real.shard.filter(|shard| shard.of > 1).map(|_| ("shard".to_owned(), objectives)));
     target.is_shard = real.shard.is_some_and(|shard| shard.of > 1);
     on_target(&mut result, real.target.on.as_ref().map_or("local", On::word), target);
     let evidence = finished.conclude(&order.plan, &mut result);
     let (run, _) = evidence.judged.unwrap_or_default();
     history_file.map(|file| history::file::write(&run, file)).transpose()?;
 
-    let name = format!("{}-{}", folder::marked(&seed.to_string(), &arguments.sets, None), result.target);
+    let mut name = folder::marked(&seed.to_string(), &arguments.sets, None);
+    let mut more = Vec::new();
+    if let (Some(shard), Some(share), Some(run), Some(start)) = (real.shard, evidence.share, &real.run, real.start_at) {
+        name.clone_from(&order.name);
+        let head = Head { run: run.clone(), start_ms: start.0, shards: shard.of, plan: order.whole.resolved() };
+        let (path, sets) = (result.path.clone(), result.sets.clone());
+        let file = ShardFile {
+            head,
+            shard: shard.number,
+            path,
+            sets,
+            seed,
+            options: options(real),
+            notes: order.notes,
+            share,
+        };
+        more.push((shards::FILE, serde_json::to_vec(&file).map_err(io::Error::other)?));
+    }
+    let name = format!("{name}-{}", result.target);
     let evidence =
         sim::Evidence { milestones: evidence.milestones, history: run.history.into_owned(), ..Default::default() };
     let played = Played::of_real(order.plan, result, evidence);
     let shown = Shown { out: &arguments.out, name: &name, is_quiet: arguments.quiet, is_verbose: arguments.verbose };
-    let code = shown.report(played, &meter, Vec::new(), terminal)?;
+    let code = shown.report(played, &meter, more, terminal)?;
     Ok(if code == 0 && cleaned.is_err() { UNFIT } else { code })
-}
-
-/// Makes a result one of real brokers.
-pub(super) fn on_target(result: &mut RunResult, word: &str, target: RealTarget) {
-    word.clone_into(&mut result.target);
-    "real".clone_into(&mut result.hardware);
-    result.usage.real = Some(target);
-}
-
-/// Where and how a run is reported.
-pub(super) struct Shown<'a> {
-    pub out: &'a Path,
-    /// The name of its folder.
-    pub name: &'a str,
-    pub is_quiet: bool,
-    pub is_verbose: bool,
-}
-
-impl Shown<'_> {
-    /// Prints the report and writes its folder, with `more` files. Returns the exit code.
-    pub fn report(
-        &self,
-        mut played: Played,
-        meter: &Meter,
-        more: Vec<(&'static str, Vec<u8>)>,
-        terminal: &mut Terminal,
-    ) -> io::Result<u8> {
-        let cost = meter.cost();
-        let diagnosis = Diagnosis::of(&mut played);
-        let result = &played.outcome.result;
-        let style = terminal.style(self.is_verbose);
-        terminal.print_result(&if self.is_quiet {
-            format!("{}   {}  seed {}  {}", result.verdict.word(), result.scenario, result.seed, result.why.join(" "))
-        } else {
-            run_report::summary(result, diagnosis.as_ref(), style, false)
-        });
-        let files = [run_report::contents(&played, diagnosis.as_ref(), &cost), more].concat();
-        let folder = folder::write_as(self.out, &result.scenario, self.name, &files)?;
-        terminal.print_result(&format!("page   {}", folder.join("report.html").display()));
-        terminal.print_result(&closing(
-            result,
-            Some(&folder.join("summary.txt").display().to_string()),
-            Some(&cost),
-            style,
-        ));
-        Ok(if interrupt::is_requested() && result.verdict != Verdict::Safety {
-            INTERRUPTED
-        } else {
-            result.verdict.exit_code()
-        })
-    }
 }

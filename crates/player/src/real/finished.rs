@@ -1,11 +1,13 @@
 //! What a run on a real cluster leaves, and its result.
 
+use std::borrow::Cow;
 use std::collections::BTreeMap;
 use std::ops::Range;
 
 use audit::event::Stamped;
 use check::{CHECKS, Findings, Judgement};
-use history::{History, Run, SendOutcome, Setup};
+use history::counts::Counts;
+use history::{History, Run, SendOutcome};
 use protocol::{Offset, TopicPartition};
 use report::conclusion::{self, Course};
 use report::measure::{FaultSpan, Logs, RampRow, Window};
@@ -14,6 +16,7 @@ use runtime::lock;
 use scenario::{Scenario, Sides};
 
 use super::seen::{Seen, VISIBLE_GOALS};
+use super::share::Share;
 use super::target::Real;
 
 /// What is known of the records of a run.
@@ -25,6 +28,8 @@ pub(super) enum Records {
         /// Whether the run came to its end, with the read-back.
         is_read: bool,
     },
+    /// Those of the generator, with what its checks have found.
+    Counted(Box<Counts>, Findings),
 }
 
 pub struct Finished {
@@ -52,6 +57,8 @@ pub struct Evidence {
     pub milestones: Vec<Stamped>,
     /// What the black-box checks have read, with what they found.
     pub judged: Option<(Run<'static>, Findings)>,
+    /// Of a run with the generator: what can be added to those of other shards.
+    pub share: Option<Share>,
     /// The CPU time of all nodes and of the clients in the measured phases.
     pub cpu_ns: [u64; 2],
     /// Why the run is not what its plan says.
@@ -61,6 +68,20 @@ pub struct Evidence {
 impl Finished {
     pub(super) fn of(mut target: Real<'_>, records: Records) -> Self {
         let ended_ns = target.env.mono().0;
+        let mut loads_ended_ns = target.recorder.ended_ns().unwrap_or(ended_ns);
+        if let Records::Each { run, .. } = &records {
+            // A client on another thread may have begun a send in the same moment.
+            let last = run.history.sends.iter().map(|send| send.intended_ns + 1).max();
+            loads_ended_ns = loads_ended_ns.max(last.unwrap_or(0));
+        }
+        // A real clock goes on between the end of one phase and the beginning of the next.
+        let mut next_ns = loads_ended_ns;
+        for window in target.timeline.windows.iter_mut().skip(1).rev() {
+            window.end_ns = std::mem::replace(&mut next_ns, window.start_ns);
+        }
+        if let [setup, first, ..] = &mut target.timeline.windows[..] {
+            first.start_ns = setup.end_ns;
+        }
         Self {
             records,
             ramps: target.timeline.take_ramps(),
@@ -72,7 +93,7 @@ impl Finished {
             seen: std::mem::take(&mut lock(&target.seen)),
             deleted_ns: target.recorder.deleted_ns(),
             work_stopped_ns: target.recorder.work_stopped_ns(),
-            loads_ended_ns: target.recorder.ended_ns().unwrap_or(ended_ns),
+            loads_ended_ns,
             ended_ns,
             cpu_ns: target.acting.cpu_ns,
         }
@@ -80,8 +101,9 @@ impl Finished {
 
     /// Judges and measures the run, and writes both into a result.
     pub fn conclude(mut self, plan: &Scenario, result: &mut RunResult) -> Evidence {
-        let Records::Each { mut run, pending, is_read } = self.records;
-        self.seen.add_rebalances(&run.history);
+        if let Records::Each { run, .. } = &self.records {
+            self.seen.add_rebalances(&run.history);
+        }
         let origin_ns = self.windows[0].end_ns;
         let goals = plan.expect.reach.iter().filter(|goal| VISIBLE_GOALS.contains(&goal.kind));
         result.reached = goals.map(|goal| self.seen.reached(goal, origin_ns)).collect();
@@ -93,29 +115,14 @@ impl Finished {
             result.usage.work.push(row);
         }
 
-        let findings = if is_read { check::judge(&run) } else { Findings::default() };
-        let mut misses = self.misses.clone();
-        misses.extend(load::refusals::find(&run.history));
-        add_checks(result, plan, &findings, &self.seen.milestones, &mut misses);
-        let mut logs = logs(&run, &self.seen.starts, &self.deleted_ns);
-        logs.work_stopped_ns = self.work_stopped_ns;
-        let mut history: History = run.history.to_mut().clone();
-        history.name();
-        let records = conclusion::Records {
-            history: &history,
-            read_back: &run.read_back,
-            logs: &logs,
-            pending,
-            // Clients do not see every reason for which a consumer passes a record.
-            is_sound: false,
-            ramps: self.ramps,
-            recoveries: Vec::new(),
-        };
-        // Without the leader of the quorum nothing can be said about the voters.
-        let nodes = if self.seen.controller.is_some() { run.setup.nodes.clone() } else { Vec::new() };
+        let mut setup = scenario::setup::setup(plan);
+        if self.seen.controller.is_none() {
+            // Without the leader of the quorum nothing can be said about the voters.
+            setup.nodes.clear();
+        }
         let course = Course {
             scenario: plan,
-            setup: &Setup { nodes, ..run.setup.clone() },
+            setup: &setup,
             windows: &self.windows,
             faults: &self.faults,
             sides: &self.sides,
@@ -127,9 +134,39 @@ impl Finished {
             gauges: self.seen.gauges.over_time(),
             end_ns: self.loads_ended_ns,
         };
-        course.conclude(result, records, misses);
-        let judged = Some((*run, findings));
-        Evidence { milestones: self.seen.milestones, judged, cpu_ns: self.cpu_ns, misses: self.misses }
+        let mut misses = self.misses.clone();
+        let mut evidence = Evidence { cpu_ns: self.cpu_ns, misses: self.misses, ..Evidence::default() };
+        match self.records {
+            Records::Each { run, pending, is_read } => {
+                let findings = if is_read { check::judge(&run) } else { Findings::default() };
+                misses.extend(load::refusals::find(&run.history));
+                add_checks(result, plan, &findings, course.milestones, &mut misses);
+                let mut logs = logs(&run, &self.seen.starts, &self.deleted_ns);
+                logs.work_stopped_ns = self.work_stopped_ns;
+                let mut history = Cow::Borrowed(&*run.history);
+                if history.gone.contains(&true) {
+                    history.to_mut().name();
+                }
+                let records = conclusion::Records {
+                    history: &history,
+                    read_back: &run.read_back,
+                    logs: &logs,
+                    pending,
+                    // Clients do not see every reason for which a consumer passes a record.
+                    is_sound: false,
+                    ramps: self.ramps,
+                    recoveries: Vec::new(),
+                };
+                course.conclude(result, records, misses);
+                evidence.judged = Some((*run, findings));
+            }
+            Records::Counted(counts, findings) => {
+                add_checks(result, plan, &findings, course.milestones, &mut misses);
+                course.conclude_counted(result, &counts, misses.clone());
+                evidence.share = Some(Share::of(result, &course, *counts, misses));
+            }
+        }
+        Evidence { milestones: self.seen.milestones, ..evidence }
     }
 }
 

@@ -1,16 +1,20 @@
 //! A run on a real cluster, stage by stage: form, play, heal, read back.
 
 use std::collections::BTreeSet;
+use std::pin::pin;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use audit::topics::Topics;
+use check::Findings;
 use client::{Admin, NewTopic};
+use futures_util::future::{Either, select};
 use history::{ReadBack, Recovery, Run};
 use load::config::config;
+use load::generator::Generator;
 use load::producer::RunningProducers;
 use load::record::Recorder;
-use load::start::{Loads, load_infos};
+use load::start::{ClientHosts, Loads, READER, load_infos};
 use load::topics::{create, new_topic};
 use protocol::{NodeId, Str, TopicPartition};
 use report::measure::Window;
@@ -34,6 +38,12 @@ use crate::timeline::Timeline;
 
 /// How long the cluster may take to form, a node to start, and the topics to be read back.
 const TIMEOUT: Duration = Duration::from_secs(60);
+
+/// Reading back gets a further second for so many bytes.
+const SLOWEST_READ: u64 = 10 << 20;
+
+/// A shorter retention may move the start of a log within a run.
+const DAY_MS: u64 = 86_400_000;
 
 /// The history has room for so many records from its beginning.
 const RECORDS: usize = 1 << 23;
@@ -110,7 +120,7 @@ impl Real<'_> {
         let mut shrinking: Vec<TopicPartition> = setup(self.real).partitions().collect();
         shrinking.retain(|it| expires(names.shown(&it.topic)) || deletes(names.shown(&it.topic)));
         let groups: BTreeSet<Str> = self.real.groups().map(|group| group.name.as_str().into()).collect();
-        let env = load::start::ClientHosts::env(&self.clients, load::start::READER).expect("no fault ends it");
+        let env = self.clients.env(READER).expect("no fault ends it");
         let observer = Observer {
             admin: Admin::new(env, impatient(config(self.real, &names.real("observer"), self.site.bootstrap()))),
             nodes: self.site.nodes.clone(),
@@ -206,13 +216,25 @@ impl Real<'_> {
                 )
             },
         };
-        self.recorder.reserve(RECORDS);
-        loads.start(&mut self.clients);
+        let generator = self
+            .site
+            .is_generated
+            .then(|| Generator::start(self.clients.env(READER).expect("no fault ends it"), loads));
+        if let Some(generator) = generator.clone() {
+            self.timeline.count_with(generator.clone());
+            self.offered = Box::new(move || generator.bytes_offered());
+        } else {
+            self.recorder.reserve(RECORDS);
+            loads.start(&mut self.clients);
+        }
         let played = phases::play(self).await;
         phases::end_phase(self);
         self.recorder.end(self.now());
         self.timeline.cancel();
         self.unless_stopped(played)?;
+        if let Some(generator) = generator {
+            return self.finish(&generator, is_judged).await;
+        }
 
         let mut run = Run::default();
         run.setup = setup(self.plan);
@@ -231,6 +253,34 @@ impl Real<'_> {
         run.ended_ns = self.now();
         self.site.names.show(&mut run);
         Ok(Records::Each { run: Box::new(run), pending, is_read })
+    }
+
+    /// The end of a run whose loads the generator makes.
+    async fn finish(&mut self, generator: &Generator, is_judged: bool) -> Result<Records, Halt> {
+        let timeout = TIMEOUT + Duration::from_secs(generator.bytes_offered() / SLOWEST_READ);
+        let setup = setup(self.real);
+        let is_interrupted = self.site.is_interrupted.unwrap_or(|| false);
+        let env = self.env;
+        let healed = self.heal().await.map(drop);
+        let finished = if self.unless_stopped(healed)? && is_judged {
+            let interrupted = async {
+                while !is_interrupted() {
+                    env.sleep(TICK).await;
+                }
+            };
+            match select(pin!(generator.finish(timeout, &setup)), pin!(interrupted)).await {
+                Either::Left((finished, _)) => Some(finished),
+                Either::Right(_) => self.unless_stopped(Err(Halt::Stopped("interrupted".to_owned()))).map(|_| None)?,
+            }
+        } else {
+            None
+        };
+        let (mut counts, findings) = finished.unwrap_or_else(|| (generator.stop(), Findings::default()));
+        let names = &self.site.names;
+        counts.rename(&|partition| names.shown_partition(partition));
+        counts.rename_readers(&|name| names.shown(name).to_owned());
+        counts.loads.iter_mut().for_each(|load| load.name = names.shown(&load.name).to_owned());
+        Ok(Records::Counted(Box::new(counts), findings))
     }
 
     /// Notes why a stage has ended early, and returns whether it has not.
@@ -313,5 +363,3 @@ impl Real<'_> {
         }
     }
 }
-
-const DAY_MS: u64 = 86_400_000;

@@ -54,8 +54,10 @@ fn foreign(desk: &Desk) -> (Process, String) {
     let free = [(); 2].map(|()| std::net::TcpListener::bind("127.0.0.1:0").unwrap());
     let [port, controller] = free.map(|listener| listener.local_addr().unwrap().port());
     let listeners = format!("listeners=PLAINTEXT://127.0.0.1:{port},CONTROLLER://127.0.0.1:{controller}");
-    let others = format!("controller.quorum.voters=7@127.0.0.1:{controller}\nnode.id=7\nprocess.roles=broker,controller");
-    let small = "offsets.topic.replication.factor=1\noffsets.topic.num.partitions=1\ngroup.initial.rebalance.delay.ms=0";
+    let others =
+        format!("controller.quorum.voters=7@127.0.0.1:{controller}\nnode.id=7\nprocess.roles=broker,controller");
+    let small =
+        "offsets.topic.replication.factor=1\noffsets.topic.num.partitions=1\ngroup.initial.rebalance.delay.ms=0";
     let rest = "controller.listener.names=CONTROLLER\nlog.dirs=data\ncluster.id=wavetank-simulated-000";
     desk.write("server.properties", &[&listeners, &others, small, rest].join("\n"));
     let broker = Process::start(desk, "serve --config server.properties");
@@ -103,8 +105,16 @@ expect.keep = "nothing""#;
 #[test]
 fn what_a_target_cannot_do_is_refused_before_anything_starts() {
     let desk = Desk::new();
-    desk.write("t.toml", &scenario(1, &format!(r#"{SHORT}
-timeline.faults = [{{ at = "work", slow_disk = "b1", write = "1ms", for = "1s" }}]"#)));
+    desk.write(
+        "t.toml",
+        &scenario(
+            1,
+            &format!(
+                r#"{SHORT}
+timeline.faults = [{{ at = "work", slow_disk = "b1", write = "1ms", for = "1s" }}]"#
+            ),
+        ),
+    );
     desk.run("run t.toml --on local", 2, "`slow_disk` needs the simulation");
     desk.run("run t.toml --on kafka:127.0.0.1:1", 2, "it needs a table [slow_disk]");
     desk.run("run t.toml --on local --skip-faults --dry-run", 0, "left out   slow_disk");
@@ -119,9 +129,11 @@ fn a_run_on_a_foreign_cluster_leaves_nothing_however_it_ends() {
     let (_broker, on) = foreign(&desk);
     desk.write("hooks.toml", r#"pause = { begin = "echo begin $WAVETANK_NODE_ID >>calls", end = "echo end >>calls" }"#);
     let timeline = |length: &str| {
-        format!(r#"{GROUP}
+        format!(
+            r#"{GROUP}
 timeline.phases = [{{ name = "work", for = "{length}" }}]
-timeline.faults = [{{ at = "work + 2s", pause = "b1" }}]"#)
+timeline.faults = [{{ at = "work + 2s", pause = "b1" }}]"#
+        )
     };
     let run = format!("run t.toml --seed 1 {on} --hooks hooks.toml --run mine");
     let calls = || std::fs::read_to_string(desk.path("calls")).unwrap_or_default();
@@ -147,6 +159,26 @@ timeline.faults = [{{ at = "work + 2s", pause = "b1" }}]"#)
     desk.run("clean", 0, "1 fault ended, 1 topic and 1 group deleted");
     assert_eq!(calls().lines().last(), Some("end"));
     desk.run(&format!("{run} --dry-run"), 0, "nothing was changed");
+}
+
+#[test]
+fn shards_add_up_to_the_whole_run() {
+    let desk = Desk::new();
+    let (_broker, on) = foreign(&desk);
+    desk.write("t.toml", &scenario(1, &format!("{SHORT}\nexpect.slo = [\"errors <= 0\"]")));
+    let now = std::time::SystemTime::now().duration_since(std::time::UNIX_EPOCH).unwrap().as_secs();
+    let shard =
+        |number| format!("run t.toml {on} --shard {number}/2 --run both --start-at {} --out s{number}", now + 12);
+    let mut first = Process::start(&desk, &shard(1));
+    let mut second = Process::start(&desk, &shard(2));
+    assert!([&mut first, &mut second].map(|it| it.0.wait().unwrap().code()).iter().all(|it| matches!(it, Some(0 | 4))));
+    let acked =
+        |folder: &str| desk.json(&format!("{folder}/latest/result.json"))["measured"]["phases"][1]["acked"].as_u64();
+    desk.run("report merge s1 --out half", 4, "the shard 2/2 is missing");
+    Process::start(&desk, "report merge s1 s2 --out whole").0.wait().unwrap();
+    assert_eq!(acked("whole"), acked("s1").zip(acked("s2")).map(|(one, other)| one + other));
+    assert!(acked("whole") >= Some(398), "{:?}", acked("whole"));
+    assert_eq!(desk.json("whole/latest/result.json")["slo"][0]["verdict"], "met");
 }
 
 #[test]
