@@ -3,14 +3,16 @@
 use check::Findings;
 use report::measure::RampRow;
 use report::{Judged, Usage, Verdict};
-use scenario::Scenario;
+use runtime::Address;
+use scenario::{Reading, Scenario};
 
 use super::batch::{self, CommandError};
-use crate::arguments::{BenchArguments, Target};
+use crate::arguments::{BenchArguments, On, Target};
 use crate::figures::{self, Figures, Unit};
 use crate::folder::marked;
 use crate::load::load;
 use crate::sheet::{Cell, Sheet, Table};
+use crate::target::{brokers, measure, measure_and_judge};
 use crate::terminal::Terminal;
 use crate::{local, plot};
 
@@ -29,16 +31,50 @@ const FIGURES: &[&str] = &[
     "client-cpu",
 ];
 
-/// About what a ramp of a few seconds writes, in bytes.
-const WARM: u64 = 4 << 30;
+/// The targets. `--on` names the real one, which is then compared with the simulation unless `--target` says `local`.
+fn target_of(BenchArguments { target, on, .. }: &BenchArguments) -> Result<Target, CommandError> {
+    match (&on.on, *target) {
+        (None, _) | (Some(On::Sim), Target::Sim) | (Some(On::Local | On::Kafka(_)), Target::Local) => Ok(*target),
+        (Some(On::Sim), _) => Err(CommandError::Usage("--on sim has no real brokers; leave out --target".to_owned())),
+        (Some(_), _) => Ok(Target::Both),
+    }
+}
+
+/// The scenario and its `--set`s. Beside real brokers the simulated ones are as much like them as is known.
+fn read(
+    BenchArguments { file, on, sets, .. }: &BenchArguments,
+    target: Target,
+) -> Result<(Reading, Vec<String>), CommandError> {
+    let is_here = |address: &Address| ["localhost", "127.0.0.1", "::1"].contains(&&*address.host);
+    let shares = target == Target::Both && on.foreign().unwrap_or_default().iter().all(is_here);
+    let mut sets = Vec::from_iter(shares.then(|| local::ONE_MACHINE.to_owned()).into_iter().chain(sets.clone()));
+    let mut reading = load(file, &sets)?;
+    if on.foreign().is_some() && reading.scenario.cluster.named_conduct().is_none() {
+        sets.push("cluster.conduct=kafka".to_owned());
+        reading = load(file, &sets)?;
+    }
+    if target == Target::Both
+        && let Some(real) = brokers(on).map_err(CommandError::Unfit)?
+        && real != reading.scenario.cluster.brokers
+    {
+        let real_ones = history::counted(real, "broker");
+        return Err(CommandError::Usage(format!(
+            "the cluster has {real_ones}, and the scenario {}; --brokers {real} makes them comparable",
+            reading.scenario.cluster.brokers
+        )));
+    }
+    Ok((reading, sets))
+}
 
 pub fn bench(arguments: &BenchArguments, terminal: &mut Terminal) -> Result<u8, CommandError> {
-    let BenchArguments { file, target, repeat, batch, .. } = arguments;
-    let mut sets = Vec::from_iter((*target == Target::Both).then(|| local::ONE_MACHINE.to_owned()));
-    sets.extend_from_slice(&arguments.sets);
-    let scenario = batch::warned(load(file, &sets)?, terminal);
-    let seeds = |unless: Target| (1..=*repeat).filter(move |_| *target != unless);
-    if let Some(why) = seeds(Target::Sim).find_map(|seed| player::local::obstacle(&scenario.derive(seed))) {
+    let BenchArguments { repeat, unchecked, warm, batch, on, .. } = arguments;
+    let target = target_of(arguments)?;
+    let (reading, sets) = read(arguments, target)?;
+    let scenario = batch::warned(reading, terminal);
+    let seeds = |unless: Target| (1..=*repeat).filter(move |_| target != unless);
+    // What a cluster of others can do depends on its hooks, and is refused before its first run.
+    let mut of_local = seeds(Target::Sim).filter(|_| on.foreign().is_none());
+    if let Some(why) = of_local.find_map(|seed| player::local::obstacle(&scenario.derive(seed))) {
         return Err(CommandError::Usage(why));
     }
     let out = batch::folder_of(&batch.out.join(&scenario.name), &marked("bench", &sets, None))?;
@@ -50,11 +86,10 @@ pub fn bench(arguments: &BenchArguments, terminal: &mut Terminal) -> Result<u8, 
     for seed in seeds(Target::Sim) {
         terminal.progress(&format!("  real brokers, run {seed} of {repeat}"));
         let plan = scenario.derive(seed);
-        let run = if has_ramp {
-            crate::target::measure(&Default::default(), &plan, seed, WARM, &out).map_err(CommandError::Unfit)?
+        let run = if has_ramp || *unchecked {
+            measure(on, &plan, seed, *warm, &out).map_err(CommandError::Unfit)?
         } else {
-            let (run, findings) = crate::target::measure_and_judge(&Default::default(), &plan, seed, WARM, &out)
-                .map_err(CommandError::Unfit)?;
+            let (run, findings) = measure_and_judge(on, &plan, seed, *warm, &out).map_err(CommandError::Unfit)?;
             judged.push((seed, Judged::of(wanted(&plan, findings))));
             run
         };
@@ -81,8 +116,14 @@ pub fn bench(arguments: &BenchArguments, terminal: &mut Terminal) -> Result<u8, 
         sheet.answer.push(format!("The first simulated run, with its whole report: {}", first.keep()?));
     }
     if !real.is_empty() {
-        let checks = if has_ramp { "a ramp is not judged" } else { "the black-box checks judge each run" };
-        sheet.notes.push(format!("real: brokers and clients share this machine; {checks}"));
+        let checks = match (has_ramp, unchecked) {
+            (true, _) => "a ramp is not judged",
+            (_, true) => "the runs are not judged",
+            _ => "the black-box checks judge each run",
+        };
+        let foreign = on.on.as_ref().filter(|_| on.foreign().is_some());
+        let place = foreign.map_or("brokers and clients share this machine".to_owned(), On::to_string);
+        sheet.notes.push(format!("real: {place}; {checks}"));
         sheet.notes.extend(local::slow_build());
     }
     if has_ramp {

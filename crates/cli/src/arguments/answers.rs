@@ -7,6 +7,8 @@ use clap::{Args, ValueEnum};
 use server::paths::typed;
 
 use super::cluster::ClusterOptions;
+use super::limits::size;
+use super::target::TargetArguments;
 use super::values::{allowance, at_least_one, set, time};
 use crate::seeds::Seeds;
 
@@ -186,6 +188,7 @@ pub enum Target {
   simctl bench ramp --profile cloud-ssd                     the capacity on simulated hardware
   simctl bench ramp --target local                          that of real brokers on this machine
   simctl bench FILE --target both --profile hardware.toml   how well a profile predicts them
+  simctl bench FILE --on kafka:localhost:9092 --profile kafka.toml   the same for a cluster of Kafka
 
 Real brokers listen on 127.0.0.1. Their data are in a folder below --out while they run.
 The exit code is 6 if they cannot be run.")]
@@ -199,6 +202,12 @@ pub struct BenchArguments {
     /// The number of runs on each target, with seeds from 1 on
     #[arg(long, value_name = "N", default_value = "3", value_parser = clap::value_parser!(u64).range(1..=1_000))]
     pub repeat: u64,
+    /// Do not read real runs back, and do not judge them
+    #[arg(long)]
+    pub unchecked: bool,
+    /// Use so much free memory once before each run of local brokers
+    #[arg(long, value_name = "SIZE", value_parser = size, default_value = "4GiB")]
+    pub warm: u64,
     #[command(flatten)]
     pub cluster: ClusterOptions,
     /// Set a property of all nodes, or a value of the scenario by its path
@@ -206,6 +215,8 @@ pub struct BenchArguments {
     pub sets: Vec<String>,
     #[command(flatten)]
     pub batch: BatchArguments,
+    #[command(flatten)]
+    pub on: TargetArguments,
 }
 
 /// `simctl calibrate`.
@@ -213,8 +224,10 @@ pub struct BenchArguments {
 #[command(after_help = "Examples:
   simctl calibrate                              then: [hardware] profile = \"file:hardware.toml\"
   simctl calibrate --dir /data --out big.toml   measure the disk of another folder
+  simctl calibrate --on kafka:localhost:9092    the prices of a Kafka that runs on this machine
 
-It takes three minutes and 1 GB of the disk, and needs Linux, a release build and an idle machine.
+It takes two and a half minutes and 1 GB of the disk, and needs Linux, a release build and an idle
+machine. Kafka gets about 4 GB, in topics that are deleted again.
 The exit code is 6 if the machine cannot be measured.")]
 pub struct CalibrateArguments {
     /// The profile to write; only a file that this command wrote is replaced
@@ -226,4 +239,6 @@ pub struct CalibrateArguments {
     /// How long each load runs
     #[arg(long, value_name = "TIME", value_parser = time, default_value = "600ms")]
     pub each: Duration,
+    #[command(flatten)]
+    pub on: TargetArguments,
 }

@@ -124,7 +124,7 @@ fn wake_ups(limit: Duration) -> io::Result<Vec<u64>> {
 }
 
 /// A table of sorted times, without the part of each that the simulator adds by itself.
-fn quantiles(sorted: &[u64], without: u64) -> String {
+pub fn quantiles(sorted: &[u64], without: u64) -> String {
     let at =
         |percentile: f64| sorted[((sorted.len() - 1) as f64 * percentile / 100.0) as usize].saturating_sub(without);
     format!("\"quantiles({})\"", PERCENTILES.map(|it| format!("p{it}={}us", at(it).div_ceil(1_000).max(1))).join(", "))

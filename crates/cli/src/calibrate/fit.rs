@@ -1,7 +1,8 @@
 //! Finds the prices of work that explain measured CPU times, by least squares of their relative errors.
 //!
 //! Some kinds of work always come together, so no load can tell them apart. Each group of such prices keeps the
-//! proportions of the presets, and gets one factor.
+//! proportions of the presets, and gets one factor. Kafka's own code is much dearer than the presets say, while the
+//! clients and the system stay the same, so its groups have a mean of their own.
 
 use report::WorkRow;
 use runtime::Work;
@@ -9,28 +10,42 @@ use scenario::Price;
 
 pub type Prices = [Price; Work::WORDS.len()];
 
-const GROUPS: usize = 20;
-/// How strongly a factor is drawn to the mean of all, if the loads say little about it.
+/// Whose nodes the samples are of.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub enum Broker {
+    Own,
+    Kafka,
+}
+
+const GROUPS: usize = 26;
+/// The groups from this one on are those of Kafka's code.
+const OF_KAFKA: usize = 20;
+/// How strongly a factor is drawn to its mean, if the loads say little about it.
 const PULL: f64 = 0.01;
 /// The least factor, as a share of that mean.
 const LEAST: f64 = 0.1;
 
 /// The groups of a kind's price: for each time, for each record, for each KiB.
-const fn groups(work: Work) -> [usize; 3] {
-    match work {
-        Work::Switch => [0; 3],
-        Work::Wake => [1; 3],
-        Work::Cold => [2; 3],
-        Work::Send | Work::Receive => [3, 3, 4],
-        Work::Check | Work::Append => [5, 6, 7],
-        Work::Copy | Work::Read => [8, 8, 7],
-        Work::File => [5, 9, 7],
-        Work::Produce => [10, 10, 11],
-        Work::Batch => [12, 10, 11],
-        Work::Consume => [13, 13, 14],
-        Work::Sync => [15, 15, 16],
-        Work::Compress => [17; 3],
-        Work::Decompress => [18; 3],
+const fn groups(work: Work, broker: Broker) -> [usize; 3] {
+    match (work, broker) {
+        (Work::Request | Work::Response, Broker::Kafka) => [20; 3],
+        (Work::Check, Broker::Kafka) => [21, 22, 23],
+        (Work::Append, Broker::Kafka) => [21; 3],
+        (Work::Copy | Work::Read, Broker::Kafka) => [24, 24, 23],
+        (Work::Decompress, Broker::Kafka) => [25; 3],
+        (Work::Switch, _) => [0; 3],
+        (Work::Wake, _) => [1; 3],
+        (Work::Cold, _) => [2; 3],
+        (Work::Send | Work::Receive, _) => [3, 3, 4],
+        (Work::Check | Work::Append, _) => [5, 6, 7],
+        (Work::Copy | Work::Read, _) => [8, 8, 7],
+        (Work::File, _) => [5, 9, 7],
+        (Work::Produce, _) => [10, 10, 11],
+        (Work::Batch, _) => [12, 10, 11],
+        (Work::Consume, _) => [13, 13, 14],
+        (Work::Sync, _) => [15, 15, 16],
+        (Work::Compress, _) => [17; 3],
+        (Work::Decompress, _) => [18; 3],
         _ => [19; 3],
     }
 }
@@ -40,49 +55,73 @@ pub struct Sample {
     /// Times, records and KiB, in the order of [`Work::WORDS`].
     amounts: Vec<[f64; 3]>,
     cpu_ns: f64,
+    weight: f64,
 }
 
+/// The share of a sample's CPU time that each group explains.
+type Shares = [f64; GROUPS];
+
 impl Sample {
-    pub fn of(work: &[WorkRow], cpu_ns: u64) -> Self {
+    pub fn of(work: &[WorkRow], cpu_ns: f64, weight: f64) -> Self {
         let amounts = work.iter().map(|row| [row.times as f64, row.records as f64, row.bytes as f64 / 1024.0]);
-        Self { amounts: amounts.collect(), cpu_ns: cpu_ns.max(1) as f64 }
+        Self { amounts: amounts.collect(), cpu_ns: cpu_ns.max(1.0), weight }
     }
 
-    /// The share of the CPU time that each group explains at these prices.
-    fn shares(&self, prices: &Prices) -> [f64; GROUPS] {
+    fn shares(&self, prices: &Prices, broker: Broker) -> Shares {
         let mut shares = [0.0; GROUPS];
         for (((_, work), price), amounts) in Work::WORDS.iter().zip(prices).zip(&self.amounts) {
             for (part, nanos) in [price.each, price.per_record, price.per_kib].into_iter().enumerate() {
-                shares[groups(*work)[part]] += nanos as f64 * amounts[part] / self.cpu_ns;
+                shares[groups(*work, broker)[part]] += nanos as f64 * amounts[part] / self.cpu_ns;
             }
         }
         shares
     }
 }
 
+/// The mean factor of each group: that which explains the samples without Kafka's code, and for this code that which
+/// explains the rest of the others.
+fn means(rows: &[(Shares, f64)]) -> [f64; GROUPS] {
+    let sums = |with_kafka: bool| {
+        let mut sums = [0.0; 3];
+        for (shares, weight) in rows {
+            let [common, kafkas] = [&shares[..OF_KAFKA], &shares[OF_KAFKA..]].map(|part| part.iter().sum::<f64>());
+            if (kafkas > 0.0) == with_kafka {
+                sums = [sums[0] + weight, sums[1] + weight * common, sums[2] + weight * kafkas];
+            }
+        }
+        sums
+    };
+    let [whole, common, _] = sums(false);
+    let mean = whole / common;
+    let [whole, common, kafkas] = sums(true);
+    let of_kafka = if kafkas > 0.0 { ((whole - mean * common) / kafkas).max(mean) } else { mean };
+    std::array::from_fn(|group| if group < OF_KAFKA { mean } else { of_kafka })
+}
+
 /// The prices, and the relative errors that remain, the smallest first.
-pub fn fit(usual: &Prices, samples: &[Sample]) -> (Prices, Vec<f64>) {
-    let rows: Vec<[f64; GROUPS]> = samples.iter().map(|sample| sample.shares(usual)).collect();
-    let mean = rows.len() as f64 / rows.iter().flatten().sum::<f64>();
-    let mut factors = [mean; GROUPS];
-    let pull = PULL / (mean * mean);
-    let error = |row: &[f64; GROUPS], factors: &[f64; GROUPS]| {
+pub fn fit(usual: &Prices, samples: &[Sample], broker: Broker) -> (Prices, Vec<f64>) {
+    let rows = Vec::from_iter(samples.iter().map(|sample| (sample.shares(usual, broker), sample.weight)));
+    let means = means(&rows);
+    let mut factors = means;
+    let error = |row: &Shares, factors: &[f64; GROUPS]| {
         row.iter().zip(factors).map(|(share, factor)| share * factor).sum::<f64>() - 1.0
     };
     // Each step makes one factor the best one for the others. The problem is convex, so that converges.
     for group in (0..GROUPS).cycle().take(2_000 * GROUPS) {
-        let slope =
-            rows.iter().map(|row| row[group] * error(row, &factors)).sum::<f64>() + pull * (factors[group] - mean);
-        let curvature = rows.iter().map(|row| row[group] * row[group]).sum::<f64>() + pull;
+        let mean = means[group];
+        let pull = PULL / (mean * mean);
+        let slope = rows.iter().map(|(row, weight)| weight * row[group] * error(row, &factors)).sum::<f64>()
+            + pull * (factors[group] - mean);
+        let curvature = rows.iter().map(|(row, weight)| weight * row[group] * row[group]).sum::<f64>() + pull;
         factors[group] = (factors[group] - slope / curvature).max(LEAST * mean);
     }
     let prices = std::array::from_fn(|index| {
-        let scaled =
-            |nanos: u64, part: usize| (nanos as f64 * factors[groups(Work::WORDS[index].1)[part]]).round() as u64;
+        let groups = groups(Work::WORDS[index].1, broker);
+        let scaled = |nanos: u64, part: usize| (nanos as f64 * factors[groups[part]]).round() as u64;
         let Price { each, per_record, per_kib } = usual[index];
         Price { each: scaled(each, 0), per_record: scaled(per_record, 1), per_kib: scaled(per_kib, 2) }
     });
-    let mut errors: Vec<f64> = rows.iter().map(|row| error(row, &factors).abs()).collect();
+    let mut errors: Vec<f64> = rows.iter().map(|(row, _)| error(row, &factors).abs()).collect();
     errors.sort_by(f64::total_cmp);
     (prices, errors)
 }
@@ -90,17 +129,55 @@ pub fn fit(usual: &Prices, samples: &[Sample]) -> (Prices, Vec<f64>) {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::calibrate::loads::OF_TIGHT_LOOP;
+
+    const USUAL: Prices = [Price { each: 1_000, per_record: 0, per_kib: 1_000 }; Work::WORDS.len()];
+
+    /// Each kind of work with its times and its true price.
+    fn sample(work: &[(Work, f64, f64)]) -> Sample {
+        let mut amounts = vec![[0.0; 3]; Work::WORDS.len()];
+        work.iter().for_each(|(kind, times, _)| amounts[*kind as usize][0] = *times);
+        Sample { amounts, cpu_ns: work.iter().map(|(_, times, price)| times * price).sum(), weight: 1.0 }
+    }
 
     #[test]
     fn the_prices_behind_the_samples_are_found() {
         let sample = |(wakes, kib): (f64, f64)| {
             let mut amounts = vec![[0.0; 3]; Work::WORDS.len()];
             (amounts[Work::Wake as usize][0], amounts[Work::File as usize][2]) = (wakes, kib);
-            Sample { amounts, cpu_ns: wakes * 3_000.0 + kib * 500.0 }
+            Sample { amounts, cpu_ns: wakes * 3_000.0 + kib * 500.0, weight: 1.0 }
         };
-        let usual = [Price { each: 1_000, per_record: 0, per_kib: 1_000 }; Work::WORDS.len()];
-        let (prices, errors) = fit(&usual, &[(100.0, 10.0), (10.0, 900.0), (50.0, 50.0), (70.0, 5.0)].map(sample));
+        let samples = [(100.0, 10.0), (10.0, 900.0), (50.0, 50.0), (70.0, 5.0)].map(sample);
+        let (prices, errors) = fit(&USUAL, &samples, Broker::Own);
         assert!(prices[Work::Wake as usize].each.abs_diff(3_000) < 90, "{prices:?}");
         assert!(prices[Work::File as usize].per_kib.abs_diff(500) < 15 && errors[3] < 0.03, "{prices:?} {errors:?}");
+    }
+
+    #[test]
+    fn kafkas_code_is_dear_and_the_clients_stay_cheap_also_in_work_that_no_load_had() {
+        let node = |(requests, appends)| {
+            sample(&[(Work::Request, requests, 40e3), (Work::Append, appends, 20e3), (Work::Poll, requests, 1e3)])
+        };
+        let client = |(polls, batches)| sample(&[(Work::Poll, polls, 1e3), (Work::Batch, batches, 1e3)]);
+        let amounts = [(10.0, 10.0), (10.0, 300.0), (50.0, 100.0)];
+        let samples = Vec::from_iter(amounts.map(node).into_iter().chain(amounts.map(client)));
+        let prices = fit(&USUAL, &samples, Broker::Kafka).0.map(|price| price.each);
+        for (work, price) in
+            [(Work::Request, 40_000), (Work::Append, 20_000), (Work::Poll, 1_000), (Work::Consume, 1_000)]
+        {
+            assert!(prices[work as usize].abs_diff(price) < price / 10, "{work:?}: {prices:?}");
+        }
+        assert!(prices[Work::Read as usize] > 15_000, "{prices:?}");
+    }
+
+    #[test]
+    fn a_tight_loop_of_requests_does_not_make_all_requests_cheap() {
+        let request = |weight| {
+            let of = |appends, price| sample(&[(Work::Request, 10.0, price), (Work::Append, appends, 1e3)]);
+            let mut samples = Vec::from([20.0, 20.0, 40.0, 80.0, 320.0].map(|appends| of(appends, 2e3)));
+            samples.push(Sample { weight, ..of(10.0, 0.0) });
+            fit(&USUAL, &samples, Broker::Own).0[Work::Request as usize].each
+        };
+        assert!(request(1.0) < 500 && request(OF_TIGHT_LOOP) > 1_300, "{} {}", request(1.0), request(OF_TIGHT_LOOP));
     }
 }

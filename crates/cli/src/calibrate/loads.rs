@@ -1,54 +1,123 @@
 //! The loads of a calibration. Each has much of some kinds of work and little of others.
 //!
 //! Records come in bursts at a moderate rate. The number of batches and requests then follows from the load, and hardly
-//! from the speed of the machine.
+//! from the speed of the machine. Two further loads are steady, so that each pause of a broker shows.
 
 const READS: &str = "load.readers.consume = \"work\"";
 const SYNCS: &str = "topics.work.config = { \"flush.messages\" = 1 }";
 const PACKS: &str = "load.writers.compression = \"lz4\"";
+/// A batch of this size has one record.
+const SINGLE: &str = "1B";
 
-/// Brokers, partitions, records in a burst, ms between two bursts, the sizes of a record and of a batch, further lines.
-const LOADS: &[(u32, u32, u32, u32, &str, &str, &str)] = &[
-    (1, 1, 1, 2, "64B", "1B", ""),
-    (1, 1, 200, 20, "64B", "1B", ""),
-    (1, 32, 640, 20, "64B", "1B", ""),
-    (1, 2, 3_000, 20, "32B", "32KiB", ""),
-    (1, 2, 500, 20, "12KiB", "256KiB", ""),
-    (1, 8, 1_400, 20, "2KiB", "8KiB", ""),
-    (1, 2, 2_000, 20, "32B", "32KiB", READS),
-    (1, 2, 400, 20, "12KiB", "256KiB", READS),
-    (1, 2, 100, 20, "300B", "1B", READS),
-    (1, 4, 4, 5, "300B", "1B", SYNCS),
-    (1, 4, 400, 20, "2KiB", "32KiB", SYNCS),
-    (1, 2, 1_400, 20, "2KiB", "32KiB", PACKS),
-    (1, 4, 300, 20, "700B", "1B", ""),
-    (3, 4, 200, 20, "2KiB", "32KiB", SYNCS),
-    (3, 4, 800, 20, "2KiB", "24KiB", ""),
-    (3, 1, 50, 20, "64B", "1B", ""),
-    (3, 32, 256, 20, "300B", "1B", ""),
-    (3, 2, 180, 20, "12KiB", "256KiB", ""),
-    (3, 8, 1_000, 20, "300B", "8KiB", READS),
+/// Replicas, partitions, records in a burst for this broker and for Kafka, ms between two bursts, the sizes of a record
+/// and of a batch, further lines. Kafka on two cores takes about 5,000 small requests a second, and gets at most 1,500.
+type Row = (u32, u32, [u32; 2], u32, &'static str, &'static str, &'static str);
+
+const LOADS: &[Row] = &[
+    (1, 1, [1, 1], 2, "64B", SINGLE, ""),
+    (1, 1, [200, 30], 20, "64B", SINGLE, ""),
+    (1, 32, [640, 160], 20, "64B", SINGLE, ""),
+    (1, 2, [3_000, 3_000], 20, "32B", "32KiB", ""),
+    (1, 2, [500, 150], 20, "12KiB", "256KiB", ""),
+    (1, 8, [1_400, 240], 20, "2KiB", "8KiB", ""),
+    (1, 2, [2_000, 2_000], 20, "32B", "32KiB", READS),
+    (1, 2, [400, 120], 20, "12KiB", "256KiB", READS),
+    (1, 2, [100, 16], 20, "300B", SINGLE, READS),
+    (1, 4, [4, 4], 5, "300B", SINGLE, SYNCS),
+    (1, 4, [400, 120], 20, "2KiB", "32KiB", SYNCS),
+    (1, 2, [1_400, 400], 20, "2KiB", "32KiB", PACKS),
+    (1, 4, [300, 60], 20, "700B", SINGLE, ""),
+    (3, 4, [200, 60], 20, "2KiB", "32KiB", SYNCS),
+    (3, 4, [800, 120], 20, "2KiB", "24KiB", ""),
+    (3, 1, [50, 5], 20, "64B", SINGLE, ""),
+    (3, 32, [256, 64], 20, "300B", SINGLE, ""),
+    (3, 2, [180, 40], 20, "12KiB", "256KiB", ""),
+    (3, 8, [1_000, 300], 20, "300B", "8KiB", READS),
 ];
 
-/// The scenarios without their hardware. Each is measured for `each_ns`.
-pub fn all(each_ns: u64) -> Vec<String> {
-    let warmup_ns = each_ns * 2 / 3;
-    let texts = LOADS.iter().map(|(brokers, partitions, burst, every, record, batch, more)| {
+/// The weight of a burst of requests that have one record each. They follow each other in a tight loop, which is far
+/// cheaper than requests are otherwise.
+pub const OF_TIGHT_LOOP: f64 = 0.05;
+/// A steady load lasts so many times as long as the others,
+const STEADY: u64 = 12;
+/// but at most so many ns, in which it writes 800 MB.
+const STEADY_MAX: u64 = 20_000_000_000;
+
+/// A scenario without its hardware.
+pub struct Load {
+    pub text: String,
+    /// Its weight in the fit.
+    pub weight: f64,
+}
+
+/// Which loads a calibration has.
+#[derive(Clone, Copy)]
+pub struct Loads {
+    /// The number of brokers, if they are Kafka's.
+    pub kafka: Option<u32>,
+    /// For how long a load is measured.
+    pub each_ns: u64,
+}
+
+impl Loads {
+    /// Those whose CPU time is measured.
+    pub fn bursts(self) -> Vec<Load> {
+        let fitting = LOADS.iter().filter(|row| self.kafka.is_none_or(|brokers| row.0 <= brokers));
+        let loads = fitting.map(|&(replicas, partitions, bursts, every, record, batch, more)| {
+            let burst = bursts[usize::from(self.kafka.is_some())];
+            let arrivals = format!("burst({burst}, {every}ms)");
+            let keys = [("arrivals", &*arrivals), ("record", record), ("batch", batch)];
+            let is_tight = partitions == 1 && batch == SINGLE && burst > 1;
+            let text = self.text(replicas, partitions, &keys, more, self.each_ns);
+            Load { text, weight: if is_tight { OF_TIGHT_LOOP } else { 1.0 } }
+        });
+        loads.collect()
+    }
+
+    /// One for the pauses of a process and one for the stalls of its disk. Each keeps one broker at work.
+    pub fn steady(self) -> [String; 2] {
+        [("10k/s", "4KiB", ""), ("2k/s", "2KiB", SYNCS)].map(|(rate, record, more)| {
+            let keys = [("rate", rate), ("record", record), ("batch", "256KiB"), ("linger", "1ms")];
+            self.text(1, 1, &keys, more, (STEADY * self.each_ns).min(STEADY_MAX))
+        })
+    }
+
+    fn text(self, replicas: u32, partitions: u32, keys: &[(&str, &str)], more: &str, length_ns: u64) -> String {
+        let warmup_ns = self.each_ns * 2 / 3;
+        let cluster = match self.kafka {
+            Some(brokers) => format!(r#"brokers = {brokers}, conduct = "kafka", timers = "kafka""#),
+            None => format!(r#"brokers = {replicas}, timers = "fast""#),
+        };
+        let writers: String = keys.iter().map(|(key, value)| format!("load.writers.{key} = \"{value}\"\n")).collect();
         format!(
             r#"schema = 2
 name = "calibration"
-about = "A load whose CPU time is measured."
-cluster = {{ brokers = {brokers}, timers = "fast" }}
+about = "A load of a calibration."
+cluster = {{ {cluster} }}
 topics.work.partitions = {partitions}
-topics.work.replicas = {brokers}
+topics.work.replicas = {replicas}
 load.writers.produce = "work"
-load.writers.arrivals = "burst({burst}, {every}ms)"
-load.writers.record = "{record}"
-load.writers.batch = "{batch}"
-{more}
-timeline.phases = [{{ name = "warmup", for = "{warmup_ns}ns", measure = false }}, {{ name = "work", for = "{each_ns}ns" }}]
+load.writers.partitioner = "round-robin"
+{writers}{more}
+timeline.phases = [{{ name = "warmup", for = "{warmup_ns}ns", measure = false }}, {{ name = "work", for = "{length_ns}ns" }}]
 expect = {{}}"#
         )
-    });
-    texts.collect()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn kafka_gets_valid_loads_that_fit_its_brokers() {
+        for (brokers, count) in [(1, 13), (2, 13), (5, 19)] {
+            let loads = Loads { kafka: Some(brokers), each_ns: 600_000_000 };
+            assert_eq!(loads.bursts().len(), count);
+            for text in loads.bursts().into_iter().map(|load| load.text).chain(loads.steady()) {
+                let cluster = crate::load::valid(&text).unwrap_or_else(|| panic!("{text}")).cluster;
+                assert!(cluster.brokers == brokers && cluster.conduct().is_kafka());
+            }
+        }
+    }
 }

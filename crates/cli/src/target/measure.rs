@@ -45,7 +45,6 @@ fn figures(target: &TargetArguments, plan: &Scenario, how: &How<'_>) -> Result<(
 }
 
 /// The number of brokers of a cluster that others run; `None` for a local one.
-#[expect(dead_code, reason = "for calibrate")]
 pub fn brokers(target: &TargetArguments) -> Result<Option<u32>, String> {
     let Some(bootstrap) = target.foreign() else { return Ok(None) };
     let found = runtime::os::run(".", None, async |env| survey(&env, bootstrap).await)?;

@@ -16,8 +16,6 @@ mod shards;
 mod shown;
 
 pub use clean::clean;
-#[expect(unused_imports, reason = "for calibrate")]
-pub use measure::brokers;
-pub use measure::{measure, measure_and_judge};
+pub use measure::{brokers, measure, measure_and_judge};
 pub use run::{is_real, run};
 pub use shards::{files as shard_files, merge};

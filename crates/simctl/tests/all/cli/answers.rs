@@ -302,7 +302,9 @@ fn named_files_are_part_of_the_resolved_scenario_and_show_their_own_mistakes() {
 fn a_calibrated_profile_is_compared_with_real_brokers() {
     let desk = desk();
     desk.run("calibrate --out small.toml", 2, "is no calibrated profile");
-    desk.run("calibrate --each 100ms", 0, "cpu.append = ");
+    desk.run("calibrate --on sim", 2, "measures real brokers");
+    let printed = desk.run("calibrate --each 100ms", 0, "cpu.append = ");
+    assert!(["cpu.pause", "disk.stall", "errors.p99 = "].iter().all(|key| printed.contains(key)), "{printed}");
     let printed =
         desk.run("bench small.toml --target both --profile hardware.toml --repeat 1", 0, "hardware hardware.toml");
     let table = desk.read(&format!("{}/bench.csv", folder(&printed)));

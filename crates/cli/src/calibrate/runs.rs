@@ -1,0 +1,91 @@
+//! Plays the loads of a calibration on real brokers and in the simulator.
+
+use std::path::Path;
+
+use report::WorkRow;
+use report::measure::{Measured, Totals};
+use runtime::Work;
+use scenario::Scenario;
+use sim::Options;
+
+use crate::answers::batch::CommandError;
+use crate::arguments::TargetArguments;
+use crate::{load, local, pool, target};
+
+/// The measured phase of a run.
+#[derive(Default)]
+pub struct Run {
+    pub acked: u64,
+    /// In ns.
+    pub p50: u64,
+    pub p99: u64,
+    /// The CPU time of the nodes and of the clients.
+    pub cpu_ns: [u64; 2],
+    /// Of a real run: the lengths of the times without an acknowledgement, in ns.
+    pub gaps: Vec<u64>,
+    /// Of a simulated run: the work of the nodes, and then that of the clients.
+    pub work: Vec<WorkRow>,
+}
+
+impl Run {
+    fn of(measured: &Measured) -> Self {
+        let Totals { acked, latency, .. } = Totals::of(measured.phases.iter().filter(|row| row.measured));
+        Self { acked, p50: latency.p50_us * 1_000, p99: latency.p99_us * 1_000, ..Self::default() }
+    }
+
+    /// The CPU time of the nodes and of the clients for each acknowledged record. A real run may fall behind its load,
+    /// or catch up with it.
+    pub fn cpu_per_record(&self) -> [f64; 2] {
+        self.cpu_ns.map(|nanos| nanos as f64 / self.acked.max(1) as f64)
+    }
+
+    /// The CPU time of the nodes' tasks, which is all but that of their threads' changes.
+    pub fn of_tasks_ns(&self) -> u64 {
+        let of_threads = [Work::Switch, Work::Wake, Work::Cold].map(|work| self.work[work as usize].cpu_ns);
+        self.cpu_ns[0] - of_threads.iter().sum::<u64>()
+    }
+}
+
+pub fn plan(load: &str, profile: &str) -> Result<Scenario, CommandError> {
+    let text = format!("{load}\n[hardware]\n{profile}");
+    Ok(load::of_text("calibration", &text, &[local::ONE_MACHINE.to_owned()])?.scenario)
+}
+
+/// A run on real brokers, which first uses `warm` bytes of memory.
+pub fn real(on: &TargetArguments, load: &str, warm: u64, dir: &Path) -> Result<Run, CommandError> {
+    let run = target::measure(on, &plan(load, "")?, 1, warm, dir).map_err(CommandError::Unfit)?;
+    let is_measured =
+        |at_ns: u64| run.windows.iter().any(|it| it.measured && (it.start_ns..it.end_ns).contains(&at_ns));
+    let gaps = run.gaps.iter().filter(|gap| is_measured(gap.start)).map(|gap| gap.end - gap.start).collect();
+    if run.cpu_ns[0] == 0 {
+        let why = "the brokers' CPU time is unknown; calibrate on their machine, with an address of its loopback";
+        return Err(CommandError::Unfit(why.to_owned()));
+    }
+    Ok(Run { cpu_ns: run.cpu_ns, gaps, ..Run::of(&run.measured) })
+}
+
+/// A simulated run of each load.
+pub fn simulated<'a>(loads: impl Iterator<Item = &'a String>, profile: &str) -> Result<Vec<Run>, CommandError> {
+    let plans = loads.map(|load| plan(load, profile)).collect::<Result<Vec<_>, _>>()?;
+    let mut runs = Vec::new();
+    pool::in_order(plans.len(), pool::jobs(None), &|index| simulate(&plans[index]), &mut |_, run| {
+        runs.push(run);
+        true
+    })?;
+    Ok(runs)
+}
+
+fn simulate(plan: &Scenario) -> std::io::Result<Run> {
+    let options = Options {
+        path: plan.name.clone(),
+        sets: Vec::new(),
+        seed: 1,
+        trace: None,
+        build: crate::program::build(),
+        record: None,
+    };
+    let result = sim::run(plan, &options, &mut |_| {}).map_err(std::io::Error::other)?.result;
+    let work = result.usage.work;
+    let cpu_ns = ["nodes", "clients"].map(|of| work.iter().filter(|row| row.of == of).map(|row| row.cpu_ns).sum());
+    Ok(Run { cpu_ns, work, ..Run::of(&result.measured) })
+}

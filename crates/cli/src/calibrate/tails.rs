@@ -1,0 +1,77 @@
+//! What makes real latencies differ from the model's: pauses and stalls, and the errors that remain.
+
+use report::duration;
+
+use super::devices::quantiles;
+
+/// A gap in the acknowledgements is a hiccup if it is so many times the median latency of its run,
+const UNUSUAL: u64 = 3;
+/// and longer than what timers and the scheduler explain, in ns.
+const SHORTEST: u64 = 5_000_000;
+
+/// The times in which a broker or its disk stood still during a steady load.
+pub struct Hiccups {
+    /// In ns, sorted.
+    lengths: Vec<u64>,
+}
+
+impl Hiccups {
+    /// Of the lengths of a run's gaps, whose median latency is `usual`. The model has gaps of `explained` ns already.
+    pub fn of(gaps: &[u64], usual: u64, explained: u64) -> Self {
+        let least = (UNUSUAL * usual).max(SHORTEST).max(explained + usual);
+        let mut lengths: Vec<u64> = gaps.iter().filter(|gap| **gap > least).map(|gap| gap - usual).collect();
+        lengths.sort_unstable();
+        Self { lengths }
+    }
+
+    pub fn longest(&self) -> u64 {
+        self.lengths.last().copied().unwrap_or(0)
+    }
+
+    /// The lines of `key` in a profile. The simulator counts `work` ns in the same load.
+    pub fn lines(&self, key: &str, work: u64) -> String {
+        let Some(every) = work.checked_div(self.lengths.len() as u64) else {
+            return format!("# No {key} was seen.\n");
+        };
+        format!(
+            "# Seen: {}, the longest of {}.\n{key} = {}\n{key}_every = \"{}ms\"\n",
+            self.lengths.len(),
+            duration(self.longest()),
+            quantiles(&self.lengths, 0),
+            (every / 1_000_000).max(1)
+        )
+    }
+}
+
+/// The line of a figure in a profile: the 10th to the 90th percentile of real values divided by simulated ones.
+pub fn errors(figure: &str, ratios: impl Iterator<Item = f64>) -> String {
+    let mut percents: Vec<f64> = ratios.filter(|ratio| ratio.is_normal()).map(|ratio| ratio * 100.0 - 100.0).collect();
+    percents.sort_by(f64::total_cmp);
+    let outer = percents.len() / 10;
+    let Some((low, high)) = percents.get(outer).zip(percents.iter().nth_back(outer)) else { return String::new() };
+    let [low, high] = [low.floor(), high.ceil()].map(|percent| (percent as i32).clamp(-99, 100_000));
+    format!("errors.{figure} = \"{low:+}% .. {high:+}%\"\n")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const MS: u64 = 1_000_000;
+
+    #[test]
+    fn only_unusual_gaps_that_the_model_lacks_are_hiccups() {
+        let gaps = [2, 9, 10, 33, 203].map(|ms| ms * MS);
+        assert_eq!(Hiccups::of(&gaps, 3 * MS, 0).lengths, [7 * MS, 30 * MS, 200 * MS]);
+        let stalls = Hiccups::of(&gaps, 3 * MS, 30 * MS).lines("disk.stall", 900 * MS);
+        assert!(stalls.contains("p0=200000us") && stalls.ends_with("disk.stall_every = \"900ms\"\n"), "{stalls}");
+        assert_eq!(Hiccups::of(&gaps, 70 * MS, 0).lines("cpu.pause", MS), "# No cpu.pause was seen.\n");
+    }
+
+    #[test]
+    fn a_range_of_errors_leaves_out_the_outer_tenths() {
+        let ratios = [0.1, 0.75, 1.0, 1.0, 1.0, 1.0, 1.0, 1.0, 1.5, 40.0, f64::INFINITY, 0.0];
+        assert_eq!(errors("p99", ratios.into_iter()), "errors.p99 = \"-25% .. +50%\"\n");
+        assert_eq!(errors("p99", [].into_iter()), "");
+    }
+}
