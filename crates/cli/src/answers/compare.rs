@@ -3,6 +3,7 @@
 use report::Verdict;
 
 use super::batch::{self, CommandError};
+use super::comparing::{ALLOWED, MAIN, SIDES, allowed, changed_lines};
 use super::overview::{self, Compared, Words};
 use super::pairs::{self, Call, Difference, Pair};
 use super::side::{Run, Side};
@@ -15,12 +16,7 @@ use crate::plot::Axis;
 use crate::sheet::{Cell, Sheet, Table};
 use crate::terminal::Terminal;
 
-/// By how much a figure may get worse unless `--allow` says otherwise.
-pub const ALLOWED: f64 = 0.01;
-pub const SIDES: [&str; 2] = ["A", "B"];
 const WORDS: Words = Words { subject: "scenario", sides: SIDES, when: ["in A", "in B"] };
-/// The figures that are shown even if they are the same.
-pub const MAIN: &[&str] = &["throughput", "p50", "p99", "e2e-p99", "outage"];
 
 pub fn compare(arguments: &CompareArguments, terminal: &mut Terminal) -> Result<u8, CommandError> {
     let a = Side::read(&arguments.a).map_err(CommandError::Usage)?;
@@ -124,12 +120,6 @@ fn one_sided(runs: &[[&Run; 2]]) -> impl Iterator<Item = String> {
     })
 }
 
-/// The share by which `--allow` lets a figure get worse.
-pub fn allowed(arguments: &CompareArguments, key: &str) -> Option<f64> {
-    let of = |key: Option<&str>| arguments.allow.iter().rfind(|(of, _)| of.as_deref() == key).map(|(_, share)| *share);
-    of(Some(key)).or(of(None))
-}
-
 /// Compares one scenario. Adds its table, and the plot of the first.
 fn add_scenario(sheet: &mut Sheet, runs: &[[&Run; 2]], arguments: &CompareArguments) -> Compared {
     let name = &runs[0][0].scenario;
@@ -163,25 +153,6 @@ fn add_scenario(sheet: &mut Sheet, runs: &[[&Run; 2]], arguments: &CompareArgume
     sheet.tables.push(table);
     let main = figures::kinds().map(|kind| kind.key).filter(|key| arguments.verbose || MAIN.contains(&key.as_str()));
     Compared { name: name.clone(), differences, main: main.collect(), worst }
-}
-
-/// The first lines that only one of two scenarios has, each with its table.
-pub fn changed_lines(plans: [&str; 2]) -> Option<Table> {
-    let lines = plans.map(|plan| {
-        let placed = plan.lines().scan("", |table, line| {
-            *table = if line.starts_with('[') { line } else { *table };
-            Some((*table, line.trim()))
-        });
-        placed.filter(|(table, line)| table != line && !line.is_empty()).collect::<std::collections::BTreeSet<_>>()
-    });
-    let only = |side: usize| {
-        lines[side]
-            .difference(&lines[1 - side])
-            .take(20)
-            .map(move |(table, line)| format!("{}  {table} {line:.400}", SIDES[side]))
-    };
-    let below: Vec<String> = (0..2).flat_map(only).collect();
-    (!below.is_empty()).then(|| Table { below, ..Table::new("", "What the scenarios differ in", 0, &[]) })
 }
 
 fn first_event([a, b]: [&Run; 2], arguments: &CompareArguments) -> Result<Table, CommandError> {

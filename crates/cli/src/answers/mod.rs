@@ -4,6 +4,7 @@ pub mod batch;
 mod bench;
 mod cluster;
 mod compare;
+mod comparing;
 mod knee;
 mod overview;
 mod pairs;

@@ -3,7 +3,7 @@
 
 use report::Verdict;
 
-use super::compare::{ALLOWED, MAIN, SIDES, allowed, changed_lines};
+use super::comparing::{ALLOWED, MAIN, SIDES, allowed, changed_lines};
 use super::pairs::{Call, LOSSES};
 use super::side::{Run, Side};
 use super::{overview, welch};
