@@ -41,6 +41,7 @@ pub struct ClusterArguments {
 #[command(after_help = "Examples:
   simctl compare before/ramp/42 after/ramp/42                 two runs
   simctl compare before after                                 two sweeps, paired by seed
+  simctl compare ours/mine theirs/mine                        runs on real brokers, unpaired
   simctl compare before after --gate --allow 2%,p99.9=10%     exit code 3 if more got worse
   simctl compare before after --program-a old/simctl          also the first event that differs")]
 pub struct CompareArguments {

@@ -89,7 +89,7 @@ pub enum Command {
     Replay(ReplayArguments),
     /// Show where the time of a slow record went, wait by wait
     Why(WhyArguments),
-    /// Compare two runs or two sweeps, paired by seed; a gate against regressions
+    /// Compare runs or sweeps, also of different targets; a gate against regressions
     Compare(CompareArguments),
     /// Show what a change of a setting makes better and worse under ordinary faults
     Whatif(WhatifArguments),

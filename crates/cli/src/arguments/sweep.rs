@@ -105,6 +105,7 @@ pub enum ReportCommand {
 #[derive(Args, Debug)]
 #[command(after_help = "Examples:
   simctl report merge shard-1 shard-2 --out night    the tables and the page of the whole sweep
+  simctl report merge s1 s2 s3                       the shards of `simctl run --on kafka:`
   simctl report merge artefacts --shrink 2m          also a small scenario for each group
 
 The exit code is that of the whole sweep. If every run passed, it is 4 if a shard or a scenario
