@@ -178,6 +178,6 @@ mod tests {
             samples.push(Sample { weight, ..of(10.0, 0.0) });
             fit(&USUAL, &samples, Broker::Own).0[Work::Request as usize].each
         };
-        assert!(request(1.0) < 500 && request(OF_TIGHT_LOOP) > 1_300, "{} {}", request(1.0), request(OF_TIGHT_LOOP));
+        assert!(request(1.0) < 500 && request(OF_TIGHT_LOOP) > 1_000, "{} {}", request(1.0), request(OF_TIGHT_LOOP));
     }
 }

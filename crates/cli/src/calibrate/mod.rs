@@ -213,3 +213,39 @@ fn profile(devices: &devices::Devices, prices: &Prices, broker: Broker) -> Strin
     );
     text
 }
+
+#[cfg(test)]
+mod tests {
+    use scenario::hardware::{pauses_of, stalls_of};
+
+    use super::*;
+
+    #[test]
+    fn what_the_runs_show_becomes_a_profile_that_reads_back() {
+        const MS: u64 = 1_000_000;
+        let steady = Loads { kafka: Some(1), each_ns: 20 * MS }.steady();
+        let model = "prices_of = \"kafka\"\ndisk.fsync = \"quantiles(p0=1ms, p100=1ms)\"\n";
+        let simulated = runs::simulated(steady.iter(), model).unwrap();
+        let real = |of: &Run, gaps: &[u64]| Run {
+            acked: of.acked,
+            p50: of.p50,
+            p99: 3 * of.p99,
+            cpu_ns: of.cpu_ns.map(|nanos| 4 * nanos),
+            gaps: gaps.iter().map(|ms| ms * MS + of.p50).collect(),
+            work: Vec::new(),
+        };
+        let real = [real(&simulated[0], &[1, 30]), real(&simulated[1], &[30, 200, 200])];
+        let tails = hiccups(&steady, &real, model).unwrap() + &errors(&real.map(|run| vec![run]), &simulated);
+        let plan = runs::plan(&steady[0], &format!("{model}{tails}")).unwrap();
+
+        let (pause, every) = pauses_of(&plan, "b1").unwrap();
+        assert_eq!((pause.median(), every / MS), (30 * MS, simulated[0].of_tasks_ns() / MS));
+        // The disk is at work for most of the 240 ms.
+        let (stall, every) = stalls_of(&plan, "b1").unwrap();
+        assert!(stall.at(0) == 200 * MS && (50..=125).contains(&(every / MS)), "{tails}");
+        let errors = &plan.hardware.costs.errors;
+        assert_eq!(errors[1..], [("p50", [0, 0]), ("p99", [200, 200])]);
+        assert!(errors[0].1.iter().all(|percent| percent.abs_diff(-75) <= 1), "{tails}");
+        assert!(report::Whose::of(&plan).unwrap().sentence.ends_with("fitted to Apache Kafka"));
+    }
+}
