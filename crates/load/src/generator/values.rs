@@ -14,8 +14,9 @@ use protocol::hash::splitmix64;
 const HEAD: usize = 16;
 const SEQUENCE_BITS: u32 = 40;
 pub(super) const WRITERS_MAX: u64 = 1 << (64 - SEQUENCE_BITS);
-/// The places in the pool. It is larger than a batch, so that no codec finds a repetition.
-const PLACES: usize = 1 << 22;
+/// The places in the pool: more than a batch has bytes, so that no codec finds a repetition, and a prime number, so
+/// that every bit of a sequence number counts.
+const PLACES: usize = 4_194_301;
 /// The share of a value that does not compress, if all of it is random.
 pub(super) const ALL_RANDOM: u64 = 1 << 16;
 

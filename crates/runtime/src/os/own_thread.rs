@@ -58,3 +58,30 @@ impl OwnThread {
         0
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use std::time::Duration;
+
+    use super::*;
+    use crate::os::{PreciseTimer, run};
+
+    #[test]
+    fn its_tasks_have_the_clock_of_the_process_never_wake_early_and_end_with_it() {
+        run("", None, |env| async move {
+            env.sleep(Duration::from_millis(20)).await;
+            let threads = OwnThread::start(&env, "own", 1, 1);
+            let (own, at) = (threads[0].env().clone(), env.mono() + Duration::from_micros(1_500));
+            let task = threads[0].env().spawn("sleeping", async move {
+                PreciseTimer::new(&own).sleep_until(at).await;
+                (own.mono(), std::thread::current().name().map(str::to_owned))
+            });
+            let (woken, name) = task.join().await.unwrap();
+            assert!(at <= woken && woken <= env.mono());
+            assert_eq!(name.as_deref(), Some("own"));
+            let endless = threads[0].env().spawn("waiting", std::future::pending::<()>());
+            drop(threads);
+            assert_eq!(endless.join().await, None);
+        });
+    }
+}

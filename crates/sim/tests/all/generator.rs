@@ -23,8 +23,8 @@ const SECOND: u64 = 1_000_000_000;
 
 fn scenario(loads: &str) -> Scenario {
     scenario::good(&format!(
-        "schema = 1\nname = \"g\"\n[cluster]\nbrokers = 3\n[topics.orders]\npartitions = 3\nreplicas = 3\n{loads}\n\
-         [timeline]\nphases = [{{ name = \"all\", for = \"16s\" }}]\n"
+        "schema = 1\nname = \"g\"\nabout = \"A test.\"\n[cluster]\nbrokers = 3\n[topics.orders]\npartitions = 3\nreplicas = 3\n{loads}\n\
+         [timeline]\nphases = [{{ name = \"all\", for = \"16s\", rate = \"1/s\" }}]\n[expect]\nkeep = \"committed\"\n"
     ))
 }
 
@@ -111,6 +111,6 @@ fn no_record_is_missed_when_a_leader_is_killed() {
 
 #[test]
 fn a_key_that_needs_single_records_is_named() {
-    let loads = "[load.w]\nproduce = \"orders\"\nrate = \"10/s\"\ntransaction = 5";
+    let loads = "[load.w]\nproduce = \"orders\"\nrate = \"phase\"\ntransaction = 5";
     assert_eq!(obstacle(&scenario(loads)).as_deref(), Some("`transaction` of [load.w]"));
 }
