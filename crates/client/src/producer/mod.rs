@@ -133,8 +133,8 @@ impl Producer {
         self.push(record, Completion::Tagged(tag)).map_err(|(error, _)| error)
     }
 
-    /// Sends a closed batch without waiting for `linger.ms`. The sink gets one outcome for it, with `tag` and the offset
-    /// of its first record, and the counters count it as one record. The caller keeps to `buffer.memory`.
+    /// Sends a closed batch without waiting for `linger.ms`. The sink gets one outcome for it, with `tag` and the
+    /// offset of its first record, and the counters count it as one record. The caller keeps to `buffer.memory`.
     ///
     /// # Panics
     /// If the batch is empty.

@@ -51,7 +51,8 @@ impl Pool {
         Self(bytes)
     }
 
-    /// The random bytes of a value with `body` bytes behind its head. Their number is rounded so that the mean is right.
+    /// The random bytes of a value with `body` bytes behind its head. Their number is rounded so that the mean is
+    /// right.
     fn random(&self, label: Label, body: usize, share: u64) -> Option<&[u8]> {
         let start = splitmix64(&mut (u64::from(label.writer) << 32 | body as u64));
         let place = start.wrapping_add(label.sequence.wrapping_mul(body as u64)) as usize % PLACES;

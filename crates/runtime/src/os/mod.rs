@@ -5,8 +5,8 @@
 //! the page cache at once, tries to read without blocking, and leaves operations that may block to a small pool of
 //! threads.
 //!
-//! Only this module of the project may use a clock, a socket, a file or entropy directly. Only [`PreciseTimer`] is finer
-//! than tokio's millisecond. Observations are dropped.
+//! Only this module of the project may use a clock, a socket, a file or entropy directly. Only [`PreciseTimer`] is
+//! finer than tokio's millisecond. Observations are dropped.
 
 mod apart;
 mod blocks;

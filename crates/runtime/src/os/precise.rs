@@ -58,7 +58,8 @@ mod linux {
             AsyncFd::with_interest(timer, Interest::READABLE).map(Self)
         }
 
-        /// Waits for so many ns, or less if an earlier wait was dropped. Setting the timer clears it, so it is not read.
+        /// Waits for so many ns, or less if an earlier wait was dropped. Setting the timer clears it, so it is not
+        /// read.
         pub(super) async fn wait(&self, nanos: u64) -> io::Result<()> {
             let it_value = Timespec { tv_sec: (nanos / 1_000_000_000) as _, tv_nsec: (nanos % 1_000_000_000) as _ };
             let once = Itimerspec { it_interval: Timespec { tv_sec: 0, tv_nsec: 0 }, it_value };

@@ -23,7 +23,8 @@ const SECOND: u64 = 1_000_000_000;
 
 fn scenario(loads: &str) -> Scenario {
     scenario::good(&format!(
-        "schema = 1\nname = \"g\"\nabout = \"A test.\"\n[cluster]\nbrokers = 3\n[topics.orders]\npartitions = 3\nreplicas = 3\n{loads}\n\
+        "schema = 1\nname = \"g\"\nabout = \"A test.\"\n[cluster]\nbrokers = 3\n\
+         [topics.orders]\npartitions = 3\nreplicas = 3\n{loads}\n\
          [timeline]\nphases = [{{ name = \"all\", for = \"16s\", rate = \"1/s\" }}]\n[expect]\nkeep = \"committed\"\n"
     ))
 }
@@ -88,7 +89,8 @@ fn play(loads: &'static str) -> (Counts, Findings, Counted) {
 fn no_record_is_missed_when_a_leader_is_killed() {
     for loads in [
         "[load.w]\nproduce = \"orders\"\nrate = \"phase\"\nclients = 2\nidempotent = true\nin_flight = 5\n\
-         partitioner = \"sticky\"\nbatch = \"2KiB\"\ncompression = \"lz4\"\ncompressible = \"3x\"\n[load.r]\nconsume = \"orders\"",
+         partitioner = \"sticky\"\nbatch = \"2KiB\"\ncompression = \"lz4\"\ncompressible = \"3x\"\n\
+         [load.r]\nconsume = \"orders\"",
         "[load.w]\nproduce = \"orders\"\nrate = \"phase\"\nkeys = \"uniform(50)\"\nin_flight = 1\n\
          [load.r]\nconsume = \"orders\"\ngroup = \"g\"\nclients = 2",
     ] {

@@ -1,4 +1,5 @@
-//! What faults did to the clients of the load generator. Outages are exact, the rest is as fine as bins and seconds are.
+//! What faults did to the clients of the load generator. Outages are exact, the rest is as fine as bins and seconds
+//! are.
 
 use std::collections::BTreeMap;
 use std::ops::Range;
