@@ -8,19 +8,26 @@ use report::Cost;
 /// Measures wall time and CPU time.
 pub struct Meter {
     watch: Stopwatch,
+    cpu: fn() -> Duration,
     cpu_before: Duration,
 }
 
 impl Meter {
     /// Begins to measure.
     pub fn start() -> Self {
-        Self { watch: Stopwatch::start(), cpu_before: own_cpu() }
+        Self { watch: Stopwatch::start(), cpu: own_cpu, cpu_before: own_cpu() }
+    }
+
+    /// The same for a process with several threads, to 10 ms.
+    pub fn start_for_threads() -> Self {
+        let cpu = || cpu_of(std::process::id()).unwrap_or_default();
+        Self { watch: Stopwatch::start(), cpu, cpu_before: cpu() }
     }
 
     /// The time since the start, and the most memory that the process ever used.
     pub fn cost(&self) -> Cost {
         let wall = self.watch.elapsed();
-        let cpu = own_cpu().saturating_sub(self.cpu_before);
+        let cpu = (self.cpu)().saturating_sub(self.cpu_before);
         Cost { wall_s: wall.as_secs_f64(), cpu_s: cpu.as_secs_f64(), peak_bytes: peak_bytes() }
     }
 }

@@ -117,7 +117,7 @@ fn one(
     terminal: &mut Terminal,
 ) -> Result<u8, CommandError> {
     let real = &arguments.real;
-    let meter = Meter::start();
+    let meter = Meter::start_for_threads();
     let history_file = arguments.history.as_deref().filter(|_| !real.dry_run).map(crate::run::create).transpose();
     let history_file = history_file.map_err(|error| Usage(format!("--history: {error}")))?;
     let order = runtime::os::run(".", None, async |env| Order::new(&env, real, plan).await)?;

@@ -40,9 +40,14 @@ impl Shown<'_> {
         let cost = meter.cost();
         let diagnosis = Diagnosis::of(&mut played);
         let result = &played.outcome.result;
+        let is_interrupted = interrupt::is_requested() && result.verdict != Verdict::Safety;
         let style = terminal.style(self.is_verbose);
         terminal.print_result(&if self.is_quiet {
             format!("{}   {}  seed {}  {}", result.verdict.word(), result.scenario, result.seed, result.why.join(" "))
+        } else if is_interrupted {
+            let code = format!("(exit {})", result.verdict.exit_code());
+            run_report::summary(result, diagnosis.as_ref(), style, false)
+                .replace(&code, &format!("(exit {INTERRUPTED})"))
         } else {
             run_report::summary(result, diagnosis.as_ref(), style, false)
         });
@@ -55,10 +60,6 @@ impl Shown<'_> {
             Some(&cost),
             style,
         ));
-        Ok(if interrupt::is_requested() && result.verdict != Verdict::Safety {
-            INTERRUPTED
-        } else {
-            result.verdict.exit_code()
-        })
+        Ok(if is_interrupted { INTERRUPTED } else { result.verdict.exit_code() })
     }
 }

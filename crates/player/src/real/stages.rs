@@ -61,6 +61,15 @@ pub async fn play(
     machines: &mut dyn Machines,
     is_judged: bool,
 ) -> Result<Finished, String> {
+    let acting = Acting::default();
+    if let Env::Os(process) = env {
+        // A run that has lost a client must not pass.
+        let failure = Arc::clone(&acting.failure);
+        process.on_panic(move |panic| {
+            lock(&failure)
+                .get_or_insert_with(|| format!("a bug of simctl in the task {}: {}", panic.task, panic.message));
+        });
+    }
     let real = &site.names.real_plan(plan);
     let ids = Topics::default();
     let recorder = Recorder::new(load_infos(real), setup(real).partitions().collect(), Some(Box::new(ids.clone())));
@@ -78,7 +87,7 @@ pub async fn play(
         changes: Changes::new(Arc::clone(&admin), recorder.clone(), ids.clone()),
         seen: Arc::new(Mutex::new(Seen::default())),
         offered: Box::new(move || offered.bytes_offered()),
-        acting: Acting::default(),
+        acting,
         recorder,
     };
     let played = target.play(&admin, &ids, is_judged).await;

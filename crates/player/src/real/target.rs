@@ -83,7 +83,8 @@ pub(super) struct Acting {
     /// The step that has taken each host down.
     down: BTreeMap<String, Step>,
     rolls: Vec<Roll>,
-    failure: Option<String>,
+    /// Why the run cannot go on.
+    pub failure: Arc<Mutex<Option<String>>>,
     /// For each fault: whether it hit the active controller.
     pub controller_lost: Vec<bool>,
     /// The CPU time of the nodes and of the clients when the phase began.
@@ -165,7 +166,7 @@ impl Real<'_> {
         if matches!(change.order, TopicOrder::Create { .. } | TopicOrder::Delete | TopicOrder::Recreate)
             && let Err(why) = self.machines.note_topic(&change.name, None)
         {
-            return self.acting.failure = Some(why);
+            return *lock(&self.acting.failure) = Some(why);
         }
         self.changes.order(change);
     }
@@ -239,7 +240,8 @@ impl<'a> Target<'a> for Real<'a> {
 
     async fn wait(&mut self, until_ns: u64) -> Result<(), Halt> {
         self.env.sleep_until(Monotonic(until_ns).min(self.env.mono() + TICK)).await;
-        self.acting.failure.take().map_or_else(|| self.machines.check(), Err).map_err(Halt::Failed)?;
+        let failure = lock(&self.acting.failure).take();
+        failure.map_or_else(|| self.machines.check(), Err).map_err(Halt::Failed)?;
         // After the loads nothing more is written.
         let bytes = if self.recorder.ended_ns().is_some() { 0 } else { (self.offered)() };
         let limit = self.site.max_bytes.filter(|most| bytes > *most);
