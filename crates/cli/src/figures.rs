@@ -173,7 +173,8 @@ pub fn of_json(result: &Value) -> Figures {
         add(key, usage.is_object().then_some(times.unwrap_or(0.0)), 1.0);
     }
     for key in ["syncs", "requests", "network-bytes", "disk-bytes", "events"] {
-        add(key, usage[key.replace('-', "_")].as_f64(), acked);
+        // Only a simulated world counts these.
+        add(key, usage[key.replace('-', "_")].as_f64().filter(|_| usage["real"].is_null()), acked);
     }
     add("sync-time", usage["sync_ns"].as_f64(), usage["syncs"].as_f64().unwrap_or(0.0) * 1e3);
     let work = |of: &'static str| rows(&usage["work"]).filter(move |row| row["of"] == of);

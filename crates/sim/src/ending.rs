@@ -8,12 +8,12 @@ use history::Setup;
 use history::hosts::host_of;
 use load::record::Recorder;
 use protocol::NodeId;
+use report::gauges::PartitionState;
 use runtime::lock;
 use scenario::Scenario;
 use scenario::timers::{self, Bound, SECOND};
 use world::World;
 
-use crate::gauges::PartitionState;
 use crate::timeline;
 use crate::watch::Watch;
 

@@ -37,7 +37,6 @@ mod verdict;
 mod watch;
 
 use outside::{Bridge, Outside};
-use report::gauges;
 use scenario::{Scenario, hardware};
 use transcript::{Recorder, Transcript};
 use world::{Pace, World};

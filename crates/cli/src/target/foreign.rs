@@ -9,6 +9,7 @@ use protocol::Uuid;
 use super::hooks::{Hooks, Running, call_of};
 use super::manifest::{Call, Manifest};
 use crate::machine;
+use crate::times::nanos;
 
 /// The commands for one node, which run one after the other. `true` stands for `end`.
 #[derive(Default)]
@@ -22,15 +23,16 @@ pub struct Foreign<'a> {
     hooks: &'a Hooks,
     manifest: &'a mut Manifest,
     log: PathBuf,
-    nodes: Vec<Node>,
+    /// They are found before the run, since that takes long.
+    processes: Option<Vec<u32>>,
     queues: BTreeMap<String, Queue>,
     failures: Vec<String>,
 }
 
 impl<'a> Foreign<'a> {
-    pub fn new(hooks: &'a Hooks, manifest: &'a mut Manifest, nodes: Vec<Node>) -> Self {
+    pub fn new(hooks: &'a Hooks, manifest: &'a mut Manifest, nodes: &[Node]) -> Self {
         let log = manifest.path.parent().unwrap_or(&manifest.path).with_file_name("hooks.log");
-        Self { hooks, manifest, log, nodes, queues: BTreeMap::new(), failures: Vec::new() }
+        Self { hooks, manifest, log, processes: local_processes(nodes), queues: BTreeMap::new(), failures: Vec::new() }
     }
 
     /// Takes the results of the commands that have ended, and starts the next ones.
@@ -83,17 +85,13 @@ impl<'a> Foreign<'a> {
             env.sleep(player::faults::TICK).await;
         }
     }
+}
 
-    /// The CPU time of all brokers, if each of them is a process of this machine.
-    fn local_cpu_ns(&self) -> Option<u64> {
-        let addresses = self.nodes.iter().filter_map(|node| node.address.as_ref());
-        let is_here =
-            |host: &str| host == "localhost" || host.parse().is_ok_and(|it: std::net::IpAddr| it.is_loopback());
-        addresses
-            .map(|it| machine::cpu_of(machine::listener_of(Some(it.port).filter(|_| is_here(&it.host))?)?))
-            .sum::<Option<_>>()
-            .map(crate::times::nanos)
-    }
+/// The processes of all nodes whose address is known, if each of them is on this machine.
+fn local_processes(nodes: &[Node]) -> Option<Vec<u32>> {
+    let is_here = |host: &str| host == "localhost" || host.parse().is_ok_and(|it: std::net::IpAddr| it.is_loopback());
+    let addresses = nodes.iter().filter_map(|node| node.address.as_ref());
+    addresses.map(|it| is_here(&it.host).then(|| machine::listener_of(it.port))?).collect()
 }
 
 impl Machines for Foreign<'_> {
@@ -118,7 +116,8 @@ impl Machines for Foreign<'_> {
 
     fn cpu_ns(&self) -> [u64; 2] {
         // A process that a hook has replaced takes its CPU time with it.
-        let nodes = self.queues.is_empty().then(|| self.hooks.cpu_ns().or_else(|| self.local_cpu_ns()));
+        let local = || self.processes.as_ref()?.iter().map(|id| machine::cpu_of(*id).map(nanos)).sum();
+        let nodes = self.queues.is_empty().then(|| self.hooks.cpu_ns().or_else(local));
         [nodes.flatten().unwrap_or(0), machine::cpu_ns_of(std::process::id())]
     }
 }

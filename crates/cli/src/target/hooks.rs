@@ -1,7 +1,7 @@
 //! The user's commands that begin and end faults: their file, and their processes.
 
 use std::collections::BTreeMap;
-use std::io::Read;
+use std::io::{Read, Write};
 use std::os::unix::process::CommandExt;
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
@@ -13,7 +13,7 @@ use toml::Spanned;
 use toml::de::{DeTable, DeValue};
 
 use super::manifest::Call;
-use crate::machine::Stopwatch;
+use crate::machine::{self, Stopwatch};
 
 /// How long a command may take unless the file says otherwise.
 const TIMEOUT: Duration = Duration::from_secs(120);
@@ -116,7 +116,8 @@ impl Hooks {
         let line = &self.commands.get(&call.word).ok_or(format!("there is no {what} in the file of hooks"))?
             [usize::from(is_end)];
         let start = || {
-            let file = std::fs::OpenOptions::new().create(true).append(true).open(log)?;
+            let mut file = std::fs::OpenOptions::new().create(true).append(true).open(log)?;
+            writeln!(file, "== {} {what}", machine::now_utc())?;
             self.command(line).envs(&call.environment).stdout(file.try_clone()?).stderr(file).spawn()
         };
         let child = start().map_err(|error| format!("failed to start {what}: {error}"))?;

@@ -34,7 +34,8 @@ fn figures(target: &TargetArguments, plan: &Scenario, how: &How<'_>) -> Result<(
     let generator = Some(crate::arguments::Generator::Off);
     let arguments = RealArguments { target: target.clone(), generator, ..RealArguments::default() };
     runtime::os::run(".", None, async |env| {
-        let order = Order::new(&env, &arguments, plan).await.map_err(|error| match error {
+        let order = Order::new(&env, &arguments, plan).await;
+        let order = order.and_then(|order| order.refuse_too_much().map(|()| order)).map_err(|error| match error {
             CommandError::Usage(why) | CommandError::Unfit(why) => why,
             other => format!("{other:?}"),
         })?;

@@ -6,8 +6,8 @@ use history::counted;
 use player::real::{self, Abilities, Means, Names, Node, Survey, VISIBLE_GOALS};
 use report::{bytes, count};
 use runtime::Env;
-use scenario::units::show_size;
-use scenario::{Action, Heal, Scenario, When};
+use scenario::units::{show_duration, show_size};
+use scenario::{Action, At, Heal, Scenario, Target, When};
 
 use super::adapt::adapt;
 use super::clean::PREFIX;
@@ -119,14 +119,13 @@ impl Order {
         let plan = names.share(&whole).map_err(Usage)?;
         let max_bytes = arguments.target.max_bytes.or(survey.is_some().then_some(MAX_BYTES));
         let is_generated = is_generated(arguments, &plan).map_err(Usage)?;
-        let order = Self { whole, plan, name, names, abilities, hooks, survey, max_bytes, is_generated, notes };
-        order.refuse_too_much(arguments.dry_run)?;
-        Ok(order)
+        Ok(Self { whole, plan, name, names, abilities, hooks, survey, max_bytes, is_generated, notes })
     }
 
-    fn refuse_too_much(&self, is_dry: bool) -> Result<(), CommandError> {
+    /// Refuses loads that certainly write more than they may.
+    pub fn refuse_too_much(&self) -> Result<(), CommandError> {
         let [(_, least), _] = estimate::offered(&self.plan);
-        if let Some(most) = self.max_bytes.filter(|most| least > *most as f64 && !is_dry) {
+        if let Some(most) = self.max_bytes.filter(|most| least > *most as f64) {
             let enough = (least * 1.05 / (1 << 20) as f64).ceil();
             return Err(Usage(format!(
                 "the loads write {} (without replicas), and the limit is {}; --max-bytes {enough}MiB allows it",
@@ -174,7 +173,18 @@ impl Order {
                 Ok(Means::Administrator) => "a request",
                 _ => "simctl",
             };
-            line("fault", format!("{}: {}, by {by}", fault.label, fault.action.word()));
+            let whom = match fault.action.target() {
+                Target::Hosts(terms) => terms.iter().map(|term| format!(" {}", term.value)).collect(),
+                Target::Link(link) => format!(" {}", link.value),
+                Target::Nobody => String::new(),
+            };
+            let at = match &fault.at.value {
+                At::Absolute(at) => show_duration(*at),
+                At::Phase(phase, after) => format!("{phase} + {}", show_duration(*after)),
+            };
+            let lasts =
+                fault.lasts.or(fault.restart_after).map_or(String::new(), |it| format!(" for {}", show_duration(it)));
+            line("fault", format!("{}{whom} at {at}{lasts}, by {by}", fault.action.word()));
         }
         lines.iter().map(|(name, text)| format!("{name:<10} {text}\n")).collect::<String>() + "nothing was changed"
     }

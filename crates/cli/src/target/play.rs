@@ -54,7 +54,7 @@ pub async fn play(env: &Env, order: &Order, how: &How<'_>) -> (Result<Finished, 
         Some(dir) => on_processes(env, order, how, site, &dir).await,
         None => {
             site.nodes = order.nodes();
-            let mut machines = Foreign::new(&order.hooks, &mut manifest, order.nodes());
+            let mut machines = Foreign::new(&order.hooks, &mut manifest, &site.nodes);
             let finished = match route(&mut site).await {
                 Ok(()) => real::play(env, &order.plan, how.seed, &site, &mut machines, how.is_judged).await,
                 Err(error) => Err(format!("failed to start the proxy: {error}")),

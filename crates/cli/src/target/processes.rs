@@ -120,7 +120,8 @@ impl<'a> Processes<'a> {
         command.args(["serve", "--one-of-many", "--log", "error"]);
         command.args(properties.iter().map(|(name, value)| format!("--set={name}={value}")));
         let log = std::fs::OpenOptions::new().create(true).append(true).open(home.join("log"))?;
-        // In a group of its own it does not get the terminal's Ctrl-C, and is woken if it is paused and this process dies.
+        // In a group of its own it does not get the terminal's Ctrl-C. The kernel wakes such a group if it is paused
+        // when this process dies.
         command.process_group(0).current_dir(home).stdin(Stdio::piped()).stdout(Stdio::null()).stderr(log).spawn()
     }
 

@@ -126,6 +126,9 @@ fn one(
     }
     if real.dry_run {
         terminal.print(&order.describe())?;
+    }
+    order.refuse_too_much()?;
+    if real.dry_run {
         return Ok(0);
     }
     let length = report::duration(plan.phase_starts().last().copied().unwrap_or(0));
@@ -136,14 +139,15 @@ fn one(
     if let Err(why) = &cleaned {
         terminal.error(&format!("error: {why}"));
     }
-    let finished = finished.map_err(Unfit)?;
+    let after = cleaned.as_ref().ok().filter(|done| !done.is_empty()).map(|done| format!("\nclean-up: {done}"));
+    let finished = finished.map_err(|why| Unfit(why + &after.unwrap_or_default()))?;
 
     let mut result = blank(&order.plan, &file.display().to_string(), &arguments.sets, seed, &build());
     let mut target = RealTarget::default();
     target.notes = order.notes.clone();
     target.notes.push(("clean-up".to_owned(), cleaned.clone().unwrap_or_else(|why| format!("failed: {why}"))));
     target.options = options(real);
-    let objectives = "`simctl report merge` judges the objectives".to_owned();
+    let objectives = "shard 1 has the faults, and `simctl report merge` judges the objectives".to_owned();
     target.notes.extend(real.shard.filter(|shard| shard.of > 1).map(|_| ("shard".to_owned(), objectives)));
     target.is_shard = real.shard.is_some_and(|shard| shard.of > 1);
     on_target(&mut result, real.target.on.as_ref().map_or("local", On::word), target);

@@ -101,7 +101,7 @@ pub fn merge(arguments: &MergeArguments, terminal: &mut Terminal) -> io::Result<
     }
     let mut result = blank(&plan, &path, &sets, seed, &build());
     let mut target = RealTarget::default();
-    (target.notes, target.options) = (notes, options);
+    (target.notes, target.options) = (notes, options.replace("--shard 1/", "--shard K/"));
     target.notes.push((
         "shards".to_owned(),
         format!("{} of {} are added; the notes above are of the first", there.len(), head.shards),

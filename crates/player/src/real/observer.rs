@@ -74,7 +74,8 @@ impl Observer {
         self.nodes.iter().find(|node| node.id.0 == id).map_or(NodeId::NONE, |node| node_id(&node.host))
     }
 
-    /// Asks the first broker that answers, those without a fault first. Staying with one keeps the view from going back.
+    /// Asks the first broker that answers, those without a fault first. Staying with one keeps the view from going
+    /// back.
     async fn ask<R: Request + Clone>(&self, request: &R) -> Option<R::Response> {
         let mut nodes: Vec<&Node> = self.nodes.iter().collect();
         nodes.sort_by_cached_key(|node| lock(&self.seen).suspects.contains(&node.host));

@@ -165,9 +165,8 @@ impl Real<'_> {
             lock(&self.seen).event(0, &node.host, Observation::ProcessStarted);
         }
         let brokers = self.plan.cluster.brokers as usize;
-        let second = Duration::from_secs(1);
-        while !matches!(env.timeout(second, admin.cluster().refresh(&[])).await, Ok(Ok(it)) if it.brokers.len() >= brokers)
-        {
+        let metadata = || env.timeout(Duration::from_secs(1), admin.cluster().refresh(&[]));
+        while !matches!(metadata().await, Ok(Ok(it)) if it.brokers.len() >= brokers) {
             self.wait(u64::MAX).await?;
         }
         let topics: Vec<NewTopic> = self.real.topics.iter().map(|topic| self.placed(new_topic(topic))).collect();

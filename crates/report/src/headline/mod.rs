@@ -175,7 +175,9 @@ fn lost(result: &RunResult) -> Option<KeyFigure> {
     let has_records = result.measured.phases.iter().any(|row| row.acked > 0);
     let lost = result.measured.lost;
     // A cluster that is broken or stuck may not have been read to its end, and then 0 would claim too much.
-    let is_known = lost > 0 || result.verdict != Verdict::Safety && result.stuck.is_empty();
+    let is_judged = result.checks.iter().any(|row| matches!(row.outcome, CheckOutcome::Held { .. }));
+    let is_read = result.stuck.is_empty() && (is_judged || result.usage.real.is_none());
+    let is_known = lost > 0 || result.verdict != Verdict::Safety && is_read;
     let has_logs = result.conditions.timers.is_some();
     let note = "acknowledged records, compacted topics aside".to_owned();
     (is_known && has_logs && has_records).then(|| KeyFigure::harm("lost", lost, note))

@@ -2,8 +2,11 @@
 
 use std::future::Future;
 use std::pin::Pin;
+use std::sync::{Arc, Mutex};
 
-use tokio::sync::watch;
+use tokio::sync::Notify;
+
+use crate::sync::lock;
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 enum State {
@@ -14,41 +17,50 @@ enum State {
 
 /// Pauses the tasks of a part. They end when it is dropped.
 #[derive(Debug)]
-pub struct Part(watch::Sender<State>);
+pub struct Part(Guard);
 
-/// What the tasks of a part see of it.
-#[derive(Clone)]
-pub(super) struct Guard(watch::Receiver<State>);
+/// What the tasks of a part see of it: its state, and that it has changed.
+#[derive(Clone, Debug)]
+pub(super) struct Guard(Arc<(Mutex<State>, Notify)>);
 
 impl Part {
     pub(super) fn new() -> (Self, Guard) {
-        let (sender, receiver) = watch::channel(State::Running);
-        (Self(sender), Guard(receiver))
+        let guard = Guard(Arc::new((Mutex::new(State::Running), Notify::new())));
+        (Self(guard.clone()), guard)
     }
 
     /// Pauses all its tasks, or lets them go on.
     pub fn set_paused(&self, is_paused: bool) {
-        self.0.send_replace(if is_paused { State::Paused } else { State::Running });
+        self.set(if is_paused { State::Paused } else { State::Running });
+    }
+
+    fn set(&self, new: State) {
+        let (state, changed) = &*self.0.0;
+        *lock(state) = new;
+        changed.notify_waiters();
     }
 }
 
 impl Drop for Part {
     fn drop(&mut self) {
-        self.0.send_replace(State::Ended);
+        self.set(State::Ended);
     }
 }
 
 impl Guard {
     /// Polls a task while its part runs.
-    pub(super) async fn run(mut self, mut task: Pin<Box<dyn Future<Output = ()> + Send>>) {
+    pub(super) async fn run(self, mut task: Pin<Box<dyn Future<Output = ()> + Send>>) {
+        let (state, changed) = &*self.0;
         loop {
-            let state = *self.0.borrow_and_update();
+            // It hears of every change from here on.
+            let changed = changed.notified();
+            let state = *lock(state);
             if state == State::Ended {
                 return;
             }
             tokio::select! {
                 biased;
-                _ = self.0.changed() => {}
+                () = changed => {}
                 () = &mut task, if state == State::Running => return,
             }
         }

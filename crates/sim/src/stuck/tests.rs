@@ -2,12 +2,12 @@
 
 use audit::event::Stamped;
 use protocol::{LeaderEpoch, Offset, PartitionEpoch};
+use report::gauges::PartitionState;
 use runtime::Observation;
 use scenario::setup;
 
 use super::*;
 use crate::budget::{Budget, Config, Harm, Impact};
-use crate::gauges::PartitionState;
 
 fn scenario(controllers: u32, keep: &str, allow: &str) -> Scenario {
     let text = format!(

@@ -3,13 +3,13 @@
 use history::hosts::{host_of, is_broker, node_id};
 use player::Roles;
 use protocol::NodeId;
+use report::gauges::PartitionState;
 use scenario::{Action, closest};
 
 use crate::control::log::Log;
 use crate::control::{
     Error, ErrorKind, Fault, FaultState, GroupStatus, HostState, HostStatus, PartitionStatus, Status,
 };
-use crate::gauges::PartitionState;
 use crate::timeline::driver::Driver;
 use crate::watch::Watch;
 

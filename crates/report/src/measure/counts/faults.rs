@@ -99,7 +99,7 @@ impl All {
         }
         let latency = self.latency(time.clone());
         let acked: u64 = self.bins(time.clone()).map(|(_, bin)| bin.acked).sum();
-        let late_ns = if latency.samples() == 0 { u64::MAX } else { late_after(latency.max_us() * 1_000) };
+        let late_ns = if latency.samples() == 0 { OUTAGE_NS } else { late_after(latency.max_us() * 1_000) };
         Calm { latency, usual: acked as f64 / ((time.end - time.start) / BIN_NS).max(1) as f64, late_ns }
     }
 
@@ -109,7 +109,8 @@ impl All {
             .bins(time.clone())
             .filter(|(at, bin)| at + BIN_NS <= time.end && (bin.unacked > 0 || bin.slowest_ns > calm.late_ns));
         let shares = hit.filter_map(|(_, bin)| {
-            let due = calm.usual.min(bin.offered as f64);
+            // A fault in the first second has no time before it.
+            let due = if calm.usual > 0.0 { calm.usual.min(bin.offered as f64) } else { bin.offered as f64 };
             (due > 0.0).then(|| bin.acked as f64 / due)
         });
         ((shares.fold(1.0, f64::min) - 1.0) * 10_000.0) as i64
@@ -120,7 +121,7 @@ impl All {
     fn recovery(&self, start: u64, earliest: u64, stop: u64, calm: &Calm) -> Recovery {
         let known = calm.latency.samples();
         if known < ENOUGH as u64 {
-            let why = format!("{known} records before the fault are too few, {ENOUGH} are needed");
+            let why = format!("{known} records in whole seconds before the fault are too few, {ENOUGH} are needed");
             return Recovery::NotBefore(earliest, why);
         }
         let p99_before = calm.latency.quantile_us(0.99) * 1_000;
