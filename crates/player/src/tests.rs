@@ -108,3 +108,14 @@ fn real_processes_refuse_what_they_cannot_do_before_anything_starts() {
         assert!(obstacle(refused).is_some_and(|why| why.ends_with("not possible: it")), "{refused}");
     }
 }
+
+impl Roles for Metadata {
+    fn partition(&self, partition: &protocol::TopicPartition) -> Option<crate::Placement<'_>> {
+        let known = Self::partition(self, &partition.topic, partition.partition)?;
+        Some(crate::Placement { leader: known.leader, isr: &known.isr, replicas: &known.replicas })
+    }
+
+    fn leaders(&self) -> Vec<protocol::NodeId> {
+        self.topics.values().flat_map(|topic| topic.partitions.values()).map(|partition| partition.leader).collect()
+    }
+}
