@@ -92,7 +92,7 @@ pub struct WhatifArguments {
     /// The change: a property of all nodes, or a value of the scenario
     #[arg(long = "set", value_name = "NAME=VALUE", value_parser = set, required = true)]
     pub sets: Vec<String>,
-    /// One case with the phases and faults of the scenario, in place of the usual ones
+    /// One case with the scenario's phases and faults, not the usual ones
     #[arg(long, requires = "file")]
     pub own_faults: bool,
     /// The number of seeds, from 1 on; or the seeds: 1..201
@@ -206,7 +206,7 @@ pub struct BenchArguments {
     /// Do not read real runs back, and do not judge them
     #[arg(long)]
     pub unchecked: bool,
-    /// Use so much free memory once before each run of local brokers
+    /// Use so much free memory before each local run
     #[arg(long, value_name = "SIZE", value_parser = size, default_value = "4GiB")]
     pub warm: u64,
     #[command(flatten)]

@@ -57,7 +57,7 @@ impl fmt::Display for On {
 
 #[derive(Args, Clone, Debug, Default)]
 pub struct TargetArguments {
-    /// Where to run: sim, local (real brokers on this machine), or kafka:HOST:PORT
+    /// sim, local (real brokers on this machine), or kafka:HOST:PORT
     #[arg(long, value_name = "TARGET", value_parser = On::read, help_heading = HEADING)]
     pub on: Option<On>,
     /// The commands that begin and end faults on a cluster of `--on kafka:`
@@ -95,7 +95,7 @@ pub struct RealArguments {
     /// Print what the run would create, write and do; change nothing
     #[arg(long, requires = "on", help_heading = HEADING)]
     pub dry_run: bool,
-    /// Count runs of records instead of keeping each: auto (high rates), on or off
+    /// Keep counts instead of each record: auto (high rates), on or off
     #[arg(long, value_name = "WORD", requires = "on", hide_possible_values = true, help_heading = HEADING)]
     pub generator: Option<Generator>,
     /// Make this share of the load; `simctl report merge` joins the shares
@@ -123,12 +123,12 @@ fn date(text: &str) -> Result<Timestamp, String> {
 /// `simctl clean`.
 #[derive(Args, Debug)]
 #[command(after_help = "Examples:
-  simctl clean                   finish what runs on real brokers have left, for example after kill -9
+  simctl clean                   remove what real runs have left, for example after kill -9
   simctl clean --dry-run         only list it
   simctl clean --out elsewhere   for runs with this --out
 
-It ends their faults, and deletes their topics, groups and local data. Runs that go on are left alone.
-The exit code is 6 if something is left.")]
+It ends their faults, and deletes their topics, groups and local data.
+Runs that go on are left alone. The exit code is 6 if something is left.")]
 pub struct CleanArguments {
     /// The folder for reports that the runs had
     #[arg(long, value_name = "DIR", default_value = "results/runs", value_parser = typed())]
