@@ -117,6 +117,8 @@ fn acked_durable(seen: &Seen) -> (Count, u64) {
 }
 
 /// C-OFF and C-READ-HW.
+///
+/// The high watermark in a Fetch response is no evidence: Kafka takes it before it reads the records.
 fn reads(seen: &Seen) -> (Count, Count) {
     let (mut one_value, mut committed) = (Count::default(), Count::default());
     for reading in &seen.readings {
@@ -130,14 +132,6 @@ fn reads(seen: &Seen) -> (Count, Count) {
             one_value.breach(found.other, "an offset has had two different records", place, who);
             committed.tally.judged += run.count;
             committed.breach(found.missing, "a record that a consumer has read is gone", place, who);
-        }
-        for Range { start, end } in &reading.uncommitted {
-            committed.breach(
-                end - start,
-                "a consumer got a record that was not below the high watermark",
-                (log, *start),
-                who,
-            );
         }
     }
     (one_value, committed)

@@ -97,8 +97,6 @@ pub struct Reading {
     /// The index in [`Seen::logs`].
     pub log: usize,
     pub runs: Vec<Run>,
-    /// The offsets that came in a response whose high watermark was not above them.
-    pub uncommitted: Vec<Range<u64>>,
 }
 
 /// All that the checks on runs read.

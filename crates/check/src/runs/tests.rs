@@ -123,5 +123,4 @@ fn a_reader_sees_each_offset_once_with_its_one_value() {
     assert_eq!(goes_on(51, 51).0, [("C-CONT", 1)]);
     assert_eq!(goes_on(49, 49).0, [("C-CONT", 1)]);
     assert_eq!(goes_on(50, 51).0, [("C-OFF", 2)]);
-    assert_eq!(found(|seen| seen.readings[0].uncommitted.push(98..100)).0, [("C-READ-HW", 2)]);
 }

@@ -97,7 +97,7 @@ impl Consuming {
         let Some(&log) = self.logs.get(event.partition()) else { return };
         let now = shared.now();
         match event {
-            ConsumerEvent::Records { records, high_watermark, .. } => {
+            ConsumerEvent::Records { records, .. } => {
                 charge_for(env, event);
                 let end = records.last().map_or(0, |last| last.offset.0 as u64 + 1);
                 let position =
@@ -106,7 +106,6 @@ impl Consuming {
                 let arrivals = shared.intended(&records[repeated..]);
                 let mut runs = Vec::new();
                 shared.verify(records, &mut runs);
-                let uncommitted = records.iter().find(|record| record.offset >= *high_watermark);
 
                 let mut ledger = shared.ledger();
                 if ledger.closed_at.is_some() {
@@ -120,7 +119,6 @@ impl Consuming {
                     readings.len() - 1
                 });
                 runs.into_iter().for_each(|run| run.append_to(&mut readings[index].runs));
-                readings[index].uncommitted.extend(uncommitted.map(|record| record.offset.0 as u64..end));
                 ledger.counts.readers[self.reader].repeated += repeated as u64;
                 ledger.advance(self.reader, log, end, now);
                 arrivals.into_iter().for_each(|(load, records)| ledger.arrived(self.reader, load, records, now, false));
