@@ -6,6 +6,7 @@
 
 use std::path::{Path, PathBuf};
 use std::process::Command;
+use std::sync::Mutex;
 
 fn plans(folder: &str) -> impl Iterator<Item = PathBuf> {
     let files = Path::new(env!("CARGO_MANIFEST_DIR")).join(folder).read_dir().into_iter().flatten();
@@ -25,19 +26,19 @@ fn run(plan: &Path) -> (Option<i32>, String) {
 #[test]
 fn every_kept_plan_passes() {
     assert!(plans("tests/plans").next().is_some());
-    let runs = plans("tests/plans").map(|plan| (run(&plan), plan));
-    let failed: Vec<String> = runs
-        .filter(|((code, _), _)| *code != Some(0))
-        .map(|((_, report), plan)| format!("{}: {report}", plan.display()))
-        .collect();
-    assert!(
-        failed.is_empty(),
-        "{}",
-        failed.join(
-            "
-"
-        )
-    );
+    let cores = std::thread::available_parallelism().map_or(1, usize::from);
+    let all: Vec<PathBuf> = plans("tests/plans").collect();
+    let rest = Mutex::new(all.iter());
+    let failed = Mutex::new(Vec::new());
+    let work = || {
+        for plan in std::iter::from_fn(|| rest.lock().unwrap().next()) {
+            let (code, report) = run(plan);
+            failed.lock().unwrap().extend((code != Some(0)).then(|| format!("{}: {report}", plan.display())));
+        }
+    };
+    std::thread::scope(|scope| (0..cores).for_each(|_| drop(scope.spawn(work))));
+    let failed = failed.into_inner().unwrap();
+    assert!(failed.is_empty(), "{}", failed.join("\n"));
 }
 
 #[test]
