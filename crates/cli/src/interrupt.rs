@@ -2,6 +2,7 @@
 //! both cases it exits with [`INTERRUPTED`].
 
 use std::io::Write as _;
+use std::sync::Once;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use crate::exit::INTERRUPTED;
@@ -9,48 +10,67 @@ use crate::exit::INTERRUPTED;
 static REQUESTED: AtomicBool = AtomicBool::new(false);
 static REPEATED: AtomicBool = AtomicBool::new(false);
 static SWEEPING: AtomicBool = AtomicBool::new(false);
+/// Only the first way to listen counts.
+static LISTENING: Once = Once::new();
 
 /// Handles Ctrl-C from now on. If that is not possible, Ctrl-C ends the program as usual.
 pub fn listen() {
-    drop(ctrlc::set_handler(|| {
-        if REQUESTED.swap(true, Ordering::Relaxed) {
-            REPEATED.store(true, Ordering::Relaxed);
-            if !SWEEPING.load(Ordering::Relaxed) {
-                std::process::exit(i32::from(INTERRUPTED));
-            }
-            return;
+    LISTENING.call_once(|| drop(ctrlc::set_handler(on_ctrl_c)));
+}
+
+fn on_ctrl_c() {
+    if REQUESTED.swap(true, Ordering::Relaxed) {
+        REPEATED.store(true, Ordering::Relaxed);
+        if !SWEEPING.load(Ordering::Relaxed) {
+            std::process::exit(i32::from(INTERRUPTED));
         }
-        let message = "interrupted: what runs now is finished and reported; Ctrl-C again ends at once";
-        drop(writeln!(std::io::stderr(), "\n{message}"));
-    }));
+        return;
+    }
+    drop(writeln!(
+        std::io::stderr(),
+        "\ninterrupted: what runs now is finished and reported; Ctrl-C again ends at once"
+    ));
 }
 
 /// Like [`listen`], but the second Ctrl-C is only noted, because the sweep must end its processes and complete its
-/// table.
+/// table. SIGTERM and SIGHUP count as the second.
 pub fn listen_for_sweep() {
     SWEEPING.store(true, Ordering::Relaxed);
-    listen();
+    on_signals(|name| {
+        REQUESTED.fetch_or(name != "SIGINT", Ordering::Relaxed);
+        on_ctrl_c();
+    });
 }
 
 /// In place of [`listen`], for a command that has to clean up: takes SIGTERM and SIGHUP for Ctrl-C, too.
-#[expect(clippy::disallowed_methods, reason = "the signals must be heard between two runs, too")]
 pub fn listen_for_signals() {
-    let (ready, is_ready) = std::sync::mpsc::channel::<()>();
-    let listen = async |_| {
-        let Ok(mut signals) = runtime::os::StopSignals::new() else { return };
-        drop(ready);
-        let name = signals.next().await;
-        REQUESTED.store(true, Ordering::Relaxed);
+    on_signals(|name| {
+        if REQUESTED.swap(true, Ordering::Relaxed) {
+            drop(writeln!(std::io::stderr(), "\n`simctl clean` finishes the clean-up"));
+            std::process::exit(i32::from(INTERRUPTED));
+        }
         drop(writeln!(
             std::io::stderr(),
             "\n{name}: the faults are ended and the run is cleaned up; another ends at once"
         ));
-        signals.next().await;
-        drop(writeln!(std::io::stderr(), "\n`simctl clean` finishes the clean-up"));
-        std::process::exit(i32::from(INTERRUPTED));
-    };
-    std::thread::spawn(|| runtime::os::run(".", None, listen));
-    _ = is_ready.recv();
+    });
+}
+
+/// Calls a function with the name of each signal that asks the process to stop.
+#[expect(clippy::disallowed_methods, reason = "the signals must be heard between two runs, too")]
+fn on_signals(handle: fn(&str)) {
+    LISTENING.call_once(|| {
+        let (ready, is_ready) = std::sync::mpsc::channel::<()>();
+        let listen = async move |_| {
+            let Ok(mut signals) = runtime::os::StopSignals::new() else { return };
+            drop(ready);
+            loop {
+                handle(signals.next().await);
+            }
+        };
+        std::thread::spawn(|| runtime::os::run(".", None, listen));
+        _ = is_ready.recv();
+    });
 }
 
 /// Whether Ctrl-C was pressed.
